@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/record/tally"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
@@ -171,6 +172,9 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 			return nil, fmt.Errorf("%s: %w: %s", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Samples[0], scan.Times.Field))
 		}
 		warn("no time was found in %d of %d records; they are counted last, with the time null; %s", table.Untimed, counted, explainUntimed(table.Samples, scan.Times.Field))
+	}
+	if table.Rivaled > 0 && !scan.timed() { // a range has its own notice
+		warn("%s", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.Times.Field))
 	}
 	for _, field := range table.Missing() {
 		if field == filter.LevelField && field != g.Stats {

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -192,10 +193,12 @@ func (r *run) follow(live arrivals) stream {
 			}
 			log := logKey{rec.member, rec.ID.Partition}
 			if r.timed() {
-				if at, ok := rec.marked.TimeOf(rec.Data, r.Times.Field); ok {
-					tooEarly[log] = !r.Times.Holds(at)
+				if at, ok, rivaled := rec.marked.ReadTime(rec.Data, r.Times.Field); ok {
+					if tooEarly[log] = !r.Times.Holds(at); rivaled {
+						r.warnOfUnusedTime(rec.member, timesearch.Rivaled, rec.Data)
+					}
 				} else if jsonl.HasUnusedTime(rec.Data, r.Times.Field) {
-					r.warnOfUnusedTime(rec.member, rec.Data)
+					r.warnOfUnusedTime(rec.member, timesearch.Unused, rec.Data)
 				}
 			}
 			// Each new line of a file is its last, so a blank one counts as trailing.

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/merge"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
 )
 
@@ -152,8 +153,8 @@ func (r *run) sortOldestFirst() {
 		trend := 0 // rising steps minus falling ones
 		first := true
 		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
-			t, ok := r.timeOf(rec)
-			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok), 0, rec.Data); ok && begins[s].Equal(never) {
+			t, ok, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, r.Times.Field)
+			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok, rivaled), 0, rec.Data); ok && begins[s].Equal(never) {
 				begins[s], last, exact[s] = t, t, first
 			} else if ok {
 				trend, last = trend+t.Compare(last), t

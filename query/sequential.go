@@ -33,7 +33,7 @@ func newWindow(in *input) *window {
 	w := &window{in: in, from: r.Range.From, to: r.Range.To, times: r.Times, inTime: r.Times.Since.IsZero()}
 	w.timed = r.timed() || w.from.Kind == AtTime || w.to.Kind == AtTime
 	w.started, w.ended = w.from.Kind == AtStart, w.to.Kind == AtStart
-	w.tally = timesearch.NewTally(w.side(time.Time{}))
+	w.tally = timesearch.NewTally(w.side(time.Time{}), w.times.Since, w.times.Until, w.from.Time, w.to.Time)
 	return w
 }
 
@@ -50,11 +50,11 @@ func (w *window) side(t time.Time) int {
 }
 
 // count adds a record to the tally. If the input may never end, it reports an unusable time at once.
-func (w *window) count(line []byte, t time.Time, timed bool) {
-	r, kind := w.in.run, timesearch.KindOf(line, w.times.Field, t, timed)
+func (w *window) count(line []byte, t time.Time, timed, rivaled bool) {
+	r, kind := w.in.run, timesearch.KindOf(line, w.times.Field, t, timed, rivaled)
 	w.tally.Add(kind, w.side(t), line)
-	if kind == timesearch.Unused && (r.Follow || w.in.pipe() && !r.countOnly && r.newPartial == nil) {
-		r.warnOfUnusedTime(w.in.member, line)
+	if (kind == timesearch.Unused || rivaled) && (r.Follow || w.in.pipe() && !r.countOnly && r.newPartial == nil) {
+		r.warnOfUnusedTime(w.in.member, kind, line)
 	}
 }
 
@@ -68,8 +68,8 @@ func (w *window) doubt() timesearch.Doubt {
 // keeps reports whether the next record is selected. line is empty if it is oversized.
 func (w *window) keeps(offset uint64, line []byte, marked *jsonl.Origin) bool {
 	if w.timed {
-		t, ok := marked.TimeOf(line, w.times.Field)
-		if w.count(line, t, ok); ok {
+		t, ok, rivaled := marked.ReadTime(line, w.times.Field)
+		if w.count(line, t, ok, rivaled); ok {
 			w.sawTime, w.inTime = true, w.times.Holds(t)
 			w.started, w.ended = w.reached(w.from, w.started, t), w.reached(w.to, w.ended, t)
 		} else if !w.sawTime && !bytes.HasPrefix(w.example, []byte{'{'}) {

@@ -56,7 +56,7 @@ func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
 			Span: timesearch.Span{From: b.From, To: b.To}, Min: b.Min, Max: b.Max,
 			Timed: b.Flags&skipindex.Timed != 0, Dated: b.Flags&skipindex.Dated != 0,
 		}
-		if b.Flags&skipindex.Doubtful != 0 && !doubtful {
+		if b.Flags&skipindex.Doubtful != 0 && !doubtful || r.times.Scan && !z.Dated {
 			z.Read, doubtful = true, true
 		} else if !z.Dated {
 			undated = append(undated, len(zones))
@@ -107,6 +107,9 @@ func (in *input) between() ([]reader.Span, error) {
 // It keeps every block from which a record that is read inherits its timestamp.
 func (in *input) skipByTime(parts []part) {
 	times := &in.run.Times
+	if times.Scan && slices.ContainsFunc(parts, func(p part) bool { return p.block != nil && p.block.Flags&skipindex.Dated == 0 }) {
+		return // the notice is to count every record
+	}
 	inTime := times.Since.IsZero() // the previous record may be in the range
 	undecided := false
 	for i, p := range parts {

@@ -39,6 +39,7 @@ func (r *run) reportTimes() {
 		if d.Matters && (!sum.Matters || d.Kind < sum.Kind) {
 			sum.Matters, sum.Kind, sum.Example = true, d.Kind, d.Example
 		}
+		sum.Rivaled += d.Rivaled
 		sum.Records, sum.Of, sum.Sampled = sum.Records+d.Records, sum.Of+d.Of, sum.Sampled || d.Sampled
 	}
 
@@ -88,8 +89,8 @@ func (r *run) firstDoubt(member int) bool {
 }
 
 // warnOfUnusedTime warns at once of a record whose time cannot be used, in a log that may never end.
-func (r *run) warnOfUnusedTime(member int, line []byte) {
+func (r *run) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
 	if r.firstDoubt(member) {
-		r.warn(r.source.sources()[member].path, timesearch.Doubt{Kind: timesearch.Unused, Example: line}.Describe(r.Times.Field))
+		r.warn(r.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(r.Times.Field))
 	}
 }

@@ -204,7 +204,7 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 			return o, err
 		}
 		o.Records++
-		t, ok, err := l.opts.origins.TimeOf(rec.Data, field, rec.Position)
+		t, ok, _, err := l.opts.origins.ReadTime(rec.Data, field, rec.Position)
 		if err != nil {
 			return o, err
 		}

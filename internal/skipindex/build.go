@@ -110,11 +110,11 @@ func (c *chunk) index(s *scratch, timeField string) {
 		} else if c.Flags |= Invalid; bytes.IndexByte(line, 0) >= 0 {
 			c.Flags |= Opaque
 		}
-		t, ok := jsonl.Time(line, timeField)
+		t, ok, rivaled := (*jsonl.Origin)(nil).ReadTime(line, timeField)
 		if c.To == 0 {
 			c.Flags |= Dated
 		}
-		if kind := timesearch.KindOf(line, timeField, t, ok); kind == timesearch.Number || kind == timesearch.Unused {
+		if kind := timesearch.KindOf(line, timeField, t, ok, rivaled); kind != timesearch.Dated && kind <= timesearch.Unused {
 			c.Flags = c.Flags&^Dated | Doubtful
 		} else if kind != timesearch.Dated {
 			c.Flags &^= Dated

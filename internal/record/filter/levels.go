@@ -25,13 +25,13 @@ func (d *doc) level() []byte {
 }
 
 func (d *doc) readLevel(scanned *jsonl.Structure) {
-	var raw []byte
-	d.found, d.rival, raw = jsonl.ReadLevel(d.line(), scanned)
-	d.levelRead, d.hasRawLevel = true, raw != nil
+	var raw, other []byte
+	d.found, d.rival, raw, other = jsonl.ReadLevel(d.line(), scanned)
+	d.levelRead, d.hasRawLevel, d.hasOtherLevel = true, raw != nil, other != nil
 }
 
 // levelProblems names the ways in which a level is uncertain.
-var levelProblems = [...]string{"no level", "an unknown level", "a level number that pino and Python read differently"}
+var levelProblems = [...]string{"no level", "an unknown level", "a level number that pino and Python read differently", "level fields that disagree"}
 
 type levelTally struct {
 	counts [len(levelProblems)]uint64
@@ -44,7 +44,9 @@ type levelTally struct {
 func (n *Notes) addLevel(root *expr, d *doc, result bool) {
 	problem, lowest, highest := 0, jsonl.LevelTrace, jsonl.LevelFatal
 	if d.rival != 0 {
-		problem, lowest, highest = 2, d.rival, d.rival
+		if problem, lowest, highest = 2, d.rival, d.rival; d.hasOtherLevel {
+			problem = 3
+		}
 	} else if d.hasRawLevel {
 		problem = 1
 	}
@@ -102,7 +104,7 @@ func (w *Watch) finishLevels() {
 		switch {
 		case t.warned:
 		case w.levelWarnings >= maxLevelWarnings:
-			logs, records = logs+1, records+t.counts[0]+t.counts[1]+t.counts[2]
+			logs, records = logs+1, records+t.counts[0]+t.counts[1]+t.counts[2]+t.counts[3]
 		default:
 			var parts []string
 			for i, n := range t.counts {
@@ -127,7 +129,10 @@ func plural(n uint64, noun string) string {
 
 // levelAdvice shows a record with an uncertain level, and the filters that settle the matter.
 func (f *Filter) levelAdvice(line []byte) string {
-	_, rival, raw := jsonl.ReadLevel(line, nil)
+	level, rival, raw, other := jsonl.ReadLevel(line, nil)
+	if rival != 0 && other != nil {
+		raw = other
+	}
 	path, value := findLevelField(nil, line, raw)
 	field, example := formatPath(path), abbreviate(line)
 	if value != nil {
@@ -147,6 +152,13 @@ func (f *Filter) levelAdvice(line []byte) string {
 		before, after := f.text[e.start:u.start], f.text[u.end:end]
 		text := f.text[e.start:end] + " || "
 		switch {
+		case rival != 0 && other != nil:
+			// The other field decides in the records that have it, or else that have this number.
+			has, lacks, holds := "level("+field+") != null && ", "level("+field+") == null", before+"level("+field+")"+after
+			if jsonl.NamedLevel(other) == 0 {
+				has, lacks, holds = field+" == "+string(other)+" && ", field+" != "+string(other), strconv.FormatBool(e.test(new(doc), levelNumber(rival), e.right.raw))
+			}
+			purpose, text = "to use that field", has+holds+" || "+lacks+" && "+f.text[e.start:end]
 		case rival != 0:
 			purpose, text = "if Python wrote them", e.pythonCondition(field, value)
 		case jsonl.NamedLevel(value) != 0:
@@ -167,7 +179,7 @@ func (f *Filter) levelAdvice(line []byte) string {
 			edits = nil
 			break
 		}
-		if e != f.root && rival == 0 {
+		if e != f.root && (rival == 0 || other != nil) {
 			text = "(" + text + ")"
 		}
 		edits = append(edits, edit{e.start, end, text})
@@ -176,7 +188,9 @@ func (f *Filter) levelAdvice(line []byte) string {
 	if edits != nil {
 		advice += purpose + ", use the filter " + human.ShellQuote(f.edited(edits)) + "; "
 	}
-	if rival != 0 {
+	if rival != 0 && other != nil {
+		return advice + "to keep the level " + level.String() + ", add the filter 'level() != null'"
+	} else if rival != 0 {
 		return advice + "to keep pino's reading, add the filter 'level() != null'"
 	}
 	return advice + "to omit them, add the filter 'level() != null'"

@@ -16,9 +16,10 @@ type doc struct {
 	example []byte     // the value in the latest doubt of the class without
 	without doubtClass // comparisons with such a doubt count as false
 
-	levelRead    bool
-	found, rival jsonl.Level // as from jsonl.ReadLevel
-	hasRawLevel  bool
+	levelRead     bool
+	found, rival  jsonl.Level // as from jsonl.ReadLevel
+	hasRawLevel   bool
+	hasOtherLevel bool // rival is that of another field
 }
 
 // line returns the whole record. It is kept in the last slot, because a field of its

@@ -90,7 +90,7 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 	once(numberAsString, "a number in "+names(known[numberAsString])+" was compared with a string")
 	once(arrayAsScalar, "an array in "+names(known[arrayAsScalar])+" was compared as a whole")
 	if known[otherLevels]&^known[textOrder] != 0 {
-		once(otherLevels, "a level in "+names(known[otherLevels])+" is a number or has a different letter case")
+		once(otherLevels, "a level in "+names(known[otherLevels])+" is a number or has a different letter case or name")
 	}
 	if !w.warned[otherLevels] || known[textOrder] != known[otherLevels] { // else it has the same correction
 		once(textOrder, fmt.Sprintf("values in %s, such as %s, were ordered as text, not by what they mean", names(known[textOrder]), w.examples[textOrder]))

@@ -140,7 +140,7 @@ func (w *Watch) findFields(block []byte, notes *Notes) {
 					return true
 				}
 				found = start
-				notes.add(note{position: start, facts: field.firstValue(line)})
+				notes.add(note{position: start, facts: field.firstValue(line, block[start:])})
 				return false
 			})
 		}
@@ -157,8 +157,8 @@ func (w *Watch) findFields(block []byte, notes *Notes) {
 }
 
 // firstValue returns what the first record with the field shows. Later records are not
-// checked for these types, because that would rule out the prefilter.
-func (f *field) firstValue(line []byte) facts {
+// checked for these types, because that would rule out the prefilter. block starts with line.
+func (f *field) firstValue(line, block []byte) facts {
 	found := facts{present: f.bit}
 	value := bytes.TrimSpace(line)
 	for _, s := range f.path {
@@ -176,27 +176,41 @@ func (f *field) firstValue(line []byte) facts {
 		found[numberAsString] = f.bit
 	case k == kindArray && !f.parent && f.always(wantsScalar):
 		found[arrayAsScalar] = f.bit
-	case f.misspellsLevels(line, value):
+	case f.misspellsLevels(line, value, block):
 		found[otherLevels] = f.bit
 	}
 	return found
 }
 
 // misspellsLevels reports whether value is the level of line, and the field is compared
-// only with level names in another letter case. A number differs from every name.
-func (f *field) misspellsLevels(line, value []byte) bool {
+// only with level names in another letter case, or for which the start of block has another
+// name. A number differs from every name.
+func (f *field) misspellsLevels(line, value, block []byte) bool {
 	if !sameBytes(value, jsonl.Detect(line).RawLevel) {
 		return false
 	}
 	letterCase := func(s []byte) [2]bool {
 		return [2]bool{bytes.ContainsFunc(s, unicode.IsLower), bytes.ContainsFunc(s, unicode.IsUpper)}
 	}
-	return f.always(func(e *expr) bool {
+	var names []string
+	var compared [jsonl.LevelFatal + 1]bool
+	sameCase := false
+	if !f.always(func(e *expr) bool {
 		return e.comparesWith(func(o *operand) bool {
-			_, err := jsonl.ParseLevel(o.text)
-			return err == nil && letterCase([]byte(o.text)) != letterCase(jsonl.AppendUnescaped(nil, value))
+			level, err := jsonl.ParseLevel(o.text)
+			names, compared[level] = append(names, string(o.raw)), true
+			sameCase = sameCase || letterCase([]byte(o.text)) == letterCase(jsonl.AppendUnescaped(nil, value))
+			return err == nil
 		})
-	})
+	}) {
+		return false
+	}
+	for line := range bytes.Lines(block[:min(len(block), 64<<10)]) {
+		if e := jsonl.Detect(line); compared[e.Level] && e.RawLevel != nil && !slices.Contains(names, string(e.RawLevel)) {
+			return true
+		}
+	}
+	return !sameCase
 }
 
 // sameBytes reports whether a and b start at the same place in a record.

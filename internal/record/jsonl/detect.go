@@ -45,6 +45,9 @@ func (d *detector) entry(rec []byte, scanned *Structure) Entry {
 			level, from, d.unknown, d.rival = l, f, own.unknown, 0
 		}
 	}
+	if logger == nil && d.levels > 1 && !d.batch && d.rival == 0 {
+		d.findRival(rec, scanned, level)
+	}
 	e := Entry{level, from.raw, message.raw, d.best[loggerRole].raw, d.best[callerRole].raw}
 	switch k8s := d.kubernetesLevel(); {
 	case k8s != 0:
@@ -56,9 +59,24 @@ func (d *detector) entry(rec []byte, scanned *Structure) Entry {
 		e.Level = LevelInfo
 	case bytes.HasPrefix(e.Message, []byte(`"{`)) && message.key == "log":
 		// Docker stores the application's record as a string.
-		e.Level, d.rival, d.unknown = ReadLevel(AppendUnescaped(nil, unquote(e.Message)), nil)
+		e.Level, d.rival, d.unknown, d.rivalRaw = ReadLevel(AppendUnescaped(nil, unquote(e.Message)), nil)
 	}
 	return e
+}
+
+// findRival sets d.rival to the highest level that another field of rec states, if one differs from level.
+func (d *detector) findRival(rec []byte, scanned *Structure, level Level) {
+	// A Python name settles the meaning of a number.
+	if n := d.number; n.raw != nil && d.named != 0 && d.named != pythonScale.level(d.n) && d.numbered != level {
+		d.rival, d.rivalRaw = d.numbered, n.raw
+	}
+	for l := LevelFatal; l > d.rival; l-- {
+		if l != level && d.names&(1<<l) != 0 {
+			again := detector{rival: l}
+			again.read(rec, scanned)
+			d.rival, d.rivalRaw = l, again.rivalRaw
+		}
+	}
 }
 
 // level chooses between the best name and the best number, and sets d.rival. logger may be nil.
@@ -91,20 +109,21 @@ func (d *detector) level(logger *signature) (Level, candidate) {
 	case d.n >= 10 && (&d.number.scale[0] == &defaultScale[0] || general):
 		d.rival = python
 	}
-	if level != 0 && (name.losesTo(d.number.knownField) && !namedByPython || d.batch && level > d.named) {
+	if d.numbered = level; level != 0 && (name.losesTo(d.number.knownField) && !namedByPython || d.batch && level > d.named) {
 		return level, d.number
 	}
 	return d.named, name
 }
 
-// ReadLevel is [LevelOf] with the reasons to doubt the result. If rival is not 0, the level is a
-// number that has that other meaning in Python, and nothing in rec settles which is meant.
+// ReadLevel is [LevelOf] with the reasons to doubt the result. If rival is not 0, nothing in rec
+// settles whether that is meant instead. It is the level of another field, whose value is other,
+// or if other is nil, the meaning of a number in Python.
 // raw is the value that was read, or else the first one in a level field, or nil.
 // scanned is the structure of rec, or nil.
-func ReadLevel(rec []byte, scanned *Structure) (level, rival Level, raw []byte) {
+func ReadLevel(rec []byte, scanned *Structure) (level, rival Level, raw, other []byte) {
 	var d detector
 	if !d.read(rec, scanned) {
-		return 0, 0, nil
+		return 0, 0, nil, nil
 	}
 	e := d.entry(rec, scanned)
 	if e.RawLevel == nil {
@@ -113,7 +132,7 @@ func ReadLevel(rec []byte, scanned *Structure) (level, rival Level, raw []byte) 
 	if d.rival == e.Level {
 		d.rival = 0
 	}
-	return e.Level, d.rival, e.RawLevel
+	return e.Level, d.rival, e.RawLevel, d.rivalRaw
 }
 
 // LevelOf returns the level of rec, and whether it has one. A batch of
@@ -144,7 +163,10 @@ type detector struct {
 
 	unknown   []byte // the first value of a level field that is no level
 	rival     Level  // see ReadLevel
-	verbosity Level  // what v means in Kubernetes, unless a level field precedes it
+	rivalRaw  []byte
+	names     uint8 // a bit for each level that a field names
+	numbered  Level // the meaning of number
+	verbosity Level // what v means in Kubernetes, unless a level field precedes it
 
 	levels, messages int        // the number of fields with these roles
 	seen, numeric    markSet    // the marked fields, and those that hold a numeric level
@@ -216,8 +238,16 @@ func (d *detector) collect(f *knownField, value []byte) {
 			if d.unknown == nil && len(f.key) > 1 && len(text) > 0 && value[0] != 'n' {
 				d.unknown = value
 			}
-		} else if d.best[levelRole].losesTo(f) || d.batch && l > d.named {
-			d.best[levelRole], d.named = candidate{f, value}, l
+		} else {
+			if d.best[levelRole].losesTo(f) || d.batch && l > d.named {
+				d.best[levelRole], d.named = candidate{f, value}, l
+			}
+			if len(f.key) > 1 {
+				d.names |= 1 << l
+			}
+			if l == d.rival {
+				d.rivalRaw = value // for findRival
+			}
 		}
 	case f.role == pythonRole:
 		d.python = true

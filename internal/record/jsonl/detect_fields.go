@@ -104,11 +104,12 @@ type fieldRow struct {
 
 // knownField is a node in a tree of field names.
 type knownField struct {
-	key   string
-	role  role
-	mark  mark // 0 unless a signature has the field
-	rank  int  // the position in the table
-	scale scale
+	key       string
+	role      role
+	mark      mark // 0 unless a signature has the field
+	rank      int  // the position in the table
+	scale     scale
+	secondary bool // the time at which something was received, which may differ from that of the event
 	// Every key of every record is looked up, and a map is too slow for that.
 	children *[256]*knownField // a hash table
 	next     *knownField       // in the same bucket
@@ -126,6 +127,7 @@ func lazyFieldTree(rows []fieldRow) func() *knownField {
 				}
 				for _, f := range []*knownField{nested, root.add(row.under + name)} {
 					f.role, f.rank, f.scale = row.role, rank, row.scale
+					f.secondary = strings.Contains(name, "eceive") || strings.Contains(name, "bserved")
 					f.mark = mark(max(0, slices.Index(markedKeys, row.under+name)))
 				}
 				rank++

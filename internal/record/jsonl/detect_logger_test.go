@@ -92,7 +92,7 @@ func TestLevelsOfRealLoggers(t *testing.T) {
 			name, _, _ = strings.Cut(name, `"`)
 			want, err := ParseLevel(name)
 			require.NoError(t, err)
-			switch level, rival, raw := ReadLevel(rec, nil); {
+			switch level, rival, raw, _ := ReadLevel(rec, nil); {
 			case rival != 0:
 				require.Contains(t, path, "py-level-number")
 				require.Equal(t, want, rival)
@@ -118,17 +118,26 @@ func TestReadLevel(t *testing.T) {
 		`"severity":30,"pid":1,"hostname":"h"`:                           `info none 30`,
 		`"level":40,"levelname":"ERROR","message":"m","timestamp":1`:     `error none "ERROR"`,
 		`"asctime":"x","levelname":"Level 25","message":"","levelno":25`: `info none 25`,
-		`"level":75`:                                           `none none 75`,
-		`"level":"AUDIT","@t":"x"`:                             `none none "AUDIT"`,
-		`"level":null,"s":"x"`:                                 `none none `,
-		`"@t":"x","@mt":"m","Level":"Fatal"`:                   `info none `,
-		`"ts":1,"caller":"c","msg":"m","v":0,"err":"e"`:        `info none `,
-		`"ts":1,"caller":"c","msg":"m","err":"e"`:              `error none `,
-		`"ts":1,"caller":"c","msg":"m"`:                        `none none `,
-		`"ts":1,"level":"warn","caller":"c","msg":"m","v":0`:   `warn none "warn"`,
-		`"ts":1,"caller":"c","msg":"m","level":"warn","err":1`: `warn none "warn"`,
+		`"time":1,"severity":"ERROR","message":"m","level":"info"`:       `info error "info"`,
+		`"LogLevel":"Error","Message":"m","level":"info"`:                `info error "info"`,
+		`"severity":500,"message":"m","level":"info"`:                    `info error "info"`,
+		`"severity":"INFO","message":"m","level":"info","s":"F"`:         `info none "info"`,
+		`"time":1,"level":"info","msg":"m","severity":"ERROR"`:           `info none "info"`,
+		`"level":"WARN+4"`:                                               `error none "WARN+4"`,
+		`"level":"ERROR-4"`:                                              `warn none "ERROR-4"`,
+		`"level":"INFO-1"`:                                               `debug none "INFO-1"`,
+		`"level":"ERROR+400"`:                                            `error none "ERROR+400"`,
+		`"level":75`:                                                     `none none 75`,
+		`"level":"AUDIT","@t":"x"`:                                       `none none "AUDIT"`,
+		`"level":null,"s":"x"`:                                           `none none `,
+		`"@t":"x","@mt":"m","Level":"Fatal"`:                             `info none `,
+		`"ts":1,"caller":"c","msg":"m","v":0,"err":"e"`:                  `info none `,
+		`"ts":1,"caller":"c","msg":"m","err":"e"`:                        `error none `,
+		`"ts":1,"caller":"c","msg":"m"`:                                  `none none `,
+		`"ts":1,"level":"warn","caller":"c","msg":"m","v":0`:             `warn none "warn"`,
+		`"ts":1,"caller":"c","msg":"m","level":"warn","err":1`:           `warn none "warn"`,
 	} {
-		level, rival, raw := ReadLevel(expand(members), nil)
+		level, rival, raw, _ := ReadLevel(expand(members), nil)
 		require.Equal(t, want, fmt.Sprintf("%v %v %s", level, rival, raw), members)
 	}
 }

@@ -30,34 +30,39 @@ func Time(rec []byte, field string) (time.Time, bool) {
 // FindTime is like [Time], but also returns the raw value, which shares memory
 // with rec. The value is nil if rec has no time.
 func FindTime(rec []byte, field string) (time.Time, []byte) {
+	t, raw, _ := findTime(rec, field)
+	return t, raw
+}
+
+// findTime is [FindTime], and also returns a value in another field that could be the time instead.
+func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 	obj, ok := soleValue(SkipBOM(rec))
 	if !ok || obj[len(obj)-1] != '}' {
-		return time.Time{}, nil
+		return time.Time{}, nil, nil
 	}
 	if !DetectsTime(field) {
 		if t, raw, kind := namedTime(obj, field); kind != notTime {
-			return t, raw
+			return t, raw, nil
 		}
-		return time.Time{}, nil
+		return time.Time{}, nil, nil
 	}
 	d := timeDetector{record: obj, layout: strings.TrimPrefix(field, layoutMark)}
 	switch {
 	case !d.walk(obj, timeFields()):
-	case (d.contested || d.unreadable != nil) && d.known.raw != nil && d.settle():
-		return d.known.time, d.known.raw
-	case d.known.raw != nil && d.known.role == timeRole:
-		return refineTime(obj, &d.known)
+	case (d.contested || d.unreadable != nil) && d.known.raw != nil && d.settle(), d.known.raw != nil && d.known.role == timeRole:
+		t, raw = refineTime(obj, &d.known)
+		return t, raw, d.rival
 	case d.unreadable != nil && (d.number.raw == nil || len(d.unreadable) > len(`"15:04:05.000"`)):
 		// The record has a timestamp, so a substitute would be silently wrong. A
 		// value too short to include a date is no better than a number.
 	case d.known.raw != nil && (d.guesses != 1 || !strings.EqualFold(d.known.key, "date")): // a date may lack the time of day
-		return d.known.time, d.known.raw
+		return d.known.time, d.known.raw, nil
 	case d.guesses == 1:
-		return d.guess.time, d.guess.raw
+		return d.guess.time, d.guess.raw, nil
 	default:
-		return d.number.time, d.number.raw
+		return d.number.time, d.number.raw, nil
 	}
-	return time.Time{}, nil
+	return time.Time{}, nil, nil
 }
 
 // refineTime handles the time fields whose meaning depends on another member of obj.
@@ -146,6 +151,7 @@ type timeDetector struct {
 	read                 int // at most the bytes of record so far
 	guesses              int
 	unreadable           []byte // a value in a logger's time field that has a time of day but cannot be parsed
+	rival                []byte // see findTime
 	contested            bool   // a field other than known may be the logger's own
 	done                 bool   // no later field can win
 }
@@ -198,7 +204,7 @@ func (d *timeDetector) unrivaled(f *knownField) bool {
 	rest := d.record[d.read:]
 	switch {
 	case d.visited > 2 || f.key == "@timestamp":
-	case d.visited == 1 && bytes.HasPrefix(rest, []byte(`,"level"`)), bytes.HasPrefix(rest, []byte(`,"pid"`)):
+	case d.visited == 1 && f.key != "timestamp" && bytes.HasPrefix(rest, []byte(`,"level"`)), d.visited == 2 && bytes.HasPrefix(rest, []byte(`,"pid"`)):
 		return true
 	case d.visited == 1 && f.rank == 0:
 		// Only structlog can start with an attribute. Its last key is known, and has a short value.
@@ -209,7 +215,7 @@ func (d *timeDetector) unrivaled(f *knownField) bool {
 		if !bytes.HasSuffix(rest[:i], []byte(`"timestamp"`)) && !bytes.HasSuffix(rest[:i], []byte(`"level"`)) {
 			return true
 		}
-	case d.visited == 2:
+	case d.visited == 2 && (f.rank == 0 || bytes.HasPrefix(d.record, []byte(`{"level"`))):
 		for range 3 { // zap: logger and caller may precede msg
 			if bytes.HasPrefix(rest, []byte(`,"msg"`)) {
 				return true

@@ -113,6 +113,9 @@ func ExplainNoTime(sample []byte, field string) string {
 			cause += fmt.Sprintf(" with the layout %q", layout)
 		}
 		advice = "see 'jlq help time', and name another field with --time-field FIELD or give the format with --time-layout LAYOUT"
+		if regexp.MustCompile(`^\[?\d\d?:\d\d[\d:.,]* ?[A-Za-z]*([+-][\d:]+)?\]?$`).MatchString(text) {
+			cause, advice = cause+": a time of day needs a date", "use --time-field FIELD to name a field that has both"
+		}
 		fields := candidates
 		candidates = nil
 		if _, kind := fieldTime(nil, badValue, layout, someZone); kind != notTime {
@@ -161,6 +164,21 @@ func layoutsFor(raw []byte) (layouts []string) {
 		}
 	}
 	return layouts
+}
+
+// DigitsLayout returns the layout in which a raw number spells a date from 1990 to 2099, or "".
+func DigitsLayout(raw []byte) string {
+	const full = "%Y%m%d%H%M%S%f"
+	if n := digits(unquote(raw), 0); n >= len("20060102") {
+		layout := full[:min(n-2, len(full))]
+		if n > len("20060102150405") {
+			layout = full
+		}
+		if t, ok := parseLayout(raw, layout, time.UTC); len(layout)%2 == 0 && ok && Plausible(t) {
+			return layout
+		}
+	}
+	return ""
 }
 
 // namesTime reports whether a large number in the named field is more likely a time than an ID.

@@ -3,6 +3,8 @@ package jsonl
 import (
 	"bytes"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -59,8 +61,8 @@ func ParseLevel(name string) (Level, error) {
 	return 0, fmt.Errorf("%q is not a level; use trace, debug, info, notice, warn, error or fatal", name)
 }
 
-// NamedLevel returns the level that a raw JSON string names, or 0. It ignores what follows
-// the letters, as in slog's INFO+2, PostgreSQL's DEBUG1 and MongoDB's D2.
+// NamedLevel returns the level that a raw JSON string names, or 0. It applies slog's offsets, as
+// in WARN+4, and ignores other text after the letters, as in PostgreSQL's DEBUG1 and MongoDB's D2.
 func NamedLevel(raw []byte) Level {
 	text := unquote(raw)
 	if len(text) == len(raw) {
@@ -87,6 +89,12 @@ func NamedLevel(raw []byte) Level {
 	}
 	if string(text) == "Verbose" {
 		return LevelTrace // in Serilog; winston's "verbose" is not below debug
+	}
+	if n+1 < len(text) && (text[n] == '+' || text[n] == '-') {
+		steps := slices.Index([]string{"DEBUG", "INFO", "WARN", "ERROR"}, string(text[:n])) // each is 4 above the last
+		if offset, err := strconv.ParseInt(string(text[n:]), 10, 16); err == nil && steps >= 0 {
+			return [...]Level{LevelDebug, LevelInfo, LevelWarn, LevelError}[min(max(4*steps+int(offset), 0)/4, 3)]
+		}
 	}
 	return levelByName[string(word[:n])]
 }

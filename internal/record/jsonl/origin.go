@@ -10,11 +10,18 @@ type Origin struct {
 
 // TimeOf is like [Time], but gives the origin's time to a record that has none. o may be nil.
 func (o *Origin) TimeOf(rec []byte, field string) (time.Time, bool) {
-	t, ok := Time(rec, field)
-	if o.Replaces(t, ok, field) {
-		return o.Time, true
-	}
+	t, ok, _ := o.ReadTime(rec, field)
 	return t, ok
+}
+
+// ReadTime is [Origin.TimeOf], and also reports whether another field that could hold the time
+// disagrees with it. See [ExplainRival].
+func (o *Origin) ReadTime(rec []byte, field string) (t time.Time, ok, rivaled bool) {
+	t, raw, rival := findTime(rec, field)
+	if o.Replaces(t, raw != nil, field) {
+		return o.Time, true, false
+	}
+	return t, raw != nil, rival != nil
 }
 
 // Replaces reports whether the origin's time serves a record for which [Time] returned t and
@@ -28,12 +35,12 @@ func (o *Origin) Replaces(t time.Time, ok bool, field string) bool {
 // safe for concurrent use.
 type Origins func(position int64) (*Origin, error)
 
-// TimeOf is like [Origin.TimeOf] for the record at position. find may be nil.
-func (find Origins) TimeOf(rec []byte, field string, position int64) (t time.Time, ok bool, err error) {
+// ReadTime is like [Origin.ReadTime] for the record at position. find may be nil.
+func (find Origins) ReadTime(rec []byte, field string, position int64) (t time.Time, ok, rivaled bool, err error) {
 	var o *Origin
 	if find != nil {
 		o, err = find(position)
 	}
-	t, ok = o.TimeOf(rec, field)
-	return t, ok, err
+	t, ok, rivaled = o.ReadTime(rec, field)
+	return t, ok, rivaled, err
 }

@@ -2,59 +2,68 @@ package jsonl
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
-// This file decides which of several times in a record the logger wrote. The others are the
-// application's attributes. Each record is judged alone, so that every way of reading a log agrees.
+// This file handles a record with several times. The order of timeFields decides, unless the keys
+// show which time the logger wrote. Otherwise a time that disagrees is a rival, which is reported.
+// Each record is judged alone, so that every way of reading a log agrees.
 
-// timeCompanions lists the time fields that are a logger's own only beside one of its other keys.
-var timeCompanions = map[string][]string{
-	"@t": {"@mt", "@m", "@i"}, "Timestamp": {"MessageTemplate", "LogLevel"}, // Serilog, .NET
-	"T": {"M"}, "t": {"s", "lvl"}, // zap, MongoDB, log15
-	"asctime": {"levelname", "levelno"}, "created": {"levelname", "levelno"}, // Python
-	"instant": {"loggerName"}, "timeMillis": {"loggerName"}, // Log4j
-	"EventTime": {"EventReceivedTime", "SourceModuleName"}, // NXLog
-}
+// timeTolerance is how far two times of one event may differ, such as when it happened and arrived.
+const timeTolerance = time.Minute
 
-// timeSignatures has the adjacent keys around the time of each logger that writes attributes
-// before it. first is the key that starts its records, if that is fixed.
+// timeSignatures has runs of adjacent keys that identify a logger's time, beyond the rule in ownTime.
+// first and last are the keys that start and end its records, if those are fixed.
 var timeSignatures = []struct {
-	first string
-	keys  []string
-	time  int // an index in keys
+	first, last string
+	keys        []string
+	time        int // an index in keys
 }{
-	{"level", []string{"time", "message"}, 0}, // zerolog
-	{"level", []string{"time", "caller", "message"}, 0},
-	{"name", []string{"msg", "time", "v"}, 1}, // bunyan
-	{"name", []string{"msg", "time", "src"}, 1},
-	{"name", []string{"created", "msecs"}, 0},        // Python's LogRecord
-	{"", []string{"event", "level", "timestamp"}, 2}, // structlog
-	{"", []string{"event", "timestamp", "level"}, 1},
-	{"", []string{"event", "logger", "level", "timestamp"}, 3},
-	{"", []string{"event", "level", "logger", "timestamp"}, 3},
+	{"level", "", []string{"time", "message"}, 0}, // zerolog
+	{"level", "", []string{"time", "caller", "message"}, 0},
+	{"level", "", []string{"level", "time", "pid"}, 1}, // pino
+	{"level", "msg", []string{"level", "time"}, 1},
+	{"name", "", []string{"msg", "time", "v"}, 1}, // bunyan
+	{"name", "", []string{"msg", "time", "src"}, 1},
+	{"name", "", []string{"created", "msecs"}, 0}, // Python
+	{"asctime", "", []string{"asctime", "levelname"}, 0},
+	{"created", "", []string{"created", "levelno"}, 0},
+	{"created", "", []string{"created", "levelname"}, 0},
+	{"", "timestamp", []string{"event", "level", "timestamp"}, 2}, // structlog
+	{"ts", "", []string{"ts", "caller", "msg"}, 0},                // Kubernetes
+	{"@t", "", []string{"@t", "@mt"}, 0},                          // Serilog
+	{"@t", "", []string{"@t", "@m"}, 0},
+	{"", "", []string{"@message", "@timestamp"}, 1},                      // hclog
+	{"@timestamp", "", []string{"@timestamp", "@version", "message"}, 0}, // logback
+	{"", "", []string{"@timestamp", "log.level"}, 0},                     // ECS
+	{"log.level", "", []string{"log.level", "@timestamp"}, 1},
 }
 
-// mayBeOwn reports whether ownTime can prefer f to a field that is listed before it.
+// mayBeOwn reports whether f can hold the time at which a logger wrote a record.
 func (f *knownField) mayBeOwn() bool {
-	return f.rank < len(standardTimes) || timeCompanions[f.key] != nil
+	return f.role == timeRole && !f.secondary || f.key == "created"
 }
 
-// timeMember is a member of a record, as ownTime sees it.
+// timeMember is a member of a record, as settle sees it.
 type timeMember struct {
 	key           []byte
 	timeCandidate // raw is nil unless the member states a date in a field that may be the logger's own
 	readable      bool
 }
 
-// settle sets d.known to the logger's own time, or to none if that is unreadable or cannot be told
-// from an attribute. It returns false if the order of the table is to decide instead.
+func (m timeMember) is(key string) bool { return string(m.key) == key }
+
+// settle sets d.known to the logger's own time and returns true, if the record shows which that
+// is. Otherwise it sets d.rival to a time that disagrees with d.known, if there is one.
 func (d *timeDetector) settle() bool {
 	members := make([]timeMember, 0, 16)
 	Members(d.record, func(key, value []byte) {
 		m := timeMember{key: key}
-		if f := timeFields().child(key); f != nil && f.mayBeOwn() {
+		// Outside Python, created is the time of the record's subject.
+		if f := timeFields().child(key); f != nil && f.mayBeOwn() && (f.role == timeRole || bytes.Contains(d.record, []byte(`"leveln`))) {
 			t, kind := fieldTime(key, value, d.layout, time.UTC)
 			if m.readable = kind == timestamp; m.readable || kind == notTime && resemblesTime(value) {
 				m.timeCandidate = timeCandidate{candidate{f, value}, t}
@@ -64,31 +73,32 @@ func (d *timeDetector) settle() bool {
 			members = append(members, m)
 		}
 	})
-	own, ambiguous := ownTime(members)
-	other := d.known
-	switch {
-	case ambiguous:
-		d.known = timeCandidate{}
-	case own == nil:
-		return false
-	case bytes.Equal(own.raw, other.raw):
-		d.known.time, d.known.raw = refineTime(d.record, &other)
-	case !own.readable:
-		// A log shipper adds @timestamp, and some programs write one instant in two spellings.
-		if other.key == "@timestamp" || bytes.Contains(own.raw, other.time.AppendFormat(nil, "04:05")) {
-			return false
+	if own := ownTime(d.record, members); own != nil && own.readable {
+		if !d.sameInstant(own, d.known.time, d.known.raw, time.Second) {
+			d.known = own.timeCandidate
 		}
-		d.known = timeCandidate{}
-	default:
-		// Of a local time and the same instant with a zone, only the second is right.
-		apart := own.time.Truncate(time.Second).Sub(other.time.Truncate(time.Second)).Abs()
-		if apart == 0 || apart < 15*time.Hour && apart%(15*time.Minute) == 0 && !d.hasZone(own.raw) && d.hasZone(other.raw) {
-			return false
-		}
-		d.known = own.timeCandidate
-		d.known.time, d.known.raw = refineTime(d.record, &d.known)
+		return true
 	}
-	return true
+	t, raw := refineTime(d.record, &d.known)
+	for i := range members {
+		// No flag could choose between duplicates.
+		if m := &members[i]; m.raw != nil && m.knownField != d.known.knownField && !d.sameInstant(m, t, raw, timeTolerance) {
+			d.rival = m.raw
+			break
+		}
+	}
+	return false
+}
+
+// sameInstant reports whether m is another spelling of t, which was read from raw.
+func (d *timeDetector) sameInstant(m *timeMember, t time.Time, raw []byte, tolerance time.Duration) bool {
+	if !m.readable { // a log shipper adds @timestamp to a time that it has parsed
+		return d.known.key == "@timestamp" || bytes.Contains(m.raw, t.AppendFormat(nil, "04:05"))
+	}
+	apart := m.time.Truncate(time.Second).Sub(t.Truncate(time.Second)).Abs()
+	// Of a local time and the same instant with a zone, only the second is right.
+	return apart < tolerance ||
+		apart < 15*time.Hour && (apart-apart.Round(15*time.Minute)).Abs() < tolerance && !d.hasZone(m.raw) && d.hasZone(raw)
 }
 
 var someZone = time.FixedZone("", 3600)
@@ -100,70 +110,56 @@ func (d *timeDetector) hasZone(raw []byte) bool {
 	return here.Equal(there)
 }
 
-// ownTime returns the member that holds the logger's time, or nil if nothing shows which does.
-// Loggers place their time in one of three ways: after the attributes and between fixed keys,
-// among sorted keys and under a name that goes with the message's, or before the message.
-func ownTime(members []timeMember) (own *timeMember, ambiguous bool) {
-	is := func(m timeMember, key string) bool { return string(m.key) == key }
-	has := func(key string) bool {
-		return slices.ContainsFunc(members, func(m timeMember) bool { return is(m, key) })
-	}
+// ownTime returns the member of rec that holds the logger's time, or nil if nothing shows which does.
+func ownTime(rec []byte, members []timeMember) *timeMember {
 	for _, s := range timeSignatures {
-		for i := 0; i+len(s.keys) <= len(members) && (s.first == "" || is(members[0], s.first)); i++ {
-			if m := &members[i+s.time]; m.raw != nil && slices.EqualFunc(members[i:i+len(s.keys)], s.keys, is) {
-				return m, false
+		if s.first != "" && !members[0].is(s.first) || s.last != "" && !members[len(members)-1].is(s.last) {
+			continue
+		}
+		for i := 0; i+len(s.keys) <= len(members); i++ {
+			if m := &members[i+s.time]; m.raw != nil && slices.EqualFunc(members[i:i+len(s.keys)], s.keys, timeMember.is) {
+				return m
 			}
 		}
 	}
-
-	var first, second *timeMember // of the times that precede the message
-	var named [len(standardTimes)]*timeMember
-	message, header := false, false // header: a logger's record, even if it has no message
-	for i := range members {
-		m := &members[i]
-		switch {
-		case m.raw == nil:
-			f := entryFields().child(m.key)
-			message = message || f != nil && f.role == messageRole
-			header = header || i > 0 && first == &members[i-1] && (i == 1 && is(*m, "level") || is(*m, "pid"))
-			continue
-		case m.rank < len(standardTimes):
-			named[m.rank] = m
-		case !slices.ContainsFunc(timeCompanions[string(m.key)], has):
-			continue
-		}
-		if first == nil && !message {
-			first = m
-		} else if second == nil && !message {
-			second = m
+	// Many loggers start with the time and the level, and write the attributes after the message.
+	// Sorted keys can look like that by accident, and a log shipper puts @timestamp first.
+	if len(members) < 3 || members[0].is("@timestamp") ||
+		slices.IsSortedFunc(members, func(a, b timeMember) int { return bytes.Compare(a.key, b.key) }) {
+		return nil
+	}
+	own, level := &members[0], &members[1]
+	if own.raw == nil {
+		own, level = level, own
+	}
+	if f := entryFields().child(level.key); own.raw == nil || f == nil || f.role != levelRole {
+		return nil
+	}
+	var d detector
+	d.read(rec, nil)
+	for _, m := range members[2:] {
+		if message := d.best[messageRole]; m.raw != nil || message.raw == nil {
+			break
+		} else if m.is(message.key) {
+			return own
 		}
 	}
-	ts, plain, stamp, at := named[0], named[1], named[2], named[3]
-	sorted := slices.IsSortedFunc(members, func(a, b timeMember) int { return bytes.Compare(a.key, b.key) })
-	switch {
-	case !message && !header:
-		return nil, false
-	case first != nil && first != at:
-		return first, false
-	case at != nil && has("@message"): // hclog
-		return at, false
-	case stamp != nil && (has("levelname") || sorted && (has("event") || has("message") && stamp.isDate())): // Python, winston
-		return stamp, false
-	case sorted && has("msg") && ts != nil && plain != nil:
-		// logrus writes time in whole seconds. go-kit writes ts in nanoseconds, and usually a caller.
-		logrus := plain.isDate() && plain.time.Nanosecond() == 0
-		switch goKit := ts.isDate() && (ts.time.Nanosecond()%1e6 != 0 || has("caller")); {
-		case !goKit && plain.isDate():
-			return plain, false
-		case logrus && !has("caller"):
-			return nil, ts.time.Sub(plain.time).Abs() > time.Second
-		}
-		return ts, false
-	case sorted && has("msg"), first == &members[0] && second != nil: // a log shipper puts @timestamp first
-		return second, false
-	}
-	return first, false
+	return nil
 }
 
-// isDate reports whether the time is spelled out, as opposed to a Unix time.
-func (m *timeMember) isDate() bool { return bytes.IndexByte(m.raw, ':') >= 0 }
+// ExplainRival names the field that [Time] uses in rec and the one that disagrees with it, and
+// ends in the flags that choose one. The text is safe to print on a terminal.
+func ExplainRival(rec []byte, field string) string {
+	_, raw, rival := findTime(rec, field)
+	_, layout := CutLayout(field)
+	var values, flags [2]string
+	Members(bytes.TrimSpace(SkipBOM(rec)), func(key, value []byte) {
+		for i, wanted := range [...][]byte{raw, rival} {
+			if f := timeFields().child(key); f != nil && flags[i] == "" && bytes.Contains(value, wanted) {
+				values[i] = fmt.Sprintf("%s (%+.40q)", f.key, unquote(wanted))
+				flags[i] = TimeFlags(f.key + layoutMark + layout)
+			}
+		}
+	})
+	return fmt.Sprintf("%s was used, not %s; choose with %s", values[0], values[1], strings.Join(flags[:], " or "))
+}

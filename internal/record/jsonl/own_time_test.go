@@ -10,10 +10,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
-// Each logger's time wins over an attribute, which is placed where that logger would place it.
+// An attribute, placed where each logger would place it, never replaces its time silently.
 func TestOwnTimeBeatsAttributes(t *testing.T) {
 	const nanos = `"2026-03-02T08:00:00.000000123Z"`
 	loggers := map[string]string{ // $A is the attribute; without it, the keys are sorted
@@ -57,8 +58,12 @@ func TestOwnTimeBeatsAttributes(t *testing.T) {
 					continue // the others keep their keys in a map
 				}
 				for _, rec := range []string{rec, strings.NewReplacer(`,"`, `, "`, `":`, `": `).Replace(rec)} {
-					got, _ := Time(expand(rec), "")
-					require.Equal(t, eventTime.Unix(), got.Unix(), "%s: %s", logger, rec)
+					got, raw, rival := findTime(expand(rec), "")
+					require.NotNil(t, raw, "%s: %s", logger, rec)
+					if rival == nil || slices.Contains([]string{"slog", "zap", "pino", "bunyan", "zerolog", "structlog", "Serilog"}, logger) {
+						assert.Equal(t, eventTime.Unix(), got.Unix(), "%s: %s", logger, rec)
+						assert.Nil(t, rival, "%s: %s", logger, rec)
+					}
 				}
 			}
 		}
@@ -79,11 +84,47 @@ func TestOwnTimeLimits(t *testing.T) {
 	}
 }
 
+// Without strong evidence, the order of the fields decides, and a time that disagrees is a rival.
+func TestRivalTimes(t *testing.T) {
+	for members, want := range map[string]string{ // the field that is used, and the rival
+		`"event":"x","level":"error","msg":"m","time":$T,"timestamp":1577836800`:                    "time timestamp",
+		`"caller":"a:1","event":"x","level":"error","msg":"m","timestamp":1577836800,"ts":$T`:       "ts timestamp",
+		`"level":"error","message":"m","time":$T,"timestamp":$OTHER`:                                "time timestamp",
+		`"level":"error","timestamp":$OTHER,"time":$T,"trace_id":"a","message":"m"`:                 "time timestamp",
+		`"timestamp":$OTHER,"event":"m","level":"error","ts":$T`:                                    "ts timestamp",
+		`"level":"ERROR","location":"h:1","message":"m","timestamp":$T,"service":"s","time":$OTHER`: "time timestamp",
+		`"time":$OTHER,"event":"m","request_id":"a","level":"error","timestamp":$T`:                 "time timestamp",
+		`"message":"m","asctime":$T,"levelname":"ERROR","timestamp":1577836800`:                     "timestamp asctime",
+		`"lvl":"eror","msg":"m","t":$T,"timestamp":1577836800`:                                      "timestamp t",
+		`"level":"info","msg":"m","time":$T,"ts":"2020-01-01T00:00:00.123456789Z"`:                  "ts time",
+		`"time":"03/02/2026 08:10:20","level":"info","msg":"m","ts":$S`:                             "ts time",
+		`"message":"m","time":"2026-03-02 09:00:00","timestamp":$T`:                                 "time timestamp",
+
+		`"message":"m","time":$T,"timestamp":"2026-03-02T08:00:07Z"`: "",
+		`"message":"m","time":$T,"timestamp":"2026-03-02 09:00:00"`:  "",
+		`"receiveTimestamp":$OTHER,"timestamp":$T`:                   "",
+		`"created":$OTHER,"message":"m","time":$T`:                   "",
+	} {
+		_, ok, rivaled := (*Origin)(nil).ReadTime(expand(members), "")
+		require.True(t, ok, members)
+		require.Equal(t, want != "", rivaled, members)
+		if used, rival, _ := strings.Cut(want, " "); rivaled {
+			require.Regexp(t, fmt.Sprintf(`^%s \(.* not %s \(.* --time-field %[1]s or --time-field %[2]s$`, used, rival), ExplainRival(expand(members), ""))
+		}
+	}
+}
+
+func TestDigitsLayout(t *testing.T) {
+	for raw, want := range map[string]string{
+		`20260302`: "%Y%m%d", `202603020800`: "%Y%m%d%H%M", `"20260302080000123"`: "%Y%m%d%H%M%S%f",
+		`12.5`: "", `20261302`: "", `202603020`: "", `12345678`: "",
+	} {
+		require.Equal(t, want, DigitsLayout([]byte(raw)), raw)
+	}
+}
+
 func TestHasUnusedTime(t *testing.T) {
 	for members, want := range map[string]bool{
-		`"level":"info","msg":"m","time":$T,"ts":"2020-01-01T00:00:00.123456789Z"`: true, // logrus or go-kit
-		`"time":"03/02/2026 08:10:20","level":"info","msg":"m","ts":$S`:            true,
-
 		`"time":"03/02/2026"`: true, `"date":"3/2/26"`: true, `"start_time":"Mar  2 08:00:00"`: true, `"time":"08:00:00"`: true,
 		`"start_time":$T,"end_time":$T`: true, `"at":$T`: true, `"seen_at":$S`: true,
 		`"datetime":{"date":"2026-03-02 08:00","timezone":"CST"}`: true,

@@ -95,11 +95,16 @@ func parseDotNet(text []byte) (time.Time, bool) {
 
 // unixKind classifies a time that was written as a number.
 func unixKind(t time.Time) timeKind {
-	const year1990, year2100 = 631152000, 4102444800
-	if s := t.Unix(); s < year1990 || s >= year2100 {
+	if !Plausible(t) {
 		return anyNumber
 	}
 	return timestamp
+}
+
+// Plausible reports whether t is in the years 1990 to 2099, in which a number counts as a timestamp.
+func Plausible(t time.Time) bool {
+	const year1990, year2100 = 631152000, 4102444800
+	return t.Unix() >= year1990 && t.Unix() < year2100
 }
 
 // objectTime parses a time that is written as an object.

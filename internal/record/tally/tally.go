@@ -84,6 +84,8 @@ type Findings struct {
 	Expanded  bool     // elements are counted instead of records
 	Whole     bool     // some record is counted as a whole; with Expanded, it has a key with brackets
 	Nested    bool     // Distinct lies deeper than what is counted
+	Rivaled   uint64   // records whose times disagree
+	Rival     []byte   // the first of them
 	Samples   [][]byte // the first records that lack a field or a time
 	sampled   int      // bytes in Samples
 	seenField []bool
@@ -200,7 +202,12 @@ func (t *Table) add(record []byte, checked bool) error {
 
 	t.key = append(t.key[:0], untimed)
 	if t.clock.Every > 0 {
-		if at, ok := t.fields.Origin.TimeOf(record, t.opts.TimeField); ok {
+		if at, ok, rivaled := t.fields.Origin.ReadTime(record, t.opts.TimeField); ok {
+			if rivaled {
+				if t.Rivaled++; t.Rival == nil {
+					t.Rival = bytes.Clone(record)
+				}
+			}
 			at, t.key[0] = t.clock.Start(at), timed
 			t.key = binary.BigEndian.AppendUint64(t.key, uint64(at.Unix())^1<<63)
 			t.key = binary.BigEndian.AppendUint32(t.key, uint32(at.Nanosecond()))
@@ -328,6 +335,9 @@ func (t *Table) Merge(other *Table) {
 	}
 	t.Records, t.Empty, t.Untimed = t.Records+other.Records, t.Empty+other.Empty, t.Untimed+other.Untimed
 	t.Expanded, t.Whole, t.Nested = t.Expanded || other.Expanded, t.Whole || other.Whole, t.Nested || other.Nested
+	if t.Rivaled += other.Rivaled; t.Rival == nil {
+		t.Rival = other.Rival
+	}
 	t.Ignored.merge(other.Ignored)
 	t.NotArrays.merge(other.NotArrays)
 	for i, seen := range other.seenField {

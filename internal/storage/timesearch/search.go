@@ -21,9 +21,10 @@ const (
 // probe is the keys and the timestamp of one record.
 type probe struct {
 	Span
-	time  time.Time
-	timed bool
-	data  []byte // valid only during the visit
+	time    time.Time
+	timed   bool
+	rivaled bool
+	data    []byte // valid only during the visit
 }
 
 // NoTime returns ErrNoTime with an explanation that is based on the first JSON object.

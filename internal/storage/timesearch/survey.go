@@ -83,8 +83,8 @@ func (s *Search) survey(keep int, save bool) error {
 	}
 
 	s.found = nil
-	at, side, timed, sampled := s.Start, s.Side(time.Time{}), false, false
-	tally := NewTally(side)
+	at, side, timed := s.Start, s.Side(time.Time{}), false
+	tally := NewTally(side, s.Since, s.Until)
 	cross := func(key uint64, to int) {
 		if to == side {
 			return
@@ -98,8 +98,13 @@ func (s *Search) survey(keep int, save bool) error {
 		if p.err != nil {
 			return errUnreadable
 		}
+		if z := p.known; z != nil && !z.Dated && !save {
+			if tally.mixed += z.To - z.From; !p.read {
+				tally.unread += z.To - z.From
+			}
+		}
 		if z := p.known; !p.read {
-			timed, sampled = true, sampled || !z.Dated && !save
+			timed = true
 			cross(z.From, s.Side(z.Min))
 			tally.Reach(side)
 			for kind, g := range z.lines {
@@ -142,7 +147,7 @@ func (s *Search) survey(keep int, save bool) error {
 	if !timed {
 		return s.NoTime()
 	}
-	return s.noteDoubt(tally, sampled)
+	return s.noteDoubt(tally, tally.unread > 0)
 }
 
 // savedZones returns the zones of the last survey that still describe the log.
@@ -236,7 +241,7 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 			z, size = &out.zones[len(out.zones)-1], 0
 		}
 		next, z.To, size = p.To, p.To, size+len(p.data)+1
-		kind, side := KindOf(p.data, s.Field, p.time, p.timed), int8(0)
+		kind, side := KindOf(p.data, s.Field, p.time, p.timed, p.rivaled), int8(0)
 		if z.Dated = z.Dated && kind == Dated; kind != blank {
 			z.lines[kind].add(group{n: 1, key: p.From})
 		}

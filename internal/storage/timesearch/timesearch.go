@@ -175,10 +175,10 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 			if s.File != nil {
 				p.Span = Span{uint64(positions[i]), min(uint64(end), s.End)}
 			}
-			if p.time, p.timed, err = s.Origins.TimeOf(p.data, s.Field, positions[i]); err != nil {
+			if p.time, p.timed, p.rivaled, err = s.Origins.ReadTime(p.data, s.Field, positions[i]); err != nil {
 				return err
 			}
-			if s.untimed = s.untimed || p.time.Unix() < year1990; !visit(p) {
+			if s.untimed = s.untimed || p.rivaled || !jsonl.Plausible(p.time); !visit(p) {
 				return nil
 			}
 		}

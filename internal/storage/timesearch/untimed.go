@@ -3,6 +3,7 @@ package timesearch
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,19 +18,21 @@ type Kind uint8
 
 // The kinds of line. Those after Number have no time, and take that of their predecessor.
 const (
-	Dated  Kind = iota // a timestamp
-	Number             // only a small number, such as a duration, or an unset time
-	Unused             // a time that is unreadable or ambiguous
-	Bare               // an object that states no time
-	Text               // not an object
+	Dated   Kind = iota // a timestamp
+	Rivaled             // a timestamp, with which another that could be the record's disagrees
+	Number              // only an implausible number, such as a duration, or an unset time
+	Unused              // a time that is unreadable or ambiguous
+	Bare                // an object that states no time
+	Text                // not an object
 	blank
 )
 
-const year1990 = 631152000 // in Unix time
-
-// KindOf classifies a line, given the results of [jsonl.Time] for it.
-func KindOf(line []byte, field string, t time.Time, timed bool) Kind {
-	if timed && t.Unix() >= year1990 {
+// KindOf classifies a line, given the results of [jsonl.Origin.ReadTime] for it.
+func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
+	if rivaled {
+		return Rivaled
+	}
+	if timed && jsonl.Plausible(t) {
 		return Dated
 	}
 	if timed {
@@ -74,17 +77,22 @@ type census [blank]group
 type Tally struct {
 	side           int // of the last time
 	all, run, open census
-	inRun          bool // run has the lines since the last time; open has the unsettled runs
+	inRun          bool   // run has the lines since the last time; open has the unsettled runs
+	calendar       bool   // a bound of the query is a plausible date
+	mixed, unread  uint64 // the lines of a search index's zones that are not all Dated, and those not seen
 }
 
-// NewTally returns a tally for a log whose start is on the given side.
-func NewTally(side int) *Tally { return &Tally{side: side} }
+// NewTally returns a tally for a log whose start is on the given side. bounds are the times
+// of the query, and may be zero.
+func NewTally(side int, bounds ...time.Time) *Tally {
+	return &Tally{side: side, calendar: slices.ContainsFunc(bounds, jsonl.Plausible)}
+}
 
 // Add adds the next line, and copies it if it may serve as an example. side is ignored for a
 // line without a time.
 func (t *Tally) Add(kind Kind, side int, line []byte) {
 	g := group{n: 1}
-	if kind == Number && t.all[kind].n == 0 || kind > Number && kind < blank && t.run[kind].n == 0 && t.open[kind].n == 0 {
+	if (kind == Rivaled || kind == Number) && t.all[kind].n == 0 || kind > Number && kind < blank && t.run[kind].n == 0 && t.open[kind].n == 0 {
 		g.line = bytes.Clone(line)
 	}
 	t.add(kind, side, g)
@@ -116,6 +124,7 @@ func (t *Tally) Reach(side int) {
 // Doubt describes the records of a log that have no usable time.
 type Doubt struct {
 	Records, Of uint64 // their number, and that of all nonblank lines that were seen
+	Rivaled     uint64 // the number of records of that kind, which are not among Records
 	Sampled     bool   // only a part of the log was seen
 	Matters     bool   // they could change the answer; Kind and Example then describe one
 	Kind        Kind
@@ -130,16 +139,20 @@ func (t *Tally) Doubt() (d Doubt) {
 	for _, g := range all {
 		d.Of += g.n
 	}
-	timed := all[Dated].n + all[Number].n
-	if all[Dated].n == 0 {
+	d.Rivaled = all[Rivaled].n
+	timed := all[Dated].n + d.Rivaled + all[Number].n
+	if timed == all[Number].n && !t.calendar {
 		all[Number] = group{} // the log counts from its own start
 	}
 	d.Records = d.Of - timed + all[Number].n
-	if all[Bare].n <= timed { // otherwise the few times say nothing about their neighbors
+	// Neighbors settle only stray objects. More are likely to be the records of another program.
+	const handful = 5
+	bare := float64(all[Bare].n) * float64(t.mixed+1) / float64(t.mixed-t.unread+1)
+	if bare <= float64(min(timed, max(handful, (d.Of+t.unread)/100))) {
 		all[Bare] = t.open[Bare]
 	}
 	all[Text] = t.open[Text]
-	for _, kind := range [...]Kind{Unused, Number, Bare, Text} {
+	for _, kind := range [...]Kind{Rivaled, Unused, Number, Bare, Text} {
 		if g := all[kind]; g.n > 0 && timed > 0 {
 			d.Matters, d.Kind, d.Example, d.key = true, kind, g.line, g.key
 			break
@@ -151,12 +164,17 @@ func (t *Tally) Doubt() (d Doubt) {
 // Describe returns a message for the user. If d.Of is 0, it gives no count.
 func (d Doubt) Describe(field string) string {
 	count, effect := "some records", "; each is treated like the record before it"
+	if d.Kind == Rivaled {
+		d.Records = d.Rivaled
+	}
 	if d.Sampled {
 		count = fmt.Sprintf("%d of a sample of %d records", d.Records, d.Of)
 	} else if d.Of > 0 {
 		count = fmt.Sprintf("%d of %d records", d.Records, d.Of)
 	}
-	if d.Kind == Number {
+	if d.Kind == Rivaled {
+		return fmt.Sprintf("times disagree in %s, so the result may be wrong; for example, %s", count, jsonl.ExplainRival(d.Example, field))
+	} else if d.Kind == Number {
 		effect = ""
 	}
 	return fmt.Sprintf("no usable time in %s, so the result may be wrong%s; %s", count, effect, Explain(d.Example, field))
@@ -178,9 +196,13 @@ func Explain(line []byte, field string) string {
 		}, short)
 	}
 	example := quote(bytes.TrimSpace(jsonl.SkipBOM(line)))
-	switch t, raw := jsonl.FindTime(line, field); KindOf(line, field, t, raw != nil) {
+	switch t, raw := jsonl.FindTime(line, field); KindOf(line, field, t, raw != nil, false) {
 	case Number:
-		return fmt.Sprintf("for example, %s has only %s, which is read as %s; use --time-field FIELD to name the timestamp field", example, quote(raw), formatTime(t))
+		advice := "use --time-field FIELD to name the timestamp field"
+		if layout := jsonl.DigitsLayout(raw); layout != "" {
+			advice = "if it spells a date, add --time-layout '" + layout + "'"
+		}
+		return fmt.Sprintf("for example, %s has only %s, which is read as %s; %s", example, quote(raw), formatTime(t), advice)
 	case Text:
 		return "for example, this line is not a JSON object: " + example
 	}
@@ -210,12 +232,12 @@ func (s *Search) sampleDoubt(edges []Span) error {
 		}
 		sortSamples(chosen)
 	}
-	tally, next := NewTally(s.Side(time.Time{})), s.Start
+	tally, next := NewTally(s.Side(time.Time{}), s.Since, s.Until), s.Start
 	for _, c := range chosen {
 		from, err := s.align(max(c.at, next), s.End)
 		if err == nil {
 			err = s.walk(from, s.reach(from, c.records), true, func(p probe) bool {
-				tally.add(KindOf(p.data, s.Field, p.time, p.timed), s.Side(p.time), group{n: 1, key: p.From})
+				tally.add(KindOf(p.data, s.Field, p.time, p.timed, p.rivaled), s.Side(p.time), group{n: 1, key: p.From})
 				next, c.records = p.To, c.records-1
 				return c.records > 0
 			})
