@@ -117,7 +117,7 @@ const (
 	Timed                      // a line has a timestamp
 	Inherits                   // the first line has no timestamp
 	Dated                      // every line has a real timestamp; release 9e84d87 never sets this flag or the next
-	Doubtful                   // the time of a line is unreadable, ambiguous or only a small number
+	Doubtful                   // the time of a line is unreadable, ambiguous or only an implausible number
 )
 
 // Block describes consecutive lines of one records file.

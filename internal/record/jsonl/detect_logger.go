@@ -124,7 +124,7 @@ func (d *detector) logger() (best *signature) {
 // nothing then tells it from the record of a logger without levels.
 func (d *detector) kubernetesLevel() Level {
 	switch {
-	case d.order[markTS] != 1 || !d.inOrder(markTS, markCaller, markMsg):
+	case d.order[markCaller] == 0 || d.order[markTS] != 1 || !d.inOrder(markTS, markCaller, markMsg):
 	case d.inOrder(markMsg, markV) && d.verbosity != 0:
 		return d.verbosity
 	case d.inOrder(markMsg, markErr) && d.levels == 0 && d.order[markV] == 0:

@@ -204,7 +204,7 @@ func (d *timeDetector) unrivaled(f *knownField) bool {
 	rest := d.record[d.read:]
 	switch {
 	case d.visited > 2 || f.key == "@timestamp":
-	case d.visited == 1 && f.key != "timestamp" && bytes.HasPrefix(rest, []byte(`,"level"`)), d.visited == 2 && bytes.HasPrefix(rest, []byte(`,"pid"`)):
+	case d.visited == 1 && f.rank == 0 && bytes.HasPrefix(rest, []byte(`,"level"`)), d.visited == 2 && bytes.HasPrefix(rest, []byte(`,"pid"`)):
 		return true
 	case d.visited == 1 && f.rank == 0:
 		// Only structlog can start with an attribute. Its last key is known, and has a short value.
@@ -215,9 +215,10 @@ func (d *timeDetector) unrivaled(f *knownField) bool {
 		if !bytes.HasSuffix(rest[:i], []byte(`"timestamp"`)) && !bytes.HasSuffix(rest[:i], []byte(`"level"`)) {
 			return true
 		}
-	case d.visited == 2 && (f.rank == 0 || bytes.HasPrefix(d.record, []byte(`{"level"`))):
-		for range 3 { // zap: logger and caller may precede msg
-			if bytes.HasPrefix(rest, []byte(`,"msg"`)) {
+	case d.visited == 1 && bytes.HasPrefix(rest, []byte(`,"level"`)), d.visited == 2 && bytes.HasPrefix(d.record, []byte(`{"level"`)):
+		// The header of ownTime. In zap, logger and caller may precede msg.
+		for i := 0; i < 3 && !bytes.HasPrefix(rest, []byte(`,"t`)); i++ {
+			if bytes.HasPrefix(rest, []byte(`,"msg"`)) || d.visited == 1 && bytes.HasPrefix(rest, []byte(`,"message"`)) {
 				return true
 			}
 			rest = rest[1+bytes.IndexByte(rest[1:], ','):]

@@ -168,17 +168,11 @@ func layoutsFor(raw []byte) (layouts []string) {
 
 // DigitsLayout returns the layout in which a raw number spells a date from 1990 to 2099, or "".
 func DigitsLayout(raw []byte) string {
-	const full = "%Y%m%d%H%M%S%f"
-	if n := digits(unquote(raw), 0); n >= len("20060102") {
-		layout := full[:min(n-2, len(full))]
-		if n > len("20060102150405") {
-			layout = full
-		}
-		if t, ok := parseLayout(raw, layout, time.UTC); len(layout)%2 == 0 && ok && Plausible(t) {
-			return layout
-		}
+	layout := map[int]string{8: "%Y%m%d", 12: "%Y%m%d%H%M", 14: "%Y%m%d%H%M%S", 15: "%Y%m%d%H%M%S%f"}[min(digits(unquote(raw), 0), 15)]
+	if t, ok := parseLayout(raw, layout, time.UTC); !ok || !Plausible(t) {
+		return ""
 	}
-	return ""
+	return layout
 }
 
 // namesTime reports whether a large number in the named field is more likely a time than an ID.

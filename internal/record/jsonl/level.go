@@ -64,6 +64,12 @@ func ParseLevel(name string) (Level, error) {
 // NamedLevel returns the level that a raw JSON string names, or 0. It applies slog's offsets, as
 // in WARN+4, and ignores other text after the letters, as in PostgreSQL's DEBUG1 and MongoDB's D2.
 func NamedLevel(raw []byte) Level {
+	switch string(raw) { // spares most records the map
+	case `"debug"`, `"DEBUG"`:
+		return LevelDebug
+	case `"info"`, `"INFO"`:
+		return LevelInfo
+	}
 	text := unquote(raw)
 	if len(text) == len(raw) {
 		return 0

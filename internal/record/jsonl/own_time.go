@@ -137,10 +137,8 @@ func ownTime(rec []byte, members []timeMember) *timeMember {
 	}
 	var d detector
 	d.read(rec, nil)
-	for _, m := range members[2:] {
-		if message := d.best[messageRole]; m.raw != nil || message.raw == nil {
-			break
-		} else if m.is(message.key) {
+	for i, message := 2, d.best[messageRole]; message.raw != nil && i < len(members) && members[i].raw == nil; i++ {
+		if members[i].is(message.key) {
 			return own
 		}
 	}

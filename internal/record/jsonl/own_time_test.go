@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -61,8 +60,8 @@ func TestOwnTimeBeatsAttributes(t *testing.T) {
 					got, raw, rival := findTime(expand(rec), "")
 					require.NotNil(t, raw, "%s: %s", logger, rec)
 					if rival == nil || slices.Contains([]string{"slog", "zap", "pino", "bunyan", "zerolog", "structlog", "Serilog"}, logger) {
-						assert.Equal(t, eventTime.Unix(), got.Unix(), "%s: %s", logger, rec)
-						assert.Nil(t, rival, "%s: %s", logger, rec)
+						require.Equal(t, eventTime.Unix(), got.Unix(), "%s: %s", logger, rec)
+						require.Nil(t, rival, "%s: %s", logger, rec)
 					}
 				}
 			}
@@ -91,6 +90,8 @@ func TestRivalTimes(t *testing.T) {
 		`"caller":"a:1","event":"x","level":"error","msg":"m","timestamp":1577836800,"ts":$T`:       "ts timestamp",
 		`"level":"error","message":"m","time":$T,"timestamp":$OTHER`:                                "time timestamp",
 		`"level":"error","timestamp":$OTHER,"time":$T,"trace_id":"a","message":"m"`:                 "time timestamp",
+		`"level":"error","timestamp":$OTHER,"time":$T,"msg":"m"`:                                    "time timestamp",
+		`"time":$OTHER,"level":"error","ts":$T,"msg":"m"`:                                           "ts time",
 		`"timestamp":$OTHER,"event":"m","level":"error","ts":$T`:                                    "ts timestamp",
 		`"level":"ERROR","location":"h:1","message":"m","timestamp":$T,"service":"s","time":$OTHER`: "time timestamp",
 		`"time":$OTHER,"event":"m","request_id":"a","level":"error","timestamp":$T`:                 "time timestamp",
