@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/merge"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
 )
 
@@ -156,8 +157,8 @@ func (r *run) sortOldestFirst() {
 		first := true
 		var example []byte
 		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
-			t, ok := r.timeOf(rec)
-			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok), 0, rec.Data); ok && begins[s].Equal(timesearch.Never) {
+			t, ok, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, r.Times.Field)
+			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok, rivaled), 0, rec.Data); ok && begins[s].Equal(timesearch.Never) {
 				begins[s], last, exact[s] = t, t, first
 			} else if ok {
 				trend, last = trend+t.Compare(last), t

@@ -113,6 +113,9 @@ func ExplainNoTime(sample []byte, field string) string {
 			cause += fmt.Sprintf(" with the layout %q", layout)
 		}
 		advice = "see 'jlq help time', and name another field with --time-field FIELD or give the format with --time-layout LAYOUT"
+		if regexp.MustCompile(`^\[?\d\d?:\d\d[\d:.,]* ?[A-Za-z]*([+-][\d:]+)?\]?$`).MatchString(text) {
+			cause, advice = cause+": a time of day needs a date", "use --time-field FIELD to name a field that has both"
+		}
 		fields := candidates
 		candidates = nil
 		if _, kind := fieldTime(nil, badValue, layout, someZone); kind != notTime {
@@ -161,6 +164,15 @@ func layoutsFor(raw []byte) (layouts []string) {
 		}
 	}
 	return layouts
+}
+
+// DigitsLayout returns the layout in which a raw number spells a date from 1990 to 2099, or "".
+func DigitsLayout(raw []byte) string {
+	layout := map[int]string{8: "%Y%m%d", 12: "%Y%m%d%H%M", 14: "%Y%m%d%H%M%S", 15: "%Y%m%d%H%M%S%f"}[min(digits(unquote(raw), 0), 15)]
+	if t, ok := parseLayout(raw, layout, time.UTC); !ok || !Plausible(t) {
+		return ""
+	}
+	return layout
 }
 
 // namesTime reports whether a large number in the named field is more likely a time than an ID.
