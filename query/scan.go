@@ -149,6 +149,9 @@ func (in *input) parallel() iter.Seq[*task] {
 			}
 			t.first = false
 		}
+		if r.sorter != nil {
+			r.sorter.dropOutranked(t)
+		}
 	})
 }
 

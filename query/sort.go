@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -111,7 +109,7 @@ func (s *sorter) sort(rows stream) stream {
 			candidates = r.counted(candidates)
 		}
 
-		var held, spare pile
+		var held pile
 		var number uint64
 		var kept int64 // held.size after it was last cut
 		limit := cmp.Or(r.MaxBytes, 1<<30)
@@ -125,12 +123,10 @@ func (s *sorter) sort(rows stream) stream {
 				if held.size < min(2*kept+sortSlack, limit+limit/8) {
 					return nil
 				}
-				spare.reset()
-				for _, best := range held.sorted()[:s.keep] {
-					spare.add(&best.Record, best.key, best.number)
-				}
-				held, spare, kept = spare, held, spare.size
-				s.bound.Store(new(bytes.Clone(held.ranks[s.keep-1].key)))
+				held = held.best(s.keep)
+				last, _ := held.key(held.ranks[s.keep-1])
+				kept = held.size
+				s.bound.Store(&last)
 			}
 			if held.size > limit {
 				return fmt.Errorf("%s: %w: sorting %d records takes more than %s", r.source.path, ErrMemoryLimit, len(held.ranks), human.Size(limit))
@@ -144,10 +140,11 @@ func (s *sorter) sort(rows stream) stream {
 		s.reportDoubts(samples.records)
 
 		out := row{valid: true}
-		for batch := range slices.Chunk(held.sorted()[:min(uint64(len(held.ranks)), s.keep)], 32) {
-			prefetch(batch)
+		held.sort(r.Workers)
+		for batch := range slices.Chunk(held.ranks[:min(uint64(len(held.ranks)), s.keep)], 32) {
+			held.prefetch(batch)
 			for _, best := range batch {
-				out.Record = best.Record
+				held.get(&out.Record, best)
 				if stop := cmp.Or(emit(&out), context.Cause(r.ctx)); stop != nil {
 					return cmp.Or(ignoreDone(stop), err, stop)
 				}
@@ -157,82 +154,27 @@ func (s *sorter) sort(rows stream) stream {
 	}
 }
 
-// pile holds copies of records, in few allocations.
-type pile struct {
-	ranks []rank
-	size  int64 // the estimated memory, in bytes
-
-	// The latest allocations; ranks keeps the others alive.
-	records []heldRecord
-	text    []byte
-}
-
-// rank has what most comparisons need, so that they follow no pointer.
-type rank struct {
-	head [2]uint64 // the start of the key, and of a short key also the number
-	*heldRecord
-}
-
-type heldRecord struct {
-	key    []byte
-	number uint64 // decides ties
-	Record
-}
-
-func (p *pile) reset() { *p = pile{ranks: p.ranks[:0], records: p.records[:0], text: p.text[:0]} }
-
-func (p *pile) add(rec *Record, key []byte, number uint64) {
-	const overhead = 192 // bytes of a heldRecord and a rank
-	n := len(key) + len(rec.Data)
-	if p.size += int64(n) + overhead; cap(p.text)-len(p.text) < n {
-		if p.text = nil; n < 64<<10 { // a large record would waste much of a shared buffer
-			p.text = make([]byte, 0, min(2*p.size, 1<<20))
+// dropOutranked excludes the matches of a scanned task that keep others in it outrank. The
+// bound does not help if later records rank higher, as in a search for the newest.
+func (s *sorter) dropOutranked(t *task) {
+	if s.keep > 256 || s.keep == 0 || t.matches <= s.keep || s.run.countsResults() {
+		return
+	}
+	keyOf := func(e *entry) []byte { return t.data[e.end-int(e.sortKey) : e.end] }
+	best := make([][]byte, 0, s.keep+1) // ascending
+	for i := len(t.entries) - 1; i >= 0; i-- {
+		e := &t.entries[i]
+		if e.kind != match {
+			continue
 		}
-	}
-	if len(p.records) == cap(p.records) {
-		p.records = make([]heldRecord, 0, min(2*len(p.ranks)+1, 4096))
-	}
-	p.text = append(append(slices.Grow(p.text, n), key...), rec.Data...)
-	text := slices.Clip(p.text[len(p.text)-n:])
-	p.records = append(p.records, heldRecord{text[:len(key)], number, *rec})
-	h := &p.records[len(p.records)-1]
-	h.Data = text[len(key):]
-
-	// No key is a prefix of another, so what follows a key matters only among equal keys.
-	var head [16 + 8]byte
-	binary.BigEndian.PutUint64(head[copy(head[:16], key):], number<<24) // 2^40 records is far beyond any scan
-	if len(p.ranks) == cap(p.ranks) {
-		p.ranks = slices.Grow(p.ranks, len(p.ranks)) // append would copy it far more often
-	}
-	p.ranks = append(p.ranks, rank{[2]uint64{binary.BigEndian.Uint64(head[:]), binary.BigEndian.Uint64(head[8:])}, h})
-}
-
-func (p *pile) sorted() []rank {
-	slices.SortFunc(p.ranks, func(a, b rank) int {
-		if a.head[0] != b.head[0] {
-			return cmp.Compare(a.head[0], b.head[0])
-		} else if a.head[1] != b.head[1] {
-			return cmp.Compare(a.head[1], b.head[1])
+		if uint64(len(best)) == s.keep && bytes.Compare(keyOf(e), best[s.keep-1]) > 0 {
+			e.kind = excluded
+			continue
 		}
-		return cmp.Or(bytes.Compare(a.key, b.key), cmp.Compare(a.number, b.number))
-	})
-	return p.ranks
-}
-
-// prefetch loads the start of records into the cache. Sorted records lie all over the
-// memory, and in these loops the misses overlap.
-func prefetch(ranks []rank) {
-	const cacheLine, most = 64, 512
-	sum := 0
-	for _, r := range ranks {
-		sum += len(r.Data) + r.Source + len(r.Origin.Name)
+		at, _ := slices.BinarySearchFunc(best, keyOf(e), bytes.Compare)
+		best = slices.Insert(best, at, keyOf(e))
+		best = best[:min(uint64(len(best)), s.keep)]
 	}
-	for _, r := range ranks {
-		for i := min(len(r.Data), most) - 1; i >= 0; i -= cacheLine {
-			sum += int(r.Data[i])
-		}
-	}
-	runtime.KeepAlive(sum)
 }
 
 // reportDoubts warns of each key that does not fit the records, once the workers have stopped.

@@ -88,10 +88,9 @@ func alike(a, b []byte) bool {
 	if len(a) != len(b) {
 		return false
 	}
-	zone := false
+	zone := max(len(a)-len(`+00:00"`), 0)
 	for i, c := range a {
-		zone = zone || i >= len(a)-len(`+00:00"`) && (c == '+' || c == '-')
-		if c != b[i] && (c-'0' > 9 || b[i]-'0' > 9 || zone) {
+		if c != b[i] && (c-'0' > 9 || b[i]-'0' > 9 || i > zone && bytes.ContainsAny(a[zone:i], "+-")) {
 			return false
 		}
 	}

@@ -1,0 +1,205 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/jlq/topic"
+)
+
+// pile holds copies of records with their keys. It packs them into blocks without pointers,
+// because a large sort spends most of its time on fresh memory and in the garbage collector.
+type pile struct {
+	ranks  []rank
+	blocks [][]byte // each record is a header, its key and its data
+	size   int64    // the estimated memory, in bytes
+
+	places  []place
+	placeOf map[place]uint32 // the index in places
+	latest  uint32           // of the last record
+}
+
+// rank has what most comparisons need, so that they touch no other memory.
+type rank struct {
+	head      [headSize]byte // see headOf
+	block, at uint32
+}
+
+const headSize = 16
+
+// place is the part of a Record that many records share.
+type place struct {
+	topic, name       string
+	partition, source int
+}
+
+// The positions in a header.
+const (
+	atNumber, atOffset, atPosition, atSeconds       = 0, 8, 16, 24 // of 8 bytes
+	atNanos, atPlace, atKeySize, atSize, headerSize = 32, 36, 40, 44, 48
+)
+
+var le = binary.LittleEndian
+
+// add copies a record. number decides ties.
+func (p *pile) add(rec *Record, key []byte, number uint64) {
+	const rankBytes, placeBytes = 2 * 24, 160
+	if at := (place{rec.ID.Topic, rec.Origin.Name, rec.ID.Partition, rec.Source}); p.places == nil || at != p.places[p.latest] {
+		var known bool
+		if p.latest, known = p.placeOf[at]; !known {
+			if p.placeOf == nil {
+				p.placeOf = map[place]uint32{}
+			}
+			p.latest, p.places = uint32(len(p.places)), append(p.places, at)
+			p.placeOf[at], p.size = p.latest, p.size+placeBytes+int64(len(at.name))
+		}
+	}
+	n, last := headerSize+len(key)+len(rec.Data), len(p.blocks)-1
+	if p.size += int64(n) + rankBytes; last < 0 || cap(p.blocks[last])-len(p.blocks[last]) < n {
+		size := int64(n)
+		if n < 64<<10 { // a large record would waste much of a shared block
+			size = min(2*p.size, 1<<20)
+		}
+		p.blocks, last = append(p.blocks, make([]byte, 0, size)), last+1
+	}
+	at := len(p.blocks[last])
+	b := p.blocks[last]
+	for _, n := range [...]uint64{number, rec.ID.Offset, uint64(rec.Position), uint64(rec.Origin.Time.Unix())} {
+		b = le.AppendUint64(b, n)
+	}
+	for _, n := range [...]int{rec.Origin.Time.Nanosecond(), int(p.latest), len(key), len(rec.Data)} {
+		b = le.AppendUint32(b, uint32(n))
+	}
+	p.blocks[last] = append(append(b, key...), rec.Data...)
+
+	if len(p.ranks) == cap(p.ranks) {
+		p.ranks = slices.Grow(p.ranks, len(p.ranks)) // append would copy it far more often
+	}
+	p.ranks = append(p.ranks, rank{headOf(key, number, 0), uint32(last), uint32(at)})
+}
+
+// headOf returns the bytes from depth on of a key that is followed by its number. No key is a
+// prefix of another, so the number matters only among equal keys.
+func headOf(key []byte, number uint64, depth int) (head [headSize]byte) {
+	var tie [8]byte
+	binary.BigEndian.PutUint64(tie[:], number<<24) // 2^40 records is far beyond any scan
+	n := copy(head[:], key[min(depth, len(key)):])
+	copy(head[n:], tie[min(max(depth-len(key), 0), len(tie)):])
+	return head
+}
+
+// key returns the key and number of a record.
+func (p *pile) key(r rank) ([]byte, uint64) {
+	b := p.blocks[r.block][r.at:]
+	return b[headerSize:][:le.Uint32(b[atKeySize:])], le.Uint64(b[atNumber:])
+}
+
+// get sets rec to a record, whose data stays in the pile.
+func (p *pile) get(rec *Record, r rank) {
+	b := p.blocks[r.block][r.at:]
+	at := &p.places[le.Uint32(b[atPlace:])]
+	*rec = Record{
+		Data:     slices.Clip(b[headerSize+le.Uint32(b[atKeySize:]):][:le.Uint32(b[atSize:])]),
+		ID:       topic.ID{Topic: at.topic, Partition: at.partition, Offset: le.Uint64(b[atOffset:])},
+		Position: int64(le.Uint64(b[atPosition:])),
+		Source:   at.source,
+		Origin:   Origin{at.name, time.Unix(int64(le.Uint64(b[atSeconds:])), int64(le.Uint32(b[atNanos:]))).UTC()},
+	}
+}
+
+// best returns a pile with the first n records in sorted order.
+func (p *pile) best(n uint64) (kept pile) {
+	var rec Record
+	p.sort(1)
+	for _, r := range p.ranks[:n] {
+		p.get(&rec, r)
+		key, number := p.key(r)
+		kept.add(&rec, key, number)
+	}
+	return kept
+}
+
+// compare orders two records whose heads start at the same depth, and that are equal before it.
+func (p *pile) compare(a, b rank) int {
+	for i := 0; i < headSize; i += 8 {
+		if a, b := binary.BigEndian.Uint64(a.head[i:]), binary.BigEndian.Uint64(b.head[i:]); a != b {
+			return cmp.Compare(a, b)
+		}
+	}
+	aKey, aNumber := p.key(a)
+	bKey, bNumber := p.key(b)
+	return cmp.Or(bytes.Compare(aKey, bKey), cmp.Compare(aNumber, bNumber))
+}
+
+// Sorts of fewer records than these compare them, and stay on one goroutine.
+const minRadixSort, minParallelSort = 32, 8 << 10
+
+// sort sorts p.ranks in place, one byte of the keys at a time. That fetches a key once for each
+// head, where comparisons would fetch it for each tie. The pile accepts no records afterwards.
+func (p *pile) sort(workers int) {
+	const maxDepth = 256 // bounds the passes over long keys that are equal
+	var others sync.WaitGroup
+	slots := make(chan struct{}, workers-1)
+	var sortFrom func(ranks []rank, depth int)
+	sortFrom = func(ranks []rank, depth int) {
+		if len(ranks) < minRadixSort || depth == maxDepth {
+			slices.SortFunc(ranks, p.compare)
+			return
+		}
+		at := depth % headSize
+		if at == 0 && depth > 0 {
+			for i, r := range ranks {
+				key, number := p.key(r)
+				ranks[i].head = headOf(key, number, depth)
+			}
+		}
+		var next, end [256]int // of the part of ranks for each byte
+		for i := range ranks {
+			end[ranks[i].head[at]]++
+		}
+		for c := 1; c < len(end); c++ {
+			next[c], end[c] = end[c-1], end[c-1]+end[c]
+		}
+		start := 0
+		for c := range end {
+			for next[c] < end[c] {
+				to := ranks[next[c]].head[at]
+				ranks[next[c]], ranks[next[to]] = ranks[next[to]], ranks[next[c]]
+				next[to]++
+			}
+			part := ranks[start:end[c]]
+			if start = end[c]; len(part) >= minParallelSort {
+				select {
+				case slots <- struct{}{}:
+					others.Go(func() { sortFrom(part, depth+1); <-slots })
+					continue
+				default:
+				}
+			}
+			if len(part) > 1 {
+				sortFrom(part, depth+1)
+			}
+		}
+	}
+	sortFrom(p.ranks, 0)
+	others.Wait()
+}
+
+// prefetch loads the start of records into the cache. Sorted records lie all over the
+// memory, and in this loop the misses overlap.
+func (p *pile) prefetch(ranks []rank) {
+	const cacheLine, most = 64, 320
+	var sum byte
+	for _, r := range ranks {
+		b := p.blocks[r.block][r.at:]
+		for i := 0; i < min(len(b), most); i += cacheLine {
+			sum += b[i]
+		}
+	}
+	runtime.KeepAlive(sum)
+}
