@@ -141,8 +141,8 @@ func (s *sorter) sort(rows stream) stream {
 
 		out := row{valid: true}
 		held.sort(r.Workers)
-		for batch := range slices.Chunk(held.ranks[:min(uint64(len(held.ranks)), s.keep)], 32) {
-			held.prefetch(batch)
+		for batch := range slices.Chunk(held.ranks[:min(uint64(len(held.ranks)), s.keep)], prefetchBatch) {
+			held.prefetch(batch, 320)
 			for _, best := range batch {
 				held.get(&out.Record, best)
 				if stop := cmp.Or(emit(&out), context.Cause(r.ctx)); stop != nil {

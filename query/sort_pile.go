@@ -144,18 +144,24 @@ const minRadixSort, minParallelSort = 32, 8 << 10
 func (p *pile) sort(workers int) {
 	const maxDepth = 256 // bounds the passes over long keys that are equal
 	var others sync.WaitGroup
-	slots := make(chan struct{}, workers-1)
+	slots := make(chan struct{}, workers) // one for each goroutine that is sorting
 	var sortFrom func(ranks []rank, depth int)
 	sortFrom = func(ranks []rank, depth int) {
 		if len(ranks) < minRadixSort || depth == maxDepth {
+			if len(ranks) > 1 && ranks[0].head == ranks[1].head {
+				p.prefetch(ranks, 2*headerSize)
+			}
 			slices.SortFunc(ranks, p.compare)
 			return
 		}
 		at := depth % headSize
 		if at == 0 && depth > 0 {
-			for i, r := range ranks {
-				key, number := p.key(r)
-				ranks[i].head = headOf(key, number, depth)
+			for batch := range slices.Chunk(ranks, prefetchBatch) {
+				p.prefetch(batch, 2*headerSize)
+				for i, r := range batch {
+					key, number := p.key(r)
+					batch[i].head = headOf(key, number, depth)
+				}
 			}
 		}
 		var next, end [256]int // of the part of ranks for each byte
@@ -173,7 +179,7 @@ func (p *pile) sort(workers int) {
 				next[to]++
 			}
 			part := ranks[start:end[c]]
-			if start = end[c]; len(part) >= minParallelSort {
+			if start = end[c]; len(part) >= minParallelSort && len(part) <= len(ranks)/2 {
 				select {
 				case slots <- struct{}{}:
 					others.Go(func() { sortFrom(part, depth+1); <-slots })
@@ -186,19 +192,24 @@ func (p *pile) sort(workers int) {
 			}
 		}
 	}
+	slots <- struct{}{}
 	sortFrom(p.ranks, 0)
+	<-slots
 	others.Wait()
 }
 
-// prefetch loads the start of records into the cache. Sorted records lie all over the
+// prefetchBatch is the number of records whose cache misses can overlap.
+const prefetchBatch = 32
+
+// prefetch loads the first n bytes of records into the cache. Sorted records lie all over the
 // memory, and in this loop the misses overlap.
-func (p *pile) prefetch(ranks []rank) {
-	const cacheLine, most = 64, 320
+func (p *pile) prefetch(ranks []rank, n int) {
+	const cacheLine = 64
 	var sum byte
-	for _, r := range ranks {
-		b := p.blocks[r.block][r.at:]
-		for i := 0; i < min(len(b), most); i += cacheLine {
-			sum += b[i]
+	for i := 0; i < n; i += cacheLine {
+		for _, r := range ranks {
+			b := p.blocks[r.block]
+			sum += b[min(int(r.at)+i, len(b)-1)]
 		}
 	}
 	runtime.KeepAlive(sum)
