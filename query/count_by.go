@@ -200,6 +200,9 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	if table.Whole && table.Empty > 0 {
 		warn(`some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)
 	}
+	if m := table.RivalLevels; m.Count > 0 {
+		warn("%s, as in --by level", describeRivalLevels(m.Count, stats.Matched, m.Example))
+	}
 	if m := table.NotArrays; m.Count > 0 {
 		warn("the value before [] is not an array in %d of %d records (for example %s); the result omits those values", m.Count, stats.Matched, m.Example)
 	}

@@ -69,3 +69,8 @@ func (s *fieldSamples) add(record []byte) {
 		s.records, s.bytes = append(s.records, bytes.Clone(record)), s.bytes+len(record)
 	}
 }
+
+// describeRivalLevels warns of the records whose level() has a second reading.
+func describeRivalLevels(records, of uint64, example string) string {
+	return fmt.Sprintf("%d of %d records have an ambiguous level, so the result may be wrong (example: %s); to use the stored values, name the field", records, of, example)
+}

@@ -17,6 +17,7 @@ type keyProfile struct {
 	values, numbers uint64
 	blanks          uint64                     // strings that are placeholders
 	unread          stringProfile              // values or records that the key's function cannot read
+	rivaled         stringProfile              // records with a second reading of their time or level
 	strings         [asLevel + 1]stringProfile // by what they hold; asStored is any other text
 
 	previous []byte  // the string that was last classified
@@ -33,13 +34,16 @@ type stringProfile struct {
 
 // add notes the value of a column in rec.
 func (p *keyProfile) add(c *keyColumn, rec []byte) {
-	const maxLength, enoughText = 64, 1000
+	const maxLength, maxRecord, enoughText = 64, 64 << 10, 1000
 	raw := c.value
 	if c.unread != nil {
-		p.unread.add(c.unread[:min(len(c.unread), 64<<10)])
+		p.unread.add(c.unread[:min(len(c.unread), maxRecord)])
 	}
 	if raw == nil {
 		return
+	}
+	if c.rivaled {
+		p.rivaled.add(rec[:min(len(rec), maxRecord)])
 	}
 	if p.values++; c.how != asStored || raw[0] != '"' {
 		if c.how == asStored && raw[0] <= '9' {
@@ -144,6 +148,7 @@ func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
 func (p *keyProfile) merge(other *keyProfile) {
 	p.values, p.numbers, p.blanks = p.values+other.values, p.numbers+other.numbers, p.blanks+other.blanks
 	p.unread.merge(other.unread)
+	p.rivaled.merge(other.rivaled)
 	for how, from := range other.strings {
 		p.strings[how].merge(from)
 	}
@@ -161,6 +166,10 @@ func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) stri
 		return fmt.Sprintf("%s (example: %s); to omit them, add the filter 'level() != null'", unread, human.Excerpt(example))
 	case p.unread.count > 0:
 		return fmt.Sprintf("%s (example: %s is %s); to sort the values as they are, use --sort %s", unread, field, human.Excerpt(example), human.ShellQuote(field))
+	case field == "" && p.rivaled.count > 0:
+		return timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: p.rivaled.count, Of: p.values, Example: p.rivaled.example}.Describe(timeField)
+	case p.rivaled.count > 0:
+		return describeRivalLevels(p.rivaled.count, p.values, human.Excerpt(p.rivaled.example)) + ", as in --sort level"
 	case p.values > 0, field == "":
 	default:
 		return fmt.Sprintf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))

@@ -109,6 +109,7 @@ type keyReader struct {
 
 type keyColumn struct {
 	descending bool
+	rivaled    bool // the latest record has a second reading of its time or level
 	detected   bool // the key is time() or level()
 	how        reading
 	field      int    // in keyReader.fields, or -1 for the detected time
@@ -145,11 +146,12 @@ func (k *keyReader) read(rec *Record, checked bool) error {
 	for i := range k.columns {
 		c, start := &k.columns[i], len(k.key)
 		if c.field < 0 {
-			if t, ok := k.fields.Origin.TimeOf(rec.Data, k.timeField); ok {
+			t, ok, rivaled := k.fields.Origin.ReadTime(rec.Data, k.timeField)
+			if c.rivaled = rivaled; ok {
 				c.value, k.key = rec.Data, appendTimeOrder(k.key, t)
 			}
 		} else if c.value = values[c.field]; c.value != nil && c.value[0] != 'n' {
-			k.key = c.how.append(k.key, c.value)
+			k.key, c.rivaled = c.how.append(k.key, c.value), c.detected && k.fields.RivalLevel
 		}
 		if c.unread = nil; len(k.key) == start {
 			if c.detected {

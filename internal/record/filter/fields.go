@@ -13,6 +13,8 @@ import (
 type Fields struct {
 	// Origin describes the record of the next call of Find.
 	Origin jsonl.Origin
+	// RivalLevel reports that [LevelField] had a second reading in the last call of Find.
+	RivalLevel bool
 
 	paths [][]step
 	tree  node
@@ -31,6 +33,7 @@ type Fields struct {
 type take struct {
 	literal, path int
 	function      function
+	level         bool   // the field is LevelField
 	computed      []byte // the function's latest value
 }
 
@@ -47,12 +50,6 @@ const (
 )
 
 var fieldFunctions = map[string]function{
-	LevelField: func(dst, rec []byte, _ *jsonl.Origin) []byte {
-		if level, ok := jsonl.LevelOf(rec); ok {
-			return jsonl.AppendQuoted(dst, level.String())
-		}
-		return dst
-	},
 	SourceField: func(dst, _ []byte, origin *jsonl.Origin) []byte {
 		if origin.Name == "" {
 			return dst
@@ -72,10 +69,10 @@ var fieldFunctions = map[string]function{
 // without that key, a dotted path such as user.id or user-info.id. It may also be
 // a function, such as [LevelField]. An invalid path is an [*Error].
 func (f *Fields) Add(text string) (int, error) {
-	t := take{literal: -1, path: -1, function: fieldFunctions[text]}
+	t := take{literal: -1, path: -1, function: fieldFunctions[text], level: text == LevelField}
 	path, err := ParsePath(text)
 	switch {
-	case t.function != nil:
+	case t.function != nil || t.level:
 	case strings.HasPrefix(text, "."):
 		if err != nil {
 			return 0, err
@@ -124,6 +121,12 @@ func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 		t := &f.takes[i]
 		if f.found[i] = nil; t.function != nil {
 			if t.computed = t.function(t.computed[:0], rec, &f.Origin); len(t.computed) > 0 {
+				f.found[i] = t.computed
+			}
+		} else if t.level {
+			level, rival, _, _ := jsonl.ReadLevel(rec, &f.structure)
+			if f.RivalLevel = rival != 0; level != 0 {
+				t.computed = jsonl.AppendQuoted(t.computed[:0], level.String())
 				f.found[i] = t.computed
 			}
 		}

@@ -69,6 +69,7 @@ func ExplainNoTime(sample []byte, field string) string {
 			candidates = append(candidates, flags)
 		}
 	}
+	var dates []string // the candidates that lack a time of day
 	var search func(obj []byte, prefix string, depth int)
 	search = func(obj []byte, prefix string, depth int) {
 		Members(obj, func(key, value []byte) {
@@ -78,7 +79,10 @@ func ExplainNoTime(sample []byte, field string) string {
 			_, isNumber := parseUnix(unquote(value))
 			switch _, kind := fieldTime(key, value, layout, time.UTC); {
 			case kind == timestamp && (!isNumber || namesTime(name)), kind != notTime && isKnown:
-				suggest(name, layout)
+				before := len(candidates)
+				if suggest(name, layout); len(value) <= len(`"2006-01-02"`) && (!isNumber || len(unquote(value)) == len("20060102")) {
+					dates = append(dates, candidates[before:]...)
+				}
 				return
 			case isKnown && badValue == nil, (isKnown || namesTime(name)) && value[0] == '"' && resemblesTime(value) && !resemblesTime(badValue):
 				badField, badValue = name, value
@@ -115,6 +119,7 @@ func ExplainNoTime(sample []byte, field string) string {
 		advice = "see 'jlq help time', and name another field with --time-field FIELD or give the format with --time-layout LAYOUT"
 		if regexp.MustCompile(`^\[?\d\d?:\d\d[\d:.,]* ?[A-Za-z]*([+-][\d:]+)?\]?$`).MatchString(text) {
 			cause, advice = cause+": a time of day needs a date", "use --time-field FIELD to name a field that has both"
+			candidates = slices.DeleteFunc(candidates, func(c string) bool { return slices.Contains(dates, c) })
 		}
 		fields := candidates
 		candidates = nil

@@ -77,19 +77,20 @@ type pendingNumber struct {
 
 // Findings describes the records that did not fit the options.
 type Findings struct {
-	Records   uint64
-	Empty     uint64   // records that are in no group, because they have no element to count
-	Untimed   uint64   // other records without a time
-	Ignored   Misfits  // values of Stats that are neither null nor a usable number
-	NotArrays Misfits  // for each record, the first value before a [] that is neither null nor an array
-	Expanded  bool     // elements are counted instead of records
-	Whole     bool     // some record is counted as a whole; with Expanded, it has a key with brackets
-	Nested    bool     // Distinct lies deeper than what is counted
-	Rivaled   uint64   // records whose times disagree
-	Rival     []byte   // the first of them
-	Samples   [][]byte // the first records that lack a field or a time
-	sampled   int      // bytes in Samples
-	seenField []bool
+	Records     uint64
+	Empty       uint64   // records that are in no group, because they have no element to count
+	Untimed     uint64   // other records without a time
+	Ignored     Misfits  // values of Stats that are neither null nor a usable number
+	RivalLevels Misfits  // records whose level() has a second reading
+	NotArrays   Misfits  // for each record, the first value before a [] that is neither null nor an array
+	Expanded    bool     // elements are counted instead of records
+	Whole       bool     // some record is counted as a whole; with Expanded, it has a key with brackets
+	Nested      bool     // Distinct lies deeper than what is counted
+	Rivaled     uint64   // records whose times disagree
+	Rival       []byte   // the first of them
+	Samples     [][]byte // the first records that lack a field or a time
+	sampled     int      // bytes in Samples
+	seenField   []bool
 }
 
 // Misfits counts values of the wrong type.
@@ -253,6 +254,9 @@ func (t *Table) add(record []byte, checked bool) error {
 	} else if lacksTime {
 		t.Untimed++
 	}
+	if t.fields.RivalLevel {
+		t.RivalLevels.add(record)
+	}
 	if t.fields.NotArray != nil {
 		t.NotArrays.add(t.fields.NotArray)
 	}
@@ -339,6 +343,7 @@ func (t *Table) Merge(other *Table) {
 	}
 	t.Ignored.merge(other.Ignored)
 	t.NotArrays.merge(other.NotArrays)
+	t.RivalLevels.merge(other.RivalLevels)
 	for i, seen := range other.seenField {
 		t.seenField[i] = t.seenField[i] || seen
 	}

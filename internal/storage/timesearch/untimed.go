@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"example.com/jlq/internal/base/human"
@@ -177,7 +178,11 @@ func (d Doubt) Describe(field string) string {
 	} else if d.Kind == Number {
 		effect = ""
 	}
-	return fmt.Sprintf("no usable time in %s, so the result may be wrong%s; %s", count, effect, Explain(d.Example, field))
+	advice := Explain(d.Example, field)
+	if d.Records < d.Of/2 && strings.Contains(advice, "try --time-field") {
+		advice += ", with a filter for those records, because the others have their time elsewhere"
+	}
+	return fmt.Sprintf("no usable time in %s, so the result may be wrong%s; %s", count, effect, advice)
 }
 
 // Explain quotes a line that has no usable time, and says why and what to do. The text is safe
