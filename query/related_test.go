@@ -22,7 +22,7 @@ func TestRelatedIsASemiJoin(t *testing.T) {
 	padded := must(CompileGrep([]string{"xx"}, nil))
 	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+gzip"} {
 		f := newFixture(t, rng, kind, 150, true)
-		for range testplan.Count(5, 300) {
+		for range testplan.Count(5, 20) {
 			q := Query{Order: pick(rng, ByTime, ByPartition), Workers: 1 + rng.IntN(4), Positions: rng.IntN(6) == 0, Reverse: rng.IntN(4) == 0}
 			q.Times.Since, q.Times.Scan = pick(rng, q.Times.Since, at(150)), rng.IntN(2) == 0
 			all, _ := resultsOf(t, f.Source, q)

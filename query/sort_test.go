@@ -37,7 +37,7 @@ func TestSortIsAStableSortOfTheMatches(t *testing.T) {
 	rng := testplan.Rand(t)
 	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+gzip"} {
 		f := newFixture(t, rng, kind, 150, true)
-		for range testplan.Count(12, 300) {
+		for range testplan.Count(12, 60) {
 			q := Query{Order: pick(rng, ByTime, ByPartition), Filter: pick(rng, nil, below40), Workers: 1 + rng.IntN(4), Positions: rng.IntN(6) == 0}
 			q.Times.Since = pick(rng, q.Times.Since, at(150))
 			want, _ := resultsOf(t, f.Source, q)

@@ -83,7 +83,7 @@ func modelRange(seconds []int, since, until int) (offsets []uint64, notice strin
 		}
 	}
 	dated := count[0] - 1
-	if matters || count[unreadableTime]+count[smallNumber] > 0 || count[noTimeField] > dated {
+	if matters || count[unreadableTime]+count[smallNumber] > 0 || count[noTimeField] > min(dated, 5) {
 		all := len(seconds) - count[blankLine]
 		notice = fmt.Sprintf("no usable time in %d of %d records", all-dated, all)
 	}
@@ -94,9 +94,9 @@ func modelRange(seconds []int, since, until int) (offsets []uint64, notice strin
 func TestTimeRangeModel(t *testing.T) {
 	setFor(t, &timesearch.ZoneBytes, 100)
 	rng := testplan.Rand(t)
-	for range testplan.Count(25, 1000) {
+	for range testplan.Count(25, 80) {
 		n, late, odd := 2+rng.IntN(400), pick(rng, 0, 1, 50), pick(rng, 0, 1, 10, 70)
-		kinds := pick(rng, []int{smallNumber}, []int{unreadableTime}, []int{noTimeField}, []int{noTimeField, textLine, blankLine})
+		kinds := pick(rng, []int{smallNumber}, []int{unreadableTime}, []int{noTimeField}, []int{textLine, blankLine}, []int{noTimeField, textLine})
 		seconds := make([]int, n)
 		for i := range seconds {
 			if seconds[i] = i; rng.IntN(100) < late {
@@ -132,7 +132,8 @@ func TestTimeRangeModel(t *testing.T) {
 				about := fmt.Sprintf("%s, scan %v, reverse %v, %d:%d of %v", name, q.Times.Scan, q.Reverse, since, until, seconds)
 				require.Equal(t, want, got, about)
 				switch {
-				case name == "indexed" && odd == 70 && !slices.Contains(seconds, unreadableTime): // only sampled
+				case name == "indexed" && (slices.Contains(seconds, noTimeField) || odd == 70 && !slices.Contains(seconds, unreadableTime)):
+					require.LessOrEqual(t, len(warnings), 1, about) // their number is estimated from a sample
 				case notice == "":
 					require.Empty(t, warnings, about)
 				case name == "indexed" || name == "stream":

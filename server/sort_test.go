@@ -26,7 +26,7 @@ func TestSortedReads(t *testing.T) {
 		require.Equal(t, parameter, decode[apiError](t, f.expect(http.StatusBadRequest, "GET app/"+request, "")).Parameter, request)
 	}
 
-	f.write("large.jsonl", strings.Repeat("{\"n\":1}\n", 200_000))
+	f.write("large.jsonl", strings.Repeat("{\"n\":1}\n", 400_000))
 	require.Contains(t, f.expect(http.StatusUnprocessableEntity, "GET large.jsonl/records?sort=n", ""), "smaller limit")
 }
 

@@ -81,7 +81,7 @@ func examineMessage(kind Kind, use Use, entry, text []byte, mayBeSplit bool) str
 		return "source() is the name of the log, not the unit or service of each entry"
 	case record != nil && use&hidden != 0:
 		return reason
-	case timed && !m.origin.Replaces(own, timed, "") && own.Sub(m.origin.Time).Abs() >= time.Minute:
+	case timed && !m.origin.Replaces(record, "", own, timed) && own.Sub(m.origin.Time).Abs() >= time.Minute:
 		return use.reason(UseTime, "the time of an entry differs from that of the application's record in it")
 	}
 	return ""

@@ -121,7 +121,7 @@ func (e *envelopes) appendOTLP(dst []byte) []byte {
 	origin := jsonl.Origin{Name: entry.service, Time: cmp.Or(at, observedAt)}
 	untimed := func(object []byte) bool {
 		t, ok := jsonl.Time(object, "")
-		return origin.Replaces(t, ok, "")
+		return origin.Replaces(object, "", t, ok)
 	}
 	if at.IsZero() && untimed(fields) && untimed(attributes) {
 		at, observedAt = observedAt, time.Time{}

@@ -18,17 +18,22 @@ func (o *Origin) TimeOf(rec []byte, field string) (time.Time, bool) {
 // disagrees with it. See [ExplainRival].
 func (o *Origin) ReadTime(rec []byte, field string) (t time.Time, ok, rivaled bool) {
 	t, raw, rival := findTime(rec, field)
-	if o.Replaces(t, raw != nil, field) {
+	if o.Replaces(rec, field, t, raw != nil) {
 		return o.Time, true, false
 	}
 	return t, raw != nil, rival != nil
 }
 
-// Replaces reports whether the origin's time serves a record for which [Time] returned t and
-// ok. It is better than a number that is probably a duration. A field that the user named has
-// no substitute.
-func (o *Origin) Replaces(t time.Time, ok bool, field string) bool {
-	return o != nil && !o.Time.IsZero() && DetectsTime(field) && (!ok || unixKind(t) != timestamp)
+// Replaces reports whether the origin's time serves rec, for which [Time] returned t and ok.
+// A small number under the key time is probably a duration, but one under ts is the logger's own
+// clock. A field that the user named has no substitute.
+func (o *Origin) Replaces(rec []byte, field string, t time.Time, ok bool) bool {
+	if o == nil || o.Time.IsZero() || !DetectsTime(field) || ok && Plausible(t) {
+		return false
+	}
+	value, _ := Field(rec, "time")
+	_, isNumber := parseUnix(unquote(value))
+	return !ok || isNumber
 }
 
 // Origins returns the origin of the record at a byte position, or nil if it has none. It must be

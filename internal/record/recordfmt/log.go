@@ -47,7 +47,7 @@ func (v *logView) decide(rec *Record) bool {
 func (v *logView) look(rec *Record) {
 	v.entry = v.walker.structure.Detect(rec.json())
 	v.at, v.rawTime = jsonl.FindTime(rec.json(), v.opts.TimeField)
-	if v.timed = v.rawTime != nil; rec.Origin.Replaces(v.at, v.timed, v.opts.TimeField) {
+	if v.timed = v.rawTime != nil; rec.Origin.Replaces(rec.json(), v.opts.TimeField, v.at, v.timed) {
 		v.at, v.rawTime, v.timed = rec.Origin.Time, nil, true
 	}
 }
