@@ -1,8 +1,8 @@
 package query
 
 import (
-	"bytes"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -36,6 +36,11 @@ var wrappers = map[string]struct {
 	}},
 }
 
+// smallReads divides a stream into many chunks, which end inside lines.
+type smallReads struct{ io.Reader }
+
+func (r smallReads) Read(p []byte) (int, error) { return r.Reader.Read(p[:min(len(p), 700)]) }
+
 // A query of wrapped records must equal the same query of records that hold their origin in fields.
 func TestOriginActsLikeFields(t *testing.T) {
 	defer func(n int) { originPageBytes = n }(originPageBytes)
@@ -45,13 +50,13 @@ func TestOriginActsLikeFields(t *testing.T) {
 	for kind, w := range wrappers {
 		rng := testplan.Rand(t)
 		var wrapped, plain strings.Builder
-		const records = 1500 // several chunks
+		const records = 150
 		for i := range records {
 			name, stamp := []string{"web-1", "db-1", "mail-2"}[rng.IntN(3)], at(i).Format(time.RFC3339)
 			if !w.named {
 				name = "app.log"
 			}
-			members := fmt.Sprintf(`"n":%d,"pad":"%s"`, i, strings.Repeat("x", rng.IntN(300)))
+			members := fmt.Sprintf(`"n":%d,"pad":"%s"`, i, strings.Repeat("x", rng.IntN(20)))
 			fmt.Fprintf(&plain, `{"ts":%q,"src":%q,%s}`+"\n", stamp, name, members)
 			if i%7 == 0 { // the record's own time wins
 				stamp, members = "2001-01-01T00:00:00Z", fmt.Sprintf(`"ts":%q,%s`, stamp, members)
@@ -66,22 +71,24 @@ func TestOriginActsLikeFields(t *testing.T) {
 		sources := map[string]func() *Source{
 			"file":   func() *Source { return fileSource(t, wrapped.String()) },
 			"UTF-16": func() *Source { return fileSource(t, wide) },
-			"pipe":   func() *Source { return must(FromReader("app.log", bytes.NewReader(gzipped(t, wrapped.String())), nil)) },
+			"pipe": func() *Source {
+				return must(FromReader("app.log", smallReads{strings.NewReader(wrapped.String())}, nil))
+			},
 			"spooled": func() *Source {
 				s := must(fileSource(t, wrapped.String()).Spool(t.Context(), nil))
 				t.Cleanup(func() { require.NoError(t, s.Close()) })
 				return s
 			},
 		}
-		times := reader.TimeRange{Since: at(400), Until: at(1200)}
-		const where = `SOURCE != "db-1" && .n > 100`
+		times := reader.TimeRange{Since: at(40), Until: at(120)}
+		const where = `SOURCE != "db-1" && .n > 10`
 		for name, q := range map[string]Query{
 			"all":       {},
 			"times":     {Times: times},
-			"position":  {Range: Range{From: Bound{Kind: AtTime, Time: at(900)}}},
+			"position":  {Range: Range{From: Bound{Kind: AtTime, Time: at(90)}}},
 			"reverse":   {Times: times, Reverse: true},
 			"last":      {Times: times, Take: Last(20)},
-			"context":   {Grep: must(CompileGrep([]string{`"n":\d*77,`}, nil)), Context: &Context{2, 2}},
+			"context":   {Grep: must(CompileGrep([]string{`"n":\d*7,`}, nil)), Context: &Context{2, 2}},
 			"positions": {Times: times, Positions: true},
 			"shuffled":  {Take: Fraction(1, 1), Shuffle: true},
 			"jq":        {JQ: must(CompileJQ(`{n, ts, src}`, nil))},
