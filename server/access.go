@@ -1,12 +1,13 @@
 package server
 
 import (
+	"cmp"
 	"crypto/subtle"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 )
@@ -21,53 +22,100 @@ const (
 	public permission = iota
 	mayRead
 	mayWrite
+	mayAppend // mayWrite, or an append token for the log
+	mayShip   // mayAppend, in the protocol of a shipper
 )
 
-func checkTokens(token, readToken string) error {
+// AppendToken is a token that can only append, and create the logs that it may append to.
+type AppendToken struct {
+	Token string
+	// Logs holds names, or patterns as in [path.Match]. Nil allows all logs.
+	Logs []string
+}
+
+func (t AppendToken) allows(log string) bool {
+	return len(t.Logs) == 0 || slices.ContainsFunc(t.Logs, func(pattern string) bool {
+		ok, _ := path.Match(pattern, log) // checkTokens has checked the pattern
+		return ok
+	})
+}
+
+func checkTokens(o *Options) error {
 	const minLength = 16
-	invalid := func(token string) bool {
-		return len(token) < minLength || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })
+	seen := map[string]bool{}
+	check := func(name, token string) error {
+		if len(token) < minLength || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+			return fmt.Errorf("%s must be at least %d ASCII characters without spaces", name, minLength)
+		} else if seen[token] {
+			return fmt.Errorf("%s must differ from the other tokens", name)
+		}
+		seen[token] = true
+		return nil
 	}
-	switch {
-	case invalid(token):
-		return fmt.Errorf("the token must be at least %d ASCII characters without spaces", minLength)
-	case readToken != "" && invalid(readToken):
-		return fmt.Errorf("the read-only token must be at least %d ASCII characters without spaces", minLength)
-	case token == readToken:
-		return errors.New("the read-only token must differ from the main token")
+	err := check("the token", o.Token)
+	if o.ReadToken != "" {
+		err = cmp.Or(err, check("the read-only token", o.ReadToken))
+	}
+	for i, t := range o.AppendTokens {
+		err = cmp.Or(err, check(fmt.Sprintf("append token %d", i+1), t.Token))
+		for _, pattern := range t.Logs {
+			if _, bad := path.Match(pattern, ""); bad != nil {
+				err = cmp.Or(err, fmt.Errorf("append token %d: %q is not a valid pattern of log names", i+1, pattern))
+			}
+		}
+	}
+	return err
+}
+
+// checkSite refuses the requests that another site could make a browser send.
+func (s *Server) checkSite(req *http.Request, needs permission) error {
+	address := &url.URL{Host: req.Host}
+	host := address.Hostname()
+	_, domain, _ := strings.Cut(host, ".")
+	named := func(name string) bool { return strings.EqualFold(name, host) || strings.EqualFold(name, "*."+domain) }
+	if _, err := netip.ParseAddr(host); err != nil && !named("localhost") && !slices.ContainsFunc(s.opts.Hosts, named) {
+		return failure(http.StatusForbidden, "the host name %q is not allowed; use an IP address, or start the server with --allow-host", host)
+	}
+	// A proxy may change the Host header, or drop its port. A browser knows whether the request
+	// is for its own origin, but reports that only over HTTPS and for localhost.
+	origin, site := req.Header.Get("Origin"), req.Header.Get("Sec-Fetch-Site")
+	if origin == "" || site == "same-origin" || needs == public {
+		return nil
+	}
+	u, err := url.Parse(origin)
+	if err != nil || !strings.EqualFold(u.Host, req.Host) && (site != "" || address.Port() != "" || !strings.EqualFold(u.Hostname(), host)) {
+		return failure(http.StatusForbidden, "requests from the origin %q are not allowed; a proxy must pass on the Host header", origin)
 	}
 	return nil
 }
 
 // authorize checks the Host, Origin and Authorization headers.
-func (s *Server) authorize(req *http.Request, needs permission) error {
-	host := (&url.URL{Host: req.Host}).Hostname()
-	named := func(name string) bool { return strings.EqualFold(name, host) }
-	if _, err := netip.ParseAddr(host); err != nil && !named("localhost") && !slices.ContainsFunc(s.opts.Hosts, named) {
-		return failure(http.StatusForbidden, "the host name %q is not allowed; use an IP address, or start the server with --allow-host", host)
+func (c *call) authorize(needs permission) error {
+	o := &c.server.opts
+	if err := c.server.checkSite(c.req, needs); err != nil || needs == public {
+		return err
 	}
-	if origin := req.Header.Get("Origin"); origin != "" {
-		if u, err := url.Parse(origin); err != nil || !strings.EqualFold(u.Host, req.Host) {
-			return failure(http.StatusForbidden, "requests from the origin %q are not allowed; a proxy must pass on the Host header", origin)
-		}
+	_, token, _ := c.req.BasicAuth()
+	if scheme, rest, _ := strings.Cut(c.req.Header.Get("Authorization"), " "); strings.EqualFold(scheme, "Bearer") {
+		token = strings.TrimSpace(rest)
 	}
-	if needs == public {
-		return nil
-	}
-
-	scheme, token, _ := strings.Cut(req.Header.Get("Authorization"), " ")
-	token = strings.TrimSpace(token)
 	is := func(want string) bool { return subtle.ConstantTimeCompare([]byte(token), []byte(want)) == 1 }
-	switch {
-	case !strings.EqualFold(scheme, "Bearer") || token == "":
-		return failure(http.StatusUnauthorized, "a token is required; send the header 'Authorization: Bearer TOKEN'")
-	case !is(s.opts.Token) && !is(s.opts.ReadToken):
+	appender := slices.IndexFunc(o.AppendTokens, func(t AppendToken) bool { return is(t.Token) })
+	appendOnly := appender >= 0
+	switch c.shipper = appendOnly || needs == mayShip; {
+	case token == "":
+		return failure(http.StatusUnauthorized, "a token is required; send the header 'Authorization: Bearer TOKEN', or the token as a Basic password")
+	case !is(o.Token) && !is(o.ReadToken) && !appendOnly:
 		return failure(http.StatusUnauthorized, "the token is not valid; a generated token changes when the server restarts")
+	case appendOnly && needs != mayAppend && needs != mayShip:
+		return failure(http.StatusForbidden, "this token can only append")
 	case needs == mayRead:
 		return nil
-	case !s.opts.Write:
+	case !o.Write:
 		return failure(http.StatusForbidden, "the server is read-only; start it with --write to allow changes")
-	case !is(s.opts.Token):
+	case appendOnly && !o.AppendTokens[appender].allows(logName(c.req)):
+		return failure(http.StatusForbidden, "this token cannot append to %q, only to: %s", logName(c.req), strings.Join(o.AppendTokens[appender].Logs, ", "))
+	case is(o.ReadToken):
 		return failure(http.StatusForbidden, "this token is read-only; use the main token to make changes")
 	}
 	return nil
@@ -81,7 +129,7 @@ func (s *Server) access(c *call) error {
 		Write  bool   `json:"write"`
 		Reason string `json:"reason,omitempty"`
 	}{Write: true}
-	if err := s.authorize(c.req, mayWrite); err != nil {
+	if err := c.authorize(mayWrite); err != nil {
 		reply.Write, reply.Reason = false, err.Error()
 	}
 	return c.reply(reply)

@@ -24,6 +24,9 @@ type call struct {
 	status   int   // 0 until the response has begun
 	lost     error // why the client cannot be written to
 	cleanups []func()
+
+	shipper  bool  // the client has an append token, or uses the route of a shipper
+	reserved int64 // bytes of memory; see reserveMemory
 }
 
 // serve applies the checks of a route, runs its handler and reports its error.
@@ -57,7 +60,7 @@ func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
 	s.admit.RUnlock()
 	if err == nil {
 		c.onReturn(s.requests.Done)
-		err = s.authorize(req, r.needs)
+		err = c.authorize(r.needs)
 	}
 	if err == nil && r.quota != nil {
 		err = c.reserve(r.quota, 1)
@@ -69,8 +72,12 @@ func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	e := classify(err)
-	if e.status >= http.StatusInternalServerError && e != errShutdown && c.lost == nil && req.Context().Err() == nil {
+	switch {
+	case e == errShutdown || c.lost != nil || req.Context().Err() != nil:
+	case e.status >= http.StatusInternalServerError:
 		s.opts.Logger.Warn("request failed", "request", req.Method+" "+req.URL.EscapedPath(), "error", err)
+	case (r.needs == mayAppend || r.needs == mayShip) && e.Next == nil: // a conflict with expect is routine
+		s.refusals.request(c, e.Message)
 	}
 	if c.status != 0 {
 		// The status was sent. The text is not JSON, so it also stops a client behind a proxy
@@ -82,7 +89,10 @@ func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
 	}
 	switch c.Header().Del("Trailer"); e.status {
 	case http.StatusUnauthorized:
-		c.Header().Set("WWW-Authenticate", "Bearer")
+		// Some shippers send a password only when they are asked. A browser would show a dialog.
+		if c.Header().Set("WWW-Authenticate", "Bearer"); r.needs == mayShip {
+			c.Header().Add("WWW-Authenticate", `Basic realm="jlq"`)
+		}
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		c.Header().Set("Retry-After", "1")
 	}
@@ -96,11 +106,17 @@ func (c *call) onReturn(cleanup func()) { c.cleanups = append(c.cleanups, cleanu
 
 // reserve takes n from q until the call returns.
 func (c *call) reserve(q *quota, n int64) error {
-	err := q.take(n)
+	err := q.take(n, c.reserved <= smallRequestBytes)
 	if err == nil {
 		c.onReturn(func() { q.used.Add(-n) })
 	}
 	return err
+}
+
+// reserveMemory is reserve for n bytes.
+func (c *call) reserveMemory(q *quota, n int) error {
+	c.reserved += int64(n)
+	return c.reserve(q, int64(n))
 }
 
 // endAtShutdown cancels c.ctx when the server closes, for a request that could wait forever.

@@ -169,53 +169,6 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 	return c.acquire(name)
 }
 
-// destination uses shared writers, so that the server does not lock out the commands of jlq.
-func (c *catalog) destination(name, kind string) *ingest.Destination {
-	log := partition.Options{Shared: true, LockWait: c.opts.lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger}
-	return ingest.NewDestination(c.dir.Join(name), ingest.Options{Log: log, Topic: kind == inspect.KindTopic, Resident: true})
-}
-
-// append is [ingest.Destination.Append] for the log with a name. It creates a missing log,
-// unless that would reject the batch.
-func (c *catalog) append(ctx context.Context, name string, b *ingest.Batch, total *ingest.Result) error {
-	l, err := c.acquire(name)
-	damaged := hasType[*partition.CorruptError](err) || hasType[*partition.SegmentAwayError](err)
-	if c.only == "" && (errors.Is(err, fs.ErrNotExist) && !damaged || errors.Is(err, partition.ErrNotLog)) {
-		l, err = c.create(name, b)
-	}
-	if err != nil {
-		return err
-	}
-	defer c.release(l)
-	_, err = l.destination.Append(ctx, b, total)
-	return err
-}
-
-// create creates an empty log for b, unless another request has just done so, and acquires it.
-func (c *catalog) create(name string, b *ingest.Batch) (*openLog, error) {
-	d := c.destination(name, inspect.KindPartition)
-	if d.CheckRouting(b.Routing) != nil {
-		return nil, refuse(errNotServed, "no topic is named %q; create it with 'jlq topic create'", name)
-	}
-	if err := d.CheckRecords(b.Records); err != nil {
-		return nil, err
-	}
-	c.space.Lock()
-	defer c.space.Unlock()
-	l, err := c.acquire(name)
-	if err == nil || errors.Is(err, store.ErrUnavailable) {
-		return l, err
-	}
-	// A crash during an earlier attempt can leave an empty directory, or the first files of a partition.
-	if err := c.space.checkNew(name, errors.Is(err, partition.ErrNotLog)); err != nil {
-		return nil, err
-	}
-	if err := d.Create(b.Routing); err != nil {
-		return nil, err
-	}
-	return c.acquire(name)
-}
-
 // isReplaced reports whether err means that a log must be opened again.
 func isReplaced(err error) bool {
 	return errors.Is(err, partition.ErrReplaced) || hasType[*topic.GoneError](err)

@@ -97,7 +97,8 @@ func classify(err error) *apiError {
 	case errors.Is(err, partition.ErrNoKey), errors.Is(err, partition.ErrWrongKey):
 		return with(http.StatusConflict, "start the server with the log's --signing-key")
 	case hasType[*topic.RefusedError](err), errors.Is(err, topic.ErrNoPartition), errors.Is(err, audit.ErrUnsigned),
-		errors.Is(err, group.ErrLogTruncated), errors.Is(err, group.ErrNoRecord), errors.Is(err, ingest.ErrHidden), errors.Is(err, errNameTaken):
+		errors.Is(err, group.ErrLogTruncated), errors.Is(err, group.ErrNoRecord), errors.Is(err, ingest.ErrHidden), errors.Is(err, errNameTaken),
+		errors.Is(err, errTooManyLogs):
 		e.status = http.StatusConflict
 	case errors.Is(err, syscall.ENOSPC):
 		e.status = http.StatusInsufficientStorage

@@ -29,7 +29,11 @@ func TestBodyLimit(t *testing.T) {
 	f = serve(t, f.dir)
 	require.Contains(t, f.expect(http.StatusRequestEntityTooLarge, "POST app/records", strings.Repeat("1\n", maxBodyLines+1)), "lines")
 	require.Contains(t, f.expect(http.StatusRequestEntityTooLarge, "POST app/records", "1\n"+strings.Repeat("1", 16<<20+1)), `"line":2`)
+	f.await(func() bool { return f.bodyBytes.used.Load() == 0 })
 	f.bodyBytes.used.Add(f.bodyBytes.limit)
+	f.expect(http.StatusTooManyRequests, "POST app/records", strings.Repeat("1\n", smallRequestBytes/256))
+	f.post("app/records", "1") // large uploads do not block a small one
+	f.bodyBytes.used.Add(f.bodyBytes.spare)
 	f.expect(http.StatusTooManyRequests, "POST app/records", "1")
 	f.post("app/groups/g/ack", `{"receipts":[]}`)
 }

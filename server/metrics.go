@@ -80,6 +80,12 @@ func (s *Server) metrics(c *call) error {
 	perLog("server_appended_records_total", "counter", "Records appended through this server.", func(l *logStatus) any { return written[l.Name].Records })
 	perLog("server_appended_bytes_total", "counter", "Bytes appended through this server.", func(l *logStatus) any { return written[l.Name].Bytes })
 
+	e.family("server_refused_records_total", "counter", "Records that were skipped in a batch, because they were invalid or too large.")
+	refused := s.refusals.counts()
+	for _, route := range slices.Sorted(maps.Keys(refused)) {
+		e.sample("", refused[route], "route", route)
+	}
+
 	e.family("partition_appended_records_total", "counter", "Records appended by any process, which is the next offset.")
 	for _, l := range all {
 		for _, p := range l.Partitions {

@@ -11,6 +11,7 @@ info:
   license: {name: Apache-2.0}
 security:
   - token: []
+  - password: []
 paths:
   /healthz:
     get:
@@ -139,9 +140,9 @@ paths:
       summary: Append records
       operationId: appendRecords
       description: |
-        The body is one JSON value per line, optionally with `Content-Encoding: gzip`. The response is sent once
-        all records are durable. If a line is invalid, the status is 400 and nothing is stored. A log that does not
-        exist is created: a plain file if the name ends in .jsonl, .ndjson or .records, otherwise a partition.
+        The body is one JSON value per line, optionally with `Content-Encoding: gzip` or `zstd`. The response is sent once
+        all records are durable. If a line is invalid, the status is 400 and nothing is stored, unless `on_bad` or `wrap_text`
+        is set. An append token is sufficient. A log that does not exist is created: a plain file if the name ends in .jsonl, .ndjson or .records, otherwise a partition.
 
         On a cluster, a new log is always a partition, and only each batch of up to 1,000 records is atomic. The records
         of other producers can come between batches; see `runs`. A record above the cluster's `max_payload` gives 413.
@@ -149,7 +150,10 @@ paths:
         - {name: expect, in: query, description: Store nothing and return 409 unless the first record gets this offset. A topic also requires `partition`., schema: {type: integer, minimum: 0}}
         - {name: key, in: query, description: The field whose value selects the partition of a topic. The default is round-robin. It cannot be combined with `partition` or `expect`., schema: {type: string}}
         - {name: partition, in: query, description: The partition of a topic that receives all records., schema: {type: integer, minimum: 0}}
-      requestBody: {required: true, content: {application/x-ndjson: {}}}
+        - {name: input, in: query, description: "`array` stores the elements of a JSON array, which may be inside an object, as in `{\"logs\":[…]}`. `lines` is the default, but without the warning about a line that holds an array of objects.", schema: {type: string, enum: [lines, array]}}
+        - {name: on_bad, in: query, description: "`skip` stores the valid lines, and counts the others in `skipped`.", schema: {type: string, enum: [fail, skip]}}
+        - {name: wrap_text, in: query, description: "Store a line that is not JSON as `{\"time\":…,\"msg\":…}`, as `jlq append --wrap-text` does.", schema: {type: boolean}}
+      requestBody: {required: true, content: {application/x-ndjson: {}, application/json: {}}}
       responses:
         "200": {description: The records are durable., content: {application/json: {schema: {$ref: "#/components/schemas/Stored"}}}}
         default: {$ref: "#/components/responses/Error"}
@@ -520,6 +524,7 @@ paths:
 components:
   securitySchemes:
     token: {type: http, scheme: bearer}
+    password: {type: http, scheme: basic, description: The password is the token. The user name is ignored.}
   parameters:
     log: {name: log, in: path, required: true, description: "The name of a topic, partition or file.", schema: {type: string}}
     group: {name: group, in: path, required: true, schema: {type: string}}
@@ -610,6 +615,9 @@ components:
         first: {type: integer, description: The offset of the first record. Omitted for a topic.}
         count: {type: integer}
         keyless: {type: integer, description: The records that lacked the field `key` and were distributed round-robin.}
+        skipped: {type: integer, description: The invalid lines that `on_bad=skip` did not store.}
+        wrapped: {type: integer, description: The lines that `wrap_text` stored as text.}
+        warnings: {type: array, items: {type: string}, description: "The first 10 skipped lines, and arrays that were not split."}
         runs: {$ref: "#/components/schemas/Runs"}
         missing_lines:
           type: array

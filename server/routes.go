@@ -42,7 +42,7 @@ func (s *Server) routes() []route {
 		{"GET " + log + "/page", mayRead, &s.queries, s.readPage},
 		{"GET " + log + "/count", mayRead, &s.queries, s.count},
 		{"GET " + log + "/fields", mayRead, &s.queries, s.fields},
-		{"POST " + log + "/records", mayWrite, nil, s.appendRecords},
+		{"POST " + log + "/records", mayAppend, nil, s.appendRecords},
 
 		{"GET " + group, mayRead, &s.statuses, s.getGroup},
 		{"POST " + group + "/fetch", mayWrite, &s.waiting, s.fetch},

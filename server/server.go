@@ -37,11 +37,15 @@ type Options struct {
 	// second token that can make no changes. A token has at least 16 visible ASCII characters.
 	Token, ReadToken string
 
+	// AppendTokens can only append. They need Write.
+	AppendTokens []AppendToken
+
 	// Write allows changes: appending, consuming, and administering groups and topics.
 	Write bool
 
 	// Hosts lists the names, besides localhost and IP addresses, that clients may use in the
-	// Host header. Refusing other names stops DNS rebinding.
+	// Host header. Refusing other names stops DNS rebinding. As in a certificate, "*.example.com"
+	// stands for the names with one label in place of the asterisk.
 	Hosts []string
 
 	// Secrets lists files that are never served, even if they are named like logs.
@@ -49,6 +53,15 @@ type Options struct {
 
 	// SigningKey signs appends to audit logs. With a key, new logs become audit logs.
 	SigningKey *audit.SigningKey
+
+	// NewKeepBytes and NewMaxAge are stored as the retention limits of each partition or topic
+	// that the server creates, with segment limits that suit them. 0 means no limit.
+	NewKeepBytes int64
+	NewMaxAge    time.Duration
+
+	// MaxLogs is the number of logs at which the server creates no more. The default is 1,000
+	// for shippers and AppendTokens, and no limit for Token on the other routes.
+	MaxLogs int
 
 	// MaxAttempts and RetryDelay apply to the messages that clients fetch. They are as in
 	// [example.com/jlq/group.Options].
@@ -63,7 +76,8 @@ type Options struct {
 	Every time.Duration
 
 	// MaxBodyBytes limits a request body, before and after decompression. The default is
-	// 32 MiB. All appends together use at most eight times that, or 256 MiB if that is more.
+	// 32 MiB. All appends together use at most eight times that, or 256 MiB if that is more,
+	// and small appends another 64 MiB.
 	MaxBodyBytes int
 
 	// MaxQueries limits concurrent requests that read records. The default is 32.
@@ -92,10 +106,12 @@ type Server struct {
 	alerts    *alert.Manager
 	history   history
 	counters  counters
+	refusals  refusals
 
 	queries, statuses, waiting quota
 	bodyBytes, commandBytes    quota // separate, so that uploads cannot block acks
 	tailPace                   pacer
+	decompress                 func([]byte) ([]byte, error) // for zstd
 
 	life       context.Context // ends with errShutdown when Close begins
 	end        context.CancelCauseFunc
@@ -112,13 +128,13 @@ type Server struct {
 // empty name, for all. Close the server before the cluster. Options.SigningKey must be nil.
 func New(path string, opts *Options) (*Server, error) {
 	o := *cmp.Or(opts, &Options{})
-	if err := checkTokens(o.Token, o.ReadToken); err != nil {
+	if err := checkTokens(&o); err != nil {
 		return nil, err
 	}
-	if min(o.Every, o.ClientTimeout, o.RetryDelay) < 0 || min(o.MaxBodyBytes, o.MaxQueries, o.MaxWaiting) < 0 {
+	if min(o.Every, o.ClientTimeout, o.RetryDelay, o.NewMaxAge) < 0 || min(o.MaxBodyBytes, o.MaxQueries, o.MaxWaiting, o.MaxLogs) < 0 || o.NewKeepBytes < 0 {
 		return nil, errors.New("server: intervals and limits must not be negative")
 	}
-	o.Hosts, o.Secrets = slices.Clone(o.Hosts), slices.Clone(o.Secrets)
+	o.Hosts, o.Secrets, o.AppendTokens = slices.Clone(o.Hosts), slices.Clone(o.Secrets), slices.Clone(o.AppendTokens)
 	o.Every = cmp.Or(o.Every, 5*time.Second)
 	o.MaxBodyBytes = cmp.Or(o.MaxBodyBytes, 32<<20)
 	o.ClientTimeout = cmp.Or(o.ClientTimeout, 30*time.Second)
@@ -141,11 +157,14 @@ func New(path string, opts *Options) (*Server, error) {
 	s.statuses.init(64, "%d status requests are running")
 	s.waiting.init(int64(cmp.Or(o.MaxWaiting, 1000)), "%d live tails and fetches are open")
 	s.bodyBytes.init(max(8*int64(o.MaxBodyBytes), 256<<20), "appends are using their %d bytes of memory")
+	s.bodyBytes.spare = 64 << 20
 	s.commandBytes.init(64<<20, "acks and other commands are using their %d bytes of memory")
+	s.decompress = zstdDecoder(o.MaxBodyBytes)
 	s.counters.requests = map[requestKind]uint64{}
+	s.refusals = refusals{logger: o.Logger, records: map[string]uint64{}}
 	s.alerts = alert.NewManager(rules, o.Logger)
 	s.mux = http.NewServeMux()
-	for _, r := range append(s.routes(), route{"/", public, nil, s.noRoute}) {
+	for _, r := range slices.Concat(s.routes(), s.shipperRoutes(), []route{{"/", public, nil, s.noRoute}}) {
 		s.mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { s.serve(r, w, req) })
 	}
 	s.life, s.end = context.WithCancelCause(context.Background())

@@ -68,7 +68,8 @@ var owners = map[string][]string{
 	"github.com/nats-io":            {"cluster"},
 	"github.com/itchyny/gojq":       {"internal/record/jq"},
 	"github.com/ulikunitz/xz":       {"internal/record/compress"},
-	"github.com/klauspost/compress": {"internal/record/compress", "internal/storage/seekable"},
+	"github.com/klauspost/compress": {"internal/record/compress", "internal/storage/seekable", "server", "server/internal/protocol"},
+	"google.golang.org/protobuf":    {"server/internal/protocol"},
 	"github.com/SaveTheRbtz":        {"internal/storage/seekable"},
 }
 

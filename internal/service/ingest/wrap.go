@@ -23,6 +23,32 @@ const (
 // splitKey keeps the records of a split line in one partition of a topic, and so in order.
 var splitKey = []byte("partial")
 
+// Wrapper stores lines of text in records.
+type Wrapper struct {
+	start []byte
+	room  int // for the escaped text of one record
+}
+
+// NewWrapper returns a Wrapper whose records have the current time, and up to limit bytes.
+func NewWrapper(limit int) Wrapper {
+	start := []byte(`{"time":"` + time.Now().UTC().Format(wrapTime) + `","msg":"`)
+	return Wrapper{start, limit - len(start) - len(wrapPartial)}
+}
+
+// Usable reports whether a record has room for any text.
+func (w Wrapper) Usable() bool { return w.room >= longestEscape }
+
+// Next returns a record with as much of text as fits. It is marked as partial if there is a
+// rest, or if text itself is only a part of its line.
+func (w Wrapper) Next(text []byte, partial bool) (record, rest []byte) {
+	record = make([]byte, 0, len(w.start)+min(len(text), w.room)+len(wrapPartial))
+	record, rest = jsonl.AppendEscaped(append(record, w.start...), text, w.room)
+	if partial || len(rest) > 0 {
+		return append(record, wrapPartial...), rest
+	}
+	return append(record, wrapEnd...), nil
+}
+
 // wrapText replaces the items that are not JSON by records that hold their text. The result
 // is valid until the next call.
 func (a *Appender) wrapText(name string, items []item) []item {
@@ -30,8 +56,7 @@ func (a *Appender) wrapText(name string, items []item) []item {
 	if opts.MaxRecordBytes >= 0 {
 		limit = min(limit, cmp.Or(opts.MaxRecordBytes, jsonl.DefaultMaxBytes))
 	}
-	start := []byte(`{"time":"` + time.Now().UTC().Format(wrapTime) + `","msg":"`)
-	room := limit - len(start) - len(wrapPartial)
+	wrapper := NewWrapper(limit)
 
 	out := a.wrapped[:0]
 	for _, it := range items {
@@ -39,7 +64,7 @@ func (a *Appender) wrapText(name string, items []item) []item {
 		if invalid == nil {
 			invalid = jsonl.CheckStrict(it.data, limit)
 		}
-		if invalid == nil && !it.cut || a.Skip != nil && errors.Is(invalid, jsonl.ErrTooLarge) || room < longestEscape {
+		if invalid == nil && !it.cut || a.Skip != nil && errors.Is(invalid, jsonl.ErrTooLarge) || !wrapper.Usable() {
 			out = append(out, it)
 			continue
 		}
@@ -58,13 +83,9 @@ func (a *Appender) wrapText(name string, items []item) []item {
 		}
 		for more := true; more; it.continued = true {
 			part := item{raw: it.raw, line: it.line, continued: it.continued, wrapped: true}
-			part.data, text = jsonl.AppendEscaped(append(make([]byte, 0, len(start)+min(len(text), room)+len(wrapPartial)), start...), text, room)
+			part.data, text = wrapper.Next(text, it.more || it.cut)
 			more = len(text) > 0
-			if part.more = more || it.more; part.more || it.cut {
-				part.data = append(part.data, wrapPartial...)
-			} else {
-				part.data = append(part.data, wrapEnd...)
-			}
+			part.more = more || it.more
 			out = append(out, part)
 		}
 	}

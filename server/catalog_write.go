@@ -1,0 +1,118 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"time"
+
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// defaultMaxLogs applies to shippers and append tokens. The main token of earlier releases
+// could create any number of logs on the records route.
+const defaultMaxLogs = 1000
+
+// destination uses shared writers, so that the server does not lock out the commands of jlq.
+func (c *catalog) destination(name, kind string) *ingest.Destination {
+	log := partition.Options{Shared: true, LockWait: c.opts.lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger}
+	return ingest.NewDestination(c.dir.Join(name), ingest.Options{Log: log, Topic: kind == inspect.KindTopic, Resident: true})
+}
+
+// append is [ingest.Destination.Append] for the log with a name. It creates a missing log,
+// unless that would reject the batch, or there are maxLogs logs. 0 means no limit.
+func (c *catalog) append(ctx context.Context, name string, b *ingest.Batch, maxLogs int, total *ingest.Result) error {
+	l, err := c.acquire(name)
+	damaged := hasType[*partition.CorruptError](err) || hasType[*partition.SegmentAwayError](err)
+	if c.only == "" && (errors.Is(err, fs.ErrNotExist) && !damaged || errors.Is(err, partition.ErrNotLog)) {
+		l, err = c.create(name, b, maxLogs)
+	}
+	if err != nil {
+		return err
+	}
+	defer c.release(l)
+	_, err = l.destination.Append(ctx, b, total)
+	return err
+}
+
+// create creates an empty log for b, unless another request has just done so, and acquires it.
+func (c *catalog) create(name string, b *ingest.Batch, maxLogs int) (*openLog, error) {
+	d := c.destination(name, inspect.KindPartition)
+	if d.CheckRouting(b.Routing) != nil {
+		return nil, refuse(errNotServed, "no topic is named %q; create it with 'jlq topic create'", name)
+	}
+	if err := d.CheckRecords(b.Records); err != nil {
+		return nil, err
+	}
+	c.space.Lock()
+	defer c.space.Unlock()
+	l, err := c.acquire(name)
+	if err == nil || errors.Is(err, store.ErrUnavailable) {
+		return l, err
+	}
+	// A crash during an earlier attempt can leave an empty directory, or the first files of a partition.
+	if err := c.space.checkNew(name, errors.Is(err, partition.ErrNotLog)); err != nil {
+		return nil, err
+	}
+	if err := c.checkRoom(maxLogs); err != nil {
+		return nil, err
+	}
+	if err := d.Create(b.Routing); err != nil {
+		return nil, err
+	}
+	if err := c.storeRetention(name); err != nil {
+		return nil, err
+	}
+	return c.acquire(name)
+}
+
+var errTooManyLogs = errors.New("too many logs")
+
+// checkRoom fails if the directory of new logs has maxLogs logs. 0 means no limit.
+func (c *catalog) checkRoom(maxLogs int) error {
+	if maxLogs == 0 {
+		return nil
+	}
+	names, err := c.dir.List()
+	if err != nil || len(names) < maxLogs {
+		return err
+	}
+	logs := 0
+	for _, name := range names {
+		if kind, _, _ := c.space.identify(name); kind != "" { // only a log that can be read is counted
+			logs++
+		}
+	}
+	if logs >= maxLogs {
+		return refuse(errTooManyLogs, "cannot create another log, because the server has %d; remove some, or raise --max-logs", logs)
+	}
+	return nil
+}
+
+// storeRetention gives a new log or topic the default retention. A plain file cannot have any.
+func (c *catalog) storeRetention(name string) error {
+	loc, config := c.dir.Join(name), partition.Config{MaxBytes: c.opts.NewKeepBytes, MaxAge: c.opts.NewMaxAge}
+	if config == (partition.Config{}) || loc.Can(store.Segments) && foreign.LinesName(name) {
+		return nil
+	}
+	// Retention drops whole segments, so a log exceeds its limits by about a segment.
+	const segments = 8
+	if loc.Can(store.Segments) {
+		if config.SegmentBytes = 64 << 20; config.MaxBytes > 0 {
+			config.SegmentBytes = min(config.SegmentBytes, max(config.MaxBytes/segments, 4<<10))
+		}
+		if config.MaxAge > 0 {
+			config.SegmentAge = max(config.MaxAge/segments, time.Second)
+		}
+	}
+	err := partition.WriteConfig(loc.Path(), &partition.Options{LockWait: c.opts.lockWait, NoCreate: true}, config)
+	if err != nil {
+		return fmt.Errorf("%s was created without retention; store that with 'jlq config': %w", name, err)
+	}
+	return nil
+}
