@@ -1,6 +1,7 @@
 package server
 
 import (
+	"encoding/base64"
 	"maps"
 	"net/http"
 	"os"
@@ -200,5 +201,57 @@ func TestOneLog(t *testing.T) {
 	for name, want := range map[string]string{"array.json": "convert it", "token": "holds a key or token"} {
 		_, err := New(f.path(name), &Options{Token: token})
 		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestAppendTokens(t *testing.T) {
+	const anyLog, someLogs = "any-token-0123456789", "web-token-0123456789"
+	f := start(t, func(o *Options) {
+		o.AppendTokens = []AppendToken{{Token: anyLog}, {Token: someLogs, Logs: []string{"web-*", "app"}}}
+	})
+	for _, r := range f.routes() {
+		want := map[permission]int{public: http.StatusOK, mayAppend: http.StatusOK, mayRead: http.StatusForbidden, mayWrite: http.StatusForbidden}
+		f.expect(want[r.needs], example(r.pattern, "orders"), "1", "Authorization", "Bearer "+anyLog)
+	}
+	for log, status := range map[string]int{"app": 200, "web-1": 200, "orders": 403, "web": 403, "web-%2F..%2Forders": 403} {
+		f.expect(status, "POST "+log+"/records", "1", "Authorization", "Bearer "+someLogs)
+	}
+	_, err := New(f.dir, &Options{Token: token, AppendTokens: []AppendToken{{Token: anyLog, Logs: []string{"web-["}}}})
+	require.ErrorContains(t, err, "not a valid pattern")
+}
+
+func TestBasicPassword(t *testing.T) {
+	f := start(t)
+	basic := func(text string) string { return "Basic " + base64.StdEncoding.EncodeToString([]byte(text)) }
+	f.expect(http.StatusOK, "POST app/records", "1", "Authorization", basic("anyone:"+token))
+	f.expect(http.StatusOK, "GET app", "", "Authorization", basic(":"+readToken))
+	f.expect(http.StatusForbidden, "POST app/records", "1", "Authorization", basic(":"+readToken))
+	f.expect(http.StatusUnauthorized, "GET app", "", "Authorization", basic(token+":"))
+	require.Equal(t, []string{"Bearer"}, f.send("GET app", nil, "Authorization", "").Header.Values("WWW-Authenticate"), "a browser must show no dialog")
+}
+
+func TestWildcardHost(t *testing.T) {
+	f := start(t, func(o *Options) { o.Hosts = []string{"*.corp.test"} })
+	for host, status := range map[string]int{"logs.corp.test": 200, "LOGS.Corp.test:1": 200, "corp.test": 403, "a.b.corp.test": 403, "logs.corp.test.example.com": 403} {
+		f.expect(status, "GET app", "", "Host", host)
+	}
+}
+
+func TestBehindAProxy(t *testing.T) {
+	f := start(t)
+	for _, c := range []struct {
+		host, origin, site string
+		status             int
+	}{
+		{"localhost", "http://localhost:8080", "same-origin", 200}, // nginx with Host $host
+		{"192.0.2.1", "http://192.0.2.1:8080", "", 200},            // browsers omit the site over plain HTTP
+		{"127.0.0.1:7557", "https://logs.example.com", "same-origin", 200},
+		{"localhost", "http://localhost:9090", "same-site", 403},
+		{"192.0.2.1", "http://192.0.2.2:8080", "", 403},
+		{"192.0.2.1:8080", "http://192.0.2.1:9090", "", 403},
+	} {
+		headers := []string{"Host", c.host, "Origin", c.origin, "Sec-Fetch-Site", c.site}
+		f.expect(c.status, "POST app/records", "1", headers...)
+		f.expect(http.StatusOK, "GET /static/main.js", "", headers...) // so that the console can show the error
 	}
 }

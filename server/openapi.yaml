@@ -150,7 +150,7 @@ paths:
         - {name: expect, in: query, description: Store nothing and return 409 unless the first record gets this offset. A topic also requires `partition`., schema: {type: integer, minimum: 0}}
         - {name: key, in: query, description: The field whose value selects the partition of a topic. The default is round-robin. It cannot be combined with `partition` or `expect`., schema: {type: string}}
         - {name: partition, in: query, description: The partition of a topic that receives all records., schema: {type: integer, minimum: 0}}
-        - {name: input, in: query, description: "`array` stores the elements of a JSON array, which may be inside an object, as in `{\"logs\":[…]}`. `lines` is the default, but without the warning about a line that holds an array of objects.", schema: {type: string, enum: [lines, array]}}
+        - {name: input, in: query, description: "`array` stores the elements of a JSON array, which may be the only member of an object, as in `{\"logs\":[…]}`. `lines` is the default, but without the warning about a line that holds an array of objects.", schema: {type: string, enum: [lines, array]}}
         - {name: on_bad, in: query, description: "`skip` stores the valid lines, and counts the others in `skipped`.", schema: {type: string, enum: [fail, skip]}}
         - {name: wrap_text, in: query, description: "Store a line that is not JSON as `{\"time\":…,\"msg\":…}`, as `jlq append --wrap-text` does.", schema: {type: boolean}}
       requestBody: {required: true, content: {application/x-ndjson: {}, application/json: {}}}

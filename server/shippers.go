@@ -1,12 +1,9 @@
 package server
 
 import (
-	"cmp"
 	"errors"
 	"net/http"
-	"time"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/server/internal/protocol"
 )
@@ -63,20 +60,4 @@ func (c *call) ship(exchange protocol.Exchange) error {
 		c.Header().Set("Retry-After", "1")
 	}
 	return exchange.Fail(c, status, e.Message)
-}
-
-// logName returns the name of the log that an append is for.
-func logName(req *http.Request) string { return cmp.Or(req.PathValue("log"), inbox) }
-
-// newEvents limits the records of a request, which can be far larger than its body, because
-// each repeats the attributes that they share.
-func (c *call) newEvents() *protocol.Events {
-	var used int64
-	limit := c.server.bodyBytes.limit / 2
-	return &protocol.Events{Received: time.Now().UTC(), MaxBytes: c.server.opts.MaxBodyBytes, Reserve: func(n int) error {
-		if used += int64(n); used > limit {
-			return failure(http.StatusRequestEntityTooLarge, "the records of the request need more than %s of memory; send smaller batches", human.Size(limit))
-		}
-		return c.reserveMemory(&c.server.bodyBytes, n)
-	}}
 }

@@ -7,18 +7,16 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
-	"os"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/server"
 )
 
@@ -37,6 +35,11 @@ consume, reset groups and change partitions. The server appends as a --shared wr
 an fsync before each response. With --signing-key it can append to audit logs, and new logs
 become audit logs.
 
+Shippers can send OTLP/HTTP logs, Loki pushes and Elasticsearch bulk requests to the URL,
+for the log inbox, or to URL/ingest/NAME. They may send the token as a Basic password. Each
+line of --append-token-file holds a token that can only append, optionally followed by the
+names or patterns of its logs. docs/ingest.md has a configuration for each shipper.
+
 DIR may be the URL of a cluster, and LOG the URL of one of its logs. Several servers can
 serve the same cluster. While it is unavailable, requests fail with status 503.
 
@@ -50,10 +53,10 @@ finish, and exits with code 0.`
 type serveCommand struct {
 	*app
 	server.Options
-	listen, tokenFile, readTokenFile string
-	certFile, keyFile                string
-	allowHTTP                        bool
-	signingKey                       signingKeyFlag
+	listen, tokenFile, readTokenFile   string
+	certFile, keyFile, appendTokenFile string
+	allowHTTP                          bool
+	signingKey                         signingKeyFlag
 }
 
 func (a *app) serveCmd() *cobra.Command {
@@ -75,6 +78,7 @@ func (a *app) serveCmd() *cobra.Command {
 	f.BoolVar(&c.Write, "write", false, "allow changes")
 	f.StringVar(&c.tokenFile, "token-file", "", "read the token from `FILE` (default: generate one)")
 	f.StringVar(&c.readTokenFile, "read-token-file", "", "also accept the token in `FILE`, for reading only")
+	f.StringVar(&c.appendTokenFile, "append-token-file", "", "also accept the tokens in `FILE`, for appending only")
 	f.StringVar(&c.certFile, "tls-cert", "", "serve HTTPS with the PEM certificate chain in `FILE`")
 	f.StringVar(&c.keyFile, "tls-key", "", "the PEM `FILE` with the certificate's private key")
 	f.BoolVar(&c.allowHTTP, "allow-http", false, "allow unencrypted HTTP on an address other than loopback")
@@ -84,6 +88,12 @@ func (a *app) serveCmd() *cobra.Command {
 	f.StringVar(&c.AlertsFile, "alerts", "", "apply the alert rules in `FILE` (see docs/alerts.md)")
 	f.Var((*ageFlag)(&c.Every), "measure-every", "interval between measurements of rates and lag")
 	f.Var((*sizeFlag)(&c.MaxBodyBytes), "max-body", "maximum size of a request body after decompression")
+	f.IntVar(&c.MaxLogs, "max-logs", 0, "create no log once there are `N` (default: 1000 for shippers and append tokens)")
+	f.Var(parsed("BYTES", func(text string) (err error) {
+		c.NewKeepBytes, err = human.ParseSize(text, 1, math.MaxInt64)
+		return err
+	}), "new-keep-bytes", "store --keep-bytes `BYTES` with each new log (see 'jlq help config')")
+	f.Var((*ageFlag)(&c.NewMaxAge), "new-max-age", "store --max-age `AGE` with each new log")
 	f.IntVar(&c.MaxQueries, "max-queries", 32, "allow `N` concurrent queries")
 	f.IntVar(&c.MaxWaiting, "max-waiting", 1000, "allow `N` concurrent live tails and fetches")
 	f.Var((*ageFlag)(&c.ClientTimeout), "client-timeout", "disconnect a client that stalls for this long")
@@ -97,6 +107,10 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 		return badUsage(cmd, "--measure-every, --client-timeout, --max-queries and --max-waiting must be positive")
 	case c.MaxAttempts == 0 || c.MaxAttempts < -1:
 		return badUsage(cmd, "--max-attempts %d: must be at least 1, or -1 for no limit", c.MaxAttempts)
+	case c.MaxLogs <= 0 && cmd.Flags().Changed("max-logs"):
+		return badUsage(cmd, "--max-logs must be positive")
+	case cmd.Flags().Changed("append-token-file") && !c.Write:
+		return badUsage(cmd, "--append-token-file requires --write")
 	case (c.certFile == "") != (c.keyFile == ""):
 		return badUsage(cmd, "--tls-cert and --tls-key must be given together")
 	}
@@ -119,7 +133,7 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 	}
 
 	c.Hosts, c.Logger = append(c.Hosts, host), c.logger()
-	c.Secrets = []string{c.tokenFile, c.readTokenFile, c.keyFile, string(c.signingKey)}
+	c.Secrets = []string{c.tokenFile, c.readTokenFile, c.appendTokenFile, c.keyFile, string(c.signingKey)}
 	web := &http.Server{
 		ReadHeaderTimeout: c.ClientTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 256 << 10,
 		ErrorLog: slog.NewLogLogger(c.Logger.Handler(), slog.LevelInfo),
@@ -140,6 +154,9 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	if err == nil {
 		c.ReadToken, err = readToken(cmd, "read-token-file")
+	}
+	if err == nil && cmd.Flags().Changed("append-token-file") {
+		c.AppendTokens, err = readAppendTokens(c.appendTokenFile)
 	}
 	if err == nil {
 		c.SigningKey, err = c.signingKey.load()
@@ -189,24 +206,4 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 		err = web.Close()
 	}
 	return err
-}
-
-// readToken returns the token in the file that a flag names, or "" if the flag is not set.
-func readToken(cmd *cobra.Command, flag string) (string, error) {
-	if !cmd.Flags().Changed(flag) {
-		return "", nil
-	}
-	path := cmd.Flags().Lookup(flag).Value.String()
-	f, err := os.Open(path)
-	if err != nil {
-		return "", fmt.Errorf("serve: --%s: %w", flag, err)
-	}
-	defer f.Close() // read-only
-	const maxBytes = 4096
-	text, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
-	token := strings.TrimSpace(string(jsonl.SkipBOM(text)))
-	if err == nil && (token == "" || len(text) > maxBytes) {
-		return "", &usageError{fmt.Errorf("serve: --%s: %s does not hold one token", flag, path), "create one with 'openssl rand -hex 16 > FILE'"}
-	}
-	return token, err
 }

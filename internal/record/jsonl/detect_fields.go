@@ -38,6 +38,7 @@ var timeFields = lazyFieldTree([]fieldRow{
 	{under: otlpMetric, names: `sum.dataPoints.timeUnixNano gauge.dataPoints.timeUnixNano summary.dataPoints.timeUnixNano
 		histogram.dataPoints.timeUnixNano exponentialHistogram.dataPoints.timeUnixNano`},
 	{names: "Time TimeStamp DateTime dateTime date_time _time @time event_time log_time logged_at"},
+	{names: "ISODATE"}, // syslog-ng
 	{role: fallbackTimeRole, names: "created created_at createdAt CreationDate event.created properties.time date Date"},
 })
 

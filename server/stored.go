@@ -1,0 +1,70 @@
+package server
+
+import (
+	"slices"
+
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/topic"
+)
+
+// stored describes the records that an append stored.
+type stored struct {
+	Partition  *int     `json:"partition,omitempty"`
+	First      *uint64  `json:"first,omitempty"`
+	Count      uint64   `json:"count"`
+	Keyless    uint64   `json:"keyless,omitempty"`
+	Partitions []stored `json:"partitions,omitempty"`
+	Runs       []run    `json:"runs,omitempty"`          // nil if the offsets are consecutive
+	Missing    []int    `json:"missing_lines,omitempty"` // of the body, from 1, if only some partitions of a topic failed
+
+	Skipped  int      `json:"skipped,omitempty"`
+	Wrapped  int      `json:"wrapped,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// run is a range of consecutive offsets.
+type run struct {
+	First uint64 `json:"first"`
+	Count uint64 `json:"count"`
+}
+
+// newStored describes the result of an append. The IDs of one partition must be in order.
+// lines has the line of each, from 0.
+func newStored(ids []topic.ID, lines []int, total *ingest.Result) *stored {
+	s := &stored{Keyless: total.Keyless}
+	for n := 0; n < len(ids) && total.Stored > 0; n++ {
+		switch id := ids[n]; {
+		case id == ingest.NotStored:
+			s.Missing = append(s.Missing, lines[n]+1)
+		case id.Topic == "":
+			s.addOffset(id.Offset)
+		default:
+			s.Count++
+			i, found := slices.BinarySearchFunc(s.Partitions, id.Partition, func(p stored, n int) int { return *p.Partition - n })
+			if !found {
+				s.Partitions = slices.Insert(s.Partitions, i, stored{Partition: new(id.Partition)})
+			}
+			s.Partitions[i].addOffset(id.Offset)
+		}
+	}
+	return s
+}
+
+// addOffset counts a record of one partition. On a cluster, the records of other producers
+// can come between the batches of one request.
+func (s *stored) addOffset(offset uint64) {
+	if s.First == nil {
+		s.First = new(offset)
+	}
+	if s.Runs == nil && offset != *s.First+s.Count {
+		s.Runs = []run{{*s.First, s.Count}}
+	}
+	if s.Count++; s.Runs == nil {
+		return
+	}
+	if last := &s.Runs[len(s.Runs)-1]; offset == last.First+last.Count {
+		last.Count++
+	} else {
+		s.Runs = append(s.Runs, run{offset, 1})
+	}
+}
