@@ -18,6 +18,13 @@ type absence struct {
 	meant []step
 }
 
+// AbsentError is the warning that no record has some fields of the filter.
+type AbsentError struct {
+	error
+	Fields  []string
+	Matched error // the warning to give in its place if other logs have the fields; may be nil
+}
+
 // excused returns the absent fields that are only tested with exists and resemble no
 // other field. The result of the query already says that they are absent.
 func (w *Watch) excused(known *facts) (set fieldSet) {
@@ -59,20 +66,21 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 		w.warnedAbsent |= a.bit
 		unknown, replaced = unknown|a.bit, replaced || a.meant != nil
 	}
+	matchedAbsent := known[missingBelow] & unknown
 	known[missingBelow] &^= w.warnedAbsent // the name is wrong, so a guard would not help
 	if unknown == 0 && known == (facts{present: known[present]}) {
 		return
 	}
 	try := "; try " + human.ShellQuote(w.corrected(&known, absent))
-	names := func(set fieldSet) string {
-		var all []string
+	list := func(set fieldSet) (all []string) {
 		for _, f := range w.filter.fields {
 			if set&f.bit != 0 {
 				all = append(all, f.name)
 			}
 		}
-		return strings.Join(all, " or ")
+		return all
 	}
+	names := func(set fieldSet) string { return strings.Join(list(set), " or ") }
 	once := func(f fact, text string) {
 		if known[f] != 0 && !w.warned[f] {
 			w.warned[f] = true
@@ -80,10 +88,14 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 		}
 	}
 
+	var instead error
+	if matchedAbsent != 0 {
+		instead = fmt.Errorf("some records matched only because %s is missing; test it with exists()", names(matchedAbsent))
+	}
 	if replaced {
-		w.warn(fmt.Errorf("no record%s has the field %s%s", when, names(unknown), try))
+		w.warn(&AbsentError{fmt.Errorf("no record%s has the field %s%s", when, names(unknown), try), list(unknown), instead})
 	} else if unknown != 0 {
-		w.warn(fmt.Errorf("no record%s has the field %s; use 'jlq stat --fields' to list the fields", when, names(unknown)))
+		w.warn(&AbsentError{fmt.Errorf("no record%s has the field %s; use 'jlq stat --fields' to list the fields", when, names(unknown)), list(unknown), instead})
 	}
 	once(stringAsNumber, fmt.Sprintf("strings in %s, such as %s, were compared with a number by type, not by value", names(known[stringAsNumber]), w.examples[stringAsNumber]))
 	once(numberAsString, "a number in "+names(known[numberAsString])+" was compared with a string")
