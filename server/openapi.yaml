@@ -74,6 +74,35 @@ paths:
                 properties:
                   logs: {type: array, items: {$ref: "#/components/schemas/Log"}}
         default: {$ref: "#/components/responses/Error"}
+  /v1/search:
+    get:
+      summary: Count the matches in each log, and get the newest matches of all logs
+      operationId: search
+      parameters: [
+        {$ref: "#/components/parameters/where"}, {$ref: "#/components/parameters/level"},
+        {$ref: "#/components/parameters/grep"}, {$ref: "#/components/parameters/fixed"}, {$ref: "#/components/parameters/ignore_case"},
+        {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/until"},
+        {$ref: "#/components/parameters/time_field"}, {$ref: "#/components/parameters/time_layout"}, {$ref: "#/components/parameters/zone"}, {$ref: "#/components/parameters/scan"},
+        {$ref: "#/components/parameters/on_bad"}, {$ref: "#/components/parameters/truncate"},
+        {name: logs, in: query, description: "A name, or a pattern such as `nginx/*`. `*` also matches slashes. The status is 404 if no log matches.", schema: {type: string}},
+        {name: limit, in: query, description: The maximum number of records to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}]
+      responses:
+        "200":
+          description: The result covers the logs that did not fail. `warnings` names the fields of the filter that no searched log has.
+          content:
+            application/json:
+              schema:
+                allOf: [{$ref: "#/components/schemas/Notes"}]
+                required: [count, searched, failed, warned, logs, problems, records]
+                properties:
+                  count: {type: integer, description: All matches.}
+                  searched: {type: integer, description: The logs that were read to their end.}
+                  failed: {type: integer, description: The logs that could not be searched.}
+                  warned: {type: integer, description: The searched logs that have warnings.}
+                  logs: {type: array, description: "The logs with matches, by name. `untimed` counts the matches without a time.", items: {required: [name, count], properties: {name: {type: string}, count: {type: integer}, untimed: {type: integer}}}}
+                  problems: {type: array, description: The first 20 failed logs and the first 20 with warnings., items: {allOf: [{$ref: "#/components/schemas/Notes"}], required: [name], properties: {name: {type: string}, error: {type: string}}}}
+                  records: {type: array, description: "Newest first, and then those without a time.", items: {allOf: [{$ref: "#/components/schemas/Entry"}], required: [log], properties: {log: {type: string}}}}
+        default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}:
     parameters: [{$ref: "#/components/parameters/log"}]
     get:

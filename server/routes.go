@@ -35,6 +35,7 @@ func (s *Server) routes() []route {
 		{"GET /v1/access", mayRead, nil, s.access},
 		{"GET /v1/alerts", mayRead, &s.statuses, s.listAlerts},
 		{"GET /v1/logs", mayRead, &s.statuses, s.listLogs},
+		{"GET /v1/search", mayRead, &s.queries, s.search},
 		{"GET " + log, mayRead, &s.statuses, s.getLog},
 		{"GET " + log + "/stat", mayRead, &s.queries, s.stat},
 

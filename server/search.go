@@ -1,0 +1,181 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/query"
+)
+
+// logResult is what a search found in one log.
+type logResult struct {
+	Name    string `json:"name"`
+	Count   uint64 `json:"count,omitempty"`
+	Untimed uint64 `json:"untimed,omitempty"`
+	Error   string `json:"error,omitempty"`
+	notes
+	newest newest
+	lacks  []string // the fields of the filter that no record has; nil if there is no record
+}
+
+// search runs one query for each log. A union would hold all logs open, and fail with any of them.
+func (s *Server) search(c *call) error {
+	const maxOpen, maxProblems, maxOutages = 8, 20, 3 // logs; each outage costs a timeout
+	q := c.selection()
+	c.accepted = slices.DeleteFunc(c.accepted, func(name string) bool { return name == "offset" || name == "related" })
+	none := newest{limit: int(c.number("limit", 100, 0, 10_000)), truncate: c.truncate(), timeField: q.Times.Field}
+	pattern, flat := cmp.Or(c.text("logs"), "*"), strings.NewReplacer("/", "\x00").Replace // so that * matches slashes
+	_, err := path.Match(flat(pattern), "")
+	c.reject("logs", err)
+	if err := c.checkParams(); err != nil {
+		return err
+	}
+	names, err := s.catalog.names()
+	if err != nil {
+		return err
+	}
+
+	var outages atomic.Int32
+	work := func(ctx context.Context, name string, r *logResult) {
+		*r = logResult{newest: none}
+		if ok, _ := path.Match(flat(pattern), flat(name)); !ok && name != pattern { // the pattern was checked
+			return
+		} else if outages.Load() >= maxOutages {
+			*r = logResult{Name: name, Error: "not searched, because several logs are unavailable; select it with logs"}
+		} else if err := s.searchLog(ctx, name, q.Query, r); err != nil && (r.Name != "" || classify(err).status != http.StatusNotFound) {
+			*r = logResult{Name: name, Error: classify(err).Message, lacks: r.lacks} // a partial count would pass for an exact one
+			if errors.Is(err, store.ErrUnavailable) {
+				outages.Add(1)
+			}
+		}
+	}
+	var count, skipped, total, failed, warned uint64
+	var absent, warnings []string
+	logs, problems, all := []logResult{}, []logResult{}, none
+	for r := range inorder.EachN(c.ctx, min(runtime.GOMAXPROCS(0), maxOpen), slices.Values(names), work) {
+		if r.Name == "" {
+			continue // not selected, or not a log
+		}
+		total, count, skipped = total+1, count+r.Count, skipped+r.Skipped
+		if r.Error != "" {
+			failed++
+		} else if r.Warnings != nil {
+			warned++
+		}
+		if r.Error != "" && failed <= maxProblems || r.Warnings != nil && warned <= maxProblems {
+			problems = append(problems, logResult{Name: r.Name, Error: r.Error, notes: r.notes})
+		}
+		if r.Count > 0 {
+			logs = append(logs, logResult{Name: r.Name, Count: r.Count, Untimed: r.Untimed})
+		}
+		if absent == nil {
+			absent = r.lacks
+		} else if r.lacks != nil {
+			absent = slices.DeleteFunc(absent, func(field string) bool { return !slices.Contains(r.lacks, field) })
+		}
+		for _, h := range r.newest.hits {
+			all.add(h)
+		}
+	}
+	if err := context.Cause(c.ctx); err != nil {
+		return err
+	} else if total == 0 && pattern != "*" {
+		return failure(http.StatusNotFound, "no log has a name that matches %q; * stands for any text", pattern)
+	} else if len(absent) > 0 {
+		warnings = []string{"no record in the searched logs and times has the field " + strings.Join(absent, " or ")}
+	}
+	return c.reply(map[string]any{
+		"count": count, "skipped": skipped, "searched": total - failed, "failed": failed, "warned": warned,
+		"logs": logs, "problems": problems, "warnings": orEmpty(warnings), "records": orEmpty(all.cut()),
+	})
+}
+
+// searchLog sets r.Name once the log is open. It reads the time of every match, so the order of the log does not matter.
+func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *logResult) error {
+	l, err := s.catalog.acquire(name)
+	if err != nil {
+		return err
+	}
+	defer s.catalog.release(l)
+	r.Name, q.Order, q.Notify = name, query.ByPartition, func(e query.Event) {
+		if absent, ok := errors.AsType[*filter.AbsentError](e.Err); ok {
+			r.lacks, e.Err = absent.Fields, absent.Matched
+		}
+		r.add(e)
+	}
+	var doubts []string
+	_, err = l.source.Run(ctx, &q, func(rec *query.Record) error {
+		at, timed, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, q.Times.Field)
+		if r.Count++; !timed {
+			r.Untimed++
+		} else if rivaled && doubts == nil {
+			doubts = []string{fmt.Sprintf("times disagree, so the order may be wrong; at %v, %s", rec.ID, jsonl.ExplainRival(rec.Data, q.Times.Field))}
+		}
+		r.newest.add(&hit{Log: name, at: at, rec: query.Record{ID: rec.ID, Origin: rec.Origin, Data: bytes.Clone(rec.Data)}})
+		return nil
+	})
+	r.Warnings = append(r.Warnings, doubts...)
+	// Without a warning of absent fields, the log may have them all, unless it has no record in the range.
+	hasRecords := r.Count > 0 || hasType[*query.RecordError](err)
+	if err == nil && !hasRecords && r.lacks == nil && q.Filter != nil {
+		n, countErr := l.source.Count(ctx, &query.Query{Times: q.Times, OnBad: query.Skip, Take: query.First(1)})
+		hasRecords = n > 0 || countErr != nil
+	}
+	if hasRecords {
+		r.lacks = orEmpty(r.lacks)
+	}
+	return err
+}
+
+// hit is a match. Most are outranked soon, so only a hit that survives a cut gets its entry in place of rec.
+type hit struct {
+	Log string `json:"log"`
+	entry
+	at  time.Time
+	rec query.Record
+}
+
+// newest keeps the newest hits that fit in a response.
+type newest struct {
+	limit, truncate, added int // added counts bytes since the last cut
+	timeField              string
+	hits                   []*hit
+}
+
+func (n *newest) add(h *hit) {
+	n.hits = append(n.hits, h)
+	if n.added += len(h.rec.Data) + len(h.Data) + 256; n.added >= maxReplyBytes/4 {
+		n.cut()
+	}
+}
+
+// cut sorts the hits and drops those that do not fit. The zero time of a hit without one puts it last.
+func (n *newest) cut() []*hit {
+	slices.SortFunc(n.hits, func(a, b *hit) int {
+		return cmp.Or(b.at.Compare(a.at), strings.Compare(a.Log, b.Log), a.rec.ID.Partition-b.rec.ID.Partition, cmp.Compare(b.rec.ID.Offset, a.rec.ID.Offset))
+	})
+	kept := 0
+	for size := 0; kept < min(n.limit, len(n.hits)) && size < maxReplyBytes; kept++ {
+		h := n.hits[kept]
+		if h.ID == "" {
+			h.entry, h.rec.Data = newEntry(&h.rec, n.timeField, n.truncate), nil
+		}
+		size += len(h.Data) + len(h.Message)
+	}
+	n.hits, n.added = slices.Delete(n.hits, kept, len(n.hits)), 0
+	return n.hits
+}
