@@ -14,6 +14,9 @@ declare namespace API {
     truncated?: boolean;
   };
   type Page = Notes & { records: Entry[]; start: string; end: string; more: boolean };
+  type Found = Notes & { name: string; count: number; untimed?: number; error?: string };
+  type Totals = { count: number; searched: number; failed: number; warned: number; warnings: string[] };
+  type Search = Totals & { logs: Found[]; problems: Found[]; records: (Entry & { log: string })[] };
   type Histogram = Notes & { count: number; groups?: { time: string | null; "level()": string | null; count: number }[] };
   type Field = { path: string; coverage: number; types: Record<string, number>; distinct: number };
   type Group = { group: string; lag: number; age_seconds: number; dead_letters: number; active: boolean };

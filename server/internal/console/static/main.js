@@ -5,6 +5,7 @@ import { fill, h, latest, reserved } from "./dom.js";
 import { alertsPage, firingBadge } from "./pages/alerts.js";
 import { logPage } from "./pages/log.js";
 import { overviewPage } from "./pages/overview.js";
+import { searchPage } from "./pages/search.js";
 import { current } from "./route.js";
 import { toggleTheme } from "./theme.js";
 import { badge, button, empty, iconButton, link, load, notice, table } from "./ui.js";
@@ -63,6 +64,7 @@ function signOut(problem) {
 /** @param {string[]} path @param {AbortSignal} signal */
 async function render([section, name, ...rest], signal) {
   if (!section) return overviewPage(signal);
+  if (section === "search") return searchPage(signal);
   if (section === "alerts") return alertsPage(signal);
   if (section === "logs" && name) return logPage(name, rest, signal);
   return empty("There is no such page", link("Show the logs", []));
@@ -79,8 +81,9 @@ function start() {
   showHeader();
   load(main, session, async () => {
     Object.assign(access, { reason: undefined }, await call(["access"], { signal: session }));
-    const [logs, alerts] = [link("Logs", []), link(["Alerts", firingBadge(session)], ["alerts"])];
-    showHeader(h("nav", { class: "tabs", "aria-label": "Main" }, logs, alerts), [
+    const alerts = link(["Alerts", firingBadge(session)], ["alerts"]);
+    const tabs = { Logs: link("Logs", []), Search: link("Search", ["search"]), Alerts: alerts };
+    showHeader(h("nav", { class: "tabs", "aria-label": "Main" }, Object.values(tabs)), [
       !access.write && h("span", { title: access.reason }, badge("Read-only")),
       button("Sign out", () => signOut()),
     ]);
@@ -94,9 +97,9 @@ function start() {
       if (shown === JSON.stringify(path)) return; // A page follows its own parameters.
       shown = JSON.stringify(path);
       document.querySelector("dialog")?.close();
-      document.title = [path[1] ?? (path[0] === "alerts" ? "Alerts" : "Logs"), "jlq"].join(" · ");
-      logs.ariaCurrent = path[0] === "alerts" ? null : "page";
-      alerts.ariaCurrent = path[0] === "alerts" ? "page" : null;
+      const section = Object.keys(tabs).find((name) => name.toLowerCase() === path[0]) ?? "Logs";
+      document.title = [path[1] ?? section, "jlq"].join(" · ");
+      for (const [name, tab] of Object.entries(tabs)) tab.ariaCurrent = name === section ? "page" : null;
       const signal = newPage();
       load(view, signal, () => render(path, signal));
     };
