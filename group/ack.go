@@ -27,7 +27,7 @@ func (s *stream) clearCurrent(m *Message) {
 	}
 }
 
-func (s *stream) backoff() backoff { return backoff{s.opts.RetryDelay, s.opts.RetryMax} }
+func (s *stream) backoff() backoff { return backoff{s.opts.RetryDelay, s.opts.RetryMax, s.jitter} }
 
 // scheduleRetry schedules the record of m for redelivery as a new message. The record
 // stays in flight, so the committed offset cannot pass it.
@@ -37,6 +37,12 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 	retry := &Message{
 		Record: m.Record, Attempts: attempts, Value: m.Value, copied: true,
 		session: m.session, extra: m.extra,
+	}
+	if s.ordered { // the whole partition waits, so that nothing overtakes the record
+		if due.After(s.errs.resume) {
+			s.errs.resume = due
+		}
+		due = ready()
 	}
 	s.unacked--
 	s.retry.queue.add(due, retry)

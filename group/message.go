@@ -107,7 +107,7 @@ func (m *Message) Release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m.resolve() && m.session == s.session {
-		s.scheduleRetry(m, time.Now(), m.Attempts)
+		s.scheduleRetry(m, ready(), m.Attempts)
 		notify(s.m.wake)
 	}
 }

@@ -82,6 +82,7 @@ type loop struct {
 	toEnd     bool // stop at the end that each partition had when it was first read
 	awaitAcks bool // with toEnd, also wait for messages in flight, which may be nacked
 	serial    bool // deliver one message of a partition at a time
+	ordered   bool // see privatePuller.Order
 	noWait    bool // return ErrNone instead of waiting
 
 	s      *stream // the stream being served
@@ -99,7 +100,7 @@ func (p *loop) next() (*Message, error) {
 		if p.ctx.Err() != nil {
 			return nil, context.Cause(p.ctx)
 		}
-		if p.quota > 0 {
+		if p.quota > 0 && !p.ordered { // ordered partitions take turns after each batch
 			p.quota--
 			msg, err := p.s.pull()
 			if msg != nil {
@@ -209,7 +210,7 @@ func (p *loop) attach(s *stream) error {
 		}
 	}
 	s.mu.Lock()
-	s.until, s.serial, s.loopEnded = until, p.serial, false
+	s.until, s.serial, s.ordered, s.loopEnded = until, p.serial, p.ordered, false
 	s.mu.Unlock()
 	p.seen[s] = true
 	return nil
@@ -218,7 +219,7 @@ func (p *loop) attach(s *stream) error {
 func (p *loop) close() {
 	for s := range p.seen {
 		s.mu.Lock()
-		s.until, s.serial, s.loopEnded = noEnd, false, true
+		s.until, s.serial, s.ordered, s.loopEnded = noEnd, false, false, true
 		s.mu.Unlock()
 	}
 	if err := p.waiter.Close(); err != nil {

@@ -3,6 +3,8 @@ package group
 import (
 	"context"
 	"errors"
+
+	"example.com/jlq/internal/base/private"
 )
 
 // ErrNone is returned by [Puller.TryNext] if no message is available.
@@ -15,6 +17,8 @@ var ErrNone = errors.New("no message available")
 // A Puller counts as the member's one iteration. It is not safe for concurrent
 // use and must be closed.
 type Puller struct {
+	pullerKey //lint:ignore U1000 private.Of uses it
+
 	p    loop
 	stop func() bool
 }
@@ -51,6 +55,45 @@ func (p *Puller) Close() {
 	p.stop()
 	p.p.close()
 	p.p.m.iterating.Store(false)
+}
+
+type pullerKey = private.Key[*privatePuller]
+
+// privatePuller has the methods that package server needs to lease messages.
+type privatePuller Puller
+
+// Bind implements [private.Of].
+func (*privatePuller) Bind(p *Puller) *privatePuller { return (*privatePuller)(p) }
+
+// Order makes Next and TryNext skip a partition while one of its messages awaits an ack, a nack
+// or its retry delay. Retries then come first, in offset order. Call it before the first fetch.
+func (p *privatePuller) Order() { p.p.ordered, p.p.serial = true, true }
+
+// TryMore is like TryNext. After Order, it extends a batch instead: it returns the successor of
+// the message that was just returned, although that is still in flight.
+func (p *privatePuller) TryMore() (*Message, error) {
+	if !p.p.ordered {
+		return (*Puller)(p).TryNext()
+	}
+	s := p.p.s
+	setSerial := func(on bool) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.serial = on
+	}
+	setSerial(false)
+	defer setSerial(true)
+	msg, err := s.pull()
+	if msg == nil && !isConsumerError(err) {
+		err = ErrNone
+	}
+	return msg, err
+}
+
+// Holds reports whether no other member can have received msg. While a cluster is unreachable,
+// a claim expires before the message's context ends. Any goroutine may call it.
+func (*privatePuller) Holds(msg *Message) bool {
+	return msg.ctx.Err() == nil && !msg.stream.claim.expired()
 }
 
 // Waiting returns the number of records still to be delivered from the member's

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
@@ -90,6 +91,55 @@ func TestPullerEndsWithItsMember(t *testing.T) {
 		_, err := p.TryNext()
 		require.ErrorIs(t, err, fs.ErrClosed)
 		p.Close()
+	})
+}
+
+func TestRetriesKeepTheOrderOfTheirNacks(t *testing.T) {
+	bubble(t, 40, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		p := pull(t, m)
+		for attempt := 1; attempt <= 3; attempt++ {
+			var batch []*Message
+			for range 40 {
+				msg, err := p.Next(t.Context())
+				require.NoError(t, err)
+				require.Equal(t, []int{len(batch), attempt}, []int{int(msg.Offset), msg.Attempts})
+				batch = append(batch, msg)
+			}
+			for _, msg := range batch {
+				msg.Nack(errors.New("again"))
+			}
+		}
+		p.Close()
+		require.NoError(t, m.Close())
+	})
+}
+
+func TestOrderedPullerWaitsForTheRetry(t *testing.T) {
+	bubble(t, 3, Options{RetryDelay: time.Hour, RetryMax: time.Hour}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		p := pull(t, m)
+		private.Of(p).Order()
+		got := func(msg *Message, err error) *Message {
+			require.NoError(t, err)
+			return msg
+		}
+		first, second := got(p.TryNext()), got(private.Of(p).TryMore())
+		_, err := p.TryNext()
+		require.ErrorIs(t, err, ErrNone, "a batch is in flight")
+		second.Release()
+		first.Nack(errors.New("again"))
+		nacked := time.Now()
+		first = got(p.Next(t.Context()))
+		require.GreaterOrEqual(t, time.Since(nacked), time.Hour/2)
+		batch := []*Message{first, got(private.Of(p).TryMore()), got(private.Of(p).TryMore())}
+		require.Equal(t, []uint64{0, 1, 2}, offsetsOf(batch))
+		_, err = private.Of(p).TryMore()
+		require.ErrorIs(t, err, ErrNone)
+		require.True(t, private.Of(p).Holds(first))
+		p.Close()
+		require.NoError(t, m.Close())
+		require.False(t, private.Of(p).Holds(first))
 	})
 }
 

@@ -2,7 +2,6 @@ package group
 
 import (
 	"container/heap"
-	"math/rand/v2"
 	"time"
 )
 
@@ -23,9 +22,11 @@ func (r *retryState) idle(next uint64) bool {
 }
 
 // backoff computes retry delays. The delay doubles with each attempt, up to limit. Jitter
-// removes up to half of it, so records that failed together are not retried together.
+// removes up to half of it, so partitions that failed together are not retried together. It is
+// fixed for a stream, so that its records are retried in the order in which they failed.
 type backoff struct {
 	first, limit time.Duration
+	jitter       float64 // in [0, 1)
 }
 
 // delay returns the delay after an attempt, counted from 1.
@@ -34,10 +35,7 @@ func (b backoff) delay(attempt int) time.Duration {
 	if shift := max(attempt, 1) - 1; shift < 32 && b.first < b.limit>>shift {
 		d = b.first << shift
 	}
-	if d < 2 {
-		return max(d, 0)
-	}
-	return d/2 + rand.N(d-d/2)
+	return max(d-time.Duration(b.jitter*float64(d/2)), 0)
 }
 
 // retries is a heap of the messages that wait for their next attempt, by time and then by offset.
@@ -50,10 +48,23 @@ type retry struct {
 
 func (r *retries) add(due time.Time, msg *Message) { heap.Push(r, retry{due, msg}) }
 
-// take removes and returns a message that is due, or nil.
+// ready is the time of a retry that has no delay left. Such retries are in offset order.
+func ready() time.Time { return time.Unix(0, 0) }
+
+// take removes and returns a message that is due, or nil. It works in rounds: all messages
+// that are due when a round begins come in offset order, before those that become due later.
 func (r *retries) take(now time.Time) *Message {
 	if len(*r) == 0 || (*r)[0].due.After(now) {
 		return nil
+	}
+	if !r.due().Equal(ready()) {
+		var round []*Message
+		for len(*r) > 0 && !r.due().After(now) {
+			round = append(round, heap.Pop(r).(retry).msg)
+		}
+		for _, msg := range round {
+			r.add(ready(), msg)
+		}
 	}
 	return heap.Pop(r).(retry).msg
 }

@@ -15,7 +15,8 @@ func TestBackoffDoublesUpToItsMost(t *testing.T) {
 		5: time.Second, 31: time.Second, 33: time.Second, math.MaxInt: time.Second,
 	} {
 		seen := map[time.Duration]bool{}
-		for range 50 {
+		for i := range 50 {
+			b.jitter = float64(i) / 50
 			d := b.delay(attempt)
 			require.GreaterOrEqual(t, d, want/2, "attempt %d", attempt)
 			require.LessOrEqual(t, d, want, "attempt %d", attempt)
@@ -44,4 +45,17 @@ func TestRetriesComeWhenDue(t *testing.T) {
 		}
 	}
 	require.Equal(t, []uint64{2, 3, 1}, got)
+
+	// A round is in offset order, and a record that keeps failing does not starve the others.
+	r.add(at(10), message(3))
+	r.add(at(20), message(1))
+	r.add(at(30), message(2))
+	got = nil
+	for range 5 {
+		m := r.take(at(40))
+		if got = append(got, m.Offset); m.Offset == 1 {
+			r.add(at(40), m)
+		}
+	}
+	require.Equal(t, []uint64{1, 2, 3, 1, 1}, got)
 }

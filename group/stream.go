@@ -3,6 +3,7 @@ package group
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -21,7 +22,8 @@ type stream struct {
 	claim   *claim
 	opts    *Options
 	dead    *deadLetters
-	filters bool // Options.Where or Options.Tags is set
+	filters bool    // Options.Where or Options.Tags is set
+	jitter  float64 // see backoff
 
 	mu        sync.Mutex
 	changed   chan struct{} // wakes drain after an ack or nack
@@ -35,6 +37,7 @@ type stream struct {
 	crashed   bool   // a handler panicked, which counts as a consumer crash
 	loopEnded bool   // no iteration is active, so no ack is expected for cur
 	serial    bool   // the iteration takes one message at a time
+	ordered   bool   // see privatePuller.Order
 	until     uint64 // the iteration stops before this offset
 
 	// The fast path applies only while these four parts are idle.
@@ -58,7 +61,7 @@ func newStream(m *Member, c *claim) *stream {
 		changed: make(chan struct{}, 1), w: newWindow(c.next), until: noEnd,
 		cursor: cursor{r: c.log.Reader(c.next), acked: c.progress.Acked},
 		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts, committed: c.committed},
-		tail:   tailState{size: -1},
+		tail:   tailState{size: -1}, jitter: rand.Float64(),
 	}
 	for _, n := range c.progress.Nacks {
 		s.retry.nacks[n[0]] = int(n[1])
