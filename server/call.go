@@ -25,6 +25,8 @@ type call struct {
 	lost     error // why the client cannot be written to
 	cleanups []func()
 
+	turnedAway bool // a fetch was refused, and must not keep the server in the group
+
 	shipper  bool  // the client has an append token, or uses the route of a shipper
 	reserved int64 // bytes of memory; see reserveMemory
 }

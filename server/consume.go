@@ -7,10 +7,10 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strconv"
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
@@ -55,14 +55,15 @@ func (c *call) openGroup(opts group.Options) (*group.Group, *consumer, error) {
 func (s *Server) fetch(c *call) error {
 	limit := int(c.number("limit", 100, 1, 1000))
 	wait := c.duration("wait", 20*time.Second, 0, 5*time.Minute)
-	leaseFor := c.duration("lease", 30*time.Second, time.Millisecond, 12*time.Hour)
+	leaseFor := c.duration("lease", 30*time.Second, time.Millisecond, maxLease)
+	ordered := c.flag("ordered")
 	start := c.offsets("start", time.Now().UTC())
 	to, err := grammar.GroupOffset(start, c.values.Get("start"), reader.TimeRange{})
 	if c.reject("start", err); start.Partition != nil {
 		c.reject("start", errors.New("a new group starts in all partitions; use seek with create=true for one partition"))
 	}
 	g, con, err := c.openGroup(group.Options{
-		Start: to, Member: "jlq serve", Logger: s.opts.Logger,
+		Start: to, Member: memberName(ordered), Logger: s.opts.Logger,
 		MaxAttempts: s.opts.MaxAttempts, RetryDelay: s.opts.RetryDelay, RetryMax: max(s.opts.RetryDelay, 30*time.Second),
 	})
 	if err != nil {
@@ -72,18 +73,30 @@ func (s *Server) fetch(c *call) error {
 		return err
 	}
 	c.endAtShutdown()
-	m, err := con.join(c.ctx, g)
+	m, err := con.join(c.ctx, g, ordered)
 	if err != nil {
+		c.turnedAway = hasType[*apiError](err)
 		return err
 	}
-	reply, err := m.fetch(c.ctx, limit, wait, leaseFor)
+	leases, err := m.fetch(c.ctx, limit, wait, leaseFor)
 	// A failed partition reports its error only once, and would then look empty.
 	err = cmp.Or(err, m.member.Stalled())
 	if err != nil && !hasType[*group.PartitionError](err) { // the member cannot continue
 		return errors.Join(err, con.leaveIf(m))
 	}
-	if err != nil && len(reply.Messages) == 0 {
+	if err != nil && len(leases) == 0 {
 		return err
+	}
+	reply, receipts := fetched{Messages: []delivery{}}, []string{}
+	for _, l := range leases {
+		message := l.message
+		d := delivery{Receipt: l.receipt, ID: message.String(), Partition: message.Partition(), Offset: message.Offset, Attempts: message.Attempts}
+		if data := orEmpty(message.Data); jsonl.CheckStrict(data, len(data)) == nil {
+			d.Record = data
+		} else {
+			d.RecordB64 = data
+		}
+		reply.Messages, receipts = append(reply.Messages, d), append(receipts, l.receipt)
 	}
 	if err != nil {
 		reply.Warnings = []string{err.Error()}
@@ -92,10 +105,8 @@ func (s *Server) fetch(c *call) error {
 		err = cmp.Or(c.flush(), c.req.Context().Err())
 	}
 	if err != nil { // the client has not received the messages
-		for _, d := range reply.Messages {
-			if message := m.take(d.Receipt); message != nil {
-				message.Release()
-			}
+		for _, l := range m.take(receipts, false) {
+			l.message.Release()
 		}
 	}
 	return err
@@ -103,8 +114,7 @@ func (s *Server) fetch(c *call) error {
 
 // fetch leases up to limit messages. It waits only for the first. The result is valid even
 // with an error, and the end of ctx or of the membership is not an error.
-func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.Duration) (reply fetched, err error) {
-	reply.Messages = []delivery{}
+func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.Duration) ([]lease, error) {
 	// Even without a wait, a fetch gets a moment for its turn.
 	ctx, cancel := context.WithTimeout(ctx, max(wait, leaseCheck))
 	defer cancel()
@@ -113,50 +123,39 @@ func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.D
 	case m.turn <- struct{}{}:
 		defer func() { <-m.turn }()
 	case <-ctx.Done():
-		return reply, nil
+		return nil, nil
 	}
-	for size := 0; len(reply.Messages) < limit && size < maxReplyBytes; {
-		message, err := m.retry, error(nil)
-		if m.retry = nil; message == nil || message.Context().Err() != nil {
-			message, err = m.puller.TryNext()
-		}
-		if err == group.ErrNone && len(reply.Messages) == 0 && wait > 0 {
-			message, err = m.puller.Next(ctx)
-		}
-		if err == group.ErrNone || err != nil && err == context.Cause(ctx) {
-			break
-		}
-		if err != nil {
-			return reply, err
-		}
+	message, err := m.puller.TryNext()
+	if err == group.ErrNone && wait > 0 {
+		message, err = m.puller.Next(ctx)
+	}
+	var batch []*group.Message
+	for size := 0; err == nil; message, err = private.Of(m.puller).TryMore() {
 		// A retry is delivered alone. Otherwise a record that crashes its client would also
 		// use up the attempts of the rest of its batch.
-		if message.Keep(); message.Attempts > 1 && len(reply.Messages) > 0 {
-			m.retry = message
+		if message.Keep(); message.Attempts > 1 && len(batch) > 0 {
+			message.Release()
 			break
-		} else if message.Attempts > 1 {
-			limit = 1
 		}
-		m.mu.Lock()
-		m.issued++
-		receipt := m.prefix + strconv.FormatUint(m.issued, 10)
-		m.leases[receipt] = lease{message, time.Now().Add(leaseFor)}
-		m.mu.Unlock()
-		d := delivery{Receipt: receipt, ID: message.String(), Partition: message.Partition(), Offset: message.Offset, Attempts: message.Attempts}
-		if data := orEmpty(message.Data); jsonl.CheckStrict(data, len(data)) == nil {
-			d.Record = data
-		} else {
-			d.RecordB64 = data
+		batch = append(batch, message)
+		if size += len(message.Data); message.Attempts > 1 || len(batch) == limit || size >= maxReplyBytes {
+			break
 		}
-		reply.Messages = append(reply.Messages, d)
-		size += len(d.Record) + len(d.RecordB64)
 	}
-	return reply, nil
+	if err == group.ErrNone || err == context.Cause(ctx) {
+		err = nil
+	}
+	return m.lease(batch, leaseFor), err
 }
 
 func (s *Server) ack(c *call) error {
 	var body struct{ Receipts []string }
-	return c.finish(&body, &body.Receipts, (*group.Message).Ack)
+	return c.answer(&body, &body.Receipts, func(m *membership) (map[string]bool, error) {
+		if err := m.checkOrder(body.Receipts); err != nil {
+			return nil, err
+		}
+		return m.finish(m.take(body.Receipts, false), (*group.Message).Ack)
+	})
 }
 
 func (s *Server) nack(c *call) error {
@@ -165,17 +164,27 @@ func (s *Server) nack(c *call) error {
 		Error    string
 		Dead     bool
 	}
-	return c.finish(&body, &body.Receipts, func(message *group.Message) {
-		if reason := errors.New(cmp.Or(body.Error, "nacked by an HTTP client")); body.Dead {
-			message.Dead(reason)
-		} else {
-			message.Nack(reason)
-		}
+	return c.answer(&body, &body.Receipts, func(m *membership) (map[string]bool, error) {
+		return m.finish(m.take(body.Receipts, !body.Dead), func(message *group.Message) {
+			if reason := errors.New(cmp.Or(body.Error, "nacked by an HTTP client")); body.Dead {
+				message.Dead(reason)
+			} else {
+				message.Nack(reason)
+			}
+		})
 	})
 }
 
-// finish decodes body, applies answer to the messages of its receipts, and commits.
-func (c *call) finish(body any, receipts *[]string, answer func(*group.Message)) error {
+func (s *Server) renew(c *call) error {
+	var body struct{ Receipts []string }
+	leaseFor := c.duration("lease", 0, time.Millisecond, maxLease)
+	return c.answer(&body, &body.Receipts, func(m *membership) (map[string]bool, error) {
+		return m.renew(body.Receipts, leaseFor), nil
+	})
+}
+
+// answer decodes body, and calls apply, which returns the receipts that were still valid.
+func (c *call) answer(body any, receipts *[]string, apply func(*membership) (map[string]bool, error)) error {
 	_, con, err := c.openGroup(group.Options{})
 	if err != nil {
 		return err
@@ -186,7 +195,12 @@ func (c *call) finish(body any, receipts *[]string, answer func(*group.Message))
 	if *receipts == nil {
 		return failure(http.StatusBadRequest, `the body has no receipts; send {"receipts":[…]} with the receipt of each message`)
 	}
-	answered, err := con.answer(*receipts, answer)
+	var answered map[string]bool
+	con.mu.RLock()
+	if con.membership != nil {
+		answered, err = apply(con.membership)
+	}
+	con.mu.RUnlock()
 	if err != nil {
 		return err
 	}
@@ -199,20 +213,10 @@ func (c *call) finish(body any, receipts *[]string, answer func(*group.Message))
 	return c.reply(counted{len(answered)})
 }
 
-// answer applies an ack or nack, and returns the receipts for which that is durable.
-func (con *consumer) answer(receipts []string, apply func(*group.Message)) (map[string]bool, error) {
-	con.mu.RLock()
-	defer con.mu.RUnlock()
-	m := con.membership
-	if m == nil {
-		return nil, nil
-	}
-	held := map[string]context.Context{}
-	for _, receipt := range receipts {
-		if message := m.take(receipt); message != nil {
-			held[receipt] = message.Context()
-			apply(message)
-		}
+// finish applies an ack or nack, and returns the receipts for which that is durable.
+func (m *membership) finish(ended []lease, apply func(*group.Message)) (map[string]bool, error) {
+	for _, l := range ended {
+		apply(l.message)
 	}
 	if err := m.member.CommitSync(); errors.Is(err, group.ErrFenced) {
 		return nil, nil
@@ -220,9 +224,9 @@ func (con *consumer) answer(receipts []string, apply func(*group.Message)) (map[
 		return nil, err
 	}
 	answered := map[string]bool{}
-	for receipt, ctx := range held {
-		if ctx.Err() == nil { // otherwise another member has the partition, and the answer may be lost
-			answered[receipt] = true
+	for _, l := range ended {
+		if l.message.Context().Err() == nil { // otherwise another member has the partition, and the answer may be lost
+			answered[l.receipt] = true
 		}
 	}
 	return answered, nil

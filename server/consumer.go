@@ -4,14 +4,18 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"net/http"
+	"slices"
 	"sync"
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
 )
 
 const (
+	maxLease   = 12 * time.Hour
 	leaseCheck = 100 * time.Millisecond
 	idleAfter  = 10 * time.Second // after this the partitions go to other members
 )
@@ -40,22 +44,17 @@ type consumer struct {
 
 // membership is a group member and the messages that clients hold.
 type membership struct {
-	member *group.Member
-	puller *group.Puller
-	turn   chan struct{}  // has an element while a fetch uses puller
-	retry  *group.Message // pulled for the next fetch; guarded by turn
-	life   context.Context
-	end    context.CancelFunc
+	ordered bool // a partition is leased to one fetch at a time
+	member  *group.Member
+	puller  *group.Puller
+	turn    chan struct{} // has an element while a fetch uses puller
+	life    context.Context
+	end     context.CancelFunc
 
 	mu     sync.Mutex
 	prefix string // makes the receipts of other memberships invalid
 	issued uint64
 	leases map[string]lease // by receipt
-}
-
-type lease struct {
-	message *group.Message
-	until   time.Time
 }
 
 // consumer returns the consumer of the request's group, which stays in use until the call returns.
@@ -77,8 +76,9 @@ func (c *call) consumer(l *openLog) *consumer {
 	c.onReturn(func() {
 		all.mu.Lock()
 		defer all.mu.Unlock()
-		con.users--
-		con.used = time.Now()
+		if con.users--; !c.turnedAway { // otherwise clients that retry could never change the mode
+			con.used = time.Now()
+		}
 	})
 	return con
 }
@@ -114,26 +114,50 @@ func (s *Server) watchLeases(key consumerKey, con *consumer) {
 	}
 }
 
-// join returns the membership, and joins the group if there is none.
-func (con *consumer) join(ctx context.Context, g *group.Group) (*membership, error) {
+// memberName shows the mode to people and to other servers.
+func memberName(ordered bool) string {
+	if ordered {
+		return "jlq serve (ordered)"
+	}
+	return "jlq serve"
+}
+
+// join returns the membership, and joins the group if there is none. It returns an *apiError if
+// this or another server has joined in the other mode.
+func (con *consumer) join(ctx context.Context, g *group.Group, ordered bool) (*membership, error) {
 	con.mu.RLock()
 	m := con.membership
 	con.mu.RUnlock()
-	if m != nil {
+	if m != nil && m.ordered == ordered {
 		return m, nil
+	}
+	mixed := failure(http.StatusConflict, "group %s is being fetched with ordered=%t; pass the same, use another group, "+
+		"or stop the other clients and try again %v after their last lease", g.Name(), !ordered, idleAfter)
+	if m != nil {
+		return nil, mixed
 	}
 	con.mu.Lock()
 	defer con.mu.Unlock()
-	if con.membership != nil {
-		return con.membership, nil
+	if m := con.membership; m != nil && m.ordered == ordered {
+		return m, nil
+	}
+	members, err := g.Members()
+	if err != nil {
+		return nil, err
+	}
+	if con.membership != nil || slices.ContainsFunc(members, func(i group.MemberInfo) bool { return i.Name == memberName(!ordered) }) {
+		return nil, mixed
 	}
 	member, err := g.Join(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m = &membership{member: member, turn: make(chan struct{}, 1), prefix: rand.Text()[:10] + "-", leases: map[string]lease{}}
+	m = &membership{ordered: ordered, member: member, turn: make(chan struct{}, 1), prefix: rand.Text()[:10] + "-", leases: map[string]lease{}}
 	if m.puller, err = member.Puller(); err != nil {
 		return nil, errors.Join(err, member.Close())
+	}
+	if ordered {
+		private.Of(m.puller).Order()
 	}
 	m.life, m.end = context.WithCancel(context.Background())
 	con.membership = m
@@ -159,9 +183,6 @@ func (con *consumer) leave() error {
 	con.membership = nil
 	m.end()
 	m.turn <- struct{}{} // and keeps it, so that no fetch adds a lease
-	if m.retry != nil {
-		m.retry.Release()
-	}
 	m.mu.Lock()
 	for _, l := range m.leases {
 		l.message.Release()
@@ -170,31 +191,4 @@ func (con *consumer) leave() error {
 	m.mu.Unlock()
 	m.puller.Close()
 	return m.member.Close()
-}
-
-// take ends a lease and returns its message, or nil if there is no such lease.
-func (m *membership) take(receipt string) *group.Message {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	defer delete(m.leases, receipt)
-	return m.leases[receipt].message
-}
-
-// expire nacks the overdue messages and reports whether any lease remains.
-func (m *membership) expire() (leased bool) {
-	var overdue []*group.Message
-	now := time.Now()
-	m.mu.Lock()
-	for receipt, l := range m.leases {
-		if now.After(l.until) {
-			overdue = append(overdue, l.message)
-			delete(m.leases, receipt)
-		}
-	}
-	leased = len(m.leases) > 0
-	m.mu.Unlock()
-	for _, message := range overdue { // outside the lock, because a dead letter takes an fsync
-		message.Nack(errors.New("the HTTP client did not answer before its lease ended"))
-	}
-	return leased
 }

@@ -318,6 +318,12 @@ paths:
         - {name: limit, in: query, description: The maximum number of messages to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
         - {name: wait, in: query, description: "How long to wait for the first message, up to `5m`.", schema: {type: string, default: 20s}}
         - {name: lease, in: query, description: "How long the client has to answer, up to `12h`.", schema: {type: string, default: 30s}}
+        - name: ordered
+          in: query
+          description: |
+            Lease the messages of one partition, and deliver no more of it until they are finished. A retry comes first.
+            The status is 409 while other clients fetch for the group in the other mode.
+          schema: {type: boolean, default: false}
         - {name: start, in: query, description: "Where a new group starts: `start`, `end`, N, -N or @TIME.", schema: {type: string, default: start}}
       responses:
         "200":
@@ -334,7 +340,7 @@ paths:
                       type: object
                       required: [receipt, id, partition, offset, attempts]
                       properties:
-                        receipt: {type: string, description: Identifies this delivery in an ack or nack.}
+                        receipt: {type: string, description: Identifies this delivery in later requests.}
                         id: {type: string}
                         partition: {type: integer}
                         offset: {type: integer}
@@ -348,16 +354,22 @@ paths:
     post:
       summary: Mark messages as processed
       operationId: ack
-      description: The response is sent once the acks are durable. If some leases have ended, the status is 409 and the other messages are acked.
-      requestBody:
-        required: true
-        content:
-          application/json:
-            schema:
-              type: object
-              required: [receipts]
-              properties:
-                receipts: {type: array, items: {type: string}}
+      description: |
+        The response is sent once the acks are durable. If some leases have ended, the status is 409 and the other messages are acked.
+        If the ack leaves out an earlier message of an ordered batch, the status is 409 and nothing is acked.
+      requestBody: {$ref: "#/components/requestBodies/Receipts"}
+      responses:
+        "200": {$ref: "#/components/responses/Count"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/groups/{group}/renew:
+    parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
+    post:
+      summary: Extend the leases of messages
+      operationId: renew
+      description: If some leases have ended, the status is 409 and the others are renewed.
+      parameters:
+        - {name: lease, in: query, description: "How long the leases last from now, up to `12h`. The default is the `lease` of their fetch.", schema: {type: string}}
+      requestBody: {$ref: "#/components/requestBodies/Receipts"}
       responses:
         "200": {$ref: "#/components/responses/Count"}
         default: {$ref: "#/components/responses/Error"}
@@ -366,6 +378,7 @@ paths:
     post:
       summary: Report that messages failed, so that they are retried
       operationId: nack
+      description: Without `dead`, this also ends the leases of the later messages of an ordered batch, which costs them no attempt.
       requestBody:
         required: true
         content:
@@ -565,6 +578,9 @@ components:
     dry_run: {name: dry_run, in: query, description: Report the change without making it., schema: {type: boolean}}
     from: {name: from, in: query, description: The clients that the change applies to., schema: {type: string, enum: [both, producers, consumers], default: both}}
   requestBodies:
+    Receipts:
+      required: true
+      content: {application/json: {schema: {type: object, required: [receipts], properties: {receipts: {type: array, items: {type: string}}}}}}
     DeadLetters:
       required: true
       description: Either `ids` or `all`. If an ID is not a pending dead letter, the status is 404 and the others are changed.

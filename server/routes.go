@@ -48,6 +48,7 @@ func (s *Server) routes() []route {
 		{"POST " + group + "/fetch", mayWrite, &s.waiting, s.fetch},
 		{"POST " + group + "/ack", mayWrite, nil, s.ack},
 		{"POST " + group + "/nack", mayWrite, nil, s.nack},
+		{"POST " + group + "/renew", mayWrite, nil, s.renew},
 		{"POST " + group + "/seek", mayWrite, &s.queries, s.seek},
 		{"GET " + group + "/dead", mayRead, &s.queries, s.listDead},
 		{"POST " + group + "/dead/redrive", mayWrite, &s.queries, s.redriveDead},

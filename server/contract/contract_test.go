@@ -94,7 +94,10 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	var fetched struct{ Messages []struct{ Receipt string } }
 	require.NoError(t, json.Unmarshal([]byte(call(200, "POST "+g+"/fetch?lease=1h", "")), &fetched))
 	receipt := func(i int) string { return `{"receipts":["` + fetched.Messages[i].Receipt + `"]` }
+	call(409, "POST "+g+"/fetch?ordered=true", "")
+	call(200, "POST "+g+"/renew?lease=2h", receipt(0)+"}")
 	call(200, "POST "+g+"/ack", receipt(0)+"}")
+	call(409, "POST "+g+"/renew", receipt(0)+"}")
 	call(409, "POST "+g+"/ack", receipt(0)+"}")
 	call(200, "POST "+g+"/nack", receipt(1)+`,"dead":true,"error":"no"}`)
 	require.Eventually(t, func() bool { return strings.Contains(call(200, "GET /v1/alerts", ""), `"summary"`) }, 2*time.Minute, time.Millisecond)
