@@ -44,7 +44,7 @@ func (c *catalog) append(ctx context.Context, name string, b *ingest.Batch, maxL
 func (c *catalog) create(name string, b *ingest.Batch, maxLogs int) (*openLog, error) {
 	d := c.destination(name, inspect.KindPartition)
 	if d.CheckRouting(b.Routing) != nil {
-		return nil, refuse(errNotServed, "no topic is named %q; create it with 'jlq topic create'", name)
+		return nil, refuse(errNotServed, "no topic is named %q; create it with POST /v1/logs/NAME/topic, in the console or with 'jlq topic create'", name)
 	}
 	if err := d.CheckRecords(b.Records); err != nil {
 		return nil, err

@@ -306,6 +306,17 @@ paths:
                             time: {type: string, format: date-time}
                             lag: {type: integer}
         default: {$ref: "#/components/responses/Error"}
+    delete:
+      summary: Delete a group
+      operationId: deleteGroup
+      description: >-
+        Its offsets are deleted, and its dead letters are kept. The status is 409 while the group has a member. The server is one
+        until no message is leased and no client has used the group for ten seconds.
+      responses:
+        "200":
+          description: The group as it was. `partitions` has the rows of `jlq group show --json`.
+          content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/Group"}, {type: object, required: [partitions]}]}}}
+        default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/groups/{group}/fetch:
     parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
     post:
@@ -450,6 +461,17 @@ paths:
       requestBody: {$ref: "#/components/requestBodies/DeadLetters"}
       responses:
         "200": {$ref: "#/components/responses/Count"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/logs/{log}/topic:
+    parameters: [{$ref: "#/components/parameters/log"}]
+    post:
+      summary: Create a topic
+      operationId: createTopic
+      description: The topic gets the signing key and the retention of new logs. The status is 409 if the name is taken, or the server has `--max-logs` logs.
+      parameters:
+        - {name: partitions, in: query, schema: {type: integer, minimum: 1, maximum: 10000, default: 1}}
+      responses:
+        "200": {$ref: "#/components/responses/Topic"}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/partitions:
     parameters: [{$ref: "#/components/parameters/log"}]
@@ -654,6 +676,7 @@ components:
         level: {type: string, enum: [trace, debug, info, notice, warn, error, fatal]}
         message: {type: string}
         size: {type: integer, description: The bytes of the stored line.}
+        checksum: {type: string, description: "The CRC-32 of the whole stored line, in hexadecimal. After a rotation, it tells the record from another with the same ID."}
         data: {type: string, description: "The stored line as a string, so that numbers stay exact. Invalid UTF-8 becomes U+FFFD."}
         truncated: {type: boolean}
     Group:

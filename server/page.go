@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"math"
 	"net/http"
@@ -29,6 +30,7 @@ type entry struct {
 	Level     string    `json:"level,omitempty"`
 	Message   string    `json:"message,omitempty"`
 	Size      int       `json:"size"`
+	Checksum  string    `json:"checksum"`
 	Data      string    `json:"data"`
 	Truncated bool      `json:"truncated,omitempty"`
 }
@@ -41,6 +43,7 @@ func newEntry(rec *query.Record, timeField string, truncate int) entry {
 		ID: rec.ID.String(), Partition: rec.ID.Partition, Offset: rec.ID.Offset, Size: len(rec.Data),
 		Message: strings.Clone(prefix(detected.Message, truncate)), Data: string(prefix(rec.Data, truncate)), Truncated: len(rec.Data) > truncate,
 	}
+	e.Checksum = fmt.Sprintf("%08x", crc32.ChecksumIEEE(rec.Data))
 	if year := detected.Time.Year(); year >= 0 && year <= 9999 { // the range of RFC 3339
 		e.Time = detected.Time
 	}

@@ -45,6 +45,7 @@ func (s *Server) routes() []route {
 		{"POST " + log + "/records", mayAppend, nil, s.appendRecords},
 
 		{"GET " + group, mayRead, &s.statuses, s.getGroup},
+		{"DELETE " + group, mayWrite, &s.queries, s.deleteGroup},
 		{"POST " + group + "/fetch", mayWrite, &s.waiting, s.fetch},
 		{"POST " + group + "/ack", mayWrite, nil, s.ack},
 		{"POST " + group + "/nack", mayWrite, nil, s.nack},
@@ -53,6 +54,7 @@ func (s *Server) routes() []route {
 		{"POST " + group + "/dead/redrive", mayWrite, &s.queries, s.redriveDead},
 		{"POST " + group + "/dead/skip", mayWrite, &s.queries, s.skipDead},
 
+		{"POST " + log + "/topic", mayWrite, &s.queries, s.createTopic},
 		{"POST " + log + "/partitions", mayWrite, &s.queries, s.addPartitions},
 		{"POST " + log + "/partitions/{partition}/hide", mayWrite, &s.queries, s.hidePartition},
 		{"POST " + log + "/partitions/{partition}/unhide", mayWrite, &s.queries, s.unhidePartition},

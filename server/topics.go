@@ -4,12 +4,63 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"strings"
 
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
+
+func (s *Server) createTopic(c *call) error {
+	partitions := int(c.number("partitions", 1, 1, topic.MaxPartitions))
+	if err := c.checkParams(); err != nil {
+		return err
+	}
+	if err := s.catalog.createTopic(c.req.PathValue("log"), partitions); err != nil {
+		return err
+	}
+	l, err := c.openLog()
+	if err != nil {
+		return err
+	}
+	return c.reply(l.source.Topic().Meta())
+}
+
+// createTopic creates a topic with the key and the retention of new logs, or completes an
+// interrupted attempt.
+func (c *catalog) createTopic(name string, partitions int) error {
+	loc := c.dir.Join(name)
+	switch {
+	case c.only != "":
+		return refuse(errNotServed, "cannot create a topic, because the server has only the log %s; serve a directory or a cluster", c.only)
+	case loc.Can(store.Segments) && (topic.CheckName(name) != nil || strings.Contains(name, ".")): // checkNew would allow a plain file
+		return refuse(topic.ErrName, "cannot create a topic named %q; use up to 63 lowercase letters, digits, - and _, and start with a letter or digit", name)
+	}
+	c.space.Lock()
+	defer c.space.Unlock()
+	if l, err := c.acquire(name); err == nil {
+		c.release(l)
+		return refuse(errNameTaken, "cannot create a topic named %q, because a %s has that name", name, l.kind)
+	} else if errors.Is(err, store.ErrUnavailable) {
+		return err
+	}
+	if err := c.space.checkNew(name, true); err != nil { // topic.Create knows which files may remain
+		return err
+	}
+	if err := c.checkRoom(c.opts.MaxLogs); err != nil {
+		return err
+	}
+	log := partition.Options{LockWait: c.opts.lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger}
+	err := topic.Create(loc.Path(), partitions, &topic.Options{Name: name, Partition: log})
+	if errors.Is(err, topic.ErrExists) || errors.Is(err, topic.ErrNotEmpty) {
+		return refuse(errNameTaken, "%v; choose another name", err)
+	} else if err != nil {
+		return err
+	}
+	return c.storeRetention(name)
+}
 
 // openTopic returns the topic of the request, the number of its partition if the route has
 // one, and the options for changing the topic.

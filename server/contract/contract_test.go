@@ -101,6 +101,7 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	ok("GET "+g, "GET "+g+"/dead", "POST "+g+"/seek?to=end")
 	call(200, "POST "+g+"/dead/redrive", `{"all":true}`)
 	call(200, "POST "+g+"/dead/skip", `{"all":true}`)
+	ok("DELETE "+g, "POST created/topic?partitions=2")
 
 	ok("POST orders/partitions", "POST orders/partitions/2/unhide?from=producers", "POST orders/partitions/2/hide")
 	for _, log := range []string{"GET orders", "GET ledger"} {
