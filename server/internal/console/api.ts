@@ -10,6 +10,7 @@ declare namespace API {
     level?: string;
     message?: string;
     size: number;
+    checksum: string;
     data: string;
     truncated?: boolean;
   };

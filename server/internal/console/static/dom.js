@@ -76,6 +76,17 @@ export function latest(parent) {
   };
 }
 
+/** Resolves once the tab is in sight, or the signal aborts. @param {AbortSignal} signal */
+export async function visible(signal) {
+  if (!document.hidden || signal.aborted) return;
+  const done = new AbortController();
+  await new Promise((resolve) => {
+    document.addEventListener("visibilitychange", resolve, { signal: done.signal });
+    signal.addEventListener("abort", resolve, { signal: done.signal });
+  });
+  done.abort();
+}
+
 /** Reports whether a key press is text entry or a browser shortcut, which the console must leave alone. @param {KeyboardEvent} event */
 export function reserved(event) {
   const typing = event.target instanceof Element && event.target.closest("input:not([type=range]), select, dialog");

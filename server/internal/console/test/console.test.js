@@ -2,6 +2,7 @@
 import "./static.js";
 import "./explorer.js";
 import "./pages.js";
+import "./changing.js";
 import { runBrowserTests } from "./browser.js";
 
 runBrowserTests();

@@ -251,7 +251,7 @@ browserTest("any of 100 million records is within reach", async (page) => {
   hugeLog();
   await open(page, ["logs", "huge"]);
   await selected(page, 99_999_999);
-  await see(page, ".summary", /About .*estimate/);
+  await see(page, ".summary", "100,000,000 records");
   await page.getByRole("slider").fill("0.25");
   await selected(page, 25_000_000);
   await enter(page, "Go to", "73999990");
@@ -274,9 +274,8 @@ browserTest("the live tail stays bounded, pauses and resumes", async (page) => {
   await see(page, ".row", "n=49999");
   assert.ok((await page.locator(".sheet").evaluate((sheet) => sheet.clientHeight)) <= 1000 * 24);
 
-  const closed = page.waitForEvent("requestfailed", (request) => request.url().includes("follow=true"));
   await click(page, "Pause");
-  await closed;
+  await see(page, ".toolbar .badge", "paused");
   jlq(["append", "busy"], numbered(50_000, 50_010));
   await page.keyboard.press("l");
   await see(page, ".row", "n=50009");
@@ -285,8 +284,8 @@ browserTest("the live tail stays bounded, pauses and resumes", async (page) => {
   await see(page, ".toolbar .badge", "paused");
 });
 
-browserTest("the live tail reports an event that it cannot read", async (page) => {
-  await page.route(/follow=true/, (route) => route.fulfill({ body: "data: {\n\n" }));
+browserTest("the live tail reports a response that it cannot read", async (page) => {
+  await page.route(/page\?.*limit=1000&.*cursor=/, (route) => route.fulfill({ body: "{," }));
   await open(page, ["logs", "exact"], { live: 1 });
   await see(page, ".list .notice.bad", "JSON");
 });

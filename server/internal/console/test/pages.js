@@ -58,9 +58,15 @@ browserTest("the overview shows size and lag, and refreshes without losing the f
 browserTest("a read-only token disables every action and says why", async (page) => {
   const response = await fetch(`${base}v1/access`, { headers: { Authorization: `Bearer ${readToken}` } });
   const { reason } = await response.json();
-  for (const path of ["orders/partitions", "exact/groups/mailer"]) {
-    await open(page, ["logs", ...path.split("/")], {}, { base, token: readToken });
-    await see(page, "td button", path.startsWith("orders") ? "Hide" : "Skip");
+  const pages = {
+    "": "Create topic",
+    "logs/orders/partitions": "Hide",
+    "logs/exact/groups": "Delete",
+    "logs/exact/groups/mailer": "Skip",
+  };
+  for (const [path, label] of Object.entries(pages)) {
+    await open(page, path.split("/"), {}, { base, token: readToken });
+    await see(page, "main button", label);
     await see(page, ".notice", reason);
     assert.equal(await page.locator("main button:enabled").count(), 0);
   }
@@ -139,6 +145,31 @@ browserTest("partitions are added, hidden and deleted after confirmation", async
   await click(page, "Delete");
   await see(page, "main tbody tr:first-child", /^1visible/);
   assert.equal(jlq(["count", "resized"]), "2507\n");
+});
+
+browserTest("a topic is created, and a refusal keeps the dialog open", async (page) => {
+  await open(page, []);
+  await click(page, "Create a topic");
+  await enter(page, "Name", "My topic");
+  await see(page, "dialog .notice.bad", "lowercase letters");
+  await enter(page, "Name", "shop");
+  await see(page, "dialog .notice.bad", "a partition has that name");
+  await page.getByLabel("Name").fill("created");
+  await enter(page, "Partitions", "2");
+  await see(page, "main tbody tr:nth-child(2)", /^1visible/);
+  assert.equal(jlq(["count", "created"]), "0\n");
+});
+
+browserTest("deleting a group asks first, and tells of its lag and dead letters", async (page) => {
+  jlq(["append", "chores"], numbered(0, 5));
+  fail("chores", "old", 2);
+  await open(page, ["logs", "chores", "groups", "old"]);
+  await click(page, "Delete group old");
+  await see(page, "dialog .notice", "not consumed 3 records");
+  await see(page, "dialog .notice", "2 dead letters");
+  assert.match(jlq(["group", "list", "chores"]), /old/);
+  await click(page, "Delete");
+  await see(page, ".state", "No consumer groups");
 });
 
 browserTest("an audit log is verified, gives proofs and reveals tampering", async (page) => {

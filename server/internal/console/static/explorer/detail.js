@@ -5,6 +5,7 @@ import { bytes, number, time } from "../format.js";
 import { leaves, parse } from "../json.js";
 import { downloadProof } from "../pages/audit.js";
 import { button, empty, notice, toast } from "../ui.js";
+import { isNamed, isReplaced, reference, withoutChecksum } from "./identity.js";
 import { cells, filterButton, fitColumns, levelLabel, showValue } from "./record.js";
 import { rowBytes } from "./window.js";
 
@@ -12,6 +13,8 @@ const contextRecords = 5;
 // A record can have 16 MiB, which would take the browser minutes to lay out.
 const maxValues = 500;
 const maxCharacters = 20000;
+
+const gone = () => empty("The log does not have this record", "It may have been trimmed, or the log was rotated or replaced.");
 
 /** @param {API.Entry} entry @param {import("./record.js").OnFilter} onfilter */
 function fieldList(entry, onfilter) {
@@ -28,20 +31,21 @@ function fieldList(entry, onfilter) {
 }
 
 /**
- * @param {API.Log} log @param {string} id @param {AbortSignal} signal
+ * @param {API.Log} log @param {string} id or reference @param {AbortSignal} signal
  * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void}} on
  */
 export async function recordDetail(log, id, signal, on) {
-  const [entry] = (await page(log.name, { offset: id, limit: 1, on_bad: "fail" }, signal)).records;
+  const [entry] = (await page(log.name, { offset: withoutChecksum(id), limit: 1, on_bad: "fail" }, signal)).records;
   // A range is clamped to the log, so the server answers with a later record if this one was trimmed.
-  if (entry?.offset !== Number(id.split("@").at(-1))) return empty("There is no such record", "It may have been trimmed.");
+  if (!entry || !isNamed(entry, id)) return gone();
   const around = `${entry.id.replace(/\d+$/, "")}${Math.max(entry.offset - contextRecords, 0)}:${entry.offset + contextRecords + 1}`;
   const { records } = await page(log.name, { offset: around, truncate: rowBytes }, signal);
+  if (!records.some((other) => isNamed(other, reference(entry)))) return gone();
   const context = h(
     "div",
     "rows context",
     records.map((other) =>
-      button(cells(other), () => on.open(other.id), {
+      button(cells(other), () => on.open(reference(other)), {
         class: "row",
         "data-level": other.level,
         "aria-current": other.id === entry.id && "true",
@@ -51,8 +55,10 @@ export async function recordDetail(log, id, signal, on) {
   fitColumns(context, records);
 
   const copy = async () => navigator.clipboard.writeText(entry.data);
-  const save = () =>
-    download(["logs", log.name, "records"], { params: { offset: entry.id, limit: 1 } }, `${log.name}-${entry.id}.json`);
+  const save = async () => {
+    if (await isReplaced(log.name, reference(entry), signal)) throw new Error("The log no longer has this record. Use Copy.");
+    await download(["logs", log.name, "records"], { params: { offset: entry.id, limit: 1 } }, `${log.name}-${entry.id}.json`);
+  };
   const cut = entry.data.length > maxCharacters;
   // The server replaces each invalid byte with U+FFFD, which takes three.
   const altered = new TextEncoder().encode(entry.data).length !== entry.size;
@@ -70,7 +76,7 @@ export async function recordDetail(log, id, signal, on) {
       button("Copy", () => toast(copy(), altered ? "Copied the record, with invalid UTF-8 replaced." : "Copied the record.")),
       button("Download", () => toast(save(), "Downloaded the record.")),
       log.audit && button("Download proof", () => downloadProof(log, entry.id)),
-      button("Show without filters", () => on.reveal(entry.id)),
+      button("Show without filters", () => on.reveal(reference(entry))),
     ),
     h("h3", {}, "Fields"),
     fieldList(entry, on.filter),

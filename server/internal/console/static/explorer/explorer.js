@@ -6,12 +6,13 @@ import { current, setParams } from "../route.js";
 import { badge, button, empty, failure, iconButton, load, notice } from "../ui.js";
 import { recordDetail } from "./detail.js";
 import { fieldsPanel } from "./fields.js";
-import { histogram, sampleFor } from "./histogram.js";
+import { histogram } from "./histogram.js";
+import { guardLog, isReplaced, reference, withoutChecksum } from "./identity.js";
 import { RecordList } from "./list.js";
-import { formatCursor, idAt, locate, measure } from "./position.js";
+import { idAt, locate, measure } from "./position.js";
 import { narrow, noQuery, queryForm, selection } from "./query.js";
 import { follow } from "./tail.js";
-import { RecordWindow, rowBytes } from "./window.js";
+import { RecordWindow } from "./window.js";
 
 /** @typedef {import("./query.js").View} View */
 
@@ -26,6 +27,7 @@ export function explorer(log, signal) {
   let querySignal;
   /** @type {RecordWindow | undefined} */
   let records;
+  let guard = guardLog(log.name, replaced);
   const [newQuery, newPosition, newTail, newRecord, newSave] = Array.from({ length: 5 }, () => latest(signal));
 
   /** @param {View} changes @param {"query" | "position"} [reload] what to load even if it has not changed */
@@ -60,22 +62,40 @@ export function explorer(log, signal) {
     skipped = Math.max(skipped, more.skipped ?? 0);
     for (const warning of more.warnings ?? []) if (warnings.size < 10) warnings.add(warning);
     const lines = [...(skipped ? [`Skipped at least ${plural(skipped, "invalid or damaged record")}.`] : []), ...warnings];
-    const items = lines.map((line) => h("li", {}, line));
+    const scan = button("check every record", () => go({ scan: "1" }));
+    const items = lines.map((line) =>
+      h(
+        "li",
+        {},
+        line.split("add --scan").map((part, i) => [i > 0 && scan, part]),
+      ),
+    );
     patch(notes, items.length > 0 && h("ul", { class: "notice warn", role: "status", tabindex: 0 }, items));
+  }
+
+  /** Starts again, because the offsets on the screen now mean other records. */
+  function replaced() {
+    setParams({ ...view, at: "" }, "replace");
+    update("query");
+    addNotes({
+      warnings: [
+        `${log.name} was rotated or replaced. The list shows only its new records, so the last of the old ones may have been missed.`,
+      ],
+    });
   }
 
   const pastEnd = notice("No matching record is that late, so the list shows the end. A time without a date means today.");
 
   const form = queryForm(search);
   const fields = fieldsPanel(log, signal, filter);
-  const chart = histogram(log, signal, { zoom: (since, until) => search({ since, until }), jump, filter, notes: addNotes });
+  const chart = histogram(log, signal, { search, jump, filter, notes: addNotes });
   const list = new RecordList(signal, {
     select(entry, open) {
       if (view.live) pause();
       if (view.record) {
-        save({ record: entry.id });
+        save({ record: reference(entry) });
         showRecord();
-      } else if (open) go({ record: entry.id });
+      } else if (open) go({ record: reference(entry) });
     },
     async seek(fraction) {
       if (view.live) pause();
@@ -85,7 +105,7 @@ export function explorer(log, signal) {
     },
     scroll(entry) {
       if (entry && view.live) pause();
-      save({ at: entry?.id });
+      save({ at: entry && reference(entry) });
     },
   });
 
@@ -123,7 +143,7 @@ export function explorer(log, signal) {
     if (recordPanel.contains(document.activeElement)) list.focus(); // The focused element is about to go.
     recordPanel.hidden = !id;
     list.select(id);
-    fill(recordTitle, `Record ${id}`);
+    fill(recordTitle, `Record ${withoutChecksum(id)}`);
     /** @type {Parameters<typeof recordDetail>[3]} */
     const on = { filter, open: (record) => go({ record }), reveal: (at) => go({ ...noQuery, at, live: "" }, "position") };
     if (id) load(recordBody, signal, () => recordDetail(log, id, signal, on));
@@ -138,9 +158,10 @@ export function explorer(log, signal) {
     warnings.clear();
     skipped = 0;
     addNotes({});
+    guard = guardLog(log.name, replaced);
     extent = measure(log, query, signal);
     extent.then(
-      (extent) => Promise.all([chart.load(query, extent, signal), fields.load(query, sampleFor(extent), signal)]),
+      (extent) => Promise.all([chart.load(query, extent, signal), fields.load(query, signal)]),
       () => {}, // showRecords reports it.
     );
   }
@@ -155,9 +176,10 @@ export function explorer(log, signal) {
     list.wait();
     try {
       const range = await extent;
-      const loaded = new RecordWindow(log.name, query, signal, addNotes);
-      const cursor = at && !live ? await locate(log, range, at, signal) : undefined;
+      const loaded = new RecordWindow(log.name, query, signal, addNotes, guard);
+      const cursor = at && !live ? await locate(log, range, withoutChecksum(at), signal) : undefined;
       await loaded.open(cursor);
+      if (at && !live && (await isReplaced(log.name, at, signal))) return replaced();
       const first = at && !live ? loaded.entries[0] : undefined;
       while (!loaded.entries.length && loaded.moreBefore) await loaded.extend(true);
       const whole = !loaded.entries.length && (query.since || query.until) ? await measure(log, {}, signal) : undefined;
@@ -195,25 +217,25 @@ export function explorer(log, signal) {
     const signal = newTail();
     let stale = false;
     const timer = setInterval(async () => {
-      if (!stale || chart.element.ariaBusy || document.hidden) return;
+      if (!stale || chart.resting() || document.hidden) return;
       stale = false;
-      // If this fails, so does the stream, which reports it.
+      // If this fails, so does the tail, which reports it.
       const grown = await measure(log, view, signal).catch(() => undefined);
       if (grown) chart.load(query, Object.assign(await extent, grown), querySignal);
     }, 3000);
     signal.addEventListener("abort", () => clearInterval(timer));
-    await follow(log.name, { ...query, cursor: formatCursor(loaded.tail), truncate: rowBytes }, signal, {
-      entries(entries) {
+    await follow(log.name, query, loaded, signal, {
+      guard,
+      grown() {
         stale = true;
-        loaded.append(entries);
         list.showEnd();
       },
       notes: addNotes,
-      connected: (up) => fill(liveState, up ? badge("live", "good") : badge("reconnecting", "warn")),
+      connected: (up) => patch(liveState, up ? badge("live", "good") : badge("reconnecting", "warn")),
     });
   }
 
-  /** Closes the stream, so that a pause of any length costs nothing. Scrolling down then loads what came later. */
+  /** Stops asking, so that a pause of any length costs nothing. Scrolling down then loads what came later. */
   function pause() {
     newTail();
     save({ live: "" });

@@ -1,16 +1,16 @@
 // The fields of the matching records, and the most frequent values of each.
-import { request } from "../api.js";
-import { fill, h } from "../dom.js";
+import { APIError, request } from "../api.js";
+import { fill, h, visible } from "../dom.js";
 import { compact, number, plural } from "../format.js";
 import { elements, member, parse } from "../json.js";
-import { button, empty, load } from "../ui.js";
+import { button, empty, load, notice } from "../ui.js";
 import { filterButton, showValue } from "./record.js";
 
 const topValues = 8;
 const maxFields = 300;
 
 /** @typedef {import("../json.js").Value} Value */
-/** @typedef {{values: {value: Value, count: number}[], total: number, note: string}} Ranking */
+/** @typedef {{values: {value: Value, count: number}[], total: number, note: string, warnings?: string[]}} Ranking */
 
 /** @param {API.Log} log @param {AbortSignal} signal @param {import("./record.js").OnFilter} onfilter */
 export function fieldsPanel(log, signal, onfilter) {
@@ -22,7 +22,7 @@ export function fieldsPanel(log, signal, onfilter) {
   search.addEventListener("input", () => list(), { signal });
 
   /** @param {string} path @param {Ranking} ranking */
-  const showRanking = (path, { values, total, note }) => [
+  const showRanking = (path, { values, total, note, warnings = [] }) => [
     values.map(({ value, count }) => {
       const include = button(
         [showValue(value, 100), count > 0 && h("span", "muted", count < 1e5 ? number(count) : compact(count))],
@@ -36,29 +36,26 @@ export function fieldsPanel(log, signal, onfilter) {
       return h("div", "ranked", include, filterButton(path, value.text, onfilter, false));
     }),
     note && h("p", "muted", note),
+    warnings.map((warning) => notice(warning, "warn")),
   ];
 
-  /** @param {import("../route.js").Params} query @param {number | undefined} sample @param {AbortSignal} signal */
-  async function render(query, sample, signal) {
+  /** @param {import("../route.js").Params} query @param {AbortSignal} signal */
+  async function render(query, signal) {
     /** @param {string} route @param {import("../route.js").Params} [params] */
     const get = async (route, params) =>
       (await request(["logs", log.name, route], { params: { ...query, ...params }, signal })).text();
 
     /** @param {string} path @returns {Promise<Ranking>} */
     const count = async (path) => {
-      const text = await get("count", { by: path, top: topValues, sample });
-      /** @type {{count: number, omitted?: number}} */
-      const { count, omitted } = JSON.parse(text);
-      const scale = 1 / (sample ?? 1);
+      await visible(signal);
+      const text = await get("count", { by: path, top: topValues });
+      /** @type {API.Notes & {count: number, omitted?: number}} */
+      const { count, omitted, warnings } = JSON.parse(text);
       const values = elements(parse(text), "groups").map((group) => ({
         value: group.members[0].value,
-        count: Number(member(group, "count")?.text) * scale,
+        count: Number(member(group, "count")?.text),
       }));
-      return {
-        values,
-        total: count * scale,
-        note: sample ? "Estimated from a sample" : omitted ? `${plural(omitted, "other value")}` : "",
-      };
+      return { values, total: count, note: omitted ? plural(omitted, "other value") : "", warnings };
     };
     // Counts run one at a time, to leave some of the browser's six connections to the list.
     /** @type {Promise<unknown>} */
@@ -75,9 +72,13 @@ export function fieldsPanel(log, signal, onfilter) {
         if (!path.includes("[]")) {
           const result = queue.then(() => count(path));
           queue = result.catch(() => {});
-          return showRanking(path, await result);
+          try {
+            return showRanking(path, await result);
+          } catch (error) {
+            if (!(error instanceof APIError && error.message.includes("use fewer fields"))) throw error;
+          }
         }
-        // The server cannot count by the elements of an array, so these come from the description of the field.
+        // The elements of an array, and values that are too many to count, come from the description of the field.
         const counted = elements(exact[i], "counts").map(({ members: [value, count] }) => ({
           value: value.value,
           count: Number(count.value.text),
@@ -109,8 +110,8 @@ export function fieldsPanel(log, signal, onfilter) {
 
   return {
     element: h("aside", { class: "fields", "aria-label": "Fields" }, search, body),
-    /** @param {import("../route.js").Params} query @param {number | undefined} sample @param {AbortSignal} signal */
-    load: (query, sample, signal) => load(body, signal, () => render(query, sample, signal)),
+    /** @param {import("../route.js").Params} query @param {AbortSignal} signal */
+    load: (query, signal) => load(body, signal, () => render(query, signal)),
     clear: () => fill(body),
   };
 }

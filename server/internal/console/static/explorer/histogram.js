@@ -1,15 +1,16 @@
 // The number of matching records over time, stacked by level.
 import { call } from "../api.js";
 import { color, timeChart } from "../chart.js";
-import { fill, h, patch, reserved } from "../dom.js";
-import { compact, number, plural, sum, time } from "../format.js";
-import { badge, button, failure } from "../ui.js";
+import { fill, h, patch, reserved, visible } from "../dom.js";
+import { number, plural, sum, time } from "../format.js";
+import { button, failure } from "../ui.js";
 import uPlot from "../vendor/uPlot.esm.js";
-import { distance, endRecords } from "./position.js";
+import { endRecords } from "./position.js";
 import { levels } from "./query.js";
 
 const stack = ["none", ...levels]; // From the bottom up.
 const maxBars = 120;
+const minShare = 0.025; // Of the tallest bar. A level with fewer records is drawn this high, so that it can be seen.
 const units = { ms: 1, s: 1e3, m: 60e3, h: 3600e3, d: 86400e3 };
 const steps = Object.entries({
   ms: [1, 10, 50, 200],
@@ -28,15 +29,9 @@ function stepFor(times) {
   return steps.find((step) => (max - min) / step.ms < maxBars) ?? steps[steps.length - 1];
 }
 
-/** Returns the fraction of the records to count, or undefined for all. @param {import("./position.js").Extent} extent */
-export function sampleFor({ from, to }) {
-  const records = distance(from, to);
-  return records > 2e6 ? 1e5 / records : undefined;
-}
-
 /**
  * @param {API.Log} log @param {AbortSignal} signal
- * @param {{zoom: (since: string, until: string) => void, jump: (time: string) => void, filter: import("./record.js").OnFilter,
+ * @param {{search: (changes: import("./query.js").View) => void, jump: (time: string) => void, filter: import("./record.js").OnFilter,
  *   notes: (notes: API.Notes) => void}} on
  */
 export function histogram(log, signal, on) {
@@ -44,7 +39,9 @@ export function histogram(log, signal, on) {
   let bars = [];
   let start = 0;
   let step = steps[0];
-  let estimated = false;
+  /** The query that the bars count. @type {import("../route.js").Params} */
+  let counted = {};
+  let restUntil = 0;
   // The bars that the keyboard has selected.
   let anchor = -1;
   let lead = -1;
@@ -62,7 +59,15 @@ export function histogram(log, signal, on) {
   const stamp = (/** @type {number} */ bar) => new Date(timeOf(bar)).toISOString().replace(".000", "");
   const barAt = (/** @type {number} */ x) =>
     Math.min(Math.max(Math.floor((chart.posToVal(x, "x") - start) / step.ms), 0), bars.length - 1);
-  const zoom = (/** @type {number} */ from, /** @type {number} */ to) => on.zoom(stamp(from), stamp(to));
+  /** @param {number} from @param {number} to */
+  function zoom(from, to) {
+    // A fixed time in the query can cut the first or last bar short.
+    const cut = (/** @type {unknown} */ time) => (typeof time === "string" && /^\d/.test(time) ? time : "");
+    const since = (from === 0 && cut(counted.since)) || stamp(from);
+    const until = (to === bars.length && cut(counted.until)) || stamp(to);
+    // A bar counts its records wherever they are in the log. Without a scan, a large log is assumed to be in order.
+    on.search({ since, until, scan: "1" });
+  }
   const zoomOut = () => zoom(-Math.ceil(bars.length / 2), Math.ceil(bars.length * 1.5));
   const zoomButton = button("Zoom out", zoomOut);
   const element = h(
@@ -78,7 +83,7 @@ export function histogram(log, signal, on) {
     const part = to - from < bars.length;
     const items = stack.map((level, i) => {
       if (!bars.some((bar) => bar[i])) return null;
-      const total = (/** @type {number[][]} */ some) => (estimated ? compact : number)(sum(some, (bar) => bar[i]));
+      const total = (/** @type {number[][]} */ some) => number(sum(some, (bar) => bar[i]));
       const figure = h("b", {}, total(bars.slice(from, to)));
       figure.style.minWidth = `${total(bars).length}ch`; // Otherwise the legend would shift under a moving pointer.
       const label = [level === "none" ? "no level" : level, figure];
@@ -124,8 +129,8 @@ export function histogram(log, signal, on) {
     event.preventDefault();
   });
 
-  /** @param {NonNullable<API.Histogram["groups"]>} groups with a time @param {number[]} times to cover @param {number} scale */
-  function draw(groups, times, scale) {
+  /** @param {NonNullable<API.Histogram["groups"]>} groups with a time @param {number[]} times to cover */
+  function draw(groups, times) {
     const [min, max] = limits(times);
     // The server decides where buckets start.
     const known = Date.parse(groups[0]?.time ?? "");
@@ -133,20 +138,24 @@ export function histogram(log, signal, on) {
     bars = Array.from({ length: groups.length && Math.floor((max - start) / step.ms) + 1 }, () => stack.map(() => 0));
     for (const group of groups) {
       bars[Math.round((Date.parse(group.time ?? "") - start) / step.ms)][stack.indexOf(group["level()"] ?? "none")] +=
-        group.count * scale;
+        group.count;
     }
     plot.hidden = zoomButton.hidden = !bars.length;
     // An empty bar at the end makes room for the last real one.
     const columns = bars.length ? [...bars, []] : [];
-    const totals = stack.map((_, i) => columns.map((bar) => (bar[i] ? sum(bar.slice(0, i + 1), (n) => n) : null)));
+    const least = minShare * Math.max(...bars.map((bar) => sum(bar, (n) => n)));
+    const totals = stack.map((_, i) =>
+      columns.map((bar) => (bar[i] ? sum(bar.slice(0, i + 1), (n) => n && Math.max(n, least)) : null)),
+    );
     chart.setData([columns.map((_, bar) => timeOf(bar)), ...totals.reverse()]);
     select(-1, -1);
   }
 
   /** @param {import("../route.js").Params} query @param {import("./position.js").Extent} extent @param {AbortSignal} signal */
-  async function load(query, extent, signal, exact = false) {
-    const sample = exact ? undefined : sampleFor(extent);
+  async function load(query, extent, signal) {
     element.ariaBusy = "true";
+    await visible(signal); // A count reads the whole range, and holds one of the browser's six connections meanwhile.
+    const started = performance.now();
     try {
       let { times } = extent;
       let tried;
@@ -157,39 +166,36 @@ export function histogram(log, signal, on) {
       do {
         tried = stepFor(times);
         const buckets = times.length ? { every: tried.every, by: "level()" } : {};
-        result = await call(["logs", log.name, "count"], { params: { ...query, ...buckets, sample }, signal });
+        result = await call(["logs", log.name, "count"], { params: { ...query, ...buckets }, signal });
         groups = result.groups?.filter((group) => group.time) ?? [];
         if (groups.length) times = limits([...times, ...groups.map((group) => Date.parse(group.time ?? ""))]);
       } while (stepFor(times).ms > tried.ms * 2);
       step = tried;
-      estimated = Boolean(sample);
-      draw(groups, times, 1 / (sample ?? 1));
+      counted = query;
+      draw(groups, times);
       // The server warns when level() finds nothing, but the user has not asked for levels.
       const warnings = result.warnings?.filter((warning) => !warning.includes("no counted record has a recognized level"));
       on.notes({ skipped: result.skipped, warnings });
       const untimed = result.count - sum(groups, (group) => group.count);
-      const why = times.length
-        ? `${number(untimed / (sample ?? 1))} without a time`
-        : `no timestamps in the first or last ${endRecords} records`;
-      fill(
-        summary,
-        h("strong", {}, sample ? `About ${compact(result.count / sample)} records` : plural(result.count, "record")),
-        untimed > 0 && h("span", "muted", why),
-        estimated && [badge("estimate", "warn"), button("Count exactly", () => load(query, extent, signal, true))],
-      );
+      const why = times.length ? `${number(untimed)} without a time` : `no timestamps in the first or last ${endRecords} records`;
+      fill(summary, h("strong", {}, plural(result.count, "record")), untimed > 0 && h("span", "muted", why));
     } catch (error) {
       if (signal.aborted) return;
-      clear(failure(error, () => load(query, extent, signal, exact)));
+      clear(failure(error, () => load(query, extent, signal)));
     }
+    restUntil = performance.now() + 10 * (performance.now() - started);
     element.ariaBusy = null;
   }
 
   /** @param {import("../dom.js").Child} [content] */
   function clear(content) {
-    draw([], [], 1);
+    draw([], []);
     fill(summary, content);
     element.ariaBusy = null;
   }
 
-  return { element, load, clear };
+  /** Reports whether a live tail should put off counting again, which keeps a large log from being read all the time. */
+  const resting = () => Boolean(element.ariaBusy) || performance.now() < restUntil;
+
+  return { element, load, clear, resting };
 }

@@ -2,6 +2,7 @@
 // moves with it, and a slider takes the place of the scroll bar. Only the rows in sight are in the document.
 import { fill, h, reserved } from "../dom.js";
 import { failure, loading } from "../ui.js";
+import { reference } from "./identity.js";
 import { distance } from "./position.js";
 import { cells, fitColumns } from "./record.js";
 
@@ -97,9 +98,9 @@ export class RecordList {
     this.#draw(!first);
   }
 
-  /** Selects a record if it is in the window. @param {string | undefined} id */
+  /** Selects a record if it is in the window. @param {string | undefined} id or reference */
   select(id) {
-    this.#selected = this.#source?.records.entries.find((entry) => entry.id === id) ?? this.#selected;
+    this.#selected = this.#source?.records.entries.find((entry) => entry.id === id || reference(entry) === id) ?? this.#selected;
     this.#draw();
   }
 

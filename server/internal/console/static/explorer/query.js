@@ -8,14 +8,15 @@ import { notice } from "../ui.js";
 export const levels = ["trace", "debug", "info", "notice", "warn", "error", "fatal"];
 
 /** The parameters of a view that select records, all unset. */
-export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: "", since: "", until: "" };
+export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: "", since: "", until: "", scan: "" };
 
 /** @param {View} view */
-export const selection = ({ where, grep, regex, match_case, level, since, until }) => ({
+export const selection = ({ where, grep, regex, match_case, level, since, until, scan }) => ({
   where,
   level,
   since,
   until,
+  scan,
   on_bad: "skip",
   ...(grep && { grep, fixed: !regex, ignore_case: !match_case }),
 });

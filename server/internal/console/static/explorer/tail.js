@@ -1,51 +1,54 @@
-// Follows a log through server-sent events. EventSource is of no use here, because it cannot send the token.
-import { APIError, delay, request } from "../api.js";
+// Follows a log by asking for the next page. A stream would hold one of the six connections that a browser
+// shares among all its tabs.
+import { APIError, delay, page } from "../api.js";
+import { visible } from "../dom.js";
+import { formatCursor, parseCursor } from "./position.js";
+import { rowBytes } from "./window.js";
 
-// The server writes the fields in this order, and JSON data takes one line.
-const eventFields = /^(?:event: (\w+)\n)?(?:id: ([^\n]*)\n)?data: (.*)/s;
-
-/**
- * Yields the text of a stream as it arrives. A failure that another connection may not repeat only ends it.
- * @param {string[]} path @param {import("../api.js").Options} options
- */
-async function* chunks(path, options) {
-  try {
-    const reader = (await request(path, options)).body?.pipeThrough(new TextDecoderStream()).getReader();
-    // An error in the caller's loop does not reach the catch clause, because it makes yield return.
-    for (let chunk = await reader?.read(); chunk?.value; chunk = await reader?.read()) yield chunk.value;
-  } catch (error) {
-    if (error instanceof APIError && ![0, 429, 502, 503, 504].includes(error.status)) throw error;
-  }
-}
+const interval = 400; // Milliseconds.
+const limit = 1000; // As many records as a window holds.
+// A file is missing for a moment while it is rotated.
+const temporary = [0, 404, 429, 502, 503, 504];
 
 /**
- * Runs until the signal aborts, the server reports an error or a handler throws. It reconnects where it left off.
- * @param {string} log @param {import("../route.js").Params} query including the cursor to start at @param {AbortSignal} signal
- * @param {{entries: (entries: API.Entry[]) => void, notes: (notes: API.Notes) => void, connected: (up: boolean) => void}} on
+ * Adds new records to a window until the signal aborts or the server reports a lasting error. It rests while the tab
+ * is hidden or the server is away, and continues where it left off.
+ * @param {string} log @param {import("../route.js").Params} query
+ * @param {import("./window.js").RecordWindow} records @param {AbortSignal} signal
+ * @param {{guard: import("./identity.js").Guard, grown: () => void, notes: (notes: API.Notes) => void, connected: (up: boolean) => void}} on
  */
-export async function follow(log, query, signal, on) {
-  const params = { ...query, follow: true, entries: true };
-  /** @type {Record<string, string>} */
-  const headers = {};
-  for (; !signal.aborted; await delay(1000, signal)) {
-    let rest = "";
-    for await (const chunk of chunks(["logs", log, "records"], { params, headers, signal })) {
-      if (signal.aborted) return;
-      const blocks = (rest + chunk).split("\n\n");
-      rest = blocks.pop() ?? "";
-      const entries = [];
-      let failure;
-      for (const block of blocks) {
-        const [, event, id, data] = eventFields.exec(block) ?? [];
-        if (id) headers["Last-Event-ID"] = id;
-        if (!event && data) entries.push(JSON.parse(data));
-        else if (event === "ready") on.connected(true);
-        else if (event === "warning") on.notes({ warnings: [JSON.parse(data).warning] });
-        else if (event === "error") failure = JSON.parse(data);
+export async function follow(log, query, records, signal, on) {
+  // A relative time would skip the records that arrived during a rest.
+  const params = { ...query, since: undefined, scan: undefined, limit, truncate: rowBytes };
+  /** @param {import("../route.js").Params} position */
+  const read = async (position) => {
+    const result = await on.guard(() => page(log, { ...params, ...position }, signal), signal);
+    // An unfinished line is read once its writer has finished it.
+    on.notes({ ...result, warnings: result.warnings?.filter((warning) => !warning.includes("did not read the last line")) });
+    return result;
+  };
+  while (!signal.aborted) {
+    await visible(signal);
+    const started = performance.now();
+    try {
+      const next = await read({ cursor: formatCursor(records.tail) });
+      // Rather than fall behind, the window moves to the end. Scrolling up loads the records in between.
+      const last = next.more ? await read({ reverse: true }) : undefined;
+      if (last) {
+        records.origin += records.entries.splice(0).length;
+        records.head = parseCursor(last.end);
+        records.moreBefore = last.more;
       }
-      if (entries.length) on.entries(entries);
-      if (failure && failure.error !== "the server is shutting down") throw new APIError(500, failure);
+      records.append(last?.records.reverse() ?? next.records);
+      records.tail = parseCursor(last?.start ?? next.end);
+      if (next.records.length) on.grown();
+      on.connected(true);
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!(error instanceof APIError && temporary.includes(error.status))) throw error;
+      on.connected(false);
     }
-    if (!signal.aborted) on.connected(false);
+    // Slow answers mean a busy server or many tabs, so the pause grows with them.
+    await delay(interval + Math.min(2 * (performance.now() - started), 5000), signal);
   }
 }

@@ -22,12 +22,15 @@ export class RecordWindow {
 
   /**
    * @param {string} log @param {import("../route.js").Params} query
-   * @param {AbortSignal} signal @param {(notes: API.Notes) => void} onnotes
+   * @param {AbortSignal} signal @param {(notes: API.Notes) => void} onnotes @param {import("./identity.js").Guard} guard
    */
-  constructor(log, query, signal, onnotes) {
+  constructor(log, query, signal, onnotes, guard) {
     /** @param {string | undefined} cursor @param {boolean} reverse */
     this.read = async (cursor, reverse) => {
-      const result = await page(log, { ...query, cursor, reverse, limit: pageSize, truncate: rowBytes }, signal);
+      const result = await guard(
+        () => page(log, { ...query, cursor, reverse, limit: pageSize, truncate: rowBytes }, signal),
+        signal,
+      );
       onnotes(result);
       return result;
     };

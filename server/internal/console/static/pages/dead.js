@@ -39,8 +39,8 @@ function actions(path, id) {
   );
 }
 
-/** @param {string[]} path of the group in the API @param {AbortSignal} signal */
-export function deadLettersCard(path, signal) {
+/** @param {string[]} path of the group in the API @param {boolean} linked to the records @param {AbortSignal} signal */
+export function deadLettersCard(path, linked, signal) {
   // The index of the first dead letter of each page visited. Large records make pages shorter than pageSize.
   const starts = [0];
   let end = 0;
@@ -77,7 +77,7 @@ export function deadLettersCard(path, signal) {
       letters,
       {
         Record: ({ id, redriving }) => [
-          link(id, path.slice(0, 2), { at: id, record: id }),
+          linked ? link(id, path.slice(0, 2), { at: id, record: id }) : id,
           redriving && badge("redriving", "warn"),
         ],
         "Failed (UTC)": (letter) => time(letter.time),

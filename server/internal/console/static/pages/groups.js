@@ -4,7 +4,8 @@ import { color, timeChart } from "../chart.js";
 import { action, field, readOnlyNotice } from "../dialog.js";
 import { fill, h, patch } from "../dom.js";
 import { duration, number, plural, time } from "../format.js";
-import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
+import { href } from "../route.js";
+import { badge, card, empty, link, notice, polled, table, tiles } from "../ui.js";
 import { deadLettersCard } from "./dead.js";
 import { deadLetters } from "./overview.js";
 
@@ -21,6 +22,31 @@ export const backlogColumns = {
   ">Dead letters": ({ dead_letters }) => deadLetters(dead_letters),
 };
 
+/** @param {string} log @param {string} group */
+function deleteAction(log, group) {
+  const path = ["logs", log, "groups", group];
+  return action("Delete", {
+    title: `Delete group ${group}`,
+    text: "Its offsets are deleted permanently, and retention no longer keeps records for it. A later consumer with this name starts a new group.",
+    danger: true,
+    preview: async (_, signal) => {
+      /** @type {API.GroupDetail} */
+      const { lag, dead_letters, members } = await call(path, { signal });
+      const kept = "They are kept, and a new group with this name inherits them. Until then, only jlq dead list shows them.";
+      return [
+        members.length > 0 && "The group has an active consumer. It cannot be deleted until that has stopped.",
+        lag > 0 && `It has not consumed ${plural(lag, "record")}.`,
+        dead_letters > 0 && `It has ${plural(dead_letters, "dead letter")}. ${kept}`,
+      ].map((text) => text && notice(text, "warn"));
+    },
+    run: async () => {
+      await call(path, { method: "DELETE" });
+      location.hash = href(path.slice(0, -1));
+      return `Deleted group ${group}.`;
+    },
+  });
+}
+
 /** @param {API.Log} log @param {AbortSignal} signal */
 export function groupsTab({ name }, signal) {
   const content = polled(signal, async (signal) => {
@@ -32,12 +58,13 @@ export function groupsTab({ name }, signal) {
         Group: ({ group }) => link(group, ["logs", name, "groups", group]),
         State: state,
         ...backlogColumns,
+        ">Actions": ({ group }) => deleteAction(name, group),
       },
       empty("No consumer groups", "A group appears when it first reads, as with ", h("code", {}, "jlq consume -g NAME"), "."),
     );
     return card("Consumer groups", null, rows);
   });
-  return h("div", "page", content);
+  return h("div", "page", readOnlyNotice(), content);
 }
 
 /** @param {string} group @param {string[]} path of the group in the API */
@@ -75,8 +102,15 @@ export function groupTab(name, log, signal) {
       ],
     },
   });
+  const linked = log.kind !== "file"; // An offset in a file may be one of a file that has since been rotated.
   const tables = h("div", "stack");
-  const details = h("div", { class: "stack", hidden: true }, card("Lag", reading, plot), tables, deadLettersCard(path, signal));
+  const details = h(
+    "div",
+    { class: "stack", hidden: true },
+    card("Lag", reading, plot),
+    tables,
+    deadLettersCard(path, linked, signal),
+  );
 
   const summary = polled(signal, async (signal) => {
     /** @type {API.GroupDetail} */
@@ -90,7 +124,8 @@ export function groupTab(name, log, signal) {
     const partitions = table(group.partitions, {
       Partition: (p) => [`${p.partition}`, p.problem && h("div", "problem", p.problem)],
       Member: (p) => p.member?.name || p.member?.id || "–",
-      ">Committed": (p) => link(`${p.committed}`, ["logs", log.name], { at: recordID(log, p.partition, p.committed) }),
+      ">Committed": (p) =>
+        linked ? link(`${p.committed}`, ["logs", log.name], { at: recordID(log, p.partition, p.committed) }) : `${p.committed}`,
       ">Next": (p) => `${p.next}`,
       ">Lag": (p) => number(p.lag),
       ">Lost to trimming": (p) => number(p.lost),
@@ -101,7 +136,8 @@ export function groupTab(name, log, signal) {
       { Name: (m) => m.name || m.id, Host: (m) => m.host, ">Process": (m) => `${m.pid}`, ">Joined (UTC)": (m) => time(m.since) },
       empty("No members", "No consumer of this group is running."),
     );
-    patch(tables, card("Partitions", resetAction(name, path), partitions), card("Members", null, members));
+    const actions = h("span", "actions", resetAction(name, path), deleteAction(log.name, name));
+    patch(tables, card("Partitions", actions, partitions), card("Members", null, members));
     return tiles({
       Group: [name, state(group)],
       Lag: number(group.lag),

@@ -1,8 +1,10 @@
 // The list of all logs.
 import { call } from "../api.js";
+import { readOnlyNotice } from "../dialog.js";
 import { h } from "../dom.js";
 import { bytes, number, rate, sum, time } from "../format.js";
 import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
+import { createTopicAction } from "./partitions.js";
 
 /** @param {API.Log} log */
 export const kindBadges = (log) => [badge(log.kind), log.cluster && badge("cluster"), log.audit && badge("audit", "good")];
@@ -27,7 +29,7 @@ export function overviewPage(signal) {
       }),
       card(
         "Logs and topics",
-        null,
+        createTopicAction(),
         table(
           logs,
           {
@@ -53,5 +55,5 @@ export function overviewPage(signal) {
         ),
     ];
   });
-  return h("div", "page", content);
+  return h("div", "page", readOnlyNotice(), content);
 }

@@ -1,9 +1,26 @@
-// The partitions of a topic.
+// Creates topics, and shows and changes their partitions.
 import { call, recordID } from "../api.js";
 import { action, field, readOnlyNotice } from "../dialog.js";
 import { h } from "../dom.js";
 import { bytes, number, plural } from "../format.js";
+import { href } from "../route.js";
 import { badge, card, empty, link, notice, polled, table } from "../ui.js";
+
+export const createTopicAction = () =>
+  action("Create topic", {
+    title: "Create a topic",
+    text: "A topic spreads its records over partitions, which consumers share. Adding partitions later changes the partition of most keys.",
+    fields: () => [
+      // A browser would remove . and .. from the URL. The server checks the rest of the name.
+      field("Name", h("input", { name: "name", required: true, pattern: "[^.].*", spellcheck: "false", autocomplete: "off" })),
+      field("Partitions", h("input", { name: "partitions", type: "number", value: 1, min: 1, max: 10000, required: true })),
+    ],
+    run: async ({ name, partitions }) => {
+      await call(["logs", name, "topic"], { method: "POST", params: { partitions } });
+      location.hash = href(["logs", name, "partitions"]);
+      return `Created topic ${name}.`;
+    },
+  });
 
 /** @param {string[]} path of the partitions in the API */
 const addAction = (path) =>
