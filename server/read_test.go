@@ -178,7 +178,7 @@ func TestEntries(t *testing.T) {
 	f := start(t)
 	f.write("odd.jsonl", `{"ts":"2026-01-02T12:00:00Z","level":40,"msg":"ééé"}`+"\n\n"+strings.Repeat(`"`+strings.Repeat("x", maxReplyBytes/2)+"\"\n", 3))
 	p := decode[page](t, f.get("odd.jsonl/page?truncate=5&limit=1"))
-	require.Equal(t, entry{ID: "0@0", Time: p.Records[0].Time, Level: "warn", Message: "éé", Size: 55, Data: `{"ts"`, Truncated: true}, p.Records[0])
+	require.Equal(t, entry{ID: "0@0", Time: p.Records[0].Time, Level: "warn", Message: "éé", Size: 55, Checksum: "9d7d87f4", Data: `{"ts"`, Truncated: true}, p.Records[0])
 	require.Equal(t, 12, p.Records[0].Time.Hour())
 	p = decode[page](t, f.get("odd.jsonl/page"))
 	require.Len(t, p.Records, 4)
