@@ -3,6 +3,7 @@ import "./static.js";
 import "./explorer.js";
 import "./pages.js";
 import "./search.js";
+import "./changing.js";
 import { runBrowserTests } from "./browser.js";
 
 runBrowserTests();
