@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	_ "time/tzdata" // the console sends the name of the browser's zone, which the system may not know
 
 	"github.com/spf13/cobra"
 

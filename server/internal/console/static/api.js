@@ -75,8 +75,13 @@ export const recordID = (log, partition, offset) => `${log.topic ? `${log.topic}
 
 /** Saves a response as a file. A link cannot, because it would not send the token. @param {string[]} path @param {Options} options @param {string} name */
 export async function download(path, options, name) {
+  saveFile(await (await request(path, options)).blob(), name);
+}
+
+/** @param {Blob} content @param {string} name */
+export function saveFile(content, name) {
   const link = document.createElement("a");
-  link.href = URL.createObjectURL(await (await request(path, options)).blob());
+  link.href = URL.createObjectURL(content);
   link.download = name;
   link.click();
   URL.revokeObjectURL(link.href);

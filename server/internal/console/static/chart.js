@@ -1,5 +1,5 @@
 // Sets up uPlot for a chart over time that follows the theme and the size of its element.
-import { compact, time } from "./format.js";
+import { compact, localTime, time } from "./format.js";
 import uPlot from "./vendor/uPlot.esm.js";
 
 /** Returns a function that resolves a color of the theme, which a canvas cannot do itself. @param {string} name */
@@ -14,7 +14,7 @@ export const color = (name) => () => {
 /** @param {number} at @param {number} step between ticks; both in milliseconds */
 function tick(at, step) {
   const text = time(at, true);
-  if (step >= 86400e3 || at % 86400e3 === 0) return text.slice(0, 10);
+  if (step >= 86400e3 || text.endsWith("00:00:00.000")) return text.slice(0, 10);
   return text.slice(11, step >= 60e3 ? 16 : step >= 1000 ? 19 : 23);
 }
 
@@ -32,7 +32,7 @@ export function timeChart(element, signal, series, options) {
       height: 0,
       ms: 1,
       padding: [14, 32, 0, 0],
-      tzDate: (at) => uPlot.tzDate(new Date(at), "Etc/UTC"),
+      tzDate: (at) => (localTime ? new Date(at) : uPlot.tzDate(new Date(at), "Etc/UTC")),
       legend: { show: false },
       scales: { y: { range: (_chart, _min, max) => [0, Math.max(max * 1.05, 1)] } },
       series: [{}, ...series],

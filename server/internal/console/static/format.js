@@ -1,4 +1,16 @@
-// Formats values for people. Times are in UTC and sizes in powers of 1,000, as on the command line.
+// Formats values for people. Sizes are in powers of 1,000, as on the command line.
+
+const localTimeKey = "jlq.localTime";
+export const localTime = Boolean(localStorage.getItem(localTimeKey));
+/** The zone of all displayed times. It changes only when the page loads. */
+export const zone = localTime ? Intl.DateTimeFormat().resolvedOptions().timeZone : "UTC";
+/** Returns the milliseconds by which that zone is ahead of UTC at a time. @param {number} at */
+export const zoneOffset = (at) => (localTime ? new Date(at).getTimezoneOffset() * -60e3 : 0);
+
+export function toggleLocalTime() {
+  localStorage.setItem(localTimeKey, localTime ? "" : "1");
+  location.reload();
+}
 
 const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat("en-US", { notation: "compact", maximumSignificantDigits: 3 });
@@ -29,8 +41,16 @@ export function duration(seconds) {
 
 /** @param {string | number | undefined} when RFC 3339 or Unix milliseconds @param {boolean} [milliseconds] */
 export function time(when, milliseconds) {
-  const text = new Date(when ?? Number.NaN).toJSON();
+  const at = new Date(when ?? Number.NaN).getTime();
+  const text = new Date(at + zoneOffset(at)).toJSON();
   return text ? text.replace("T", " ").slice(0, milliseconds ? -1 : -5) : "–";
+}
+
+/** Returns RFC 3339 with the offset of the zone, which means the same instant to everyone. @param {number} at */
+export function timestamp(at) {
+  const offset = zoneOffset(at);
+  const suffix = offset ? (offset < 0 ? "-" : "+") + new Date(Math.abs(offset)).toJSON().slice(11, 16) : "Z";
+  return time(at, true).replace(" ", "T").replace(".000", "") + suffix;
 }
 
 /** @template T @param {Iterable<T>} items @param {(item: T) => number} value */

@@ -58,14 +58,25 @@ export const member = (object, key) => object?.members.find((m) => m.key === key
 /** Returns the elements of an array in an object. @param {Value | undefined} object @param {string} key */
 export const elements = (object, key) => member(object, key)?.members.map((m) => m.value) ?? [];
 
+/** Returns the values at a path in the syntax of filters, where [] stands for each element. @param {Value} root @param {string} path */
+export function lookup(root, path) {
+  let values = [root];
+  for (const [step, index] of path.matchAll(/"(?:\\.|[^"\\])*"|\[(\d*)\]|[^.["]+/g)) {
+    const children = (/** @type {Value} */ { type, members }) =>
+      index === "" && type === "array" ? members : members.filter(({ key }) => key === (index ?? unquote(step))).slice(-1);
+    values = values.flatMap(children).map(({ value }) => value);
+  }
+  return values;
+}
+
 /**
  * Yields the values that have no members, each with its path in the syntax of filters.
- * @param {Value} value @returns {Generator<[string, Value]>}
+ * @param {Value} value @param {number} [depth] the levels to descend @returns {Generator<[string, Value]>}
  */
-export function* leaves(value, path = "") {
+export function* leaves(value, path = "", depth = Infinity) {
   if (!value.members.length) yield [path || ".", value];
-  for (const { key, value: child } of value.members) {
+  for (const { key, value: child } of depth ? value.members : []) {
     const name = /^[A-Za-z_]\w*$/.test(key) ? key : JSON.stringify(key);
-    yield* leaves(child, value.type === "array" ? `${path || "."}[${key}]` : `${path}.${name}`);
+    yield* leaves(child, value.type === "array" ? `${path || "."}[${key}]` : `${path}.${name}`, depth - 1);
   }
 }

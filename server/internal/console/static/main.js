@@ -2,6 +2,7 @@
 import { access, call, events, setToken, token } from "./api.js";
 import { dialog, field } from "./dialog.js";
 import { fill, h, latest, reserved } from "./dom.js";
+import { localTime, toggleLocalTime } from "./format.js";
 import { alertsPage, firingBadge } from "./pages/alerts.js";
 import { logPage } from "./pages/log.js";
 import { overviewPage } from "./pages/overview.js";
@@ -10,9 +11,12 @@ import { toggleTheme } from "./theme.js";
 import { badge, button, empty, iconButton, link, load, notice, table } from "./ui.js";
 
 const shortcuts = [
-  ["/", "Edit the filter"],
+  ["/", "Edit the filter; plain words search the text"],
+  [".", "In the filter, list the fields; choose one with ↓ ↑ and Enter"],
   ["g", "Go to an offset, ID or time"],
   ["l", "Start or pause the live tail"],
+  ["w", "Wrap long records, or cut them off"],
+  ["p", "Show the message patterns, or the records"],
   ["↓ ↑ j k", "Select the next or previous record"],
   ["PageDown PageUp", "Move by a screen"],
   ["Home End", "Go to the first or last record"],
@@ -37,7 +41,8 @@ function showShortcuts() {
 function showHeader(navigation, account) {
   const brand = h("a", { class: "brand", href: "#/" }, h("img", { src: "static/icon.svg", alt: "" }), "jlq");
   const tools = [iconButton("?", "Keyboard shortcuts", showShortcuts), iconButton("◐", "Switch theme", toggleTheme)];
-  fill(header, brand, navigation, h("span", "grow"), tools, account);
+  const clock = button("Local time", toggleLocalTime, { "aria-pressed": `${localTime}` });
+  fill(header, brand, navigation, h("span", "grow"), clock, tools, account);
 }
 
 /** @param {string} [problem] */

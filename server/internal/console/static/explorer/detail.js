@@ -1,11 +1,11 @@
 // One whole record, with the records around it in its partition.
 import { download, page } from "../api.js";
 import { h } from "../dom.js";
-import { bytes, number, time } from "../format.js";
+import { bytes, number, time, zone } from "../format.js";
 import { leaves, parse } from "../json.js";
 import { downloadProof } from "../pages/audit.js";
 import { button, empty, notice, toast } from "../ui.js";
-import { cells, filterButton, fitColumns, levelLabel, showValue } from "./record.js";
+import { cells, filterButton, fitColumns, levelLabel, showValue, valueActions } from "./record.js";
 import { rowBytes } from "./window.js";
 
 const contextRecords = 5;
@@ -13,8 +13,8 @@ const contextRecords = 5;
 const maxValues = 500;
 const maxCharacters = 20000;
 
-/** @param {API.Entry} entry @param {import("./record.js").OnFilter} onfilter */
-function fieldList(entry, onfilter) {
+/** @param {API.Entry} entry @param {import("./record.js").OnFilter} onfilter @param {import("./record.js").OnField} on */
+function fieldList(entry, onfilter, on) {
   const root = parse(entry.data);
   if (!root) return notice("This record cannot be shown as JSON.", "warn");
   const rows = [];
@@ -22,14 +22,16 @@ function fieldList(entry, onfilter) {
     if (rows.length === maxValues) return [h("dl", "leaves", rows), notice(`Only the first ${maxValues} values are shown.`)];
     // The filter goes into a URL, whose length is limited.
     const filters = value.text.length < 1000 && [true, false].map((include) => filterButton(path, value.text, onfilter, include));
-    rows.push(h("div", {}, h("dt", {}, path), h("dd", {}, showValue(value, maxCharacters)), h("dd", "actions", filters)));
+    const actions = [filters, valueActions(path, value.text, on)];
+    rows.push(h("div", {}, h("dt", {}, path), h("dd", {}, showValue(value, maxCharacters)), h("dd", "actions", actions)));
   }
   return h("dl", "leaves", rows);
 }
 
 /**
  * @param {API.Log} log @param {string} id @param {AbortSignal} signal
- * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void}} on
+ * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void}
+ *   & import("./record.js").OnField} on
  */
 export async function recordDetail(log, id, signal, on) {
   const [entry] = (await page(log.name, { offset: id, limit: 1, on_bad: "fail" }, signal)).records;
@@ -61,7 +63,7 @@ export async function recordDetail(log, id, signal, on) {
       "p",
       "facts",
       entry.level && levelLabel(entry.level),
-      entry.time && h("span", {}, `${time(entry.time, true)} UTC`),
+      entry.time && h("span", {}, `${time(entry.time, true)} ${zone}`),
       bytes(entry.size),
     ),
     h(
@@ -73,7 +75,7 @@ export async function recordDetail(log, id, signal, on) {
       button("Show without filters", () => on.reveal(entry.id)),
     ),
     h("h3", {}, "Fields"),
-    fieldList(entry, on.filter),
+    fieldList(entry, on.filter, on),
     h("h3", {}, "Stored line"),
     altered && notice("Invalid UTF-8 is shown and copied as \ufffd. Download the record for the exact bytes.", "warn"),
     h("pre", {}, entry.data.slice(0, maxCharacters)),

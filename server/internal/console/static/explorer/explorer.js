@@ -1,24 +1,30 @@
 // Connects the parts of the explorer. The URL is the only state they share: a part changes it, and update() applies it.
 import { delay } from "../api.js";
 import { fill, h, latest, patch, reserved } from "../dom.js";
-import { plural, time } from "../format.js";
+import { plural, time, zone } from "../format.js";
 import { current, setParams } from "../route.js";
 import { badge, button, empty, failure, iconButton, load, notice } from "../ui.js";
 import { recordDetail } from "./detail.js";
+import { exportRecords } from "./export.js";
 import { fieldsPanel } from "./fields.js";
+import { highlight } from "./highlight.js";
 import { histogram, sampleFor } from "./histogram.js";
 import { RecordList } from "./list.js";
+import { patterns } from "./patterns.js";
 import { formatCursor, idAt, locate, measure } from "./position.js";
-import { narrow, noQuery, queryForm, selection } from "./query.js";
+import { narrow, noQuery, queryForm, selection, zoneParam } from "./query.js";
 import { follow } from "./tail.js";
 import { RecordWindow, rowBytes } from "./window.js";
 
 /** @typedef {import("./query.js").View} View */
 
+/** The parameters that replace the records in their stored order, all unset. */
+const inOrder = { sort: "", patterns: "" };
+
 /** @param {API.Log} log @param {AbortSignal} signal */
 export function explorer(log, signal) {
   const path = JSON.stringify(current().path);
-  /** What is on the screen. Besides the query, it has "at" (the top of the list), "record" and "live". @type {View} */
+  /** What is on the screen. Besides the query and the layout, it has "at" (the top of the list), "record" and "live". @type {View} */
   let view = {};
   /** @type {Promise<import("./position.js").Extent>} */
   let extent;
@@ -47,9 +53,20 @@ export function explorer(log, signal) {
   const search = (changes) => go({ ...changes, at: "", ...(changes.until && { live: "" }) }, "query");
   /** @type {import("./record.js").OnFilter} */
   const filter = (path, json, include) => search({ where: narrow(view.where, path, json, include) });
-  /** @param {string} at */
-  const jump = (at) => go({ at: at === "end" ? "" : at, live: "", record: "" }, "position");
-  const toggleLive = () => (view.live ? pause() : go({ live: "1", at: "", until: "", record: "" }));
+  const choosePattern = (/** @type {string} */ json) =>
+    search({ where: narrow(view.where, "pattern()", json, true), patterns: "" });
+  /** @param {string} at @param {View} [also] */
+  const jump = (at, also) =>
+    go({ ...inOrder, at: at === "end" ? "" : at, live: "", record: "", zone: zoneParam(view), ...also }, "position");
+  const toggleLive = () => (view.live ? pause() : go({ ...inOrder, live: "1", at: "", until: "", record: "", related: "" }));
+  const toggleWrap = () => go({ wrap: view.wrap ? "" : "1" });
+  const togglePatterns = () => go({ patterns: view.patterns ? "" : "1" });
+  /** @type {import("./record.js").OnField} */
+  const onField = {
+    column: (path) => go({ columns: [...new Set([...list.columns, path])].join(","), patterns: "" }),
+    related: (related) => search({ related }),
+    same: (path, json) => search({ ...noQuery, ...inOrder, where: narrow("", path, json, true) }),
+  };
 
   const notes = h("div", "notes");
   const warnings = new Set(/** @type {string[]} */ ([]));
@@ -65,9 +82,11 @@ export function explorer(log, signal) {
   }
 
   const pastEnd = notice("No matching record is that late, so the list shows the end. A time without a date means today.");
+  const unsort = button("Show in stored order", () => jump(""));
+  const sorting = h("div", "sorting");
 
   const form = queryForm(search);
-  const fields = fieldsPanel(log, signal, filter);
+  const fields = fieldsPanel(log, signal, filter, { ...onField, found: form.learn });
   const chart = histogram(log, signal, { zoom: (since, until) => search({ since, until }), jump, filter, notes: addNotes });
   const list = new RecordList(signal, {
     select(entry, open) {
@@ -87,6 +106,7 @@ export function explorer(log, signal) {
       if (entry && view.live) pause();
       save({ at: entry?.id });
     },
+    change: go,
   });
 
   const place = h("input", {
@@ -106,7 +126,9 @@ export function explorer(log, signal) {
   const liveButton = button("Live tail", toggleLive);
   const fieldsButton = button("Fields", () => fields.element.classList.toggle("open"), { class: "narrow" });
   const ends = [button("Start", () => jump("start")), button("End", () => jump(""))];
-  const toolbar = h("div", "toolbar", fieldsButton, jumpForm, ends, h("span", "grow"), liveState, liveButton);
+  const toggles = { patterns: button("Patterns", togglePatterns), wrap: button("Wrap", toggleWrap) };
+  const tools = [Object.values(toggles), button("Export", () => exportRecords(log, selection(view), view.sort))];
+  const toolbar = h("div", "toolbar", fieldsButton, jumpForm, ends, tools, h("span", "grow"), liveState, liveButton);
 
   const recordTitle = h("h2");
   const recordBody = h("div", "body");
@@ -125,7 +147,7 @@ export function explorer(log, signal) {
     list.select(id);
     fill(recordTitle, `Record ${id}`);
     /** @type {Parameters<typeof recordDetail>[3]} */
-    const on = { filter, open: (record) => go({ record }), reveal: (at) => go({ ...noQuery, at, live: "" }, "position") };
+    const on = { ...onField, filter, open: (record) => go({ record }), reveal: (at) => jump(at, { ...noQuery, record: id }) };
     if (id) load(recordBody, signal, () => recordDetail(log, id, signal, on));
     else fill(recordBody);
   }
@@ -138,6 +160,7 @@ export function explorer(log, signal) {
     warnings.clear();
     skipped = 0;
     addNotes({});
+    highlight(panes, view, signal, (why) => addNotes({ warnings: [why] }));
     extent = measure(log, query, signal);
     extent.then(
       (extent) => Promise.all([chart.load(query, extent, signal), fields.load(query, sampleFor(extent), signal)]),
@@ -147,23 +170,28 @@ export function explorer(log, signal) {
 
   async function showRecords() {
     const signal = newPosition();
-    const { at, live } = view;
+    const { at, live, sort } = view;
     const query = selection(view);
     newTail();
     showLive();
     pastEnd.remove();
+    fill(sorting);
     list.wait();
     try {
       const range = await extent;
-      const loaded = new RecordWindow(log.name, query, signal, addNotes);
-      const cursor = at && !live ? await locate(log, range, at, signal) : undefined;
+      if (view.patterns) return list.replace(await patterns(log, query, signal, choosePattern, addNotes));
+      const loaded = new RecordWindow(log.name, { ...query, sort }, signal, addNotes);
+      const cursor = at && !live && !sort ? await locate(log, range, at, signal) : undefined;
       await loaded.open(cursor);
-      const first = at && !live ? loaded.entries[0] : undefined;
+      const resumed = loaded.entries.find((entry) => sort && entry.id === at);
+      const first = resumed ?? (sort || (at && !live) ? loaded.entries[0] : undefined);
+      const cut = loaded.cut && ` Only the first ${plural(loaded.entries.length, "record")} are listed; Export saves all.`;
+      if (sort) fill(sorting, notice([`Sorted by ${sort}.${cut || ""}`, unsort], cut ? "warn" : ""));
       while (!loaded.entries.length && loaded.moreBefore) await loaded.extend(true);
       const whole = !loaded.entries.length && (query.since || query.until) ? await measure(log, {}, signal) : undefined;
       if (cursor?.startsWith("@") && !first && loaded.entries.length) notes.after(pastEnd);
       records = loaded;
-      if (!at) range.to = new Map(loaded.tail); // The log may have grown.
+      if (!at && !sort) range.to = new Map(loaded.tail); // The log may have grown.
       list.show(loaded, range, signal, first);
       list.select(view.record);
       if (!loaded.entries.length) list.explain(nothing(whole?.times));
@@ -186,7 +214,7 @@ export function explorer(log, signal) {
     if (!Object.keys(noQuery).some((name) => view[name]))
       return empty("This log is empty", "Start the live tail to wait for records.");
     const clear = button("Clear the query", () => search(noQuery));
-    const span = times?.length ? `The log runs from ${time(Math.min(...times))} to ${time(Math.max(...times))} UTC. ` : "";
+    const span = times?.length ? `The log runs from ${time(Math.min(...times))} to ${time(Math.max(...times))} ${zone}. ` : "";
     return empty("No records match", times && [`${span}A time without a date means today.`, h("br")], clear);
   }
 
@@ -198,7 +226,7 @@ export function explorer(log, signal) {
       if (!stale || chart.element.ariaBusy || document.hidden) return;
       stale = false;
       // If this fails, so does the stream, which reports it.
-      const grown = await measure(log, view, signal).catch(() => undefined);
+      const grown = await measure(log, selection(view), signal).catch(() => undefined);
       if (grown) chart.load(query, Object.assign(await extent, grown), querySignal);
     }, 3000);
     signal.addEventListener("abort", () => clearInterval(timer));
@@ -234,16 +262,19 @@ export function explorer(log, signal) {
     const old = view;
     view = current().params;
     const changed = (/** @type {string[]} */ names) => names.some((name) => (old[name] || "") !== (view[name] || ""));
-    const queried = reload === "query" || changed(Object.keys(noQuery));
+    if (view.sort || view.patterns || view.related) view.live = ""; // None of them can follow the log.
+    const queried = reload === "query" || changed(Object.keys(noQuery)) || zoneParam(old) !== zoneParam(view);
+    for (const [name, toggle] of Object.entries(toggles)) toggle.ariaPressed = `${Boolean(view[name])}`;
     if (queried) runQuery();
-    if (queried || reload || changed(["at", "live"])) showRecords();
+    if (queried || reload || changed(["at", "live", "sort", "patterns"])) showRecords();
+    if (queried || changed(["columns", "wrap", "sort"])) list.arrange(view, queried);
     if (queried || changed(["record"])) showRecord();
   }
 
   /** @param {KeyboardEvent} event */
   function onkeydown(event) {
     if (event.key === "Escape" && !document.querySelector("dialog")) return reserved(event) ? list.focus() : closeRecord();
-    const run = { "/": form.focus, g: () => place.focus(), l: toggleLive }[event.key];
+    const run = { "/": form.focus, g: () => place.focus(), l: toggleLive, w: toggleWrap, p: togglePatterns }[event.key];
     if (!run || reserved(event)) return;
     event.preventDefault();
     run();
@@ -251,8 +282,9 @@ export function explorer(log, signal) {
 
   addEventListener("hashchange", () => update(), { signal });
   addEventListener("keydown", onkeydown, { signal });
+  const results = h("div", "results", chart.element, notes, sorting, toolbar, list.element);
+  const panes = h("div", "panes", results, recordPanel, fields.element);
   update("query");
   requestAnimationFrame(() => document.activeElement === document.body && list.focus());
-  const results = h("div", "results", chart.element, notes, toolbar, list.element);
-  return h("div", "explorer", form.element, h("div", "panes", results, recordPanel, fields.element));
+  return h("div", "explorer", form.element, panes);
 }

@@ -4,7 +4,7 @@ import { fill, h } from "../dom.js";
 import { compact, number, plural } from "../format.js";
 import { elements, member, parse } from "../json.js";
 import { button, empty, load } from "../ui.js";
-import { filterButton, showValue } from "./record.js";
+import { fieldActions, filterButton, showValue } from "./record.js";
 
 const topValues = 8;
 const maxFields = 300;
@@ -12,8 +12,9 @@ const maxFields = 300;
 /** @typedef {import("../json.js").Value} Value */
 /** @typedef {{values: {value: Value, count: number}[], total: number, note: string}} Ranking */
 
-/** @param {API.Log} log @param {AbortSignal} signal @param {import("./record.js").OnFilter} onfilter */
-export function fieldsPanel(log, signal, onfilter) {
+/** @typedef {import("./record.js").OnField & {found: (paths: string[]) => void}} Handlers */
+/** @param {API.Log} log @param {AbortSignal} signal @param {import("./record.js").OnFilter} onfilter @param {Handlers} on */
+export function fieldsPanel(log, signal, onfilter, on) {
   /** Whether the user has opened or closed a field, which outlasts the query. @type {Map<string, boolean>} */
   const opened = new Map();
   const body = h("div", "body");
@@ -68,6 +69,7 @@ export function fieldsPanel(log, signal, onfilter) {
     /** @type {{records: number, fields: API.Field[]}} */
     const { records, fields } = JSON.parse(text);
     const exact = elements(parse(text), "fields");
+    on.found(fields.map(({ path }) => path));
     let suggested = 0;
     const items = fields.flatMap(({ path, types, coverage, distinct }, i) => {
       if (!distinct || (types.object && path !== ".")) return [];
@@ -90,7 +92,7 @@ export function fieldsPanel(log, signal, onfilter) {
       const open = opened.get(path) ?? (coverage > 0.9 && distinct > 1 && distinct <= topValues && suggested++ < 2);
       const title = `${path}: ${Object.keys(types).join(", ")}`;
       const heading = h("summary", { title }, h("span", "path", path), h("span", "muted", `${Math.ceil(coverage * 100)}%`));
-      const item = h("details", { open }, heading, values);
+      const item = h("details", { open }, heading, values, h("p", "actions", fieldActions(path, on)));
       heading.addEventListener("click", () => opened.set(path, !item.open));
       item.addEventListener("toggle", () => item.open && !values.firstChild && load(values, signal, rank));
       return [{ path: path.toLowerCase(), item }];

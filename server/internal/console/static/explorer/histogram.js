@@ -2,7 +2,7 @@
 import { call } from "../api.js";
 import { color, timeChart } from "../chart.js";
 import { fill, h, patch, reserved } from "../dom.js";
-import { compact, number, plural, sum, time } from "../format.js";
+import { compact, number, plural, sum, time, timestamp, zone, zoneOffset } from "../format.js";
 import { badge, button, failure } from "../ui.js";
 import uPlot from "../vendor/uPlot.esm.js";
 import { distance, endRecords } from "./position.js";
@@ -43,6 +43,7 @@ export function histogram(log, signal, on) {
   /** The count of each level in each bar. @type {number[][]} */
   let bars = [];
   let start = 0;
+  let startOffset = 0; // Of the zone, at the bucket from which start was derived.
   let step = steps[0];
   let estimated = false;
   // The bars that the keyboard has selected.
@@ -58,8 +59,10 @@ export function histogram(log, signal, on) {
     role: "application",
     "aria-label": "Histogram. Select bars with Shift and the arrow keys, and zoom with Enter.",
   });
-  const timeOf = (/** @type {number} */ bar) => start + bar * step.ms;
-  const stamp = (/** @type {number} */ bar) => new Date(timeOf(bar)).toISOString().replace(".000", "");
+  // Long buckets follow the clock when it changes for the summer.
+  const drift = (/** @type {number} */ at) => (step.ms > units.h ? zoneOffset(at) - startOffset : 0);
+  const timeOf = (/** @type {number} */ bar) => start + bar * step.ms - drift(start + bar * step.ms);
+  const stamp = (/** @type {number} */ bar) => timestamp(timeOf(bar));
   const barAt = (/** @type {number} */ x) =>
     Math.min(Math.max(Math.floor((chart.posToVal(x, "x") - start) / step.ms), 0), bars.length - 1);
   const zoom = (/** @type {number} */ from, /** @type {number} */ to) => on.zoom(stamp(from), stamp(to));
@@ -84,7 +87,9 @@ export function histogram(log, signal, on) {
       const label = [level === "none" ? "no level" : level, figure];
       return button(label, () => on.filter("level()", level === "none" ? "null" : `"${level}"`, true), { "data-level": level });
     });
-    const range = part ? `${time(timeOf(from), step.ms < 1000)} UTC` : `${time(start).slice(0, 10)} UTC · ${step.every} per bar`;
+    const range = part
+      ? `${time(timeOf(from), step.ms < 1000)} ${zone}`
+      : `${time(start).slice(0, 10)} ${zone} · ${step.every} per bar`;
     fill(caption, bars.length > 0 && range);
     patch(legend, items);
   }
@@ -129,8 +134,10 @@ export function histogram(log, signal, on) {
     const [min, max] = limits(times);
     // The server decides where buckets start.
     const known = Date.parse(groups[0]?.time ?? "");
-    start = known - Math.ceil((known - min) / step.ms) * step.ms;
-    bars = Array.from({ length: groups.length && Math.floor((max - start) / step.ms) + 1 }, () => stack.map(() => 0));
+    startOffset = zoneOffset(known);
+    start = known - Math.ceil((known - min - drift(min)) / step.ms) * step.ms;
+    const last = Math.max((max + drift(max) - start) / step.ms, (Date.parse(groups.at(-1)?.time ?? "") - start) / step.ms + 0.5);
+    bars = Array.from({ length: groups.length && Math.floor(last) + 1 }, () => stack.map(() => 0));
     for (const group of groups) {
       bars[Math.round((Date.parse(group.time ?? "") - start) / step.ms)][stack.indexOf(group["level()"] ?? "none")] +=
         group.count * scale;

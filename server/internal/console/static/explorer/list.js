@@ -2,11 +2,13 @@
 // moves with it, and a slider takes the place of the scroll bar. Only the rows in sight are in the document.
 import { fill, h, reserved } from "../dom.js";
 import { failure, loading } from "../ui.js";
+import { defaultColumns, headings, splitColumns } from "./columns.js";
 import { distance } from "./position.js";
-import { cells, fitColumns } from "./record.js";
+import { cells, fitColumns, maxText } from "./record.js";
 
-const rowHeight = 24; // The height of .row in the style sheet.
+const rowHeight = 24; // The height of .row in the style sheet. A wrapped row can be taller.
 const margin = 60; // Rows from an end of the window at which the next page is loaded.
+const maxWidth = 80; // Of a column, in characters.
 const liveInterval = 200; // Milliseconds. Replacing every row in every frame would leave no time to read the stream.
 
 /** @typedef {import("./window.js").RecordWindow} RecordWindow */
@@ -16,6 +18,7 @@ const liveInterval = 200; // Milliseconds. Replacing every row in every frame wo
  * @property {(entry: API.Entry, open: boolean) => void} select
  * @property {(fraction: number) => void} seek
  * @property {(entry: API.Entry | undefined) => void} scroll the user has scrolled to an entry, or to the end
+ * @property {(changes: import("./query.js").View) => void} change the user has sorted, or removed a column
  */
 
 export class RecordList {
@@ -26,6 +29,15 @@ export class RecordList {
   /** @type {API.Entry | undefined} */
   #selected;
   #origin = 0;
+  /** The top of each row and the bottom of the last, when the list was last drawn. */
+  #tops = [0];
+  /** The heights of the wrapped rows that have been drawn. @type {WeakMap<API.Entry, number>} */
+  #heights = new WeakMap();
+  /** The widths of the columns in characters. They only grow, so that scrolling does not shake them. @type {number[]} */
+  #widths = [];
+  #view = /** @type {import("./query.js").View} */ ({});
+  /** The columns of a view that names none. @type {string[] | undefined} */
+  #defaults;
   #scrollTop = 0;
   #extending = false;
   #dragging = false;
@@ -34,10 +46,12 @@ export class RecordList {
   #timer = 0;
   #on;
   #sheet = h("div", "sheet");
-  #scroller = h("div", { class: "scroller rows", role: "listbox", tabindex: 0, "aria-label": "Records" }, this.#sheet);
+  #scroller = h("div", { class: "scroller", role: "listbox", tabindex: 0, "aria-label": "Records" }, this.#sheet);
   #slider = h("input", { type: "range", class: "slider", min: 0, max: 1, step: 0.001, "aria-label": "Position in the log" });
   #overlay = h("div", "overlay");
-  element = h("div", "list", this.#scroller, this.#slider, this.#overlay);
+  #head = h("div", "headings");
+  #table = h("div", "rows", this.#head, this.#scroller);
+  element = h("div", "list", this.#table, this.#slider, this.#overlay);
 
   /** @param {AbortSignal} signal @param {Handlers} on */
   constructor(signal, on) {
@@ -49,7 +63,7 @@ export class RecordList {
       this.#report();
     });
     this.#scroller.addEventListener("keydown", (event) => this.#key(event));
-    this.#slider.addEventListener("input", () => on.seek(this.#slider.valueAsNumber));
+    this.#slider.addEventListener("input", () => this.#seek(this.#slider.valueAsNumber));
     const ondrag = (/** @type {Event} */ event) => {
       if (this.#dragging) this.focus();
       this.#dragging = event.type === "pointerdown" && event.target === this.#slider;
@@ -64,6 +78,31 @@ export class RecordList {
     this.#scroller.focus();
   }
 
+  get columns() {
+    return this.#view.columns ? splitColumns(this.#view.columns) : (this.#defaults ?? []);
+  }
+
+  /** Applies a view's columns, wrap and sort. @param {import("./query.js").View} view @param {boolean} [queried] other records follow */
+  arrange(view, queried) {
+    this.#view = view;
+    if (queried) this.#defaults = undefined;
+    else this.#reset();
+    this.#draw(this.#atEnd);
+  }
+
+  /** Draws the headings, and drops the rows and their measurements. */
+  #reset() {
+    const focused = this.#head.querySelector(":focus");
+    fill(this.#head, h("div", "head", headings(this.columns, this.#view.sort, this.#on.change)));
+    const key = CSS.escape(focused?.getAttribute("data-key") ?? "");
+    if (focused) /** @type {HTMLElement} */ (this.#head.querySelector(`[data-key="${key}"]`) ?? this.#scroller).focus();
+    this.#widths = [...this.#head.querySelectorAll(".cell")].map((cell) => cell.textContent.length + 2);
+    this.#table.classList.toggle("wrapped", Boolean(this.#view.wrap));
+    this.#heights = new WeakMap();
+    this.#rows.clear();
+    fill(this.#sheet);
+  }
+
   /** Keeps the old rows, dimmed, until the new ones arrive. */
   wait() {
     this.#source = undefined;
@@ -75,7 +114,7 @@ export class RecordList {
   replace(content) {
     this.#source = undefined;
     this.#scroller.ariaBusy = null;
-    this.#slider.hidden = true;
+    this.#slider.hidden = this.#head.hidden = true;
     this.#sheet.style.height = "0";
     this.#rows.clear();
     fill(this.#sheet);
@@ -92,9 +131,10 @@ export class RecordList {
     this.#extending = false;
     this.#origin = records.origin;
     this.#scroller.ariaBusy = null;
-    this.#scroller.scrollTop = 0;
+    this.#tops = Array.from({ length: records.entries.length + 1 }, (_, i) => i * rowHeight);
     fill(this.#overlay);
-    this.#draw(!first);
+    this.#reset();
+    this.#draw(!first, first && records.entries.indexOf(first) * rowHeight);
   }
 
   /** Selects a record if it is in the window. @param {string | undefined} id */
@@ -117,10 +157,25 @@ export class RecordList {
     }, liveInterval);
   }
 
+  /** Returns the index of the row at a height, or the number of rows below the last. @param {number} y */
+  #rowAt(y) {
+    return this.#tops.findLastIndex((top) => top <= Math.max(y, 0));
+  }
+
   /** The indexes of the first row in sight and of the row after the last whole one. */
   get #sight() {
     const { scrollTop, clientHeight } = this.#scroller;
-    return [Math.round(scrollTop / rowHeight), Math.floor((scrollTop + clientHeight + 1) / rowHeight)];
+    return [this.#rowAt(scrollTop + rowHeight / 2), this.#rowAt(scrollTop + clientHeight + 1)];
+  }
+
+  /** @param {number} fraction of the log, or of a sorted result, which is loaded whole */
+  #seek(fraction) {
+    const records = this.#source?.records;
+    if (!records?.sorted) return this.#on.seek(fraction);
+    const index = Math.round(fraction * (records.entries.length - 1));
+    this.#selected = records.entries[index];
+    this.#draw(fraction === 1, this.#tops[index]);
+    this.#report();
   }
 
   #report() {
@@ -130,33 +185,52 @@ export class RecordList {
     if (this.#source) this.#on.scroll(this.#atEnd ? undefined : this.#source.records.entries[this.#sight[0]]);
   }
 
-  #draw(toEnd = false) {
+  /** @param {number} [scrollTop] where to scroll to, in terms of the last drawing */
+  #draw(toEnd = false, scrollTop = this.#scroller.scrollTop) {
     if (!this.#source) return;
     const { records, extent } = this.#source;
     const { entries } = records;
     const scroller = this.#scroller;
-    const top = scroller.scrollTop + (this.#origin - records.origin) * rowHeight;
-    this.#sheet.style.height = `${entries.length * rowHeight}px`;
-    if (toEnd || this.#origin !== records.origin) scroller.scrollTop = toEnd ? scroller.scrollHeight : top;
-    this.#origin = records.origin;
-    this.#scrollTop = scroller.scrollTop;
-    fitColumns(scroller, entries);
+    if (!this.#defaults && entries.length) {
+      this.#defaults = defaultColumns(entries);
+      this.#reset();
+    }
+    this.#head.hidden = !entries.length;
+    fitColumns(this.#table, entries);
 
-    const [first, end] = this.#sight;
-    const start = Math.max(first - 10, 0);
-    const wanted = entries.slice(start, end + 10);
+    // The top row keeps its place on the screen, while the window moves and the rows above it get their heights.
+    const old = this.#rowAt(scrollTop);
+    const within = scrollTop - this.#tops[old];
+    const anchor = toEnd ? entries.length : Math.min(Math.max(old + this.#origin - records.origin, 0), entries.length);
+    this.#origin = records.origin;
+    const screen = Math.ceil(scroller.clientHeight / rowHeight);
+    const start = Math.max(Math.min(anchor, entries.length - screen) - 10, 0);
+    const wanted = entries.slice(start, anchor + screen + 10);
     for (const [entry, row] of this.#rows) if (!wanted.includes(entry) && this.#rows.delete(entry)) row.remove();
+    const rows = wanted.map(
+      (entry, i) => this.#rows.get(entry) ?? this.#sheet.insertBefore(this.#row(entry), this.#sheet.children[i] ?? null),
+    );
+    this.#table.style.setProperty("--columns", `${this.#widths.map((n) => `minmax(0, ${n}ch) `).join("")}minmax(20%, 1fr)`);
+    if (this.#view.wrap) for (const [i, row] of rows.entries()) this.#heights.set(wanted[i], row.offsetHeight);
+    const tops = [0];
+    for (const [i, entry] of entries.entries()) tops.push(tops[i] + (this.#heights.get(entry) ?? rowHeight));
+    this.#tops = tops;
+    this.#sheet.style.height = `${tops.at(-1)}px`;
+    const top = tops[anchor] + Math.min(within, (tops[anchor + 1] ?? Infinity) - tops[anchor] - 0.01);
+    if (Math.abs(top - scroller.scrollTop) >= 0.5) scroller.scrollTop = top; // Needless scrolling would end an animation.
+    this.#scrollTop = scroller.scrollTop;
     scroller.removeAttribute("aria-activedescendant");
-    wanted.forEach((entry, i) => {
-      const row = this.#rows.get(entry) ?? this.#sheet.insertBefore(this.#row(entry), this.#sheet.children[i] ?? null);
-      row.style.top = `${(start + i) * rowHeight}px`;
-      row.ariaSelected = `${entry === this.#selected}`;
-      if (entry === this.#selected) scroller.setAttribute("aria-activedescendant", row.id);
+    rows.forEach((row, i) => {
+      row.style.top = `${tops[start + i]}px`;
+      row.ariaSelected = `${wanted[i] === this.#selected}`;
+      if (wanted[i] === this.#selected) scroller.setAttribute("aria-activedescendant", row.id);
     });
 
+    const [first, end] = this.#sight;
     this.#atEnd = end >= entries.length && !records.moreAfter;
-    const above = first === 0 && !records.moreBefore ? 0 : distance(extent.from, records.cursorAt(first));
-    const below = this.#atEnd ? 0 : distance(records.cursorAt(end), extent.to);
+    let above = first === 0 && !records.moreBefore ? 0 : distance(extent.from, records.cursorAt(first));
+    let below = this.#atEnd ? 0 : distance(records.cursorAt(end), extent.to);
+    if (records.sorted) [above, below] = [first, entries.length - end];
     this.#slider.hidden = this.#atEnd && above === 0;
     // A slider in use is left alone, because rounding to a record could undo each small step.
     if (!this.#dragging && !this.#slider.matches(":focus-visible")) this.#slider.valueAsNumber = above / (above + below || 1);
@@ -174,7 +248,10 @@ export class RecordList {
       this.#on.select(entry, true);
     };
     const id = `record-${entry.partition}-${entry.offset}`;
-    const row = h("div", { class: "row", role: "option", id, "data-level": entry.level, onclick }, cells(entry));
+    const content = cells(entry, this.columns, this.#view.wrap ? maxText : undefined);
+    const row = h("div", { class: "row", role: "option", id, "data-level": entry.level, onclick }, content);
+    for (const [i, cell] of row.querySelectorAll(".cell").entries())
+      this.#widths[i] = Math.min(Math.max(this.#widths[i], cell.textContent.length + 1), maxWidth);
     this.#rows.set(entry, row);
     return row;
   }
@@ -202,13 +279,14 @@ export class RecordList {
   #key(event) {
     if (reserved(event)) return;
     const [first, end] = this.#sight;
-    const screen = Math.floor(this.#scroller.clientHeight / rowHeight);
+    const screen = this.#view.wrap ? Math.max(end - first, 1) : Math.floor(this.#scroller.clientHeight / rowHeight);
     const step = { ArrowDown: 1, j: 1, ArrowUp: -1, k: -1, PageDown: screen, PageUp: -screen, Enter: 0 }[event.key];
-    if (event.key === "Home" || event.key === "End") this.#on.seek(event.key === "Home" ? 0 : 1);
+    if (event.key === "Home" || event.key === "End") this.#seek(event.key === "Home" ? 0 : 1);
     else if (step === undefined) return;
     event.preventDefault();
-    const entries = this.#source?.records.entries;
-    if (step === undefined || !entries?.length) return;
+    if (step === undefined || !this.#source?.records.entries.length) return;
+    const { records } = this.#source;
+    const { entries } = records;
 
     // Without a selection in sight, a key starts at the edge of the screen.
     let index = this.#selected ? entries.indexOf(this.#selected) : -1;
@@ -218,8 +296,10 @@ export class RecordList {
     const entry = entries[index];
     this.#selected = entry;
     const { scrollTop, clientHeight } = this.#scroller;
-    this.#scroller.scrollTop = Math.min(Math.max(scrollTop, (index + 1) * rowHeight - clientHeight), index * rowHeight);
-    this.#draw();
+    const i = index + records.origin - this.#origin; // The live tail may have moved the window since it was drawn.
+    if (i + 1 < this.#tops.length)
+      this.#draw(false, Math.min(Math.max(scrollTop, this.#tops[i + 1] - clientHeight), this.#tops[i]));
+    else this.#draw(true);
     this.#report();
     this.#on.select(entry, event.key === "Enter");
   }

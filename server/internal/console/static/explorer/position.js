@@ -24,9 +24,11 @@ export const formatCursor = (cursor) => [...cursor].map((pair) => pair.join(":")
 /** Returns the number of records between two cursors. @param {Cursor} from @param {Cursor} to */
 export const distance = (from, to) => sum(to, ([partition, offset]) => Math.max(offset - (from.get(partition) ?? offset), 0));
 
-/** @param {API.Log} log @param {{since?: string, until?: string}} range @param {AbortSignal} signal @returns {Promise<Extent>} */
-export async function measure(log, { since, until }, signal) {
-  const ends = [false, true].map((reverse) => page(log.name, { since, until, reverse, limit: endRecords, truncate: 1 }, signal));
+/** @param {API.Log} log @param {{since?: string, until?: string, zone?: string}} range @param {AbortSignal} signal @returns {Promise<Extent>} */
+export async function measure(log, { since, until, zone }, signal) {
+  const ends = [false, true].map((reverse) =>
+    page(log.name, { since, until, zone, reverse, limit: endRecords, truncate: 1 }, signal),
+  );
   const [first, last] = await Promise.all(ends);
   const times = [...first.records, ...last.records].map((entry) => Date.parse(entry.time ?? "")).filter(Number.isFinite);
   return { from: parseCursor(first.start), to: parseCursor(last.start), times };

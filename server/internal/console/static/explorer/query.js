@@ -1,24 +1,45 @@
 // The form that selects records, and its translation to parameters of the API.
 import { APIError } from "../api.js";
 import { fill, h } from "../dom.js";
-import { notice } from "../ui.js";
+import { zone } from "../format.js";
+import { button, notice } from "../ui.js";
+import { completion } from "./complete.js";
 
 /** @typedef {Record<string, string | undefined>} View the parameters of the URL */
 
 export const levels = ["trace", "debug", "info", "notice", "warn", "error", "fatal"];
 
 /** The parameters of a view that select records, all unset. */
-export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: "", since: "", until: "" };
+export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: "", since: "", until: "", related: "" };
+
+/** Returns the zone in which a view's times are read: that of the URL's author if it matters, or else ours. @param {View} view */
+function zoneOf({ since, until, where = "", at = "", zone: given }) {
+  const times = [since, until, !/^(start|(.+@)?\d+)$/.test(at) && at, /@[^-]/.exec(where.replace(/"(\\.|[^"\\])*"/g, ""))?.[0]];
+  return times.some((text) => text && !/^-\d|:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/.test(text)) ? given || "UTC" : zone;
+}
+
+/** Returns the zone as a parameter, which is unset for the default. @param {View} view */
+export const zoneParam = (view) => zoneOf(view).replace(/^UTC$/, "");
 
 /** @param {View} view */
-export const selection = ({ where, grep, regex, match_case, level, since, until }) => ({
+export const selection = ({ where, grep, regex, match_case, level, since, until, related, at, zone }) => ({
   where,
   level,
   since,
   until,
+  zone: zoneParam({ since, until, where, at, zone }),
   on_bad: "skip",
   ...(grep && { grep, fixed: !regex, ignore_case: !match_case }),
+  ...(related && (where || level || grep) && { related }), // Without a condition, every record is a match.
 });
+
+/** Returns the text that a filter is meant to search for, unless it is a valid or mistyped expression. @param {string} filter */
+export function bareWords(filter) {
+  if (/^"[^"]+"$/.test(filter)) return filter.slice(1, -1);
+  if (/^(\.{0,2}\/|\w+:\/\/)\S*$/.test(filter)) return filter; // A path or URL can contain operators.
+  const expression = /^[!(]|[=<>]|&&|\|\||\w\(|\(\s*\)|(^|[\s(])\.(?![./])|\sin\s*\[|^(true|false|null)($|\s+(and|or)\b)/;
+  return expression.test(filter) ? "" : filter;
+}
 
 /** Adds a condition to a filter. @param {string | undefined} where @param {string} path @param {string} json @param {boolean} include */
 export function narrow(where, path, json, include) {
@@ -30,6 +51,9 @@ export function narrow(where, path, json, include) {
 
 /** @param {(changes: View) => void} onsubmit */
 export function queryForm(onsubmit) {
+  const paths = new Set(/** @type {string[]} */ ([])); // To complete.
+  let shown = /** @type {View} */ ({});
+  let words = "";
   /** @type {() => void} */
   const submit = () => form.requestSubmit();
   /** @param {string} name @param {string} placeholder @param {string} [list] */
@@ -39,7 +63,7 @@ export function queryForm(onsubmit) {
   const flag = (name) => h("input", { type: "checkbox", "aria-label": name, onchange: submit });
   const options = levels.map((value) => h("option", { value }, `${value}+`));
   const inputs = {
-    where: text("Filter", '.status >= 500 && .user.name == "Ana"'),
+    where: text("Filter", '.status >= 500 && .user.name == "Ana", or words'),
     grep: text("Search text", "Search text"),
     level: h("select", { "aria-label": "Level", onchange: submit }, h("option", { value: "" }, "All levels"), options),
     since: text("Since", "Since", "times"),
@@ -51,7 +75,7 @@ export function queryForm(onsubmit) {
   const form = h(
     "form",
     { class: "query", role: "search" },
-    h("div", "box where", inputs.where, h("kbd", {}, "/")),
+    h("div", "box where", inputs.where, completion(inputs.where, paths), h("kbd", {}, "/")),
     h(
       "div",
       "box",
@@ -66,13 +90,22 @@ export function queryForm(onsubmit) {
   );
   form.addEventListener("submit", (event) => {
     event.preventDefault();
+    words = bareWords(inputs.where.value.trim());
+    if (words) [inputs.where.value, inputs.grep.value, flags.regex.checked] = ["", words, false];
     const values = Object.entries(inputs).map(([name, input]) => [name, name === "grep" ? input.value : input.value.trim()]);
-    onsubmit(Object.fromEntries([...values, ...Object.entries(flags).map(([name, box]) => [name, box.checked ? "1" : ""])]));
+    const checked = Object.entries(flags).map(([name, box]) => [name, box.checked ? "1" : ""]);
+    onsubmit({ ...Object.fromEntries([...values, ...checked]), zone: zoneParam(shown) });
   });
 
   return {
     element: form,
     focus: () => inputs.where.focus(),
+
+    /** Adds fields to complete. Earlier ones stay, because a query without matches has none. @param {string[]} found */
+    learn(found) {
+      if (paths.size > 20000) paths.clear();
+      for (const path of found) if (path !== ".") paths.add(path);
+    },
 
     /** @param {View} view */
     show(view) {
@@ -81,7 +114,17 @@ export function queryForm(onsubmit) {
         input.ariaInvalid = null;
       }
       for (const [name, box] of Object.entries(flags)) box.checked = Boolean(view[name]);
-      fill(problem);
+      shown = view;
+      /** @param {string} text @param {string} label @param {View} changes */
+      const offer = (text, label, changes) => notice([text, button(label, () => onsubmit(changes))]);
+      const { grep, related } = view;
+      const relation = selection(view).related ? "Showing all records" : "Enter a filter or a search to see all records";
+      fill(
+        problem,
+        grep === words && words && notice(`Searched the text for “${words}”. A filter names a field with a dot: .status >= 500`),
+        related && offer(`${relation} that share ${related} with a match.`, "Show only the matches", { related: "" }),
+        zoneOf(view) !== zone && offer(`The times of this query are in ${zoneOf(view)}.`, `Use ${zone}`, { zone }),
+      );
     },
 
     /** Points at the part of the query that an error is about, and reports whether there is one. @param {unknown} error */
@@ -100,7 +143,8 @@ export function queryForm(onsubmit) {
         inputs.where.setSelectionRange(before.length, before.length);
         pointer = h("code", "pointer", before, h("mark", {}, culprit), after.join(""));
       }
-      fill(problem, notice(h("div", {}, pointer, error.message), "bad"));
+      const asText = () => onsubmit({ where: "", grep: input.value, regex: "" });
+      fill(problem, notice([h("div", {}, pointer, error.message), pointer && button("Search for this text", asText)], "bad"));
       return true;
     },
   };

@@ -1,8 +1,8 @@
 // Draws records and their values.
 import { h } from "../dom.js";
 import { time } from "../format.js";
-import { parse, unquote } from "../json.js";
-import { iconButton } from "../ui.js";
+import { lookup, parse, unquote } from "../json.js";
+import { button, iconButton } from "../ui.js";
 
 /** @typedef {(path: string, json: string, include: boolean) => void} OnFilter */
 
@@ -34,6 +34,10 @@ function otherMembers({ members }, { time, level, message }) {
   return members.filter((member) => !shown.includes(member));
 }
 
+const maxMembers = 60;
+/** The characters of a text that a row shows at most. */
+export const maxText = 2000;
+
 /** @param {API.Entry} entry */
 const shortID = (entry) => entry.id.replace(/^0@/, "");
 
@@ -49,25 +53,54 @@ export const filterButton = (path, json, onfilter, include = true) =>
     onfilter(path, json, include),
   );
 
+/** @typedef {Record<"column" | "related", (path: string) => void> & {same: (path: string, json: string) => void}} OnField */
+
+/** @param {string} path @param {OnField} on */
+export const fieldActions = (path, on) => [
+  button("Add column", () => on.column(path)),
+  !path.includes("[]") && button("Related records", () => on.related(path), { title: `All that share ${path} with a match` }),
+];
+
+/** @param {string} path @param {string} json @param {OnField} on */
+export const valueActions = (path, json, on) => [
+  iconButton("▥", `Add the column ${path}`, () => on.column(path)),
+  json.length < 1000 && iconButton("⇄", `Show all records with this ${path}`, () => on.same(path, json)),
+];
+
 /** @param {string | undefined} level */
 export const levelLabel = (level) => h("span", { class: "level", "data-level": level }, level);
 
-/** Returns the cells of a record's row. The style sheet hides the columns that no row of a list fills. @param {API.Entry} entry */
-export function cells(entry) {
+/**
+ * Returns the cells of a record's row. The style sheet hides the time and the level if no row of a list has one.
+ * @param {API.Entry} entry @param {string[]} [columns] paths @param {number} [limit] of a value, in characters
+ */
+export function cells(entry, columns = [], limit = 200) {
   const value = parse(entry.data, entry.truncated);
+  const chosen = columns.map((path) => (value ? lookup(value, path) : []));
+  const fields = chosen.map((values) => {
+    const shown = values.slice(0, maxMembers).map((value, i) => [i > 0 && ", ", showValue(value, limit)]);
+    // The field may be in the part of the record that was not loaded, or reach into it.
+    const cut = values.length > maxMembers || (entry.truncated && entry.data.endsWith(values.at(-1)?.text ?? ""));
+    return h("span", "cell", shown, cut && h("span", { class: "muted", title: "Open the record to see all of it" }, "…"));
+  });
+  const problem = !value && !entry.truncated && h("span", "badge warn", entry.data.trim() ? "not JSON" : "blank");
   /** @type {import("../dom.js").Child} */
-  let content = [!value && !entry.truncated && h("span", "badge warn", entry.data.trim() ? "not JSON" : "blank"), entry.data];
+  let content = [problem, entry.data.slice(0, maxText), entry.data.length > maxText && "…"];
   if (value?.type === "object" && value.members.length) {
+    const others = otherMembers(value, entry).filter((member) => !chosen.flat().includes(member.value));
+    others.sort((a, b) => Number(a.value.text.length > 80) - Number(b.value.text.length > 80)); // Bulky values come last.
+    const message = chosen.flat().some(({ text }) => unquote(text) === entry.message) ? "" : entry.message;
     content = [
-      entry.message && h("span", "message", entry.message),
-      otherMembers(value, entry).map(({ key, value }) => [" ", h("span", "key", key, "="), showValue(value, 200)]),
+      message && h("span", "message", message.slice(0, maxText), message.length > maxText && "…"),
+      others.slice(0, maxMembers).map(({ key, value }) => [" ", h("span", "key", key, "="), showValue(value, limit)]),
+      (entry.truncated || others.length > maxMembers) && "…",
     ];
   }
   return [
     h("span", "id", shortID(entry)),
     h("time", {}, entry.time && time(entry.time, true)),
     levelLabel(entry.level),
-    h("span", "content", content, entry.truncated && "…"),
+    h("span", "cells", fields, h("span", "content", content)),
   ];
 }
 

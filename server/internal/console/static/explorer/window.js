@@ -5,8 +5,8 @@ import { formatCursor, parseCursor } from "./position.js";
 const pageSize = 200;
 const capacity = 1000;
 
-/** The bytes of a record that a row needs. */
-export const rowBytes = 1000;
+/** The bytes of a record that a row gets. The field of a column can be far from the start. */
+export const rowBytes = 16384;
 
 export class RecordWindow {
   /** @type {API.Entry[]} */
@@ -19,15 +19,19 @@ export class RecordWindow {
   moreAfter = false;
   /** The number of entries that have left the start, less those added there. It turns indexes into stable row numbers. */
   origin = 0;
+  /** Whether a sorted result has more records, which no cursor can reach. */
+  cut = false;
 
   /**
    * @param {string} log @param {import("../route.js").Params} query
    * @param {AbortSignal} signal @param {(notes: API.Notes) => void} onnotes
    */
   constructor(log, query, signal, onnotes) {
+    this.sorted = Boolean(query.sort);
+    const limit = this.sorted ? capacity : pageSize;
     /** @param {string | undefined} cursor @param {boolean} reverse */
     this.read = async (cursor, reverse) => {
-      const result = await page(log, { ...query, cursor, reverse, limit: pageSize, truncate: rowBytes }, signal);
+      const result = await page(log, { ...query, cursor, reverse, limit, truncate: rowBytes }, signal);
       onnotes(result);
       return result;
     };
@@ -35,6 +39,10 @@ export class RecordWindow {
 
   /** Loads the page that starts at a cursor, or else the last page. @param {string} [cursor] */
   async open(cursor) {
+    if (this.sorted) {
+      ({ records: this.entries, more: this.cut } = await this.read(undefined, false));
+      return;
+    }
     const reverse = cursor === undefined;
     const result = await this.read(cursor, reverse);
     this.head = parseCursor(result.start);

@@ -1,7 +1,7 @@
 // Alert rules, their state and recent notifications.
 import { call } from "../api.js";
 import { h } from "../dom.js";
-import { duration, number, plural, time } from "../format.js";
+import { duration, number, plural, time, zone } from "../format.js";
 import { badge, card, empty, link, polled, table } from "../ui.js";
 import { backlogColumns } from "./groups.js";
 
@@ -41,7 +41,7 @@ export function alertsPage(signal) {
         Rule: (alert) => alert.rule,
         Group: (alert) => [groupLink(alert), alert.error && h("div", "problem", alert.error)],
         ...backlogColumns,
-        ">Since (UTC)": (alert) => time(alert.since),
+        [`>Since (${zone})`]: (alert) => time(alert.since),
       },
       empty("Nothing to watch", "No consumer group matches a rule."),
     );
@@ -60,7 +60,7 @@ export function alertsPage(signal) {
     const history = table(
       events,
       {
-        "Time (UTC)": (event) => time(event.time),
+        [`Time (${zone})`]: (event) => time(event.time),
         State: state,
         Group: groupLink,
         Summary: (event) => h("div", "wrap", event.summary),

@@ -1,7 +1,7 @@
 // The checkpoints of an audit log, its verification and proofs.
 import { call, download, recordID } from "../api.js";
 import { h, latest } from "../dom.js";
-import { time } from "../format.js";
+import { time, zone } from "../format.js";
 import { button, card, empty, load, notice, polled, table, toast } from "../ui.js";
 
 /** @param {API.Range} range */
@@ -47,7 +47,7 @@ export function auditTab(log, signal) {
       {
         Origin: (audit) => h("code", {}, audit.origin),
         ">Signed records": (audit) => offsets({ from: audit.first, to: audit.next }),
-        ">Signed at (UTC)": (audit) => time(audit.time),
+        [`>Signed at (${zone})`]: (audit) => time(audit.time),
       },
       empty("No checkpoint", "Verify the log to find out why."),
     );

@@ -2,7 +2,7 @@
 import { call, request } from "../api.js";
 import { action } from "../dialog.js";
 import { h } from "../dom.js";
-import { number, plural, time } from "../format.js";
+import { number, plural, time, zone } from "../format.js";
 import { elements, member, parse } from "../json.js";
 import { badge, button, card, empty, link, polled, table } from "../ui.js";
 
@@ -80,7 +80,7 @@ export function deadLettersCard(path, signal) {
           link(id, path.slice(0, 2), { at: id, record: id }),
           redriving && badge("redriving", "warn"),
         ],
-        "Failed (UTC)": (letter) => time(letter.time),
+        [`Failed (${zone})`]: (letter) => time(letter.time),
         ">Attempts": (letter) => number(letter.attempts),
         "Error and content": ({ error, data }) => [
           h("div", "problem", error),

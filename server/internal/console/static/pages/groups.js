@@ -3,7 +3,7 @@ import { call, recordID } from "../api.js";
 import { color, timeChart } from "../chart.js";
 import { action, field, readOnlyNotice } from "../dialog.js";
 import { fill, h, patch } from "../dom.js";
-import { duration, number, plural, time } from "../format.js";
+import { duration, number, plural, time, zone } from "../format.js";
 import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
 import { deadLettersCard } from "./dead.js";
 import { deadLetters } from "./overview.js";
@@ -71,7 +71,7 @@ export function groupTab(name, log, signal) {
     hooks: {
       setCursor: [
         ({ cursor: { idx }, data }) =>
-          fill(reading, typeof idx === "number" && `${time(data[0][idx])} UTC: ${plural(data[1][idx] ?? 0, "record")}`),
+          fill(reading, typeof idx === "number" && `${time(data[0][idx])} ${zone}: ${plural(data[1][idx] ?? 0, "record")}`),
       ],
     },
   });
@@ -96,9 +96,10 @@ export function groupTab(name, log, signal) {
       ">Lost to trimming": (p) => number(p.lost),
       ">Oldest unconsumed": age,
     });
+    const joined = `>Joined (${zone})`;
     const members = table(
       group.members,
-      { Name: (m) => m.name || m.id, Host: (m) => m.host, ">Process": (m) => `${m.pid}`, ">Joined (UTC)": (m) => time(m.since) },
+      { Name: (m) => m.name || m.id, Host: (m) => m.host, ">Process": (m) => `${m.pid}`, [joined]: (m) => time(m.since) },
       empty("No members", "No consumer of this group is running."),
     );
     patch(tables, card("Partitions", resetAction(name, path), partitions), card("Members", null, members));

@@ -1,7 +1,7 @@
 // The list of all logs.
 import { call } from "../api.js";
 import { h } from "../dom.js";
-import { bytes, number, rate, sum, time } from "../format.js";
+import { bytes, number, rate, sum, time, zone } from "../format.js";
 import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
 
 /** @param {API.Log} log */
@@ -40,7 +40,7 @@ export function overviewPage(signal) {
             ">Groups": (log) => (log.groups.length ? link(number(log.groups.length), ["logs", log.name, "groups"]) : "–"),
             ">Largest lag": (log) => (log.groups.length ? number(Math.max(...log.groups.map((group) => group.lag))) : "–"),
             ">Dead letters": (log) => (log.groups.length ? deadLetters(sum(log.groups, (group) => group.dead_letters)) : "–"),
-            ">Last append (UTC)": (log) => time(log.last_append),
+            [`>Last append (${zone})`]: (log) => time(log.last_append),
           },
           empty("No logs yet", "Create one in the served directory or cluster with ", h("code", {}, "jlq append"), "."),
         ),

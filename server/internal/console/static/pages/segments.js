@@ -1,7 +1,7 @@
 // The files of a log.
 import { call } from "../api.js";
 import { h } from "../dom.js";
-import { bytes, number, sum, time } from "../format.js";
+import { bytes, number, sum, time, zone } from "../format.js";
 import { badge, card, empty, notice, polled, table, tiles } from "../ui.js";
 
 /** @param {API.Stat} partition */
@@ -17,7 +17,7 @@ function segmentsCard({ partition, segments = [], sizes, problems = [] }) {
       ">Size": (s) => bytes(s.bytes),
       ">Compressed": (s) => (s.stored_bytes ? bytes(s.stored_bytes) : "–"),
       ">Index size": (s) => bytes(s.index_bytes),
-      ">Last append (UTC)": (s) => time(s.last_append),
+      [`>Last append (${zone})`]: (s) => time(s.last_append),
     },
     empty("No segments", "The first append creates one."),
   );

@@ -1,7 +1,7 @@
 // The streams that hold a log on a cluster.
 import { call } from "../api.js";
 import { h } from "../dom.js";
-import { bytes, number, time } from "../format.js";
+import { bytes, number, time, zone } from "../format.js";
 import { badge, card, notice, polled, table } from "../ui.js";
 
 /** @param {{replicas: number, current_replicas: number}} s */
@@ -22,7 +22,7 @@ export function streamsTab(log, signal) {
       Replicas: replicas,
       ">Records": (s) => number(s.records),
       ">Size of one replica": (s) => bytes(s.bytes),
-      ">Last append (UTC)": (s) => time(s.last_append),
+      [`>Last append (${zone})`]: (s) => time(s.last_append),
     });
     const problems = partitions.flatMap((p) => p.problems ?? []).map((problem) => notice(problem, "bad"));
     const bucket = stat.bucket

@@ -1,0 +1,24 @@
+// The kinds of message among the matching records.
+import { call } from "../api.js";
+import { h } from "../dom.js";
+import { number, plural } from "../format.js";
+import { button, empty } from "../ui.js";
+
+/**
+ * @param {API.Log} log @param {import("../route.js").Params} query @param {AbortSignal} signal
+ * @param {(json: string) => void} onchoose @param {(notes: API.Notes) => void} onnotes
+ */
+export async function patterns(log, query, signal, onchoose, onnotes) {
+  /** @type {API.Notes & {count: number, omitted?: number, groups: {"pattern()": string | null, count: number}[]}} */
+  const result = await call(["logs", log.name, "count"], { params: { ...query, by: "pattern()", top: 200 }, signal });
+  onnotes(result);
+  if (!result.count) return empty("No records match");
+  const rows = result.groups.map(({ "pattern()": pattern, count }) => {
+    const label = [h("b", {}, number(count)), pattern ?? h("span", "muted", "no message")];
+    const row = button(label, () => onchoose(JSON.stringify(pattern)), { class: "share" });
+    row.style.setProperty("--share", `${(100 * count) / result.count}%`);
+    return row;
+  });
+  const rest = result.omitted ? h("p", "muted", `Not shown: ${plural(result.omitted, "rarer pattern")}.`) : null;
+  return h("section", { class: "patterns", "aria-label": "Message patterns" }, rows, rest);
+}
