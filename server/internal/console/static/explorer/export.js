@@ -39,7 +39,7 @@ export function exportRecords(log, query, sort) {
     if (last !== 10) return cut(); // A proxy can hide the broken connection, but the server's error line has no newline.
     const file = new Blob(parts);
     if (lines < count) {
-      const why = "The others are blank or damaged, have left the log or the time range, or were cut off.";
+      const why = "The others are invalid or damaged, have left the log or the time range, or were cut off.";
       const keep = button("Save the incomplete file", () => saveFile(file, `${name}-incomplete.jsonl`));
       return [notice(`Only ${number(lines)} of ${plural(count, "record")} arrived, so nothing was saved. ${why}`, "warn"), keep];
     }

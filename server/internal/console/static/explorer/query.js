@@ -14,7 +14,7 @@ export const noQuery = { where: "", grep: "", regex: "", match_case: "", level: 
 
 /** Returns the zone in which a view's times are read: that of the URL's author if it matters, or else ours. @param {View} view */
 function zoneOf({ since, until, where = "", at = "", zone: given }) {
-  const times = [since, until, !/^(start|(.+@)?\d+)$/.test(at) && at, /@[^-]/.exec(where.replace(/"(\\.|[^"\\])*"/g, ""))?.[0]];
+  const times = [since, until, !/^(start|\d+)$|\d@\d/.test(at) && at, /@[^-]/.exec(where.replace(/"(\\.|[^"\\])*"/g, ""))?.[0]];
   return times.some((text) => text && !/^-\d|:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/.test(text)) ? given || "UTC" : zone;
 }
 

@@ -43,10 +43,10 @@ export function groupsTab({ name }, signal) {
 /** @param {string} group @param {string[]} path of the group in the API */
 function resetAction(group, path) {
   /** @param {string} to @param {boolean} dry_run @param {AbortSignal} [signal] @returns {Promise<API.Moved>} */
-  const seek = (to, dry_run, signal) => call([...path, "seek"], { method: "POST", params: { to, dry_run }, signal });
+  const seek = (to, dry_run, signal) => call([...path, "seek"], { method: "POST", params: { to, dry_run, zone }, signal });
   return action("Reset", {
     title: `Reset the offsets of ${group}`,
-    text: "Moving back delivers records again, and moving forward skips them. All leases end.",
+    text: `Moving back delivers records again, and moving forward skips them. All leases end. Times are in ${zone}.`,
     fields: () =>
       field("New position: start, end, N, -N, @TIME or a record ID", h("input", { name: "to", value: "start", required: true })),
     preview: async ({ to }, signal) =>
