@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+	_ "time/tzdata" // the console sends the name of the browser's zone, which the system may not know
 
 	"github.com/spf13/cobra"
 

@@ -1,12 +1,12 @@
 // One whole record, with the records around it in its partition.
 import { download, page } from "../api.js";
 import { h } from "../dom.js";
-import { bytes, number, time } from "../format.js";
+import { bytes, number, time, zone } from "../format.js";
 import { leaves, parse } from "../json.js";
 import { downloadProof } from "../pages/audit.js";
 import { button, empty, notice, toast } from "../ui.js";
 import { isNamed, isReplaced, reference, withoutChecksum } from "./identity.js";
-import { cells, filterButton, fitColumns, levelLabel, showValue } from "./record.js";
+import { cells, filterButton, fitColumns, levelLabel, showValue, valueActions } from "./record.js";
 import { rowBytes } from "./window.js";
 
 const contextRecords = 5;
@@ -16,8 +16,8 @@ const maxCharacters = 20000;
 
 const gone = () => empty("The log does not have this record", "It may have been trimmed, or the log was rotated or replaced.");
 
-/** @param {API.Entry} entry @param {import("./record.js").OnFilter} onfilter */
-function fieldList(entry, onfilter) {
+/** @param {API.Entry} entry @param {import("./record.js").OnFilter} onfilter @param {import("./record.js").OnField} on */
+function fieldList(entry, onfilter, on) {
   const root = parse(entry.data);
   if (!root) return notice("This record cannot be shown as JSON.", "warn");
   const rows = [];
@@ -25,14 +25,16 @@ function fieldList(entry, onfilter) {
     if (rows.length === maxValues) return [h("dl", "leaves", rows), notice(`Only the first ${maxValues} values are shown.`)];
     // The filter goes into a URL, whose length is limited.
     const filters = value.text.length < 1000 && [true, false].map((include) => filterButton(path, value.text, onfilter, include));
-    rows.push(h("div", {}, h("dt", {}, path), h("dd", {}, showValue(value, maxCharacters)), h("dd", "actions", filters)));
+    const actions = [filters, valueActions(path, value.text, on)];
+    rows.push(h("div", {}, h("dt", {}, path), h("dd", {}, showValue(value, maxCharacters)), h("dd", "actions", actions)));
   }
   return h("dl", "leaves", rows);
 }
 
 /**
  * @param {API.Log} log @param {string} id or reference @param {AbortSignal} signal
- * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void}} on
+ * @param {{filter: import("./record.js").OnFilter, open: (id: string) => void, reveal: (id: string) => void}
+ *   & import("./record.js").OnField} on
  */
 export async function recordDetail(log, id, signal, on) {
   const [entry] = (await page(log.name, { offset: withoutChecksum(id), limit: 1, on_bad: "fail" }, signal)).records;
@@ -67,7 +69,7 @@ export async function recordDetail(log, id, signal, on) {
       "p",
       "facts",
       entry.level && levelLabel(entry.level),
-      entry.time && h("span", {}, `${time(entry.time, true)} UTC`),
+      entry.time && h("span", {}, `${time(entry.time, true)} ${zone}`),
       bytes(entry.size),
     ),
     h(
@@ -79,7 +81,7 @@ export async function recordDetail(log, id, signal, on) {
       button("Show without filters", () => on.reveal(reference(entry))),
     ),
     h("h3", {}, "Fields"),
-    fieldList(entry, on.filter),
+    fieldList(entry, on.filter, on),
     h("h3", {}, "Stored line"),
     altered && notice("Invalid UTF-8 is shown and copied as \ufffd. Download the record for the exact bytes.", "warn"),
     h("pre", {}, entry.data.slice(0, maxCharacters)),

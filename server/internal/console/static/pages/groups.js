@@ -3,7 +3,7 @@ import { call, recordID } from "../api.js";
 import { color, timeChart } from "../chart.js";
 import { action, field, readOnlyNotice } from "../dialog.js";
 import { fill, h, patch } from "../dom.js";
-import { duration, number, plural, time } from "../format.js";
+import { duration, number, plural, time, zone } from "../format.js";
 import { href } from "../route.js";
 import { badge, card, empty, link, notice, polled, table, tiles } from "../ui.js";
 import { deadLettersCard } from "./dead.js";
@@ -70,10 +70,10 @@ export function groupsTab({ name }, signal) {
 /** @param {string} group @param {string[]} path of the group in the API */
 function resetAction(group, path) {
   /** @param {string} to @param {boolean} dry_run @param {AbortSignal} [signal] @returns {Promise<API.Moved>} */
-  const seek = (to, dry_run, signal) => call([...path, "seek"], { method: "POST", params: { to, dry_run }, signal });
+  const seek = (to, dry_run, signal) => call([...path, "seek"], { method: "POST", params: { to, dry_run, zone }, signal });
   return action("Reset", {
     title: `Reset the offsets of ${group}`,
-    text: "Moving back delivers records again, and moving forward skips them. All leases end.",
+    text: `Moving back delivers records again, and moving forward skips them. All leases end. Times are in ${zone}.`,
     fields: () =>
       field("New position: start, end, N, -N, @TIME or a record ID", h("input", { name: "to", value: "start", required: true })),
     preview: async ({ to }, signal) =>
@@ -98,7 +98,7 @@ export function groupTab(name, log, signal) {
     hooks: {
       setCursor: [
         ({ cursor: { idx }, data }) =>
-          fill(reading, typeof idx === "number" && `${time(data[0][idx])} UTC: ${plural(data[1][idx] ?? 0, "record")}`),
+          fill(reading, typeof idx === "number" && `${time(data[0][idx])} ${zone}: ${plural(data[1][idx] ?? 0, "record")}`),
       ],
     },
   });
@@ -131,9 +131,10 @@ export function groupTab(name, log, signal) {
       ">Lost to trimming": (p) => number(p.lost),
       ">Oldest unconsumed": age,
     });
+    const joined = `>Joined (${zone})`;
     const members = table(
       group.members,
-      { Name: (m) => m.name || m.id, Host: (m) => m.host, ">Process": (m) => `${m.pid}`, ">Joined (UTC)": (m) => time(m.since) },
+      { Name: (m) => m.name || m.id, Host: (m) => m.host, ">Process": (m) => `${m.pid}`, [joined]: (m) => time(m.since) },
       empty("No members", "No consumer of this group is running."),
     );
     const actions = h("span", "actions", resetAction(name, path), deleteAction(log.name, name));
