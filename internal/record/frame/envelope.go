@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/otlp"
 )
 
 // minEnvelopeBytes is the lowest limit on an envelope, which may hold many small records.
@@ -21,10 +22,10 @@ type envelopes struct {
 	limit   int     // on a line, and on all unfinished messages together, in bytes
 	found   *Format // for Opaque and Unfinished
 
-	line       []byte     // so far; batch refers to it
+	line       []byte     // so far
 	text       []byte     // scratch space
 	unfinished []*message // oldest first
-	batch      otlpBatch
+	batch      otlp.Reader
 }
 
 func newEnvelopes(kind Kind, opts Options, mark marker, found *Format) *envelopes {
@@ -37,8 +38,9 @@ func newEnvelopes(kind Kind, opts Options, mark marker, found *Format) *envelope
 
 func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err error) {
 	// A batch is written in steps, because each of its records repeats the resource.
-	if len(e.batch.entries) > 0 {
-		return e.appendOTLP(dst), 0, nil
+	if line, origin := e.batch.Next(); line != nil {
+		e.mark(dst, origin)
+		return append(append(dst, line...), '\n'), 0, nil
 	}
 	line, _, ended := bytes.Cut(data, newline)
 	if e.kind == Logfmt && len(e.line) == 0 {
@@ -71,9 +73,11 @@ func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 		dst, err = e.join(dst, &m)
 		return dst, n, err
 	case e.kind == OTLP:
-		if e.batch.parse(entry) {
-			return e.appendOTLP(dst), n, nil
+		if e.batch.ReadJSON(entry) && !e.batch.Foreign {
+			dst, _, err = e.convert(dst, nil, false) // for the first record, because the input may have ended
+			return dst, n, err
 		}
+		e.batch = otlp.Reader{}
 		e.found.Opaque++
 	default:
 		if m, ok := parseMessage(e.kind, entry, e.text[:0]); ok {

@@ -29,7 +29,7 @@ func journal(message, more string) string {
 	return `{"__REALTIME_TIMESTAMP":"1772438400000000",` + more + `"MESSAGE":` + message + "}\n"
 }
 
-func otlp(records ...string) string {
+func batch(records ...string) string {
 	return `{"resourceLogs":[{"resource":{"attributes":[{"key":"service.name","value":{"stringValue":"web"}}]},"scopeLogs":[{"logRecords":[` +
 		strings.Join(records, ",") + "]}]}]}\n"
 }
@@ -62,16 +62,16 @@ var envelopeCases = map[string]struct {
 		in: journal(quote(rec[:3]), `"CONTAINER_PARTIAL_ID":"p","CONTAINER_PARTIAL_MESSAGE":"true",`) + journal(quote(rec[3:]), `"CONTAINER_PARTIAL_ID":"p",`)},
 
 	"otlp": {kind: OTLP,
-		in: otlp(`{"timeUnixNano":"1772438400000000000","severityNumber":18,"body":{"stringValue":"x"},"traceId":"ab","spanId":"","attributes":[`+
+		in: batch(`{"timeUnixNano":"1772438400000000000","severityNumber":18,"body":{"stringValue":"x"},"traceId":"ab","spanId":"","attributes":[`+
 			`{"key":"ts","value":{"intValue":"7"}},{"key":"service.name","value":{}},{"key":"l","value":{"arrayValue":{"values":[{"doubleValue":"NaN"},{"boolValue":true}]}}}]}`,
 			`{"timeUnixNano":"0","observedTimeUnixNano":1772438400000000000,"body":{"kvlistValue":{"values":[{"key":"msg","value":{"stringValue":"y"}}]}}}`,
 			`{"severityNumber":"SEVERITY_NUMBER_WARN2","body":{"stringValue":"{\"level\": 1}"}}`),
 		want: `{"time":` + eight + `,"level":"ERROR","message":"x","severity_number":18,"trace_id":"ab","attributes.ts":7,"service.name":null,"l":["NaN",true],"resource.service.name":"web"}` + "\n" +
 			`{"time":` + eight + `,"msg":"y","service.name":"web"}` + "\n" +
-			`{"level":"WARN","severity_number":"SEVERITY_NUMBER_WARN2","body.level":1,"service.name":"web"}` + "\n"},
-	"otlp empty": {kind: OTLP, in: otlp() + otlp("{}"), want: `{"service.name":"web"}` + "\n"},
+			`{"level":"WARN","severity_number":14,"body.level":1,"service.name":"web"}` + "\n"},
+	"otlp empty": {kind: OTLP, in: batch() + batch("{}"), want: `{"service.name":"web"}` + "\n"},
 	"not otlp": {kind: OTLP, opaque: 4,
-		in: `{"resourceSpans":[]}` + "\n" + `{"resourceLogs":[],"resourceSpans":[]}` + "\n" + `{"resourceLogs":[{"scopeLogs":1},{}]}` + "\n" + otlp("{}", "1")},
+		in: `{"resourceSpans":[]}` + "\n" + `{"resourceLogs":[],"resourceSpans":[]}` + "\n" + `{"resourceLogs":[{"scopeLogs":1},{}]}` + "\n" + batch("{}", "1")},
 
 	"logfmt": {kind: Logfmt, in: `a=1 b="x \"y\"\x07" c "d e"=-1.5 f= g=/?h=i j=true k="true" l="\ud83d\ude00" m="torn` + "\r\n\n",
 		want: `{"a":1,"b":"x \"y\"\u0007","c":true,"d e":-1.5,"f":"","g":"/?h=i","j":true,"k":"true","l":"\ud83d\ude00","m":"torn"}` + "\n"},
@@ -91,7 +91,7 @@ var envelopeCases = map[string]struct {
 		want: `{"message":"{\"a","stream":"s","time":` + eight + "}\n" + `{"message":"bye","stream":"t","time":` + eight + "}\n"},
 	"journal logfmt":  {kind: Journald, in: journal(`"level=error a=1"`, "") + journal(`"a=1 b=2"`, ""), want: `{"level":"error","a":1}` + "\n" + journal(`"a=1 b=2"`, "")},
 	"journal rotated": {kind: Journald, in: journal(`"x"`, lineMax), unfinished: 1},
-	"otlp observed": {kind: OTLP, in: otlp(`{"observedTimeUnixNano":"1772438400000000000","body":{"stringValue":"{\"time\":\"2026-01-01T00:00:00Z\"}"}}`),
+	"otlp observed": {kind: OTLP, in: batch(`{"observedTimeUnixNano":"1772438400000000000","body":{"stringValue":"{\"time\":\"2026-01-01T00:00:00Z\"}"}}`),
 		want: `{"observed_time":` + eight + `,"time":"2026-01-01T00:00:00Z","service.name":"web"}` + "\n"},
 
 	"beside a list": {kind: Array, in: `{"a":{"b":{"c":[1]},"o":{ }},"items":[{}],"e":[ ],"d":{"e":{"logs":[{}]}}}`, want: "{}\n", omitted: ` "c" "logs"`},
@@ -126,7 +126,7 @@ func TestEnvelopeOrigins(t *testing.T) {
 	for kind, entry := range map[Kind]string{
 		Docker:   `{"log":"{}\n","stream":"stdout","attrs":{"tag":"web"},"time":` + eight + "}\n",
 		Journald: journal(`"{}"`, `"SYSLOG_IDENTIFIER":"sh","_SYSTEMD_UNIT":"web",`),
-		OTLP:     otlp(`{"timeUnixNano":"1772438400000000000"}`),
+		OTLP:     batch(`{"timeUnixNano":"1772438400000000000"}`),
 		Logfmt:   "web  | 2026-03-02T08:00:00Z {}\n",
 	} {
 		r := NewReader(strings.NewReader(entry+entry), Options{Kind: kind, Origins: true, AddTime: true})
@@ -168,7 +168,7 @@ func TestEnvelopeRoundTrip(t *testing.T) {
 }
 
 func TestLiveEnvelopes(t *testing.T) {
-	for kind, entry := range map[Kind]string{Docker: docker("stdout", "{}\n"), Journald: journal(`"{}"`, ""), OTLP: otlp("{}"), Logfmt: "a=1\n"} {
+	for kind, entry := range map[Kind]string{Docker: docker("stdout", "{}\n"), Journald: journal(`"{}"`, ""), OTLP: batch("{}"), Logfmt: "a=1\n"} {
 		synctest.Test(t, func(t *testing.T) {
 			src, w := io.Pipe()
 			defer w.Close()
@@ -186,7 +186,7 @@ func TestLiveEnvelopes(t *testing.T) {
 func TestLargeEnvelopes(t *testing.T) {
 	text := strings.Repeat("x", window*2/3)
 	record := `{"body":{"stringValue":"` + text + `"}}`
-	got, _, err := read(t, otlp(record, record, record), Options{Kind: OTLP}, 60001)
+	got, _, err := read(t, batch(record, record, record), Options{Kind: OTLP}, 60001)
 	require.NoError(t, err)
 	require.True(t, got == strings.Repeat(`{"message":"`+text+`","service.name":"web"}`+"\n", 3))
 

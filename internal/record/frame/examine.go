@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/otlp"
 )
 
 // Use is a set of things that a query takes from the records.
@@ -36,7 +37,7 @@ func Examine(line []byte, uses map[Kind]Use) (kind Kind, reason string) {
 		if bytes.Count(line, []byte(`"logRecords"`)) == 1 && soleLogRecord(line) {
 			// A search by time may never see the larger batches.
 			return OTLP, uses[OTLP].reason(UseTime|UseFields|UseSource, batch)
-		} else if new(otlpBatch).parse(line) {
+		} else if r := new(otlp.Reader); r.ReadJSON(line) && !r.Foreign {
 			return OTLP, uses[OTLP].reason(^Use(0), batch)
 		}
 	case bytes.Contains(line[:min(len(line), 8)], []byte(`"log"`)) && bytes.Contains(line, []byte(`"stream"`)):

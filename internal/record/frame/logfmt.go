@@ -99,7 +99,7 @@ func appendLogfmtString(dst, token []byte) []byte {
 // isLiteral reports whether a value is a JSON number, boolean or null, and not a hexadecimal ID.
 // Loggers write an exponent with its sign, and a trace or span ID may happen to lack letters.
 func isLiteral(key, value []byte) bool {
-	if !isNumber(value) {
+	if n, ok := jsonl.FirstValue(value); !ok || n < len(value) || value[0] < '-' || value[0] > '9' { // not a number
 		return string(value) == "true" || string(value) == "false" || string(value) == "null"
 	}
 	if i := bytes.IndexAny(value, "eE"); i >= 0 {

@@ -1,0 +1,51 @@
+// Package otlp converts a batch of OpenTelemetry logs to one flat JSON line for each log record.
+//
+// It reads protobuf, which reaches a resource and scope without a scan of their records.
+// JSON is converted to protobuf first, so both encodings give the same lines.
+package otlp
+
+import "google.golang.org/protobuf/encoding/protowire"
+
+// kind is a message of opentelemetry.proto.logs.v1 or its imports, or a scalar type.
+type kind uint8
+
+const (
+	request, resourceLogs, scopeLogs, logRecord kind = 0, 1, 2, 3
+	resource, scope, entityRef                  kind = 4, 5, 6
+	keyValue, anyValue, arrayValue, kvlistValue kind = 7, 8, 9, 10
+	text, id, blob                              kind = 11, 12, 13 // in JSON, an ID is hexadecimal and a blob base64
+	boolean, integer, flags, double, nanos      kind = 14, 15, 16, 17, 18
+)
+
+// wireTypes has the encoding of each kind. Those before boolean have a length.
+var wireTypes = [...]protowire.Type{2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, boolean: 0, integer: 0, flags: 5, double: 1, nanos: 1}
+
+type field struct {
+	name     string // in JSON
+	kind     kind
+	repeated bool
+}
+
+// The numbers of some fields of a log record.
+const timeField, severityField, levelField, bodyField, attributesField, observedField = 1, 2, 3, 5, 6, 11
+
+// schema has the fields of each message, by their numbers in protobuf.
+var schema = [text][]field{
+	request:      {1: {"resourceLogs", resourceLogs, true}},
+	resourceLogs: {1: {"resource", resource, false}, {"scopeLogs", scopeLogs, true}, {"schemaUrl", text, false}},
+	scopeLogs:    {1: {"scope", scope, false}, {"logRecords", logRecord, true}, {"schemaUrl", text, false}},
+	logRecord: {1: {"timeUnixNano", nanos, false}, {"severityNumber", integer, false}, {"severityText", text, false},
+		5: {"body", anyValue, false}, {"attributes", keyValue, true}, {"droppedAttributesCount", integer, false}, {"flags", flags, false},
+		{"traceId", id, false}, {"spanId", id, false}, {"observedTimeUnixNano", nanos, false}, {"eventName", text, false}},
+	resource:  {1: {"attributes", keyValue, true}, {"droppedAttributesCount", integer, false}, {"entityRefs", entityRef, true}},
+	scope:     {1: {"name", text, false}, {"version", text, false}, {"attributes", keyValue, true}, {"droppedAttributesCount", integer, false}},
+	entityRef: {1: {"schemaUrl", text, false}, {"type", text, false}, {"idKeys", text, true}, {"descriptionKeys", text, true}},
+	keyValue:  {1: {"key", text, false}, {"value", anyValue, false}},
+	anyValue: {1: {"stringValue", text, false}, {"boolValue", boolean, false}, {"intValue", integer, false}, {"doubleValue", double, false},
+		{"arrayValue", arrayValue, false}, {"kvlistValue", kvlistValue, false}, {"bytesValue", blob, false}},
+	arrayValue:  {1: {"values", anyValue, true}},
+	kvlistValue: {1: {"values", keyValue, true}},
+}
+
+// severities names each group of four severity numbers.
+var severities = [][]byte{[]byte("TRACE"), []byte("DEBUG"), []byte("INFO"), []byte("WARN"), []byte("ERROR"), []byte("FATAL")}
