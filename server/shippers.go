@@ -20,7 +20,7 @@ func (s *Server) shipperRoutes() (routes []route) {
 		add := func(path string, begin func(*http.Request) protocol.Exchange) {
 			routes = append(routes, route{prefix + path, mayShip, nil, func(c *call) error { return c.ship(begin(c.req)) }})
 		}
-		_ = add
+		add("/v1/logs", protocol.OTLP)
 	}
 	return routes
 }

@@ -1,0 +1,72 @@
+package protocol
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"example.com/jlq/internal/record/otlp"
+)
+
+const otlpProtobuf, otlpJSON = "application/x-protobuf", "application/json"
+
+// otlpExchange is the Content-Type of a request.
+type otlpExchange string
+
+// OTLP begins an export of logs with OTLP/HTTP, in protobuf or JSON.
+func OTLP(req *http.Request) Exchange {
+	name, _, _ := strings.Cut(req.Header.Get("Content-Type"), ";")
+	return otlpExchange(strings.ToLower(strings.TrimSpace(name)))
+}
+
+func (x otlpExchange) Decode(body []byte, out *Events) error {
+	r := otlp.Reader{Received: out.Received, Reserve: out.Reserve}
+	if x != otlpJSON && x != otlpProtobuf {
+		return fmt.Errorf("%w %.100q; send %s or %s", ErrMediaType, string(x), otlpProtobuf, otlpJSON)
+	} else if x == otlpProtobuf || len(body) == 0 {
+		r.Batch = body
+	} else if r.Err = out.Reserve(2 * len(body)); r.Err == nil {
+		r.ReadJSON(body)
+	}
+	for line, _ := r.Next(); line != nil; line, _ = r.Next() {
+		r.Err = out.Add(line)
+	}
+	if r.Err == nil && r.Foreign && out.Count == 0 {
+		return errors.New("the body is not OTLP logs; send no traces or metrics, and send JSON lines to /v1/logs/NAME/records")
+	}
+	return r.Err
+}
+
+// Reply writes an ExportLogsServiceResponse.
+func (x otlpExchange) Reply(w http.ResponseWriter, events *Events) error {
+	if len(events.Refused) == 0 {
+		return x.respond(w, http.StatusOK, nil, struct{}{})
+	}
+	count, message := len(events.Refused), fmt.Sprintf("log record %d: %s", events.Refused[0].Number+1, events.Refused[0].Reason)
+	partial := protowire.AppendString(append(protowire.AppendVarint([]byte{1 << 3}, uint64(count)), 2<<3|2), strings.ToValidUTF8(message, "?"))
+	return x.respond(w, http.StatusOK, protowire.AppendBytes([]byte{1<<3 | 2}, partial),
+		map[string]any{"partialSuccess": map[string]string{"rejectedLogRecords": fmt.Sprint(count), "errorMessage": message}})
+}
+
+// Fail writes a google.rpc.Status. OTLP does not use its code.
+func (x otlpExchange) Fail(w http.ResponseWriter, status int, message string) error {
+	return x.respond(w, status, protowire.AppendString([]byte{2<<3 | 2}, strings.ToValidUTF8(message, "?")), map[string]string{"message": message})
+}
+
+// respond writes the one of two bodies that has the encoding of the request.
+func (x otlpExchange) respond(w http.ResponseWriter, status int, message []byte, object any) (err error) {
+	if x != otlpProtobuf {
+		x = otlpJSON
+		if message, err = json.Marshal(object); err != nil {
+			return err
+		}
+	}
+	w.Header().Set("Content-Type", string(x))
+	w.WriteHeader(status)
+	_, err = w.Write(message)
+	return err
+}
