@@ -1,5 +1,4 @@
 // Package otlp converts a batch of OpenTelemetry logs to one flat JSON line for each log record.
-//
 // It reads protobuf, which reaches a resource and scope without a scan of their records.
 // JSON is converted to protobuf first, so both encodings give the same lines.
 package otlp
