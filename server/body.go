@@ -35,6 +35,9 @@ func (c *call) body(limit int, memory *quota) ([]byte, error) {
 		most = int(c.req.ContentLength)
 	}
 	encoding := strings.ToLower(c.req.Header.Get("Content-Encoding"))
+	if encoding == "snappy" && strings.HasSuffix(c.req.Pattern, "/loki/api/v1/push") {
+		encoding = "" // Loki's protobuf is in a snappy block, with or without this header
+	}
 	switch encoding {
 	case "", "identity", "zstd":
 	case "gzip", "x-gzip":

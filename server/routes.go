@@ -65,6 +65,9 @@ func (s *Server) routes() []route {
 
 // noRoute replaces the plain-text 404 and 405 of the mux.
 func (s *Server) noRoute(c *call) error {
+	if (c.req.Method == http.MethodGet || c.req.Method == http.MethodHead) && strings.HasSuffix(c.req.URL.Path, "/_refresh") {
+		return c.probe()
+	}
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodDelete} {
 		if _, pattern := s.mux.Handler(&http.Request{Method: method, URL: c.req.URL}); pattern != "/" {
@@ -88,7 +91,9 @@ func serveText(contentType, text string) func(*call) error {
 
 func serveConsole(c *call) error {
 	name := c.req.PathValue("file")
-	if c.req.URL.Path == "/" {
+	if c.req.URL.Path == "/" && c.asksForVersion() {
+		return c.probe()
+	} else if c.req.URL.Path == "/" {
 		name = "index.html"
 	}
 	content, err := fs.ReadFile(console.Files(), name)

@@ -20,9 +20,13 @@ func (s *Server) shipperRoutes() (routes []route) {
 		add := func(path string, begin func(*http.Request) protocol.Exchange) {
 			routes = append(routes, route{prefix + path, mayShip, nil, func(c *call) error { return c.ship(begin(c.req)) }})
 		}
-		_ = add
+		add("/loki/api/v1/push", protocol.Loki)
+		for _, path := range []string{"/_bulk", "/{index}/_bulk"} {
+			add(path, protocol.Bulk)
+			routes = append(routes, route{"PUT" + prefix[len("POST"):] + path, mayShip, nil, routes[len(routes)-1].handle})
+		}
 	}
-	return routes
+	return append(routes, probeRoutes()...)
 }
 
 // ship stores the events of a shipper's request, and responds in its protocol. Unknown parameters
@@ -38,6 +42,8 @@ func (c *call) ship(exchange protocol.Exchange) error {
 		switch err = exchange.Decode(body, events); {
 		case errors.Is(err, protocol.ErrMediaType):
 			err = failure(http.StatusUnsupportedMediaType, "%v", err)
+		case hasType[*http.MaxBytesError](err):
+			err = failure(http.StatusRequestEntityTooLarge, "the decompressed body is larger than %d bytes; send smaller batches", events.MaxBytes)
 		case err != nil && !hasType[*apiError](err):
 			err = failure(http.StatusBadRequest, "%v", err)
 		}

@@ -170,3 +170,9 @@ func (f *knownField) child(key []byte) *knownField {
 }
 
 func bucket(key []byte) byte { return byte(len(key))*17 + key[0]*5 + key[len(key)-1] }
+
+// KeyRole reports whether a key, without its quotes, may decide a record's level, or its time or message.
+func KeyRole(key []byte) (level, timeOrMessage bool) {
+	t, f := timeFields().child(key), entryFields().child(key)
+	return f != nil && (f.role == levelRole || f.role == pythonRole), t != nil && t.role != parentRole || f != nil && f.role == messageRole
+}

@@ -13,7 +13,7 @@ import (
 type Exchange interface {
 	// Decode passes each event of the body to out.Add or out.Refuse, in order. The body is
 	// free of its content encoding. An error refuses the whole request. It is an error of
-	// out, or matches [ErrMediaType], or else describes what is malformed.
+	// out, or an [http.MaxBytesError], or matches [ErrMediaType], or else describes what is malformed.
 	Decode(body []byte, out *Events) error
 	// Reply reports that all events are durable, except for events.Refused.
 	Reply(w http.ResponseWriter, events *Events) error

@@ -1,0 +1,104 @@
+package protocol
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
+)
+
+func pushBulk(index string, body []byte) (*Events, Exchange, error) {
+	req, out := new(http.Request), pushEvents()
+	req.SetPathValue("index", index)
+	exchange := Bulk(req)
+	return out, exchange, exchange.Decode(body, out)
+}
+
+// bulkItems returns the action and status of each item of the response, such as "index 201".
+func bulkItems(t *testing.T, exchange Exchange, out *Events) (items []string) {
+	w := httptest.NewRecorder()
+	require.NoError(t, exchange.Reply(w, out))
+	var reply struct {
+		Errors bool
+		Items  []map[string]struct {
+			Status int
+			Error  struct{ Reason string }
+		}
+	}
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &reply), w.Body.String())
+	require.Equal(t, len(out.Refused) > 0, reply.Errors)
+	for _, item := range reply.Items {
+		for action, result := range item {
+			require.Equal(t, result.Status != http.StatusCreated, result.Error.Reason != "")
+			items = append(items, fmt.Sprint(action, " ", result.Status))
+		}
+	}
+	return items
+}
+
+func TestBulkRecords(t *testing.T) {
+	const now = `"2030-01-01T00:00:00Z"`
+	for _, c := range [][3]string{
+		{`{"index":{}}`, `{"a":1}`, `{"a":1,"time":` + now + `,"_index":"url"}`},
+		{`{ "create" : {"_index":"own","_id":"7","routing":"r"} }` + "\r", `{"@timestamp":1767355200,"_id":1}` + "\r",
+			`{"@timestamp":1767355200,"_id":1,"_index":"own","action._id":"7","routing":"r"}`},
+		{`{"index":{}}`, `{"time":"soon","m":"caf` + "\xe9" + `"}`, `{"time":"soon","m":"caf\\xe9","@timestamp":` + now + `,"_index":"url"}`},
+		{`{"index":{}}`, `{"index":{"name":"a"}}`, `{"index":{"name":"a"},"time":` + now + `,"_index":"url"}`},
+		{`{"index":{}}`, `{"priority":"err","timereported":"2026-01-02T13:00:00+01:00"}`,
+			`{"priority":"err","timereported":"2026-01-02T13:00:00+01:00","time":"2026-01-02T12:00:00Z","level":"err","_index":"url"}`},
+		{`{"index":{}}`, `{"priority":"high","timereported":"-"}`, `{"priority":"high","timereported":"-","time":` + now + `,"_index":"url"}`},
+	} {
+		out, _, err := pushBulk("url", []byte(c[0]+"\n"+c[1]))
+		require.NoError(t, err)
+		require.Equal(t, c[2], recordLines(out))
+	}
+	out, exchange, err := pushBulk("", []byte(" \n"))
+	require.NoError(t, err)
+	require.Empty(t, bulkItems(t, exchange, out))
+}
+
+// Whatever comes before it, a document is stored with its own action, and each action has an item.
+func TestBulkPairingProperty(t *testing.T) {
+	faults := [][2]string{
+		{`{"delete":{"_id":"x"}}`, "delete 400"},
+		{`{"update":{"_id":"x"}}` + "\n" + `{"doc":{}}`, "update 400"},
+		{`{"create":{}}` + "\n" + `{"a":`, "create 400"},
+		{`{"index":{}}` + "\n" + `[1]`, "index 400"},
+		{`{"index":{"_id":}}` + "\n" + `{"a":1}`, "index 400"},
+		{`{"upsert":{}}` + "\n" + `{"a":1}`, "index 400"},
+		{`{"create":{"_id":"no document"}}`, "create 400"},
+		{`{"no":"action"}`, "index 400"},
+	}
+	r := testplan.Rand(t)
+	for range testplan.Count(100, 500) {
+		var body string
+		var items, records []string
+		for n := range 1 + r.IntN(5) {
+			body += fmt.Sprintf(`{"index":{"_id":%d}}%s{"ts":1767355200,"n":%[1]d}`+"\n", n, strings.Repeat("\n", 1+r.IntN(2)))
+			items, records = append(items, "index 201"), append(records, fmt.Sprintf(`{"ts":1767355200,"n":%d,"_id":%[1]d}`, n))
+			if i := r.IntN(len(faults) + 2); i < len(faults) {
+				body, items = body+faults[i][0]+"\n", append(items, faults[i][1])
+			}
+		}
+		out, exchange, err := pushBulk("", []byte(body))
+		require.NoError(t, err)
+		require.Equal(t, strings.Join(records, "\n"), recordLines(out), body)
+		require.Equal(t, items, bulkItems(t, exchange, out), body)
+	}
+}
+
+func FuzzBulk(f *testing.F) {
+	f.Add([]byte("{\"index\":{\"_id\":1}}\n{\"_id\":\"\xff\"}\n{\"delete\":{}}\n{\"create\":{}}\n{\"update\":{}}\n{}\n"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		if out, exchange, err := pushBulk("a", body); err == nil {
+			checkPushed(t, out)
+			require.Len(t, bulkItems(t, exchange, out), out.Count)
+		}
+	})
+}

@@ -1,0 +1,247 @@
+package protocol
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/snappy"
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// pushEvents returns an empty batch that was received at the start of 2030.
+func pushEvents() *Events {
+	return &Events{Received: time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC), MaxBytes: 1 << 20, Reserve: func(int) error { return nil }}
+}
+
+func pushLoki(contentType string, body []byte) (*Events, error) {
+	out := pushEvents()
+	return out, Loki(&http.Request{Header: http.Header{"Content-Type": {contentType}}}).Decode(body, out)
+}
+
+func recordLines(out *Events) string { return string(bytes.Join(out.Records, []byte{'\n'})) }
+
+// lokiEntry is a stream of one entry. Its labels and metadata alternate between names and values.
+type lokiEntry struct {
+	at               time.Time
+	line             string
+	labels, metadata []string
+}
+
+func (e lokiEntry) json() []byte {
+	object := func(list []string) (text []byte) {
+		for i := 0; i < len(list); i += 2 {
+			text = jsonl.AppendQuoted(append(jsonl.AppendQuoted(append(text, ','), list[i]), ':'), list[i+1])
+		}
+		return bytes.TrimPrefix(text, []byte(","))
+	}
+	return fmt.Appendf(nil, `{"streams":[{"stream":{%s},"values":[["%d",%s,{%s}]]}]}`,
+		object(e.labels), e.at.UnixNano(), jsonl.AppendQuoted(nil, e.line), object(e.metadata))
+}
+
+func lokiField(dst []byte, number protowire.Number, content []byte) []byte {
+	return protowire.AppendBytes(protowire.AppendTag(dst, number, protowire.BytesType), content)
+}
+
+func (e lokiEntry) entry() []byte {
+	stamp := protowire.AppendVarint([]byte{1 << 3}, uint64(e.at.Unix()))
+	stamp = protowire.AppendVarint(append(stamp, 2<<3), uint64(e.at.Nanosecond()))
+	entry := lokiField(lokiField(nil, 1, stamp), 2, []byte(e.line))
+	for i := 0; i < len(e.metadata); i += 2 {
+		entry = lokiField(entry, 3, lokiField(lokiField(nil, 1, []byte(e.metadata[i])), 2, []byte(e.metadata[i+1])))
+	}
+	return entry
+}
+
+// lokiStream returns an uncompressed request.
+func lokiStream(labels string, entries ...[]byte) []byte {
+	stream := lokiField(nil, 1, []byte(labels))
+	for _, entry := range entries {
+		stream = lokiField(stream, 2, entry)
+	}
+	return lokiField(nil, 1, stream)
+}
+
+// record returns what is stored, which must be the same for both encodings.
+func (e lokiEntry) record(t *testing.T) []byte {
+	var labels []string
+	for i := 0; i < len(e.labels); i += 2 {
+		labels = append(labels, e.labels[i]+"="+strconv.Quote(e.labels[i+1]))
+	}
+	binary, err := pushLoki("", snappy.Encode(nil, lokiStream("{"+strings.Join(labels, ", ")+"}", e.entry())))
+	require.NoError(t, err)
+	text, err := pushLoki("application/json; charset=utf-8", e.json())
+	require.NoError(t, err)
+	require.Equal(t, recordLines(binary), recordLines(text))
+	require.Len(t, text.Records, 1)
+	require.NoError(t, jsonl.CheckStrict(text.Records[0], -1), recordLines(text))
+	return text.Records[0]
+}
+
+var lokiNoon = time.Date(2026, 1, 2, 12, 0, 0, 5, time.UTC)
+
+func TestLokiRecords(t *testing.T) {
+	const noon = `"2026-01-02T12:00:00.000000005Z"`
+	for _, c := range []struct{ line, labels, metadata, want string }{
+		{"disk full", "job db level error", "trace 7", `{"time":` + noon + `,"level":"error","message":"disk full","trace":"7","job":"db"}`},
+		{"", "", "", `{"time":` + noon + `,"message":""}`},
+		{"caf\xe9", "", "", `{"time":` + noon + `,"message":"caf\\xe9"}`},
+		{"{broken", "severity warn", "detected_level unknown", `{"time":` + noon + `,"level":"warn","message":"{broken","detected_level":"unknown","severity":"warn"}`},
+		{"[1]", "a 1 msg m", "a 2", `{"time":` + noon + `,"message":"[1]","a":"2","labels.a":"1","labels.msg":"m"}`},
+		{"{\n \"a\": 1\n}\n", "a 1", "", `{"a":1,"time":` + noon + `}`},
+		{"{ }", "", "detected_level info", `{ "time":` + noon + `,"level":"info","detected_level":"info"}`},
+		{`{"ts":` + noon + `,"msg":"m"}`, "level info", "", `{"ts":` + noon + `,"msg":"m","level":"info"}`},
+		{`{"level":50,"time":1767355200000,"msg":"m"}`, "level error hostname h", "",
+			`{"level":50,"time":1767355200000,"msg":"m","loki_ts":` + noon + `,"labels.level":"error","hostname":"h"}`},
+		{`{"time":0.25,"level":"http"}`, "level warn", "", `{"time":0.25,"level":"http","@timestamp":` + noon + `,"severity":"warn","labels.level":"warn"}`},
+		{`{"\u0061":1,"labels.a":2}`, "a 3", "", `{"\u0061":1,"labels.a":2,"time":` + noon + `,"labels.labels.a":"3"}`},
+		{`{"start_time":` + noon + `}`, "", "end_time 2027-01-01T00:00:00Z", `{"start_time":` + noon + `,"end_time":"2027-01-01T00:00:00Z","time":` + noon + `}`},
+	} {
+		require.Equal(t, c.want, string(lokiEntry{lokiNoon, c.line, strings.Fields(c.labels), strings.Fields(c.metadata)}.record(t)))
+	}
+	wide := "{" + strings.Repeat(`"a":1,`, maxOwnFields) + `"a":1}`
+	require.Equal(t, jsonl.AppendQuoted(nil, wide), jsonl.Detect(lokiEntry{at: lokiNoon, line: wide}.record(t)).Message)
+	many := strings.Fields(strings.Repeat("a 1 ", maxLabels+1))
+	require.Contains(t, string(lokiEntry{at: lokiNoon, labels: many}.record(t)), `"labels":{"a":"1",`)
+}
+
+func TestLokiJSON(t *testing.T) {
+	out, err := pushLoki("application/json", []byte(` { "other": [{}], "streams": [
+		{"values": [["NaN", "a"], 7, ["1"], [1767355200, {"b": [1,
+			2]}, null], ["1", "c", {}, 4], ["1767355200000000000", "d", 5]], "stream": {"n": 1}},
+		{"stream": null, "values": null}, {"values": [["1767355200000000000", "e"]]} ] } `))
+	require.NoError(t, err)
+	require.Equal(t, `{"time":"2030-01-01T00:00:00Z","message":"a","loki_ts":"NaN","n":1}
+{"b":[1,2],"time":"2026-01-02T12:00:00Z","n":1}
+{"time":"2026-01-02T12:00:00Z","message":"d","metadata":5,"n":1}
+{"time":"2026-01-02T12:00:00Z","message":"e"}`, recordLines(out))
+	require.Equal(t, []int{0, 3, 5, 6}, out.Numbers)
+
+	for _, body := range []string{"", "[]", "null", `{"streams":{}}`, `{"streams":[7]}`, `{"streams":[{"values":[["1","a"]]}`, `{"streams":[{"values":7}]}`} {
+		_, err := pushLoki("application/json", []byte(body))
+		require.Error(t, err, body)
+	}
+}
+
+func TestLokiProtobuf(t *testing.T) {
+	good := lokiEntry{at: lokiNoon, line: "a"}.entry()
+	out, err := pushLoki("application/x-protobuf", snappy.Encode(nil, lokiStream(`{say="a "b""}`, []byte{0xff}, good, nil)))
+	require.NoError(t, err)
+	require.Equal(t, `{"time":"2026-01-02T12:00:00.000000005Z","message":"a","labels":"{say=\"a \"b\"\"}"}
+{"time":"2030-01-01T00:00:00Z","message":"","labels":"{say=\"a \"b\"\"}"}`, recordLines(out))
+	require.Equal(t, []int{1, 2}, out.Numbers)
+
+	out, err = pushLoki("", snappy.Encode(nil, lokiStream("", lokiEntry{at: time.Unix(lokiNoon.UnixMilli(), 0)}.entry())))
+	require.NoError(t, err)
+	require.Contains(t, recordLines(out), `{"time":"2030-01-01T00:00:00Z","message":"","loki_ts":"57975-`)
+
+	_, err = pushLoki("", snappy.Encode(nil, lokiStream("{}", good)[:9]))
+	require.ErrorContains(t, err, "invalid protobuf")
+	_, err = pushLoki("", lokiEntry{}.json())
+	require.ErrorContains(t, err, "Content-Type: application/json")
+	_, err = pushLoki("", protowire.AppendVarint(nil, 1<<20+1))
+	require.ErrorAs(t, err, new(*http.MaxBytesError))
+	busy := errors.New("busy")
+	out.Reserve = func(int) error { return busy }
+	require.ErrorIs(t, Loki(httptest.NewRequest("POST", "/", nil)).Decode(protowire.AppendVarint(nil, 1<<20), out), busy)
+}
+
+// Whatever the labels are called, each value is stored, no key is repeated, and a line keeps its own
+// time, level and message.
+func TestLokiMergeProperty(t *testing.T) {
+	lines := []string{"text", `{}`, `{"a":1,"labels.a":2}`, `{"Message":"m","Level":"warn","Time":"2025-01-01T00:00:00Z"}`,
+		`{"level":30,"time":1767355200000,"pid":1,"msg":"m"}`, `{"log":"m","PRIORITY":"3","created_at":"2025-01-01T00:00:00Z"}`,
+		`{"event":"m","level":"warning","timestamp":"2025-01-01T00:00:00Z"}`, `{"@t":"2025-01-01T00:00:00Z","@mt":"m"}`, `{"start_time":"2025-01-01T00:00:00Z"}`}
+	names := strings.Fields("a labels.a metadata.a level severity detected_level levelname @l time ts @timestamp date end_time loki_ts msg message event hostname facility")
+	r := testplan.Rand(t)
+	for range testplan.Count(300, 1500) {
+		e := lokiEntry{at: lokiNoon, line: lines[r.IntN(len(lines))]}
+		var values []string
+		for n := range r.IntN(8) {
+			value := fmt.Sprintf([]string{"error%d", "debug%d", "2027-01-0%dT00:00:00Z", "\"é\\%d"}[r.IntN(4)], n+1)
+			list := []*[]string{&e.labels, &e.metadata}[r.IntN(2)]
+			*list, values = append(*list, names[r.IntN(len(names))], value), append(values, value)
+		}
+		record, line := e.record(t), []byte(e.line)
+		var fields, own map[string]any
+		require.NoError(t, json.Unmarshal(record, &fields))
+		repeated := -len(fields)
+		jsonl.Members(record, func(_, _ []byte) { repeated++ })
+		want := jsonl.Detect(line)
+		if json.Unmarshal(line, &own) != nil {
+			want.Message = jsonl.AppendQuoted(nil, e.line)
+		} else {
+			require.True(t, bytes.HasPrefix(record, line[:len(line)-1]), "%s", record)
+			repeated += len(own)
+			jsonl.Members(line, func(_, _ []byte) { repeated-- })
+		}
+		require.Zero(t, repeated, "%s", record)
+		for _, value := range values {
+			require.Contains(t, string(record), string(jsonl.AppendQuoted(nil, value)))
+		}
+		got := jsonl.Detect(record)
+		require.Equal(t, want.Message, got.Message, "%s", record)
+		require.True(t, want.Level == 0 || want.Level == got.Level, "%s", record)
+		wantTime, _ := (&jsonl.Origin{Time: lokiNoon}).TimeOf(line, "")
+		gotTime, _ := jsonl.Time(record, "")
+		require.Equal(t, wantTime, gotTime, "%s", record)
+	}
+}
+
+func TestPushAllocations(t *testing.T) {
+	const n = 1000
+	e := lokiEntry{lokiNoon, `{"ts":"2026-01-02T11:00:00Z","level":"info","msg":"payment taken","job":"other"}`, nil, []string{"trace", "7"}}
+	entry := fmt.Sprintf(`["%d",%q,{"trace":"7"}]`, e.at.UnixNano(), e.line)
+	text := []byte(`{"streams":[{"stream":{"job":"a"},"values":[` + strings.Repeat(entry+",", n-1) + entry + `]}]}`)
+	binary := snappy.Encode(nil, lokiField(nil, 1, append(lokiField(nil, 1, []byte(`{job="a"}`)), bytes.Repeat(lokiField(nil, 2, e.entry()), n)...)))
+	pairs := []byte(strings.Repeat(`{"index":{"_id":"1"}}`+"\n"+e.line+"\n", n))
+	for name, decode := range map[string]func() (*Events, error){
+		"JSON":     func() (*Events, error) { return pushLoki("application/json", text) },
+		"protobuf": func() (*Events, error) { return pushLoki("", binary) },
+		"bulk":     func() (*Events, error) { out, _, err := pushBulk("logs", pairs); return out, err },
+	} {
+		require.Less(t, testing.AllocsPerRun(1, func() {
+			out, err := decode()
+			require.NoError(t, err)
+			require.Len(t, out.Records, n)
+		}), float64(n/4), name)
+	}
+}
+
+// checkPushed requires that each event is refused, or is a valid record.
+func checkPushed(t *testing.T, out *Events) {
+	require.Equal(t, out.Count, len(out.Records)+len(out.Refused))
+	for _, record := range out.Records {
+		require.NoError(t, jsonl.CheckStrict(record, -1), "%s", record)
+	}
+}
+
+func FuzzLokiJSON(f *testing.F) {
+	f.Add(lokiEntry{lokiNoon, `{"a":"\n"}`, []string{"a", "1"}, []string{"level", "warn"}}.json())
+	f.Add([]byte("{\"streams\": [{\"values\": [[1, {}, null], 7],\n\"stream\": \"\xff\"}]}"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		out, _ := pushLoki("application/json", body)
+		checkPushed(t, out)
+	})
+}
+
+func FuzzLokiProtobuf(f *testing.F) {
+	f.Add(lokiStream(`{a="1", "b.c"="\n"}`, lokiEntry{lokiNoon, `{"a":2}`, nil, []string{"level", "warn"}}.entry()))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		for _, body := range [][]byte{body, snappy.Encode(nil, body)} {
+			out, _ := pushLoki("", body)
+			checkPushed(t, out)
+		}
+	})
+}

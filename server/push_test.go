@@ -1,0 +1,119 @@
+package server
+
+import (
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/klauspost/compress/snappy"
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/partition"
+)
+
+const (
+	lokiBody = `{"streams":[{"stream":{"job":"a"},"values":[["1767355200000000000","one"],["1767355200000000000","two"]]}]}`
+	bulkBody = `{"index":{}}` + "\n" + `{"ts":1767355200,"job":"a"}` + "\n" + `{"create":{"_index":"app"}}` + "\n" + `{"ts":1767355200,"job":"a"}` + "\n"
+)
+
+func (f *fixture) pushJSON(status int, prefix, body string, headers ...string) string {
+	f.Helper()
+	return f.expect(status, "POST "+prefix+"/loki/api/v1/push", body, append(headers, "Content-Type", "application/json")...)
+}
+
+func TestLokiPush(t *testing.T) {
+	f := start(t, func(o *Options) { o.MaxBodyBytes = 1000 })
+	f.pushJSON(http.StatusNoContent, "", gzipped(t, lokiBody), "Content-Encoding", "gzip")
+	block := string(snappy.Encode(nil, []byte("\n\x0d\n\x02{}\x12\x07\x12\x05three")))
+	f.expect(http.StatusNoContent, "POST /loki/api/v1/push", block, "Content-Encoding", "snappy")
+	f.expect(http.StatusNoContent, "POST /loki/api/v1/push", gzipped(t, block), "Content-Encoding", "gzip")
+	f.expect(http.StatusRequestEntityTooLarge, "POST /loki/api/v1/push", string(snappy.Encode(nil, make([]byte, 1001))))
+	f.expect(http.StatusUnsupportedMediaType, "POST /_bulk", block, "Content-Encoding", "snappy")
+
+	// After any failure, winston-loki sends the whole batch again.
+	require.Contains(t, f.pushJSON(http.StatusOK, "", `{"streams":[{"values":[["1","four"],[]]}]}`), "refused 1 of 2 entries; entry 2: expected")
+	require.Contains(t, f.pushJSON(http.StatusBadRequest, "", `{"streams":[{"values":[[]]}]}`), "refused 1 of 1")
+	require.Contains(t, f.pushJSON(http.StatusBadRequest, "", `{"streams":[{"entries":[{"line":"five"}]}]}`), "no entries")
+	f.pushJSON(http.StatusBadRequest, "", lokiBody[:len(lokiBody)-1])
+	var messages []string
+	for line := range strings.Lines(f.get("inbox/records")) {
+		messages = append(messages, decode[map[string]string](t, line)["message"])
+	}
+	require.Equal(t, []string{"one", "two", "three", "three", "four"}, messages)
+}
+
+func TestBulk(t *testing.T) {
+	f := start(t)
+	for _, request := range []string{"POST /_bulk?timeout=1m", "PUT /_bulk", "POST /app/_bulk", "PUT /ingest/inbox/app/_bulk"} {
+		require.JSONEq(t, `{"took":0,"errors":false,"items":[{"index":{"status":201}},{"create":{"status":201}}]}`, f.expect(http.StatusOK, request, bulkBody))
+	}
+	require.Equal(t, 6, strings.Count(f.get("inbox/records"), `"_index":"app"`))
+	require.Equal(t, records(0, 10), f.get("app/records"), "an index is not a log")
+}
+
+func TestPushDestinations(t *testing.T) {
+	key, err := audit.GenerateKey("example.com/shop", filepath.Join(t.TempDir(), "key"))
+	require.NoError(t, err)
+	f := start(t, func(o *Options) { o.SigningKey, o.lockWait = key, time.Nanosecond })
+	for _, log := range []string{"orders", "ledger"} {
+		f.pushJSON(http.StatusNoContent, "/ingest/"+log, lokiBody)
+		f.post("/ingest/"+log+"/_bulk", bulkBody)
+		require.Equal(t, 4, strings.Count(f.get(log+"/records"), `"job":"a"`))
+	}
+	require.Contains(t, f.get("ledger"), `"audit":true`)
+	require.Contains(t, f.get("ledger/audit"), `"ok":true`)
+
+	writer, err := partition.Open(f.path("app"), nil)
+	require.NoError(t, err)
+	f.pushJSON(http.StatusServiceUnavailable, "/ingest/app", lokiBody)
+	require.Contains(t, f.expect(http.StatusServiceUnavailable, "POST /ingest/app/_bulk", bulkBody), `"status":503`)
+	_, err = io.ReadAll(f.send("POST /ingest/app/_bulk", strings.NewReader(bulkBody), "User-Agent", "").Body)
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF, "rsyslog retries only after a broken response")
+	require.NoError(t, writer.Close())
+	require.Equal(t, records(0, 10), f.get("app/records"))
+}
+
+// A cluster has the lowest limit on a record, 1 MiB.
+func TestPushOversizedRecord(t *testing.T) {
+	t.Parallel()
+	f, large := serve(t, connect(t, natstest.Start(t, 1), nil).Path("")), strings.Repeat("x", 1<<20)
+	require.Contains(t, f.pushJSON(http.StatusOK, "", strings.Replace(lokiBody, "one", large, 1)), "refused 1 of 2 entries; entry 1")
+	require.Regexp(t, `"errors":true,"items":\[{"index":{"status":400,.*{"create":{"status":201}}`, f.post("/_bulk", strings.Replace(bulkBody, "job", large, 1)))
+	require.Equal(t, `{"time":"2026-01-02T12:00:00Z","message":"two","job":"a"}
+{"ts":1767355200,"job":"a","_index":"app"}
+`, f.get("inbox/records"))
+}
+
+func TestProbes(t *testing.T) {
+	const shipper = "append-token-0123456789"
+	f := start(t, func(o *Options) {
+		o.AppendTokens = []AppendToken{{Token: shipper, Logs: []string{inbox, "new", "app"}}}
+	})
+	want := f.get("/")
+	require.Contains(t, want, `"version":{"number":"8.`)
+	for _, prefix := range []string{"", "/ingest/new", "/ingest/app"} {
+		for _, path := range []string{"", "/", "/ready", "/_cat/health", "/_cluster/health", "/pino/_refresh"} {
+			if path = prefix + path; path == "" {
+				continue
+			}
+			resp := f.send("HEAD "+path, nil, "Authorization", "Bearer "+shipper)
+			require.Equal(t, "Elasticsearch", resp.Header.Get("X-Elastic-Product"), path)
+			require.Equal(t, want, f.expect(http.StatusOK, "GET "+path, "", "Authorization", "Bearer "+shipper))
+			f.expect(http.StatusUnauthorized, "GET "+path, "", "Authorization", "", "Accept", "application/json")
+			f.expect(http.StatusForbidden, "GET "+path, "", "Authorization", "Bearer "+readToken, "Accept", "application/json")
+		}
+	}
+	f.expect(http.StatusForbidden, "GET /ingest/orders/", "", "Authorization", "Bearer "+shipper)
+	f.expect(http.StatusNotFound, "GET /ingest/app/_search", "")
+	require.NoDirExists(t, f.path("new"))
+
+	// These are curl, a browser, and both behind a proxy that has its own passwords.
+	for _, headers := range [][]string{{"Authorization", "", "Accept", "*/*"}, {"Accept", "text/html,application/json"}, {"Authorization", "Basic YTpi"}} {
+		require.Contains(t, f.expect(http.StatusOK, "GET /", "", headers...), "<html")
+	}
+}
