@@ -239,6 +239,6 @@ func TestUnderPrefixAndHTTP2(t *testing.T) {
 	tail.next()
 	f.post("/jlq/v1/logs/app/records", "1")
 	require.Equal(t, "id: 10\ndata: 1\n", tail.next())
-	require.Contains(t, f.get("/jlq/"), "<html")
+	require.Contains(t, f.expect(http.StatusOK, "GET /jlq/", "", "Accept", "text/html"), "<html")
 	require.Equal(t, 2, f.send("GET /jlq/healthz", nil).ProtoMajor)
 }
