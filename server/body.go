@@ -24,9 +24,8 @@ func (c *call) Read(p []byte) (int, error) {
 
 // body returns the whole decompressed body, which may have up to limit bytes.
 func (c *call) body(limit int, memory *quota) ([]byte, error) {
-	tooLarge := failure(http.StatusRequestEntityTooLarge, "the body is larger than %s; send smaller batches", human.Size(int64(limit)))
 	if c.req.ContentLength > int64(limit) {
-		return nil, tooLarge
+		return nil, bodyTooLarge(limit)
 	}
 	var r io.Reader = http.MaxBytesReader(c.ResponseWriter, io.NopCloser(c), int64(limit))
 	var err error
@@ -35,6 +34,9 @@ func (c *call) body(limit int, memory *quota) ([]byte, error) {
 		most = int(c.req.ContentLength)
 	}
 	encoding := strings.ToLower(c.req.Header.Get("Content-Encoding"))
+	if encoding == "snappy" && strings.HasSuffix(c.req.Pattern, "/loki/api/v1/push") {
+		encoding = "" // Loki's protobuf is in a snappy block, with or without this header
+	}
 	switch encoding {
 	case "", "identity", "zstd":
 	case "gzip", "x-gzip":
@@ -72,7 +74,7 @@ func (c *call) body(limit int, memory *quota) ([]byte, error) {
 	}
 	switch {
 	case len(body) > limit || hasType[*http.MaxBytesError](err) || errors.Is(err, zstd.ErrDecoderSizeExceeded):
-		return nil, tooLarge
+		return nil, bodyTooLarge(limit)
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, failure(http.StatusRequestTimeout, "no data of the body arrived for %v", c.server.opts.ClientTimeout)
 	case err != io.EOF:
@@ -80,6 +82,10 @@ func (c *call) body(limit int, memory *quota) ([]byte, error) {
 	}
 	c.setDeadline(c.control.SetReadDeadline, false) // it would cancel a slow request
 	return body, nil
+}
+
+func bodyTooLarge(limit int) error {
+	return failure(http.StatusRequestEntityTooLarge, "the body is larger than %s; send smaller batches", human.Size(int64(limit)))
 }
 
 // zstdDecoder returns a function that decompresses a whole body. Decoding while the body arrives

@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"example.com/jlq/server/internal/protocol"
 )
 
 // call is one request. It is the [http.ResponseWriter] of its handler.
@@ -19,6 +21,7 @@ type call struct {
 	params
 	server   *Server
 	req      *http.Request
+	exchange protocol.Exchange
 	ctx      context.Context
 	control  *http.ResponseController
 	status   int   // 0 until the response has begun
@@ -31,9 +34,10 @@ type call struct {
 	reserved int64 // bytes of memory; see reserveMemory
 }
 
-// serve applies the checks of a route, runs its handler and reports its error.
-func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
-	c := &call{ResponseWriter: w, server: s, req: req, ctx: req.Context(), control: http.NewResponseController(w)}
+// serve applies the checks of a route, runs its handler and reports its error. exchange is
+// nil unless the route belongs to the protocol of a shipper.
+func (s *Server) serve(r route, exchange protocol.Exchange, w http.ResponseWriter, req *http.Request) {
+	c := &call{ResponseWriter: w, server: s, req: req, exchange: exchange, ctx: req.Context(), control: http.NewResponseController(w)}
 	if values, err := url.ParseQuery(req.URL.RawQuery); err != nil {
 		c.invalid = failure(http.StatusBadRequest, "invalid query string: %v; percent-encode each value", err)
 	} else {
@@ -76,10 +80,10 @@ func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
 	e := classify(err)
 	switch {
 	case e == errShutdown || c.lost != nil || req.Context().Err() != nil:
-	case e.status >= http.StatusInternalServerError:
-		s.opts.Logger.Warn("request failed", "request", req.Method+" "+req.URL.EscapedPath(), "error", err)
 	case (r.needs == mayAppend || r.needs == mayShip) && e.Next == nil: // a conflict with expect is routine
 		s.refusals.request(c, e.Message)
+	case e.status >= http.StatusInternalServerError:
+		s.opts.Logger.Warn("request failed", "request", req.Method+" "+req.URL.EscapedPath(), "error", err)
 	}
 	if c.status != 0 {
 		// The status was sent. The text is not JSON, so it also stops a client behind a proxy
@@ -98,7 +102,12 @@ func (s *Server) serve(r route, w http.ResponseWriter, req *http.Request) {
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		c.Header().Set("Retry-After", "1")
 	}
-	if c.replyStatus(e.status, e) != nil {
+	if exchange != nil {
+		err = exchange.Fail(c, e.status, e.Message)
+	} else {
+		err = c.replyStatus(e.status, e)
+	}
+	if err != nil {
 		panic(http.ErrAbortHandler)
 	}
 }

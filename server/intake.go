@@ -48,7 +48,7 @@ func (c *call) store(events *protocol.Events, b *ingest.Batch, skip bool, total 
 		kept := 0
 		for i, record := range events.Records {
 			if invalid := jsonl.CheckStrict(record, c.recordLimit()); invalid != nil {
-				events.Refused = append(events.Refused, protocol.Refusal{Number: events.Numbers[i], Reason: jsonl.Cause(invalid)})
+				events.Refused = append(events.Refused, protocol.Refusal{Number: events.Numbers[i], Reason: cmp.Or(jsonl.Cause(invalid), invalid.Error())})
 				continue
 			}
 			events.Records[kept], events.Numbers[kept] = record, events.Numbers[i]

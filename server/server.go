@@ -164,9 +164,10 @@ func New(path string, opts *Options) (*Server, error) {
 	s.refusals = refusals{logger: o.Logger, records: map[string]uint64{}}
 	s.alerts = alert.NewManager(rules, o.Logger)
 	s.mux = http.NewServeMux()
-	for _, r := range slices.Concat(s.routes(), s.shipperRoutes(), []route{{"/", public, nil, s.noRoute}}) {
-		s.mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { s.serve(r, w, req) })
+	for _, r := range append(s.routes(), route{"/", public, nil, s.noRoute}) {
+		s.mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { s.serve(r, nil, w, req) })
 	}
+	s.handleShippers()
 	s.life, s.end = context.WithCancelCause(context.Background())
 	s.close = sync.OnceValue(s.shutDown)
 	s.background.Go(s.monitor)

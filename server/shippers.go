@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"net/http"
+	"strings"
 
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/server/internal/protocol"
@@ -11,53 +12,72 @@ import (
 // inbox is the log of a shipper whose URL names none.
 const inbox = "inbox"
 
-// shipperRoutes returns the route of each protocol, for the inbox and for a named log.
-func (s *Server) shipperRoutes() (routes []route) {
-	for _, prefix := range []string{"POST ", "POST /ingest/{log}"} {
-		add := func(path string, begin func(*http.Request) protocol.Exchange) {
-			routes = append(routes, route{prefix + path, mayShip, nil, func(c *call) error { return c.ship(begin(c.req)) }})
-		}
-		add("/v1/logs", protocol.OTLP)
+// handleShippers adds the routes of each protocol, for the inbox and for a named log.
+func (s *Server) handleShippers() {
+	handle := func(pattern string, begin func(*http.Request) protocol.Exchange, handler func(*call) error) {
+		s.mux.HandleFunc(pattern, func(w http.ResponseWriter, req *http.Request) {
+			s.serve(route{pattern, mayShip, nil, handler}, begin(req), w, req)
+		})
 	}
-	return routes
+	for _, prefix := range []string{"", "/ingest/{log}"} {
+		handle("POST "+prefix+"/v1/logs", protocol.OTLP, (*call).ship)
+		handle("POST "+prefix+"/loki/api/v1/push", protocol.Loki, (*call).ship)
+		for _, path := range []string{"/_bulk", "/{index}/_bulk"} {
+			handle("POST "+prefix+path, protocol.Bulk, (*call).ship)
+			handle("PUT "+prefix+path, protocol.Bulk, (*call).ship)
+		}
+		for _, path := range []string{"/ready", "/_cluster/health", "/_cat/health"} {
+			handle("GET "+prefix+path, protocol.Bulk, (*call).probe)
+		}
+	}
+	// Without the prefix, these patterns would conflict with the console's. See isProbe.
+	for _, path := range []string{"", "/{$}", "/{index}/_refresh"} {
+		handle("GET /ingest/{log}"+path, protocol.Bulk, (*call).probe)
+	}
 }
 
-// ship stores the events of a shipper's request, and responds in its protocol. Unknown parameters
-// are ignored, because shippers add their own.
-func (c *call) ship(exchange protocol.Exchange) error {
-	events := c.newEvents()
+// ship stores the events of a shipper's request. Unknown parameters are ignored, because
+// shippers add their own.
+func (c *call) ship() error {
 	batch := &ingest.Batch{Routing: ingest.Routing{Key: c.field("key")}, NoIDs: true}
+	if c.invalid != nil {
+		return c.invalid
+	}
 	body, err := c.body(c.server.opts.MaxBodyBytes, &c.server.bodyBytes)
-	if err == nil && c.invalid != nil {
-		err = c.invalid
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		switch err = exchange.Decode(body, events); {
-		case errors.Is(err, protocol.ErrMediaType):
-			err = failure(http.StatusUnsupportedMediaType, "%v", err)
-		case err != nil && !hasType[*apiError](err):
-			err = failure(http.StatusBadRequest, "%v", err)
-		}
+	events := c.newEvents()
+	switch err := c.exchange.Decode(body, events); {
+	case errors.Is(err, protocol.ErrMediaType):
+		return failure(http.StatusUnsupportedMediaType, "%v", err)
+	case hasType[*http.MaxBytesError](err):
+		return bodyTooLarge(events.MaxBytes)
+	case hasType[*apiError](err):
+		return err
+	case err != nil:
+		return failure(http.StatusBadRequest, "%v", err)
 	}
-	if err == nil {
-		err = c.appendError(c.store(events, batch, true, new(ingest.Result)))
-	}
-	if err == nil {
-		return exchange.Reply(c, events)
-	}
-
-	e := classify(err)
-	c.server.refusals.request(c, e.Message)
-	status := e.status
-	switch status {
-	case http.StatusBadRequest, http.StatusRequestEntityTooLarge, http.StatusUnsupportedMediaType:
-	case http.StatusTooManyRequests:
-		c.Header().Set("Retry-After", "1")
-	default:
+	if err := c.store(events, batch, true, new(ingest.Result)); err != nil {
 		// The operator can end a lock, a full disk or a missing key. Shippers drop a batch
 		// after most other statuses, and those of OTLP even after 500.
-		status = http.StatusServiceUnavailable
-		c.Header().Set("Retry-After", "1")
+		if e := classify(c.appendError(err)); e.status != http.StatusBadRequest && e.status != http.StatusRequestEntityTooLarge {
+			return failure(http.StatusServiceUnavailable, "%s", e.Message)
+		}
+		return c.appendError(err)
 	}
-	return exchange.Fail(c, status, e.Message)
+	return c.exchange.Reply(c, events)
+}
+
+// probe answers the health checks of Vector and rsyslog, and the requests of Elastic's clients, with one constant.
+func (c *call) probe() error {
+	return protocol.WriteElastic(c, http.StatusOK, []byte(`{"name":"jlq","status":"green","version":{"number":"8.17.0","build_flavor":"default"}}`))
+}
+
+// isProbe reports whether a request for the console, or for no route, is the probe of a shipper.
+// A browser asks for HTML, and sends a token only to the API.
+func (c *call) isProbe() bool {
+	req := c.req
+	return (req.Method == http.MethodGet || req.Method == http.MethodHead) && !strings.Contains(req.Header.Get("Accept"), "html") &&
+		(req.URL.Path == "/" || strings.HasSuffix(req.URL.Path, "/_refresh")) && c.authorize(mayShip) == nil
 }

@@ -9,11 +9,11 @@ import (
 )
 
 // Exchange is one request of a shipper and its response. The server calls Decode, stores
-// the records, and then calls either Reply or Fail.
+// the records, and then calls Reply. After an error at any step, it calls Fail instead.
 type Exchange interface {
 	// Decode passes each event of the body to out.Add or out.Refuse, in order. The body is
 	// free of its content encoding. An error refuses the whole request. It is an error of
-	// out, or matches [ErrMediaType], or else describes what is malformed.
+	// out, or an [http.MaxBytesError], or matches [ErrMediaType], or else describes what is malformed.
 	Decode(body []byte, out *Events) error
 	// Reply reports that all events are durable, except for events.Refused.
 	Reply(w http.ResponseWriter, events *Events) error
