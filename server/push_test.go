@@ -104,6 +104,10 @@ func TestProbes(t *testing.T) {
 			resp := f.send("HEAD "+path, nil, "Authorization", "Bearer "+shipper)
 			require.Equal(t, "Elasticsearch", resp.Header.Get("X-Elastic-Product"), path)
 			require.Equal(t, want, f.expect(http.StatusOK, "GET "+path, "", "Authorization", "Bearer "+shipper))
+			if path == "/" || path == "/pino/_refresh" { // without such a token, these are the console and no route
+				require.Empty(t, f.send("GET "+path, nil, "Authorization", "").Header.Get("X-Elastic-Product"))
+				continue
+			}
 			f.expect(http.StatusUnauthorized, "GET "+path, "", "Authorization", "", "Accept", "application/json")
 			f.expect(http.StatusForbidden, "GET "+path, "", "Authorization", "Bearer "+readToken, "Accept", "application/json")
 		}
