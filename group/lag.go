@@ -33,10 +33,12 @@ type PartitionLag struct {
 	Acked uint64 `json:"acked,omitempty"`
 
 	// Oldest is the timestamp of the first unconsumed record, or zero if Lag is 0.
-	// If the record has no timestamp, Oldest is the time of the last append to its
-	// segment, or to its stream on a cluster, and Estimated is true.
+	// If the record has no timestamp or a future one, Oldest is the time of the last append
+	// to its segment, or to its stream on a cluster, and Estimated is true.
 	Oldest    time.Time `json:"oldest,omitzero"`
 	Estimated bool      `json:"estimated,omitempty"`
+
+	RotatedOffset uint64 `json:"-"` // committed offset in a rotated file, while Lag includes one
 
 	Attempts int         `json:"attempts,omitempty"` // consumer crashes with the record at Committed in flight
 	Held     bool        `json:"held,omitempty"`     // records are in flight, or were when the member crashed
@@ -136,11 +138,12 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, i
 	if l.Err = err; err != nil {
 		return
 	}
+	committed := e.Next
 	if rotated {
 		e, l.Committed = offsets.Entry{}, 0
 	}
 	if older > 0 {
-		l.Lag, l.Oldest, l.Estimated = older+l.Next, since, true
+		l.Lag, l.Oldest, l.Estimated, l.RotatedOffset = older+l.Next, since, true, committed
 		return
 	}
 	if _, l.Err = c.validateOffset(e, l.Start, l.Next); l.Err == nil {
@@ -155,7 +158,7 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, i
 	}
 	oldest := acked.skip(from, 0)
 	if data, err := c.log.Get(oldest); err == nil {
-		if t, ok := jsonl.Time(data, ""); ok {
+		if t, ok := jsonl.Time(data, ""); ok && !t.After(time.Now()) {
 			l.Oldest = t
 			return
 		}

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/query"
 	"example.com/jlq/server/internal/alert"
 )
 
@@ -41,23 +41,17 @@ func (s *Server) monitor() {
 	for failing := false; s.life.Err() == nil; {
 		now := time.Now()
 		all, err := s.statusOfAll(s.life)
-		// In an outage every log has an error, so its alerts show that and keep their state.
 		if err == nil || errors.Is(err, store.ErrUnavailable) {
 			s.history.add(now, all)
-			var groups []alert.Group
-			failed := map[string]error{}
-			for _, l := range all {
-				if l.Error != "" {
-					failed[l.Name] = errors.New(l.Error)
-					continue
-				}
-				for _, g := range l.Groups {
-					summary := inspect.GroupSummary{Group: g.Group, Lag: g.Lag, Age: inspect.Duration(g.AgeSeconds)}
-					groups = append(groups, alert.Group{Log: l.Name, GroupSummary: summary, DeadLetters: g.DeadLetters})
-				}
-			}
-			s.alerts.Update(now, groups, failed)
 		}
+		logs := make([]alert.Log, len(all))
+		for i, l := range all {
+			logs[i] = alert.Log{Name: l.Name, Overview: l.Overview, Use: s.useLog}
+			if l.Error != "" {
+				logs[i].Err = errors.New(l.Error)
+			}
+		}
+		s.alerts.Update(s.life, now, logs, err)
 		if err != nil && !failing && s.life.Err() == nil {
 			s.opts.Logger.Warn("rates and alerts are not being updated", "error", err)
 		}
@@ -67,6 +61,16 @@ func (s *Server) monitor() {
 		case <-s.life.Done():
 		}
 	}
+}
+
+// useLog calls use with a log open.
+func (s *Server) useLog(name string, use func(path string, source *query.Source) error) error {
+	l, err := s.catalog.acquire(name)
+	if err != nil {
+		return err
+	}
+	defer s.catalog.release(l)
+	return use(l.loc.Path(), l.source)
 }
 
 func (h *history) add(now time.Time, all []logStatus) {

@@ -707,9 +707,14 @@ components:
               max_lag: {type: integer}
               max_age_seconds: {type: number}
               max_dead_letters: {type: integer}
+              where: {type: string}
+              max_matches: {type: integer, description: Absent if 0. It applies if there is a window.}
+              window_seconds: {type: number}
+              max_silence_seconds: {type: number}
+              unreadable: {type: boolean}
               below: {type: integer}
               notify: {type: array, items: {type: string}}
-              matched: {type: integer, description: The groups that the rule covers.}
+              matched: {type: integer, description: "The groups that the rule covers, or the logs if `group` is empty."}
         alerts:
           type: array
           items:
@@ -724,6 +729,7 @@ components:
               lag: {type: integer}
               age_seconds: {type: number}
               dead_letters: {type: integer}
+              matches: {type: integer, description: The matching records in the window. Absent if 0.}
               error: {type: string, description: Why the log could not be measured.}
         events:
           type: array

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"net/http"
+	"time"
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/service/ingest"
@@ -25,7 +26,7 @@ type logStatus struct {
 
 // status describes a log as far as it can be read.
 func (s *Server) status(ctx context.Context, l *openLog) logStatus {
-	overview, err := inspect.Describe(ctx, l.loc, l.source)
+	overview, err := inspect.Describe(ctx, l.loc, l.source, s.alerts.Waits(l.name))
 	status := logStatus{Name: l.name, Overview: overview, RecordsPerSecond: s.history.rate(l.name), destination: l.destination}
 	if err != nil {
 		status.Error = err.Error()
@@ -105,11 +106,12 @@ func (s *Server) getGroup(c *call) error {
 	if err != nil {
 		return err
 	}
-	name := c.req.PathValue("group")
+	name, waits := c.req.PathValue("group"), s.alerts.Waits(l.name)
 	rows, err := inspect.Lag(c.ctx, l.loc, nil, name)
 	if err != nil {
 		return err
 	}
+	waits.Observe(time.Now(), rows)
 	backlog, err := inspect.BacklogOf(c.ctx, l.loc, name, rows)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,7 +18,7 @@ const groupWatchLong = `watch checks a group's lag over all partitions at a fixe
 the alarm fires, which is when more than --max-lag records are unconsumed or the oldest is
 older than --max-age. It prints another line when the alarm clears, which is when both
 values have fallen to --below percent of their limits. A group that hovers around a limit
-is therefore reported once.
+is therefore reported once. A record without a timestamp ages from when watch first saw it.
 
 --exec runs a command on each change (sh -c, or cmd /c on Windows). Its environment has
 JLQ_STATE (over or ok), JLQ_LOG, JLQ_GROUP, JLQ_LAG and JLQ_AGE (in seconds). The next
@@ -76,6 +77,7 @@ func (a *app) groupWatchCmd() *cobra.Command {
 
 func (a *app) watchGroup(ctx context.Context, path, name string, alarm inspect.Alarm, watch watchFlags, runner *shell.Runner) error {
 	started, failing := false, false
+	var waits inspect.Waits
 	err := watch.repeat(ctx, a.out, true, func(ctx context.Context) error {
 		rows, err := a.lag(ctx, path, name)
 		switch {
@@ -87,9 +89,15 @@ func (a *app) watchGroup(ctx context.Context, path, name string, alarm inspect.A
 			a.report("%v", err)
 		}
 		started, failing = true, err != nil
+		if !failing {
+			waits = waits.Observe(time.Now(), rows)
+		}
 		var g inspect.GroupSummary
 		if len(rows) > 0 { // all partitions may be hidden
 			g = inspect.Summarize(rows)[0]
+		}
+		if watch.count == 1 && g.Age <= alarm.MaxAge && alarm.MaxAge > 0 && slices.ContainsFunc(rows, func(r inspect.GroupLag) bool { return r.Estimated }) {
+			a.report("the oldest record has no usable timestamp and may be older than %s; omit -n 1 to measure its wait", durationText(g.Age))
 		}
 		if failing || !alarm.Update(g) {
 			return nil

@@ -45,13 +45,14 @@ const (
 
 // Extensions that are added to the name of another file.
 const (
-	ZstdExt    = ".zst"
-	LockExt    = ".lock"
-	TempExt    = ".tmp"    // is renamed when it is complete
-	NewExt     = ".new"    // a membership file that is not locked yet
-	PrevExt    = ".prev"   // the previous version
-	BadExt     = ".bad"    // a damaged file that was replaced
-	AheadInfix = ".ahead-" // a replaced checkpoint, followed by the number of records that it signed
+	ZstdExt       = ".zst"
+	LockExt       = ".lock"
+	TempExt       = ".tmp"    // is renamed when it is complete
+	NewExt        = ".new"    // a membership file that is not locked yet
+	PrevExt       = ".prev"   // the previous version
+	BadExt        = ".bad"    // a damaged file that was replaced
+	AheadInfix    = ".ahead-" // a replaced checkpoint, followed by the number of records that it signed
+	AlertStateExt = ".state"  // the state of the alerts of a server
 )
 
 // Names of the files of an audit log; see package merkle. A number follows each prefix.

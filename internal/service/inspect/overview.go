@@ -24,6 +24,7 @@ type Overview struct {
 	Cluster    bool      `json:"cluster,omitempty"`
 	Partitions []Extent  `json:"partitions"` // including hidden ones
 	Groups     []Backlog `json:"groups"`
+	Waits      Waits     `json:"-"` // for the next call of Describe
 }
 
 // Extent is the offsets and size of one partition.
@@ -45,8 +46,8 @@ type Backlog struct {
 }
 
 // Describe returns the overview of the log at loc, which s has open. With an error, the
-// result covers the partitions and groups that could be read.
-func Describe(ctx context.Context, loc store.Location, s *query.Source) (o Overview, err error) {
+// result covers the partitions and groups that could be read. waits corrects the ages.
+func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Waits) (o Overview, err error) {
 	o = Overview{Kind: KindPartition, Cluster: loc.Can(store.Replication), Partitions: []Extent{}, Groups: []Backlog{}}
 	g := gaugeFor(loc)
 	add := func(log *reader.Log, number int, hidden string) error {
@@ -89,7 +90,7 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source) (o Overv
 	}
 
 	rows, lagErr := Lag(ctx, loc, nil)
-	err = cmp.Or(err, lagErr)
+	o.Waits, err = waits.Observe(time.Now(), rows), cmp.Or(err, lagErr)
 	for _, g := range Summarize(rows) {
 		own := rows[:g.Partitions]
 		rows = rows[g.Partitions:]

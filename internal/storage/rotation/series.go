@@ -28,6 +28,9 @@ var (
 	digits      = regexp.MustCompile(`\d+`)
 )
 
+// Holds reports whether, by their names, the file at path is a rotated file of the log at log.
+func Holds(path, log string) bool { _, ok := parseName(log, path); return ok }
+
 // parseName reports whether name is that of a rotated file of the log called base.
 func parseName(base, name string) (s Sibling, ok bool) {
 	if ext := filepath.Ext(name); compress.IsExt(ext) {

@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -11,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"example.com/jlq/internal/base/filename"
 )
 
 // Config holds checked rules and receivers, with their secrets.
@@ -19,6 +22,7 @@ type Config struct {
 	rules     []rule
 	receivers map[string]receiver
 	files     []string
+	stateFile string
 }
 
 // fileSpec is the layout of the file.
@@ -28,7 +32,8 @@ type fileSpec struct {
 		Email   *emailSpec   `json:"email"`
 		Webhook *webhookSpec `json:"webhook"`
 	} `json:"receivers"`
-	Rules []ruleSpec `json:"rules"`
+	Rules     []ruleSpec `json:"rules"`
+	StateFile string     `json:"state_file"`
 }
 
 // Load reads a configuration file and the files that it names. It contacts no receiver.
@@ -46,10 +51,17 @@ func Load(path string) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	if c.stateFile = cmp.Or(c.stateFile, abs+filename.AlertStateExt); !filepath.IsAbs(c.stateFile) {
+		c.stateFile = filepath.Join(filepath.Dir(abs), c.stateFile)
+	}
+	if slices.Contains(c.files, c.stateFile) || filepath.Ext(c.stateFile) != filename.AlertStateExt {
+		return nil, fmt.Errorf("%s: state_file must name a file of its own that ends in %s", path, filename.AlertStateExt)
+	}
+	c.files = append(c.files, c.stateFile)
 	return c, nil
 }
 
-// Files returns the absolute paths of the configuration file and of every file that
+// Files returns the absolute paths of the configuration file, the state file and every file that
 // it names. They may hold secrets. A nil Config has no files.
 func (c *Config) Files() []string {
 	if c == nil {
@@ -63,7 +75,7 @@ func parse(data []byte, l *loader) (*Config, error) {
 	if err := decodeStrict(data, &spec); err != nil {
 		return nil, err
 	}
-	c := &Config{receivers: map[string]receiver{}}
+	c := &Config{receivers: map[string]receiver{}, stateFile: spec.StateFile}
 	names := map[string]bool{}
 	for i, s := range spec.Receivers {
 		err := claimName(names, s.Name)

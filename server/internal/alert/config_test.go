@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/service/inspect"
 )
 
 // secret stands for every value that must not appear in errors, logs or a Status.
@@ -58,8 +59,8 @@ func TestLoadExample(t *testing.T) {
 	path := filepath.Join(filepath.Base(dir), "alerts.json")
 	c, err := Load(path)
 	require.NoError(t, err)
-	require.ElementsMatch(t, paths, c.Files())
-	require.Len(t, c.rules, 3)
+	require.ElementsMatch(t, append(paths, filepath.Join(dir, "alerts.json.state")), c.Files())
+	require.Len(t, c.rules, 5)
 	require.Equal(t, " pass word ", c.receivers["ops"].(*email).password)
 
 	require.NoError(t, os.Remove(filepath.Join(dir, "chat-url")))
@@ -85,7 +86,7 @@ func TestConfigErrors(t *testing.T) {
 		{`{"rules":[`, "line 1, column 10: unexpected end"},
 		{`{} {}`, "line 1, column 4: invalid character '{'"},
 		{`[]`, "line 1, column 1: the file must be an object"},
-		{byteOrderMark + `{"Rules":[]}`, `line 1, column 2: unknown key "Rules"; the keys here are receivers, rules`},
+		{byteOrderMark + `{"Rules":[]}`, `line 1, column 2: unknown key "Rules"; the keys here are receivers, rules, state_file`},
 		{"{\"rules\":[\r\n{\"name\":\"é\", \"lag\":1}]}", `line 2, column 14: unknown key "lag"`},
 		{`{"rules":[],"rules":[]}`, `column 13: the key "rules" appears twice`},
 		{`{"rules":[null]}`, "column 11: each item of rules must be an object"},
@@ -93,6 +94,14 @@ func TestConfigErrors(t *testing.T) {
 		{`{"rules":[{"name":"a\nb"}]}`, "control character"},
 		{rule(`"max_lag":1},{"name":"r"`), `rule 2: the name "r" is used twice`},
 		{rule(`"log":"a"`), `rule "r": no limit`},
+		{rule(`"where":".a"`), "set both max_matches and window"},
+		{rule(`"max_matches":0`), "set both max_matches and window"},
+		{rule(`"max_matches":0,"window":"0s"`), "window must be more than 0"},
+		{rule(`"max_matches":0,"window":"1m","where":".a =="`), `rule "r": where: `},
+		{rule(`"max_silence":"soon"`), "max_silence: "},
+		{rule(`"max_silence":"1m","max_lag":1`), "use a separate rule"},
+		{rule(`"unreadable":true,"group":"g"`), "use a separate rule"},
+		{rule(`"unreadable":"yes"`), "unreadable must be true or false"},
 		{rule(`"max_lag":0`), "max_lag must be at least 1"},
 		{rule(`"max_lag":-1`), "column 33: max_lag must be a whole number"},
 		{rule(`"max_lag":18446744073709551616`), "max_lag must be a whole number"},
@@ -147,7 +156,7 @@ func checkParse(t *testing.T, text string) {
 	}
 	require.True(t, json.Valid([]byte(strings.TrimPrefix(text, byteOrderMark))), text)
 	for _, r := range c.rules {
-		require.Empty(t, r.exceeded(Group{}, true), "an idle group must resolve, for %q", text)
+		require.Empty(t, r.exceeded(inspect.Backlog{}, true), "an idle group must resolve, for %q", text)
 	}
 }
 

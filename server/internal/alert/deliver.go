@@ -13,6 +13,7 @@ const (
 	maxAttempts    = 12
 	maxBackoff     = 5 * time.Minute
 	attemptTimeout = 30 * time.Second
+	stopped        = "stopped by shutdown" // such a failure stays in the state file
 )
 
 // receiver sends notifications to one destination.
@@ -43,6 +44,12 @@ type notification struct {
 	Lag         uint64    `json:"lag"`
 	AgeSeconds  float64   `json:"age_seconds"`
 	DeadLetters uint64    `json:"dead_letters"`
+	Matches     uint64    `json:"matches,omitempty"`
+}
+
+// subject names the log or group. Quoting keeps line breaks and control characters out.
+func (n notification) subject() string {
+	return strings.TrimPrefix(fmt.Sprintf("group %q of log %q", n.Group, n.Log), `group "" of `)
 }
 
 // text returns the notification as one line.
@@ -53,12 +60,15 @@ func (n notification) text() string {
 // job is a notification on its way to one receiver.
 type job struct {
 	notification
+	Receiver string    `json:"receiver"`
 	progress *Delivery // guarded by Manager.mu
 }
 
 // deliver sends j with retries. Later jobs of the receiver wait, which keeps them in order.
 func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
+	m.mu.Lock() // This waits until j is saved, so that a crash cannot repeat it with another ID.
 	wait, closing := m.backoff, m.closing
+	m.mu.Unlock()
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		limited, cancel := context.WithTimeout(ctx, attemptTimeout)
 		err := to.send(limited, j.notification)
@@ -85,6 +95,7 @@ func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
 				m.logger.Warn("alert notification will be retried", "receiver", j.progress.Receiver, "rule", j.Rule, "error", err)
 			}
 		}
+		m.save()
 		m.mu.Unlock()
 		if !retry {
 			return
@@ -101,7 +112,7 @@ func (m *Manager) deliver(ctx context.Context, to receiver, j job) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	reason := "stopped by shutdown"
+	reason := stopped
 	if j.progress.Error != "" {
 		reason += " after: " + j.progress.Error
 	}

@@ -11,8 +11,10 @@ import (
 	"mime/quotedprintable"
 	"net"
 	"net/mail"
+	"net/netip"
 	"net/smtp"
 	"net/textproto"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,7 +108,7 @@ func (e *email) send(ctx context.Context, n notification) error {
 	c, err := smtp.NewClient(conn, e.tls.ServerName)
 	if err == nil {
 		// Extension would hide a failure of the greeting.
-		err = c.Hello("localhost")
+		err = c.Hello(helloName(os.Hostname, raw.LocalAddr().(*net.TCPAddr).AddrPort().Addr()))
 	}
 	if err != nil {
 		return smtpError("greeting", err)
@@ -172,6 +174,18 @@ func (e *email) send(ctx context.Context, n notification) error {
 	return err
 }
 
+// helloName returns the host's name if it is fully qualified, or else the address literal of local
+// (RFC 5321, 4.1.4). It does not ask DNS, which may be what has failed.
+func helloName(hostname func() (string, error), local netip.Addr) string {
+	name, err := hostname()
+	if valid := strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789.-") == ""; err == nil && valid && strings.Contains(strings.Trim(name, "."), ".") && !strings.HasPrefix(name, "localhost.") {
+		return strings.Trim(name, ".")
+	} else if local = local.Unmap().WithZone(""); local.Is6() {
+		return "[IPv6:" + local.String() + "]"
+	}
+	return "[" + local.String() + "]"
+}
+
 // authenticate logs in with PLAIN, or with LOGIN if the server offers only that.
 func (e *email) authenticate(c *smtp.Client) error {
 	var auth smtp.Auth
@@ -232,7 +246,7 @@ func compose(from *mail.Address, to []*mail.Address, n notification) ([]byte, er
 	for _, line := range []string{
 		"From: " + from.String(),
 		"To: " + strings.Join(recipients, ",\r\n "),
-		"Subject: " + headerText(fmt.Sprintf("[%s] %s: group %q of log %q", strings.ToUpper(n.State), n.Rule, n.Group, n.Log)),
+		"Subject: " + headerText(fmt.Sprintf("[%s] %s: %s", strings.ToUpper(n.State), n.Rule, n.subject())),
 		"Date: " + n.Time.Format(time.RFC1123Z),
 		"Message-ID: <" + n.ID + from.Address[strings.LastIndexByte(from.Address, '@'):] + ">",
 		"Auto-Submitted: auto-generated",
@@ -244,8 +258,11 @@ func compose(from *mail.Address, to []*mail.Address, n notification) ([]byte, er
 		b.WriteString(line + "\r\n")
 	}
 	body := quotedprintable.NewWriter(&b)
-	_, err := fmt.Fprintf(body, "%s\n\nTime: %s\nLag: %d\nAge: %.0f seconds\nDead letters: %d\n",
-		n.text(), n.Time.Format(time.RFC3339), n.Lag, n.AgeSeconds, n.DeadLetters)
+	text := fmt.Sprintf("%s\n\nTime: %s\n", n.text(), n.Time.Format(time.RFC3339))
+	if n.Group != "" {
+		text += fmt.Sprintf("Lag: %d\nAge: %.0f seconds\nDead letters: %d\n", n.Lag, n.AgeSeconds, n.DeadLetters)
+	}
+	_, err := body.Write([]byte(text))
 	err = cmp.Or(err, body.Close())
 	return b.Bytes(), err
 }

@@ -1,11 +1,11 @@
 // Package alert raises alerts about consumer groups that fall behind or have dead
-// letters, and sends them by email and webhook.
+// letters, and about the records of logs. It sends them by email and webhook.
 //
 // [Load] reads rules and receivers from a file, which docs/alerts.md describes.
-// The caller measures the groups and passes the result to [Manager.Update].
+// The caller measures the logs and passes the result to [Manager.Update].
 //
 // Each receiver has its own queue and goroutine, so a slow one delays no other.
-// All state is in memory: a new Manager notifies again about alerts that still fire.
+// A new Manager continues from the state file of the previous one.
 package alert
 
 import (
@@ -21,16 +21,19 @@ import (
 	"time"
 
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/query"
 )
 
-const maxEvents = 100
+const maxEvents, saveEvery = 100, 15 * time.Second
 
-// Group is one measurement of a consumer group.
-type Group struct {
-	Log string
-	inspect.GroupSummary
-	DeadLetters uint64
+// Log is one measurement of a log.
+type Log struct {
+	Name string
+	inspect.Overview
+	Err error                                                                 // why the overview is incomplete
+	Use func(name string, use func(path string, s *query.Source) error) error // calls use with the log open
 }
 
 // Manager applies rules to measurements and delivers notifications.
@@ -43,20 +46,43 @@ type Manager struct {
 	closing chan struct{}      // closed when Close starts
 	abort   context.CancelFunc // ends all deliveries
 
-	mu     sync.Mutex // guards the rest, and sending to and closing the queues
-	rules  []watch
-	events []Event // oldest first
-	closed bool
-	unsent uint64 // notifications that failed after Close started
+	mu        sync.Mutex // guards the rest, and sending to and closing the queues
+	rules     []watch
+	events    []Event // oldest first
+	closed    bool
+	unsent    uint64                   // notifications that failed after Close started
+	waits     map[string]inspect.Waits // by log
+	pending   []job                    // queued or being sent
+	stateFile string
+	saved     time.Time
+	unsaved   bool // the last save failed
 }
 
-// watch is a rule with the state of the groups that it covers.
+// watch is a rule with the state of the logs or groups that it covers.
 type watch struct {
 	rule
-	alerts map[groupID]Alert
-	warned bool // whether the log says that the rule matches nothing
+	alerts   map[groupID]entry
+	measured time.Time // when all logs last were; zero for a new rule
+	live     bool      // that was this Manager's previous measurement
+	warned   bool      // whether the log says that the rule matches nothing
 }
 
+// entry is an alert with what its next measurement needs.
+type entry struct {
+	Alert
+	Progress progress `json:"progress,omitzero"`
+	over     []string // describes each limit that is exceeded
+	hold     bool     // the measurement is incomplete, so the alert must not resolve
+}
+
+func (w *watch) sorted() (all []entry) {
+	for _, id := range slices.SortedFunc(maps.Keys(w.alerts), groupID.compare) {
+		all = append(all, w.alerts[id])
+	}
+	return all
+}
+
+// groupID has no group in a rule on records.
 type groupID struct{ log, group string }
 
 func (a groupID) compare(b groupID) int {
@@ -69,15 +95,18 @@ func NewManager(c *Config, logger *slog.Logger) *Manager {
 	c = cmp.Or(c, &Config{})
 	ctx, abort := context.WithCancel(context.Background())
 	m := &Manager{
-		logger:  cmp.Or(logger, slog.New(slog.DiscardHandler)),
-		backoff: time.Second,
-		queues:  map[string]chan job{},
-		closing: make(chan struct{}),
-		abort:   abort,
+		logger:    cmp.Or(logger, slog.New(slog.DiscardHandler)),
+		backoff:   time.Second,
+		queues:    map[string]chan job{},
+		closing:   make(chan struct{}),
+		abort:     abort,
+		stateFile: c.stateFile,
 	}
 	for _, r := range c.rules {
-		m.rules = append(m.rules, watch{rule: r, alerts: map[groupID]Alert{}})
+		m.rules = append(m.rules, watch{rule: r, alerts: map[groupID]entry{}})
 	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	for name, to := range c.receivers {
 		queue := make(chan job, maxQueued)
 		m.queues[name] = queue
@@ -87,67 +116,116 @@ func NewManager(c *Config, logger *slog.Logger) *Manager {
 			}
 		})
 	}
+	m.restore()
 	return m
 }
 
-// Update applies one measurement of all groups of all logs. failed holds the logs
-// that could not be measured: their alerts keep their state and show the error.
-// Any other group that is missing from groups no longer exists, and its alerts resolve.
-// Update never waits for a delivery. It does nothing after Close.
-func (m *Manager) Update(now time.Time, groups []Group, failed map[string]error) {
+// Update applies one measurement of all logs. The alerts of a log with an error keep their state
+// and show the error. outage is why logs may be incomplete. Without it, any log or group that is
+// missing no longer exists. Update reads new records, but never waits for a delivery.
+// It does nothing after Close, and calls must not overlap.
+func (m *Manager) Update(ctx context.Context, now time.Time, logs []Log, outage error) {
+	deadline := time.Now().Add(readBudget)
+	var measured []map[groupID]entry
+	for _, w := range m.rules { // Only this function changes them.
+		measured = append(measured, w.measure(ctx, now, deadline, logs, outage))
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.closed {
+	if m.closed || ctx.Err() != nil { // An interrupted read says nothing about the log.
 		return
 	}
+	waits, save := map[string]inspect.Waits{}, time.Since(m.saved) > saveEvery
+	for _, l := range logs {
+		if old := m.waits[l.Name]; l.Err != nil && old != nil {
+			waits[l.Name] = old
+		} else if len(l.Waits) > 0 {
+			waits[l.Name] = l.Waits
+		}
+	}
+	if outage == nil {
+		m.waits = waits
+	}
 	for i := range m.rules {
-		w := &m.rules[i]
-		missing := w.alerts
-		w.alerts = make(map[groupID]Alert, len(missing))
-		for _, g := range groups {
-			if failed[g.Log] != nil || !match(w.Log, g.Log) || !match(w.Group, g.Group) {
-				continue
-			}
-			id := groupID{g.Log, g.Group}
-			old, known := missing[id]
-			delete(missing, id)
-			a := Alert{
-				Rule: w.Name, Log: g.Log, Group: g.Group, State: stateOK, Since: now,
-				Lag: g.Lag, AgeSeconds: g.Age.Seconds(), DeadLetters: g.DeadLetters,
-			}
-			over := w.exceeded(g, old.State == stateFiring)
-			if len(over) > 0 {
-				a.State = stateFiring
+		w, next := &m.rules[i], measured[i]
+		for _, id := range slices.SortedFunc(maps.Keys(next), groupID.compare) {
+			e := next[id]
+			old, known := w.alerts[id]
+			e.Rule, e.Log, e.Group, e.State, e.Since = w.Name, id.log, id.group, stateOK, now
+			if len(e.over) > 0 || e.hold && old.State == stateFiring {
+				e.State = stateFiring
 			}
 			switch {
-			case a.State == old.State:
-				a.Since = old.Since
-			case a.State == stateFiring:
-				m.announce(a, w.Notify, "has "+strings.Join(over, " and "))
+			case e.State == old.State:
+				e.Since = old.Since
+			case e.State == stateFiring:
+				m.announce(e.Alert, w.Notify, "has "+strings.Join(e.over, " and "))
 			case known:
-				m.announce(a, w.Notify, "is within its limits again")
+				m.announce(e.Alert, w.Notify, "is within its limits again")
 			}
-			w.alerts[id] = a
+			next[id], save = e, save || e.State != old.State
 		}
-		for _, id := range slices.SortedFunc(maps.Keys(missing), groupID.compare) {
-			a := missing[id]
-			if err := failed[id.log]; err != nil {
-				a.Error = err.Error()
-				w.alerts[id] = a
-			} else if a.State == stateFiring {
-				gone := Alert{Rule: a.Rule, Log: a.Log, Group: a.Group, State: stateOK, Since: now}
-				m.announce(gone, w.Notify, "no longer exists")
+		for _, e := range w.sorted() {
+			if _, exists := next[groupID{e.Log, e.Group}]; !exists && e.State == stateFiring {
+				m.announce(Alert{Rule: e.Rule, Log: e.Log, Group: e.Group, Since: now}, w.Notify, "no longer exists")
+				save = true
 			}
+		}
+		if w.alerts, w.live = next, outage == nil; w.live {
+			w.measured, save = now, save || w.measured.IsZero()
 		}
 		if len(w.alerts) == 0 && !w.warned {
 			w.warned = true
-			m.logger.Warn("alert rule matches no measured group", "rule", w.Name, "log_pattern", w.Log, "group_pattern", w.Group)
+			m.logger.Warn("alert rule matches no measured log or group", "rule", w.Name, "log_pattern", w.Log, "group_pattern", w.Group)
 		}
+	}
+	if save {
+		m.save()
 	}
 }
 
+// measure returns the next state of the rule's alerts. It reads logs, so the caller must not hold m.mu.
+func (w *watch) measure(ctx context.Context, now, deadline time.Time, logs []Log, outage error) map[groupID]entry {
+	next, failed := map[groupID]entry{}, map[string]error{}
+	if id := (groupID{log: w.Log}); w.Group == "" && !strings.ContainsAny(w.Log, `*?[\`) { // unless it is found below
+		next[id] = w.measureLog(ctx, now, deadline, w.alerts[id], Log{Err: outage})
+	}
+	for _, l := range logs {
+		if failed[l.Name] = l.Err; w.Group == "" && match(w.Log, l.Name) {
+			e, known := w.alerts[groupID{log: l.Name}]
+			// All records of a log that appears are new, unless it is the old file of another.
+			if !known && !w.measured.IsZero() && !slices.ContainsFunc(logs, func(o Log) bool { return l.Kind == inspect.KindFile && rotation.Holds(l.Name, o.Name) }) {
+				e.Progress.Seen = w.measured
+			}
+			next[groupID{log: l.Name}] = w.measureLog(ctx, now, deadline, e, l)
+		}
+		for _, g := range l.Groups {
+			if id := (groupID{l.Name, g.Group}); l.Err == nil && match(w.Log, l.Name) && match(w.Group, g.Group) {
+				next[id] = entry{Alert: Alert{Lag: g.Lag, AgeSeconds: g.AgeSeconds, DeadLetters: g.DeadLetters}, over: w.exceeded(g, w.alerts[id].State == stateFiring)}
+			}
+		}
+	}
+	for id, e := range w.alerts {
+		_, found := next[id]
+		if err := cmp.Or(failed[id.log], outage); err != nil && w.Group != "" {
+			e.Error, e.over, e.hold = err.Error(), nil, true
+			next[id] = e
+		} else if !found && w.Group == "" && (outage != nil || now.Sub(e.Progress.Arrived) < w.window) { // a file is absent while it rotates
+			next[id] = w.measureLog(ctx, now, deadline, e, Log{Err: outage})
+		}
+	}
+	return next
+}
+
+// Waits returns what is known of the unconsumed records of a log.
+func (m *Manager) Waits(log string) inspect.Waits {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.waits[log]
+}
+
 // announce records that a has changed its state, and queues the notifications.
-// what completes a sentence about the group. The caller holds m.mu.
+// what completes a sentence about the log or group. The caller holds m.mu.
 func (m *Manager) announce(a Alert, receivers []string, what string) {
 	state, level := stateResolved, slog.LevelInfo
 	if a.State == stateFiring {
@@ -155,20 +233,28 @@ func (m *Manager) announce(a Alert, receivers []string, what string) {
 	}
 	n := notification{
 		ID: rand.Text(), Time: a.Since, Rule: a.Rule, Log: a.Log, Group: a.Group, State: state,
-		// Quoting keeps line breaks and control characters in names out of the sentence.
-		Summary: fmt.Sprintf("Group %q of log %q %s.", a.Group, a.Log, what),
-		Lag:     a.Lag, AgeSeconds: a.AgeSeconds, DeadLetters: a.DeadLetters,
+		Lag: a.Lag, AgeSeconds: a.AgeSeconds, DeadLetters: a.DeadLetters, Matches: a.Matches,
 	}
+	n.Summary = strings.ToUpper(n.subject()[:1]) + n.subject()[1:] + " " + what + "."
 	m.logger.Log(context.Background(), level, "alert "+state, "rule", n.Rule, "summary", n.Summary)
+	m.enqueue(n, receivers)
+}
+
+// enqueue adds an event and its deliveries. The caller holds m.mu until it has saved the state.
+func (m *Manager) enqueue(n notification, receivers []string) {
 	e := Event{
-		Time: n.Time, Rule: n.Rule, Log: n.Log, Group: n.Group, State: state, Summary: n.Summary,
+		Time: n.Time, Rule: n.Rule, Log: n.Log, Group: n.Group, State: n.State, Summary: n.Summary,
 		Deliveries: make([]Delivery, len(receivers)),
 	}
 	m.events = append(m.events, e)
 	m.events = m.events[max(len(m.events)-maxEvents, 0):]
 	for i, name := range receivers {
 		e.Deliveries[i] = Delivery{Receiver: name, State: statePending}
-		queue := m.queues[name]
+		queue, j := m.queues[name], job{n, name, &e.Deliveries[i]}
+		if queue == nil {
+			m.fail(j, "the receiver was removed")
+			continue
+		}
 		if len(queue) == maxQueued {
 			// Dropping the oldest lets the receiver end with the current state.
 			select {
@@ -177,7 +263,8 @@ func (m *Manager) announce(a Alert, receivers []string, what string) {
 			default: // The worker has emptied the queue since the check.
 			}
 		}
-		queue <- job{n, &e.Deliveries[i]} // There is room, because every sender holds m.mu.
+		m.pending = append(m.pending, j)
+		queue <- j // There is room, because every sender holds m.mu.
 	}
 }
 
@@ -193,8 +280,8 @@ func (m *Manager) Status() Status {
 			r.MaxDeadLetters = new(*r.MaxDeadLetters)
 		}
 		s.Rules = append(s.Rules, r)
-		for _, id := range slices.SortedFunc(maps.Keys(w.alerts), groupID.compare) {
-			s.Alerts = append(s.Alerts, w.alerts[id])
+		for _, e := range w.sorted() {
+			s.Alerts = append(s.Alerts, e.Alert)
 		}
 	}
 	for _, e := range slices.Backward(m.events) {
@@ -205,12 +292,13 @@ func (m *Manager) Status() Status {
 }
 
 // Close tries the queued notifications until none is left or ctx is done, and then
-// stops all goroutines. The error says how many of them were not sent.
+// stops all goroutines. The error says how many of them were not sent; they stay in the state file.
 // Close may be called again, and then returns the same result.
 func (m *Manager) Close(ctx context.Context) error {
 	m.mu.Lock()
 	if !m.closed {
 		m.closed = true
+		m.save()
 		close(m.closing)
 		for _, queue := range m.queues {
 			close(queue)

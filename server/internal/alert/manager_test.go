@@ -18,8 +18,8 @@ import (
 
 var epoch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-func group(log, name string, lag uint64) Group {
-	return Group{Log: log, GroupSummary: inspect.GroupSummary{Group: name, Lag: lag}}
+func group(log, name string, lag uint64) Log {
+	return Log{Name: log, Overview: inspect.Overview{Groups: []inspect.Backlog{{Group: name, Lag: lag}}}}
 }
 
 // manage returns a Manager for a configuration, and what it logs.
@@ -57,8 +57,8 @@ func TestHysteresis(t *testing.T) {
 			firing, changes, since := false, 0, epoch
 			for i, s := range steps {
 				now, g := epoch.Add(time.Duration(i)*time.Second), group("l", "g", s.lag)
-				g.Age, g.DeadLetters = time.Duration(s.seconds)*time.Second, s.dead
-				m.Update(now, []Group{g}, nil)
+				g.Groups[0].AgeSeconds, g.Groups[0].DeadLetters = float64(s.seconds), s.dead
+				m.Update(context.Background(), now, []Log{g}, nil)
 				if s.firing != firing {
 					firing, changes, since = s.firing, changes+1, now
 				}
@@ -73,14 +73,14 @@ func TestHysteresis(t *testing.T) {
 
 func TestStatusJSON(t *testing.T) {
 	m := NewManager(nil, nil)
-	m.Update(epoch, []Group{group("l", "g", 1)}, nil)
+	m.Update(context.Background(), epoch, []Log{group("l", "g", 1)}, nil)
 	require.JSONEq(t, `{"rules":[],"alerts":[],"events":[]}`, statusJSON(t, m))
 	require.NoError(t, m.Close(t.Context()))
 
 	m, _ = manage(t, `{"rules":[{"name":"r","max_lag":5,"max_age":"1s","max_dead_letters":0},{"name":"s","log":"x","max_lag":1}]}`)
 	g := group("l", "g", 6)
-	g.Age, g.DeadLetters = 1500*time.Millisecond, 1
-	m.Update(epoch, []Group{g}, nil)
+	g.Groups[0].AgeSeconds, g.Groups[0].DeadLetters = 1.5, 1
+	m.Update(context.Background(), epoch, []Log{g}, nil)
 	require.JSONEq(t, `{
 		"rules":[
 			{"name":"r","log":"*","group":"*","max_lag":5,"max_age_seconds":1,"max_dead_letters":0,"below":80,"notify":[],"matched":1},
@@ -94,7 +94,7 @@ func TestStatusJSON(t *testing.T) {
 func TestPatterns(t *testing.T) {
 	m, log := manage(t, `{"rules":[{"name":"all","max_lag":1},{"name":"some","log":"o*","group":"b?","max_lag":1},{"name":"typo","log":"x","max_lag":1}]}`)
 	for range 2 {
-		m.Update(epoch, []Group{group("orders", "b1", 0), group("orders", "c1", 0), group("old/orders", "b1", 0)}, nil)
+		m.Update(context.Background(), epoch, []Log{group("orders", "b1", 0), group("orders", "c1", 0), group("old/orders", "b1", 0)}, nil)
 	}
 	for i, want := range []int{3, 1, 0} {
 		require.Equal(t, want, m.Status().Rules[i].Matched)
@@ -105,18 +105,20 @@ func TestPatterns(t *testing.T) {
 
 func TestFailedAndRemovedGroups(t *testing.T) {
 	m, _ := manage(t, `{"rules":[{"name":"r","max_lag":1}]}`)
-	groups := []Group{group("l", "behind", 2), group("l", "idle", 0)}
-	m.Update(epoch, groups, nil)
+	groups := []Log{group("l", "behind", 2), group("l", "idle", 0)}
+	m.Update(context.Background(), epoch, groups, nil)
 	before := m.Status()
 
-	m.Update(epoch.Add(time.Second), []Group{group("l", "behind", 0)}, map[string]error{"l": errors.New("unreadable")})
+	broken := group("l", "behind", 0)
+	broken.Err = errors.New("unreadable")
+	m.Update(context.Background(), epoch.Add(time.Second), []Log{broken}, nil)
 	want := before.Alerts[0]
 	want.Error = "unreadable"
 	require.Equal(t, want, m.Status().Alerts[0])
-	m.Update(epoch.Add(2*time.Second), groups, nil)
+	m.Update(context.Background(), epoch.Add(2*time.Second), groups, nil)
 	require.Equal(t, before, m.Status())
 
-	m.Update(epoch.Add(3*time.Second), nil, nil)
+	m.Update(context.Background(), epoch.Add(3*time.Second), nil, nil)
 	s := m.Status()
 	require.Empty(t, s.Alerts)
 	require.Len(t, s.Events, 2)
@@ -147,7 +149,7 @@ func notifying(receivers ...sendFunc) *Manager {
 // report applies a measurement of one group for each lag.
 func report(m *Manager, lags ...uint64) {
 	for _, lag := range lags {
-		m.Update(epoch, []Group{group("l", "g", lag)}, nil)
+		m.Update(context.Background(), epoch, []Log{group("l", "g", lag)}, nil)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/query"
 )
 
 // ruleSpec is a rule as written in the file. Pointers tell zero from absent.
@@ -21,6 +22,11 @@ type ruleSpec struct {
 	MaxLag         *uint64  `json:"max_lag"`
 	MaxAge         *string  `json:"max_age"`
 	MaxDeadLetters *uint64  `json:"max_dead_letters"`
+	Where          string   `json:"where"`
+	MaxMatches     *uint64  `json:"max_matches"`
+	Window         *string  `json:"window"`
+	MaxSilence     *string  `json:"max_silence"`
+	Unreadable     bool     `json:"unreadable"`
 	Below          *uint64  `json:"below"`
 	Notify         []string `json:"notify"`
 }
@@ -28,35 +34,50 @@ type ruleSpec struct {
 // rule is a checked ruleSpec.
 type rule struct {
 	Rule
-	maxAge time.Duration
+	maxAge, window, maxSilence time.Duration
 }
 
 func newRule(s ruleSpec, receivers map[string]receiver) (r rule, err error) {
 	r.Rule = Rule{
 		Name: s.Name, Log: cmp.Or(s.Log, "*"), Group: cmp.Or(s.Group, "*"),
 		MaxDeadLetters: s.MaxDeadLetters, Below: *cmp.Or(s.Below, new(uint64(80))), Notify: s.Notify,
+		Where: s.Where, MaxMatches: *cmp.Or(s.MaxMatches, new(uint64)), Unreadable: s.Unreadable,
 	}
 	for _, pattern := range []string{r.Log, r.Group} {
 		if _, err := path.Match(pattern, ""); err != nil {
 			return r, fmt.Errorf(`%q is not a pattern; close each [ and put \ before a literal one`, pattern)
 		}
 	}
-	if s.MaxLag == nil && s.MaxAge == nil && s.MaxDeadLetters == nil {
-		return r, errors.New("no limit; set max_lag, max_age or max_dead_letters")
+	onGroups := s.MaxLag != nil || s.MaxAge != nil || s.MaxDeadLetters != nil
+	onRecords := s.MaxMatches != nil || s.MaxSilence != nil || s.Unreadable
+	switch {
+	case (s.MaxMatches == nil) != (s.Window == nil) || s.Where != "" && s.Window == nil:
+		return r, errors.New(`to count records, set both max_matches and window, such as 10 and "5m"`)
+	case !onGroups && !onRecords:
+		return r, errors.New("no limit; set max_lag, max_age, max_dead_letters, max_matches, max_silence or unreadable")
+	case onRecords && (onGroups || s.Group != ""):
+		return r, errors.New("max_matches, max_silence and unreadable apply to logs, not to groups; use a separate rule")
+	case onRecords:
+		r.Group = ""
+	}
+	if _, err := query.CompileFilter(cmp.Or(r.Where, "true"), time.Now()); err != nil {
+		return r, fmt.Errorf("where: %w", err)
 	}
 	if s.MaxLag != nil {
 		if r.MaxLag = *s.MaxLag; r.MaxLag == 0 {
 			return r, errors.New("max_lag must be at least 1, because every new record is briefly unconsumed")
 		}
 	}
-	if s.MaxAge != nil {
-		if r.maxAge, err = human.ParseAge(*s.MaxAge); err != nil {
-			return r, fmt.Errorf("max_age: %w", err)
-		}
-		if r.MaxAgeSeconds = r.maxAge.Seconds(); r.maxAge == 0 {
-			return r, errors.New("max_age must be more than 0; omit it for no limit")
+	ages := []*time.Duration{&r.maxAge, &r.window, &r.maxSilence}
+	for i, text := range []*string{s.MaxAge, s.Window, s.MaxSilence} {
+		key := []string{"max_age", "window", "max_silence"}[i]
+		if *ages[i], err = human.ParseAge(*cmp.Or(text, new("0s"))); err != nil {
+			return r, fmt.Errorf("%s: %w", key, err)
+		} else if text != nil && *ages[i] == 0 {
+			return r, fmt.Errorf("%s must be more than 0; omit it for no limit", key)
 		}
 	}
+	r.MaxAgeSeconds, r.WindowSeconds, r.MaxSilenceSeconds = r.maxAge.Seconds(), r.window.Seconds(), r.maxSilence.Seconds()
 	if r.Below > 100 {
 		return r, errors.New("below is a percentage and must be at most 100")
 	}
@@ -78,26 +99,26 @@ func match(pattern, name string) bool {
 	return pattern == "*" || ok && err == nil
 }
 
-// exceeded describes each limit that makes or keeps the alert firing.
-func (r *rule) exceeded(g Group, firing bool) (over []string) {
-	// One state for all limits makes the alert resolve only when every value is low.
-	fires := func(a inspect.Alarm, g inspect.GroupSummary) bool {
-		a.ClearPercent, a.Firing = r.Below, firing
-		a.Update(g)
-		return a.Firing
-	}
-	if fires(inspect.Alarm{MaxLag: r.MaxLag}, g.GroupSummary) {
+// above reports whether a value makes or keeps the alert firing. One state for all limits makes
+// the alert resolve only when every value is low.
+func (r *rule) above(value, limit uint64, firing bool) bool {
+	a := inspect.Alarm{MaxLag: limit, ClearPercent: r.Below, Firing: firing}
+	a.Update(inspect.GroupSummary{Lag: value})
+	return a.Firing || limit == 0 && value > 0 // an Alarm takes 0 as no limit
+}
+
+func roundAge(d time.Duration) string { return human.Age(cmp.Or(d.Round(time.Second), d)) }
+
+// exceeded describes each limit of a group that makes or keeps the alert firing.
+func (r *rule) exceeded(g inspect.Backlog, firing bool) (over []string) {
+	if r.MaxLag > 0 && r.above(g.Lag, r.MaxLag, firing) {
 		over = append(over, fmt.Sprintf("a lag of %d records (limit %d)", g.Lag, r.MaxLag))
 	}
-	if fires(inspect.Alarm{MaxAge: r.maxAge}, g.GroupSummary) {
-		age := cmp.Or(g.Age.Round(time.Second), g.Age)
-		over = append(over, fmt.Sprintf("an unconsumed record that is %s old (limit %s)", human.Age(age), human.Age(r.maxAge)))
+	if age := inspect.Duration(g.AgeSeconds); r.maxAge > 0 && r.above(uint64(age), uint64(r.maxAge), firing) {
+		over = append(over, fmt.Sprintf("an unconsumed record that is %s old (limit %s)", roundAge(age), human.Age(r.maxAge)))
 	}
-	if limit := r.MaxDeadLetters; limit != nil {
-		// An Alarm takes 0 as no limit. Here it means that any dead letter is too many.
-		if *limit == 0 && g.DeadLetters > 0 || fires(inspect.Alarm{MaxLag: *limit}, inspect.GroupSummary{Lag: g.DeadLetters}) {
-			over = append(over, fmt.Sprintf("%s (limit %d)", segment.Plural(g.DeadLetters, "dead letter"), *limit))
-		}
+	if limit := r.MaxDeadLetters; limit != nil && r.above(g.DeadLetters, *limit, firing) {
+		over = append(over, fmt.Sprintf("%s (limit %d)", segment.Plural(g.DeadLetters, "dead letter"), *limit))
 	}
 	return over
 }

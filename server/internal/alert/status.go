@@ -20,20 +20,25 @@ type Status struct {
 	Events []Event `json:"events"` // the last 100, newest first
 }
 
-// Rule sets limits for the groups that match its patterns.
+// Rule sets limits for the logs or groups that match its patterns.
 type Rule struct {
-	Name           string   `json:"name"`
-	Log            string   `json:"log"`   // a path.Match pattern; "*" also matches names with slashes
-	Group          string   `json:"group"` // likewise
-	MaxLag         uint64   `json:"max_lag,omitempty"`
-	MaxAgeSeconds  float64  `json:"max_age_seconds,omitempty"`
-	MaxDeadLetters *uint64  `json:"max_dead_letters,omitempty"` // nil means no limit
-	Below          uint64   `json:"below"`                      // percent of the limits at which an alert resolves
-	Notify         []string `json:"notify"`                     // names of receivers
-	Matched        int      `json:"matched"`                    // number of groups that the rule covers
+	Name              string   `json:"name"`
+	Log               string   `json:"log"`   // a path.Match pattern; "*" also matches names with slashes
+	Group             string   `json:"group"` // likewise; empty in a rule on records
+	MaxLag            uint64   `json:"max_lag,omitempty"`
+	MaxAgeSeconds     float64  `json:"max_age_seconds,omitempty"`
+	MaxDeadLetters    *uint64  `json:"max_dead_letters,omitempty"` // nil means no limit
+	Where             string   `json:"where,omitempty"`
+	MaxMatches        uint64   `json:"max_matches,omitempty"` // applies if there is a window
+	WindowSeconds     float64  `json:"window_seconds,omitempty"`
+	MaxSilenceSeconds float64  `json:"max_silence_seconds,omitempty"`
+	Unreadable        bool     `json:"unreadable,omitempty"`
+	Below             uint64   `json:"below"`   // percent of the limits at which an alert resolves
+	Notify            []string `json:"notify"`  // names of receivers
+	Matched           int      `json:"matched"` // number of logs or groups that the rule covers
 }
 
-// Alert is the state of one rule for one group, with the last successful measurement.
+// Alert is the state of one rule for one log or group, with the last successful measurement.
 type Alert struct {
 	Rule        string    `json:"rule"`
 	Log         string    `json:"log"`
@@ -43,7 +48,8 @@ type Alert struct {
 	Lag         uint64    `json:"lag"`
 	AgeSeconds  float64   `json:"age_seconds"`
 	DeadLetters uint64    `json:"dead_letters"`
-	Error       string    `json:"error,omitempty"` // why the log could not be measured last time
+	Matches     uint64    `json:"matches,omitempty"` // in the window
+	Error       string    `json:"error,omitempty"`   // why the log could not be measured last time
 }
 
 // Event records that an alert fired or resolved.

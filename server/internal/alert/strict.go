@@ -56,9 +56,9 @@ func (c checker) value(t reflect.Type, name string) error {
 		return err
 	}
 	switch t.Kind() {
-	case reflect.String:
-		if _, ok := token.(string); !ok {
-			return c.errorAt(start, "%s must be a string in double quotes", name)
+	case reflect.String, reflect.Bool:
+		if reflect.TypeOf(token) != t {
+			return c.errorAt(start, "%s must be %s", name, map[reflect.Kind]string{reflect.String: "a string in double quotes", reflect.Bool: "true or false"}[t.Kind()])
 		}
 		return nil
 	case reflect.Uint64:

@@ -133,6 +133,7 @@ func placeholders(n notification) map[string]string {
 		"lag":          strconv.FormatUint(n.Lag, 10),
 		"age_seconds":  strconv.FormatFloat(n.AgeSeconds, 'f', -1, 64),
 		"dead_letters": strconv.FormatUint(n.DeadLetters, 10),
+		"matches":      strconv.FormatUint(n.Matches, 10),
 	}
 }
 

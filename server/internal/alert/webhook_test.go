@@ -39,7 +39,7 @@ func fire(t *testing.T, kind string, keys map[string]any) Delivery {
 	var logged strings.Builder
 	m := NewManager(c, slog.New(slog.NewTextHandler(&logged, nil)))
 	m.backoff = 0
-	m.Update(epoch, []Group{group("orders", awkward, 2)}, nil)
+	m.Update(context.Background(), epoch, []Log{group("orders", awkward, 2)}, nil)
 	err = m.Close(t.Context())
 	d := m.Status().Events[0].Deliveries[0]
 	if d.State == "sent" {

@@ -96,10 +96,15 @@ declare namespace API {
       max_lag?: number;
       max_age_seconds?: number;
       max_dead_letters?: number;
+      where?: string;
+      max_matches?: number;
+      window_seconds?: number;
+      max_silence_seconds?: number;
+      unreadable?: boolean;
       notify?: string[];
       matched: number;
     }[];
-    alerts: (Subject & { since: string; lag: number; age_seconds: number; dead_letters: number; error?: string })[];
+    alerts: (Subject & { since: string; lag: number; age_seconds: number; dead_letters: number; matches?: number; error?: string })[];
     events: (Subject & {
       time: string;
       summary: string;

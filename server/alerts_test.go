@@ -1,0 +1,44 @@
+package server
+
+import (
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/server/internal/alert"
+)
+
+// The age of a record without a usable timestamp does not fall when more arrive, or at a restart.
+func TestAgeWithoutUsableTimestamps(t *testing.T) {
+	for _, record := range []string{`{"job":1}`, `{"ts":"2200-01-01T00:00:00Z"}`} {
+		t.Run(record, func(t *testing.T) {
+			f := start(t)
+			f.write("jobs.jsonl", record+"\n")
+			hourAgo := time.Now().Add(-time.Hour)
+			require.NoError(t, os.Chtimes(f.path("jobs.jsonl"), hourAgo, hourAgo))
+			f.post("jobs.jsonl/groups/g/seek?to=start&create=true", "")
+			f.write("alerts.json", `{"rules":[{"name":"stale","max_age":"30m"},{"name":"busy","log":"app","max_matches":0,"window":"1h"}]}`)
+			for run := range 2 {
+				f := serve(t, f.dir, func(o *Options) { o.AlertsFile, o.Every = f.path("alerts.json"), 5*time.Millisecond })
+				status := func() alert.Status { return decode[alert.Status](t, f.get("/v1/alerts")) }
+				f.await(func() bool { return len(status().Alerts) == 2 })
+				f.post("jobs.jsonl/records", record)
+				f.post("app/records", record)
+				f.await(func() bool { a := status().Alerts; return a[0].Lag == uint64(2+run) && a[1].Matches == uint64(1+run) })
+
+				require.Len(t, status().Events, 2*(1-run))
+				require.Greater(t, status().Alerts[0].AgeSeconds, 3599.0)
+				require.Greater(t, decode[inspect.Backlog](t, f.get("jobs.jsonl/groups/g")).AgeSeconds, 3599.0)
+				require.Regexp(t, `jlq_group_oldest_age_seconds{log="jobs.jsonl",group="g"} \d{4}`, f.get("/metrics"))
+				require.False(t, strings.Contains(f.get("/v1/logs"), "alerts.json"))
+				f.expect(http.StatusNotFound, "GET alerts.json.state/records", "")
+				require.NoError(t, f.Server.Close())
+			}
+		})
+	}
+}

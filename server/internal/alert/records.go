@@ -1,0 +1,190 @@
+package alert
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/topic"
+)
+
+// A measurement reads one step of each changed file or partition, and more while its budget lasts.
+var stepBytes, readBudget = 2 << 20, time.Second
+
+// progress is what a rule on records knows of one log. Changing a copy does not affect the original.
+type progress struct {
+	Seen     time.Time      `json:"seen,omitzero"`    // the last complete measurement
+	Arrived  time.Time      `json:"arrived,omitzero"` // the last record
+	Version  [2]int64       `json:"version"`          // the sum of the next offsets, and the time of the last append
+	Behind   bool           `json:"behind,omitempty"` // new records remain to be read
+	Offsets  map[int]uint64 `json:"offsets,omitempty"`
+	File     rotation.Mark  `json:"file,omitzero"`
+	Position int64          `json:"position,omitempty"`
+	Counts   [][2]int64     `json:"counts,omitempty"` // Unix milliseconds, and the matches of a sixtieth of the window
+	Example  string         `json:"example,omitempty"`
+}
+
+// advance notes when the last record of l arrived, and counts its new matches.
+func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, l Log) error {
+	p, version, arrived := &e.Progress, [2]int64{0, l.LastAppend.UnixMicro()}, now
+	for _, part := range l.Partitions {
+		version[0] += int64(part.Next)
+	}
+	if !l.LastAppend.IsZero() && l.LastAppend.Before(now) {
+		arrived = l.LastAppend
+	}
+	if p.Arrived.IsZero() || version != p.Version && l.Bytes > 0 && arrived.After(p.Arrived) { // rotation leaves a recent, empty file
+		p.Arrived = arrived
+	}
+	// Nothing tells when the records of a long pause arrived. They can only keep an alert firing.
+	live := w.live && p.Seen.Equal(w.measured)
+	skip := p.Seen.IsZero() || !live && now.Sub(p.Seen) > max(w.window, time.Minute) && e.State != stateFiring
+	if p.Version, p.Behind = version, w.window > 0 && (p.Behind || version != p.Version || p.Seen.IsZero()); !p.Behind {
+		return nil
+	} else if live && e.State != "" { // or a window shorter than the interval would miss matches
+		arrived = now
+	}
+	count := func(r *query.Record) error {
+		if n := len(p.Counts); n == 0 || arrived.Sub(time.UnixMilli(p.Counts[n-1][0])) > w.window/60+time.Millisecond {
+			p.Counts, p.Example = append(p.Counts, [2]int64{arrived.UnixMilli(), 0}), excerpt(r.Data)
+		}
+		p.Counts[len(p.Counts)-1][1]++
+		return nil
+	}
+	return l.Use(l.Name, func(path string, s *query.Source) (err error) {
+		q := query.Query{OnBad: query.Skip}
+		q.Filter, err = query.CompileFilter(cmp.Or(w.Where, "true"), now) // relative times move on
+		for first := true; err == nil && p.Behind && (first || time.Now().Before(deadline)); first = false {
+			was := *p
+			p.Counts, p.Offsets = slices.Clone(p.Counts), map[int]uint64{}
+			if maps.Copy(p.Offsets, was.Offsets); l.Kind == inspect.KindFile {
+				err = p.readFile(ctx, path, s.Streamed(), &q, skip, count)
+			} else {
+				err = p.readPartitions(ctx, l, s, q, skip, count)
+			}
+			if err != nil {
+				*p = was // the next measurement repeats the step
+			}
+		}
+		return err
+	})
+}
+
+// readPartitions passes one step of new matches to each, or skips to the end.
+func (p *progress) readPartitions(ctx context.Context, l Log, s *query.Source, q query.Query, skip bool, each func(*query.Record) error) (err error) {
+	p.Behind = false
+	for _, e := range l.Partitions {
+		from := max(p.Offsets[e.Partition], e.Start)
+		if skip {
+			from = e.Next
+		} else if from > e.Next { // the log was replaced
+			from = e.Start
+		}
+		to := min(e.Next, from+1+uint64(float64(stepBytes)*float64(e.Next-e.Start)/float64(e.Bytes+1)))
+		q.Range = query.Range{From: query.Bound{Kind: query.AtOffset, N: from}, To: query.Bound{Kind: query.AtOffset, N: to}}
+		q.Range.Partition = &topic.ID{Topic: l.Topic, Partition: e.Partition}
+		if p.Offsets[e.Partition], p.Behind = to, p.Behind || to < e.Next; from < to && err == nil {
+			_, err = s.Run(ctx, &q, each)
+		}
+	}
+	return err
+}
+
+// readFile is readPartitions for a plain file. It finishes a rotated file before it starts the next.
+func (p *progress) readFile(ctx context.Context, path string, framed bool, q *query.Query, skip bool, each func(*query.Record) error) error {
+	info, err := vfs.OS.Stat(path)
+	current := rotation.Sibling{Path: path, Info: info}
+	if skip && err == nil {
+		p.File, err = rotation.MarkOf(vfs.OS, "", current) // without listing the directory for each of its logs
+		p.Position, p.Behind = info.Size, false
+		return err
+	}
+	file, found, findErr := rotation.Find(vfs.OS, path, p.File)
+	f, openErr := rotation.Open(vfs.OS, path, file, true)
+	if openErr != nil {
+		return cmp.Or(findErr, openErr)
+	}
+	defer f.Close() // read-only
+	if p.File = f.State().Mark; !found || file.Path == path && file.Info.Size < p.Position {
+		p.Position = 0
+	}
+	// A step ends with a whole line. One that exceeds the limit is skipped as invalid.
+	r := &io.LimitedReader{R: io.NewSectionReader(f, p.Position, f.Opened().Size-p.Position), N: 64 << 20}
+	lines, readErr := io.ReadAll(io.LimitReader(r, int64(stepBytes)))
+	rest, restErr := bufio.NewReader(r).ReadBytes('\n')
+	lines, p.Behind = append(lines, rest...), restErr == nil || r.N == 0
+	if !p.Behind {
+		lines = lines[:bytes.LastIndexByte(lines, '\n')+1]
+	}
+	p.Position += int64(len(lines))
+	s, openErr := query.FromReader(path, bytes.NewReader(lines), map[bool]*query.Options{false: {Framing: query.Lines}}[framed])
+	if err := cmp.Or(err, findErr, readErr, openErr); err != nil || restErr != nil && restErr != io.EOF {
+		return cmp.Or(err, restErr)
+	}
+	_, err = s.Run(ctx, q, each)
+	if err = errors.Join(err, s.Close()); err != nil || p.Behind || file.Path == path {
+		return err
+	}
+	set, err := rotation.Siblings(vfs.OS, path)
+	if next := append(rotation.Later(set, file), current)[0]; err == nil && (next.Path != path || info.Size > 0) { // or the program may still use the old file
+		p.File, err = rotation.MarkOf(vfs.OS, path, next)
+		p.Position, p.Behind = 0, true
+	}
+	return err
+}
+
+// measureLog returns the next state of e. l has no partitions if it is missing or unreadable.
+func (w *watch) measureLog(ctx context.Context, now, deadline time.Time, e entry, l Log) entry {
+	p, err, blind := &e.Progress, error(nil), l.Err != nil && len(l.Partitions) == 0
+	if len(l.Partitions) > 0 {
+		err = w.advance(ctx, now, deadline, &e, l)
+	} else if !blind {
+		p.Offsets = nil // the next log of this name starts anew
+	}
+	if blind = blind || err != nil; !blind {
+		p.Seen, p.Arrived = now, cmp.Or(p.Arrived, now)
+	}
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, rotation.ErrMoved) || errors.As(err, new(*partition.RangeError)) {
+		err = nil // a rotation, deletion or trim has overtaken the measurement
+	}
+	p.Counts = slices.DeleteFunc(slices.Clone(p.Counts), func(c [2]int64) bool { return now.Sub(time.UnixMilli(c[0])) > w.window })
+	e.Matches, e.Error, e.over, e.hold = 0, "", nil, blind || p.Behind && len(l.Partitions) > 0
+	for _, c := range p.Counts {
+		e.Matches += uint64(c[1])
+	}
+	if err = cmp.Or(err, l.Err); err != nil && w.Unreadable {
+		e.over = append(e.over, "a read error, "+excerpt([]byte(err.Error())))
+	}
+	if silence := now.Sub(p.Arrived); w.maxSilence > 0 && silence > w.maxSilence && !blind {
+		e.over = append(e.over, fmt.Sprintf("had no new record for %s (limit %s)", roundAge(silence), human.Age(w.maxSilence)))
+	}
+	if w.window > 0 && w.above(e.Matches, w.MaxMatches, e.State == stateFiring) {
+		e.over = append(e.over, fmt.Sprintf("%s in the last %s (limit %d), such as %s", human.Count(e.Matches, "matching record"), human.Age(w.window), w.MaxMatches, p.Example))
+	}
+	if err != nil || e.hold {
+		e.Error = cmp.Or(err, errors.New("some new records have not been read yet")).Error()
+	}
+	return e
+}
+
+// excerpt returns the start of text as one line in backticks, where chat services find no markup.
+func excerpt(text []byte) string {
+	short := strings.ToValidUTF8(fmt.Sprintf("%.200s", text), "?")
+	return "`" + strings.Join(strings.FieldsFunc(short, func(r rune) bool { return r == '`' || !unicode.IsPrint(r) }), " ") + "`"
+}

@@ -1,0 +1,224 @@
+package alert
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/topic"
+)
+
+const (
+	bad, good = `{"level":"error","ts":"2001-01-01T00:00:00Z"}` + "\n", `{"level":"info"}` + "\n"
+	errorRule = `{"name":"r","where":"level() >= \"error\"","max_matches":2,"window":"1h"}`
+)
+
+// site is a directory of logs and a Manager that measures them.
+type site struct {
+	*testing.T
+	*Manager
+	dir, file string
+	log       bytes.Buffer
+	ahead     time.Duration // of the clock
+	reads     int
+}
+
+func newSite(t *testing.T) *site {
+	s := &site{T: t, dir: t.TempDir(), file: filepath.Join(t.TempDir(), "alerts.json")}
+	t.Cleanup(func() { require.NoError(t, s.Close(context.Background())) })
+	return s
+}
+
+// start replaces the Manager.
+func (s *site) start(rules string) {
+	if s.Manager != nil {
+		require.NoError(s, s.Close(s.Context()))
+	}
+	require.NoError(s, os.WriteFile(s.file, []byte(`{"rules":[`+rules+`]}`), 0o600))
+	c, err := Load(s.file)
+	require.NoError(s, err)
+	s.Manager = NewManager(c, slog.New(slog.NewTextHandler(&s.log, nil)))
+}
+
+func (s *site) path(name string) string { return filepath.Join(s.dir, name) }
+
+// add appends to a file, or to a partition if the name has no extension.
+func (s *site) add(name, lines string) {
+	if filepath.Ext(name) != "" {
+		f, err := os.OpenFile(s.path(name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+		require.NoError(s, err)
+		_, err = f.WriteString(lines)
+		require.NoError(s, errors.Join(err, f.Close()))
+		return
+	}
+	p, err := partition.Open(s.path(name), &partition.Options{Sync: partition.SyncOS})
+	require.NoError(s, err)
+	for line := range strings.Lines(lines) {
+		_, err = p.Append([]byte(strings.TrimSpace(line)))
+		require.NoError(s, err)
+	}
+	require.NoError(s, p.Close())
+}
+
+// measure applies a measurement of some logs.
+func (s *site) measure(names ...string) Status {
+	var logs []Log
+	for _, name := range names {
+		source, err := query.Open(s.path(name), &query.Options{Framing: query.Lines})
+		require.NoError(s, err)
+		defer source.Close()
+		l := Log{Name: name, Use: func(_ string, use func(string, *query.Source) error) error {
+			s.reads++
+			return use(s.path(name), source)
+		}}
+		l.Overview, l.Err = inspect.Describe(s.Context(), store.Resolve(nil, s.path(name)), source, nil)
+		logs = append(logs, l)
+	}
+	s.Update(s.Context(), time.Now().Add(s.ahead), logs, nil)
+	return s.Status()
+}
+
+func (s *site) expect(name string, matches int) {
+	s.Helper()
+	a := s.measure(name).Alerts[0]
+	require.Empty(s, a.Error)
+	require.EqualValues(s, matches, a.Matches)
+}
+
+func TestMatchesCountByArrival(t *testing.T) {
+	for name, target := range map[string]string{"a.jsonl": "a.jsonl", "app": "app", "orders": topic.PartitionPath("orders", 1)} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t)
+			require.NoError(t, topic.Create(s.path("orders"), 2, nil))
+			s.add(target, strings.Repeat(bad, 5))
+			s.start(errorRule)
+			s.expect(name, 0)
+			s.add(target, bad+good+bad)
+			s.expect(name, 2)
+			reads := s.reads
+			s.expect(name, 2)
+			require.Equal(t, reads, s.reads, "an idle log is not opened")
+
+			s.start(errorRule)
+			s.add(target, bad)
+			require.Equal(t, `Log "`+name+"\" has 3 matching records in the last 1h (limit 2), such as `"+strings.TrimSpace(bad)+"`.", s.measure(name).Events[0].Summary)
+			s.start(errorRule)
+			s.expect(name, 3)
+			require.Empty(t, s.Status().Events)
+
+			s.start(errorRule)
+			s.ahead = 2 * time.Hour
+			require.Equal(t, stateResolved, s.measure(name).Events[0].State)
+			s.start(errorRule)
+			s.add(target, bad+bad+bad)
+			s.ahead = 4 * time.Hour
+			s.expect(name, 0)
+		})
+	}
+}
+
+func TestMatchesAcrossRotation(t *testing.T) {
+	s := newSite(t)
+	const name = "a.log"
+	rename := func(from, to string) { require.NoError(t, os.Rename(s.path(from), s.path(to))) }
+	s.add(name, `{"file":1}`+"\n"+bad)
+	s.start(errorRule)
+	s.expect(name, 0)
+	s.add(name, "panic: oops\n{\n\xff\n"+bad+bad[:9])
+	s.expect(name, 1)
+	s.add(name, bad[9:])
+	rename(name, "a.log.1")
+	require.EqualValues(t, 1, s.measure().Alerts[0].Matches, "the file is absent")
+	s.add(name, "")
+	s.expect(name, 2)
+	s.add("a.log.1", bad) // the program has not reopened its log
+	s.add(name, `{"file":2}`+"\n"+bad)
+	s.expect(name, 4)
+
+	// Two rotations between measurements, one of them by copying and compressing.
+	s.add(name, bad)
+	rename("a.log.1", "a.log.3")
+	var packed bytes.Buffer
+	z := gzip.NewWriter(&packed)
+	_, err := z.Write([]byte(`{"file":2}` + "\n" + bad + bad))
+	require.NoError(t, errors.Join(err, z.Close(), os.Truncate(s.path(name), 0)))
+	s.add("a.log.2.gz", packed.String())
+	s.add("a.log.1", `{"file":3}`+"\n"+bad)
+	s.add(name, `{"file":4}`+"\n"+bad)
+	s.expect(name, 7)
+
+	// The old file is another log now, but its records are not new.
+	rename(name, "a-2026-01-02.log")
+	s.add(name, good)
+	s.add("b.log", bad)
+	alerts := s.measure("a-2026-01-02.log", name, "b.log").Alerts
+	require.Equal(t, []uint64{0, 7, 1}, []uint64{alerts[0].Matches, alerts[1].Matches, alerts[2].Matches})
+}
+
+func TestHeavyRuleReadsInSteps(t *testing.T) {
+	defer func(n int, d time.Duration) { stepBytes, readBudget = n, d }(stepBytes, readBudget)
+	stepBytes, readBudget = 100, -1
+	for _, name := range []string{"a.jsonl", "app"} {
+		s := newSite(t)
+		s.start(errorRule)
+		s.measure()
+		s.add(name, strings.Repeat(bad, 10))
+		require.Contains(t, s.measure(name).Alerts[0].Error, "not been read yet")
+		for range 10 {
+			s.measure(name)
+		}
+		s.expect(name, 10)
+	}
+}
+
+func TestSilentAndUnreadable(t *testing.T) {
+	const rules = `{"name":"silent","log":"a.log","max_silence":"1h"},{"name":"broken","unreadable":true}`
+	s := newSite(t)
+	s.start(rules)
+	require.Empty(t, s.measure().Events)
+	s.start(rules)
+	s.ahead = 2 * time.Hour
+	require.Equal(t, `Log "a.log" has had no new record for 2h (limit 1h).`, strings.Replace(s.measure().Events[0].Summary, "0m1s", "", 1))
+	s.start(rules)
+	s.add("a.log", "")
+	require.Empty(t, s.measure("a.log").Events, "an empty file has no new record")
+
+	s.start(rules)
+	s.Update(t.Context(), time.Now(), nil, errors.New("no cluster"))
+	require.Len(t, s.Status().Events, 1)
+	require.Equal(t, "Log \"a.log\" has a read error, `no cluster`.", s.Status().Events[0].Summary)
+	s.ahead = 0
+	s.add("a.log", good)
+	events := s.measure("a.log").Events
+	require.Equal(t, []string{stateResolved, stateResolved}, []string{events[0].State, events[1].State})
+}
+
+func TestExcerpt(t *testing.T) {
+	require.Equal(t, "`a @here [0m ? b`", excerpt([]byte("a`@here`\x1b[0m\r\n\xff\u202eb")))
+	require.Equal(t, "`"+strings.Repeat("é", 200)+"`", excerpt(bytes.Repeat([]byte("é"), 300)))
+}
+
+func TestHelloName(t *testing.T) {
+	for _, c := range [][3]string{
+		{"Web-1.example.com.", "10.0.0.1", "Web-1.example.com"},
+		{"web-1", "::ffff:10.0.0.1", "[10.0.0.1]"},
+		{"localhost.localdomain", "fe80::1%eth0", "[IPv6:fe80::1]"},
+		{"my pc.home", "10.0.0.1", "[10.0.0.1]"},
+	} {
+		require.Equal(t, c[2], helloName(func() (string, error) { return c[0], nil }, netip.MustParseAddr(c[1])))
+	}
+}
