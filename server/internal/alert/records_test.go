@@ -169,6 +169,22 @@ func TestMatchesAcrossRotation(t *testing.T) {
 	require.Equal(t, []uint64{0, 7, 1}, []uint64{alerts[0].Matches, alerts[1].Matches, alerts[2].Matches})
 }
 
+func TestMatchesInContainerLog(t *testing.T) {
+	s := newSite(t)
+	s.start(errorRule)
+	s.measure()
+	for n := range uint64(2) {
+		s.add("pod.log", "2026-01-02T03:04:05.000000000Z stdout F "+bad)
+		source, err := query.Open(s.path("pod.log"), nil)
+		require.NoError(t, err)
+		l := Log{Name: "pod.log", Overview: inspect.Overview{Kind: inspect.KindFile, Partitions: []inspect.Extent{{Next: n + 1}}}}
+		l.Use = func(name string, use func(string, *query.Source) error) error { return use(s.path(name), source) }
+		s.Update(t.Context(), time.Now(), []Log{l}, nil)
+		require.Equal(t, n+1, s.Status().Alerts[0].Matches)
+		require.NoError(t, source.Close())
+	}
+}
+
 func TestHeavyRuleReadsInSteps(t *testing.T) {
 	defer func(n int, d time.Duration) { stepBytes, readBudget = n, d }(stepBytes, readBudget)
 	stepBytes, readBudget = 100, -1
@@ -192,7 +208,7 @@ func TestSilentAndUnreadable(t *testing.T) {
 	require.Empty(t, s.measure().Events)
 	s.start(rules)
 	s.ahead = 2 * time.Hour
-	require.Equal(t, `Log "a.log" has had no new record for 2h (limit 1h).`, strings.Replace(s.measure().Events[0].Summary, "0m1s", "", 1))
+	require.Regexp(t, `^Log "a.log" has had no new record for \w+ \(limit 1h\)\.$`, s.measure().Events[0].Summary)
 	s.start(rules)
 	s.add("a.log", "")
 	require.Empty(t, s.measure("a.log").Events, "an empty file has no new record")

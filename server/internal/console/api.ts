@@ -104,7 +104,7 @@ declare namespace API {
       notify?: string[];
       matched: number;
     }[];
-    alerts: (Subject & { since: string; lag: number; age_seconds: number; dead_letters: number; matches?: number; error?: string })[];
+    alerts: (Subject & Omit<Group, "active"> & { since: string; matches?: number; error?: string })[];
     events: (Subject & {
       time: string;
       summary: string;

@@ -11,7 +11,10 @@ export const token = "write-token-0123456789";
 export const readToken = "read-token-0123456789";
 export const tokenFlags = ["--token-file", privateFile("token", token), "--read-token-file", privateFile("read", readToken)];
 
-const rules = [{ name: "behind", log: "orders", group: "billing", max_lag: 100 }];
+const rules = [
+  { name: "behind", log: "orders", group: "billing", max_lag: 100 },
+  { name: "errors", log: "orders", where: ".never", max_matches: 0, window: "5m" },
+];
 const [server, browser] = await Promise.all([
   serve("--write", ...tokenFlags, "--alerts", privateFile("alerts.json", JSON.stringify({ rules }))),
   launch(),

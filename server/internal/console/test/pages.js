@@ -161,6 +161,7 @@ browserTest("a firing alert appears in the navigation and links to its group", a
   await open(page, []);
   await page.getByRole("link", { name: "1 firing" }).click();
   await see(page, '[aria-label="Rules"] td', "lag > 100");
+  await see(page, '[aria-label="Rules"] td', "matches > 0 in 5m");
   await see(page, '[aria-label="Recent changes"] td', "firing");
   await page.getByRole("link", { name: "orders / billing" }).first().click();
   await see(page, ".tiles div", "Lag2,500");

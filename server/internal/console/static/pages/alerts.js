@@ -15,7 +15,7 @@ const firing = ({ state }) => state === "firing";
 const state = (subject) => badge(subject.state, firing(subject) ? "bad" : "good");
 
 /** @param {API.Subject} subject */
-const subjectLink = ({ log, group }) => (group ? link(`${log} / ${group}`, ["logs", log, "groups", group]) : link(log, ["logs", log]));
+const linkTo = ({ log, group }) => link(group ? `${log} / ${group}` : log, ["logs", log, ...(group ? ["groups", group] : [])]);
 
 /** The number of firing alerts, for the navigation. Pages report errors, so this keeps the last count. @param {AbortSignal} signal */
 export function firingBadge(signal) {
@@ -31,7 +31,7 @@ export function alertsPage(signal) {
   const content = polled(signal, async (signal) => {
     const { rules, alerts, events } = await fetchAlerts(signal);
     if (!rules.length) {
-      const advice = ["To watch consumer groups, errors and silent logs, start the server with ", h("code", {}, "--alerts FILE"), "."];
+      const advice = ["To watch logs and groups, start the server with ", h("code", {}, "--alerts FILE"), "."];
       return card("Alerts", null, empty("No alert rules", advice));
     }
     const states = table(
@@ -39,9 +39,9 @@ export function alertsPage(signal) {
       {
         State: state,
         Rule: (alert) => alert.rule,
-        "Log or group": (alert) => [subjectLink(alert), alert.error && h("div", "problem", alert.error)],
-        ...Object.fromEntries(Object.entries(backlogColumns).map(([name, cell]) => [name, (alert) => (alert.group ? cell(alert) : "–")])),
-        ">Matches": (alert) => (rules.find((rule) => rule.name === alert.rule)?.window_seconds ? number(alert.matches ?? 0) : "–"),
+        "Log or group": (alert) => [linkTo(alert), alert.error && h("div", "problem", alert.error)],
+        ...Object.fromEntries(Object.entries(backlogColumns).map(([name, cell]) => [name, (a) => (a.group ? cell(a) : "–")])),
+        ">Matches": (alert) => (alert.matches ? number(alert.matches) : "–"),
         ">Since (UTC)": (alert) => time(alert.since),
       },
       empty("Nothing to watch", "No log or consumer group matches a rule."),
@@ -54,7 +54,7 @@ export function alertsPage(signal) {
         rule.max_lag !== undefined && badge(`lag > ${number(rule.max_lag)}`),
         rule.max_age_seconds !== undefined && badge(`age > ${duration(rule.max_age_seconds)}`),
         rule.max_dead_letters !== undefined && badge(`dead letters > ${number(rule.max_dead_letters)}`),
-        rule.window_seconds !== undefined && badge(`matches > ${number(rule.max_matches ?? 0)} in ${duration(rule.window_seconds)}`),
+        !!rule.window_seconds && badge(`matches > ${number(rule.max_matches ?? 0)} in ${duration(rule.window_seconds)}`),
         rule.max_silence_seconds !== undefined && badge(`silent > ${duration(rule.max_silence_seconds)}`),
         rule.unreadable && badge("unreadable"),
         rule.where && h("div", "wrap", h("code", {}, rule.where)),
@@ -67,7 +67,7 @@ export function alertsPage(signal) {
       {
         "Time (UTC)": (event) => time(event.time),
         State: state,
-        "Log or group": subjectLink,
+        "Log or group": linkTo,
         Summary: (event) => h("div", "wrap", event.summary),
         Notifications: (event) =>
           event.deliveries.map(({ receiver, state, attempts, error }) => [
