@@ -13,3 +13,6 @@ func (*privateQuery) Bind(q *Query) *privateQuery { return (*privateQuery)(q) }
 // SetReads lists the fields that the caller takes from the results, as in Grouping.By. A
 // warning suggests a [Framing] if they are inside an envelope.
 func (q *privateQuery) SetReads(fields []string) { q.reads = fields }
+
+// SetPartition sets the number in the record IDs and spans of s, which is a single file.
+func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }

@@ -196,8 +196,10 @@ func TestOneLog(t *testing.T) {
 	require.Equal(t, records(3, 4), serve(t, f.path("orders/1")).get("1/records?offset=orders-1@1:2"))
 
 	f.write("array.json", "[\n1,\n2\n]\n")
+	require.Equal(t, "1\n2\n", serve(t, f.path("array.json")).get("array.json/records"))
+	f.write("a.zip", "PK\x03\x04\x00\x00\x00\x00")
 	f.write("token", token)
-	for name, want := range map[string]string{"array.json": "convert it", "token": "holds a key or token"} {
+	for name, want := range map[string]string{"a.zip": "convert it", "token": "holds a key or token"} {
 		_, err := New(f.path(name), &Options{Token: token})
 		require.ErrorContains(t, err, want)
 	}

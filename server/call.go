@@ -208,6 +208,9 @@ func (c *call) openLog() (*openLog, error) {
 	l, err := c.server.catalog.acquire(c.req.PathValue("log"))
 	if err == nil {
 		c.onReturn(func() { c.server.catalog.release(l) })
+		if c.req.Method != http.MethodGet && c.req.Method != http.MethodHead {
+			err = l.readOnly
+		}
 	}
 	return l, err
 }

@@ -36,6 +36,9 @@ func (c *catalog) append(ctx context.Context, name string, b *ingest.Batch, maxL
 		return err
 	}
 	defer c.release(l)
+	if l.readOnly != nil {
+		return l.readOnly
+	}
 	_, err = l.destination.Append(ctx, b, total)
 	return err
 }

@@ -43,8 +43,8 @@ type namespace interface {
 // pin detects that a name no longer refers to an open log.
 type pin interface {
 	// check returns an error for which isReplaced is true if the log must be opened again.
-	// info is the current result of identify.
-	check(info fs.FileInfo) error
+	// info and set are the current results of identify and findSet.
+	check(info fs.FileInfo, set *fileSet) error
 	Close() error
 }
 
@@ -62,7 +62,7 @@ func (n *fileNames) identify(name string) (kind string, info fs.FileInfo, err er
 		return "", nil, noLog(name)
 	case info.IsDir():
 		kind, err = inspect.DirKind(loc)
-	case info.Mode().IsRegular() && (n.only != "" || foreign.LinesName(name) || filepath.Ext(name) == ".log"):
+	case info.Mode().IsRegular() && (n.only != "" || logFileName(name)):
 		kind, err = n.identifyFile(loc.Path(), info)
 	}
 	// Any other error is reported, because a log that cannot be read must not seem deleted.
@@ -79,10 +79,8 @@ func (n *fileNames) identify(name string) (kind string, info fs.FileInfo, err er
 
 // identifyFile returns KindFile, or "" for a secret or for a .log file of plain text.
 func (n *fileNames) identifyFile(path string, info fs.FileInfo) (string, error) {
-	for _, secret := range n.opts.Secrets {
-		if other, err := os.Stat(secret); err == nil && os.SameFile(info, other) {
-			return "", nil
-		}
+	if isSecret(info, n.opts) {
+		return "", nil
 	}
 	f, err := os.Open(path)
 	if err != nil {
@@ -101,6 +99,15 @@ func (n *fileNames) identifyFile(path string, info fs.FileInfo) (string, error) 
 		return "", nil
 	}
 	return inspect.KindFile, nil
+}
+
+func logFileName(name string) bool { return foreign.LinesName(name) || filepath.Ext(name) == ".log" }
+
+func isSecret(info fs.FileInfo, opts *Options) bool {
+	return slices.ContainsFunc(opts.Secrets, func(secret string) bool {
+		other, err := os.Stat(secret)
+		return err == nil && os.SameFile(info, other)
+	})
 }
 
 // refuseLinks fails if reading or writing a log could follow a symbolic link.
@@ -144,7 +151,7 @@ type filePin struct {
 	info fs.FileInfo
 }
 
-func (p *filePin) check(info fs.FileInfo) error {
+func (p *filePin) check(info fs.FileInfo, _ *fileSet) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !os.SameFile(p.info, info) || !info.IsDir() && info.Size() < p.info.Size() {
@@ -196,7 +203,7 @@ type streamPin struct{ log *openLog }
 
 func (streamPin) Close() error { return nil }
 
-func (p streamPin) check(fs.FileInfo) error {
+func (p streamPin) check(fs.FileInfo, *fileSet) error {
 	inputs, err := p.log.source.Inputs()
 	if len(inputs) > 0 {
 		_, _, err = inputs[0].Log.Bounds(context.Background())

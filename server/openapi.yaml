@@ -526,7 +526,7 @@ components:
     token: {type: http, scheme: bearer}
     password: {type: http, scheme: basic, description: The password is the token. The user name is ignored.}
   parameters:
-    log: {name: log, in: path, required: true, description: "The name of a topic, partition or file.", schema: {type: string}}
+    log: {name: log, in: path, required: true, description: "The name of a topic, partition or file. Its slashes need no escaping.", schema: {type: string}}
     group: {name: group, in: path, required: true, schema: {type: string}}
     partition: {name: partition, in: path, required: true, schema: {type: integer, minimum: 0}}
     offset: {name: offset, in: query, description: "A range, such as `2:8`, `-10`, `@-1h` or `orders-0@5:9`.", schema: {type: string}}
@@ -672,7 +672,8 @@ components:
         name: {type: string}
         kind: {type: string, enum: [topic, partition, file]}
         topic: {type: string, description: "The topic name in record IDs, if any."}
-        records: {type: integer}
+        records: {type: integer, nullable: true, description: Null for a discovered or compressed file that is not counted yet.}
+        files: {type: integer, description: "The number of files of a rotated, compressed or framed log. Its `bytes` is their size on disk."}
         bytes: {type: integer, description: "The size of the records before compression. On a cluster, what one replica stores."}
         records_per_second: {type: number, description: The append rate between the last two measurements.}
         last_append: {type: string, format: date-time}

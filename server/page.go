@@ -41,6 +41,9 @@ func newEntry(rec *query.Record, timeField string, truncate int) entry {
 		ID: rec.ID.String(), Partition: rec.ID.Partition, Offset: rec.ID.Offset, Size: len(rec.Data),
 		Message: strings.Clone(prefix(detected.Message, truncate)), Data: string(prefix(rec.Data, truncate)), Truncated: len(rec.Data) > truncate,
 	}
+	if timeField == "" {
+		detected.Time = cmp.Or(detected.Time, rec.Origin.Time)
+	}
 	if year := detected.Time.Year(); year >= 0 && year <= 9999 { // the range of RFC 3339
 		e.Time = detected.Time
 	}
@@ -192,7 +195,9 @@ func (c cursor) carried(l *openLog, spans map[int]reader.Span) (cursor, error) {
 		if _, read := spans[n]; read {
 			continue
 		}
-		if t := l.source.Topic(); t == nil || n >= t.Meta().Partitions {
+		if l.set.copied {
+			return nil, errShifted
+		} else if t := l.source.Topic(); t == nil || n >= t.Meta().Partitions {
 			return nil, failure(http.StatusBadRequest, "the position belongs to another log; %s has no partition %d", l.name, n)
 		}
 		rest[n] = offset
@@ -221,14 +226,15 @@ func (c cursor) String() string {
 func (s *Server) readRecords(c *call) error {
 	q := c.selection()
 	c.order(q)
-	if limit := c.number("limit", 0, 0, math.MaxInt64); c.has("limit") {
+	limit := c.number("limit", 0, 0, math.MaxInt64)
+	if c.has("limit") {
 		q.Take = query.First(limit)
 	}
 	q.Follow = c.flag("follow") || strings.Contains(c.req.Header.Get("Accept"), "text/event-stream")
 	t := &tail{call: c, selection: q, resume: parsed(&c.params, "cursor", nil, parseCursor), entries: c.flag("entries"), truncate: c.truncate()}
 	if q.Follow {
 		c.param("input", func(string) error { return errors.New("the parameter cannot be combined with follow") })
-		return t.run()
+		return t.run(limit)
 	}
 	for _, name := range []string{"cursor", "entries", "truncate"} {
 		if c.has(name) {

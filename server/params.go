@@ -27,6 +27,7 @@ type params struct {
 	values   url.Values
 	accepted []string
 	invalid  *apiError
+	selected *selection // nil if the request selects no records
 }
 
 // param calls parse with the value of a parameter, if the request has it.

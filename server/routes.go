@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -63,8 +64,22 @@ func (s *Server) routes() []route {
 	}
 }
 
+// escapeName escapes the slashes in the name of a log. Proxies decode them, and people omit the escapes.
+func (s *Server) escapeName(req *http.Request) *http.Request {
+	prefix := map[bool]string{false: "/v1/logs/", true: "/ingest/"}[strings.HasPrefix(req.URL.Path, "/ingest/")]
+	rest, ok := strings.CutPrefix(req.URL.Path, prefix)
+	for n, parts := 1, strings.Split(rest, "/"); ok && s.catalog.tree != nil && n < len(parts) && s.catalog.isFolder(strings.Join(parts[:n], "/")); n++ {
+		req = req.Clone(req.Context())
+		req.URL.RawPath = prefix + strings.Replace((&url.URL{Path: rest}).EscapedPath(), "/", "%2F", n)
+	}
+	return req
+}
+
 // noRoute replaces the plain-text 404 and 405 of the mux.
 func (s *Server) noRoute(c *call) error {
+	if err := c.authorize(mayRead); s.opts.Discover && err != nil && classify(err).status == http.StatusUnauthorized {
+		return err // otherwise the status would reveal which directories exist
+	}
 	var allowed []string
 	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodDelete} {
 		if _, pattern := s.mux.Handler(&http.Request{Method: method, URL: c.req.URL}); pattern != "/" {

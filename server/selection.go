@@ -77,7 +77,7 @@ func (p *params) offsets(name string, now time.Time) query.Range {
 // selection parses the parameters that select records.
 func (p *params) selection() *selection {
 	q := &selection{}
-	q.Notify = q.notes.add
+	q.Notify, p.selected = q.notes.add, q
 	q.now, q.Times = p.timeSearch()
 	q.Range = p.offsets("offset", q.now)
 
@@ -135,7 +135,7 @@ func (c *call) openInput(r query.Range) (name string, _ *query.Source, _ error) 
 		c.reject("input", errors.New("the parameter applies only to files, not to partitions and topics"))
 		return "", nil, c.checkParams()
 	}
-	source, err := query.Open(l.loc.Path(), &query.Options{Logger: c.server.catalog.opts.Logger, Framing: framing})
+	source, err := query.Open(cmp.Or(l.copy, l.loc.Path()), &query.Options{Logger: c.server.catalog.opts.Logger, Framing: framing})
 	if err == nil {
 		c.onReturn(func() { _ = source.Close() }) // it was only read
 	}
@@ -145,6 +145,9 @@ func (c *call) openInput(r query.Range) (name string, _ *query.Source, _ error) 
 // openRange is like openLog, and also checks that a record ID in r belongs to that log.
 func (c *call) openRange(r query.Range) (*openLog, error) {
 	l, err := c.openLog()
+	if err == nil && c.selected != nil {
+		c.selected.notes.Warnings = slices.Clone(l.set.warnings)
+	}
 	if err != nil || r.Partition == nil {
 		return l, err
 	}
@@ -157,7 +160,9 @@ func (c *call) openRange(r query.Range) (*openLog, error) {
 	} else {
 		own = inputs[0].ID
 	}
-	if r.Partition.Topic != own.Topic || r.Partition.Partition != own.Partition {
+	if l.set.copied && r.Partition.Partition != own.Partition {
+		return nil, errShifted
+	} else if r.Partition.Topic != own.Topic || r.Partition.Partition != own.Partition {
 		return nil, failure(http.StatusBadRequest, "the record ID belongs to another log; the IDs of %s look like %v", l.name, own)
 	}
 	return l, err

@@ -48,6 +48,11 @@ type Options struct {
 	// stands for the names with one label in place of the asterisk.
 	Hosts []string
 
+	// Discover also serves the files in each directory and beneath it that have the content of a
+	// log, whether compressed or framed, and serves a rotated set as one log. Those logs are
+	// read-only. Queries decode some of them into [os.TempDir], up to 4 GiB in total.
+	Discover bool
+
 	// Secrets lists files that are never served, even if they are named like logs.
 	Secrets []string
 
@@ -93,7 +98,8 @@ type Options struct {
 	// Logger receives failed requests, crash recovery and alerts. Nil disables logging.
 	Logger *slog.Logger
 
-	lockWait time.Duration // how long an append waits for another writer; tests change it
+	lockWait                  time.Duration // how long an append waits for another writer; tests change it
+	maxSpoolBytes, countBytes int64         // of all temporary copies; of the discovered files that one request counts
 }
 
 // Server is an [http.Handler] for the logs in a directory, or for one log. It is safe for
@@ -105,6 +111,7 @@ type Server struct {
 	consumers consumers
 	alerts    *alert.Manager
 	history   history
+	uncounted chan *fileSet
 	counters  counters
 	refusals  refusals
 
@@ -139,6 +146,7 @@ func New(path string, opts *Options) (*Server, error) {
 	o.MaxBodyBytes = cmp.Or(o.MaxBodyBytes, 32<<20)
 	o.ClientTimeout = cmp.Or(o.ClientTimeout, 30*time.Second)
 	o.lockWait = cmp.Or(o.lockWait, 3*time.Second)
+	o.maxSpoolBytes, o.countBytes = cmp.Or(o.maxSpoolBytes, 4<<30), cmp.Or(o.countBytes, 4<<20)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 
 	var rules *alert.Config
@@ -150,7 +158,9 @@ func New(path string, opts *Options) (*Server, error) {
 		o.Secrets = append(o.Secrets, rules.Files()...)
 	}
 	s := &Server{opts: o, consumers: consumers{byKey: map[consumerKey]*consumer{}}}
-	if s.catalog, err = newCatalog(store.Resolve(nil, path), &s.opts); err != nil {
+	s.uncounted = make(chan *fileSet, 1024)
+	s.life, s.end = context.WithCancelCause(context.Background())
+	if s.catalog, err = newCatalog(s.life, store.Resolve(nil, path), &s.opts); err != nil {
 		return nil, err
 	}
 	s.queries.init(int64(cmp.Or(o.MaxQueries, 32)), "%d queries are running")
@@ -167,9 +177,9 @@ func New(path string, opts *Options) (*Server, error) {
 	for _, r := range slices.Concat(s.routes(), s.shipperRoutes(), []route{{"/", public, nil, s.noRoute}}) {
 		s.mux.HandleFunc(r.pattern, func(w http.ResponseWriter, req *http.Request) { s.serve(r, w, req) })
 	}
-	s.life, s.end = context.WithCancelCause(context.Background())
 	s.close = sync.OnceValue(s.shutDown)
 	s.background.Go(s.monitor)
+	s.background.Go(s.countLater)
 	return s, nil
 }
 
@@ -181,7 +191,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 	h.Set("Referrer-Policy", "same-origin")
 	h.Set("Cache-Control", "no-store")
-	s.mux.ServeHTTP(w, r)
+	s.mux.ServeHTTP(w, s.escapeName(r))
 }
 
 // Close drains the server. It answers new requests with 503, ends live tails and waiting

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math"
 	"net/http"
 
 	"example.com/jlq/group"
@@ -19,21 +20,71 @@ type logStatus struct {
 	inspect.Overview
 	RecordsPerSecond float64 `json:"records_per_second"`
 	Error            string  `json:"error,omitempty"`
+	Files            int     `json:"files,omitempty"` // of a log that is read through a temporary copy
 
+	uncounted   bool
 	destination *ingest.Destination // nil if the log cannot be opened
 }
 
-// status describes a log as far as it can be read.
-func (s *Server) status(ctx context.Context, l *openLog) logStatus {
-	overview, err := inspect.Describe(ctx, l.loc, l.source)
-	status := logStatus{Name: l.name, Overview: overview, RecordsPerSecond: s.history.rate(l.name), destination: l.destination}
+// MarshalJSON makes an unknown count null.
+func (l logStatus) MarshalJSON() ([]byte, error) {
+	type fields logStatus
+	return encodeJSON(struct {
+		fields
+		Records *uint64 `json:"records"`
+	}{fields(l), map[bool]*uint64{false: &l.Records}[l.uncounted]})
+}
+
+// countLater counts the files that requests have left uncounted.
+func (s *Server) countLater() {
+	for s.life.Err() == nil {
+		select {
+		case set := <-s.uncounted:
+			_, _ = countFiles(s.life, set.files, new(int64(math.MaxInt64))) // a query reports the error
+		case <-s.life.Done():
+		}
+	}
+}
+
+// status describes a log as far as it can be read. It does not open a file set.
+func (s *Server) status(ctx context.Context, name string, budget *int64) (status logStatus, err error) {
+	c := s.catalog
+	status = logStatus{Name: name, RecordsPerSecond: s.history.rate(name)}
+	if set, _ := c.findSet(name); set != nil { // acquire reports the error
+		c.mu.Lock()
+		open := c.logs[name]
+		if c.mu.Unlock(); open != nil && open.set.version != set.version {
+			c.forget(open)
+		}
+		status.Partitions, status.Groups = []inspect.Extent{}, []inspect.Backlog{}
+		for _, f := range set.files {
+			status.Bytes += f.info.Size()
+		}
+		status.Records, err = countFiles(ctx, set.files, budget)
+		status.Kind, status.LastAppend, status.Files = inspect.KindFile, set.last.info.ModTime(), min(set.partition, 1)*len(set.files)
+		if status.uncounted = err != nil; err == nil {
+			status.Partitions = append(status.Partitions, inspect.Extent{Partition: set.partition, Next: status.Records, Bytes: status.Bytes})
+		} else {
+			select {
+			case s.uncounted <- set:
+			default: // the monitor comes back to it
+			}
+		}
+		return status, nil
+	}
+	l, err := c.acquire(name)
 	if err != nil {
+		return status, err
+	}
+	defer c.release(l)
+	status.Overview, err = inspect.Describe(ctx, l.loc, l.source)
+	if status.destination = l.destination; err != nil {
 		status.Error = err.Error()
 	}
 	if isReplaced(err) && !l.loc.Can(store.Segments) { // a streamPin checks only one partition
-		s.catalog.forget(l)
+		c.forget(l)
 	}
-	return status
+	return status, nil
 }
 
 // statusOfAll describes all logs, including those that cannot be opened. If a cluster is
@@ -43,18 +94,17 @@ func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 	if outage != nil && !errors.Is(outage, store.ErrUnavailable) {
 		return nil, outage
 	}
-	all := []logStatus{}
+	all, budget := []logStatus{}, s.opts.countBytes
 	for _, name := range names {
 		if ctx.Err() != nil {
 			break
 		}
-		l, err := (*openLog)(nil), outage // otherwise each log would wait for its own timeout
+		status, err := logStatus{}, outage // otherwise each log would wait for its own timeout
 		if err == nil {
-			l, err = s.catalog.acquire(name)
+			status, err = s.status(ctx, name, &budget)
 		}
 		if err == nil {
-			all = append(all, s.status(ctx, l))
-			s.catalog.release(l)
+			all = append(all, status)
 		} else if classify(err).status != http.StatusNotFound {
 			empty := inspect.Overview{Kind: s.catalog.space.guessKind(name), Cluster: s.catalog.dir.Can(store.Replication), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
 			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
@@ -78,17 +128,19 @@ func (s *Server) listLogs(c *call) error {
 }
 
 func (s *Server) getLog(c *call) error {
-	l, err := c.openLog()
-	if err != nil {
+	status, err := s.status(c.ctx, c.req.PathValue("log"), new(s.opts.countBytes))
+	if err := cmp.Or(c.checkParams(), err); err != nil {
 		return err
 	}
-	return c.reply(s.status(c.ctx, l))
+	return c.reply(status)
 }
 
 func (s *Server) stat(c *call) error {
 	l, err := c.openLog()
 	if err != nil {
 		return err
+	} else if l.set.copied {
+		return refuse(errNotLines, "%s has no segments, because it is rotated, compressed or not one JSON value per line", l.name)
 	}
 	status, err := inspect.Stat(c.ctx, l.loc, nil)
 	if err != nil {

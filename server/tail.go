@@ -35,7 +35,7 @@ const (
 	pendingBytes = 16 << 10         // above this the query waits for the client
 )
 
-func (t *tail) run() error {
+func (t *tail) run(limit uint64) error {
 	switch {
 	case t.Reverse:
 		t.reject("reverse", errors.New("a live tail cannot be read in reverse"))
@@ -68,7 +68,7 @@ func (t *tail) run() error {
 
 	// A second goroutine flushes, so that records that are already stored share a write.
 	ctx, cancel := context.WithCancelCause(t.ctx)
-	if l.kind != inspect.KindFile { // a tail follows a file across rotations
+	if l.kind != inspect.KindFile || l.set.copied && l.set.last.path != l.loc.Path() { // a tail follows the current file across rotations
 		defer context.AfterFunc(l.dropped, func() { cancel(failure(http.StatusConflict, "%s was deleted, replaced or made unreadable", l.name)) })()
 	}
 	var flusher sync.WaitGroup
@@ -103,7 +103,7 @@ func (t *tail) run() error {
 		t.Notify(query.Event{Kind: query.Warning, Err: warning})
 		said[warning.Error()] = true
 	}
-	_, err = l.source.Run(ctx, &t.Query, func(rec *query.Record) (err error) {
+	emit := func(rec *query.Record) (err error) {
 		if l.kind == inspect.KindFile && rec.ID.Offset < at[0] {
 			t.Notify(query.Event{Kind: query.Warning, Err: errRotated})
 		}
@@ -116,7 +116,12 @@ func (t *tail) run() error {
 		}
 		t.send(func(b []byte) []byte { return appendEvent(b, "", id, data) })
 		return context.Cause(ctx)
-	})
+	}
+	if l.set.copied {
+		err = l.followCopy(ctx, t.Query, limit, emit)
+	} else {
+		_, err = l.source.Run(ctx, &t.Query, emit)
+	}
 	cancel(nil)
 	flusher.Wait()
 	if err == nil {
@@ -193,8 +198,8 @@ func eventID(l *openLog, rec *query.Record, at cursor) string {
 
 // firstID returns an ID that resumes at a position.
 func (t *tail) firstID(l *openLog, at cursor) string {
-	if l.kind == inspect.KindFile && at[0] > 0 {
-		before := &query.Query{Range: query.Range{From: query.Bound{Kind: query.AtOffset, N: at[0] - 1}}}
+	if l.kind == inspect.KindFile && at[l.set.partition] > 0 {
+		before := &query.Query{Range: query.Range{From: query.Bound{Kind: query.AtOffset, N: at[l.set.partition] - 1}}}
 		if rec, err := l.source.Get(t.ctx, before, nil); err == nil { // the record may be damaged or gone
 			return eventID(l, &rec, at)
 		}

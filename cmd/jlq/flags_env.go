@@ -19,7 +19,7 @@ const envPrefix = "JLQ_"
 // commandLineOnly lists the flags that have no variable, because they delete or
 // move data, remove a protection, or apply to a single invocation.
 var commandLineOnly = []string{
-	"help", "version", "all", "allow-http", "allow-network", "before", "distinct", "drop", "exec", "execute", "expect-offset",
+	"help", "version", "all", "allow-http", "allow-network", "before", "discover", "distinct", "drop", "exec", "execute", "expect-offset",
 	"file", "force", "input", "level", "new-key", "offset", "partition", "partitions", "regexp", "related", "renumber", "search", "sort", "write",
 }
 

@@ -27,6 +27,10 @@ the logs directly inside DIR. In DIR it serves topics, partitions, files that en
 .ndjson or .records, and .log files that start with a JSON object. It follows no symbolic
 links. The server describes its API at /openapi.yaml.
 
+--discover also serves subdirectories, and .json, compressed, CRI and prefixed files. A
+rotated set, such as app.log, app.log.1 and app.log.2.gz, is one log. Files whose content is
+not that of a JSON log are left out. Discovered logs are read-only, even with --write.
+
 serve prints its URL on stdout. Every request for data needs the header
 'Authorization: Bearer TOKEN'. Without --token-file, serve generates a token and prints it
 as part of the URL, which opens the console. A token file holds at least 16 ASCII
@@ -65,6 +69,7 @@ func (a *app) serveCmd() *cobra.Command {
 		Short: "serve logs over HTTP, with a web console",
 		Long:  serveLong,
 		Example: `  jlq serve .
+  jlq serve --discover /var/log
   jlq serve --listen 127.0.0.1:0 app.jsonl
   jlq serve --write --token-file token --alerts alerts.json /var/lib/jlq`,
 		Args: wantArgs(1, 1, "one DIR or LOG"),
@@ -73,6 +78,7 @@ func (a *app) serveCmd() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&c.listen, "listen", "127.0.0.1:7557", "listen on `HOST:PORT`; port 0 picks a free port")
 	f.BoolVar(&c.Write, "write", false, "allow changes")
+	f.BoolVar(&c.Discover, "discover", false, "also serve subdirectories, and compressed and rotated files")
 	f.StringVar(&c.tokenFile, "token-file", "", "read the token from `FILE` (default: generate one)")
 	f.StringVar(&c.readTokenFile, "read-token-file", "", "also accept the token in `FILE`, for reading only")
 	f.StringVar(&c.certFile, "tls-cert", "", "serve HTTPS with the PEM certificate chain in `FILE`")

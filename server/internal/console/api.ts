@@ -48,7 +48,8 @@ declare namespace API {
     name: string;
     kind: "topic" | "partition" | "file";
     topic?: string;
-    records: number;
+    records: number | null;
+    files?: number;
     bytes: number;
     records_per_second: number;
     last_append?: string;

@@ -45,7 +45,7 @@ var (
 		{"Consumer group", "group commit-every no-commit no-wait"},
 		{"Running a command", "exec parallel"},
 		{"Retries", "max-attempts retry-delay"},
-		{"Network and access", "listen write token-file read-token-file tls-cert tls-key allow-http allow-host"},
+		{"Network and access", "listen discover write token-file read-token-file tls-cert tls-key allow-http allow-host"},
 		{"Limits", "max-body max-queries max-waiting client-timeout"},
 		{"Writing", "sync validate compact expect-offset shared key mode allow-network"},
 		{"Segments and retention", "compress search-index segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +

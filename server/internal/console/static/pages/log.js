@@ -25,13 +25,15 @@ export async function logPage(name, [tab = "", group], signal) {
       : { path: "segments", label: "Segments", render: segmentsTab },
     ...(log.audit ? [{ path: "audit", label: "Audit", render: auditTab }] : []),
   ];
+  if (log.files) tabs.length = 1; // It has neither groups nor segments.
   const links = tabs.map(({ path, label }) =>
     h("a", { href: href(path ? ["logs", name, path] : ["logs", name]), "aria-current": path === tab && "page" }, label),
   );
   const figures = polled(signal, async (signal) => {
     /** @type {API.Log} */
     const now = await call(["logs", name], { signal });
-    const text = `${plural(now.records, "record")} · ${bytes(now.bytes)} · ${rate(now.records_per_second)}`;
+    const count = now.records === null ? "Not counted yet" : plural(now.records, "record");
+    const text = `${count} · ${bytes(now.bytes)} · ${rate(now.records_per_second)}`;
     return h("span", now.error ? "problem" : "muted", now.error ?? text);
   });
   const nav = h("nav", { class: "tabs", "aria-label": "Log" }, links);

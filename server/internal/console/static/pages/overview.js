@@ -5,7 +5,11 @@ import { bytes, number, rate, sum, time } from "../format.js";
 import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
 
 /** @param {API.Log} log */
-export const kindBadges = (log) => [badge(log.kind), log.cluster && badge("cluster"), log.audit && badge("audit", "good")];
+export const kindBadges = (log) => [
+  badge((log.files ?? 0) > 1 ? `${log.files} files` : log.kind),
+  log.cluster && badge("cluster"),
+  log.audit && badge("audit", "good"),
+];
 
 /** @param {number} count */
 export const deadLetters = (count) => (count ? badge(number(count), "bad") : "0");
@@ -19,7 +23,7 @@ export function overviewPage(signal) {
     return [
       tiles({
         Logs: number(logs.length),
-        Records: number(sum(logs, (log) => log.records)),
+        Records: (logs.some((log) => log.records === null) ? "≥ " : "") + number(sum(logs, (log) => log.records ?? 0)),
         Size: bytes(sum(logs, (log) => log.bytes)),
         "Append rate": rate(sum(logs, (log) => log.records_per_second)),
         "Total lag": number(sum(groups, (group) => group.lag)),
@@ -33,8 +37,8 @@ export function overviewPage(signal) {
           {
             Name: (log) => [link(log.name, ["logs", log.name]), log.error && h("div", "problem", log.error)],
             Kind: kindBadges,
-            ">Partitions": (log) => number(log.partitions.length),
-            ">Records": (log) => number(log.records),
+            ">Partitions": (log) => number(log.kind === "file" ? 1 : log.partitions.length),
+            ">Records": (log) => (log.records === null ? "unknown" : number(log.records)),
             ">Size": (log) => bytes(log.bytes),
             ">Rate": (log) => rate(log.records_per_second),
             ">Groups": (log) => (log.groups.length ? link(number(log.groups.length), ["logs", log.name, "groups"]) : "–"),
@@ -46,11 +50,7 @@ export function overviewPage(signal) {
         ),
       ),
       !logs.some((log) => log.cluster) &&
-        h(
-          "p",
-          "muted",
-          "A served directory shows only topics, partitions, .jsonl, .ndjson and .records files, and .log files that start with a JSON object.",
-        ),
+        h("p", "muted", "Subdirectories, and .json, compressed and rotated files, are shown only with jlq serve --discover."),
     ];
   });
   return h("div", "page", content);

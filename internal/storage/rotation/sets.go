@@ -1,0 +1,47 @@
+package rotation
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/record/compress"
+)
+
+// Sets divides the sorted names of the files in a directory into logs. It returns the files of each
+// log, oldest first, by the name of its current file, which may not exist. A name for which apart
+// is true neither joins a set nor names one.
+func Sets(names []string, apart func(name string) bool) map[string][]string {
+	exists := func(name string) bool { _, ok := slices.BinarySearch(names, name); return ok }
+	sets, rotated := map[string][]string{}, map[string][]Sibling{}
+	for _, name := range names {
+		plain, base, s := name, "", Sibling{}
+		if ext := filepath.Ext(name); compress.IsExt(ext) {
+			plain = strings.TrimSuffix(name, ext)
+		}
+		for i := strings.LastIndexAny(plain, "._-"); i > 0; i = strings.LastIndexAny(plain[:i], "._-") {
+			for _, try := range []string{plain[:i] + filepath.Ext(plain), plain[:i]} {
+				// Without a current file, a name such as 10.0.0.1.log is not taken for a rotated one.
+				if found, ok := parseName(try, name); ok && (exists(try) || !exists(base) && (found.number() < 0 || !found.infix && plain[i] == '.')) {
+					base, s = try, found
+				}
+			}
+		}
+		if s.Path = name; base == "" || apart(base) || apart(name) {
+			sets[name] = []string{name}
+		} else if plain == name || !exists(plain) { // otherwise it is still being compressed
+			rotated[base] = append(rotated[base], s)
+		}
+	}
+	for base, set := range rotated {
+		arrange(set)
+		for _, s := range slices.Backward(set) {
+			log := base
+			if s.stray || len(set) == 1 && !exists(base) {
+				log = s.Path
+			}
+			sets[log] = slices.Insert(sets[log], 0, s.Path)
+		}
+	}
+	return sets
+}

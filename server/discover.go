@@ -1,0 +1,159 @@
+package server
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/internal/storage/store"
+)
+
+const maxDepth, maxFolders = 8, 10_000
+
+// folder is a directory in which [Options.Discover] finds logs. That of a partition or topic has no entries.
+type folder struct {
+	path           string
+	modified, read time.Time
+	isLog          bool
+	folders        map[string]*folder
+	sets           map[string][]string // the files of each name that may be a log
+	examined       map[string][]*logFile
+	managed        map[string]bool // files with an index or groups, whose offsets refer to that file alone
+}
+
+// tree is the folders of a root.
+type tree struct {
+	sync.Mutex
+	top              folder
+	leftOut, bounded sync.Once
+}
+
+// folder returns the current state of a directory. Its time is too coarse to show every change, so
+// a listing is trusted only for as long as the directory had been quiet. The caller holds the lock.
+func (t *tree) folder(name string) (f *folder, err error) {
+	if f = &t.top; name != "." && name != "/" {
+		if f, err = t.folder(path.Dir(name)); err != nil || f.folders[path.Base(name)] == nil {
+			return nil, cmp.Or(err, fs.ErrNotExist)
+		}
+		f = f.folders[path.Base(name)]
+	}
+	info, err := os.Lstat(f.path)
+	if err != nil || !info.IsDir() {
+		return nil, cmp.Or(err, fs.ErrNotExist)
+	} else if info.ModTime().Equal(f.modified) && time.Since(f.read) < f.read.Sub(f.modified).Abs()-20*time.Millisecond {
+		return f, nil
+	}
+	now := folder{path: f.path, modified: info.ModTime(), read: time.Now(), folders: map[string]*folder{}, examined: map[string][]*logFile{}, managed: map[string]bool{}}
+	kind, err := inspect.DirKind(store.Local(nil, f.path))
+	entries, readErr := os.ReadDir(f.path)
+	if now.isLog = kind != ""; !now.isLog && cmp.Or(err, readErr) != nil {
+		return nil, cmp.Or(err, readErr)
+	}
+	has := func(name string) bool {
+		_, ok := slices.BinarySearchFunc(entries, name, func(e fs.DirEntry, name string) int { return strings.Compare(e.Name(), name) })
+		return ok
+	}
+	var files []string
+	for _, entry := range entries {
+		switch name := entry.Name(); { // a symbolic link has neither of the types
+		case now.isLog, !plainName(name), name == filename.LostAndFound, filepath.Ext(name) == filename.IndexExt:
+		case entry.IsDir() && !now.managed[strings.TrimSuffix(name, "."+filename.Dead)]:
+			now.folders[name] = cmp.Or(f.folders[name], &folder{path: filepath.Join(f.path, name)})
+		case entry.Type().IsRegular():
+			files, now.managed[name] = append(files, name), has(filename.IndexOf(name)) || has(name+"."+filename.Offsets)
+		}
+	}
+	now.sets = rotation.Sets(files, func(name string) bool { return now.managed[name] || now.folders[name] != nil })
+	for name := range now.sets {
+		now.examined[name] = f.examined[name]
+	}
+	*f = now
+	return f, nil
+}
+
+// find returns the files of a log. It returns nil for a directory, and for a file that is
+// served as it is without discovery.
+func (t *tree) find(name string, opts *Options) (*fileSet, error) {
+	t.Lock()
+	defer t.Unlock()
+	f, err := t.folder(path.Dir(name))
+	switch base := path.Base(name); {
+	case errors.Is(err, fs.ErrPermission):
+		return nil, err
+	case err != nil, f.folders[base] == nil && f.sets[base] == nil:
+		return nil, noLog(name)
+	case f.folders[base] != nil, f.managed[base] && logFileName(base):
+		return nil, nil
+	default:
+		var files []*logFile
+		for _, member := range f.sets[base] {
+			files = append(files, examine(filepath.Join(f.path, member), logFileName(base) || logFileName(strings.TrimSuffix(base, filepath.Ext(base))), f.examined[base], opts))
+		}
+		f.examined[base] = files
+		set, err := newFileSet(name, filepath.Join(f.path, base), files)
+		if name == base && logFileName(base) && (set != nil && !set.copied || len(files) == 1 && files[0].empty) {
+			return nil, nil
+		}
+		return set, err
+	}
+}
+
+// list returns the names that may be logs.
+func (t *tree) list(opts *Options) (names []string, _ error) {
+	leftOut := 0
+	for queue, visited := []string{"."}, 0; len(queue) > 0; queue = queue[1:] {
+		if visited == maxFolders || strings.Count(queue[0], "/") == maxDepth {
+			t.bounded.Do(func() {
+				opts.Logger.Warn("the directories are too many or too deep to list; pass the others as arguments", "first", filepath.Join(t.top.path, queue[0]))
+			})
+			break
+		}
+		t.Lock()
+		f, err := t.folder(queue[0])
+		now := *cmp.Or(f, &folder{}) // its sets and folders do not change
+		if t.Unlock(); err != nil && visited == 0 {
+			return nil, err
+		} else if err != nil {
+			leftOut++
+		} else if now.isLog {
+			names = append(names, queue[0])
+		} else {
+			visited++
+		}
+		for _, name := range slices.Sorted(maps.Keys(now.folders)) {
+			queue = append(queue, path.Join(queue[0], name))
+		}
+		for base, files := range now.sets {
+			if _, err := t.find(path.Join(queue[0], base), opts); err == nil {
+				names = append(names, path.Join(queue[0], base))
+			} else {
+				leftOut += len(files)
+			}
+		}
+	}
+	if leftOut > 0 {
+		t.leftOut.Do(func() {
+			opts.Logger.Info("left out files that are not JSON logs or cannot be read", "in", t.top.path, "count", leftOut)
+		})
+	}
+	return names, nil
+}
+
+// isFolder reports whether a name is that of a directory that contains logs.
+func (c *catalog) isFolder(name string) bool {
+	c.tree.Lock()
+	defer c.tree.Unlock()
+	f, err := c.tree.folder(name)
+	return err == nil && !f.isLog
+}
