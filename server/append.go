@@ -194,7 +194,10 @@ func (c *call) store(events *protocol.Events, b *ingest.Batch, skip bool, total 
 }
 
 // recordLimit returns the size of the largest record that the log of the request accepts.
-func (c *call) recordLimit() int { return min(jsonl.DefaultMaxBytes, c.server.catalog.dir.MaxBytes()) }
+func (c *call) recordLimit() int {
+	r, _ := c.server.catalog.resolve(logName(c.req))
+	return min(jsonl.DefaultMaxBytes, r.dir.MaxBytes())
+}
 
 // wrapText replaces the lines that are not JSON by records that hold their text, and counts them.
 func (c *call) wrapText(events *protocol.Events) (wrapped int, err error) {

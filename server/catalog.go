@@ -10,11 +10,13 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 	"unicode/utf8"
 
 	"example.com/jlq/internal/base/filename"
@@ -29,18 +31,26 @@ import (
 // catalog decides which names are served, keeps their logs open between requests, and appends
 // to them. It is independent of the protocol.
 type catalog struct {
-	dir     store.Location
-	only    string // the one name that is served; "" for all logs in dir
-	opts    *Options
-	space   namespace
-	tree    *tree                   // nil without discovery
-	file    atomic.Pointer[logFile] // as only was last examined
+	*root                    // the first directory, which gets new logs; without one, the first log
+	others  map[string]*root // by label
 	life    context.Context
 	spooled atomic.Int64   // bytes in temporary copies
 	copying [16]sync.Mutex // by name, so that requests share the work on a copy
 
-	mu   sync.Mutex
-	logs map[string]*openLog
+	mu    sync.Mutex
+	logs  map[string]*openLog
+	known map[string]*logStatus // the last status of each log, whether that is open or not
+}
+
+// root is one of the paths of a server.
+type root struct {
+	dir   store.Location
+	only  string // the one name that is served; "" for all logs in dir
+	label string // the name of that log, or the first part of all names; "" if they are as in dir
+	opts  *Options
+	space namespace
+	tree  *tree                   // nil without discovery
+	file  atomic.Pointer[logFile] // as only was last examined
 }
 
 // openLog is a log that requests share.
@@ -53,6 +63,10 @@ type openLog struct {
 	set         *fileSet // as it was opened; empty for a log that is opened in the usual way
 	copy        string   // the temporary file that joins its files, if any
 	readOnly    error
+
+	weight    int          // its partitions, as far as they count against Options.maxIdle
+	used      time.Time    // by a request
+	consumers atomic.Int32 // they keep it open
 
 	dropped context.Context // ends when the name no longer refers to this log
 	drop    context.CancelFunc
@@ -83,15 +97,15 @@ func refuse(reason error, format string, args ...any) error {
 
 func noLog(name string) error { return refuse(errNoLog, "no log is named %q", name) }
 
-func newCatalog(life context.Context, loc store.Location, opts *Options) (_ *catalog, err error) {
+func newRoot(loc store.Location, opts *Options) (*root, error) {
 	if opts.SigningKey != nil && !loc.Can(store.Signing) {
 		return nil, fmt.Errorf("%s: a log on a cluster cannot be signed; omit the signing key", loc)
 	}
-	c := &catalog{life: life, dir: loc, opts: opts, logs: map[string]*openLog{}}
-	c.space = streamNames{c}
+	r := &root{dir: loc, label: filepath.Base(loc.Path()), opts: opts}
+	r.space = streamNames{r}
 	isDir := true
 	if loc.Can(store.Segments) {
-		c.space = &fileNames{catalog: c}
+		r.space = &fileNames{root: r}
 		info, err := os.Stat(loc.Path())
 		if err != nil {
 			return nil, err
@@ -104,25 +118,49 @@ func newCatalog(life context.Context, loc store.Location, opts *Options) (_ *cat
 		if err != nil {
 			return nil, err
 		}
-		loc, isDir = store.Local(loc.FS(), path), info.IsDir()
-	}
-	if isDir {
-		if kind, err := inspect.DirKind(c.dir); kind == "" {
-			if opts.Discover && loc.Can(store.Segments) {
-				c.dir, c.tree = loc, &tree{top: folder{path: loc.Path()}}
-			}
-			return c, err
+		if loc, isDir = store.Local(loc.FS(), path), info.IsDir(); !plainName(r.label) {
+			r.label = filepath.Base(path)
 		}
 	}
-	c.dir, c.only = loc.Dir(), filepath.Base(loc.Name())
-	if set, _ := c.findSet(c.only); set != nil { // acquire reports the error
-		return c, nil
+	if isDir {
+		if kind, err := inspect.DirKind(r.dir); kind == "" {
+			if opts.Discover && loc.Can(store.Segments) {
+				r.dir, r.tree = loc, &tree{top: folder{path: loc.Path()}}
+			}
+			return r, err
+		}
 	}
-	l, err := c.acquire(c.only)
-	if err != nil {
-		return nil, err
+	r.dir, r.only = loc.Dir(), filepath.Base(loc.Name())
+	return r, nil
+}
+
+func newCatalog(life context.Context, paths []store.Location, opts *Options) (_ *catalog, err error) {
+	c := &catalog{life: life, others: map[string]*root{}, logs: map[string]*openLog{}, known: map[string]*logStatus{}}
+	roots := make([]*root, len(paths))
+	for i, path := range paths {
+		if roots[i], err = newRoot(path, opts); err != nil {
+			return nil, err
+		}
 	}
-	c.release(l)
+	if c.root = roots[max(slices.IndexFunc(roots, func(r *root) bool { return r.only == "" }), 0)]; c.only == "" || len(roots) == 1 {
+		c.label = c.only
+	}
+	for i, r := range roots {
+		own, _ := os.Stat(paths[i].Path()) // the first directory may have the name only for the same file
+		entry, _ := os.Stat(c.dir.Join(r.label).Path())
+		if _, err := c.dir.Join(r.label).Stat(); c.others[r.label] != nil || r != c.root && c.only == "" && err == nil && !os.SameFile(own, entry) {
+			return nil, fmt.Errorf("%s: another argument has or contains the name %q; omit one, or pass a symbolic link with another name", paths[i], r.label)
+		}
+		c.others[r.label] = r
+		if set, _ := c.findSet(r.label); r.only != "" && set == nil { // acquire reports the error
+			l, err := c.acquire(r.label)
+			if err != nil {
+				return nil, err
+			}
+			c.forget(l) // a later error must leave nothing open
+			c.release(l)
+		}
+	}
 	return c, nil
 }
 
@@ -130,19 +168,28 @@ func plainName(name string) bool {
 	return filepath.IsLocal(name) && filepath.Base(name) == name && name[0] != '.' && utf8.ValidString(name)
 }
 
+// resolve returns the root of a name, and the name within it. It does no I/O.
+func (c *catalog) resolve(name string) (*root, string) {
+	label, rest, nested := strings.Cut(name, "/")
+	if r := c.others[label]; r != nil && label != "" && nested == (r.only == "") {
+		return r, cmp.Or(r.only, rest)
+	}
+	return c.root, name
+}
+
 // findSet checks that a name may be served. It returns nil for a log that is opened in the usual way.
 func (c *catalog) findSet(name string) (*fileSet, error) {
-	switch {
-	case c.tree != nil && fs.ValidPath(name):
-		return c.tree.find(name, c.opts)
-	case c.only == "" && !plainName(name), c.only != "" && name != c.only:
+	switch r, local := c.resolve(name); {
+	case r.tree != nil && fs.ValidPath(local):
+		return r.tree.find(local, c.opts)
+	case r.only == "" && !plainName(local), r.only != "" && name != r.label:
 		return nil, noLog(name)
-	case c.only != "" && c.dir.Can(store.Segments):
-		path := c.dir.Join(name).Path()
-		f := examine(path, true, []*logFile{cmp.Or(c.file.Load(), &logFile{})}, c.opts)
+	case r.only != "" && r.dir.Can(store.Segments):
+		path := r.dir.Join(local).Path()
+		f := examine(path, true, []*logFile{cmp.Or(r.file.Load(), &logFile{})}, c.opts)
 		f.isLog = true                             // the operator chose it
 		_, err := os.Lstat(filename.IndexOf(path)) // stored offsets refer to its lines
-		if c.file.Store(f); err != nil && !f.format.Plain() && f.format.Binary == "" {
+		if r.file.Store(f); err != nil && !f.format.Plain() && f.format.Binary == "" {
 			return newFileSet(name, path, []*logFile{f})
 		}
 	}
@@ -151,10 +198,14 @@ func (c *catalog) findSet(name string) (*fileSet, error) {
 
 // acquire returns the log with a name. The caller must release it. It holds no lock during
 // I/O, because a cluster can take its whole timeout to fail, except to make a temporary copy.
-func (c *catalog) acquire(name string) (*openLog, error) {
+func (c *catalog) acquire(name string) (*openLog, error) { return c.open(name, time.Now()) }
+
+// open is acquire for a use at a time. An idle log with an earlier time is closed first.
+func (c *catalog) open(name string, used time.Time) (*openLog, error) {
+	r, local := c.resolve(name)
 	kind, info, readOnly := inspect.KindFile, fs.FileInfo(nil), error(nil)
 	set, err := c.findSet(name)
-	if set != nil || strings.Contains(name, "/") {
+	if set != nil || strings.Contains(local, "/") {
 		readOnly = failure(http.StatusForbidden, "%s is read-only, because it was found by --discover or is not plain JSON lines; copy it with 'jlq append NEW FILE'", name)
 	}
 	if set != nil && set.copied {
@@ -166,7 +217,7 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 	if set != nil {
 		info = set.last.info
 	} else if set = new(fileSet); err == nil {
-		kind, info, err = c.space.identify(name)
+		kind, info, err = r.space.identify(local)
 	}
 	if errors.Is(err, store.ErrUnavailable) {
 		return nil, err // the log stays open, so that its consumers do not take the outage for a deletion
@@ -176,7 +227,7 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 	l := c.logs[name]
 	same := l != nil && err == nil && l.kind == kind && l.set.copied == set.copied && (l.readOnly == nil) == (readOnly == nil)
 	if same {
-		l.users++
+		l.users, l.used = l.users+1, cmp.Or(used, l.used)
 	}
 	c.mu.Unlock()
 	if same {
@@ -195,12 +246,14 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 		return nil, err
 	}
 
-	l = &openLog{name: name, kind: kind, loc: c.dir.Join(name), set: set, readOnly: readOnly, destination: c.destination(name, kind), users: 2} // the catalog and the caller
+	for c.closeIdle(false) {
+	}
+	l = &openLog{name: name, kind: kind, loc: r.dir.Join(local), set: set, readOnly: readOnly, weight: 1, used: used, users: 2} // the catalog and the caller
 	if set.copied {
 		if err = c.openCopy(l); l.pin == nil {
 			return nil, err
 		}
-	} else if l.pin, err = c.space.pin(l, info); err != nil {
+	} else if l.pin, err = r.space.pin(l, info); err != nil {
 		return nil, err
 	} else {
 		l.source, err = query.Open(l.loc.Path(), &query.Options{Logger: c.opts.Logger})
@@ -210,12 +263,17 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.close())
+	} else if t := l.source.Topic(); t != nil {
+		l.weight = min(t.Meta().Partitions, c.opts.maxIdle/2+1)
 	}
 	l.dropped, l.drop = context.WithCancel(context.Background())
 	c.mu.Lock()
 	_, taken := c.logs[name]
 	if !taken {
-		c.logs[name] = l
+		if k := c.known[name]; k == nil || k.Kind != kind {
+			c.known[name] = &logStatus{Overview: inspect.Overview{Kind: kind}, destination: c.destination(name, kind)}
+		}
+		c.logs[name], l.destination = l, c.known[name].destination
 	}
 	c.mu.Unlock()
 	if !taken {
@@ -224,7 +282,7 @@ func (c *catalog) acquire(name string) (*openLog, error) {
 	if err := l.close(); err != nil || set.copied { // another request was first
 		return nil, cmp.Or[error](err, errShifted)
 	}
-	return c.acquire(name)
+	return c.open(name, used)
 }
 
 // isReplaced reports whether err means that a log must be opened again.
@@ -238,6 +296,7 @@ func (c *catalog) forget(l *openLog) {
 	current := c.logs[l.name] == l
 	if current {
 		delete(c.logs, l.name)
+		delete(c.known, l.name)
 	}
 	c.mu.Unlock()
 	if current {
@@ -260,29 +319,35 @@ func (c *catalog) release(l *openLog) {
 }
 
 func (l *openLog) close() (err error) {
-	if l.source != nil { // otherwise it could not be opened
-		err = l.source.Close()
+	if l.destination != nil {
+		err = l.destination.Close()
 	}
-	return errors.Join(l.destination.Close(), err, l.pin.Close())
+	if l.source != nil { // otherwise it could not be opened
+		err = errors.Join(err, l.source.Close())
+	}
+	return errors.Join(err, l.pin.Close())
 }
 
-// names returns the sorted names that may be logs. It includes those of open logs, so that
-// acquiring each name closes the logs that were deleted. With an error, it returns only those.
-func (c *catalog) names() ([]string, error) {
-	if c.only != "" {
-		return []string{c.only}, nil
-	}
-	list := c.dir.List
-	if c.tree != nil {
-		list = func() ([]string, error) { return c.tree.list(c.opts) }
-	}
-	names, err := list()
-	if err != nil {
-		names, err = nil, fmt.Errorf("cannot list the logs: %w", err)
+// names returns the sorted names that may be logs. It includes those of known logs, so that
+// acquiring each name closes the logs that were deleted. With an error, some others are missing.
+func (c *catalog) names() (names []string, failed error) {
+	for _, r := range c.others {
+		found, err := []string{""}, error(nil)
+		if r.tree != nil {
+			found, err = r.tree.list(c.opts)
+		} else if r.only == "" {
+			found, err = r.dir.List()
+		}
+		if err != nil {
+			failed = errors.Join(failed, fmt.Errorf("cannot list the logs: %w", err))
+		}
+		for _, name := range found {
+			names = append(names, path.Join(r.label, name))
+		}
 	}
 	c.mu.Lock()
-	names = slices.AppendSeq(names, maps.Keys(c.logs))
+	names = slices.AppendSeq(names, maps.Keys(c.known))
 	c.mu.Unlock()
 	slices.Sort(names)
-	return slices.Compact(names), err
+	return slices.Compact(names), failed
 }

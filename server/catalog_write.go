@@ -21,7 +21,8 @@ const defaultMaxLogs = 1000
 // destination uses shared writers, so that the server does not lock out the commands of jlq.
 func (c *catalog) destination(name, kind string) *ingest.Destination {
 	log := partition.Options{Shared: true, LockWait: c.opts.lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger}
-	return ingest.NewDestination(c.dir.Join(name), ingest.Options{Log: log, Topic: kind == inspect.KindTopic, Resident: true})
+	r, local := c.resolve(name)
+	return ingest.NewDestination(r.dir.Join(local), ingest.Options{Log: log, Topic: kind == inspect.KindTopic, Resident: true})
 }
 
 // append is [ingest.Destination.Append] for the log with a name. It creates a missing log,
@@ -29,7 +30,7 @@ func (c *catalog) destination(name, kind string) *ingest.Destination {
 func (c *catalog) append(ctx context.Context, name string, b *ingest.Batch, maxLogs int, total *ingest.Result) error {
 	l, err := c.acquire(name)
 	damaged := hasType[*partition.CorruptError](err) || hasType[*partition.SegmentAwayError](err)
-	if c.only == "" && (errors.Is(err, fs.ErrNotExist) && !damaged || errors.Is(err, partition.ErrNotLog)) {
+	if r, _ := c.resolve(name); r == c.root && c.only == "" && c.others[name] == nil && (errors.Is(err, fs.ErrNotExist) && !damaged || errors.Is(err, partition.ErrNotLog)) {
 		l, err = c.create(name, b, maxLogs)
 	}
 	if err != nil {

@@ -71,7 +71,8 @@ func (c *call) consumer(l *openLog) *consumer {
 	if con == nil {
 		con = &consumer{}
 		all.byKey[key] = con
-		s.background.Go(func() { s.watchLeases(key, con) })
+		l.consumers.Add(1)
+		s.background.Go(func() { defer l.consumers.Add(-1); s.watchLeases(key, con) })
 	}
 	con.users++
 	c.onReturn(func() {

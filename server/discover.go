@@ -152,8 +152,12 @@ func (t *tree) list(opts *Options) (names []string, _ error) {
 
 // isFolder reports whether a name is that of a directory that contains logs.
 func (c *catalog) isFolder(name string) bool {
-	c.tree.Lock()
-	defer c.tree.Unlock()
-	f, err := c.tree.folder(name)
+	r, local := c.resolve(name + "/")
+	if r.tree == nil || local == "" {
+		return local == ""
+	}
+	r.tree.Lock()
+	defer r.tree.Unlock()
+	f, err := r.tree.folder(strings.TrimSuffix(local, "/"))
 	return err == nil && !f.isLog
 }

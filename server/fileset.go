@@ -156,17 +156,9 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 // reserve counts n more bytes of temporary files, and makes room for them.
 func (s *spool) reserve(n int64) error {
 	for s.bytes += n; s.spooled.Add(n) > s.opts.maxSpoolBytes; n = 0 {
-		var unused *openLog
-		s.mu.Lock()
-		for _, l := range s.logs {
-			if l.copy != "" && l.users == 1 {
-				unused = l
-			}
-		}
-		if s.mu.Unlock(); unused == nil {
+		if !s.closeIdle(true) {
 			return failure(http.StatusInsufficientStorage, "%s does not fit in the 4 GiB for temporary copies; serve one of its files, or use the command line", s.log.name)
 		}
-		s.forget(unused)
 	}
 	return context.Cause(s.life)
 }

@@ -47,6 +47,11 @@ func (s *Server) monitor() {
 			var groups []alert.Group
 			failed := map[string]error{}
 			for _, l := range all {
+				if l.destination != nil {
+					if err := l.destination.Expire(); err != nil {
+						s.opts.Logger.Warn("cannot apply the age limit", "log", l.Name, "error", err)
+					}
+				}
 				if l.Error != "" {
 					failed[l.Name] = errors.New(l.Error)
 					continue

@@ -50,7 +50,7 @@ type pin interface {
 
 // fileNames is the namespace of a directory.
 type fileNames struct {
-	*catalog
+	*root
 	sync.Mutex
 }
 
@@ -163,7 +163,7 @@ func (p *filePin) check(info fs.FileInfo, _ *fileSet) error {
 
 // streamNames is the namespace of a backend without files. That creates a log atomically,
 // so it needs no lock.
-type streamNames struct{ *catalog }
+type streamNames struct{ *root }
 
 func (streamNames) Lock()   {}
 func (streamNames) Unlock() {}
@@ -179,14 +179,7 @@ func (n streamNames) identify(name string) (kind string, _ fs.FileInfo, err erro
 }
 
 // guessKind does not ask the backend, which would take another timeout.
-func (n streamNames) guessKind(name string) string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if l := n.logs[name]; l != nil {
-		return l.kind
-	}
-	return inspect.KindPartition
-}
+func (streamNames) guessKind(string) string { return inspect.KindPartition }
 
 func (streamNames) checkNew(name string, _ bool) error {
 	if err := topic.CheckName(name); err != nil {

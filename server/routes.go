@@ -68,7 +68,7 @@ func (s *Server) routes() []route {
 func (s *Server) escapeName(req *http.Request) *http.Request {
 	prefix := map[bool]string{false: "/v1/logs/", true: "/ingest/"}[strings.HasPrefix(req.URL.Path, "/ingest/")]
 	rest, ok := strings.CutPrefix(req.URL.Path, prefix)
-	for n, parts := 1, strings.Split(rest, "/"); ok && s.catalog.tree != nil && n < len(parts) && s.catalog.isFolder(strings.Join(parts[:n], "/")); n++ {
+	for n, parts := 1, strings.Split(rest, "/"); ok && n < len(parts) && s.catalog.isFolder(strings.Join(parts[:n], "/")); n++ {
 		req = req.Clone(req.Context())
 		req.URL.RawPath = prefix + strings.Replace((&url.URL{Path: rest}).EscapedPath(), "/", "%2F", n)
 	}

@@ -48,6 +48,11 @@ type Options struct {
 	// stands for the names with one label in place of the asterisk.
 	Hosts []string
 
+	// MorePaths lists further paths, like that of [New]. The first directory among all paths gets
+	// new logs, and its logs keep their names. Any other log is named by the last element of its
+	// path, followed for a directory by a slash and the name in it. New fails if two names conflict.
+	MorePaths []string
+
 	// Discover also serves the files in each directory and beneath it that have the content of a
 	// log, whether compressed or framed, and serves a rotated set as one log. Those logs are
 	// read-only. Queries decode some of them into [os.TempDir], up to 4 GiB in total.
@@ -99,6 +104,7 @@ type Options struct {
 	Logger *slog.Logger
 
 	lockWait                  time.Duration // how long an append waits for another writer; tests change it
+	maxIdle                   int           // partitions that stay open without a request
 	maxSpoolBytes, countBytes int64         // of all temporary copies; of the discovered files that one request counts
 }
 
@@ -146,6 +152,7 @@ func New(path string, opts *Options) (*Server, error) {
 	o.MaxBodyBytes = cmp.Or(o.MaxBodyBytes, 32<<20)
 	o.ClientTimeout = cmp.Or(o.ClientTimeout, 30*time.Second)
 	o.lockWait = cmp.Or(o.lockWait, 3*time.Second)
+	o.maxIdle = cmp.Or(o.maxIdle, min(cmp.Or(store.OpenLimit(), 1<<20)/16, 1024)) // a written partition has about six files open
 	o.maxSpoolBytes, o.countBytes = cmp.Or(o.maxSpoolBytes, 4<<30), cmp.Or(o.countBytes, 4<<20)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 
@@ -160,7 +167,11 @@ func New(path string, opts *Options) (*Server, error) {
 	s := &Server{opts: o, consumers: consumers{byKey: map[consumerKey]*consumer{}}}
 	s.uncounted = make(chan *fileSet, 1024)
 	s.life, s.end = context.WithCancelCause(context.Background())
-	if s.catalog, err = newCatalog(s.life, store.Resolve(nil, path), &s.opts); err != nil {
+	paths := []store.Location{store.Resolve(nil, path)}
+	for _, path := range o.MorePaths {
+		paths = append(paths, store.Resolve(nil, path))
+	}
+	if s.catalog, err = newCatalog(s.life, paths, &s.opts); err != nil {
 		return nil, err
 	}
 	s.queries.init(int64(cmp.Or(o.MaxQueries, 32)), "%d queries are running")

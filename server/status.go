@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"math"
 	"net/http"
+	"slices"
+	"time"
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/service/ingest"
@@ -23,6 +25,7 @@ type logStatus struct {
 	Files            int     `json:"files,omitempty"` // of a log that is read through a temporary copy
 
 	uncounted   bool
+	stamp       uint64              // of the files that it describes; 0 if it cannot be reused
 	destination *ingest.Destination // nil if the log cannot be opened
 }
 
@@ -46,17 +49,20 @@ func (s *Server) countLater() {
 	}
 }
 
-// status describes a log as far as it can be read. It does not open a file set.
+// status describes a log as far as it can be read. It opens neither a file set, nor a log whose files have not changed.
 func (s *Server) status(ctx context.Context, name string, budget *int64) (status logStatus, err error) {
-	c := s.catalog
-	status = logStatus{Name: name, RecordsPerSecond: s.history.rate(name)}
-	if set, _ := c.findSet(name); set != nil { // acquire reports the error
-		c.mu.Lock()
-		open := c.logs[name]
-		if c.mu.Unlock(); open != nil && open.set.version != set.version {
+	c, stamp := s.catalog, uint64(0)
+	r, local := c.resolve(name)
+	set, err := c.findSet(name)
+	c.mu.Lock()
+	known, open := *cmp.Or(c.known[name], &logStatus{}), c.logs[name]
+	c.mu.Unlock()
+	status = logStatus{Name: name, RecordsPerSecond: s.history.rate(name), destination: known.destination}
+	status.Kind, status.Cluster, status.Partitions, status.Groups = known.Kind, r.dir.Can(store.Replication), []inspect.Extent{}, []inspect.Backlog{}
+	if set != nil {
+		if open != nil && open.set.version != set.version {
 			c.forget(open)
 		}
-		status.Partitions, status.Groups = []inspect.Extent{}, []inspect.Backlog{}
 		for _, f := range set.files {
 			status.Bytes += f.info.Size()
 		}
@@ -72,17 +78,35 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 		}
 		return status, nil
 	}
-	l, err := c.acquire(name)
+	if err == nil && known.Kind != "" && !status.Cluster {
+		if stamp = stampOf(r.dir.Join(local).Path()); stamp != 0 && stamp == known.stamp {
+			status.Overview = known.Overview
+			return status, nil
+		}
+	}
+	l, err := c.open(name, time.Time{})
 	if err != nil {
 		return status, err
 	}
 	defer c.release(l)
+	if known.Kind == "" && !status.Cluster {
+		stamp = stampOf(l.loc.Path())
+	}
 	status.Overview, err = inspect.Describe(ctx, l.loc, l.source)
 	if status.destination = l.destination; err != nil {
 		status.Error = err.Error()
+	} else if (status.Topic == "" || l.kind == inspect.KindTopic) && !slices.ContainsFunc(status.Groups, func(g inspect.Backlog) bool {
+		return g.Active || g.Lag > 0 || l.kind == inspect.KindFile // these can change without the stamp
+	}) {
+		status.stamp = stamp
 	}
 	if isReplaced(err) && !l.loc.Can(store.Segments) { // a streamPin checks only one partition
 		c.forget(l)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.logs[name] == l {
+		c.known[name] = new(status)
 	}
 	return status, nil
 }
@@ -90,25 +114,34 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 // statusOfAll describes all logs, including those that cannot be opened. If a cluster is
 // unavailable, it returns that error, and also the known logs with that error as their status.
 func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
-	names, outage := s.catalog.names()
+	c, budget := s.catalog, s.opts.countBytes
+	names, outage := c.names()
 	if outage != nil && !errors.Is(outage, store.ErrUnavailable) {
 		return nil, outage
 	}
-	all, budget := []logStatus{}, s.opts.countBytes
+	all := []logStatus{}
 	for _, name := range names {
 		if ctx.Err() != nil {
 			break
 		}
+		r, local := c.resolve(name)
 		status, err := logStatus{}, outage // otherwise each log would wait for its own timeout
-		if err == nil {
+		if err == nil || r.dir.Can(store.Segments) {
 			status, err = s.status(ctx, name, &budget)
 		}
 		if err == nil {
 			all = append(all, status)
-		} else if classify(err).status != http.StatusNotFound {
-			empty := inspect.Overview{Kind: s.catalog.space.guessKind(name), Cluster: s.catalog.dir.Can(store.Replication), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
+			continue
+		}
+		c.mu.Lock()
+		kind, gone := cmp.Or(c.known[name], &logStatus{}).Kind, classify(err).status == http.StatusNotFound
+		if gone && c.logs[name] == nil {
+			delete(c.known, name)
+		}
+		if c.mu.Unlock(); !gone {
+			empty := inspect.Overview{Kind: cmp.Or(kind, r.space.guessKind(local)), Cluster: r.dir.Can(store.Replication), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
 			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
-			if s.catalog.only != "" && errors.Is(err, store.ErrUnavailable) {
+			if r.only != "" && errors.Is(err, store.ErrUnavailable) {
 				outage = err
 			}
 		}

@@ -22,10 +22,11 @@ import (
 	"example.com/jlq/server"
 )
 
-const serveLong = `serve provides an HTTP API, a web console, Prometheus metrics and alerts for one log, or for
-the logs directly inside DIR. In DIR it serves topics, partitions, files that end in .jsonl,
-.ndjson or .records, and .log files that start with a JSON object. It follows no symbolic
-links. The server describes its API at /openapi.yaml.
+const serveLong = `serve provides an HTTP API, a web console, Prometheus metrics and alerts for each LOG, and
+for the logs directly inside each DIR: topics, partitions, files that end in .jsonl, .ndjson
+or .records, and .log files that start with a JSON object. It follows no symbolic links in
+DIR. New logs go into the first DIR. The names of the logs in any other DIR start with its
+own name, as in nginx/access.log. The server describes its API at /openapi.yaml.
 
 --discover also serves subdirectories, and .json, compressed, CRI and prefixed files. A
 rotated set, such as app.log, app.log.1 and app.log.2.gz, is one log. Files whose content is
@@ -65,14 +66,14 @@ func (a *app) serveCmd() *cobra.Command {
 		Every: 5 * time.Second, ClientTimeout: 30 * time.Second, RetryDelay: 200 * time.Millisecond, MaxBodyBytes: 32 << 20,
 	}}
 	cmd := &cobra.Command{
-		Use:   "serve DIR|LOG",
+		Use:   "serve DIR|LOG...",
 		Short: "serve logs over HTTP, with a web console",
 		Long:  serveLong,
 		Example: `  jlq serve .
   jlq serve --discover /var/log
   jlq serve --listen 127.0.0.1:0 app.jsonl
   jlq serve --write --token-file token --alerts alerts.json /var/lib/jlq`,
-		Args: wantArgs(1, 1, "one DIR or LOG"),
+		Args: wantArgs(1, -1, "at least one DIR or LOG"),
 		RunE: c.run,
 	}
 	f := cmd.Flags()
@@ -154,6 +155,7 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 		return err
 	}
 
+	c.MorePaths = args[1:]
 	handler, err := server.New(args[0], &c.Options)
 	if err != nil {
 		return fmt.Errorf("serve: %w", err)
@@ -169,9 +171,9 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 		return errors.Join(err, listener.Close())
 	}
 	if c.Write {
-		c.report("serving %s; clients with the token can make changes", args[0])
+		c.report("serving %s; clients with the token can make changes", strings.Join(args, ", "))
 	} else {
-		c.report("serving %s read-only; pass --write to allow changes", args[0])
+		c.report("serving %s read-only; pass --write to allow changes", strings.Join(args, ", "))
 	}
 
 	failed := make(chan error, 1)

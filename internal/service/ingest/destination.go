@@ -41,6 +41,7 @@ type Destination struct {
 
 	counts counts
 	recent atomic.Pointer[recentConfig] // see settings
+	expiry atomic.Int64                 // when Expire is due, in Unix nanoseconds; 0 if it is not
 }
 
 // session is a target from its opening until it is closed.
@@ -261,9 +262,42 @@ func KeyFor(loc store.Location, key *audit.SigningKey) (*audit.SigningKey, error
 	return key, err
 }
 
-// Close closes the log or topic if it is open. No other call may be active. It does not save
+// Close closes the log or topic if it is open. No append may be active. It does not save
 // the final counts for [Destination.Stats], which would wait for a cluster that is unavailable.
-func (d *Destination) Close() error { return d.close(d.open) }
+func (d *Destination) Close() error { return d.close(d.current()) }
+
+func (d *Destination) current() *session {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return d.open
+}
+
+// Suspend closes the log or topic until its next use, and keeps the counts. Other calls may be active.
+func (d *Destination) Suspend() error {
+	d.Stats()
+	defer d.Stats() // lets go of the closed partitions
+	s := d.current()
+	if s != nil {
+		d.expiry.Store(min(int64(s.config.MaxAge), 1) * time.Now().Add(s.config.MaxAge/8).UnixNano())
+	}
+	return d.close(s)
+}
+
+// Expire applies the stored age limit if a writer that Suspend closed would have done so by now.
+func (d *Destination) Expire() error {
+	if due := d.expiry.Load(); due == 0 || time.Now().UnixNano() < due {
+		return nil
+	}
+	d.expiry.Store(time.Now().Add(time.Minute).UnixNano()) // in case the log cannot be opened
+	return errors.Join(d.use(func(t target) error {
+		open, err := t.partitions(true)
+		for _, p := range open {
+			_, trimErr := p.ApplyTrim(partition.TrimPolicy{Retention: partition.Retention{MaxAge: d.open.config.MaxAge, MaxHeldAge: d.open.config.MaxHeldAge}})
+			err = cmp.Or(err, trimErr)
+		}
+		return err
+	}), d.Suspend())
+}
 
 // close ends s, unless another call has done so.
 func (d *Destination) close(s *session) error {

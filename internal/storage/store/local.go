@@ -38,3 +38,6 @@ func (b local) Update(name string, perm fs.FileMode, change func(old []byte) ([]
 	}
 	return vfs.ReplaceFile(vfs.Like(b.fs), name, data, perm)
 }
+
+// OpenLimit returns how many local files this process may have open, or 0 if that is unknown.
+func OpenLimit() int { return vfs.OpenLimit() }

@@ -55,6 +55,17 @@ browserTest("the overview shows size and lag, and refreshes without losing the f
   await see(page, ".notice.bad", "missing");
 });
 
+browserTest("the overview filters by name, limits its rows and shows an unknown count", async (page) => {
+  const log = { kind: "file", records: null, bytes: 1, records_per_second: 0, partitions: [], groups: [] };
+  const many = Array.from({ length: 5000 }, (_, n) => ({ ...log, name: `d/${n}.log` }));
+  await page.route("**/v1/logs", (route) => route.fulfill({ json: { logs: many } }));
+  await open(page, []);
+  await see(page, ".card", "The first 200 of 5,000");
+  await page.getByLabel("Filter by name").fill("4999");
+  await see(page, "tr", /^d\/4999\.log.*unknown/);
+  assert.equal(await page.locator("tbody tr").count(), 1);
+});
+
 browserTest("a read-only token disables every action and says why", async (page) => {
   const response = await fetch(`${base}v1/access`, { headers: { Authorization: `Bearer ${readToken}` } });
   const { reason } = await response.json();

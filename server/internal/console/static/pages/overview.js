@@ -4,6 +4,8 @@ import { h } from "../dom.js";
 import { bytes, number, rate, sum, time } from "../format.js";
 import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
 
+const maxRows = 200;
+
 /** @param {API.Log} log */
 export const kindBadges = (log) => [
   badge((log.files ?? 0) > 1 ? `${log.files} files` : log.kind),
@@ -16,9 +18,12 @@ export const deadLetters = (count) => (count ? badge(number(count), "bad") : "0"
 
 /** @param {AbortSignal} signal */
 export function overviewPage(signal) {
-  const content = polled(signal, async (signal) => {
+  const filter = h("input", { type: "search", placeholder: "Filter by name", "aria-label": "Filter by name" });
+  filter.oninput = () => filter.dispatchEvent(new Event("change"));
+  const render = async (/** @type {AbortSignal} */ signal) => {
     /** @type {{logs: API.Log[]}} */
     const { logs } = await call(["logs"], { signal });
+    const matches = logs.filter((log) => log.name.toLowerCase().includes(filter.value.trim().toLowerCase()));
     const groups = logs.flatMap((log) => log.groups);
     return [
       tiles({
@@ -31,9 +36,9 @@ export function overviewPage(signal) {
       }),
       card(
         "Logs and topics",
-        null,
+        matches.length > maxRows && h("span", "muted", `The first ${maxRows} of ${number(matches.length)}; filter to see others`),
         table(
-          logs,
+          matches.slice(0, maxRows),
           {
             Name: (log) => [link(log.name, ["logs", log.name]), log.error && h("div", "problem", log.error)],
             Kind: kindBadges,
@@ -46,12 +51,17 @@ export function overviewPage(signal) {
             ">Dead letters": (log) => (log.groups.length ? deadLetters(sum(log.groups, (group) => group.dead_letters)) : "–"),
             ">Last append (UTC)": (log) => time(log.last_append),
           },
-          empty("No logs yet", "Create one in the served directory or cluster with ", h("code", {}, "jlq append"), "."),
+          empty(
+            logs.length ? "No log has such a name" : "No logs yet",
+            "Create one in the served directory or cluster with ",
+            h("code", {}, "jlq append"),
+            ".",
+          ),
         ),
       ),
       !logs.some((log) => log.cluster) &&
         h("p", "muted", "Subdirectories, and .json, compressed and rotated files, are shown only with jlq serve --discover."),
     ];
-  });
-  return h("div", "page", content);
+  };
+  return h("div", "page", h("div", "stack", filter, polled(signal, render, { trigger: filter })));
 }

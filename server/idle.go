@@ -1,0 +1,54 @@
+package server
+
+import (
+	"fmt"
+	"hash/fnv"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+)
+
+// closeIdle closes the least recently used log that has no request or consumer, if that is needed
+// to keep within Options.maxIdle. With copies, it closes one with a temporary copy in any case.
+func (c *catalog) closeIdle(copies bool) bool {
+	c.mu.Lock()
+	oldest, idle := (*openLog)(nil), 0
+	for _, l := range c.logs {
+		if l.users == 1 && l.consumers.Load() == 0 && (l.copy != "" || !copies) {
+			if idle += l.weight; oldest == nil || l.used.Before(oldest.used) {
+				oldest = l
+			}
+		}
+	}
+	if oldest == nil || !copies && idle <= c.opts.maxIdle {
+		c.mu.Unlock()
+		return false
+	}
+	delete(c.logs, oldest.name)
+	c.mu.Unlock()
+	if err := oldest.destination.Suspend(); err != nil {
+		c.opts.Logger.Warn("cannot close the log", "log", oldest.loc.String(), "error", err)
+	}
+	oldest.destination = nil // it stays in c.known, with its counters
+	c.release(oldest)
+	return true
+}
+
+// stampOf returns a checksum of the names, sizes and times of a log's files. It returns 0 if the
+// times are so recent that a change might not alter them.
+func stampOf(path string) uint64 {
+	sum, settled := fnv.New64a(), uint64(1)
+	for _, root := range []string{path, filename.IndexOf(path), path + "." + filename.Offsets} {
+		_ = filepath.Walk(root, func(path string, info fs.FileInfo, err error) error { // a missing file changes the sum
+			if err == nil {
+				if fmt.Fprint(sum, path, info.Size(), info.ModTime().UnixNano(), info.Mode()); time.Since(info.ModTime()).Abs() < 2*time.Second {
+					settled = 0
+				}
+			}
+			return nil
+		})
+	}
+	return settled * sum.Sum64()
+}
