@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/server/internal/alert"
@@ -50,6 +51,15 @@ func (s *Server) monitor() {
 			if l.Error != "" {
 				logs[i].Err = errors.New(l.Error)
 			}
+			if l.uncounted { // without a partition it would seem missing, and later its old records would seem new
+				logs[i].Partitions = []inspect.Extent{{Bytes: l.Bytes}}
+			}
+			if l.destination == nil {
+				continue
+			}
+			if err := l.destination.Expire(); err != nil {
+				s.opts.Logger.Warn("cannot apply the age limit", "log", l.Name, "error", err)
+			}
 		}
 		s.alerts.Update(s.life, now, logs, err)
 		if err != nil && !failing && s.life.Err() == nil {
@@ -63,9 +73,17 @@ func (s *Server) monitor() {
 	}
 }
 
-// useLog calls use with a log open.
+// useLog calls use with a log open. Of a file set it passes only the current file, because
+// rules follow rotations themselves, and acquire would copy all files after each change.
 func (s *Server) useLog(name string, use func(path string, source *query.Source) error) error {
-	l, err := s.catalog.acquire(name)
+	if set, _ := s.catalog.findSet(name); set != nil { // acquire reports the error
+		source, err := query.Open(set.last.path, nil)
+		if err != nil {
+			return err
+		}
+		return errors.Join(use(set.last.path, source), source.Close())
+	}
+	l, err := s.catalog.open(name, time.Time{})
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math"
 	"net/http"
+	"slices"
 	"time"
 
 	"example.com/jlq/group"
@@ -20,27 +22,100 @@ type logStatus struct {
 	inspect.Overview
 	RecordsPerSecond float64 `json:"records_per_second"`
 	Error            string  `json:"error,omitempty"`
+	Files            int     `json:"files,omitempty"` // of a log that is read through a temporary copy
 
+	uncounted   bool
+	stamp       uint64              // of the files that it describes; 0 if it cannot be reused
 	destination *ingest.Destination // nil if the log cannot be opened
 }
 
-// status describes a log as far as it can be read.
-func (s *Server) status(ctx context.Context, l *openLog) logStatus {
-	overview, err := inspect.Describe(ctx, l.loc, l.source, s.alerts.Waits(l.name))
-	status := logStatus{Name: l.name, Overview: overview, RecordsPerSecond: s.history.rate(l.name), destination: l.destination}
+// MarshalJSON makes an unknown count null.
+func (l logStatus) MarshalJSON() ([]byte, error) {
+	type fields logStatus
+	return encodeJSON(struct {
+		fields
+		Records *uint64 `json:"records"`
+	}{fields(l), map[bool]*uint64{false: &l.Records}[l.uncounted]})
+}
+
+// countLater counts the files that requests have left uncounted.
+func (s *Server) countLater() {
+	for s.life.Err() == nil {
+		select {
+		case set := <-s.uncounted:
+			_, _ = countFiles(s.life, set.files, new(int64(math.MaxInt64))) // a query reports the error
+		case <-s.life.Done():
+		}
+	}
+}
+
+// status describes a log as far as it can be read. It opens neither a file set, nor a log whose files have not changed.
+func (s *Server) status(ctx context.Context, name string, budget *int64) (status logStatus, err error) {
+	c, stamp := s.catalog, uint64(0)
+	r, local := c.resolve(name)
+	set, err := c.findSet(name)
+	c.mu.Lock()
+	known, open := *cmp.Or(c.known[name], &logStatus{}), c.logs[name]
+	c.mu.Unlock()
+	status = logStatus{Name: name, RecordsPerSecond: s.history.rate(name), destination: known.destination}
+	status.Kind, status.Cluster, status.Partitions, status.Groups = known.Kind, r.dir.Can(store.Replication), []inspect.Extent{}, []inspect.Backlog{}
+	if set != nil {
+		if open != nil && open.set.version != set.version {
+			c.forget(open)
+		}
+		for _, f := range set.files {
+			status.Bytes += f.info.Size()
+		}
+		status.Records, err = countFiles(ctx, set.files, budget)
+		status.Kind, status.LastAppend, status.Files = inspect.KindFile, set.last.info.ModTime(), min(set.partition, 1)*len(set.files)
+		if status.uncounted = err != nil; err == nil {
+			status.Partitions = append(status.Partitions, inspect.Extent{Partition: set.partition, Next: status.Records, Bytes: status.Bytes})
+		} else {
+			select {
+			case s.uncounted <- set:
+			default: // the monitor comes back to it
+			}
+		}
+		return status, nil
+	}
+	if err == nil && known.Kind != "" && !status.Cluster {
+		if stamp = stampOf(r.dir.Join(local).Path()); stamp != 0 && stamp == known.stamp {
+			status.Overview = known.Overview
+			return status, nil
+		}
+	}
+	l, err := c.open(name, time.Time{})
 	if err != nil {
+		return status, err
+	}
+	defer c.release(l)
+	if known.Kind == "" && !status.Cluster {
+		stamp = stampOf(l.loc.Path())
+	}
+	status.Overview, err = inspect.Describe(ctx, l.loc, l.source, s.alerts.Waits(name))
+	if status.destination = l.destination; err != nil {
 		status.Error = err.Error()
+	} else if (status.Topic == "" || l.kind == inspect.KindTopic) && !slices.ContainsFunc(status.Groups, func(g inspect.Backlog) bool {
+		return g.Active || g.Lag > 0 || l.kind == inspect.KindFile // these can change without the stamp
+	}) {
+		status.stamp = stamp
 	}
 	if isReplaced(err) && !l.loc.Can(store.Segments) { // a streamPin checks only one partition
-		s.catalog.forget(l)
+		c.forget(l)
 	}
-	return status
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.logs[name] == l {
+		c.known[name] = new(status)
+	}
+	return status, nil
 }
 
 // statusOfAll describes all logs, including those that cannot be opened. If a cluster is
 // unavailable, it returns that error, and also the known logs with that error as their status.
 func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
-	names, outage := s.catalog.names()
+	c, budget := s.catalog, s.opts.countBytes
+	names, outage := c.names()
 	if outage != nil && !errors.Is(outage, store.ErrUnavailable) {
 		return nil, outage
 	}
@@ -49,17 +124,24 @@ func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 		if ctx.Err() != nil {
 			break
 		}
-		l, err := (*openLog)(nil), outage // otherwise each log would wait for its own timeout
-		if err == nil {
-			l, err = s.catalog.acquire(name)
+		r, local := c.resolve(name)
+		status, err := logStatus{}, outage // otherwise each log would wait for its own timeout
+		if err == nil || r.dir.Can(store.Segments) {
+			status, err = s.status(ctx, name, &budget)
 		}
 		if err == nil {
-			all = append(all, s.status(ctx, l))
-			s.catalog.release(l)
-		} else if classify(err).status != http.StatusNotFound {
-			empty := inspect.Overview{Kind: s.catalog.space.guessKind(name), Cluster: s.catalog.dir.Can(store.Replication), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
+			all = append(all, status)
+			continue
+		}
+		c.mu.Lock()
+		kind, gone := cmp.Or(c.known[name], &logStatus{}).Kind, classify(err).status == http.StatusNotFound
+		if gone && c.logs[name] == nil {
+			delete(c.known, name)
+		}
+		if c.mu.Unlock(); !gone {
+			empty := inspect.Overview{Kind: cmp.Or(kind, r.space.guessKind(local)), Cluster: r.dir.Can(store.Replication), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
 			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
-			if s.catalog.only != "" && errors.Is(err, store.ErrUnavailable) {
+			if r.only != "" && errors.Is(err, store.ErrUnavailable) {
 				outage = err
 			}
 		}
@@ -79,17 +161,19 @@ func (s *Server) listLogs(c *call) error {
 }
 
 func (s *Server) getLog(c *call) error {
-	l, err := c.openLog()
-	if err != nil {
+	status, err := s.status(c.ctx, c.req.PathValue("log"), new(s.opts.countBytes))
+	if err := cmp.Or(c.checkParams(), err); err != nil {
 		return err
 	}
-	return c.reply(s.status(c.ctx, l))
+	return c.reply(status)
 }
 
 func (s *Server) stat(c *call) error {
 	l, err := c.openLog()
 	if err != nil {
 		return err
+	} else if l.set.copied {
+		return refuse(errNotLines, "%s has no segments, because it is rotated, compressed or not one JSON value per line", l.name)
 	}
 	status, err := inspect.Stat(c.ctx, l.loc, nil)
 	if err != nil {

@@ -35,7 +35,9 @@ func (c *catalog) createTopic(name string, partitions int) error {
 	switch {
 	case c.only != "":
 		return refuse(errNotServed, "cannot create a topic, because the server has only the log %s; serve a directory or a cluster", c.only)
-	case loc.Can(store.Segments) && (topic.CheckName(name) != nil || strings.Contains(name, ".")): // checkNew would allow a plain file
+	case c.others[name] != nil:
+		return refuse(errNameTaken, "cannot create a topic named %q, because an argument of the server has that name", name)
+	case strings.Contains(name, "/"), loc.Can(store.Segments) && (topic.CheckName(name) != nil || strings.Contains(name, ".")): // checkNew would allow a plain file
 		return refuse(topic.ErrName, "cannot create a topic named %q; use up to 63 lowercase letters, digits, - and _, and start with a letter or digit", name)
 	}
 	c.space.Lock()

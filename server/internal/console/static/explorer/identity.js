@@ -22,7 +22,11 @@ export async function isReplaced(log, text, signal) {
   const id = withoutChecksum(text);
   if (id === text) return false;
   const offset = Number(id.split("@").at(-1));
-  const { records, end } = await page(log, { offset: id, limit: 1, truncate: 1 }, signal);
+  const result = await page(log, { offset: id, limit: 1, truncate: 1 }, signal).catch((error) => {
+    if (!(error instanceof APIError && error.status === 409)) throw error;
+  });
+  if (!result) return true; // The server itself detects the rotation of a set of files.
+  const { records, end } = result;
   if (!records.length) return [...parseCursor(end).values()].every((next) => next <= offset);
   return records[0].offset === offset && !isNamed(records[0], text);
 }

@@ -6,22 +6,31 @@ import { bytes, number, rate, sum, time, zone } from "../format.js";
 import { badge, card, empty, link, polled, table, tiles } from "../ui.js";
 import { createTopicAction } from "./partitions.js";
 
+const maxRows = 200;
+
 /** @param {API.Log} log */
-export const kindBadges = (log) => [badge(log.kind), log.cluster && badge("cluster"), log.audit && badge("audit", "good")];
+export const kindBadges = (log) => [
+  badge((log.files ?? 0) > 1 ? `${log.files} files` : log.kind),
+  log.cluster && badge("cluster"),
+  log.audit && badge("audit", "good"),
+];
 
 /** @param {number} count */
 export const deadLetters = (count) => (count ? badge(number(count), "bad") : "0");
 
 /** @param {AbortSignal} signal */
 export function overviewPage(signal) {
-  const content = polled(signal, async (signal) => {
+  const filter = h("input", { type: "search", placeholder: "Filter by name", "aria-label": "Filter by name" });
+  filter.oninput = () => filter.dispatchEvent(new Event("change"));
+  const render = async (/** @type {AbortSignal} */ signal) => {
     /** @type {{logs: API.Log[]}} */
     const { logs } = await call(["logs"], { signal });
+    const matches = logs.filter((log) => log.name.toLowerCase().includes(filter.value.trim().toLowerCase()));
     const groups = logs.flatMap((log) => log.groups);
     return [
       tiles({
         Logs: number(logs.length),
-        Records: number(sum(logs, (log) => log.records)),
+        Records: (logs.some((log) => log.records === null) ? "≥ " : "") + number(sum(logs, (log) => log.records ?? 0)),
         Size: bytes(sum(logs, (log) => log.bytes)),
         "Append rate": rate(sum(logs, (log) => log.records_per_second)),
         "Total lag": number(sum(groups, (group) => group.lag)),
@@ -29,14 +38,19 @@ export function overviewPage(signal) {
       }),
       card(
         "Logs and topics",
-        createTopicAction(),
+        h(
+          "span",
+          "actions",
+          matches.length > maxRows && h("span", "muted", `The first ${maxRows} of ${number(matches.length)}; filter to see others`),
+          createTopicAction(),
+        ),
         table(
-          logs,
+          matches.slice(0, maxRows),
           {
             Name: (log) => [link(log.name, ["logs", log.name]), log.error && h("div", "problem", log.error)],
             Kind: kindBadges,
-            ">Partitions": (log) => number(log.partitions.length),
-            ">Records": (log) => number(log.records),
+            ">Partitions": (log) => number(log.kind === "file" ? 1 : log.partitions.length),
+            ">Records": (log) => (log.records === null ? "unknown" : number(log.records)),
             ">Size": (log) => bytes(log.bytes),
             ">Rate": (log) => rate(log.records_per_second),
             ">Groups": (log) => (log.groups.length ? link(number(log.groups.length), ["logs", log.name, "groups"]) : "–"),
@@ -44,16 +58,17 @@ export function overviewPage(signal) {
             ">Dead letters": (log) => (log.groups.length ? deadLetters(sum(log.groups, (group) => group.dead_letters)) : "–"),
             [`>Last append (${zone})`]: (log) => time(log.last_append),
           },
-          empty("No logs yet", "Create one in the served directory or cluster with ", h("code", {}, "jlq append"), "."),
+          empty(
+            logs.length ? "No log has such a name" : "No logs yet",
+            "Create one in the served directory or cluster with ",
+            h("code", {}, "jlq append"),
+            ".",
+          ),
         ),
       ),
       !logs.some((log) => log.cluster) &&
-        h(
-          "p",
-          "muted",
-          "A served directory shows only topics, partitions, .jsonl, .ndjson and .records files, and .log files that start with a JSON object.",
-        ),
+        h("p", "muted", "Subdirectories, and .json, compressed and rotated files, are shown only with jlq serve --discover."),
     ];
-  });
-  return h("div", "page", readOnlyNotice(), content);
+  };
+  return h("div", "page", readOnlyNotice(), h("div", "stack", filter, polled(signal, render, { trigger: filter })));
 }
