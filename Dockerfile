@@ -19,12 +19,10 @@ RUN CGO_ENABLED=0 go build -trimpath -ldflags "-s -w -buildid= -X main.release=$
 
 FROM scratch
 COPY --from=build /out/jlq /usr/bin/jlq
-COPY --from=build /usr/local/go/lib/time/zoneinfo.zip /usr/share/zoneinfo.zip
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build --chown=65532:65532 /out/logs /logs
 COPY LICENSE /usr/share/doc/jlq/copyright
 COPY --from=build /out/extras/THIRD_PARTY_LICENSES /usr/share/doc/jlq/
-ENV ZONEINFO=/usr/share/zoneinfo.zip
 USER 65532:65532
 WORKDIR /logs
 VOLUME /logs

@@ -8,6 +8,9 @@ info:
 
     A cursor is a position between records, written as PARTITION:OFFSET pairs, such as `0:15,1:20`. Reading
     forward starts at each offset, and reading in reverse starts before it. A log outside a topic is partition 0.
+
+    Log shippers use their own protocols, which docs/ingest.md describes: `POST /v1/logs` (OTLP), `POST /loki/api/v1/push`,
+    and `POST /_bulk` or `/INDEX/_bulk`. These store in the log `inbox`, or in NAME under the prefix `/ingest/NAME`.
   license: {name: Apache-2.0}
 security:
   - token: []

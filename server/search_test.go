@@ -189,7 +189,7 @@ func TestSearchStopsWaitingForUnavailableLogs(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, fmt.Sprint(n, ".jsonl")), nil, 0o600))
 	}
 	// Without New, no monitor asks for the logs too.
-	logs, err := newCatalog(store.Resolve(nil, dir), &Options{})
+	logs, err := newCatalog(t.Context(), []store.Location{store.Resolve(nil, dir)}, &Options{})
 	require.NoError(t, err)
 	space, w := &unavailableNames{namespace: logs.space}, httptest.NewRecorder()
 	logs.space = space

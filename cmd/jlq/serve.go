@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 	_ "time/tzdata" // the console sends the name of the browser's zone, which the system may not know
 

@@ -1,5 +1,6 @@
 // Node runs each test file in its own process. With one file, all tests share a build, a server and a browser.
 import "./static.js";
+import "./shippers.js";
 import "./explorer.js";
 import "./records.js";
 import "./pages.js";

@@ -41,7 +41,8 @@ export function overviewPage(signal) {
         h(
           "span",
           "actions",
-          matches.length > maxRows && h("span", "muted", `The first ${maxRows} of ${number(matches.length)}; filter to see others`),
+          matches.length > maxRows &&
+            h("span", "muted", `The first ${maxRows} of ${number(matches.length)}; filter to see others`),
           createTopicAction(),
         ),
         table(
