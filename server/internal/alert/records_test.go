@@ -158,7 +158,7 @@ func TestMatchesAcrossRotation(t *testing.T) {
 	require.NoError(t, errors.Join(err, z.Close(), os.Truncate(s.path(name), 0)))
 	s.add("a.log.2.gz", packed.String())
 	s.add("a.log.1", `{"file":3}`+"\n"+bad)
-	s.add(name, `{"file":4}`+"\n"+bad)
+	s.add(name, `{"file":4}`+"\n"+bad+good) // of another size, because the file system's clock may not have ticked
 	s.expect(name, 7)
 
 	// The old file is another log now, but its records are not new.
