@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/record/filter"
@@ -33,12 +34,14 @@ type SortKey struct {
 }
 
 // sortKeyText matches a key and the comma after it. A quoted name may contain commas.
-var sortKeyText = regexp.MustCompile(`(?s)((?:"(?:[^"\\]|\\.)*"|[^,])*?)(?i::(asc|desc))?\s*,`)
+var sortKeyText = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?s)((?:"(?:[^"\\]|\\.)*"|[^,])*?)(?i::(asc|desc))?\s*,`)
+})
 
 // ParseSort parses the sort keys of the command line, such as "level():desc,user.id".
 // Each is FIELD, FIELD:asc or FIELD:desc.
 func ParseSort(text string) (keys []SortKey, err error) {
-	for _, m := range sortKeyText.FindAllStringSubmatch(text+",", -1) {
+	for _, m := range sortKeyText().FindAllStringSubmatch(text+",", -1) {
 		keys = append(keys, SortKey{strings.TrimSpace(m[1]), strings.EqualFold(m[2], "desc")})
 	}
 	if _, err := newKeyReader(keys, ""); err != nil {

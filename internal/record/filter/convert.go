@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"regexp"
 	"slices"
+	"sync"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -135,7 +136,7 @@ func levelNumber(l jsonl.Level) []byte {
 }
 
 // looseNumber captures the minus sign, integer part, fraction and exponent.
-var looseNumber = regexp.MustCompile(`^(?:\+|(-))?(\d*)\.?(\d*)([eE][+-]?\d+)?$`)
+var looseNumber = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(?:\+|(-))?(\d*)\.?(\d*)([eE][+-]?\d+)?$`) })
 
 // Number returns the JSON number that a raw value is or, as a string, contains. It
 // returns nil for other values. A string may have surrounding white space, a plus sign,
@@ -157,7 +158,7 @@ func Number(value []byte) []byte {
 	if jsonl.CheckStrict(text, -1) == nil {
 		return text
 	}
-	m := looseNumber.FindSubmatch(text)
+	m := looseNumber().FindSubmatch(text)
 	if m == nil || len(m[2])+len(m[3]) == 0 {
 		return nil
 	}

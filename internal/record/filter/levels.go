@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
@@ -229,8 +230,8 @@ func (e *expr) pythonCondition(field string, value []byte) string {
 }
 
 var (
-	levelKey  = regexp.MustCompile(`(?i)lev|lvl|sev|prio`)
-	levelWord = regexp.MustCompile(`(?i)^"(debug|info|warn|warning|error|fatal)"$`)
+	levelKey  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)lev|lvl|sev|prio`) })
+	levelWord = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)^"(debug|info|warn|warning|error|fatal)"$`) })
 )
 
 // findLevelField returns the field of obj whose value is raw or, if raw is nil, the first one
@@ -242,7 +243,7 @@ func findLevelField(parent []step, obj, raw []byte) (path []step, value []byte) 
 			return
 		}
 		child := append(slices.Clip(parent), step{key: string(jsonl.AppendUnescaped(nil, key))})
-		if sameBytes(v, raw) || raw == nil && len(v) > 3 && jsonl.NamedLevel(v) != 0 && (levelKey.Match(key) || levelWord.Match(v)) {
+		if sameBytes(v, raw) || raw == nil && len(v) > 3 && jsonl.NamedLevel(v) != 0 && (levelKey().Match(key) || levelWord().Match(v)) {
 			path, value = child, v
 		} else if len(child) < maxDepth {
 			path, value = findLevelField(child, v, raw)

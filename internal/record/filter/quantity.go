@@ -7,16 +7,19 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
 )
 
 var (
-	sizePattern    = regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?i:([kmgtp])(i?)b?|b)$`)
-	versionPattern = regexp.MustCompile(`^[vV]?(\d{1,15}(?:\.\d{1,15}){0,3})(-[\w.-]+)?(?:\+[\w.-]+)?$`)
-	versionPart    = regexp.MustCompile(`\d{1,15}|.`)
-	versionKey     = regexp.MustCompile(`(?i)version|release|(\b|_)v(er)?\b`)
+	sizePattern    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(\d+(?:\.\d+)?) ?(?i:([kmgtp])(i?)b?|b)$`) })
+	versionPattern = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[vV]?(\d{1,15}(?:\.\d{1,15}){0,3})(-[\w.-]+)?(?:\+[\w.-]+)?$`)
+	})
+	versionPart = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d{1,15}|.`) })
+	versionKey  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)version|release|(\b|_)v(er)?\b`) })
 )
 
 // quantity returns a JSON number that has the order of the duration, size or version in a raw
@@ -37,7 +40,7 @@ func (c conversion) quantity(value []byte) []byte {
 			return strconv.AppendInt(nil, int64(d), 10)
 		}
 	case toSize:
-		if m := sizePattern.FindStringSubmatch(text); m != nil {
+		if m := sizePattern().FindStringSubmatch(text); m != nil {
 			n, err := strconv.ParseFloat(m[1], 64)
 			for range strings.Index("kmgtp", strings.ToLower(m[2])) + len(m[2]) {
 				n *= float64(1000 + 24*len(m[3]))
@@ -49,7 +52,7 @@ func (c conversion) quantity(value []byte) []byte {
 		}
 	case toVersion:
 		// Each of four parts gets 15 digits. The last digit puts a prerelease before its release.
-		if m := versionPattern.FindStringSubmatch(text); m != nil {
+		if m := versionPattern().FindStringSubmatch(text); m != nil {
 			number := []byte("1" + strings.Repeat("0", 4*15) + "1")
 			for i, part := range strings.Split(m[1], ".") {
 				copy(number[1+15*(i+1)-len(part):], part)
@@ -57,7 +60,7 @@ func (c conversion) quantity(value []byte) []byte {
 			if m[2] != "" {
 				// Its name becomes the fraction, in which a run of digits counts by its value.
 				number = append(number[:len(number)-1], "0."...)
-				for _, part := range versionPart.FindAllString(m[2], -1) {
+				for _, part := range versionPart().FindAllString(m[2], -1) {
 					if '0' <= part[0] && part[0] <= '9' {
 						number = fmt.Appendf(number, "1%015s", part)
 					} else {
@@ -91,7 +94,7 @@ func (e *expr) findReadings() (all []reading) {
 		return []reading{{conversion: toTime}}
 	}
 	likely := []conversion{toNumber, toDuration, toSize, toVersion}
-	if versionKey.MatchString(formatPath(e.left.path)) { // "1.10" is also a number
+	if versionKey().MatchString(formatPath(e.left.path)) { // "1.10" is also a number
 		slices.Reverse(likely)
 	}
 	for _, c := range likely {
