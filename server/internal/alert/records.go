@@ -155,7 +155,7 @@ func (w *watch) measureLog(ctx context.Context, now, deadline time.Time, e entry
 	if len(l.Partitions) > 0 {
 		err = w.advance(ctx, now, deadline, &e, l)
 	} else if !blind {
-		p.Offsets = nil // the next log of this name starts anew
+		p.Offsets = nil // the next log of this name is read from its start
 	}
 	if blind = blind || err != nil; !blind {
 		p.Seen, p.Arrived = now, cmp.Or(p.Arrived, now)
