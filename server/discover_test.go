@@ -262,3 +262,21 @@ func TestRemovedPartitionIsNotServed(t *testing.T) {
 	require.NotContains(t, f.counts(), "app")
 	require.JSONEq(t, `{"first":0,"count":1}`, f.post("app/records", "{}"))
 }
+
+func TestUnfinishedRecordOfAFramedFileGetsNoOffset(t *testing.T) {
+	const prefix = "2026-03-02T09:00:00Z stdout "
+	for _, parts := range [][2]string{{prefix + `P {"msg":"b` + "\n", prefix + `F c"}` + "\n"}, {prefix + `F {"msg":"b`, `c"}` + "\n"}} {
+		f := serve(t, plant(t, map[string]string{"0.log": criLines(0, 3) + parts[0]}), discovering)
+		first := f.get("0.log/page?grep=bc")
+		require.Contains(t, first, "unfinished")
+		f.grow("0.log", parts[1])
+		require.Contains(t, f.get("0.log/page?grep=bc&cursor="+decode[struct{ End string }](t, first).End), `"message":"bc"`)
+	}
+}
+
+func TestCursorOutlastsWritesToTheNewestRotatedFile(t *testing.T) {
+	f := serve(t, plant(t, map[string]string{"a.log.1": records(0, 3), "a.log": ""}), discovering)
+	end := decode[struct{ End string }](t, f.get("a.log/page")).End
+	f.grow("a.log.1", records(3, 5))
+	require.Len(t, decode[struct{ Records []entry }](t, f.get("a.log/page?cursor="+end)).Records, 2)
+}

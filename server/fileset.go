@@ -16,6 +16,8 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/compress"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -53,13 +55,20 @@ func newFileSet(name, path string, files []*logFile) (*fileSet, error) {
 		slices.SortStableFunc(rotated, func(a, b *logFile) int { return a.began.Compare(b.began) })
 	}
 	s.last = s.files[len(s.files)-1]
-	for _, f := range s.files {
-		if f != s.last || f.format.Compression != "" {
-			s.version = crc32.ChecksumIEEE(fmt.Append(nil, s.version, f.head, f.info.Size(), f.info.ModTime().UnixNano()))
+	var numbering uint32 // changes with anything that shifts offsets
+	for i, f := range s.files {
+		if f == s.last && f.format.Compression == "" {
+			continue
+		}
+		numbering = crc32.ChecksumIEEE(fmt.Append(nil, s.version, f.head))
+		s.version = crc32.ChecksumIEEE(fmt.Append(nil, s.version, f.head, f.info.Size(), f.info.ModTime().UnixNano()))
+		// Until a program reopens its log, it appends to the newest rotated file, which shifts nothing.
+		if growing := s.last.empty && i == len(s.files)-2 && f.format.Compression == ""; !growing {
+			numbering = s.version
 		}
 	}
 	if s.copied = len(s.files) > 1 || s.last.path != path || !s.last.format.Plain(); s.copied {
-		s.partition = 1 + int((s.version^s.last.head)%(topic.MaxPartitions-1))
+		s.partition = 1 + int((numbering^s.last.head)%(topic.MaxPartitions-1))
 	}
 	return s, nil
 }
@@ -139,18 +148,48 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 			return err
 		}
 	}
+	if err := s.dropUnfinished(); err != nil {
+		return err
+	}
 	if l.source, err = query.Open(l.copy, nil); err == nil && l.source.Streamed() {
 		defer l.source.Close() // read-only
 		if err = s.reserve(s.bytes); err == nil {
 			l.source, err = l.source.Spool(c.life, nil)
 		}
 	} else {
-		s.appendable = true
+		s.appendable = s.last.format.Plain()
 	}
 	if err == nil {
 		private.Of(&query.Query{}).SetPartition(l.source, l.set.partition)
 	}
 	return err
+}
+
+// dropUnfinished removes a last record that its writer has not finished. Decoding would give
+// it an offset, and a reader that continues after that offset would never see the whole record.
+func (s *spool) dropUnfinished() error {
+	format := s.last.format
+	if format.Compression != "" || format.Kind != frame.CRI && format.Kind != frame.Prefixed {
+		return nil
+	}
+	end := make([]byte, min(s.bytes, jsonl.DefaultMaxBytes))
+	if _, err := s.ReadAt(end, s.bytes-int64(len(end))); err != nil {
+		return err
+	}
+	keep := bytes.LastIndexByte(end, '\n') + 1
+	for format.Kind == frame.CRI && keep > 0 {
+		start := bytes.LastIndexByte(end[:keep-1], '\n') + 1
+		if words := bytes.SplitN(end[start:keep], []byte(" "), 4); len(words) < 3 || !bytes.HasPrefix(words[2], []byte("P")) {
+			break // the line ends a record
+		}
+		keep = start
+	}
+	dropped := int64(len(end) - keep)
+	if dropped == 0 || keep == 0 {
+		return nil
+	}
+	s.log.set.warnings = append(s.log.set.warnings, "did not read the last line of "+filepath.Base(s.last.path)+", because its record is unfinished")
+	return cmp.Or(s.Truncate(s.bytes-dropped), s.reserve(-dropped))
 }
 
 // reserve counts n more bytes of temporary files, and makes room for them.

@@ -37,6 +37,7 @@ function fieldList(entry, onfilter, on) {
  *   & import("./record.js").OnField} on
  */
 export async function recordDetail(log, id, signal, on) {
+  if (log.files && (await isReplaced(log.name, id, signal))) return gone();
   const [entry] = (await page(log.name, { offset: withoutChecksum(id), limit: 1, on_bad: "fail" }, signal)).records;
   // A range is clamped to the log, so the server answers with a later record if this one was trimmed.
   if (!entry || !isNamed(entry, id)) return gone();

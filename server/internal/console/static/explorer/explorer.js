@@ -90,15 +90,23 @@ export function explorer(log, signal) {
     patch(notes, items.length > 0 && h("ul", { class: "notice warn", role: "status", tabindex: 0 }, items));
   }
 
+  /** When the list last started again. @type {number[]} */
+  let restarts = [];
+
   /** Starts again, because the offsets on the screen now mean other records. */
   function replaced() {
     setParams({ ...view, at: "" }, "replace");
+    restarts = [...restarts, Date.now()].filter((at) => at > Date.now() - 10_000);
+    if (restarts.length > 5) {
+      for (const abort of [newQuery, newPosition, newTail]) abort();
+      const error = new Error(`The positions in ${log.name} keep changing. A program may still be writing to a rotated file.`);
+      return list.replace(failure(error, () => update("query")));
+    }
     update("query");
-    addNotes({
-      warnings: [
-        `${log.name} was rotated or replaced. The list shows only its new records, so the last of the old ones may have been missed.`,
-      ],
-    });
+    const effect = log.files
+      ? "Its record IDs have changed, so the list starts again."
+      : "The list shows only its new records, so the last of the old ones may have been missed.";
+    addNotes({ warnings: [`${log.name} was rotated or replaced. ${effect}`] });
   }
 
   const pastEnd = notice("No matching record is that late, so the list shows the end. A time without a date means today.");
@@ -202,6 +210,8 @@ export function explorer(log, signal) {
       const range = await extent;
       if (view.patterns) return list.replace(await patterns(log, query, signal, choosePattern, addNotes));
       const loaded = new RecordWindow(log.name, { ...query, sort }, signal, addNotes, guard);
+      // A position from before a rotation cannot be located in a set of files.
+      if (at && !live && log.files && (await isReplaced(log.name, at, signal))) return replaced();
       const cursor = at && !live && !sort ? await locate(log, range, withoutChecksum(at), signal) : undefined;
       await loaded.open(cursor);
       if (at && !live && (await isReplaced(log.name, at, signal))) return replaced();

@@ -68,7 +68,11 @@ export function overviewPage(signal) {
         ),
       ),
       !logs.some((log) => log.cluster) &&
-        h("p", "muted", "Subdirectories, and .json, compressed and rotated files, are shown only with jlq serve --discover."),
+        h(
+          "p",
+          "muted",
+          "Only JSON logs are shown. Subdirectories, and .json, compressed and rotated files, need jlq serve --discover.",
+        ),
     ];
   };
   return h("div", "page", readOnlyNotice(), h("div", "stack", filter, polled(signal, render, { trigger: filter })));

@@ -1,6 +1,7 @@
 // The search of all logs.
 import { call } from "../api.js";
 import { fill, h, latest, reserved } from "../dom.js";
+import { reference } from "../explorer/identity.js";
 import { queryForm, selection } from "../explorer/query.js";
 import { cells, fitColumns } from "../explorer/record.js";
 import { number, plural } from "../format.js";
@@ -19,7 +20,7 @@ function results({ count, searched, failed, warned, warnings, logs, problems, re
   const untimed = (/** @type {API.Found} */ log) => !!log.untimed && badge(`${number(log.untimed)} without a time`, "warn");
   const width = Math.min(Math.max(...records.map((entry) => entry.log.length)), 32);
   const rows = records.map(({ log, ...entry }) => {
-    const url = href(["logs", log], { ...query, at: entry.id, record: entry.id });
+    const url = href(["logs", log], { ...query, at: reference(entry), record: reference(entry) });
     const name = h("span", { title: log }, log.length > width ? `…${log.slice(1 - width)}` : log.padEnd(width));
     return h("a", { class: "row", href: url, "data-level": entry.level }, name, cells(entry));
   });
