@@ -43,6 +43,14 @@ func (s *Server) appendRecords(c *call) error {
 	if len(bytes.TrimSpace(jsonl.SkipBOM(body))) == 0 && !skip && !wrap {
 		return failure(http.StatusBadRequest, "the body is empty; send one JSON value per line")
 	}
+	// With skip or wrap, a compressed body would otherwise be lost with the status 200.
+	for encoding, magic := range map[string]string{"gzip": "\x1f\x8b", "zstd": "\x28\xb5\x2f\xfd"} {
+		if bytes.HasPrefix(body, []byte(magic)) {
+			e := failure(http.StatusBadRequest, "the body is compressed; nothing was stored; for %s, send the header 'Content-Encoding: %[1]s'", encoding)
+			e.Line, e.Column = 1, 1
+			return e
+		}
+	}
 	if array {
 		if body, err = c.elements(body); err != nil {
 			return err
@@ -59,7 +67,7 @@ func (s *Server) appendRecords(c *call) error {
 	events, wrapped := c.newEvents(), 0
 	events.Records = ingest.Lines(body)
 	var warnings []string
-	if (array || !c.has("input")) && len(events.Records) > 0 && isBatch(events.Records[0], lines == 1) {
+	if (array || !c.has("input")) && len(events.Records) > 0 && isBatch(events.Records[0], array || lines == 1) {
 		hint := "pass input=array to store its elements, or input=lines to keep it whole"
 		if array {
 			hint = "only the outermost array is split, or the only member of an object"
@@ -122,10 +130,6 @@ func (c *call) appendError(err error) error {
 		hint = "; pass on_bad=skip or wrap_text=true to store the rest"
 	case string(bytes.TrimSpace(invalid.Raw)) == "[":
 		hint = "; for a JSON array, pass input=array"
-	case bytes.HasPrefix(invalid.Raw, []byte("\x28\xb5\x2f\xfd")):
-		hint = "; for zstd, send the header 'Content-Encoding: zstd'"
-	case bytes.HasPrefix(invalid.Raw, []byte("\x1f\x8b")):
-		hint = "; for gzip, send the header 'Content-Encoding: gzip'"
 	case c.req.Header.Get("Content-Type") == "application/x-www-form-urlencoded" && bytes.Contains(invalid.Raw, []byte("}{")):
 		hint = "; curl -d removes newlines, so use --data-binary"
 	}

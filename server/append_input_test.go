@@ -51,6 +51,7 @@ func TestAppendSkipsBadLines(t *testing.T) {
 	// A batch without a good line must not block its shipper either.
 	require.Equal(t, 1, decode[stored](t, f.post("none/records?on_bad=skip", "oops")).Skipped)
 	require.JSONEq(t, `{"count":0}`, f.post("none/records?on_bad=skip", "\n"))
+	require.Contains(t, f.expect(http.StatusBadRequest, "POST none/records?on_bad=skip&wrap_text=true", gzipped(t, body)), "Content-Encoding: gzip")
 	require.NoDirExists(t, f.path("none"))
 	f.expect(http.StatusConflict, "POST app/records?on_bad=skip&expect=3", "oops")
 

@@ -86,6 +86,7 @@ func TestDiscoverListsOnlyLogs(t *testing.T) {
 		"auth.json": `{"token":"AAAA","timestamp":"2026-01-02T12:00:00Z"}` + "\n", "logging.json": `{"level":"info","message":"hello"}`,
 		"rows.json": "{\"a\":1}\n{\"a\":2}\n", "users.json": strings.Repeat(`{"time":"2026-01-02T12:00:00Z","password":"x"}`+"\n", 2),
 		"list.json": `[{"time":"2026-01-02T12:00:00Z"},{"time":"2026-01-02T12:00:00Z"}]`, "id.pem": "-----BEGIN PRIVATE KEY-----\nAAAA\n",
+		"run.sh": "TOKEN=AAAA\ncat <<E\n" + strings.Repeat(`{"time":"2026-01-02T12:00:00Z","msg":"m"}`+"\n", 5) + "E\n",
 		"syslog": "Jan  2 12:00:00 host a: b\n", "d/text.log": "a\nb\nc\n" + records(0, 1), "d/empty.log": "", "wtmp": "\x07\x00\x00\x00",
 		".hidden.log": records(0, 2), ".d/a.log": records(0, 2), "d/secret.log": records(0, 2), "1/2/3/4/5/6/7/8/9/deep.txt": "text",
 	}
@@ -279,4 +280,14 @@ func TestCursorOutlastsWritesToTheNewestRotatedFile(t *testing.T) {
 	end := decode[struct{ End string }](t, f.get("a.log/page")).End
 	f.grow("a.log.1", records(3, 5))
 	require.Len(t, decode[struct{ Records []entry }](t, f.get("a.log/page?cursor="+end)).Records, 2)
+}
+
+func TestSetReportsWhatItLeavesOut(t *testing.T) {
+	f := serve(t, plant(t, map[string]string{"a.log.1": records(0, 2), "a.log": ""}), discovering)
+	require.JSONEq(t, `{"count":2}`, f.get("a.log/count"))
+	f.grow("a.log", strings.Repeat("  at stack\n", 300))
+	require.Contains(t, f.get("a.log/count"), "a.log is left out")
+	require.Contains(t, f.get("/v1/search"), "a.log is left out")
+	f.grow("a.log", records(2, 5))
+	require.JSONEq(t, `{"count":305}`, f.get("a.log/count"))
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -55,7 +56,8 @@ func newFileSet(name, path string, files []*logFile) (*fileSet, error) {
 		slices.SortStableFunc(rotated, func(a, b *logFile) int { return a.began.Compare(b.began) })
 	}
 	s.last = s.files[len(s.files)-1]
-	var numbering uint32 // changes with anything that shifts offsets
+	s.version = crc32.ChecksumIEEE([]byte(strings.Join(s.warnings, ""))) // so that an open log gets new warnings
+	var numbering uint32                                                 // changes with anything that shifts offsets
 	for i, f := range s.files {
 		if f == s.last && f.format.Compression == "" {
 			continue
@@ -76,7 +78,9 @@ func newFileSet(name, path string, files []*logFile) (*fileSet, error) {
 // read passes the decompressed bytes of f from a position to use.
 func (f *logFile) read(from int64, use func(io.Reader) error) error {
 	file, err := os.Open(f.path)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) { // as when it has just been compressed
+		return errShifted
+	} else if err != nil {
 		return err
 	}
 	defer file.Close() // read-only

@@ -62,7 +62,8 @@ func examine(path string, named bool, known []*logFile, opts *Options) *logFile 
 	sample := bufio.NewScanner(io.LimitReader(text, 1<<20))
 	sample.Buffer(nil, 2<<20)
 	var lines, objects, timed, events, secrets int
-	for begins := false; lines < 256 && objects < 16 && sample.Scan(); {
+	begins := false // with an object
+	for lines < 2000 && objects < 16 && sample.Scan() {
 		line := bytes.TrimSpace(jsonl.SkipBOM(sample.Bytes()))
 		if lines += min(len(line), 1); lines == 1 && len(line) > 0 {
 			f.head, begins = crc32.ChecksumIEEE(line), line[0] == '{'
@@ -85,8 +86,10 @@ func examine(path string, named bool, known []*logFile, opts *Options) *logFile 
 	switch kind := text.Format().Kind; {
 	case kind == frame.Values || kind == frame.Array || objects == 1 && !named: // as in most configuration files
 		f.isLog = events*2 > objects && (named || timed > 0 && (objects > 1 || kind == frame.Lines))
-	case kind == frame.CRI, objects*2 >= lines && (events*2 > objects || secrets == 0 && timed*2 > objects):
+	case kind == frame.CRI, named && events >= 3 && events*2 > objects: // a log can begin with a stack trace
 		f.isLog = true
+	case objects*2 >= lines && (named || begins): // a script or a note can quote some records
+		f.isLog = f.isLog || events*2 > objects || secrets == 0 && timed*2 > objects
 	}
 	if f.empty = lines == 0 && sample.Err() == nil; !errors.Is(sample.Err(), frame.ErrMalformed) { // the records before damage still count
 		f.err = sample.Err()

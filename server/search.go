@@ -117,6 +117,7 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 		}
 		r.add(e)
 	}
+	r.Warnings = slices.Clone(l.set.warnings)
 	var doubts []string
 	_, err = l.source.Run(ctx, &q, func(rec *query.Record) error {
 		at, timed, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, q.Times.Field)

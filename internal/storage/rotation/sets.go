@@ -21,8 +21,12 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 		}
 		for i := strings.LastIndexAny(plain, "._-"); i > 0; i = strings.LastIndexAny(plain[:i], "._-") {
 			for _, try := range []string{plain[:i] + filepath.Ext(plain), plain[:i]} {
-				// Without a current file, a name such as 10.0.0.1.log is not taken for a rotated one.
-				if found, ok := parseName(try, name); ok && (exists(try) || !exists(base) && (found.number() < 0 || !found.infix && plain[i] == '.')) {
+				found, ok := parseName(try, name)
+				if !ok || found.infix && found.number() >= 0 { // worker.1.log may be written beside worker.log
+					continue
+				}
+				// Without a current file, a name such as 10.0.0.1 is not taken for a rotated one.
+				if exists(try) || !exists(base) && (found.number() < 0 || plain[i] == '.' && hasExtension(try)) {
 					base, s = try, found
 				}
 			}
@@ -37,7 +41,8 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 		arrange(set)
 		for _, s := range slices.Backward(set) {
 			log := base
-			if s.stray || len(set) == 1 && !exists(base) {
+			// A single file gets the name of its set too, so that the next rotation renames no log.
+			if s.stray || len(set) == 1 && !exists(base) && !hasExtension(base) {
 				log = s.Path
 			}
 			sets[log] = slices.Insert(sets[log], 0, s.Path)
@@ -45,3 +50,6 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 	}
 	return sets
 }
+
+// hasExtension reports whether a name ends in an extension that is not a number.
+func hasExtension(name string) bool { return strings.Trim(filepath.Ext(name), ".0123456789") != "" }

@@ -165,7 +165,7 @@ browserTest("a topic is created, and a refusal keeps the dialog open", async (pa
   await see(page, "dialog .notice.bad", "lowercase letters");
   await enter(page, "Name", "shop");
   await see(page, "dialog .notice.bad", "a partition has that name");
-  await page.getByLabel("Name").fill("created");
+  await page.getByLabel("Name", { exact: true }).fill("created");
   await enter(page, "Partitions", "2");
   await see(page, "main tbody tr:nth-child(2)", /^1visible/);
   assert.equal(jlq(["count", "created"]), "0\n");
