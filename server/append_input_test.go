@@ -139,13 +139,15 @@ func TestSlowUploadsReserveOnlyWhatArrived(t *testing.T) {
 }
 
 func TestNewLogsGetRetention(t *testing.T) {
-	f := start(t, func(o *Options) { o.NewKeepBytes, o.NewMaxAge = 32<<10, 8*time.Hour })
+	var logged logBuffer
+	f := start(t, logged.attach, func(o *Options) { o.NewKeepBytes, o.NewMaxAge = 32<<10, 8*time.Hour })
 	for _, log := range []string{"app", "new", "new.jsonl"} {
 		f.post(log+"/records", "1")
 		config, _, err := partition.ReadConfig(f.path(log), nil)
 		require.NoError(t, err)
 		want := map[string]partition.Config{"new": {MaxBytes: 32 << 10, MaxAge: 8 * time.Hour, SegmentBytes: 4 << 10, SegmentAge: time.Hour}}
 		require.Equal(t, want[log], config, log)
+		require.Equal(t, log != "new", strings.Contains(logged.String(), `'jlq config'" log=`+log+"\n"), log)
 	}
 	f.post("new/records", records(0, 1000))
 	f.await(func() bool { return decode[struct{ Count int }](t, f.get("new/count")).Count < 1000 })

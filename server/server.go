@@ -121,6 +121,8 @@ type Server struct {
 	counters  counters
 	refusals  refusals
 
+	retentionChecked sync.Map // has the names of the logs that warnIfUnlimited has seen
+
 	queries, statuses, waiting quota
 	bodyBytes, commandBytes    quota // separate, so that uploads cannot block acks
 	tailPace                   pacer
