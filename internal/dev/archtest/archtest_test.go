@@ -69,7 +69,7 @@ var owners = map[string][]string{
 	"github.com/itchyny/gojq":       {"internal/record/jq"},
 	"github.com/ulikunitz/xz":       {"internal/record/compress"},
 	"github.com/klauspost/compress": {"internal/record/compress", "internal/storage/seekable", "server", "server/internal/protocol"},
-	"google.golang.org/protobuf":    {"server/internal/protocol", "internal/record/otlp"},
+	"google.golang.org/protobuf":    {"server/internal/protocol", "internal/record/otlp", "internal/record/wire"},
 	"github.com/SaveTheRbtz":        {"internal/storage/seekable"},
 }
 

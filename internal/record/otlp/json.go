@@ -3,20 +3,23 @@ package otlp
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/hex"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
 
+	"google.golang.org/protobuf/encoding/protowire"
+
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/wire"
 )
 
 // ReadJSON sets Batch from OTLP's JSON encoding, or sets Err and returns false. It finds every
 // fault of the batch. It may allocate twice the size of in, without a call of Reserve.
 func (r *Reader) ReadJSON(in []byte) bool {
-	if in = bytes.TrimSpace(jsonl.SkipBOM(in)); jsonl.CheckStrict(in, -1) != nil {
+	in = bytes.TrimSpace(jsonl.SkipBOM(in))
+	if jsonl.CheckStrict(in, -1) != nil {
 		// A batch may span lines, and the Collector passes on bytes that are not UTF-8.
 		valid := bytes.ToValidUTF8(in, []byte("?"))
 		if n, ok := jsonl.FirstValue(valid); !ok || n < len(valid) {
@@ -24,123 +27,133 @@ func (r *Reader) ReadJSON(in []byte) bool {
 			return false
 		}
 	}
-	c := converter{Reader: r, in: in, out: make([]byte, 0, len(in)/2)}
+	c := converter{Reader: r, Cursor: wire.Cursor{Text: in}, out: make([]byte, 0, len(in)/2)}
 	c.message(request)
 	r.Batch = c.out
 	return r.Err == nil
 }
 
-// converter reads valid JSON in one pass. Between calls, in[at] is the start of a token.
+// converter converts valid JSON to protobuf. It stops at the first fault.
 type converter struct {
 	*Reader
-	in, out []byte
-	at      int
+	wire.Cursor
+	out []byte
 }
 
-// more enters an object or array, or passes a comma, and reports whether an element follows.
-// Otherwise it leaves the object or array.
-func (c *converter) more() bool {
-	if c.Err != nil {
-		return false
-	} else if c.in[c.at]|0x20 != '}' { // or ]
-		if c.at = jsonl.SkipSpace(c.in, c.at+1); c.in[c.at]|0x20 != '}' {
-			return true
-		}
-	}
-	c.at = jsonl.SkipSpace(c.in, c.at+1)
-	return false
-}
-
-// raw passes a value.
-func (c *converter) raw() []byte {
-	start, end := c.at, jsonl.SkipValue(c.in, c.at)
-	c.at = jsonl.SkipSpace(c.in, end)
-	return c.in[start:end]
-}
-
-func (c *converter) expect(ok bool, start int, what string) bool {
-	if !ok && c.Err == nil {
-		c.Err = fmt.Errorf("expected %s, but found %.40q at byte %d", what, c.in[start:], start)
-	}
-	return ok
+func (c *converter) expected(what string, at int) {
+	c.Err = fmt.Errorf("expected %s, but found %.40q at byte %d", what, c.Text[at:], at)
 }
 
 func (c *converter) message(k kind) {
-	for fields, ok := schema[k], c.expect(c.in[c.at] == '{', c.at, "an object"); ok && c.more(); {
-		// Comparing the input with each name is faster than finding the end of the key.
-		key, number := c.in[c.at+1:], 1
-		for ; number < len(fields); number++ {
-			if name := fields[number].name; len(name) < len(key) && key[len(name)] == '"' && name != "" && name == string(key[:len(name)]) {
-				c.at += len(name) + len(`""`)
-				break
+	if at := c.At; !c.Enter('{') {
+		c.expected("an object", at)
+	}
+	for c.Err == nil && c.More() {
+		n := c.fieldNumber(schema[k])
+		switch at, first := c.At, c.Peek(); {
+		case n == 0: // OTLP requires that unknown fields are ignored
+			c.Foreign = c.Foreign || k == request || k.holdsRecords() && first == '['
+			c.Value()
+		case first == 'n': // null is like a missing field
+			c.Value()
+		case !schema[k][n].repeated:
+			c.field(k, n)
+		case c.Enter('['):
+			for c.Err == nil && c.More() {
+				c.field(k, n)
 			}
-		}
-		if number == len(fields) {
-			c.raw()
-		}
-		switch c.at = jsonl.SkipSpace(c.in, jsonl.SkipSpace(c.in, c.at)+1); {
-		case number == len(fields) || c.in[c.at] == 'n': // OTLP requires that unknown fields are ignored
-			c.Foreign = c.raw()[0] == '[' && k < logRecord || k == request && number == len(fields) || c.Foreign
-		case !fields[number].repeated:
-			c.field(number, &fields[number])
-		case c.expect(c.in[c.at] == '[', c.at, "an array"):
-			for c.more() {
-				c.field(number, &fields[number])
-			}
+		default:
+			c.expected("an array", at)
 		}
 	}
 }
 
-func (c *converter) field(number int, f *field) {
-	c.out = append(c.out, byte(number<<3)|byte(wireTypes[f.kind]), 0)
-	start, at := len(c.out), c.at
-	if f.kind < text {
+// fieldNumber passes a key, and returns the number of its field, or 0.
+func (c *converter) fieldNumber(fields []field) int {
+	// Comparing the input with each name is faster than finding the end of the key.
+	rest := c.Text[c.At+1:]
+	for n := 1; n < len(fields); n++ {
+		if name := fields[n].name; len(name) < len(rest) && rest[len(name)] == '"' && name != "" && name == string(rest[:len(name)]) {
+			c.Skip(len(name) + len(`""`))
+			return n
+		}
+	}
+	escaped := wire.Unquote(c.Value())
+	return max(0, slices.IndexFunc(fields, func(f field) bool { return jsonl.StringIs(escaped, f.name) }))
+}
+
+// field converts the next value to the field n of a parent message.
+func (c *converter) field(parent kind, n int) {
+	f, at, tagAt := &schema[parent][n], c.At, len(c.out)
+	typ := f.kind.wireType()
+	c.out = append(c.out, byte(protowire.EncodeTag(protowire.Number(n), typ))) // all numbers are small
+	if typ == protowire.BytesType {
+		c.out = append(c.out, 0) // for the length, which is not yet known
+	}
+	start := len(c.out)
+	switch {
+	case schema[f.kind] != nil:
 		c.message(f.kind)
-	} else if ok := c.scalar(f.kind, c.raw()); !ok && f.name == "intValue" { // JavaScript sends 1e21 as one
-		c.out, c.at = c.out[:start-2], at
-		c.field(number+1, &schema[anyValue][number+1])
-	} else if !ok {
-		c.expect(false, at, "a valid "+f.name)
+	case c.scalar(f.kind, c.Value()):
+	case parent == anyValue && n == intField: // JavaScript sends 1e21 as one
+		c.out, c.At = c.out[:tagAt], at
+		c.field(anyValue, doubleField)
+	default:
+		c.expected("a valid "+f.name, at)
 	}
-	if size := len(c.out) - start; f.kind < boolean && size < 0x80 {
+	if size := uint64(len(c.out) - start); typ == protowire.BytesType && protowire.SizeVarint(size) == 1 {
 		c.out[start-1] = byte(size)
-	} else if f.kind < boolean {
-		c.out = slices.Replace(c.out, start-1, start, binary.AppendUvarint(make([]byte, 0, 10), uint64(size))...)
+	} else if typ == protowire.BytesType {
+		c.out = slices.Replace(c.out, start-1, start, protowire.AppendVarint(make([]byte, 0, 10), size)...)
 	}
 }
 
-// scalar appends a value, and reports whether it is valid. A number replaces the byte for the length.
+// scalar appends a value, and reports whether it is valid. A number may be in a string.
 func (c *converter) scalar(k kind, raw []byte) bool {
+	var n uint64
 	var err error
-	switch value := unquote(raw); {
-	case k < boolean && raw[0] != '"':
+	switch value := wire.Unquote(raw); {
+	case k.wireType() == protowire.BytesType && raw[0] != '"':
 		return false
 	case k == text:
 		c.out = jsonl.AppendUnescaped(c.out, value)
 	case k == id && !bytes.HasSuffix(value, []byte("=")): // generic protobuf libraries write IDs in base64
 		c.out, err = hex.AppendDecode(c.out, value)
-	case k < boolean:
+	case k == id || k == blob:
 		value = bytes.TrimRight(jsonl.AppendUnescaped(nil, value), "=")
-		c.out, err = base64.RawStdEncoding.AppendDecode(c.out, bytes.ReplaceAll(bytes.ReplaceAll(value, []byte("-"), []byte("+")), []byte("_"), []byte("/")))
+		value = bytes.ReplaceAll(bytes.ReplaceAll(value, []byte("-"), []byte("+")), []byte("_"), []byte("/")) // the URL alphabet
+		c.out, err = base64.RawStdEncoding.AppendDecode(c.out, value)
 	case k == boolean:
-		c.out[len(c.out)-1] = byte(slices.Index([]string{"false", "true"}, string(raw)))
-		return c.out[len(c.out)-1] <= 1
+		c.out = protowire.AppendVarint(c.out, protowire.EncodeBool(string(raw) == "true"))
+		return string(raw) == "true" || string(raw) == "false"
 	case k == integer:
-		if name, ok := bytes.CutPrefix(value, []byte("SEVERITY_NUMBER_")); ok {
-			group := slices.IndexFunc(severities, func(group []byte) bool { return bytes.HasPrefix(name, group) })
-			value = fmt.Append(nil, max(0, 4*group+2+bytes.IndexByte([]byte("234"), raw[len(raw)-2])))
-		}
-		n, err := strconv.ParseInt(string(value), 10, 64)
-		c.out = binary.AppendUvarint(c.out[:len(c.out)-1], uint64(n))
-		return err == nil
+		n, err = parseInteger(value)
+		c.out = protowire.AppendVarint(c.out, n)
 	case k == double:
 		x, err := strconv.ParseFloat(string(value), 64)
-		c.out = binary.LittleEndian.AppendUint64(c.out[:len(c.out)-1], math.Float64bits(x))
+		c.out = protowire.AppendFixed64(c.out, math.Float64bits(x))
 		return err == nil
-	default:
-		n, err := strconv.ParseUint(string(value), 10, 64)
-		c.out = binary.LittleEndian.AppendUint64(c.out[:len(c.out)-1], n)[:len(c.out)-2+shortSizes[wireTypes[k]]]
-		return err == nil
+	case k == flags:
+		n, err = strconv.ParseUint(string(value), 10, 32)
+		c.out = protowire.AppendFixed32(c.out, uint32(n))
+	case k == nanos:
+		n, err = strconv.ParseUint(string(value), 10, 64)
+		c.out = protowire.AppendFixed64(c.out, n)
 	}
 	return err == nil
+}
+
+// parseInteger also reads the name of a severity, such as SEVERITY_NUMBER_WARN2. An unknown one is 0.
+func parseInteger(value []byte) (uint64, error) {
+	name, ok := bytes.CutPrefix(value, []byte("SEVERITY_NUMBER_"))
+	if !ok {
+		n, err := strconv.ParseInt(string(value), 10, 64)
+		return uint64(n), err
+	}
+	for i, group := range severities {
+		if suffix, ok := bytes.CutPrefix(name, []byte(group)); ok {
+			return uint64(1 + 4*i + max(0, slices.Index([]string{"", "2", "3", "4"}, string(suffix)))), nil
+		}
+	}
+	return 0, nil
 }

@@ -4,32 +4,39 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/hex"
 	"math"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/wire"
 )
 
+// setResource prepares the members that end the line of each record of a resource.
 func (r *Reader) setResource(message, url []byte) {
-	r.shared, r.resource, r.service = r.appendList(r.shared[:0], resource, message, 1), r.resource[:0], ""
-	if rest := r.appendObject(r.body[:0], resource, message, 2, url); len(rest) > len("{}") {
-		r.shared = append(append(append(separate(r.shared[:len(r.shared)-1]), `"resource":`...), rest...), '}')
+	r.shared = r.appendList(r.shared[:0], resource, message, listField)
+	if rest := r.appendObject(r.body[:0], resource, message, listField, url); len(rest) > len("{}") {
+		r.shared = append(separate(r.shared[:len(r.shared)-1]), `"resource":`...)
+		r.shared = append(append(r.shared, rest...), '}')
 	}
+	r.resource, r.service = r.resource[:0], ""
 	jsonl.Members(r.shared, func(key, value []byte) {
-		if r.reserve(len(r.shared) + 24*len(r.resource)) {
+		if r.Fits(len(r.shared) + 24*len(r.resource)) { // two slices cost as much as 24 bytes of a line
 			r.resource = append(r.resource, [2][]byte{key, value})
 		}
-		if value[0] == '"' && len(value) > len(`""`) && (string(key) == "service.name" || string(key) == "k8s.pod.name" && r.service == "") {
-			r.service = string(jsonl.AppendUnescaped(nil, unquote(value)))
+		isName := string(key) == "service.name" || string(key) == "k8s.pod.name" && r.service == ""
+		if isName && value[0] == '"' && len(value) > len(`""`) {
+			r.service = string(jsonl.AppendUnescaped(nil, wire.Unquote(value)))
 		}
 	})
 }
 
-// flatten writes a log record to r.line.
+// plainKeys has the keys of the fields that a line takes as they are.
+var plainKeys = []string{severityField: "severity_number", droppedField: "droppedAttributesCount", flagsField: "flags",
+	traceField: "trace_id", spanField: "span_id", eventField: "eventName"}
+
+// flatten writes a log record to r.line. Of equal keys, the first keeps its name.
 func (r *Reader) flatten(record []byte) jsonl.Origin {
 	f := r.fields(record, logRecord)
 	r.body = r.appendValue(r.body[:0], anyValue, f[bodyField])
@@ -40,49 +47,47 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 		t, ok := jsonl.Time(object, "")
 		return origin.Replaces(object, "", t, ok)
 	}
+	// A time in the body or in an attribute is closer to the event than that of its collection.
 	if at.IsZero() && untimed(structured) && untimed(r.appendList(r.line[:0], logRecord, record, attributesField)) {
 		at, observed = origin.Time, time.Time{}
 	}
+	level := f[levelField]
+	if n := number(integer, f[severityField]); level == nil && n > 0 && n <= uint64(4*len(severities)) {
+		level = []byte(severities[(n-1)/4])
+	}
 
-	r.line, r.hashes, r.taken, r.copies = append(r.line[:0], '{'), [512]bool{}, append(r.taken[:0], '\n'), 1
-	// own also takes the keys that detection would prefer, so that no attribute overrides the value.
-	own := func(keys ...string) []byte {
-		for _, key := range keys {
-			claim(r, key)
-		}
-		return append(append(append(separate(r.line), '"'), keys[0]...), '"', ':')
-	}
+	r.line = append(r.line[:0], '{')
+	r.keys = keySet{list: append(r.keys.list[:0], '\n'), copies: 2}
 	if !at.IsZero() {
-		r.line = append(at.AppendFormat(append(own("time", "ts"), '"'), time.RFC3339Nano), '"')
+		r.line = appendTime(r.ownKey("time", "ts"), at)
 	}
-	if n := number(integer, f[severityField]); f[levelField] == nil && n > 0 && n <= 24 {
-		f[levelField] = severities[(n-1)/4]
+	if level != nil {
+		r.line = r.appendString(r.ownKey("level", "@l", "levelname", "level_name", "LevelDisplayName", "levelno"), level)
 	}
-	if f[levelField] != nil {
-		r.line = r.appendString(own("level", "@l", "levelname", "level_name", "LevelDisplayName", "levelno"), f[levelField])
-	}
-	if structured == nil && r.body[0] == '"' && len(r.body) > len(`""`) {
-		r.line = append(own("message", "msg", "formattedMessage"), r.body...)
-	} else if structured == nil && r.body[0] != '"' && r.body[0] != 'n' {
-		r.line = append(own("body"), r.body...)
+	switch {
+	case structured != nil || string(r.body) == `""` || string(r.body) == "null":
+	case r.body[0] == '"':
+		r.line = append(r.ownKey("message", "msg", "formattedMessage"), r.body...)
+	default:
+		r.line = append(r.ownKey("body"), r.body...)
 	}
 	if !observed.IsZero() {
-		r.line = append(observed.AppendFormat(append(own("observed_time"), '"'), time.RFC3339Nano), '"')
+		r.line = appendTime(r.ownKey("observed_time"), observed)
 	}
 	if len(r.scope) > len("{}") {
-		r.line = append(own("scope"), r.scope...)
+		r.line = append(r.ownKey("scope"), r.scope...)
 	}
-	for n, key := range []string{2: "severity_number", 7: "droppedAttributesCount", "flags", "trace_id", "span_id", 12: "eventName"} {
+	for n, key := range plainKeys {
 		if key != "" && f[n] != nil {
-			r.line = r.appendValue(own(key), schema[logRecord][n].kind, f[n])
+			r.line = r.appendValue(r.ownKey(key), schema[logRecord][n].kind, f[n])
 		}
 	}
 	jsonl.Members(structured, func(key, value []byte) { r.line = append(r.key("body.", key), value...) })
 	for n, pair := r.next(&record, logRecord); n > 0; n, pair = r.next(&record, logRecord) {
 		if n == attributesField {
 			key, value := r.pair(pair)
-			r.body = r.appendString(r.body[:0], key)
-			r.line = r.appendValue(r.key("attributes.", unquote(r.body)), anyValue, value)
+			r.body = r.appendString(r.body[:0], key) // the body has been written
+			r.line = r.appendValue(r.key("attributes.", wire.Unquote(r.body)), anyValue, value)
 		}
 	}
 	for _, member := range r.resource {
@@ -96,10 +101,11 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 func (r *Reader) structured() []byte {
 	if r.body[0] == '{' {
 		return r.body
-	} else if r.body[0] != '"' || bytes.IndexByte(r.body, '{') < 0 {
+	}
+	if r.body[0] != '"' || bytes.IndexByte(r.body, '{') < 0 {
 		return nil
 	}
-	r.unescaped = jsonl.AppendUnescaped(r.unescaped[:0], unquote(r.body))
+	r.unescaped = jsonl.AppendUnescaped(r.unescaped[:0], wire.Unquote(r.body))
 	text := bytes.TrimSpace(r.unescaped)
 	if n, ok := jsonl.FirstValue(text); !ok || n < len(text) || text[0] != '{' {
 		return nil
@@ -107,36 +113,31 @@ func (r *Reader) structured() []byte {
 	return jsonl.AppendCompact(r.body[:0], text)
 }
 
+// ownKey returns the line with the start of a member for one of OTLP's own fields. It also takes
+// the keys after the first, which detection would prefer, so that no attribute overrides the value.
+func (r *Reader) ownKey(keys ...string) []byte {
+	for _, key := range keys {
+		r.keys.claim([]byte(key))
+	}
+	return append(append(append(separate(r.line), '"'), keys[0]...), '"', ':')
+}
+
 // key returns the line with the start of a member. A key that is taken gets the prefix, and if
 // that is taken too, a number.
 func (r *Reader) key(prefix string, key []byte) []byte {
-	if !r.reserve(len(r.line) + len(key)) {
-		return r.line[:1]
+	if !r.Fits(len(r.line) + len(key)) {
+		return r.line[:1] // the line is lost, and must not grow
 	}
 	line := append(separate(r.line), '"')
+	if r.keys.claim(key) {
+		return append(append(line, key...), '"', ':')
+	}
 	start := len(line)
-	if line = append(line, key...); !claim(r, line[start:]) {
-		line = append(append(line[:start], prefix...), key...)
-		for end := len(line); !claim(r, line[start:]); {
-			r.copies++
-			line = strconv.AppendInt(append(line[:end], '.'), int64(r.copies), 10)
-		}
+	line = append(append(line, prefix...), key...)
+	for end := len(line); !r.keys.claim(line[start:]); r.keys.copies++ {
+		line = strconv.AppendInt(append(line[:end], '.'), int64(r.keys.copies), 10)
 	}
 	return append(line, '"', ':')
-}
-
-// claim reports whether a key is free, and takes it. To bound the time, it remembers only 8 KiB of keys.
-func claim[T string | []byte](r *Reader, key T) bool {
-	hash, end := 0, len(r.taken)
-	if n := len(key); n > 0 {
-		hash = (n*67 + int(key[0])*13 + int(key[n/2])*5 + int(key[n-1])) % len(r.hashes)
-	}
-	r.taken = append(append(r.taken, key...), '\n')
-	free := !r.hashes[hash] || !bytes.Contains(r.taken[:end], r.taken[end-1:])
-	if r.hashes[hash] = true; !free || len(r.taken) > 8<<10 {
-		r.taken = r.taken[:end]
-	}
-	return free
 }
 
 // unixNano returns the zero time for a missing field.
@@ -147,12 +148,30 @@ func unixNano(value []byte) time.Time {
 	return time.Time{}
 }
 
-// unquote returns the contents of a raw string, with its escapes, or any other value unchanged.
-func unquote(raw []byte) []byte {
-	if raw[0] == '"' {
-		return raw[1 : len(raw)-1]
+func appendTime(dst []byte, t time.Time) []byte {
+	return append(t.AppendFormat(append(dst, '"'), time.RFC3339Nano), '"')
+}
+
+// keySet holds the keys of one line. A map would take most of the time of a record.
+type keySet struct {
+	list   []byte    // each key between newlines, which an escaped key does not contain
+	hashes [512]bool // of those keys, so that most claims need no search
+	copies int       // the next number that makes a key unique
+}
+
+// claim reports whether a key is free, and takes it. To bound the time, it remembers only 8 KiB of keys.
+func (s *keySet) claim(key []byte) bool {
+	hash, end := 0, len(s.list)
+	if n := len(key); n > 0 {
+		hash = (n*67 + int(key[0])*13 + int(key[n/2])*5 + int(key[n-1])) % len(s.hashes)
 	}
-	return raw
+	s.list = append(append(s.list, key...), '\n')
+	free := !s.hashes[hash] || !bytes.Contains(s.list[:end], s.list[end-1:])
+	s.hashes[hash] = true
+	if !free || len(s.list) > 8<<10 {
+		s.list = s.list[:end]
+	}
+	return free
 }
 
 // maxDepth is more than the JSON encoding can hold. A deeper value is kept as its protobuf in base64.
@@ -160,7 +179,7 @@ const maxDepth = 334
 
 // appendValue converts the value of a protobuf field to plain JSON.
 func (r *Reader) appendValue(dst []byte, k kind, value []byte) []byte {
-	if k == anyValue {
+	if k == anyValue { // it stays one if it is empty
 		message := value
 		for n, content := r.next(&message, anyValue); n > 0; n, content = r.next(&message, anyValue) {
 			k, value = schema[anyValue][n].kind, content
@@ -169,34 +188,40 @@ func (r *Reader) appendValue(dst []byte, k kind, value []byte) []byte {
 	if (k == arrayValue || k == kvlistValue) && r.depth >= maxDepth {
 		k = blob
 	}
-	switch {
-	case k == text:
-		return r.appendString(dst, value)
-	case !r.reserve(len(dst)) || k == anyValue || (k == id || k == blob) && !r.reserve(len(dst)+2*len(value)):
+	if !r.Fits(len(dst)) || k == anyValue || (k == id || k == blob) && !r.Fits(len(dst)+hex.EncodedLen(len(value))) {
 		return append(dst, "null"...)
-	case k == id:
+	}
+	switch k {
+	case text:
+		return r.appendString(dst, value)
+	case id:
 		return append(hex.AppendEncode(append(dst, '"'), value), '"')
-	case k == blob:
+	case blob:
 		return append(base64.StdEncoding.AppendEncode(append(dst, '"'), value), '"')
-	case k == boolean:
+	case boolean:
 		return strconv.AppendBool(dst, number(k, value) != 0)
-	case k == integer || k == flags:
+	case integer, flags:
 		return strconv.AppendInt(dst, int64(number(k, value)), 10)
-	case k == double:
-		x := math.Float64frombits(number(k, value))
-		if math.IsNaN(x) || math.IsInf(x, 0) {
-			return append(dst, [...]string{`"NaN"`, `"-Infinity"`, `"Infinity"`}[cmp.Compare(x, math.Inf(-1))+1]...)
-		} else if x != 0 && (math.Abs(x) < 1e-6 || math.Abs(x) >= 1e21) {
+	case double:
+		switch x := math.Float64frombits(number(k, value)); { // as JavaScript writes it
+		case math.IsNaN(x):
+			return append(dst, `"NaN"`...)
+		case math.IsInf(x, 1):
+			return append(dst, `"Infinity"`...)
+		case math.IsInf(x, -1):
+			return append(dst, `"-Infinity"`...)
+		case x != 0 && (math.Abs(x) < 1e-6 || math.Abs(x) >= 1e21):
 			return strconv.AppendFloat(dst, x, 'e', -1, 64)
+		default:
+			return strconv.AppendFloat(dst, x, 'f', -1, 64)
 		}
-		return strconv.AppendFloat(dst, x, 'f', -1, 64)
-	case k == keyValue:
+	case keyValue:
 		key, value := r.pair(value)
 		return r.appendValue(append(r.appendString(dst, key), ':'), anyValue, value)
-	case k == entityRef:
-		return r.appendObject(dst, k, value, 1, nil)
+	case entityRef:
+		return r.appendObject(dst, k, value, 0, nil)
 	}
-	return r.appendList(dst, k, value, 1)
+	return r.appendList(dst, k, value, listField)
 }
 
 // appendList converts a repeated field of a message to an array, or to an object if it has keys.
@@ -205,7 +230,8 @@ func (r *Reader) appendList(dst []byte, k kind, message []byte, number int) []by
 	if element == keyValue {
 		brackets = "{}"
 	}
-	dst, r.depth = append(dst, brackets[0]), r.depth+1
+	dst = append(dst, brackets[0])
+	r.depth++
 	for n, value := r.next(&message, k); n > 0; n, value = r.next(&message, k) {
 		if n == number {
 			dst = r.appendValue(separate(dst), element, value)
@@ -215,16 +241,18 @@ func (r *Reader) appendList(dst []byte, k kind, message []byte, number int) []by
 	return append(dst, brackets[1])
 }
 
-// appendObject converts the fields of a message from the number first on, and adds a schema URL.
-func (r *Reader) appendObject(dst []byte, k kind, message []byte, first int, url []byte) []byte {
+// appendObject converts the fields of a message except the number omit, and adds a schema URL.
+func (r *Reader) appendObject(dst []byte, k kind, message []byte, omit int, url []byte) []byte {
 	dst = append(dst, '{')
 	for n, value := range r.fields(message, k) {
-		if n < first || value == nil {
+		if n == omit || value == nil {
 			continue
-		} else if dst = append(jsonl.AppendQuoted(separate(dst), schema[k][n].name), ':'); schema[k][n].repeated {
+		}
+		dst = append(jsonl.AppendQuoted(separate(dst), schema[k][n].name), ':')
+		if f := &schema[k][n]; f.repeated {
 			dst = r.appendList(dst, k, message, n)
 		} else {
-			dst = r.appendValue(dst, schema[k][n].kind, value)
+			dst = r.appendValue(dst, f.kind, value)
 		}
 	}
 	if url != nil {
@@ -233,40 +261,12 @@ func (r *Reader) appendObject(dst []byte, k kind, message []byte, first int, url
 	return append(dst, '}')
 }
 
-// appendString writes a byte that is not UTF-8 as \xNN.
-func (r *Reader) appendString(dst, text []byte) []byte {
-	for dst = append(dst, '"'); r.reserve(len(dst) + len(text)); {
-		n := 0
-		for n < len(text) && text[n]-' ' < 0x80-' ' && text[n] != '"' && text[n] != '\\' {
-			n++
-		}
-		if dst, text = append(dst, text[:n]...), text[n:]; len(text) == 0 {
-			break
-		} else if _, n = utf8.DecodeRune(text); text[0] == '\n' { // \u000a would make stack traces hard to read
-			dst = append(dst, `\n`...)
-		} else {
-			dst, _ = jsonl.AppendEscaped(dst, text[:n], math.MaxInt)
-		}
-		text = text[n:]
-	}
-	return append(dst, '"')
-}
-
-// number decodes a field of a kind from boolean on. A missing one is 0.
-func number(k kind, value []byte) (n uint64) {
-	if k < flags {
-		n, _ = binary.Uvarint(value)
-	} else if len(value) == 4 {
-		n = uint64(binary.LittleEndian.Uint32(value))
-	} else if len(value) == 8 {
-		n = binary.LittleEndian.Uint64(value)
-	}
-	return n
-}
+// appendString writes a newline as \n, because \u000a would make stack traces hard to read.
+func (r *Reader) appendString(dst, text []byte) []byte { return r.Quote(dst, text, `\n`) }
 
 // separate appends a comma, unless dst ends in the start of an object or array.
 func separate(dst []byte) []byte {
-	if dst[len(dst)-1]|0x20 == '{' { // or [
+	if last := dst[len(dst)-1]; last == '{' || last == '[' {
 		return dst
 	}
 	return append(dst, ',')

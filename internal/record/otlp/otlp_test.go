@@ -100,7 +100,7 @@ func TestDetection(t *testing.T) {
 
 func TestMalformedJSON(t *testing.T) {
 	for _, in := range []string{"", "[]", "null", "{}\n{}", `{"resourceLogs":{}}`, batch("1"), batch("{}")[:30], batch(`{"attributes":{}}`), batch(`{"body":"x"}`),
-		batch(`{"traceId":"xy"}`), batch(`{"timeUnixNano":"now"}`), batch(`{"severityText":1}`), batch(`{"body":{"boolValue":1}}`), batch(`{"body":{"intValue":"x"}}`),
+		batch(`{"flags":4294967297}`), batch(`{"traceId":"xy"}`), batch(`{"timeUnixNano":"now"}`), batch(`{"severityText":1}`), batch(`{"body":{"boolValue":1}}`), batch(`{"body":{"intValue":"x"}}`),
 		batch(`{"x":` + strings.Repeat("[", 1000) + strings.Repeat("]", 1000) + "}")} {
 		var r Reader
 		require.False(t, r.ReadJSON([]byte(in)), in)
@@ -128,12 +128,13 @@ func TestMemoryIsReserved(t *testing.T) {
 		nest(make([]byte, 20_000), 1, 2, 2, 5, 1), nest(make([]byte, 100_000), 1, 2, 2, 5, 7),
 	} {
 		full, reserved := errors.New("full"), 0
-		r := &Reader{Batch: in, Reserve: func(n int) error {
+		r := &Reader{Batch: in}
+		r.Reserve = func(n int) error {
 			if reserved += n; reserved > 200_000 {
 				return full
 			}
 			return nil
-		}}
+		}
 		require.Empty(t, lines(t, r))
 		require.ErrorIs(t, r.Err, full)
 		require.Less(t, cap(r.line)+cap(r.body)+cap(r.scope)+cap(r.shared)+48*cap(r.resource), 200_000)
@@ -185,4 +186,8 @@ func FuzzReader(f *testing.F) {
 		f.Add(in)
 	}
 	f.Fuzz(func(t *testing.T, in []byte) { checkAnyInput(t, in) })
+}
+
+func TestEscapedKeysAreRead(t *testing.T) {
+	require.Equal(t, []string{`{"message":"x"}`}, fromJSON(t, batch(`{"b\u006fdy":{"stringV\u0061lue":"x"},"":1}`), new(Reader)))
 }

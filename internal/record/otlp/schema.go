@@ -16,20 +16,40 @@ const (
 	boolean, integer, flags, double, nanos      kind = 14, 15, 16, 17, 18
 )
 
-// wireTypes has the encoding of each kind. Those before boolean have a length.
-var wireTypes = [...]protowire.Type{2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, 2, boolean: 0, integer: 0, flags: 5, double: 1, nanos: 1}
+// holdsRecords reports whether k is one of the messages around log records.
+func (k kind) holdsRecords() bool { return k == request || k == resourceLogs || k == scopeLogs }
+
+func (k kind) wireType() protowire.Type {
+	switch k {
+	case boolean, integer:
+		return protowire.VarintType
+	case flags:
+		return protowire.Fixed32Type
+	case double, nanos:
+		return protowire.Fixed64Type
+	}
+	return protowire.BytesType
+}
 
 type field struct {
-	name     string // in JSON
+	name     string // in JSON; empty for an unused number
 	kind     kind
 	repeated bool
 }
 
-// The numbers of some fields of a log record.
-const timeField, severityField, levelField, bodyField, attributesField, observedField = 1, 2, 3, 5, 6, 11
+// The numbers of the fields that the code names.
+const (
+	headerField, childrenField, urlField = 1, 2, 3 // of resourceLogs and scopeLogs
+	keyField, valueField                 = 1, 2    // of keyValue
+	intField, doubleField                = 3, 4    // of anyValue
+	listField                            = 1       // of arrayValue and kvlistValue, and the attributes of a resource
 
-// schema has the fields of each message, by their numbers in protobuf.
-var schema = [text][]field{
+	timeField, severityField, levelField, bodyField, attributesField, droppedField = 1, 2, 3, 5, 6, 7 // of logRecord
+	flagsField, traceField, spanField, observedField, eventField                   = 8, 9, 10, 11, 12
+)
+
+// schema has the fields of each message, by their numbers in protobuf. A scalar has none.
+var schema = [nanos + 1][]field{
 	request:      {1: {"resourceLogs", resourceLogs, true}},
 	resourceLogs: {1: {"resource", resource, false}, {"scopeLogs", scopeLogs, true}, {"schemaUrl", text, false}},
 	scopeLogs:    {1: {"scope", scope, false}, {"logRecords", logRecord, true}, {"schemaUrl", text, false}},
@@ -46,5 +66,5 @@ var schema = [text][]field{
 	kvlistValue: {1: {"values", keyValue, true}},
 }
 
-// severities names each group of four severity numbers.
-var severities = [][]byte{[]byte("TRACE"), []byte("DEBUG"), []byte("INFO"), []byte("WARN"), []byte("ERROR"), []byte("FATAL")}
+// severities names each group of four severity numbers, from 1 on.
+var severities = []string{"TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL"}

@@ -13,67 +13,87 @@ import (
 type bulk struct {
 	merger
 	req     *http.Request
-	actions []string // of each event
+	actions []string // of each event, in quotes
+	index   pair     // the default of _index
+	extra   []pair   // the metadata of the current action
 }
 
 // Bulk begins an Elasticsearch bulk request. The path value "index" is the default of _index.
 func Bulk(req *http.Request) Exchange { return &bulk{req: req} }
 
-// nextLine returns the first line that is not blank, and the name and metadata if it is an action.
-func nextLine(text []byte) (line []byte, action string, metadata, rest []byte) {
-	line, rest, _ = bytes.Cut(bytes.TrimSpace(text), []byte{'\n'})
+// nextLine returns the first line that is not blank, and the quoted name and metadata if it is an action.
+func nextLine(body []byte) (line []byte, action string, metadata, rest []byte) {
+	line, rest, _ = bytes.Cut(bytes.TrimSpace(body), []byte{'\n'})
 	line = bytes.TrimSpace(line)
-	first, n := line[jsonl.SkipSpace(line, min(1, len(line))):], 0
+	firstKey := line[jsonl.SkipSpace(line, min(1, len(line))):]
 	for _, name := range [...]string{`"index"`, `"create"`, `"update"`, `"delete"`} {
-		if bytes.HasPrefix(first, []byte(name)) && jsonl.Members(line, func(_, value []byte) { metadata, n = value, n+1 }) &&
-			n == 1 && metadata[0] == '{' && jsonl.CheckStrict(metadata, -1) == nil {
+		members := 0
+		isObject := bytes.HasPrefix(firstKey, []byte(name)) && jsonl.Members(line, func(_, value []byte) { metadata, members = value, members+1 })
+		if isObject && members == 1 && metadata[0] == '{' && jsonl.CheckStrict(metadata, -1) == nil {
 			return line, name, metadata, rest
 		}
 	}
 	return line, "", nil, rest
 }
 
+// nextDocument returns the document of an action, or nil and all of body if it has none.
+// A missing or broken line must not shift the pairs after it.
+func nextDocument(action string, body []byte) (document, rest []byte) {
+	document, looksLike, _, rest := nextLine(body)
+	missing := action == `"delete"`
+	if looksLike != "" && !missing { // a document may look like an action, but then no document follows it
+		line, following, _, _ := nextLine(rest)
+		missing = action == "" || looksLike == `"delete"` || following == "" && len(line) > 0
+	}
+	if missing {
+		return nil, body
+	}
+	return document, rest
+}
+
 func (b *bulk) Decode(body []byte, out *Events) error {
+	b.index = pair{[]byte("_index"), b.quote(nil, []byte(b.req.PathValue("index")))}
 	body, err := repairUTF8(bytes.TrimSpace(jsonl.SkipBOM(body)), out)
-	fields, index := []pair(nil), pair{[]byte("_index"), quoteText(nil, []byte(b.req.PathValue("index")))}
 	for len(body) > 0 && err == nil {
 		_, action, metadata, rest := nextLine(body)
-		document, next, _, after := nextLine(rest)
-		// A missing or broken line must not shift the pairs.
-		paired := action != `"delete"` && (next == "" || action != "")
-		if paired && next != "" { // a document may look like an action, but then no document follows it
-			line, following, _, _ := nextLine(after)
-			paired = next != `"delete"` && (following != "" || len(line) == 0)
-		}
-		if body, b.actions = rest, append(b.actions, cmp.Or(action, `"index"`)); paired {
-			body = after
-		}
-		if action != `"index"` && action != `"create"` {
-			err = out.Refuse(`expected the action "index" or "create"; a log cannot update or delete`)
-		} else if !paired || len(document) == 0 {
-			err = out.Refuse("the action has no document")
-		} else if invalid := b.begin(document); invalid != nil {
-			err = out.Refuse("invalid document: " + invalid.Error())
-		} else {
-			at, _ := jsonl.ValueTime(findPair(b.fields, []byte("timereported"))) // of rsyslog's template, like priority
-			b.putTime(document, cmp.Or(at, out.Received))
-			b.putLevel(findPair(b.fields, []byte("priority")))
-			if fields = readLabels(fields[:0], metadata, "action"); len(index.value) > len(`""`) && findPair(fields, index.key) == nil {
-				fields = append(fields, index)
-			}
-			b.putAll("action.", fields)
-			err = out.Add(append(b.record, '}'))
-		}
+		document, rest := nextDocument(action, rest)
+		b.actions = append(b.actions, cmp.Or(action, `"index"`))
+		body, err = rest, b.add(action, metadata, document, out)
 	}
 	return err
 }
 
+// add stores or refuses the document of an action.
+func (b *bulk) add(action string, metadata, document []byte, out *Events) error {
+	if action != `"index"` && action != `"create"` {
+		return out.Refuse(`expected the action "index" or "create"; a log cannot update or delete`)
+	}
+	if len(document) == 0 {
+		return out.Refuse("the action has no document")
+	}
+	if err := b.begin(document); err != nil {
+		return out.Refuse("invalid document: " + err.Error())
+	}
+	at, _ := jsonl.ValueTime(findPair(b.fields, []byte("timereported"))) // of rsyslog's template, like priority
+	b.putTime(document, cmp.Or(at, out.Received))
+	b.putLevel(findPair(b.fields, []byte("priority")))
+	b.extra = readLabels(b.extra[:0], metadata, "action")
+	if len(b.index.value) > len(`""`) && findPair(b.extra, b.index.key) == nil {
+		b.extra = append(b.extra, b.index)
+	}
+	b.putAll("action.", b.extra)
+	return out.Add(append(b.record, '}'))
+}
+
 // Reply has an item for each action. Fluent Bit searches a long response for `"errors":false,"items":[`.
 func (b *bulk) Reply(w http.ResponseWriter, events *Events) error {
-	text, refused := fmt.Appendf(nil, `{"took":0,"errors":%t,"items":[`, len(events.Refused) > 0), events.Refused
+	refused := events.Refused
+	text := fmt.Appendf(nil, `{"took":0,"errors":%t,"items":[`, len(refused) > 0)
 	for n, action := range b.actions {
-		if text = append(append(text, '{'), action...); len(refused) > 0 && refused[0].Number == n {
-			text, refused = append(appendFailure(append(text, ':'), http.StatusBadRequest, refused[0].Reason), "},"...), refused[1:]
+		text = append(append(text, '{'), action...)
+		if len(refused) > 0 && refused[0].Number == n {
+			text = append(b.appendFailure(append(text, ':'), http.StatusBadRequest, refused[0].Reason), "},"...)
+			refused = refused[1:]
 		} else {
 			text = append(text, `:{"status":201}},`...)
 		}
@@ -86,11 +106,12 @@ func (b *bulk) Fail(w http.ResponseWriter, status int, message string) error {
 	if b.req.UserAgent() == "" && (status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable) {
 		w.Header().Set("Content-Length", "1000000")
 	}
-	return WriteElastic(w, status, appendFailure(nil, status, message))
+	return WriteElastic(w, status, b.appendFailure(nil, status, message))
 }
 
-func appendFailure(dst []byte, status int, reason string) []byte {
-	return append(quoteText(fmt.Appendf(dst, `{"status":%d,"error":{"type":"jlq_exception","reason":`, status), []byte(reason)), "}}"...)
+func (b *bulk) appendFailure(dst []byte, status int, reason string) []byte {
+	dst = fmt.Appendf(dst, `{"status":%d,"error":{"type":"jlq_exception","reason":`, status)
+	return append(b.quote(dst, []byte(reason)), "}}"...)
 }
 
 // WriteElastic sends JSON with the header without which Elastic's clients reject a response.

@@ -55,8 +55,8 @@ func lokiField(dst []byte, number protowire.Number, content []byte) []byte {
 }
 
 func (e lokiEntry) entry() []byte {
-	stamp := protowire.AppendVarint([]byte{1 << 3}, uint64(e.at.Unix()))
-	stamp = protowire.AppendVarint(append(stamp, 2<<3), uint64(e.at.Nanosecond()))
+	stamp := protowire.AppendVarint(protowire.AppendTag(nil, timeSeconds, protowire.VarintType), uint64(e.at.Unix()))
+	stamp = protowire.AppendVarint(protowire.AppendTag(stamp, timeNanos, protowire.VarintType), uint64(e.at.Nanosecond()))
 	entry := lokiField(lokiField(nil, 1, stamp), 2, []byte(e.line))
 	for i := 0; i < len(e.metadata); i += 2 {
 		entry = lokiField(entry, 3, lokiField(lokiField(nil, 1, []byte(e.metadata[i])), 2, []byte(e.metadata[i+1])))
@@ -117,7 +117,7 @@ func TestLokiRecords(t *testing.T) {
 }
 
 func TestLokiJSON(t *testing.T) {
-	out, err := pushLoki("application/json", []byte(` { "other": [{}], "streams": [
+	out, err := pushLoki("application/json", []byte(` { "other": null, "streams": [
 		{"values": [["NaN", "a"], 7, ["1"], [1767355200, {"b": [1,
 			2]}, null], ["1", "c", {}, 4], ["1767355200000000000", "d", 5]], "stream": {"n": 1}},
 		{"stream": null, "values": null}, {"values": [["1767355200000000000", "e"]]} ] } `))
@@ -155,6 +155,58 @@ func TestLokiProtobuf(t *testing.T) {
 	busy := errors.New("busy")
 	out.Reserve = func(int) error { return busy }
 	require.ErrorIs(t, Loki(httptest.NewRequest("POST", "/", nil)).Decode(protowire.AppendVarint(nil, 1<<20), out), busy)
+}
+
+func TestLokiRefusesUnknownKeys(t *testing.T) {
+	const good, old = `{"values":[["0","a"]]}`, `{"labels":"{a=\"1\"}","entries":[{"ts":"2026-01-02T12:00:00Z","line":"b"}]}`
+	out, err := pushLoki("application/json", []byte(`{"streams":[`+old+","+good+`],"more":[{}]}`))
+	require.NoError(t, err)
+	require.Len(t, out.Records, 1)
+	require.Len(t, out.Refused, 3)
+	for i, key := range []string{`"labels"`, `"entries"`, `"more"`} {
+		require.Contains(t, out.Refused[i].Reason, "unknown key "+key)
+	}
+
+	out, err = pushLoki("application/json", []byte(`{"str\u0065ams":[{"v\u0061lues":[["0","a"]],"str\u0065am":{"n":1}}]}`))
+	require.NoError(t, err)
+	require.Equal(t, `{"time":"2030-01-01T00:00:00Z","message":"a","n":1}`, recordLines(out))
+}
+
+// Three hours of uptime in nanoseconds would be the year 2312 in milliseconds.
+func TestLokiKeepsANumberOfUnknownUnit(t *testing.T) {
+	out, err := pushLoki("application/json", []byte(`{"streams":[{"values":[["10800000000000","a"]]}]}`))
+	require.NoError(t, err)
+	require.Equal(t, `{"time":"2030-01-01T00:00:00Z","message":"a","loki_ts":"10800000000000"}`, recordLines(out))
+}
+
+func TestLokiRefusesFieldsOfTheWrongType(t *testing.T) {
+	number := func(field protowire.Number) []byte {
+		return protowire.AppendVarint(protowire.AppendTag(nil, field, protowire.VarintType), 7)
+	}
+	out, err := pushLoki("", snappy.Encode(nil, lokiStream("{}", number(entryTime), number(entryLine), number(entryMetadata), number(9))))
+	require.NoError(t, err)
+	require.Equal(t, []int{3}, out.Numbers)
+	_, err = pushLoki("", snappy.Encode(nil, number(pushStreams)))
+	require.ErrorContains(t, err, "wrong type")
+}
+
+func TestLokiReservesItsBuffers(t *testing.T) {
+	const limit = 200_000
+	zeros, full := string(make([]byte, limit/5)), errors.New("full")
+	for _, body := range [][]byte{
+		lokiStream("{}", lokiEntry{line: zeros}.entry()), lokiStream(zeros),
+		lokiStream("{}", lokiEntry{metadata: []string{"a", zeros}}.entry()), lokiStream("{}", lokiEntry{metadata: make([]string, limit/10)}.entry()),
+	} {
+		l, out, reserved := &loki{req: new(http.Request)}, pushEvents(), 0
+		out.Reserve = func(n int) error {
+			if reserved += n; reserved > limit {
+				return full
+			}
+			return nil
+		}
+		require.ErrorIs(t, l.Decode(snappy.Encode(nil, body), out), full)
+		require.Less(t, cap(l.buf)+cap(l.message)+cap(l.record), limit)
+	}
 }
 
 // Whatever the labels are called, each value is stored, no key is repeated, and a line keeps its own

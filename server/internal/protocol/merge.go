@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/wire"
 )
 
 const maxOwnFields, maxLabels = 1000, 128 // bound the work for one record
@@ -26,11 +27,21 @@ func newPair(key, value []byte) pair {
 
 // readLabels appends the members of valid JSON to an empty buf. Too many, or another value, become one with a name.
 func readLabels(buf []pair, value []byte, name string) []pair {
-	ok := jsonl.Members(value, func(key, value []byte) { buf = append(buf[:min(len(buf), maxLabels)], newPair(key, value)) })
-	if len(buf) > maxLabels || !ok && len(value) > 0 && value[0] != '{' && value[0] != 'n' {
+	buf = appendMembers(buf, value, maxLabels)
+	if len(buf) > maxLabels || len(value) > 0 && value[0] != '{' && string(value) != "null" {
 		return append(buf[:0], pair{[]byte(name), value})
 	}
 	return buf
+}
+
+// appendMembers appends at most limit+1 members of an object, which shows whether it has too many.
+func appendMembers(pairs []pair, object []byte, limit int) []pair {
+	jsonl.Members(object, func(key, value []byte) {
+		if len(pairs) <= limit {
+			pairs = append(pairs, newPair(key, value))
+		}
+	})
+	return pairs
 }
 
 func findPair(pairs []pair, key []byte) []byte {
@@ -43,10 +54,11 @@ func findPair(pairs []pair, key []byte) []byte {
 // merger builds records from the fields of an application and those of its shipper. The former
 // come first and stay unchanged, because detection recognizes a logger by their order.
 type merger struct {
-	own, record, stamp []byte      // the application's object or nil; the result without its closing brace; a buffer
-	fields             []pair      // of the record
-	level              jsonl.Level // of the record, or 0 if that is not yet known
-	scanned            jsonl.Structure
+	own, record, stamp []byte          // the application's object or nil; the result without its closing brace; a buffer
+	fields             []pair          // of the record
+	level              jsonl.Level     // of the record, or 0 if that is not yet known
+	scanned            jsonl.Structure // of own
+	budget             wire.Budget
 }
 
 // begin starts a record with the fields of a JSON object. After an error, the record is empty.
@@ -54,7 +66,8 @@ func (m *merger) begin(object []byte) error {
 	m.own, m.record, m.fields, m.level = nil, append(m.record[:0], '{'), m.fields[:0], 0
 	if len(object) == 0 || object[0] != '{' {
 		return errNotObject
-	} else if err := m.scanned.Check(object); err != nil {
+	}
+	if err := m.scanned.Check(object); err != nil {
 		return err
 	}
 	for i := range m.scanned.Len() {
@@ -62,12 +75,10 @@ func (m *merger) begin(object []byte) error {
 		m.fields = append(m.fields, newPair(m.scanned.Key(object, i), object[start:end]))
 	}
 	if len(m.fields) == 0 { // the scan lists only the members of a typical record
-		jsonl.Members(object, func(key, value []byte) {
-			m.fields = append(m.fields[:min(len(m.fields), maxOwnFields)], newPair(key, value))
-		})
+		m.fields = appendMembers(m.fields, object, maxOwnFields)
 	}
 	if len(m.fields) > maxOwnFields {
-		return m.begin(nil)
+		return m.begin(nil) // which empties the record, and fails
 	}
 	m.own, m.record = object, append(m.record, object[1:len(object)-1]...)
 	return nil
@@ -78,7 +89,8 @@ func (m *merger) put(prefix string, key, value []byte, rename bool) {
 	old := findPair(m.fields, key)
 	if old != nil && bytes.Equal(bytes.Trim(old, `"`), bytes.Trim(value, `"`)) {
 		return
-	} else if len(m.fields) > 0 {
+	}
+	if len(m.fields) > 0 {
 		m.record = append(m.record, ',')
 	}
 	m.record = append(append(m.record, '"'), key...)
@@ -123,7 +135,8 @@ func (m *merger) putLevel(value []byte) {
 
 // putTime gives the record the time t, unless object has its own. It returns the record's time.
 func (m *merger) putTime(object []byte, t time.Time) time.Time {
-	if own, ok := jsonl.Time(object, ""); !(&jsonl.Origin{Time: t}).Replaces(object, "", own, ok) {
+	origin := jsonl.Origin{Time: t}
+	if own, ok := jsonl.Time(object, ""); !origin.Replaces(object, "", own, ok) {
 		return own
 	}
 	m.putFree(m.quoteTime(t), "time", "@timestamp", "logged_at")
@@ -136,23 +149,26 @@ func (m *merger) quoteTime(t time.Time) []byte {
 	return m.stamp
 }
 
-func quoteText(dst, text []byte) []byte {
-	dst, _ = jsonl.AppendEscaped(append(dst, '"'), text, math.MaxInt)
-	return append(dst, '"')
-}
+func (m *merger) quote(dst, text []byte) []byte { return m.budget.Quote(dst, text, `\u000a`) }
 
 // repairUTF8 spells invalid bytes, which shippers in C pass on, as [jsonl.AppendEscaped] does.
-func repairUTF8(text []byte, out *Events) (repaired []byte, err error) {
+func repairUTF8(text []byte, out *Events) ([]byte, error) {
 	if utf8.Valid(text) {
 		return text, nil
-	} else if err = out.Reserve(2*len(text) + 8*(len(text)-len(bytes.ToValidUTF8(text, nil)))); err != nil {
+	}
+	size := len(text) + len(`\\xNN`)*(len(text)-len(bytes.ToValidUTF8(text, nil)))
+	if err := out.Reserve(size); err != nil {
 		return nil, err
 	}
-	for r, n := rune(0), 0; len(text) > 0; text = text[n:] {
-		r, n = utf8.DecodeRune(text)
-		if repaired = append(repaired, text[:n]...); r == utf8.RuneError {
-			repaired, _ = jsonl.AppendEscaped(repaired[:len(repaired)-n], text[:n], math.MaxInt)
+	repaired := make([]byte, 0, size)
+	for len(text) > 0 {
+		r, n := utf8.DecodeRune(text)
+		if r == utf8.RuneError {
+			repaired, _ = jsonl.AppendEscaped(repaired, text[:n], math.MaxInt)
+		} else {
+			repaired = append(repaired, text[:n]...)
 		}
+		text = text[n:]
 	}
 	return repaired, nil
 }

@@ -13,6 +13,7 @@ import (
 )
 
 const otlpProtobuf, otlpJSON = "application/x-protobuf", "application/json"
+const partialSuccess, rejectedLogRecords, errorMessage, statusMessage = 1, 1, 2, 2 // field numbers of the responses
 
 // otlpExchange is the Content-Type of a request.
 type otlpExchange string
@@ -24,13 +25,18 @@ func OTLP(req *http.Request) Exchange {
 }
 
 func (x otlpExchange) Decode(body []byte, out *Events) error {
-	r := otlp.Reader{Received: out.Received, Reserve: out.Reserve}
-	if x != otlpJSON && x != otlpProtobuf {
+	r := otlp.Reader{Received: out.Received}
+	r.Reserve = out.Reserve
+	switch {
+	case x != otlpJSON && x != otlpProtobuf:
 		return fmt.Errorf("%w %.100q; send %s or %s", ErrMediaType, string(x), otlpProtobuf, otlpJSON)
-	} else if x == otlpProtobuf || len(body) == 0 {
+	case x == otlpProtobuf || len(body) == 0:
 		r.Batch = body
-	} else if r.Err = out.Reserve(2 * len(body)); r.Err == nil {
-		r.ReadJSON(body)
+	default:
+		if err := out.Reserve(2 * len(body)); err != nil {
+			return err
+		}
+		r.ReadJSON(body) // after an error, Next returns nothing
 	}
 	for line, _ := r.Next(); line != nil; line, _ = r.Next() {
 		r.Err = out.Add(line)
@@ -46,15 +52,22 @@ func (x otlpExchange) Reply(w http.ResponseWriter, events *Events) error {
 	if len(events.Refused) == 0 {
 		return x.respond(w, http.StatusOK, nil, struct{}{})
 	}
-	count, message := len(events.Refused), fmt.Sprintf("log record %d: %s", events.Refused[0].Number+1, events.Refused[0].Reason)
-	partial := protowire.AppendString(append(protowire.AppendVarint([]byte{1 << 3}, uint64(count)), 2<<3|2), strings.ToValidUTF8(message, "?"))
-	return x.respond(w, http.StatusOK, protowire.AppendBytes([]byte{1<<3 | 2}, partial),
+	count, first := len(events.Refused), events.Refused[0]
+	message := fmt.Sprintf("log record %d: %s", first.Number+1, first.Reason)
+	partial := protowire.AppendVarint(protowire.AppendTag(nil, rejectedLogRecords, protowire.VarintType), uint64(count))
+	partial = appendText(partial, errorMessage, message)
+	return x.respond(w, http.StatusOK, protowire.AppendBytes(protowire.AppendTag(nil, partialSuccess, protowire.BytesType), partial),
 		map[string]any{"partialSuccess": map[string]string{"rejectedLogRecords": fmt.Sprint(count), "errorMessage": message}})
 }
 
 // Fail writes a google.rpc.Status. OTLP does not use its code.
 func (x otlpExchange) Fail(w http.ResponseWriter, status int, message string) error {
-	return x.respond(w, status, protowire.AppendString([]byte{2<<3 | 2}, strings.ToValidUTF8(message, "?")), map[string]string{"message": message})
+	return x.respond(w, status, appendText(nil, statusMessage, message), map[string]string{"message": message})
+}
+
+// appendText appends a string field. Clients reject a response in which one is not UTF-8.
+func appendText(dst []byte, number protowire.Number, text string) []byte {
+	return protowire.AppendString(protowire.AppendTag(dst, number, protowire.BytesType), strings.ToValidUTF8(text, "?"))
 }
 
 // respond writes the one of two bodies that has the encoding of the request.

@@ -55,11 +55,6 @@ func (e *Events) Add(record []byte) error {
 	if err := e.next(); err != nil {
 		return err
 	}
-	return e.Continue(record)
-}
-
-// Continue copies another record of the last event.
-func (e *Events) Continue(record []byte) error {
 	if len(record) > len(e.free) {
 		size := max(len(record), min(256<<10, 16<<10+len(e.Records)<<10))
 		if err := e.Reserve(size); err != nil {

@@ -1,0 +1,129 @@
+// Package wire reads protobuf and JSON in place, for the decoders of shippers' batches.
+// Generated code would slow down the start of every command, and allocate for each attribute.
+// No type is safe for concurrent use, and results share memory with the input.
+package wire
+
+import (
+	"fmt"
+	"math"
+	"unicode/utf8"
+
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// NextField removes the first field from a message, and returns its value without the tag and length.
+func NextField(message *[]byte) (number protowire.Number, typ protowire.Type, value []byte, err error) {
+	const oneByte = 0x80 // most tags and lengths are varints below it
+	m := *message
+	if len(m) >= 2 && m[0] < oneByte && m[1] < oneByte {
+		number, typ = protowire.DecodeTag(uint64(m[0]))
+		if end := 2 + int(m[1]); typ == protowire.BytesType && number > 0 && end <= len(m) {
+			*message = m[end:]
+			return number, typ, m[2:end], nil
+		}
+	}
+	number, typ, end := protowire.ConsumeField(m)
+	if end < 0 {
+		return 0, 0, nil, fmt.Errorf("invalid protobuf: %w", protowire.ParseError(end))
+	}
+	_, start := protowire.ConsumeVarint(m)
+	value, *message = m[start:end], m[end:]
+	if typ == protowire.BytesType {
+		value, _ = protowire.ConsumeBytes(value)
+	}
+	return number, typ, value, nil
+}
+
+// Cursor reads valid JSON in one pass. [jsonl.Members] would scan a value once for each level above it.
+type Cursor struct {
+	Text []byte
+	At   int // the start of the next key, value or closing bracket
+}
+
+// Peek returns the first byte of the next token.
+func (c *Cursor) Peek() byte { return c.Text[c.At] }
+
+// Skip passes a token of n bytes. In valid JSON, commas and colons say no more than white space.
+func (c *Cursor) Skip(n int) {
+	text, at := c.Text, c.At+n
+	for at < len(text) && (text[at] == ':' || text[at] == ',' || text[at] <= ' ') {
+		at++
+	}
+	c.At = at
+}
+
+// Value passes the next key or value, and returns it as it is written.
+func (c *Cursor) Value() []byte {
+	value := c.Text[c.At:jsonl.SkipValue(c.Text, c.At)]
+	c.Skip(len(value))
+	return value
+}
+
+// Enter enters the next value if it begins with the bracket. Otherwise it passes it, and returns false.
+func (c *Cursor) Enter(bracket byte) bool {
+	if c.Peek() != bracket {
+		c.Value()
+		return false
+	}
+	c.Skip(1)
+	return true
+}
+
+// More reports whether the current object or array has another element, and otherwise leaves it.
+func (c *Cursor) More() bool {
+	if next := c.Peek(); next != '}' && next != ']' {
+		return true
+	}
+	c.Skip(1)
+	return false
+}
+
+// Unquote returns the contents of a raw string, with its escapes, or any other value unchanged.
+func Unquote(raw []byte) []byte {
+	if raw[0] == '"' {
+		return raw[1 : len(raw)-1]
+	}
+	return raw
+}
+
+// Budget reserves memory for the buffers in which a decoder builds one line after another.
+type Budget struct {
+	Reserve func(n int) error // is called before n bytes are allocated; may be nil
+	Err     error             // of Reserve, or set by the decoder; nothing fits after it
+	longest int
+}
+
+// Fits reports whether a line may grow to n bytes.
+func (b *Budget) Fits(n int) bool {
+	const buffers, step = 4, 4096
+	if n > b.longest && b.Reserve != nil && b.Err == nil {
+		b.Err = b.Reserve(buffers * (n + step - b.longest))
+		b.longest = n + step
+	}
+	return b.Err == nil
+}
+
+// Quote appends text as a JSON string, like [jsonl.AppendEscaped], and stops when it does not fit.
+// newline is the escape for a newline.
+func (b *Budget) Quote(dst, text []byte, newline string) []byte {
+	dst = append(dst, '"')
+	for b.Fits(len(dst)+len(text)) && len(text) > 0 {
+		n := 0
+		for n < len(text) && text[n] >= ' ' && text[n] < utf8.RuneSelf && text[n] != '"' && text[n] != '\\' {
+			n++
+		}
+		switch {
+		case n > 0:
+			dst = append(dst, text[:n]...)
+		case text[0] == '\n':
+			dst, n = append(dst, newline...), 1
+		default:
+			_, n = utf8.DecodeRune(text)
+			dst, _ = jsonl.AppendEscaped(dst, text[:n], math.MaxInt)
+		}
+		text = text[n:]
+	}
+	return append(dst, '"')
+}
