@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,12 +18,32 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/otlp"
 )
 
-// BenchmarkIngestPush posts batches of 1,000 records in the protocols of Loki and Elasticsearch.
+// otlpBatch returns n records in OTLP's JSON, like those of a web service with the Go SDK.
+func otlpBatch(n int) []byte {
+	text := func(key, value string) string {
+		return fmt.Sprintf(`{"key":%q,"value":{"stringValue":%q}}`, key, value)
+	}
+	const schema = `"schemaUrl":"https://opentelemetry.io/schemas/1.37.0"`
+	records := make([]string, n)
+	for i := range records {
+		at := 1772438400_000000000 + int64(i)*1234567
+		records[i] = fmt.Sprintf(`{"timeUnixNano":"%d","observedTimeUnixNano":"%d","severityNumber":9,"severityText":"INFO",`+
+			`"body":{"stringValue":"request completed for order %d"},"attributes":[%s,%s,{"key":"http.response.status_code","value":{"intValue":"200"}},`+
+			`{"key":"duration_ms","value":{"doubleValue":%d.25}},%s],"flags":1,"traceId":"%032x","spanId":"%016x"}`,
+			at, at+4321, i, text("http.request.method", "GET"), text("url.path", "/api/orders/"+strconv.Itoa(i)), i%300, text("user.id", "u-"+strconv.Itoa(i%97)), at, at+1)
+	}
+	return fmt.Appendf(nil, `{"resourceLogs":[{"resource":{"attributes":[%s,%s,%s,%s]},"scopeLogs":[{"scope":{"name":"shop/http"},"logRecords":[%s]}],%s}]}`,
+		text("service.name", "shop"), text("telemetry.sdk.language", "go"), text("telemetry.sdk.name", "opentelemetry"), text("telemetry.sdk.version", "1.48.0"),
+		strings.Join(records, ","), schema)
+}
+
+// BenchmarkIngest posts batches of 1,000 records in each protocol of shippers.
 // "of-NDJSON" is the rate relative to posting the lines that the protocol stores. The two take
 // turns with each batch, so that they meet the same load.
-func BenchmarkIngestPush(b *testing.B) {
+func BenchmarkIngest(b *testing.B) {
 	const batchSize = 1000
 	jlq, set := buildJLQ(b), JSON(50*batchSize)
 	nested := func(dst []byte, number protowire.Number, content []byte) []byte {
@@ -32,6 +53,12 @@ func BenchmarkIngestPush(b *testing.B) {
 		name, path, contentType string
 		encode                  func(records [][]byte) []byte
 	}{
+		{"otlp-json", "v1/logs", "application/json", func(records [][]byte) []byte { return otlpBatch(len(records)) }},
+		{"otlp-protobuf", "v1/logs", "application/x-protobuf", func(records [][]byte) []byte {
+			var r otlp.Reader
+			require.True(b, r.ReadJSON(otlpBatch(len(records))))
+			return r.Batch
+		}},
 		{"loki-json", "loki/api/v1/push", "application/json", func(records [][]byte) []byte {
 			var values [][2]string
 			for _, record := range records {
@@ -46,8 +73,8 @@ func BenchmarkIngestPush(b *testing.B) {
 			stream := nested(nil, 1, []byte(`{job="shop", env="production"}`))
 			for _, record := range records {
 				at, _ := jsonl.Time(record, "")
-				stamp := protowire.AppendVarint([]byte{1 << 3}, uint64(at.Unix()))
-				stamp = protowire.AppendVarint(append(stamp, 2<<3), uint64(at.Nanosecond()))
+				stamp := protowire.AppendVarint(protowire.AppendTag(nil, 1, protowire.VarintType), uint64(at.Unix()))
+				stamp = protowire.AppendVarint(protowire.AppendTag(stamp, 2, protowire.VarintType), uint64(at.Nanosecond()))
 				stream = nested(stream, 2, nested(nested(nil, 1, stamp), 2, record))
 			}
 			return snappy.Encode(nil, nested(nil, 1, stream))
