@@ -38,7 +38,7 @@ func TestLokiPush(t *testing.T) {
 	// After any failure, winston-loki sends the whole batch again.
 	require.Contains(t, f.pushJSON(http.StatusOK, "", `{"streams":[{"values":[["1","four"],[]]}]}`), "refused 1 of 2 entries; entry 2: expected")
 	require.Contains(t, f.pushJSON(http.StatusBadRequest, "", `{"streams":[{"values":[[]]}]}`), "refused 1 of 1")
-	require.Contains(t, f.pushJSON(http.StatusBadRequest, "", `{"streams":[{"entries":[{"line":"five"}]}]}`), "no entries")
+	require.Contains(t, f.pushJSON(http.StatusBadRequest, "", `{"streams":[{"entries":[{"line":"five"}]}]}`), `unknown key "entries"`)
 	f.pushJSON(http.StatusBadRequest, "", lokiBody[:len(lokiBody)-1])
 	var messages []string
 	for line := range strings.Lines(f.get("inbox/records")) {

@@ -140,9 +140,9 @@ func eachElement(c *wire.Cursor, list, known string, out *Events, read func() er
 
 // findLabels looks ahead in a stream, because its labels may follow its entries.
 func findLabels(c wire.Cursor) []byte {
-	for isObject := c.Enter('{'); isObject && c.More(); {
-		key, value := c.Value(), c.Value()
-		if jsonl.StringIs(wire.Unquote(key), "stream") && value[0] != 'n' {
+	isObject := c.Enter('{')
+	for isObject && c.More() {
+		if key, value := c.Value(), c.Value(); jsonl.StringIs(wire.Unquote(key), "stream") && value[0] != 'n' {
 			return value
 		}
 	}
