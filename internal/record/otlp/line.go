@@ -55,7 +55,6 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 	if n := number(integer, f[severityField]); level == nil && n > 0 && n <= uint64(4*len(severities)) {
 		level = []byte(severities[(n-1)/4])
 	}
-
 	r.line = append(r.line[:0], '{')
 	r.keys = keySet{list: append(r.keys.list[:0], '\n'), copies: 2}
 	if !at.IsZero() {

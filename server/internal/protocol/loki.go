@@ -151,7 +151,8 @@ func findLabels(c wire.Cursor) []byte {
 
 func (l *loki) jsonEntry(c *wire.Cursor, out *Events) error {
 	parts, n := [3][]byte{}, 0
-	for isArray := c.Enter('['); isArray && c.More(); n++ {
+	isArray := c.Enter('[')
+	for ; isArray && c.More(); n++ {
 		parts[min(n, len(parts)-1)] = c.Value()
 	}
 	stamp, line, metadata := parts[0], parts[1], parts[2]
