@@ -48,7 +48,7 @@ func TestOTLPStoresWhatTheCommandPrints(t *testing.T) {
 func TestOTLPRefusesWhatIsNotLogs(t *testing.T) {
 	f := start(t)
 	for kind, bodies := range map[string][]string{
-		"application/json": {`{"resourceSpans":[]}`, `{"resourceMetrics":[{}]}`, `{"msg":"x"}`, records(0, 2), "[]", `{"resource_logs":[]}`,
+		"application/json": {`{"resourceSpans":[]}`, `{"resourceMetrics":[{}]}`, `{"msg":"x"}`, records(0, 2), "[]", `{"resource_spans":[]}`,
 			`{"resourceLogs":[{"instrumentationLibraryLogs":[{}]}]}`, otlpLogs("web", `{},1`)},
 		"application/x-protobuf": {otlpLogs("web", "{}"), records(0, 2), "hi", "\x0a\x05\x12", "\x0a\x07\x12\x05\x12\x03\x0a\x01x"},
 	} {
@@ -73,4 +73,11 @@ func TestOTLPMemoryIsBounded(t *testing.T) {
 		require.Contains(t, asJSON, "send smaller batches")
 	}
 	require.NoDirExists(t, f.path("inbox"))
+}
+
+func TestOTLPReadsSnakeCase(t *testing.T) {
+	f := start(t)
+	const record = `{"time_unix_nano":"1790000000000000000","severity_text":"ERROR","body":{"string_value":"snake"}}`
+	f.expect(http.StatusOK, "POST /v1/logs", `{"resourceLogs":[{"scope_logs":[{"logRecords":[`+record+`]}]}]}`, "Content-Type", "application/json")
+	require.JSONEq(t, `{"time":"2026-09-21T14:13:20Z","level":"ERROR","message":"snake"}`, f.get("inbox/records"))
 }

@@ -78,8 +78,9 @@ func (c *converter) fieldNumber(fields []field) int {
 			return n
 		}
 	}
-	escaped := wire.Unquote(c.Value())
-	return max(0, slices.IndexFunc(fields, func(f field) bool { return jsonl.StringIs(escaped, f.name) }))
+	// Generic protobuf libraries write time_unix_nano. Ignoring such keys would store empty records.
+	key := bytes.ReplaceAll(jsonl.AppendUnescaped(nil, wire.Unquote(c.Value())), []byte("_"), nil)
+	return max(0, slices.IndexFunc(fields, func(f field) bool { return bytes.EqualFold(key, []byte(f.name)) }))
 }
 
 // field converts the next value to the field n of a parent message.

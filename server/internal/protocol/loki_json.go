@@ -1,0 +1,95 @@
+package protocol
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/wire"
+)
+
+var errLokiShape = errors.New(`expected {"streams":[{"stream":{LABELS},"values":[["TIME","LINE",{METADATA}]]}]}`)
+
+func (l *loki) decodeJSON(body []byte, out *Events) (err error) {
+	body = bytes.TrimSpace(body)
+	if jsonl.CheckStrict(body, -1) != nil { // it may only span lines, or have bytes that are not UTF-8
+		if body, err = repairUTF8(body, out); err != nil {
+			return err
+		}
+		if body, err = jsonl.Compact(nil, body); err != nil {
+			return fmt.Errorf("the body is not JSON: %w", err)
+		}
+	}
+	c := &wire.Cursor{Text: body}
+	return eachElement(c, "streams", "", out, func() error {
+		l.labels = readLabels(l.labels[:0], findLabels(*c), "labels")
+		return eachElement(c, "values", "stream", out, func() error { return l.jsonEntry(c, out) })
+	})
+}
+
+// eachElement passes an object, and calls read at each element of its array with the key list. It
+// refuses members other than that and known, because they may hold entries or labels.
+func eachElement(c *wire.Cursor, list, known string, out *Events, read func() error) (err error) {
+	if !c.Enter('{') {
+		return errLokiShape
+	}
+	for err == nil && c.More() {
+		switch key := wire.Unquote(c.Value()); {
+		case c.Peek() == 'n' || known != "" && jsonl.StringIs(key, known): // null is like a missing key
+			c.Value()
+		case !jsonl.StringIs(key, list):
+			c.Value()
+			err = out.Refuse(fmt.Sprintf("unknown key %.20q; %v", key, errLokiShape))
+		case c.Enter('['):
+			for err == nil && c.More() {
+				err = read()
+			}
+		default:
+			return errLokiShape
+		}
+	}
+	return err
+}
+
+// findLabels looks ahead in a stream, because its labels may follow its entries.
+func findLabels(c wire.Cursor) []byte {
+	isObject := c.Enter('{')
+	for isObject && c.More() {
+		if key, value := c.Value(), c.Value(); jsonl.StringIs(wire.Unquote(key), "stream") && value[0] != 'n' {
+			return value
+		}
+	}
+	return nil
+}
+
+func (l *loki) jsonEntry(c *wire.Cursor, out *Events) error {
+	parts, n := [3][]byte{}, 0
+	isArray := c.Enter('[')
+	for ; isArray && c.More(); n++ {
+		parts[min(n, len(parts)-1)] = c.Value()
+	}
+	stamp, line, metadata := parts[0], parts[1], parts[2]
+	if line == nil || n > len(parts) {
+		return out.Refuse(errLokiShape.Error())
+	}
+	if line[0] == '"' && l.budget.Fits(len(line)) {
+		l.buf = jsonl.AppendUnescaped(l.buf[:0], wire.Unquote(line))
+		line = l.buf
+	}
+	return l.add(lokiTime(stamp), stamp, line, metadata, out)
+}
+
+// lokiTime returns the zero time if raw is not a time. Loki's unit is the nanosecond, but some clients
+// send others. A guess of the unit counts only if it is plausible, since an uptime has as few digits.
+func lokiTime(raw []byte) time.Time {
+	t, _ := jsonl.ValueTime(wire.Unquote(raw))
+	if !jsonl.Plausible(t) {
+		if n, err := strconv.ParseInt(string(wire.Unquote(raw)), 10, 64); err == nil && n != 0 && n < 1e17 { // not read as nanoseconds
+			return time.Time{}
+		}
+	}
+	return t
+}
