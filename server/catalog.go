@@ -42,17 +42,6 @@ type catalog struct {
 	known map[string]*logStatus // the last status of each log, whether that is open or not
 }
 
-// root is one of the paths of a server.
-type root struct {
-	dir   store.Location
-	only  string // the one name that is served; "" for all logs in dir
-	label string // the name of that log, or the first part of all names; "" if they are as in dir
-	opts  *Options
-	space namespace
-	tree  *tree                   // nil without discovery
-	file  atomic.Pointer[logFile] // as only was last examined
-}
-
 // openLog is a log that requests share.
 type openLog struct {
 	name, kind  string
@@ -97,43 +86,6 @@ func refuse(reason error, format string, args ...any) error {
 
 func noLog(name string) error { return refuse(errNoLog, "no log is named %q", name) }
 
-func newRoot(loc store.Location, opts *Options) (*root, error) {
-	if opts.SigningKey != nil && !loc.Can(store.Signing) {
-		return nil, fmt.Errorf("%s: a log on a cluster cannot be signed; omit the signing key", loc)
-	}
-	r := &root{dir: loc, label: filepath.Base(loc.Path()), opts: opts}
-	r.space = streamNames{r}
-	isDir := true
-	if loc.Can(store.Segments) {
-		r.space = &fileNames{root: r}
-		info, err := os.Stat(loc.Path())
-		if err != nil {
-			return nil, err
-		}
-		// The operator chose this path, so it may be a link.
-		path, err := filepath.EvalSymlinks(loc.Path())
-		if err == nil {
-			path, err = filepath.Abs(path)
-		}
-		if err != nil {
-			return nil, err
-		}
-		if loc, isDir = store.Local(loc.FS(), path), info.IsDir(); !plainName(r.label) {
-			r.label = filepath.Base(path)
-		}
-	}
-	if isDir {
-		if kind, err := inspect.DirKind(r.dir); kind == "" {
-			if opts.Discover && loc.Can(store.Segments) {
-				r.dir, r.tree = loc, &tree{top: folder{path: loc.Path()}}
-			}
-			return r, err
-		}
-	}
-	r.dir, r.only = loc.Dir(), filepath.Base(loc.Name())
-	return r, nil
-}
-
 func newCatalog(life context.Context, paths []store.Location, opts *Options) (_ *catalog, err error) {
 	c := &catalog{life: life, others: map[string]*root{}, logs: map[string]*openLog{}, known: map[string]*logStatus{}}
 	roots := make([]*root, len(paths))
@@ -142,13 +94,14 @@ func newCatalog(life context.Context, paths []store.Location, opts *Options) (_ 
 			return nil, err
 		}
 	}
-	if c.root = roots[max(slices.IndexFunc(roots, func(r *root) bool { return r.only == "" }), 0)]; c.only == "" || len(roots) == 1 {
+	firstDir := slices.IndexFunc(roots, func(r *root) bool { return r.only == "" })
+	c.root = roots[max(firstDir, 0)]
+	if c.only == "" || len(roots) == 1 {
 		c.label = c.only
 	}
 	for i, r := range roots {
-		own, _ := os.Stat(paths[i].Path()) // the first directory may have the name only for the same file
-		entry, _ := os.Stat(c.dir.Join(r.label).Path())
-		if _, err := c.dir.Join(r.label).Stat(); c.others[r.label] != nil || r != c.root && c.only == "" && err == nil && !os.SameFile(own, entry) {
+		hidesLog := r != c.root && c.only == "" && c.hasOther(r.label, paths[i])
+		if hidesLog || c.others[r.label] != nil {
 			return nil, fmt.Errorf("%s: another argument has or contains the name %q; omit one, or pass a symbolic link with another name", paths[i], r.label)
 		}
 		c.others[r.label] = r
@@ -179,7 +132,8 @@ func (c *catalog) resolve(name string) (*root, string) {
 
 // findSet checks that a name may be served. It returns nil for a log that is opened in the usual way.
 func (c *catalog) findSet(name string) (*fileSet, error) {
-	switch r, local := c.resolve(name); {
+	r, local := c.resolve(name)
+	switch {
 	case r.tree != nil && fs.ValidPath(local):
 		return r.tree.find(local, c.opts)
 	case r.only == "" && !plainName(local), r.only != "" && name != r.label:
@@ -187,9 +141,11 @@ func (c *catalog) findSet(name string) (*fileSet, error) {
 	case r.only != "" && r.dir.Can(store.Segments):
 		path := r.dir.Join(local).Path()
 		f := examine(path, true, []*logFile{cmp.Or(r.file.Load(), &logFile{})}, c.opts)
-		f.isLog = true                             // the operator chose it
-		_, err := os.Lstat(filename.IndexOf(path)) // stored offsets refer to its lines
-		if r.file.Store(f); err != nil && !f.format.Plain() && f.format.Binary == "" {
+		f.isLog = true // the operator chose it
+		_, err := os.Lstat(filename.IndexOf(path))
+		indexed := err == nil // stored offsets refer to its lines
+		r.file.Store(f)
+		if !indexed && !f.format.Plain() && f.format.Binary == "" {
 			return newFileSet(name, path, []*logFile{f})
 		}
 	}
@@ -203,8 +159,8 @@ func (c *catalog) acquire(name string) (*openLog, error) { return c.open(name, t
 // open is acquire for a use at a time. An idle log with an earlier time is closed first.
 func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 	r, local := c.resolve(name)
-	kind, info, readOnly := inspect.KindFile, fs.FileInfo(nil), error(nil)
 	set, err := c.findSet(name)
+	var readOnly error
 	if set != nil || strings.Contains(local, "/") {
 		readOnly = failure(http.StatusForbidden, "%s is read-only, because it was found by --discover or is not plain JSON lines; copy it with 'jlq append NEW FILE'", name)
 	}
@@ -214,10 +170,15 @@ func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 		defer lock.Unlock()
 		set, err = c.findSet(name) // it may have grown meanwhile
 	}
+	kind := inspect.KindFile
+	var info fs.FileInfo
 	if set != nil {
 		info = set.last.info
-	} else if set = new(fileSet); err == nil {
-		kind, info, err = r.space.identify(local)
+	} else {
+		set = new(fileSet)
+		if err == nil {
+			kind, info, err = r.space.identify(local)
+		}
 	}
 	if errors.Is(err, store.ErrUnavailable) {
 		return nil, err // the log stays open, so that its consumers do not take the outage for a deletion
@@ -227,7 +188,8 @@ func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 	l := c.logs[name]
 	same := l != nil && err == nil && l.kind == kind && l.set.copied == set.copied && (l.readOnly == nil) == (readOnly == nil)
 	if same {
-		l.users, l.used = l.users+1, cmp.Or(used, l.used)
+		l.users++
+		l.used = cmp.Or(used, l.used)
 	}
 	c.mu.Unlock()
 	if same {
@@ -235,7 +197,8 @@ func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 		if !isReplaced(probeErr) && !errors.Is(probeErr, store.ErrUnavailable) {
 			return l, nil // any other error is left to the request, which may not be affected
 		}
-		if c.release(l); !isReplaced(probeErr) {
+		c.release(l)
+		if !isReplaced(probeErr) {
 			return nil, probeErr
 		}
 	}
@@ -249,22 +212,8 @@ func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 	for c.closeIdle(false) {
 	}
 	l = &openLog{name: name, kind: kind, loc: r.dir.Join(local), set: set, readOnly: readOnly, weight: 1, used: used, users: 2} // the catalog and the caller
-	if set.copied {
-		if err = c.openCopy(l); l.pin == nil {
-			return nil, err
-		}
-	} else if l.pin, err = r.space.pin(l, info); err != nil {
+	if err := c.openSource(l, r, info); err != nil {
 		return nil, err
-	} else {
-		l.source, err = query.Open(l.loc.Path(), &query.Options{Logger: c.opts.Logger})
-	}
-	if err == nil && l.source.Streamed() {
-		err = refuse(errNotLines, "%s is compressed or is not one JSON value per line; pass --discover, or convert it with 'jlq append NEW FILE'", l.loc)
-	}
-	if err != nil {
-		return nil, errors.Join(err, l.close())
-	} else if t := l.source.Topic(); t != nil {
-		l.weight = min(t.Meta().Partitions, c.opts.maxIdle/2+1)
 	}
 	l.dropped, l.drop = context.WithCancel(context.Background())
 	c.mu.Lock()
@@ -273,16 +222,44 @@ func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 		if k := c.known[name]; k == nil || k.Kind != kind {
 			c.known[name] = &logStatus{Overview: inspect.Overview{Kind: kind}, destination: c.destination(name, kind)}
 		}
-		c.logs[name], l.destination = l, c.known[name].destination
+		l.destination = c.known[name].destination
+		c.logs[name] = l
 	}
 	c.mu.Unlock()
 	if !taken {
 		return l, nil
 	}
-	if err := l.close(); err != nil || set.copied { // another request was first
-		return nil, cmp.Or[error](err, errShifted)
+	if err := l.close(); err != nil { // another request was first
+		return nil, err
+	} else if set.copied { // a second attempt would wait for the lock that this one holds
+		return nil, errShifted
 	}
 	return c.open(name, used)
+}
+
+// openSource sets the pin, source and weight of a new log. After an error, nothing is open.
+func (c *catalog) openSource(l *openLog, r *root, info fs.FileInfo) (err error) {
+	if l.set.copied {
+		err = c.openCopy(l)
+		if l.pin == nil { // there is nothing to close
+			return err
+		}
+	} else {
+		if l.pin, err = r.space.pin(l, info); err != nil {
+			return err
+		}
+		l.source, err = query.Open(l.loc.Path(), &query.Options{Logger: c.opts.Logger})
+	}
+	if err == nil && l.source.Streamed() {
+		err = refuse(errNotLines, "%s is compressed or is not one JSON value per line; pass --discover, or convert it with 'jlq append NEW FILE'", l.loc)
+	}
+	if err != nil {
+		return errors.Join(err, l.close())
+	}
+	if t := l.source.Topic(); t != nil {
+		l.weight = min(t.Meta().Partitions, c.opts.maxIdle/2+1)
+	}
+	return nil
 }
 
 // isReplaced reports whether err means that a log must be opened again.
@@ -332,11 +309,15 @@ func (l *openLog) close() (err error) {
 // acquiring each name closes the logs that were deleted. With an error, some others are missing.
 func (c *catalog) names() (names []string, failed error) {
 	for _, r := range c.others {
-		found, err := []string{""}, error(nil)
-		if r.tree != nil {
+		var found []string
+		var err error
+		switch {
+		case r.tree != nil:
 			found, err = r.tree.list(c.opts)
-		} else if r.only == "" {
+		case r.only == "":
 			found, err = r.dir.List()
+		default:
+			found = []string{""} // the label is the whole name
 		}
 		if err != nil {
 			failed = errors.Join(failed, fmt.Errorf("cannot list the logs: %w", err))

@@ -42,7 +42,8 @@ type tree struct {
 // folder returns the current state of a directory. Its time is too coarse to show every change, so
 // a listing is trusted only for as long as the directory had been quiet. The caller holds the lock.
 func (t *tree) folder(name string) (f *folder, err error) {
-	if f = &t.top; name != "." && name != "/" {
+	f = &t.top
+	if name != "." && name != "/" {
 		if f, err = t.folder(path.Dir(name)); err != nil || f.folders[path.Base(name)] == nil {
 			return nil, cmp.Or(err, fs.ErrNotExist)
 		}
@@ -51,13 +52,17 @@ func (t *tree) folder(name string) (f *folder, err error) {
 	info, err := os.Lstat(f.path)
 	if err != nil || !info.IsDir() {
 		return nil, cmp.Or(err, fs.ErrNotExist)
-	} else if info.ModTime().Equal(f.modified) && time.Since(f.read) < f.read.Sub(f.modified).Abs()-20*time.Millisecond {
+	}
+	const clockTick = 20 * time.Millisecond // changes this close together can get the same time
+	trustedFor := f.read.Sub(f.modified).Abs() - clockTick
+	if info.ModTime().Equal(f.modified) && time.Since(f.read) < trustedFor {
 		return f, nil
 	}
 	now := folder{path: f.path, modified: info.ModTime(), read: time.Now(), folders: map[string]*folder{}, examined: map[string][]*logFile{}, managed: map[string]bool{}}
 	kind, err := inspect.DirKind(store.Local(nil, f.path))
 	entries, readErr := os.ReadDir(f.path)
-	if now.isLog = kind != ""; !now.isLog && cmp.Or(err, readErr) != nil {
+	now.isLog = kind != ""
+	if !now.isLog && cmp.Or(err, readErr) != nil {
 		return nil, cmp.Or(err, readErr)
 	}
 	has := func(name string) bool {
@@ -71,7 +76,8 @@ func (t *tree) folder(name string) (f *folder, err error) {
 		case entry.IsDir() && !now.managed[strings.TrimSuffix(name, "."+filename.Dead)]:
 			now.folders[name] = cmp.Or(f.folders[name], &folder{path: filepath.Join(f.path, name)})
 		case entry.Type().IsRegular():
-			files, now.managed[name] = append(files, name), has(filename.IndexOf(name)) || has(name+"."+filename.Offsets)
+			files = append(files, name)
+			now.managed[name] = has(filename.IndexOf(name)) || has(name+"."+filename.Offsets)
 		}
 	}
 	now.sets = rotation.Sets(files, func(name string) bool { return now.managed[name] || now.folders[name] != nil })
@@ -88,25 +94,27 @@ func (t *tree) find(name string, opts *Options) (*fileSet, error) {
 	t.Lock()
 	defer t.Unlock()
 	f, err := t.folder(path.Dir(name))
-	switch base := path.Base(name); {
+	base := path.Base(name)
+	switch {
 	case errors.Is(err, fs.ErrPermission):
 		return nil, err
 	case err != nil, f.folders[base] == nil && f.sets[base] == nil:
 		return nil, noLog(name)
 	case f.folders[base] != nil, f.managed[base] && logFileName(base):
 		return nil, nil
-	default:
-		var files []*logFile
-		for _, member := range f.sets[base] {
-			files = append(files, examine(filepath.Join(f.path, member), logFileName(base) || logFileName(strings.TrimSuffix(base, filepath.Ext(base))), f.examined[base], opts))
-		}
-		f.examined[base] = files
-		set, err := newFileSet(name, filepath.Join(f.path, base), files)
-		if name == base && logFileName(base) && (set != nil && !set.copied || len(files) == 1 && files[0].empty) {
-			return nil, nil
-		}
-		return set, err
 	}
+	named := logFileName(base) || logFileName(strings.TrimSuffix(base, filepath.Ext(base)))
+	var files []*logFile
+	for _, member := range f.sets[base] {
+		files = append(files, examine(filepath.Join(f.path, member), named, f.examined[base], opts))
+	}
+	f.examined[base] = files
+	set, err := newFileSet(name, filepath.Join(f.path, base), files)
+	onePlainFile := set != nil && !set.copied || len(files) == 1 && files[0].empty
+	if name == base && logFileName(base) && onePlainFile {
+		return nil, nil
+	}
+	return set, err
 }
 
 // list returns the names that may be logs.
@@ -122,13 +130,15 @@ func (t *tree) list(opts *Options) (names []string, _ error) {
 		t.Lock()
 		f, err := t.folder(queue[0])
 		now := *cmp.Or(f, &folder{}) // its sets and folders do not change
-		if t.Unlock(); err != nil && visited == 0 {
+		t.Unlock()
+		switch {
+		case err != nil && visited == 0:
 			return nil, err
-		} else if err != nil {
+		case err != nil:
 			leftOut++
-		} else if now.isLog {
+		case now.isLog:
 			names = append(names, queue[0])
-		} else {
+		default:
 			visited++
 		}
 		for _, name := range slices.Sorted(maps.Keys(now.folders)) {

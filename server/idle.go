@@ -14,12 +14,16 @@ import (
 // to keep within Options.maxIdle. With copies, it closes one with a temporary copy in any case.
 func (c *catalog) closeIdle(copies bool) bool {
 	c.mu.Lock()
-	oldest, idle := (*openLog)(nil), 0
+	var oldest *openLog
+	idle := 0
 	for _, l := range c.logs {
-		if l.users == 1 && l.consumers.Load() == 0 && (l.copy != "" || !copies) {
-			if idle += l.weight; oldest == nil || l.used.Before(oldest.used) {
-				oldest = l
-			}
+		inUse := l.users != 1 || l.consumers.Load() != 0
+		if inUse || copies && l.copy == "" {
+			continue
+		}
+		idle += l.weight
+		if oldest == nil || l.used.Before(oldest.used) {
+			oldest = l
 		}
 	}
 	if oldest == nil || !copies && idle <= c.opts.maxIdle {
@@ -39,16 +43,18 @@ func (c *catalog) closeIdle(copies bool) bool {
 // stampOf returns a checksum of the names, sizes and times of a log's files. It returns 0 if the
 // times are so recent that a change might not alter them.
 func stampOf(path string) uint64 {
-	sum, settled := fnv.New64a(), uint64(1)
+	sum, recent := fnv.New64a(), false
 	for _, root := range []string{path, filename.IndexOf(path), path + "." + filename.Offsets} {
 		_ = filepath.Walk(root, func(path string, info fs.FileInfo, err error) error { // a missing file changes the sum
 			if err == nil {
-				if fmt.Fprint(sum, path, info.Size(), info.ModTime().UnixNano(), info.Mode()); time.Since(info.ModTime()).Abs() < 2*time.Second {
-					settled = 0
-				}
+				fmt.Fprint(sum, path, info.Size(), info.ModTime().UnixNano(), info.Mode())
+				recent = recent || time.Since(info.ModTime()).Abs() < 2*time.Second
 			}
 			return nil
 		})
 	}
-	return settled * sum.Sum64()
+	if recent {
+		return 0
+	}
+	return sum.Sum64()
 }

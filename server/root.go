@@ -1,0 +1,72 @@
+package server
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
+)
+
+// root is one of the paths of a server.
+type root struct {
+	dir   store.Location
+	only  string // the one name that is served; "" for all logs in dir
+	label string // the name of that log, or the first part of all names; "" if they are as in dir
+	opts  *Options
+	space namespace
+	tree  *tree                   // nil without discovery
+	file  atomic.Pointer[logFile] // as only was last examined
+}
+
+// newRoot decides whether loc is a directory of logs or a single log.
+func newRoot(loc store.Location, opts *Options) (*root, error) {
+	if opts.SigningKey != nil && !loc.Can(store.Signing) {
+		return nil, fmt.Errorf("%s: a log on a cluster cannot be signed; omit the signing key", loc)
+	}
+	r := &root{dir: loc, label: filepath.Base(loc.Path()), opts: opts}
+	r.space = streamNames{r}
+	isDir := true
+	if loc.Can(store.Segments) {
+		r.space = &fileNames{root: r}
+		info, err := os.Stat(loc.Path())
+		if err != nil {
+			return nil, err
+		}
+		// The operator chose this path, so it may be a link.
+		path, err := filepath.EvalSymlinks(loc.Path())
+		if err == nil {
+			path, err = filepath.Abs(path)
+		}
+		if err != nil {
+			return nil, err
+		}
+		loc, isDir = store.Local(loc.FS(), path), info.IsDir()
+		if !plainName(r.label) { // such as "."
+			r.label = filepath.Base(path)
+		}
+	}
+	if isDir {
+		if kind, err := inspect.DirKind(r.dir); kind == "" {
+			if opts.Discover && loc.Can(store.Segments) {
+				r.dir, r.tree = loc, &tree{top: folder{path: loc.Path()}}
+			}
+			return r, err
+		}
+	}
+	r.dir, r.only = loc.Dir(), filepath.Base(loc.Name())
+	return r, nil
+}
+
+// hasOther reports whether the directory r has an entry with a name that is not the file at loc.
+func (r *root) hasOther(name string, loc store.Location) bool {
+	if _, err := r.dir.Join(name).Stat(); err != nil {
+		return false
+	}
+	// SameFile is false after an error.
+	own, _ := os.Stat(loc.Path())
+	entry, _ := os.Stat(r.dir.Join(name).Path())
+	return !os.SameFile(own, entry)
+}
