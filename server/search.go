@@ -38,7 +38,8 @@ func (s *Server) search(c *call) error {
 	q := c.selection()
 	c.accepted = slices.DeleteFunc(c.accepted, func(name string) bool { return name == "offset" || name == "related" })
 	none := newest{limit: int(c.number("limit", 100, 0, 10_000)), truncate: c.truncate(), timeField: q.Times.Field}
-	pattern, flat := cmp.Or(c.text("logs"), "*"), strings.NewReplacer("/", "\x00").Replace // so that * matches slashes
+	pattern := cmp.Or(c.text("logs"), "*")
+	flat := strings.NewReplacer("/", "\x00").Replace // so that * matches slashes
 	_, err := path.Match(flat(pattern), "")
 	c.reject("logs", err)
 	if err := c.checkParams(); err != nil {
@@ -54,9 +55,13 @@ func (s *Server) search(c *call) error {
 		*r = logResult{newest: none}
 		if ok, _ := path.Match(flat(pattern), flat(name)); !ok && name != pattern { // the pattern was checked
 			return
-		} else if outages.Load() >= maxOutages {
+		}
+		if outages.Load() >= maxOutages {
 			*r = logResult{Name: name, Error: "not searched, because several logs are unavailable; select it with logs"}
-		} else if err := s.searchLog(ctx, name, q.Query, r); err != nil && (r.Name != "" || classify(err).status != http.StatusNotFound) {
+			return
+		}
+		err := s.searchLog(ctx, name, q.Query, r)
+		if err != nil && (r.Name != "" || classify(err).status != http.StatusNotFound) {
 			*r = logResult{Name: name, Error: classify(err).Message, lacks: r.lacks} // a partial count would pass for an exact one
 			if errors.Is(err, store.ErrUnavailable) {
 				outages.Add(1)
@@ -70,7 +75,9 @@ func (s *Server) search(c *call) error {
 		if r.Name == "" {
 			continue // not selected, or not a log
 		}
-		total, count, skipped = total+1, count+r.Count, skipped+r.Skipped
+		total++
+		count += r.Count
+		skipped += r.Skipped
 		if r.Error != "" {
 			failed++
 		} else if r.Warnings != nil {
@@ -111,7 +118,8 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 		return err
 	}
 	defer s.catalog.release(l)
-	r.Name, q.Order, q.Notify = name, query.ByPartition, func(e query.Event) {
+	r.Name, q.Order = name, query.ByPartition
+	q.Notify = func(e query.Event) {
 		if absent, ok := errors.AsType[*filter.AbsentError](e.Err); ok {
 			r.lacks, e.Err = absent.Fields, absent.Matched
 		}
@@ -121,7 +129,8 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 	var doubts []string
 	_, err = l.source.Run(ctx, &q, func(rec *query.Record) error {
 		at, timed, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, q.Times.Field)
-		if r.Count++; !timed {
+		r.Count++
+		if !timed {
 			r.Untimed++
 		} else if rivaled && doubts == nil {
 			doubts = []string{fmt.Sprintf("times disagree, so the order may be wrong; at %v, %s", rec.ID, jsonl.ExplainRival(rec.Data, q.Times.Field))}
@@ -159,7 +168,8 @@ type newest struct {
 
 func (n *newest) add(h *hit) {
 	n.hits = append(n.hits, h)
-	if n.added += len(h.rec.Data) + len(h.Data) + 256; n.added >= maxReplyBytes/4 {
+	n.added += len(h.rec.Data) + len(h.Data) + 256 // roughly the hit itself
+	if n.added >= maxReplyBytes/4 {
 		n.cut()
 	}
 }

@@ -32,10 +32,14 @@ type logStatus struct {
 // MarshalJSON makes an unknown count null.
 func (l logStatus) MarshalJSON() ([]byte, error) {
 	type fields logStatus
+	var records *uint64
+	if !l.uncounted {
+		records = &l.Records
+	}
 	return encodeJSON(struct {
 		fields
 		Records *uint64 `json:"records"`
-	}{fields(l), map[bool]*uint64{false: &l.Records}[l.uncounted]})
+	}{fields(l), records})
 }
 
 // countLater counts the files that requests have left uncounted.
@@ -51,33 +55,22 @@ func (s *Server) countLater() {
 
 // status describes a log as far as it can be read. It opens neither a file set, nor a log whose files have not changed.
 func (s *Server) status(ctx context.Context, name string, budget *int64) (status logStatus, err error) {
-	c, stamp := s.catalog, uint64(0)
+	c := s.catalog
 	r, local := c.resolve(name)
 	set, err := c.findSet(name)
 	c.mu.Lock()
 	known, open := *cmp.Or(c.known[name], &logStatus{}), c.logs[name]
 	c.mu.Unlock()
 	status = logStatus{Name: name, RecordsPerSecond: s.history.rate(name), destination: known.destination}
-	status.Kind, status.Cluster, status.Partitions, status.Groups = known.Kind, r.dir.Can(store.Replication), []inspect.Extent{}, []inspect.Backlog{}
+	status.Overview = emptyOverview(known.Kind, r)
 	if set != nil {
 		if open != nil && open.set.version != set.version {
 			c.forget(open)
 		}
-		for _, f := range set.files {
-			status.Bytes += f.info.Size()
-		}
-		status.Records, err = countFiles(ctx, set.files, budget)
-		status.Kind, status.LastAppend, status.Files = inspect.KindFile, set.last.info.ModTime(), min(set.partition, 1)*len(set.files)
-		if status.uncounted = err != nil; err == nil {
-			status.Partitions = append(status.Partitions, inspect.Extent{Partition: set.partition, Next: status.Records, Bytes: status.Bytes})
-		} else {
-			select {
-			case s.uncounted <- set:
-			default: // the monitor comes back to it
-			}
-		}
+		s.describeSet(ctx, &status, set, budget)
 		return status, nil
 	}
+	var stamp uint64
 	if err == nil && known.Kind != "" && !status.Cluster {
 		if stamp = stampOf(r.dir.Join(local).Path()); stamp != 0 && stamp == known.stamp {
 			status.Overview = known.Overview
@@ -93,11 +86,12 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 		stamp = stampOf(l.loc.Path())
 	}
 	status.Overview, err = inspect.Describe(ctx, l.loc, l.source, s.alerts.Waits(name))
-	if status.destination = l.destination; err != nil {
+	status.destination = l.destination
+	partOfTopic := status.Topic != "" && l.kind != inspect.KindTopic
+	changesWithoutStamp := func(g inspect.Backlog) bool { return g.Active || g.Lag > 0 || l.kind == inspect.KindFile }
+	if err != nil {
 		status.Error = err.Error()
-	} else if (status.Topic == "" || l.kind == inspect.KindTopic) && !slices.ContainsFunc(status.Groups, func(g inspect.Backlog) bool {
-		return g.Active || g.Lag > 0 || l.kind == inspect.KindFile // these can change without the stamp
-	}) {
+	} else if !partOfTopic && !slices.ContainsFunc(status.Groups, changesWithoutStamp) {
 		status.stamp = stamp
 	}
 	if isReplaced(err) && !l.loc.Can(store.Segments) { // a streamPin checks only one partition
@@ -109,6 +103,31 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 		c.known[name] = new(status)
 	}
 	return status, nil
+}
+
+func emptyOverview(kind string, r *root) inspect.Overview {
+	return inspect.Overview{Kind: kind, Cluster: r.dir.Can(store.Replication), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
+}
+
+// describeSet completes the status of a file set. It leaves what it cannot count to countLater.
+func (s *Server) describeSet(ctx context.Context, status *logStatus, set *fileSet, budget *int64) {
+	status.Kind, status.LastAppend = inspect.KindFile, set.last.info.ModTime()
+	if set.copied {
+		status.Files = len(set.files)
+	}
+	for _, f := range set.files {
+		status.Bytes += f.info.Size()
+	}
+	var err error
+	if status.Records, err = countFiles(ctx, set.files, budget); err == nil {
+		status.Partitions = []inspect.Extent{{Partition: set.partition, Next: status.Records, Bytes: status.Bytes}}
+		return
+	}
+	status.uncounted = true
+	select {
+	case s.uncounted <- set:
+	default: // the monitor comes back to it
+	}
 }
 
 // statusOfAll describes all logs, including those that cannot be opened. If a cluster is
@@ -138,8 +157,9 @@ func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 		if gone && c.logs[name] == nil {
 			delete(c.known, name)
 		}
-		if c.mu.Unlock(); !gone {
-			empty := inspect.Overview{Kind: cmp.Or(kind, r.space.guessKind(local)), Cluster: r.dir.Can(store.Replication), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
+		c.mu.Unlock()
+		if !gone {
+			empty := emptyOverview(cmp.Or(kind, r.space.guessKind(local)), r)
 			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
 			if r.only != "" && errors.Is(err, store.ErrUnavailable) {
 				outage = err
