@@ -31,38 +31,53 @@ var stepBytes, readBudget = 2 << 20, time.Second
 type progress struct {
 	Seen     time.Time      `json:"seen,omitzero"`    // the last complete measurement
 	Arrived  time.Time      `json:"arrived,omitzero"` // the last record
-	Version  [2]int64       `json:"version"`          // the sum of the next offsets, and the time of the last append
+	Version  logVersion     `json:"version"`
 	Behind   bool           `json:"behind,omitempty"` // new records remain to be read
 	Offsets  map[int]uint64 `json:"offsets,omitempty"`
 	File     rotation.Mark  `json:"file,omitzero"`
 	Position int64          `json:"position,omitempty"`
-	Counts   [][2]int64     `json:"counts,omitempty"` // Unix milliseconds, and the matches of a sixtieth of the window
+	Counts   []bucket       `json:"counts,omitempty"`
 	Example  string         `json:"example,omitempty"`
 }
 
+// These are arrays because the stored state has that form.
+type (
+	logVersion [2]int64 // the sum of the next offsets, and the time of the last append
+	bucket     [2]int64 // Unix milliseconds, and the matches of a sixtieth of the window
+)
+
+func (b bucket) began() time.Time { return time.UnixMilli(b[0]) }
+func (b bucket) matches() uint64  { return uint64(b[1]) }
+
 // advance notes when the last record of l arrived, and counts its new matches.
 func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, l Log) error {
-	p, version, arrived := &e.Progress, [2]int64{0, l.LastAppend.UnixMicro()}, now
+	p, arrived := &e.Progress, now
+	var offsets int64
 	for _, part := range l.Partitions {
-		version[0] += int64(part.Next)
+		offsets += int64(part.Next)
 	}
+	version := logVersion{offsets, l.LastAppend.UnixMicro()}
+	changed := version != p.Version
 	if !l.LastAppend.IsZero() && l.LastAppend.Before(now) {
 		arrived = l.LastAppend
 	}
-	if p.Arrived.IsZero() || version != p.Version && l.Bytes > 0 && arrived.After(p.Arrived) { // rotation leaves a recent, empty file
+	if p.Arrived.IsZero() || changed && l.Bytes > 0 && arrived.After(p.Arrived) { // rotation leaves a recent, empty file
 		p.Arrived = arrived
 	}
 	// Nothing tells when the records of a long pause arrived. They can only keep an alert firing.
 	live := w.live && p.Seen.Equal(w.measured)
 	skip := p.Seen.IsZero() || !live && now.Sub(p.Seen) > max(w.window, time.Minute) && e.State != stateFiring
-	if p.Version, p.Behind = version, w.window > 0 && (p.Behind || version != p.Version || p.Seen.IsZero()); !p.Behind {
+	p.Version = version
+	p.Behind = w.window > 0 && (p.Behind || changed || p.Seen.IsZero())
+	if !p.Behind {
 		return nil
-	} else if live && e.State != "" { // or a window shorter than the interval would miss matches
+	}
+	if live && e.State != "" { // or a window shorter than the interval would miss matches
 		arrived = now
 	}
 	count := func(r *query.Record) error {
-		if n := len(p.Counts); n == 0 || arrived.Sub(time.UnixMilli(p.Counts[n-1][0])) > w.window/60+time.Millisecond {
-			p.Counts, p.Example = append(p.Counts, [2]int64{arrived.UnixMilli(), 0}), excerpt(r.Data)
+		if n := len(p.Counts); n == 0 || arrived.Sub(p.Counts[n-1].began()) > w.window/60+time.Millisecond {
+			p.Counts, p.Example = append(p.Counts, bucket{arrived.UnixMilli(), 0}), excerpt(r.Data)
 		}
 		p.Counts[len(p.Counts)-1][1]++
 		return nil
@@ -73,7 +88,8 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 		for first := true; err == nil && p.Behind && (first || time.Now().Before(deadline)); first = false {
 			was := *p
 			p.Counts, p.Offsets = slices.Clone(p.Counts), map[int]uint64{}
-			if maps.Copy(p.Offsets, was.Offsets); l.Kind == inspect.KindFile {
+			maps.Copy(p.Offsets, was.Offsets)
+			if l.Kind == inspect.KindFile {
 				err = p.readFile(ctx, path, s.Streamed(), &q, skip, count)
 			} else {
 				err = p.readPartitions(ctx, l, s, q, skip, count)
@@ -99,7 +115,9 @@ func (p *progress) readPartitions(ctx context.Context, l Log, s *query.Source, q
 		to := min(e.Next, from+1+uint64(float64(stepBytes)*float64(e.Next-e.Start)/float64(e.Bytes+1)))
 		q.Range = query.Range{From: query.Bound{Kind: query.AtOffset, N: from}, To: query.Bound{Kind: query.AtOffset, N: to}}
 		q.Range.Partition = &topic.ID{Topic: l.Topic, Partition: e.Partition}
-		if p.Offsets[e.Partition], p.Behind = to, p.Behind || to < e.Next; from < to && err == nil {
+		p.Offsets[e.Partition] = to
+		p.Behind = p.Behind || to < e.Next
+		if from < to && err == nil {
 			_, err = s.Run(ctx, &q, each)
 		}
 	}
@@ -121,19 +139,25 @@ func (p *progress) readFile(ctx context.Context, path string, framed bool, q *qu
 		return cmp.Or(findErr, openErr)
 	}
 	defer f.Close() // read-only
-	if p.File = f.State().Mark; !found || file.Path == path && file.Info.Size < p.Position {
+	p.File = f.State().Mark
+	if !found || file.Path == path && file.Info.Size < p.Position {
 		p.Position = 0
 	}
 	// A step ends with a whole line. One that exceeds the limit is skipped as invalid.
 	r := &io.LimitedReader{R: io.NewSectionReader(f, p.Position, f.Opened().Size-p.Position), N: 64 << 20}
 	lines, readErr := io.ReadAll(io.LimitReader(r, int64(stepBytes)))
 	rest, restErr := bufio.NewReader(r).ReadBytes('\n')
-	lines, p.Behind = append(lines, rest...), restErr == nil || r.N == 0
+	lines = append(lines, rest...)
+	p.Behind = restErr == nil || r.N == 0
 	if !p.Behind {
 		lines = lines[:bytes.LastIndexByte(lines, '\n')+1]
 	}
 	p.Position += int64(len(lines))
-	s, openErr := query.FromReader(path, bytes.NewReader(lines), map[bool]*query.Options{false: {Framing: query.Lines}}[framed])
+	var opts *query.Options
+	if !framed {
+		opts = &query.Options{Framing: query.Lines}
+	}
+	s, openErr := query.FromReader(path, bytes.NewReader(lines), opts)
 	if err := cmp.Or(err, findErr, readErr, openErr); err != nil || restErr != nil && restErr != io.EOF {
 		return cmp.Or(err, restErr)
 	}
@@ -151,22 +175,26 @@ func (p *progress) readFile(ctx context.Context, path string, framed bool, q *qu
 
 // measureLog returns the next state of e. l has no partitions if it is missing or unreadable.
 func (w *watch) measureLog(ctx context.Context, now, deadline time.Time, e entry, l Log) entry {
-	p, err, blind := &e.Progress, error(nil), l.Err != nil && len(l.Partitions) == 0
+	p := &e.Progress
+	blind := l.Err != nil && len(l.Partitions) == 0
+	var err error
 	if len(l.Partitions) > 0 {
 		err = w.advance(ctx, now, deadline, &e, l)
+		blind = err != nil
 	} else if !blind {
 		p.Offsets = nil // the next log of this name is read from its start
 	}
-	if blind = blind || err != nil; !blind {
+	if !blind {
 		p.Seen, p.Arrived = now, cmp.Or(p.Arrived, now)
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, rotation.ErrMoved) || errors.As(err, new(*partition.RangeError)) {
 		err = nil // a rotation, deletion or trim has overtaken the measurement
 	}
-	p.Counts = slices.DeleteFunc(slices.Clone(p.Counts), func(c [2]int64) bool { return now.Sub(time.UnixMilli(c[0])) > w.window })
-	e.Matches, e.Error, e.over, e.hold = 0, "", nil, blind || p.Behind && len(l.Partitions) > 0
+	p.Counts = slices.DeleteFunc(slices.Clone(p.Counts), func(b bucket) bool { return now.Sub(b.began()) > w.window })
+	e.Matches, e.Error, e.over = 0, "", nil
+	e.hold = blind || p.Behind && len(l.Partitions) > 0
 	for _, c := range p.Counts {
-		e.Matches += uint64(c[1])
+		e.Matches += c.matches()
 	}
 	if err = cmp.Or(err, l.Err); err != nil && w.Unreadable {
 		e.over = append(e.over, "a read error, "+excerpt([]byte(err.Error())))
