@@ -86,8 +86,9 @@ func TestDiscoverListsOnlyLogs(t *testing.T) {
 		"auth.json": `{"token":"AAAA","timestamp":"2026-01-02T12:00:00Z"}` + "\n", "logging.json": `{"level":"info","message":"hello"}`,
 		"rows.json": "{\"a\":1}\n{\"a\":2}\n", "users.json": strings.Repeat(`{"time":"2026-01-02T12:00:00Z","password":"x"}`+"\n", 2),
 		"list.json": `[{"time":"2026-01-02T12:00:00Z"},{"time":"2026-01-02T12:00:00Z"}]`, "id.pem": "-----BEGIN PRIVATE KEY-----\nAAAA\n",
-		"run.sh": "TOKEN=AAAA\ncat <<E\n" + strings.Repeat(`{"time":"2026-01-02T12:00:00Z","msg":"m"}`+"\n", 5) + "E\n",
-		"syslog": "Jan  2 12:00:00 host a: b\n", "d/text.log": "a\nb\nc\n" + records(0, 1), "d/empty.log": "", "wtmp": "\x07\x00\x00\x00",
+		"d/spaced.log": `{"token" : "AAAA"}` + "\n",
+		"run.sh":       "TOKEN=AAAA\ncat <<E\n" + strings.Repeat(`{"time":"2026-01-02T12:00:00Z","msg":"m"}`+"\n", 5) + "E\n",
+		"syslog":       "Jan  2 12:00:00 host a: b\n", "d/text.log": "a\nb\nc\n" + records(0, 1), "d/empty.log": "", "wtmp": "\x07\x00\x00\x00",
 		".hidden.log": records(0, 2), ".d/a.log": records(0, 2), "d/secret.log": records(0, 2), "1/2/3/4/5/6/7/8/9/deep.txt": "text",
 	}
 	want := map[string]int{"d/part": 2}

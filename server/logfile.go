@@ -129,7 +129,7 @@ func (f *logFile) judge(file io.Reader, named bool) {
 
 // hasSecretKey reports whether a key of an object ends like the name of a credential.
 func hasSecretKey(object []byte) bool {
-	lower := strings.ToLower(string(object))
+	lower := strings.ToLower(string(jsonl.AppendCompact(nil, object)))
 	endings := []string{"_key", "apikey", "privatekey", "secret", "password", "token", "auth", "auths"}
 	return slices.ContainsFunc(endings, func(ending string) bool { return strings.Contains(lower, ending+`":`) })
 }
