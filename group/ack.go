@@ -42,7 +42,7 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 		if due.After(s.errs.resume) {
 			s.errs.resume = due
 		}
-		due = ready()
+		due = noDelay()
 	}
 	s.unacked--
 	s.retry.queue.add(due, retry)

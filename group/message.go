@@ -107,7 +107,7 @@ func (m *Message) Release() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if m.resolve() && m.session == s.session {
-		s.scheduleRetry(m, ready(), m.Attempts)
+		s.scheduleRetry(m, noDelay(), m.Attempts)
 		notify(s.m.wake)
 	}
 }

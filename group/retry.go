@@ -48,8 +48,8 @@ type retry struct {
 
 func (r *retries) add(due time.Time, msg *Message) { heap.Push(r, retry{due, msg}) }
 
-// ready is the time of a retry that has no delay left. Such retries are in offset order.
-func ready() time.Time { return time.Unix(0, 0) }
+// noDelay is the time of a retry that has no delay left. Such retries are in offset order.
+func noDelay() time.Time { return time.Unix(0, 0) }
 
 // take removes and returns a message that is due, or nil. It works in rounds: all messages
 // that are due when a round begins come in offset order, before those that become due later.
@@ -57,13 +57,13 @@ func (r *retries) take(now time.Time) *Message {
 	if len(*r) == 0 || (*r)[0].due.After(now) {
 		return nil
 	}
-	if !r.due().Equal(ready()) {
+	if !r.due().Equal(noDelay()) {
 		var round []*Message
 		for len(*r) > 0 && !r.due().After(now) {
 			round = append(round, heap.Pop(r).(retry).msg)
 		}
 		for _, msg := range round {
-			r.add(ready(), msg)
+			r.add(noDelay(), msg)
 		}
 	}
 	return heap.Pop(r).(retry).msg

@@ -3,6 +3,7 @@ package server
 import (
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -41,4 +42,28 @@ func TestAgeWithoutUsableTimestamps(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestRulesFollowDiscoveredSets(t *testing.T) {
+	t.Parallel()
+	dir := plant(t, map[string]string{"0.log": criLines(0, 2), "a-2026-01-01.log": records(0, 2),
+		"alerts.json": `{"rules":[{"name":"any","where":"true","max_matches":0,"window":"1h"}]}`})
+	// run starts a server, and waits until its rule has counted the records of both logs.
+	run := func(want ...uint64) *fixture {
+		f := serve(t, dir, discovering, func(o *Options) { o.AlertsFile, o.Every = filepath.Join(dir, "alerts.json"), 5*time.Millisecond })
+		f.await(func() bool {
+			a := decode[alert.Status](t, f.get("/v1/alerts")).Alerts
+			return len(a) == 2 && a[0].Matches == want[0] && a[1].Matches == want[1]
+		})
+		require.NoError(t, f.Server.Close())
+		return f
+	}
+	f := run(0, 0)
+	f.grow("0.log", criLines(2, 5))
+	require.NoError(t, os.Rename(f.path("0.log"), f.path("0.log.20260102-120000")))
+	f.write("0.log", "")
+	f.grow("a-2026-01-01.log", records(2, 3))
+	f.write("a-2026-01-02.log", records(3, 5))
+	f.write("a-2026-01-03.log", records(5, 9))
+	run(3, 7)
 }

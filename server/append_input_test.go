@@ -72,8 +72,9 @@ func TestAppendWrapsText(t *testing.T) {
 	require.Equal(t, []string{`panic: "oops"`, "", `\xff`}, messages)
 
 	// Escapes make this line too large for one record.
-	require.JSONEq(t, `{"first":4,"count":2,"wrapped":1}`, f.post("text/records?wrap_text=true", strings.Repeat("\x01", 16<<20/6)))
-	require.JSONEq(t, `{"count":1}`, f.get("text/count?grep=partial"))
+	result := decode[stored](t, f.post("orders/records?wrap_text=true", strings.Repeat("\x01", 16<<20/6)))
+	require.Equal(t, []int{2, 1, 1}, []int{int(result.Count), result.Wrapped, len(result.Partitions)}, "the parts stay together")
+	require.JSONEq(t, `{"count":1}`, f.get("orders/count?grep=partial"))
 }
 
 func TestAppendArrays(t *testing.T) {

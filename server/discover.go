@@ -93,6 +93,17 @@ func (t *tree) folder(name string) (f *folder, err error) {
 func (t *tree) find(name string, opts *Options) (*fileSet, error) {
 	t.Lock()
 	defer t.Unlock()
+	const attempts = 5
+	for attempt := 1; ; attempt++ {
+		set, err := t.findOnce(name, opts)
+		if err != errShifted || attempt == attempts {
+			return set, err
+		}
+	}
+}
+
+// findOnce returns errShifted if a rotation may have hidden a file. The caller holds the lock.
+func (t *tree) findOnce(name string, opts *Options) (*fileSet, error) {
 	f, err := t.folder(path.Dir(name))
 	base := path.Base(name)
 	switch {
@@ -109,12 +120,28 @@ func (t *tree) find(name string, opts *Options) (*fileSet, error) {
 		files = append(files, examine(filepath.Join(f.path, member), named, f.examined[base], opts))
 	}
 	f.examined[base] = files
+	if len(files) > 1 {
+		info, err := os.Lstat(f.path)
+		vanished := slices.ContainsFunc(files, func(file *logFile) bool { return errors.Is(file.err, fs.ErrNotExist) })
+		if vanished || err == nil && !info.ModTime().Equal(f.modified) && !f.lists(base) {
+			f.modified = time.Time{} // so that the next attempt lists the directory again
+			return nil, errShifted
+		}
+	}
 	set, err := newFileSet(name, filepath.Join(f.path, base), files)
 	onePlainFile := set != nil && !set.copied || len(files) == 1 && files[0].empty
 	if name == base && logFileName(base) && onePlainFile {
 		return nil, nil
 	}
 	return set, err
+}
+
+// lists reports whether a new listing of the directory gives a set the same files.
+func (f *folder) lists(base string) bool {
+	names, err := store.Local(nil, f.path).List()
+	slices.Sort(names)
+	apart := func(name string) bool { return f.managed[name] || f.folders[name] != nil }
+	return err == nil && slices.Equal(rotation.Sets(names, apart)[base], f.sets[base])
 }
 
 // list returns the names that may be logs.

@@ -76,7 +76,8 @@ func TestDiscoverListsOnlyLogs(t *testing.T) {
 	t.Parallel()
 	const account = `{"type":"service_account","private_key_id":"1","private_key":"-----BEGIN PRIVATE KEY-----\nAAAA\n","client_email":"a@example.com"}` + "\n"
 	logs := map[string]string{
-		"top.jsonl": records(0, 2), "app.json": records(0, 2), "old.jsonl.gz": gzipped(t, records(0, 2)), "pods/web/0.log": criLines(0, 2),
+		"d/cache.jsonl": strings.Repeat(`{"event":"a","cache_key":"x"}`+"\n", 2),
+		"top.jsonl":     records(0, 2), "app.json": records(0, 2), "old.jsonl.gz": gzipped(t, records(0, 2)), "pods/web/0.log": criLines(0, 2),
 		"compose.log": "web-1  | " + records(0, 1) + "web-1  | " + records(1, 2), "a/groups/audit": records(0, 2), "a b/c%d?.ndjson": "{}\n{}\n",
 		"c/c-json.log": strings.Repeat(`{"log":"hello\n","stream":"stdout","time":"2026-01-02T12:00:00Z"}`+"\n", 2),
 	}
@@ -87,6 +88,8 @@ func TestDiscoverListsOnlyLogs(t *testing.T) {
 		"rows.json": "{\"a\":1}\n{\"a\":2}\n", "users.json": strings.Repeat(`{"time":"2026-01-02T12:00:00Z","password":"x"}`+"\n", 2),
 		"list.json": `[{"time":"2026-01-02T12:00:00Z"},{"time":"2026-01-02T12:00:00Z"}]`, "id.pem": "-----BEGIN PRIVATE KEY-----\nAAAA\n",
 		"d/spaced.log": `{"token" : "AAAA"}` + "\n",
+		"session.json": `{"message":"Login ok","timestamp":"2026-01-01T00:00:00Z","access_token":"AAAA"}` + "\n",
+		"keys.json":    strings.Repeat(`{"timestamp":"2026-01-01T00:00:00Z","SecretAccessKey":"AAAA"}`+"\n", 2),
 		"run.sh":       "TOKEN=AAAA\ncat <<E\n" + strings.Repeat(`{"time":"2026-01-02T12:00:00Z","msg":"m"}`+"\n", 5) + "E\n",
 		"syslog":       "Jan  2 12:00:00 host a: b\n", "d/text.log": "a\nb\nc\n" + records(0, 1), "d/empty.log": "", "wtmp": "\x07\x00\x00\x00",
 		".hidden.log": records(0, 2), ".d/a.log": records(0, 2), "d/secret.log": records(0, 2), "1/2/3/4/5/6/7/8/9/deep.txt": "text",

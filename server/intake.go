@@ -42,6 +42,7 @@ func (c *call) store(events *protocol.Events, b *ingest.Batch, skip bool, total 
 		if b.Records = events.Records; len(b.Records) == 0 && b.Expect == nil {
 			return nil
 		}
+		b.KeepTogether(events.Numbers)
 		// A complete body is stored even if its client has disconnected.
 		return s.catalog.append(context.WithoutCancel(c.ctx), name, b, maxLogs, total)
 	}

@@ -67,7 +67,7 @@ func (m *membership) checkOrder(receipts []string) error {
 	}
 	for receipt, l := range m.leases {
 		if !named[receipt] && l.message.Offset < last[l.message.Context()] {
-			return failure(http.StatusConflict, "nothing was acked, because %s comes earlier in its ordered batch and has no answer; "+
+			return failure(http.StatusConflict, "nothing was acked, because %s comes earlier in its ordered batch and is not yet acked or nacked; "+
 				"ack in order, and stop at the first message that you nack", l.message)
 		}
 	}

@@ -82,7 +82,8 @@ func (f *logFile) judge(file io.Reader, named bool) {
 	sample := bufio.NewScanner(io.LimitReader(text, maxBytes))
 	sample.Buffer(nil, 2*maxBytes)
 	var lines, objects, timed, events, secrets int
-	begins := false // with an object
+	begins := false     // with an object
+	loneSecret := false // the only object has a credential, as a saved session does
 	for lines < maxLines && objects < maxObjects && sample.Scan() {
 		line := bytes.TrimSpace(jsonl.SkipBOM(sample.Bytes()))
 		if len(line) == 0 {
@@ -105,15 +106,19 @@ func (f *logFile) judge(file io.Reader, named bool) {
 		entry := jsonl.Detect(line)
 		envelope, _ := frame.Examine(line, nil)
 		isMessage := entry.Message != nil && (hasTime || entry.Level != 0)
+		secret := hasSecretKey(line)
+		loneSecret = objects == 1 && secret && entry.Level == 0
 		if envelope != frame.Auto || named && hasTime || isMessage {
 			events++
-		} else if hasSecretKey(line) {
+		} else if secret {
 			secrets++
 		}
 		f.isLog = named && begins && secrets == 0
 	}
 	mostlyEvents, mostlyTimed := events*2 > objects, timed*2 > objects
 	switch kind := text.Format().Kind; {
+	case loneSecret:
+		f.isLog = false
 	case kind == frame.Values || kind == frame.Array || objects == 1 && !named: // as in most configuration files
 		f.isLog = mostlyEvents && (named || timed > 0 && (objects > 1 || kind == frame.Lines))
 	case kind == frame.CRI, named && events >= 3 && mostlyEvents: // a log can begin with a stack trace
@@ -129,7 +134,7 @@ func (f *logFile) judge(file io.Reader, named bool) {
 
 // hasSecretKey reports whether a key of an object ends like the name of a credential.
 func hasSecretKey(object []byte) bool {
-	lower := strings.ToLower(string(jsonl.AppendCompact(nil, object)))
-	endings := []string{"_key", "apikey", "privatekey", "secret", "password", "token", "auth", "auths"}
+	lower := strings.NewReplacer("_", "", "-", "").Replace(strings.ToLower(string(jsonl.AppendCompact(nil, object))))
+	endings := []string{"apikey", "privatekey", "accesskey", "secretkey", "secret", "password", "passwordhash", "token", "auth", "auths"}
 	return slices.ContainsFunc(endings, func(ending string) bool { return strings.Contains(lower, ending+`":`) })
 }

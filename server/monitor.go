@@ -63,7 +63,7 @@ func (s *Server) monitor() {
 		}
 		s.alerts.Update(s.life, now, logs, err)
 		if err != nil && !failing && s.life.Err() == nil {
-			s.opts.Logger.Warn("rates and alerts are not being updated", "error", err)
+			s.opts.Logger.Warn("cannot measure all logs", "error", err)
 		}
 		failing = err != nil
 		select {
@@ -77,7 +77,12 @@ func (s *Server) monitor() {
 // rules follow rotations themselves, and acquire would copy all files after each change.
 func (s *Server) useLog(name string, use func(path string, source *query.Source) error) error {
 	if set, _ := s.catalog.findSet(name); set != nil { // acquire reports the error
-		source, err := query.Open(set.last.path, nil)
+		// The source shows the framing, which an empty file does not.
+		sample := set.last
+		if n := len(set.files); sample.empty && n > 1 {
+			sample = set.files[n-2]
+		}
+		source, err := query.Open(sample.path, nil)
 		if err != nil {
 			return err
 		}

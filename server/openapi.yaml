@@ -8,6 +8,7 @@ info:
 
     A cursor is a position between records, written as PARTITION:OFFSET pairs, such as `0:15,1:20`. Reading
     forward starts at each offset, and reading in reverse starts before it. A log outside a topic is partition 0.
+    A rotated, compressed or framed log has a number from 1 to 9999 instead, which changes with each rotation.
 
     Log shippers use their own protocols, which docs/ingest.md describes: `POST /v1/logs` (OTLP), `POST /loki/api/v1/push`,
     and `POST /_bulk` or `/INDEX/_bulk`. These store in the log `inbox`, or in NAME under the prefix `/ingest/NAME`.
@@ -182,7 +183,7 @@ paths:
         - {name: expect, in: query, description: Store nothing and return 409 unless the first record gets this offset. A topic also requires `partition`., schema: {type: integer, minimum: 0}}
         - {name: key, in: query, description: The field whose value selects the partition of a topic. The default is round-robin. It cannot be combined with `partition` or `expect`., schema: {type: string}}
         - {name: partition, in: query, description: The partition of a topic that receives all records., schema: {type: integer, minimum: 0}}
-        - {name: input, in: query, description: "`array` stores the elements of a JSON array, which may be the only member of an object, as in `{\"logs\":[…]}`. `lines` is the default, but without the warning about a line that holds an array of objects.", schema: {type: string, enum: [lines, array]}}
+        - {name: input, in: query, description: "`array` stores the elements of a JSON array, which may be the only member of an object, as in `{\"logs\":[…]}`. `lines` stores each line as one record. So does the default, which also warns if the first line holds an array of objects.", schema: {type: string, enum: [lines, array]}}
         - {name: on_bad, in: query, description: "`skip` stores the valid lines, and counts the others in `skipped`.", schema: {type: string, enum: [fail, skip]}}
         - {name: wrap_text, in: query, description: "Store a line that is not JSON as `{\"time\":…,\"msg\":…}`, as `jlq append --wrap-text` does.", schema: {type: boolean}}
       requestBody: {required: true, content: {application/x-ndjson: {}, application/json: {}}}
@@ -724,7 +725,7 @@ components:
         level: {type: string, enum: [trace, debug, info, notice, warn, error, fatal]}
         message: {type: string}
         size: {type: integer, description: The bytes of the stored line.}
-        checksum: {type: string, description: "The CRC-32 of the whole stored line, in hexadecimal. After a rotation, it tells the record from another with the same ID."}
+        checksum: {type: string, description: "The CRC-32 of the whole stored line, in hexadecimal. After a rotation, it distinguishes the record from another with the same ID."}
         data: {type: string, description: "The stored line as a string, so that numbers stay exact. Invalid UTF-8 becomes U+FFFD."}
         truncated: {type: boolean}
     Group:

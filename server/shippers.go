@@ -61,10 +61,11 @@ func (c *call) ship() error {
 	if err := c.store(events, batch, true, new(ingest.Result)); err != nil {
 		// The operator can end a lock, a full disk or a missing key. Shippers drop a batch
 		// after most other statuses, and those of OTLP even after 500.
-		if e := classify(c.appendError(err)); e.status != http.StatusBadRequest && e.status != http.StatusRequestEntityTooLarge {
-			return failure(http.StatusServiceUnavailable, "%s", e.Message)
+		e := classify(c.appendError(err))
+		if e.status == http.StatusBadRequest || e.status == http.StatusRequestEntityTooLarge {
+			return e
 		}
-		return c.appendError(err)
+		return failure(http.StatusServiceUnavailable, "%s", e.Message)
 	}
 	return c.exchange.Reply(c, events)
 }

@@ -117,7 +117,7 @@ func (s *spool) reserve(n int64) error {
 	return context.Cause(s.life)
 }
 
-// copy appends r in pieces, so that it stops soon after the space has run out.
+// copy appends r in blocks of 1 MiB, so that it stops soon after the space has run out.
 func (s *spool) copy(r io.Reader) error {
 	for {
 		n, err := io.CopyN(io.NewOffsetWriter(s.File, s.bytes), r, 1<<20)

@@ -182,7 +182,8 @@ func (a *app) groupShowCmd() *cobra.Command {
 		Long: `show prints, for each partition of a group, the offset of the first unfinished record
 (committed), the next offset of the log, the number of unfinished records (lag), the age
 of the oldest one, and the consuming process. The age comes from the record's time field,
-or else is a minimum: that of the last append to its segment. Without GROUP it shows all.
+or else from the last append to its segment, which gives a lower bound. Without GROUP it
+shows all groups.
 
 With --watch it repeats until it is interrupted or has printed -n updates.`,
 		Example: `  jlq group show orders billing

@@ -33,19 +33,19 @@ rotated set, such as app.log, app.log.1 and app.log.2.gz, is one log. Files whos
 not that of a JSON log are left out. Discovered logs are read-only, even with --write.
 
 serve prints its URL on stdout. Every request for data needs the header
-'Authorization: Bearer TOKEN'. Without --token-file, serve generates a token and prints it
-as part of the URL, which opens the console. A token file holds at least 16 ASCII
-characters.
+'Authorization: Bearer TOKEN', or the token as a Basic password. Without --token-file, serve
+generates a token and prints it as part of the URL, which opens the console. A token file
+holds at least 16 ASCII characters.
 
-Without --write, the server changes nothing. With it, clients can append, create logs,
+Without --write, the server changes no log. With it, clients can append, create logs,
 consume, reset groups and change partitions. The server appends as a --shared writer, with
 an fsync before each response. With --signing-key it can append to audit logs, and new logs
 become audit logs.
 
 Shippers can send OTLP/HTTP logs, Loki pushes and Elasticsearch bulk requests to the URL,
-for the log inbox, or to URL/ingest/NAME. They may send the token as a Basic password. Each
-line of --append-token-file holds a token that can only append, optionally followed by the
-names or patterns of its logs. docs/ingest.md has a configuration for each shipper.
+for the log inbox, or to URL/ingest/NAME. Each line of --append-token-file holds a token
+that can only append, optionally followed by the names or patterns of its logs.
+docs/ingest.md has a configuration for each shipper.
 
 DIR may be the URL of a cluster, and LOG the URL of one of its logs. Several servers can
 serve the same cluster. While it is unavailable, requests fail with status 503.

@@ -24,6 +24,21 @@ type Batch struct {
 	keyed []topic.Keyed
 }
 
+// KeepTogether sets Keys so that the records of a split line go to one partition of a topic,
+// and so stay in order. lines has the line of each record.
+func (b *Batch) KeepTogether(lines []int) {
+	b.Keys = nil
+	for i := 1; i < len(lines); i++ {
+		if lines[i] != lines[i-1] {
+			continue
+		}
+		if b.Keys == nil {
+			b.Keys = make([][]byte, len(lines))
+		}
+		b.Keys[i-1], b.Keys[i] = splitKey, splitKey
+	}
+}
+
 // NotStored stands for a record without an ID.
 var NotStored = topic.ID{Partition: -1}
 

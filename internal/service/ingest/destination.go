@@ -275,10 +275,14 @@ func (d *Destination) current() *session {
 // Suspend closes the log or topic until its next use, and keeps the counts. Other calls may be active.
 func (d *Destination) Suspend() error {
 	d.Stats()
-	defer d.Stats() // lets go of the closed partitions
+	defer d.Stats() // releases the closed partitions
 	s := d.current()
 	if s != nil {
-		d.expiry.Store(min(int64(s.config.MaxAge), 1) * time.Now().Add(s.config.MaxAge/8).UnixNano())
+		var due int64 // 0 without an age limit
+		if s.config.MaxAge > 0 {
+			due = time.Now().Add(s.config.MaxAge / 8).UnixNano()
+		}
+		d.expiry.Store(due)
 	}
 	return d.close(s)
 }

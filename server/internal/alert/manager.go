@@ -207,7 +207,7 @@ func (w *watch) measure(ctx context.Context, now, deadline time.Time, logs []Log
 	}
 	for id, e := range w.alerts {
 		_, found := next[id]
-		if err := cmp.Or(failed[id.log], outage); err != nil && w.Group != "" {
+		if err := cmp.Or(failed[id.log], outage); err != nil && w.Group != "" && !found {
 			e.Error, e.over, e.hold = err.Error(), nil, true
 			next[id] = e
 		} else if !found && w.Group == "" && (outage != nil || now.Sub(e.Progress.Arrived) < w.window) { // a file is absent while it rotates

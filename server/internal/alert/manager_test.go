@@ -236,3 +236,10 @@ func TestFullQueueDropsOldest(t *testing.T) {
 		require.Contains(t, m.Status().Events[0].Summary, "1999")
 	})
 }
+
+func TestOutageDoesNotHoldTheAlertsOfMeasuredLogs(t *testing.T) {
+	m, _ := manage(t, `{"rules":[{"name":"r","max_lag":10}]}`)
+	m.Update(t.Context(), epoch, []Log{group("local", "g", 0)}, nil)
+	m.Update(t.Context(), epoch.Add(time.Second), []Log{group("local", "g", 11)}, errors.New("the cluster is unavailable"))
+	require.EqualValues(t, "firing", m.Status().Alerts[0].State)
+}

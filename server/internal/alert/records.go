@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -64,7 +65,7 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 	if p.Arrived.IsZero() || changed && l.Bytes > 0 && arrived.After(p.Arrived) { // rotation leaves a recent, empty file
 		p.Arrived = arrived
 	}
-	// Nothing tells when the records of a long pause arrived. They can only keep an alert firing.
+	// The arrival times of records from a long pause are unknown. They can only keep an alert firing.
 	live := w.live && p.Seen.Equal(w.measured)
 	skip := p.Seen.IsZero() || !live && now.Sub(p.Seen) > max(w.window, time.Minute) && e.State != stateFiring
 	p.Version = version
@@ -90,7 +91,7 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 			p.Counts, p.Offsets = slices.Clone(p.Counts), map[int]uint64{}
 			maps.Copy(p.Offsets, was.Offsets)
 			if l.Kind == inspect.KindFile {
-				err = p.readFile(ctx, path, s.Streamed(), &q, skip, count)
+				err = p.readFile(ctx, l.Name, path, s.Streamed(), &q, skip, count)
 			} else {
 				err = p.readPartitions(ctx, l, s, q, skip, count)
 			}
@@ -125,7 +126,8 @@ func (p *progress) readPartitions(ctx context.Context, l Log, s *query.Source, q
 }
 
 // readFile is readPartitions for a plain file. It finishes a rotated file before it starts the next.
-func (p *progress) readFile(ctx context.Context, path string, framed bool, q *query.Query, skip bool, each func(*query.Record) error) error {
+// path is the newest file of the log with a name.
+func (p *progress) readFile(ctx context.Context, name, path string, framed bool, q *query.Query, skip bool, each func(*query.Record) error) error {
 	info, err := vfs.OS.Stat(path)
 	current := rotation.Sibling{Path: path, Info: info}
 	if skip && err == nil {
@@ -133,7 +135,14 @@ func (p *progress) readFile(ctx context.Context, path string, framed bool, q *qu
 		p.Position, p.Behind = info.Size, false
 		return err
 	}
-	file, found, findErr := rotation.Find(vfs.OS, path, p.File)
+	series := path // the name from which those of the older files derive
+	if base := filepath.Base(name); rotation.Holds(filepath.Base(path), base) {
+		series = filepath.Join(filepath.Dir(path), base) // even the newest file has a date or number
+	}
+	file, found, findErr := rotation.Find(vfs.OS, series, p.File)
+	if series != path && (!found || findErr != nil) {
+		file, found, findErr = rotation.Find(vfs.OS, path, p.File)
+	}
 	f, openErr := rotation.Open(vfs.OS, path, file, true)
 	if openErr != nil {
 		return cmp.Or(findErr, openErr)
@@ -165,7 +174,7 @@ func (p *progress) readFile(ctx context.Context, path string, framed bool, q *qu
 	if err = errors.Join(err, s.Close()); err != nil || p.Behind || file.Path == path {
 		return err
 	}
-	set, err := rotation.Siblings(vfs.OS, path)
+	set, err := rotation.Siblings(vfs.OS, series)
 	if next := append(rotation.Later(set, file), current)[0]; err == nil && (next.Path != path || info.Size > 0) { // or the program may still use the old file
 		p.File, err = rotation.MarkOf(vfs.OS, path, next)
 		p.Position, p.Behind = 0, true
@@ -188,7 +197,7 @@ func (w *watch) measureLog(ctx context.Context, now, deadline time.Time, e entry
 		p.Seen, p.Arrived = now, cmp.Or(p.Arrived, now)
 	}
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, rotation.ErrMoved) || errors.As(err, new(*partition.RangeError)) {
-		err = nil // a rotation, deletion or trim has overtaken the measurement
+		err = nil // the log was rotated, deleted or trimmed during the read
 	}
 	p.Counts = slices.DeleteFunc(slices.Clone(p.Counts), func(b bucket) bool { return now.Sub(b.began()) > w.window })
 	e.Matches, e.Error, e.over = 0, "", nil

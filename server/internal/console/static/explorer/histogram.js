@@ -201,7 +201,7 @@ export function histogram(log, signal, on) {
     element.ariaBusy = null;
   }
 
-  /** Reports whether a live tail should put off counting again, which keeps a large log from being read all the time. */
+  /** Reports whether a live tail should defer the next count, which keeps a large log from being read all the time. */
   const resting = () => Boolean(element.ariaBusy) || performance.now() < restUntil;
 
   return { element, load, clear, resting };

@@ -1,4 +1,4 @@
-// Tells a record from another that has taken its ID, as happens when a file is rotated or a log is created again.
+// Distinguishes a record from another that has taken its ID, as happens when a file is rotated or a log is created again.
 import { APIError, page } from "../api.js";
 import { parseCursor } from "./position.js";
 

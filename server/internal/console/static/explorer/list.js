@@ -10,7 +10,7 @@ import { cells, fitColumns, maxText } from "./record.js";
 const rowHeight = 24; // The height of .row in the style sheet. A wrapped row can be taller.
 const margin = 60; // Rows from an end of the window at which the next page is loaded.
 const maxWidth = 80; // Of a column, in characters.
-const liveInterval = 200; // Milliseconds. Replacing every row in every frame would leave no time to read the stream.
+const liveInterval = 200; // Milliseconds between redraws during a live tail.
 
 /** @typedef {import("./window.js").RecordWindow} RecordWindow */
 

@@ -11,8 +11,8 @@ const limit = 1000; // As many records as a window holds.
 const temporary = [0, 404, 429, 502, 503, 504];
 
 /**
- * Adds new records to a window until the signal aborts or the server reports a lasting error. It rests while the tab
- * is hidden or the server is away, and continues where it left off.
+ * Adds new records to a window until the signal aborts or the server reports a lasting error. It pauses while the tab
+ * is hidden or the server is unreachable, and continues where it left off.
  * @param {string} log @param {import("../route.js").Params} query
  * @param {import("./window.js").RecordWindow} records @param {AbortSignal} signal
  * @param {{guard: import("./identity.js").Guard, grown: () => void, notes: (notes: API.Notes) => void, connected: (up: boolean) => void}} on
