@@ -11,7 +11,9 @@ import (
 // local is the backend for the files of this machine. Its names are paths.
 type local struct{ fs vfs.FS }
 
-func (local) Capabilities() Capability { return Segments | Positions | Signing | Retention }
+func (local) Capabilities() Capability {
+	return Segments | Positions | Signing | Retention | Verification
+}
 
 func (local) MaxBytes(string) int { return math.MaxInt }
 

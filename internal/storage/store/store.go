@@ -114,6 +114,11 @@ const (
 	// Replication means that the backend keeps copies on other hosts. An append waits for
 	// them, and any number of writers may append.
 	Replication
+	// Verification means that the stored records can be checked for damage, and proved if they are signed.
+	Verification
+	// Archival means that a log is a copy that only a mirror extends. It is an [Archive]. It has
+	// no consumer groups, and its name can have any number of slashes.
+	Archival
 )
 
 var (
@@ -121,6 +126,8 @@ var (
 	ErrNeedsFiles = vfs.ErrNeedsFiles
 	// ErrNoPositions reports a request for the byte position of a record.
 	ErrNoPositions = fmt.Errorf("byte positions are %w", ErrNeedsFiles)
+	// ErrReadOnly reports a write to a backend with [Archival].
+	ErrReadOnly = errors.New("a log in object storage is read-only; change the original, or restore it with 'jlq mirror URL DIR'")
 	// ErrNotConnected reports a URL that no mounted backend serves.
 	ErrNotConnected = errors.New("not connected to this cluster; call cluster.Connect, and use the result of Cluster.Path")
 	// ErrUnavailable reports that the backend did not respond within its timeout.

@@ -1,0 +1,51 @@
+package archive
+
+import (
+	"context"
+	"time"
+)
+
+// Objects is a bucket. It is safe for concurrent use.
+//
+// A method retries a failure that may pass, within a timeout. Its error then matches
+// [example.com/jlq/internal/storage/store.ErrUnavailable]. A denial matches fs.ErrPermission.
+// Only the store's own statement that a key or version does not exist matches fs.ErrNotExist,
+// so a missing bucket does not. No error contains a secret.
+type Objects interface {
+	// Get reads a part of an object. The data is shorter than requested only if the object
+	// ends sooner, and is empty if the object ends before the part.
+	Get(ctx context.Context, key string, part Part) (Object, error)
+
+	// Put stores an object atomically and returns its ETag. If the condition is false, the error
+	// matches store.ErrConflict. That can also be the effect of an attempt whose reply was lost.
+	Put(ctx context.Context, key string, data []byte, condition Condition) (etag string, err error)
+
+	// List passes to each the names directly beneath dir, which is "" or has no slash at either end.
+	// A name that has keys beneath it ends in a slash. The order is unspecified. An error of each
+	// ends the listing and is returned.
+	List(ctx context.Context, dir string, each func(name string) error) error
+
+	// Versions returns the IDs of the versions of key that hold data, newest first. It returns
+	// none if the store keeps no versions, or does not let this user list them.
+	Versions(ctx context.Context, key string) ([]string, error)
+}
+
+// Part selects the bytes [At, At+Length) of an object. Length must be positive.
+type Part struct {
+	At, Length int64
+	Version    string // a result of [Objects.Versions]; "" means the current version
+}
+
+// Object is the result of [Objects.Get].
+type Object struct {
+	Data    []byte
+	Size    int64 // of the whole object, in bytes
+	ETag    string
+	ModTime time.Time
+}
+
+// Condition restricts a [Objects.Put]. The zero value always holds.
+type Condition struct {
+	Absent bool   // the key has no current version
+	ETag   string // unless it is "", the current version has this ETag; some stores also accept an absent key
+}
