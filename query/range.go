@@ -213,6 +213,7 @@ type resolver struct {
 	start, next uint64
 
 	noSearchIndex bool
+	zonesVary     bool             // notes.Zones suits only the times for which it was loaded
 	notes         timesearch.Notes // of the searches by time in log
 }
 
@@ -232,9 +233,11 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 		err := cmp.Or(r.loadBounds(), r.log.CheckEnd())
 		return r.next - min(b.N, r.next-r.start), err
 	case AtTime:
-		r.loadZones()
 		times := r.times
-		times.Since = b.Time
+		times.Since, times.Until = b.Time, time.Time{}
+		if err := r.loadZones(times); err != nil {
+			return 0, err
+		}
 		return r.log.OffsetSince(r.ctx, times)
 	case AtEnd:
 		err := r.loadBounds()

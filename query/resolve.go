@@ -33,8 +33,9 @@ func (r *run) resolve(n need) (err error) {
 		if in.source.streamed {
 			continue
 		}
-		var err error
-		switch in.loadIndex(); {
+		err := in.loadIndex()
+		switch {
+		case err != nil:
 		case r.Times.Scan && r.canTestEachRecord():
 			err = errSequential
 		case in.source.topic != nil || r.Follow:

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -29,11 +30,11 @@ func (r *run) noWords() string {
 }
 
 // loadIndex sets in.index if the log has a search index that the query can use.
-func (in *input) loadIndex() {
+func (in *input) loadIndex() (err error) {
 	r := in.run
 	switch {
 	case r.Follow || !r.timed() && !r.matches():
-		return
+		return nil
 	case r.NoSearchIndex:
 		in.noIndex = "it is turned off"
 	case !skipindex.Exists(in.log):
@@ -45,7 +46,7 @@ func (in *input) loadIndex() {
 		in.noIndex = "the query reaches its limit within the first records"
 	}
 	if in.noIndex != "" {
-		return
+		return nil
 	}
 	within := reader.Span{To: unlimited}
 	if from, to := in.bounds(); !r.timed() { // a record can inherit a timestamp from before the range
@@ -56,8 +57,8 @@ func (in *input) loadIndex() {
 			within.To = to.N
 		}
 	}
-	if in.index = skipindex.Load(in.ctx, in.log, within, r.Times.Field, r.words()); in.index == nil {
-		return
+	if in.index, err = skipindex.Load(in.ctx, in.log, skipindex.Lookup{Within: within, Times: r.Times, Need: r.words()}); in.index == nil {
+		return err
 	}
 	if in.index.OldTimes && r.timed() && !r.Times.Scan {
 		in.warn(fmt.Errorf("%s: the time range does not use the search index, which an earlier release built; run 'jlq index --search %s' to rebuild it",
@@ -72,13 +73,18 @@ func (in *input) loadIndex() {
 		in.warn(fmt.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or add --scan", in.path, built))
 	}
 	if len(in.index.Ignored) == 0 {
-		return
+		return nil
 	}
 	first, others := in.index.Ignored[0], ""
 	if n := len(in.index.Ignored) - 1; n > 0 {
 		others = fmt.Sprintf(" and %d more", n)
 	}
-	in.warn(fmt.Errorf("%s: ignoring this search index file%s: %w; run 'jlq index --search %s' to rebuild it", first.Path, others, first.Err, in.path))
+	advice := fmt.Sprintf("run 'jlq index --search %s' to rebuild it", in.path)
+	if !private.Of(in.log).Location().Can(store.Segments) {
+		advice = fmt.Sprintf("run 'jlq verify %s'", in.path)
+	}
+	in.warn(fmt.Errorf("%s: ignoring this search index file%s: %w; %s", first.Path, others, first.Err, advice))
+	return nil
 }
 
 // endsEarly reports whether a query with First or Last finds its matches at once. The cost

@@ -46,6 +46,7 @@ func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
 	if index == nil || index.Uncovered > maxUncovered && !r.times.Scan || r.loadBounds() != nil || !r.hasTimes(index) {
 		return nil
 	}
+	r.zonesVary = index.Summarized
 	var undated []int
 	doubtful := false
 	for _, b := range index.Blocks {
@@ -69,12 +70,15 @@ func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
 	return zones
 }
 
-// loadZones gives the search index, if there is one, to the searches by time of a query that has
+// loadZones gives the search index, if there is one, to a search for times by a query that has
 // not loaded it for its blocks.
-func (r *resolver) loadZones() {
-	if r.notes.Zones == nil && !r.noSearchIndex && skipindex.Exists(r.log) {
-		r.notes.Zones = r.zonesOf(skipindex.Load(r.ctx, r.log, reader.Span{To: unlimited}, r.times.Field, nil))
+func (r *resolver) loadZones(times reader.TimeRange) error {
+	if r.notes.Zones != nil && !r.zonesVary || r.noSearchIndex || !skipindex.Exists(r.log) {
+		return nil
 	}
+	index, err := skipindex.Load(r.ctx, r.log, skipindex.Lookup{Within: reader.Span{To: unlimited}, Times: times})
+	r.notes.Zones = r.zonesOf(index)
+	return err
 }
 
 // between returns the offsets of the records in Query.Times. With a search index, it tests only the
@@ -83,7 +87,9 @@ func (in *input) between() ([]reader.Span, error) {
 	const maxMixed = 8 << 20 // bytes that are worth reading twice
 	r := in.run
 	if in.notes.Zones = in.zonesOf(in.index); r.Follow {
-		in.loadZones()
+		if err := in.loadZones(r.Times); err != nil {
+			return nil, err
+		}
 	} else if in.notes.Zones != nil && in.log.View(in.ctx, reader.ViewOptions{}).CheckEnd() == nil {
 		mixed := int64(0)
 		for _, b := range in.index.Blocks {

@@ -105,6 +105,9 @@ type backendCursor struct {
 var backendCursors sync.Pool
 
 func (l *backendSource) newReader(pooled bool) *Reader {
+	if archive, ok := l.log.(store.Archive); ok {
+		return l.newArchiveReader(archive, pooled)
+	}
 	r := newCursor[backendCursor](&backendCursors, pooled)
 	r.init(&l.Log, r, &backendCursors)
 	r.source = l
@@ -119,9 +122,10 @@ func (r *backendCursor) seek()                  {}
 func (r *backendCursor) skipped(bool) error     { return nil }
 func (r *backendCursor) releaseSegment()        {}
 
-func (r *backendCursor) forward() error {
+// end returns the offset at which a forward read from r.next ends, or io.EOF if that is r.next.
+func (r *backendCursor) end() (uint64, error) {
 	if r.next >= r.limit && r.next != UnknownOffset {
-		return io.EOF
+		return 0, io.EOF
 	}
 	end := r.source.next.Load()
 	if r.bounded {
@@ -130,18 +134,26 @@ func (r *backendCursor) forward() error {
 		start, next, err := r.source.bounds(r.ctx)
 		switch end = next; {
 		case err != nil:
-			return err
+			return 0, err
 		case r.next == next:
-			return io.EOF
+			return 0, io.EOF
 		case r.next > next:
-			return &segment.RangeError{Offset: r.next, Start: start, Next: next}
+			return 0, &segment.RangeError{Offset: r.next, Start: start, Next: next}
 		}
+	}
+	return min(end, r.limit), r.source.alive()
+}
+
+func (r *backendCursor) forward() error {
+	end, err := r.end()
+	if err != nil {
+		return err
 	}
 	size := backendBlockBytes
 	if r.following {
 		size = followBytes * 4
 	}
-	records, err := r.read(r.next, min(end, r.limit), size)
+	records, err := r.read(r.next, end, size)
 	if err != nil {
 		return err
 	}

@@ -139,3 +139,12 @@ func (c *chunk) index(s *scratch, timeField string) {
 	c.probes = min(max(c.buckets*bucketBits*7/10/max(n, 1), 1), maxProbes) // the optimum is ln 2 times the bits per word
 	c.filter = c.appendFilter(c.filter[:0], &s.set)
 }
+
+// sealed returns the entry and the filter of c as they are stored in the sidecar of the segment at base.
+func (c *chunk) sealed(base uint64) []byte {
+	data := append(c.encode(base), c.filter...)
+	for n := range c.buckets {
+		seal(data[entryBytes+n*bucketBytes:][:bucketBytes], c.seed+uint32(n))
+	}
+	return data
+}

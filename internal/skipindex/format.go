@@ -120,13 +120,18 @@ const (
 	Doubtful                   // the time of a line is unreadable, ambiguous or only an implausible number
 )
 
+// Summary describes consecutive lines.
+type Summary struct {
+	Longest        int64 // length of the longest line, without its newline
+	Flags          Flags
+	Min, Max, Last time.Time // if Timed: the bounds, and the timestamp that the next line can inherit
+}
+
 // Block describes consecutive lines of one records file.
 type Block struct {
-	From, To       uint64 // offsets
-	Position, End  int64  // bytes of the records file
-	Longest        int64  // length of the longest line, without its newline
-	Flags          Flags
-	Min, Max, Last time.Time // if Timed: the bounds, and the timestamp that the next block can inherit
+	From, To      uint64 // offsets
+	Position, End int64  // bytes of the records file
+	Summary
 
 	// Lacks is set by [Load]. It reports that no line has the words that were asked for.
 	Lacks bool
@@ -163,9 +168,9 @@ func readBlocks(f io.ReaderAt, h header, base uint64) (blocks []Block, err error
 			return nil, err
 		}
 		b = Block{
-			From: b.To, To: base + be.Uint64(p), Position: b.End, End: int64(be.Uint64(p[8:])), Longest: int64(be.Uint64(p[16:])),
-			sum: be.Uint32(p[24:]), buckets: int(be.Uint32(p[28:])), Min: timeAt(32), Max: timeAt(44), Last: timeAt(56),
-			Flags: Flags(p[68]), probes: int(p[69]), seed: be.Uint32(p[entryBytes-4:]), filter: at + entryBytes,
+			From: b.To, To: base + be.Uint64(p), Position: b.End, End: int64(be.Uint64(p[8:])),
+			Summary: Summary{Longest: int64(be.Uint64(p[16:])), Min: timeAt(32), Max: timeAt(44), Last: timeAt(56), Flags: Flags(p[68])},
+			sum:     be.Uint32(p[24:]), buckets: int(be.Uint32(p[28:])), probes: int(p[69]), seed: be.Uint32(p[entryBytes-4:]), filter: at + entryBytes,
 		}
 		at = b.filter + int64(b.buckets)*bucketBytes
 		if !sealed(p, 0) || b.To <= b.From || b.End <= b.Position || b.buckets < 1 || b.buckets > maxBuckets || at > h.end {

@@ -30,15 +30,30 @@ type Index struct {
 	TimeField      string
 	// Ignored lists the sidecars that are stale, damaged or unreadable.
 	Ignored []*Problem
+	// Summarized reports that a block may stand for many, if that makes no difference to this lookup.
+	Summarized bool
 }
 
-// Load reads the search index of the files that hold a span of offsets. In that span it sets
-// Block.Lacks by need. For a plain file, it also passes the positions of the blocks to log, so that
+// Lookup is what a query asks of the search index.
+type Lookup struct {
+	Within reader.Span      // the offsets of interest
+	Times  reader.TimeRange // names the time field
+	Need   *words.Need      // nil if any record may match
+}
+
+// Load reads the search index of the files that hold q.Within. In that span it sets
+// Block.Lacks by q.Need. For a plain file, it also passes the positions of the blocks to log, so that
 // reads need not count lines. It returns nil if ctx ends or log cannot be listed.
-func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField string, need *words.Need) *Index {
+//
+// The error is a failure to reach a [Stored] index. To read every record instead could take days.
+func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
+	if stored, ok := private.Of(log).Remote().(Stored); ok {
+		return stored.LoadIndex(ctx, q)
+	}
+	within, timeField, need := q.Within, q.Times.Field, q.Need
 	files, err := filesOf(vfs.OS, log)
 	if err != nil {
-		return nil // reading the records reports err
+		return nil, nil // reading the records reports err
 	}
 	x := new(Index)
 	for _, r := range files {
@@ -68,7 +83,7 @@ func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField st
 			return err
 		})
 		if ctx.Err() != nil {
-			return nil
+			return nil, nil
 		}
 		if problem, ok := errors.AsType[*Problem](err); ok {
 			x.Ignored = append(x.Ignored, problem)
@@ -78,13 +93,14 @@ func Load(ctx context.Context, log *reader.Log, within reader.Span, timeField st
 			x.Uncovered += info.Size
 		}
 	}
-	return x
+	return x, nil
 }
 
 // Exists reports whether a log has a sidecar. It costs one lookup, however many segments there are.
 func Exists(log *reader.Log) bool {
 	if !private.Of(log).Location().Can(store.Segments) {
-		return false
+		_, ok := private.Of(log).Remote().(Stored)
+		return ok
 	}
 	if private.Of(log).Place().Bare {
 		_, err := vfs.OS.Stat(private.Of(log).Place().Segments(vfs.OS).Pair(0).Search())

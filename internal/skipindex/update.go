@@ -262,10 +262,7 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 		if c.err != nil {
 			return errors.Join(fmt.Errorf("%s: %w", s.records.Path(), c.err), commit())
 		}
-		data := append(c.encode(r.Base), c.filter...)
-		for n := range c.buckets {
-			seal(data[entryBytes+n*bucketBytes:][:bucketBytes], c.seed+uint32(n))
-		}
+		data := c.sealed(r.Base)
 		if _, err := s.file.WriteAt(data, end); err != nil {
 			return err
 		}

@@ -63,7 +63,9 @@ func appendTo(t testing.TB, path string, data []byte) {
 }
 
 func lookUp(t testing.TB, path, word string) *Index {
-	return Load(context.Background(), openLog(t, path), reader.Span{To: noNext}, "", words.Template(word))
+	x, err := Load(context.Background(), openLog(t, path), Lookup{Within: reader.Span{To: noNext}, Need: words.Template(word)})
+	require.NoError(t, err)
+	return x
 }
 
 // candidates returns the first offsets of the blocks that may have a word.

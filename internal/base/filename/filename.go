@@ -65,6 +65,12 @@ const (
 	EdgePrefix      = "audit.edge-"
 )
 
+// Names that only a log in object storage has; see package archive.
+const (
+	Catalog   = "jlq-catalog.json"
+	PageInfix = ".catalog-" // between a base offset and a hash
+)
+
 // Names that other programs choose.
 const (
 	LegacyRecordsExt = ".records"   // a plain file whose index replaces this extension

@@ -10,11 +10,11 @@ import (
 // ErrNeedsFiles reports an operation that only local files support.
 var ErrNeedsFiles = errors.New("not supported on a cluster; copy the log to local files with 'jlq mirror'")
 
-// SplitURL divides a nats:// or tls:// URL into an address and a name. It also accepts what
+// SplitURL divides a nats://, tls:// or s3:// URL into an address and a name. It also accepts what
 // filepath.Join and filepath.Dir make of a URL, because programs treat URLs as paths.
 func SplitURL(path string) (address, name string, ok bool) {
 	path = strings.TrimPrefix(path, `.\`)
-	if !strings.HasPrefix(path, "nats:") && !strings.HasPrefix(path, "tls:") {
+	if !strings.HasPrefix(path, "nats:") && !strings.HasPrefix(path, "tls:") && !strings.HasPrefix(path, "s3:") {
 		return "", "", false
 	}
 	scheme, rest, _ := strings.Cut(filepath.ToSlash(path), ":")

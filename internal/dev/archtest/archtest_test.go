@@ -24,7 +24,7 @@ const module = "example.com/jlq"
 // layers orders the folders from the top down. A package may import only from its own
 // layer or a later one.
 var layers = [][]string{
-	{"bench", "packaging", "internal/dev", "internal/base/vfs/vfstest"}, // not part of the product
+	{"bench", "packaging", "internal/dev", "internal/base/vfs/vfstest", "internal/archive/archivetest"}, // not part of the product
 	{"cmd/jlq"},
 	{"server"},
 	{"internal/service"},

@@ -17,14 +17,14 @@ import (
 // belowSeam lists the packages and files that may know the kind of a backend. The command's
 // files recognize URLs among its arguments, before it connects.
 var belowSeam = []string{
-	"internal/storage/store", "internal/base/vfs", "cluster",
-	"cmd/jlq/cluster.go", "cmd/jlq/errors_suggest.go", "cmd/jlq/flags_mistakes.go",
+	"internal/storage/store", "internal/base/vfs", "cluster", "bucket", "internal/archive",
+	"cmd/jlq/cluster.go", "cmd/jlq/bucket.go", "cmd/jlq/errors_suggest.go", "cmd/jlq/flags_mistakes.go",
 }
 
 // kindNames and kindLiterals reveal the kind of a backend.
 var (
 	kindNames    = []string{"store.IsURL", "store.Mount", "store.Backend", "store.Logs", "vfs.SplitURL"}
-	kindLiterals = []string{"nats", "nats:", "nats://", "tls:", "tls://"}
+	kindLiterals = []string{"nats", "nats:", "nats://", "tls:", "tls://", "s3", "s3:", "s3://"}
 )
 
 // TestStorageSeam checks that only a public entry point resolves a path, and that the code

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sync"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -103,6 +104,23 @@ func (p Parts) Add(f *Frontier, lines []byte) error {
 	size := f.size
 	var added levels
 	f.add(lines, &added)
+	return p.writeLevels(size, &added)
+}
+
+// AddAbove is like [Parts.Add] for leaf hashes that the caller has stored elsewhere.
+func (p Parts) AddAbove(f *Frontier, leaves []byte) error {
+	size := f.size
+	var added levels
+	for leaf := range slices.Chunk(leaves, tlog.HashSize) {
+		f.push(tlog.Hash(leaf), 0, &added)
+		f.next++
+		added[0] = added[0][:0]
+	}
+	return p.writeLevels(size, &added)
+}
+
+// writeLevels stores the hashes that were added to a tree of size leaves.
+func (p Parts) writeLevels(size int64, added *levels) error {
 	for level, hashes := range added {
 		if err := p.Write(level, size>>(level*TileHeight), hashes); err != nil {
 			return err

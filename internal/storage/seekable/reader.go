@@ -19,6 +19,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -125,6 +126,17 @@ func NewReader(file io.ReaderAt, size int64) (*Reader, error) {
 // Size returns the size of the content in bytes.
 func (r *Reader) Size() int64 { return int64(r.table.Size()) }
 
+// Frames yields the stored size and the content size of each frame, in bytes.
+func (r *Reader) Frames() iter.Seq2[int64, int64] {
+	return func(yield func(stored, size int64) bool) {
+		for id := range r.table.NumFrames() {
+			if e, _ := r.table.EntryByID(id); !yield(int64(e.CompressedSize), int64(e.DecompressedSize)) {
+				return
+			}
+		}
+	}
+}
+
 // StartsFrame reports whether a frame starts at a position of the content.
 func (r *Reader) StartsFrame(position int64) bool {
 	e, ok := r.table.EntryByDecompressedOffset(uint64(position))
@@ -195,17 +207,13 @@ func (r *Reader) Close() {
 // decoders holds idle decoders. A decoder that only runs DecodeAll has no goroutines.
 var decoders sync.Pool
 
-// decode reads and checks a frame, and leaves its content in b.
-func (r *Reader) decode(e format.FrameOffsetEntry, b *buffers) (err error) {
-	b.stored = slices.Grow(b.stored[:0], int(e.CompressedSize))[:e.CompressedSize]
-	if err := readFull(r.file, b.stored, int64(e.CompressedOffset)); err != nil {
-		return err
-	}
+// Decode returns the content of whole frames, which must have size bytes. It reuses the memory of dst.
+func Decode(dst, stored []byte, size int) (content []byte, err error) {
 	decoder, ok := decoders.Get().(*zstd.Decoder)
 	if !ok {
-		decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(maxFrameBytes), zstd.WithDecodeAllCapLimit(true))
+		decoder, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxFrameBytes), zstd.WithDecodeAllCapLimit(true))
 		if err != nil {
-			return err
+			return dst, err
 		}
 	}
 	// A decoder has a channel, so one that was made in a testing/synctest bubble would
@@ -215,13 +223,24 @@ func (r *Reader) decode(e format.FrameOffsetEntry, b *buffers) (err error) {
 	}
 	// With spare capacity, the decoder can use its faster copy routines.
 	const spare = 64
+	content, err = decoder.DecodeAll(stored, slices.Grow(dst[:0], max(size, FrameBytes)+spare))
+	if err == nil && len(content) != size {
+		err = fmt.Errorf("it has %d bytes instead of %d", len(content), size)
+	}
+	return content, err
+}
+
+// decode reads and checks a frame, and leaves its content in b.
+func (r *Reader) decode(e format.FrameOffsetEntry, b *buffers) (err error) {
+	b.stored = slices.Grow(b.stored[:0], int(e.CompressedSize))[:e.CompressedSize]
+	if err := readFull(r.file, b.stored, int64(e.CompressedOffset)); err != nil {
+		return err
+	}
 	size := int(e.DecompressedSize)
-	b.content, err = decoder.DecodeAll(b.stored, slices.Grow(b.content[:0], max(size, FrameBytes)+spare))
+	b.content, err = Decode(b.content, b.stored, size)
 	var h zstd.Header
 	switch {
 	case err != nil:
-	case len(b.content) != size:
-		err = fmt.Errorf("it has %d bytes instead of %d", len(b.content), size)
 	case h.Decode(b.stored) != nil || !h.HasCheckSum:
 		err = errors.New("it has no checksum")
 	case r.table.HasChecksums() && binary.LittleEndian.Uint32(b.stored[len(b.stored)-4:]) != e.Checksum:

@@ -50,10 +50,12 @@ type CorruptError struct {
 
 // Error implements error.
 func (e *CorruptError) Error() string {
-	if filepath.Base(e.Path) == filename.Partition { // it has no records to point to
+	if name := filepath.Base(e.Path); name == filename.Partition || name == filename.Catalog { // it has no records to point to
 		return fmt.Sprintf("%s: corrupt: %v", e.Path, e.Err)
 	}
-	if e.Position < 0 { // a log on a cluster has no positions
+	if e.Position < 0 && e.Records > 1 { // only local files have positions
+		return fmt.Sprintf("%s: corrupt at offsets %d to %d (%d records): %v", e.Path, e.Offset, e.Offset+e.Records-1, e.Records, e.Err)
+	} else if e.Position < 0 {
 		return fmt.Sprintf("%s: corrupt at offset %d: %v", e.Path, e.Offset, e.Err)
 	}
 	where := fmt.Sprintf("position %d", e.Position)

@@ -1,22 +1,39 @@
 package store
 
-import "context"
+import (
+	"context"
+	"errors"
+
+	"example.com/jlq/internal/storage/segment"
+)
 
 // Archive is the [Log] of a backend with [Archival]. Its Append, Trim and Skip fail with [ErrReadOnly].
 // If an object is missing, short or changed, a read fails with a [*Damage].
 type Archive interface {
 	Log
-	// Lines returns at least one line from offset from on, and none from offset to on. from must
-	// be in the log. The caller must not modify the lines. It intends to read all records below to,
-	// so later ones are fetched in the background.
-	Lines(ctx context.Context, from, to uint64) ([]byte, error)
+	// Cursor returns a cursor, which the caller should close.
+	Cursor() Cursor
 	// Hashes fills dst with consecutive stored hashes of a tile level of an audit log, from
 	// number index on. It is a merkle.HashSource, for a read of any length.
 	Hashes(ctx context.Context, level int, index int64, dst []byte) error
-	// Verify reads every object whole. In the order of offsets, it passes the records that can be
-	// read to lines, and each finding to report. The lines are valid until that call returns, and
+	// Verify reads every object whole. It passes the records that can be read to lines, in the
+	// order of their offsets, and each finding to report. The lines are valid until that call returns, and
 	// an error of the call ends Verify. Verify covers at least the records of any earlier State.
 	Verify(ctx context.Context, lines func(first uint64, lines []byte) error, report func(*Damage)) error
+}
+
+// Cursor reads the blocks of an [Archive]. It belongs to one goroutine.
+//
+// Its methods return whole lines, which are valid until the next call, and the offset of the first.
+// The caller intends to read all of [from, to), so more blocks are fetched in the background.
+// If the wanted record is outside the log as of its latest State, the error is [ErrMissing].
+type Cursor interface {
+	// Forward returns the block that holds the record at from.
+	Forward(ctx context.Context, from, to uint64) (first uint64, lines []byte, err error)
+	// Backward returns the block that holds the record before to.
+	Backward(ctx context.Context, from, to uint64) (first uint64, lines []byte, err error)
+	// Close stops the background work. The cursor can be used again.
+	Close()
 }
 
 // Damage describes an object of an [Archive] that is not as it was stored. An outage or a denial is never Damage.
@@ -29,3 +46,8 @@ type Damage struct {
 
 // Error implements error.
 func (d *Damage) Error() string { return d.Path + ": " + d.Reason }
+
+// Unwrap returns d as a [*segment.CorruptError], by which callers recognize damage.
+func (d *Damage) Unwrap() error {
+	return &segment.CorruptError{Path: d.Path, Offset: d.Offset, Records: d.Records, Position: -1, Err: errors.New(d.Reason)}
+}

@@ -49,6 +49,14 @@ func Local(fsys vfs.FS, path string) Location {
 	return Location{backend: local{cmp.Or(fsys, vfs.OS)}, name: path}
 }
 
+// At returns the location of a name in b, which need not be mounted. address is its URL.
+func At(address string, b Backend, name string) Location {
+	return Location{backend: b, address: address, name: name}
+}
+
+// Backend returns the backend of l. It is for the package that implements that backend.
+func (l Location) Backend() Backend { return l.backend }
+
 // Path returns the path or URL from which [Resolve] finds l again.
 func (l Location) Path() string {
 	if l.address == "" {

@@ -1,0 +1,102 @@
+package archive
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+
+	"example.com/jlq/internal/storage/store"
+)
+
+const (
+	reasonMissing = "the object is missing"
+	reasonChanged = "the object was changed after it was stored"
+)
+
+// fetched is the result of fetch.
+type fetched struct {
+	Object
+	fault   string    // what is wrong with the current version; "" if nothing is
+	intact  bool      // Data passed the check; with a fault, it is from an earlier version
+	current Condition // holds until the current version is replaced
+}
+
+// fetch reads a part of an object. check returns what is wrong with it, or "". If the object is
+// missing or fails the check, fetch tries its earlier versions. An error is never about the object's content.
+func (b *backend) fetch(ctx context.Context, key string, part Part, check func(Object) string) (f fetched, err error) {
+	switch f.Object, err = b.objects.Get(ctx, key, part); {
+	case errors.Is(err, fs.ErrNotExist):
+		f.fault, f.current.Absent = reasonMissing, true
+	case err != nil:
+		return f, err
+	default:
+		f.fault, f.current.ETag = check(f.Object), f.ETag
+	}
+	if f.intact = f.fault == ""; f.intact {
+		return f, nil
+	}
+	versions, err := b.objects.Versions(ctx, key)
+	if err != nil {
+		return f, err
+	}
+	for _, part.Version = range versions {
+		earlier, err := b.objects.Get(ctx, key, part)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return f, err
+		}
+		if err == nil && check(earlier) == "" {
+			if f.Object, f.intact = earlier, true; b.hidden != nil {
+				b.hidden(key, f.fault)
+			}
+			break
+		}
+	}
+	return f, nil
+}
+
+// fetchWhole reads all of an object that has a known digest.
+func (b *backend) fetchWhole(ctx context.Context, key string, want digest) (fetched, error) {
+	return b.fetch(ctx, key, Part{Length: want.Size}, func(o Object) string {
+		if o.Size == want.Size && digestOf(o.Data) != want {
+			return reasonChanged
+		}
+		return wrongSize(o, want.Size)
+	})
+}
+
+// wrongSize returns the fault of an object that does not have size bytes, or "".
+func wrongSize(o Object, size int64) string {
+	if o.Size == size {
+		return ""
+	}
+	return fmt.Sprintf("the object has %d bytes instead of %d", o.Size, size)
+}
+
+// damage describes a fault of the object at key, which affects the records [from, to).
+func (b *backend) damage(key string, from, to uint64, reason string) *store.Damage {
+	return &store.Damage{Path: b.address + "/" + key, Offset: from, Records: to - from, Reason: reason}
+}
+
+// digest identifies the content of an object.
+type digest struct {
+	Size   int64  `json:"size"`
+	SHA256 string `json:"sha256"`
+}
+
+func digestOf(data []byte) digest {
+	sum := sha256.Sum256(data)
+	return digest{int64(len(data)), hex.EncodeToString(sum[:])}
+}
+
+func (d digest) valid() bool {
+	return 0 < d.Size && d.Size <= maxObjectBytes && len(d.SHA256) == hex.EncodedLen(sha256.Size)
+}
+
+// short returns the part of the hash that names an object.
+func (d digest) short() string { return d.SHA256[:16] }
+
+func checksum(data []byte) uint32 { return crc32.Checksum(data, crc32.MakeTable(crc32.Castagnoli)) }

@@ -1,0 +1,169 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"path"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+const (
+	format       = 1
+	maxHeadBytes = 8 << 20
+	maxLevels    = 12 // enough for 2^60 objects
+
+	// headLife is how long a head is reused. Opening a log consults it several times, and a
+	// follower polls it.
+	headLife = time.Second
+)
+
+// head is the catalog of a log or topic. It is immutable once it is stored.
+type head struct {
+	ID    uint32          `json:"id"`              // random; tells a log from an earlier one of its name
+	Topic json.RawMessage `json:"topic,omitempty"` // topic.json; a topic has no later field
+
+	Start      uint64  `json:"start"`
+	Next       uint64  `json:"next"`
+	TimeField  string  `json:"time_field,omitempty"` // of the search index
+	Checkpoint string  `json:"checkpoint,omitempty"`
+	Frontier   []byte  `json:"frontier,omitempty"` // of the checkpoint's tree
+	Entries    []entry `json:"entries,omitempty"`  // in order; the levels descend
+}
+
+// headFile is the stored form of a head.
+type headFile struct {
+	Format   int             `json:"format"`
+	Checksum uint32          `json:"crc32c"`
+	Catalog  json.RawMessage `json:"catalog"`
+}
+
+func (h *head) encode() ([]byte, error) {
+	catalog, err := json.Marshal(h)
+	if err != nil {
+		return nil, err
+	}
+	data, err := json.Marshal(headFile{format, checksum(catalog), catalog})
+	return append(data, '\n'), err
+}
+
+var errInvalidHead = errors.New("the object is not a valid catalog")
+
+// parseHead returns errInvalidHead, or an error that matches [segment.ErrNewerFormat].
+func parseHead(data []byte) (*head, error) {
+	var file headFile
+	if err := json.Unmarshal(data, &file); file.Format > format {
+		return nil, fmt.Errorf("%w: format %d; the highest supported format is %d", segment.ErrNewerFormat, file.Format, format)
+	} else if err != nil || file.Format != format || checksum(file.Catalog) != file.Checksum {
+		return nil, errInvalidHead
+	}
+	h := new(head)
+	if json.Unmarshal(file.Catalog, h) != nil || h.Next > math.MaxInt64 || !validEntries(h.Entries, h.Start, h.Next, maxLevels) {
+		return nil, errInvalidHead
+	}
+	return h, nil
+}
+
+// stored is the result of reading a head.
+type stored struct {
+	*head // nil with an error
+	fetched
+	err  error
+	read time.Time
+}
+
+func headKey(name string) string { return path.Join(name, filename.Catalog) }
+
+// head returns the head of a log or topic as of at most headLife ago.
+func (b *backend) head(ctx context.Context, name string) (*stored, error) {
+	if s, ok := b.cache.get(headKey(name)).(*stored); ok && time.Since(s.read) < headLife {
+		return s, s.err
+	}
+	return b.currentHead(ctx, name)
+}
+
+// currentHead reads the head of a log or topic.
+func (b *backend) currentHead(ctx context.Context, name string) (*stored, error) {
+	s := new(stored)
+	var parseErr error
+	s.fetched, s.err = b.fetch(ctx, headKey(name), Part{Length: maxHeadBytes}, func(o Object) string {
+		if s.head, parseErr = parseHead(o.Data); parseErr == errInvalidHead {
+			return parseErr.Error()
+		}
+		return ""
+	})
+	switch {
+	case s.err != nil:
+	case s.intact:
+		s.err = parseErr
+	case s.current.Absent:
+		s.err = b.missingHead(ctx, name)
+	default:
+		s.err = b.lostHead(name, s.fault)
+	}
+	if ctx.Err() == nil {
+		b.remember(name, s)
+	}
+	return s, s.err
+}
+
+func (b *backend) remember(name string, s *stored) {
+	s.read = time.Now()
+	b.cache.put(headKey(name), s, 2*len(s.Data))
+}
+
+var errStop = errors.New("stop listing")
+
+// missingHead tells a log that does not exist from one that has lost its head. A new head must
+// not hide the records of the latter.
+func (b *backend) missingHead(ctx context.Context, name string) error {
+	const enough = 1000 // a large directory is not a log, because a log's records sort first
+	seen, err := 0, error(fs.ErrNotExist)
+	listErr := b.objects.List(ctx, name, func(file string) error {
+		if filename.Classify(file).Kind == filename.Compressed {
+			err = b.lostHead(name, "the object is missing, although the prefix holds records")
+		}
+		if seen++; seen == enough || err != fs.ErrNotExist {
+			return errStop
+		}
+		return nil
+	})
+	if listErr != nil && listErr != errStop {
+		return listErr
+	}
+	return err
+}
+
+func (b *backend) lostHead(name, reason string) error {
+	return b.damage(headKey(name), 0, 0, reason+"; restore it from a copy, or read the "+filename.CompressedExt+" objects with zstdcat")
+}
+
+// putHead stores h in place of the version that old describes. If another writer was first, the error
+// matches [store.ErrConflict].
+func (b *backend) putHead(ctx context.Context, name string, h *head, old Condition) (*stored, error) {
+	data, err := h.encode()
+	if err != nil {
+		return nil, err
+	}
+	etag, err := b.objects.Put(ctx, headKey(name), data, old)
+	if errors.Is(err, store.ErrConflict) {
+		// An attempt whose reply was lost may have stored it.
+		if now, readErr := b.currentHead(ctx, name); readErr == nil && now.fault == "" && bytes.Equal(now.Data, data) {
+			return now, nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	s := &stored{head: h, fetched: fetched{Object: Object{Data: data, ModTime: time.Now()}, intact: true, current: Condition{ETag: etag}}}
+	b.remember(name, s)
+	return s, nil
+}

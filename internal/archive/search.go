@@ -1,0 +1,61 @@
+package archive
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/store"
+)
+
+// LoadIndex implements [skipindex.Stored]. An entry whose summary decides the lookup is one block,
+// so a time range reads only the pages and sidecars around its bounds.
+func (l *log) LoadIndex(ctx context.Context, q skipindex.Lookup) (*skipindex.Index, error) {
+	s, err := l.refresh(ctx)
+	if err != nil {
+		return nil, l.failed(ctx, err)
+	}
+	x := &skipindex.Index{Summarized: true}
+	if s.TimeField != q.Times.Field {
+		x.OtherTimeField, x.TimeField = true, s.TimeField
+	}
+	decided := func(e *entry) bool {
+		if x.OtherTimeField {
+			return q.Need == nil
+		}
+		return e.Summary.Decides(q)
+	}
+	for r := range each(ctx, l.walk(ctx, s.Entries, q.Within.From, q.Within.To, decided), func(ctx context.Context, e *entry) ([]skipindex.Block, error) {
+		if decided(e) {
+			return []skipindex.Block{{From: e.From, To: e.To, End: e.Bytes, Summary: e.Summary}}, nil
+		}
+		key := e.key(l.name, filename.SearchExt)
+		f, err := l.fetchWhole(ctx, key, e.Search)
+		if err != nil {
+			return nil, err
+		} else if !f.intact {
+			return nil, l.damage(key, e.From, e.To, f.fault)
+		}
+		blocks, err := skipindex.Probe(f.Data, e.From, q.Need)
+		if err != nil {
+			return nil, l.damage(key, e.From, e.To, err.Error())
+		}
+		return blocks, nil
+	}) {
+		if d := asDamage(r.err); d != nil {
+			x.Ignored = append(x.Ignored, &skipindex.Problem{Path: d.Path, Err: errors.New(d.Reason)})
+			x.Uncovered += r.Bytes
+		} else if r.err != nil {
+			return nil, l.failed(ctx, r.err)
+		}
+		x.Blocks = append(x.Blocks, r.value...)
+	}
+	return x, context.Cause(ctx)
+}
+
+// failed adds the URL of the log to the error of a read.
+func (l *log) failed(ctx context.Context, err error) error {
+	return cmp.Or(context.Cause(ctx), store.At(l.address, l.backend, l.name).Error("read", err))
+}

@@ -1,0 +1,147 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"sync"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/seekable"
+	"example.com/jlq/internal/storage/store"
+)
+
+func (l *log) Verify(ctx context.Context, lines func(first uint64, lines []byte) error, report func(*store.Damage)) error {
+	// Another backend has nothing cached. It collects the objects that readers get only from an
+	// earlier version. Other programs do not see that version, and a lifecycle rule may remove it.
+	const maxHidden = 1000
+	var mu sync.Mutex
+	hidden := map[string]string{}
+	fresh := &backend{address: l.address, objects: l.objects, hidden: func(key, fault string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(hidden) < maxHidden {
+			hidden[key] = fault
+		}
+	}}
+	err := fresh.newLog(l.name, l.latest.Load()).verify(ctx, lines, report)
+	for _, key := range slices.Sorted(maps.Keys(hidden)) {
+		report(l.damage(key, 0, 0, hidden[key]+"; jlq reads an intact earlier version; make that the current one again"))
+	}
+	return err
+}
+
+func (l *log) verify(ctx context.Context, lines func(first uint64, lines []byte) error, report func(*store.Damage)) error {
+	s, err := l.refresh(ctx)
+	if err != nil {
+		return err
+	}
+	// The audit checks report a history or hashes that are lost. These reads find hidden ones.
+	var signed uint64
+	if c, err := merkle.ParseCheckpoint([]byte(s.Checkpoint)); err == nil {
+		if _, err := l.file(ctx, l.name, filename.History); err != nil && !errors.Is(err, merkle.ErrMismatch) {
+			return err
+		}
+		signed = c.Next()
+	}
+	type objects struct{ records, search fetched }
+	var buf []byte
+	for r := range each(ctx, l.walk(ctx, s.Entries, s.Start, s.Next, nil), func(ctx context.Context, e *entry) (o objects, err error) {
+		if o.records, err = l.fetchWhole(ctx, e.key(l.name, filename.CompressedExt), e.digest); err == nil {
+			o.search, err = l.fetchWhole(ctx, e.key(l.name, filename.SearchExt), e.Search)
+		}
+		if err == nil && e.From < signed {
+			_, err = l.fetchLeaves(ctx, e, 1)
+		}
+		return o, err
+	}) {
+		if d := asDamage(r.err); d != nil {
+			report(d)
+			continue
+		} else if r.err != nil {
+			return r.err
+		}
+		if f := r.value.search; !f.intact {
+			report(l.damage(r.key(l.name, filename.SearchExt), 0, 0, f.fault+"; queries read all of its records instead"))
+		}
+		key, f := r.key(l.name, filename.CompressedExt), r.value.records
+		if f.Size != r.Size {
+			report(l.damage(key, r.From, r.To, f.fault))
+			continue
+		}
+		var bad []*store.Damage
+		first, position := r.From, int64(0)
+		for _, b := range r.Blocks {
+			var ok bool
+			if buf, ok = b.decode(buf, b.within(f.Data, position)); ok {
+				if err := lines(first, buf); err != nil {
+					return err
+				}
+			} else if last := len(bad) - 1; last >= 0 && bad[last].Offset+bad[last].Records == first {
+				bad[last].Records += b.records()
+			} else {
+				bad = append(bad, l.damage(key, first, first+b.records(), reasonChanged))
+			}
+			first, position = first+b.records(), position+b.stored()
+		}
+		for _, d := range bad {
+			report(d)
+		}
+		if bad == nil && (!f.intact || !endsWithTable(f.Data, position)) {
+			report(l.damage(key, 0, 0, "its seek table was changed; the records are intact"))
+		}
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return l.reportUnlisted(ctx, s.head, report)
+}
+
+// endsWithTable reports whether only a seek table follows a position. Otherwise zstdcat could
+// print records that jlq does not.
+func endsWithTable(data []byte, position int64) bool {
+	r, err := seekable.NewReader(bytes.NewReader(data), int64(len(data)))
+	if err != nil {
+		return false
+	}
+	defer r.Close()
+	for stored := range r.Frames() {
+		position -= stored
+	}
+	return position == 0
+}
+
+// reportUnlisted reports the records objects that h does not list, because other programs read them too.
+func (l *log) reportUnlisted(ctx context.Context, h *head, report func(*store.Damage)) error {
+	var later int
+	err := l.objects.List(ctx, l.name, func(name string) error {
+		file := filename.Classify(name)
+		if file.Kind != filename.Compressed {
+			return nil
+		} else if file.Base >= h.Next {
+			later++
+			return nil
+		}
+		if file.Base >= h.Start {
+			if e, err := l.find(ctx, h.Entries, file.Base); asDamage(err) != nil {
+				return nil // it was reported
+			} else if err != nil || e.From == file.Base {
+				return err
+			}
+		}
+		report(l.damage(path.Join(l.name, name), 0, 0, "the object is not part of the log; remove it"))
+		return nil
+	})
+	if later > 0 {
+		d := l.damage(l.name, h.Next, h.Next, fmt.Sprintf("%s from offset %d on, which a mirror has not published yet, were not verified", human.Count(later, "object"), h.Next))
+		d.Note = true
+		report(d)
+	}
+	return err
+}

@@ -1,0 +1,200 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/seekable"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+// ObjectBytes is the size of the lines at which a caller should start another object.
+const ObjectBytes = 16 << 20
+
+// Writer extends a log. It holds no resources, and belongs to one goroutine. If another writer was
+// first, an error matches [store.ErrConflict]. After any error, open another Writer.
+type Writer struct {
+	*log
+	published *stored
+	next      head             // published, with the objects that were stored since
+	tree      *merkle.Frontier // of the records that have hashes; nil until it is needed
+}
+
+// TakenError reports a records object that is not published, and holds other records than the
+// writer has for its offsets.
+type TakenError struct{ Path string }
+
+// Error implements error.
+func (e *TakenError) Error() string {
+	return "an unfinished copy stored other records in " + e.Path + "; keep that object elsewhere if you need them, and remove it"
+}
+
+// OpenWriter opens the log at loc, whose backend has [store.Archival]. It creates a missing log
+// at the offset start. timeField is for the search index of a new log.
+func OpenWriter(ctx context.Context, loc store.Location, start uint64, timeField string) (*Writer, error) {
+	b, name := loc.Backend().(*backend), loc.Name()
+	s, err := b.currentHead(ctx, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		s, err = b.putHead(ctx, name, &head{ID: rand.Uint32(), Start: start, Next: start, TimeField: timeField}, Condition{Absent: true})
+	}
+	if errors.Is(err, store.ErrConflict) { // another writer has just created it
+		s, err = b.currentHead(ctx, name)
+	}
+	if err == nil && s.Topic != nil {
+		err = segment.ErrTopic
+	}
+	if err != nil {
+		return nil, loc.Error("open", err)
+	}
+	return &Writer{log: b.newLog(name, s.head), published: s, next: *s.head}, nil
+}
+
+// StoreTopic creates the topic at loc, or replaces its topic.json. loc is as in [OpenWriter].
+func StoreTopic(ctx context.Context, loc store.Location, meta []byte) error {
+	b, h, old := loc.Backend().(*backend), &head{ID: rand.Uint32(), Topic: bytes.TrimSpace(meta)}, Condition{Absent: true}
+	switch s, err := b.currentHead(ctx, loc.Name()); {
+	case err == nil && s.Topic == nil:
+		return loc.Error("write", store.ErrConflict)
+	case err == nil:
+		h.ID, old = s.ID, s.current
+	case !errors.Is(err, fs.ErrNotExist):
+		return loc.Error("write", err)
+	}
+	_, err := b.putHead(ctx, loc.Name(), h, old)
+	if now, readErr := b.head(ctx, loc.Name()); errors.Is(err, store.ErrConflict) && readErr == nil && bytes.Equal(now.Topic, h.Topic) {
+		return nil
+	}
+	return loc.Error("write", err)
+}
+
+// Published returns the offset after the last record that readers see.
+func (w *Writer) Published() uint64 { return w.published.Next }
+
+// Skip makes start the next offset of a log without records.
+func (w *Writer) Skip(ctx context.Context, start uint64) error {
+	if len(w.next.Entries) > 0 {
+		return store.ErrConflict
+	}
+	w.next.Start, w.next.Next, w.tree = start, start, nil
+	return w.publish(ctx)
+}
+
+// Append stores lines, whose first record has the offset first, as one object. It returns the number
+// of records that it stored. That is fewer than all if an earlier attempt stored a shorter object.
+//
+// If c is nil, Append publishes the records. Otherwise c must sign them, and [Writer.Publish] does.
+func (w *Writer) Append(ctx context.Context, first uint64, lines []byte, c *merkle.Checkpoint) (records int, err error) {
+	if first != w.next.Next {
+		return 0, store.ErrConflict
+	}
+	e := entry{From: first, Time: time.Now().UTC().Truncate(time.Second)}
+	// The index takes as long as the upload, and is usually for the same lines.
+	type index struct {
+		data    []byte
+		summary skipindex.Summary
+		err     error
+	}
+	build := func(lines []byte) (x index) {
+		x.data, x.summary, x.err = skipindex.Build(ctx, lines, first, w.next.TimeField)
+		return x
+	}
+	built := make(chan index)
+	go func() { built <- build(lines) }()
+	held, err := w.putRecords(ctx, &e, lines)
+	x := <-built
+	if err != nil {
+		return 0, err
+	}
+	if len(held) < len(lines) {
+		x = build(held)
+	}
+	if x.err != nil {
+		return 0, x.err
+	}
+	e.Search, e.Summary = digestOf(x.data), x.summary
+	if _, err := w.objects.Put(ctx, e.key(w.name, filename.SearchExt), x.data, Condition{}); err != nil {
+		return 0, err
+	}
+	if c != nil {
+		if err := w.hashStored(ctx, c); err != nil {
+			return 0, err
+		}
+		if err := w.hash(ctx, c, &e, held); err != nil {
+			return 0, err
+		}
+	}
+	if err = w.add(ctx, e); err == nil && c == nil {
+		err = w.publish(ctx)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return int(e.To - e.From), nil
+}
+
+// putRecords stores the records object of e, or adopts one that holds a prefix of lines. It
+// describes the object in e, and returns its lines.
+func (w *Writer) putRecords(ctx context.Context, e *entry, lines []byte) (held []byte, err error) {
+	var compressed bytes.Buffer
+	if err := seekable.Compress(&compressed, bytes.NewReader(lines)); err != nil {
+		return nil, err
+	}
+	key, data, adopted := e.key(w.name, filename.CompressedExt), compressed.Bytes(), false
+	if _, err = w.objects.Put(ctx, key, data, Condition{Absent: true}); errors.Is(err, store.ErrConflict) {
+		var o Object
+		if o, err = w.objects.Get(ctx, key, Part{Length: maxObjectBytes}); errors.Is(err, fs.ErrNotExist) {
+			err = store.ErrConflict // it was just removed
+		}
+		data, adopted = o.Data, !bytes.Equal(o.Data, data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	taken := &TakenError{w.address + "/" + key}
+	r, err := seekable.NewReader(bytes.NewReader(data), int64(len(data)))
+	if err != nil {
+		return nil, taken
+	}
+	defer r.Close()
+	held = lines[:min(r.Size(), int64(len(lines)))]
+	if adopted {
+		found := make([]byte, len(held))
+		if _, err := r.ReadAt(found, 0); err != nil && err != io.EOF || !bytes.Equal(found, held) || !bytes.HasSuffix(held, newline) {
+			return nil, taken
+		} else if r.Size() > int64(len(lines)) {
+			return nil, fmt.Errorf("%w: %s has more records than the source had", store.ErrConflict, taken.Path)
+		}
+	}
+
+	e.To, e.digest, e.Bytes, e.Stored = e.From, digestOf(data), r.Size(), int64(len(data))
+	var stored, size int64 // of the block so far
+	rest := held
+	for frameStored, frameSize := range r.Frames() {
+		if stored, size = stored+frameStored, size+frameSize; rest[size-1] != '\n' {
+			continue // a very long line spans frames
+		}
+		b := block{uint32(bytes.Count(rest[:size], newline)), uint32(size), uint32(stored), checksum(data[:stored])}
+		e.Blocks, e.To = append(e.Blocks, b), e.To+b.records()
+		rest, data, stored, size = rest[size:], data[stored:], 0, 0
+	}
+	return held, nil
+}
+
+func (w *Writer) publish(ctx context.Context) error {
+	s, err := w.putHead(ctx, w.name, new(w.next), w.published.current)
+	if err == nil {
+		w.published = s
+		w.latest.Store(s.head)
+	}
+	return err
+}

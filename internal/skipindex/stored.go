@@ -1,0 +1,106 @@
+package skipindex
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"time"
+
+	"example.com/jlq/internal/record/words"
+)
+
+// Stored is a store.Log that keeps a sidecar for each part of its records, such as an object in a bucket.
+type Stored interface {
+	// LoadIndex is [Load].
+	LoadIndex(ctx context.Context, q Lookup) (*Index, error)
+}
+
+// Build returns the sidecar of lines that never change, and their summary. The first record
+// has the offset base.
+func Build(ctx context.Context, lines []byte, base uint64, timeField string) (sidecar []byte, all Summary, err error) {
+	sidecar = make([]byte, headerBytes)
+	var work scratch
+	next := base
+	for c := range split(ctx, bytes.NewReader(lines), 0, int64(len(lines)), BlockBytes, false) {
+		if c.err != nil {
+			return nil, all, c.err
+		}
+		if c.index(&work, timeField); next == base {
+			all = c.Summary
+		}
+		all.Add(c.Summary)
+		c.To += next
+		sidecar, next = append(sidecar, c.sealed(base)...), c.To
+		chunks.Put(c)
+	}
+	head := header{end: int64(len(sidecar)), stamp: stamp{size: int64(len(lines))}, timeField: timeField}
+	copy(sidecar, head.encode())
+	return sidecar, all, nil
+}
+
+// Probe returns the blocks of a result of [Build], and sets their Lacks by need.
+func Probe(sidecar []byte, base uint64, need *words.Need) ([]Block, error) {
+	p := prober{file: bytes.NewReader(sidecar)}
+	head, err := readHeader(p.file)
+	if err != nil {
+		return nil, err
+	}
+	blocks, err := readBlocks(p.file, head, base)
+	for i := 0; i < len(blocks) && err == nil; i++ {
+		blocks[i].Lacks, err = p.lacks(&blocks[i], need)
+	}
+	return blocks, err
+}
+
+// Add extends s by the summary of the following lines. Adding s to itself changes nothing.
+func (s *Summary) Add(next Summary) {
+	if next.Flags&Timed != 0 {
+		if s.Flags&Timed == 0 || next.Min.Before(s.Min) {
+			s.Min = next.Min
+		}
+		if s.Flags&Timed == 0 || next.Max.After(s.Max) {
+			s.Max = next.Max
+		}
+		s.Last = next.Last
+	}
+	s.Longest = max(s.Longest, next.Longest)
+	s.Flags = (s.Flags|next.Flags)&^(Inherits|Dated) | s.Flags&Inherits | s.Flags&next.Flags&Dated
+}
+
+// Decides reports whether the blocks that s summarizes would add nothing to a lookup: their records
+// are all outside its times, or all inside and it needs no words.
+func (s *Summary) Decides(q Lookup) bool {
+	if s.Flags&(Dated|Opaque) != Dated {
+		return false
+	}
+	since, until := q.Times.Since, q.Times.Until
+	outside := !since.IsZero() && s.Max.Before(since) || !until.IsZero() && !s.Min.Before(until)
+	return outside || q.Need == nil && q.Times.Holds(s.Min) && q.Times.Holds(s.Max)
+}
+
+// summaryJSON is the stored form of a Summary. RFC 3339 cannot express every timestamp of a record.
+type summaryJSON struct {
+	Longest int64       `json:"longest"`
+	Flags   Flags       `json:"flags"`
+	Times   [3][2]int64 `json:"times,omitzero"` // Min, Max and Last, in Unix seconds and nanoseconds
+}
+
+// MarshalJSON implements [json.Marshaler].
+func (s Summary) MarshalJSON() ([]byte, error) {
+	stored := summaryJSON{Longest: s.Longest, Flags: s.Flags}
+	for i, t := range []time.Time{s.Min, s.Max, s.Last} {
+		if s.Flags&Timed != 0 {
+			stored.Times[i] = [2]int64{t.Unix(), int64(t.Nanosecond())}
+		}
+	}
+	return json.Marshal(stored)
+}
+
+// UnmarshalJSON implements [json.Unmarshaler].
+func (s *Summary) UnmarshalJSON(data []byte) error {
+	var stored summaryJSON
+	err := json.Unmarshal(data, &stored)
+	at := func(i int) time.Time { return time.Unix(stored.Times[i][0], stored.Times[i][1]).UTC() }
+	*s = Summary{Longest: stored.Longest, Flags: stored.Flags, Min: at(0), Max: at(1), Last: at(2)}
+	return err
+}
