@@ -62,7 +62,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 			l.last = got[len(got)-1][:]
 		}
 		if recovered {
-			l.advance(l.number, position{l.next, max(end, l.next)}, 0, 0)
+			l.advance(l.number, position{l.next, max(end, l.next), l.next}, 0, 0)
 		}
 		return nil
 	}

@@ -40,10 +40,15 @@ type backend interface {
 	check(ctx context.Context) error
 	// moveStart makes start the next offset of a log without records. It exceeds l.next.
 	moveStart(ctx context.Context, l *link, start uint64) error
+	// batchLimits returns the number and the size of the records at which a batch ends.
+	batchLimits() (records, bytes int)
 	// maxBatch returns the most records that append accepts.
 	maxBatch() int
-	// append stores records at l.next. stored counts them, also after an error.
-	append(l *link, records [][]byte) (stored int, err error)
+	// append stores leading records at l.next, at least one unless it fails. lines holds the same
+	// records. c is the checkpoint that will sign them, or nil. stored is also valid after an error.
+	append(ctx context.Context, l *link, lines []byte, records [][]byte, c *merkle.Checkpoint) (stored int, err error)
+	// published returns the offset below which the source need not keep records for this log.
+	published(l *link) uint64
 	// signedTree returns the tree of a prefix of the log, which has the checkpoint l.signed.
 	// It returns nil if the records must be hashed again. c is the checkpoint of the source.
 	signedTree(l *link, c *merkle.Checkpoint) (*merkle.Frontier, error)
@@ -65,6 +70,9 @@ type backend interface {
 func newEnd(loc store.Location) end {
 	if loc.Can(store.Segments) {
 		return end{loc, &files{Location: loc}}
+	}
+	if loc.Can(store.Archival) {
+		return end{loc, &objects{Location: loc}}
 	}
 	return end{loc, &stream{Location: loc}}
 }

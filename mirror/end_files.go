@@ -41,8 +41,13 @@ func (f *files) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 }
 
 func (f *files) verifySigned(ctx context.Context, c *checker, _ *openLog) error {
+	return c.verify(ctx, f.Path())
+}
+
+// verify adds the findings of [audit.Verify] for the log at path.
+func (c *checker) verify(ctx context.Context, path string) error {
 	progress := c.pass()
-	report, err := audit.Verify(ctx, f.Path(), &audit.VerifyOptions{
+	report, err := audit.Verify(ctx, path, &audit.VerifyOptions{
 		UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
 	})
 	for _, part := range report.Partitions {
@@ -131,9 +136,11 @@ func (f *files) moveStart(_ context.Context, l *link, start uint64) error {
 	return f.openWriter(l, start, f.limit)
 }
 
-func (*files) maxBatch() int { return batchRecords }
+func (*files) batchLimits() (records, bytes int) { return batchRecords, batchBytes }
+func (*files) maxBatch() int                     { return batchRecords }
+func (*files) published(l *link) uint64          { return l.next }
 
-func (f *files) append(l *link, records [][]byte) (stored int, err error) {
+func (f *files) append(_ context.Context, l *link, _ []byte, records [][]byte, _ *merkle.Checkpoint) (stored int, err error) {
 	longest := 0
 	for _, record := range records {
 		longest = max(longest, len(record))

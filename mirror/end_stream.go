@@ -22,9 +22,11 @@ type stream struct {
 	log store.Log // nil until it is opened
 }
 
-func (*stream) maxBatch() int       { return store.MaxBatch }
-func (*stream) addPartition() error { return nil }
-func (*stream) close() error        { return nil }
+func (*stream) batchLimits() (records, bytes int) { return batchRecords, batchBytes }
+func (*stream) published(l *link) uint64          { return l.next }
+func (*stream) maxBatch() int                     { return store.MaxBatch }
+func (*stream) addPartition() error               { return nil }
+func (*stream) close() error                      { return nil }
 
 func (s *stream) identity() (any, error) {
 	ctx := context.Background()
@@ -96,7 +98,7 @@ func (s *stream) moveStart(ctx context.Context, l *link, start uint64) error {
 	return s.Error("append", err)
 }
 
-func (s *stream) append(l *link, records [][]byte) (stored int, err error) {
+func (s *stream) append(_ context.Context, l *link, _ []byte, records [][]byte, _ *merkle.Checkpoint) (stored int, err error) {
 	expect := l.next
 	_, stored, err = s.log.Append(&expect, records)
 	return stored, err

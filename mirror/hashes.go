@@ -16,10 +16,10 @@ import (
 // is the number of the first.
 type hashParts func(put func(index int64, hashes []byte) error) error
 
-// parts returns where to store the hashes of the copied records, or nil. A local destination
-// computes its own.
+// parts returns where to store the hashes of the copied records, or nil. Only a cluster
+// does not compute its own.
 func (l *link) parts(c *merkle.Checkpoint) *merkle.Parts {
-	if l.to.Can(store.Segments) || l.hashless {
+	if l.to.Can(store.Segments) || l.to.Can(store.Archival) || l.hashless {
 		return nil
 	}
 	return &merkle.Parts{Dir: l.to.Location, First: c.First}

@@ -40,12 +40,17 @@ func (j *job) holdName() (string, error) {
 }
 
 // hold keeps a consumer group of the source at the position of the destination, until
-// stop is called. Only a follower registers the group. Any copy advances an existing one.
+// stop is called. Only a follower, or a copy to object storage, registers the group. Any copy
+// advances an existing one.
 //
 // It writes offsets.json directly, because package group cannot commit in a partition that
 // is hidden from consumers.
 func (j *job) hold() (stop func()) {
 	stop = func() {}
+	if j.from.Can(store.Archival) { // it is never trimmed
+		return stop
+	}
+	registers := j.Follow || j.to.Can(store.Archival)
 	warned := false
 	warn := func(err error) {
 		if !warned {
@@ -63,14 +68,14 @@ func (j *job) hold() (stop func()) {
 		sameSource, err = j.from.pin()
 	}
 	if err != nil {
-		if j.Follow {
+		if registers {
 			warn(err)
 		}
 		return stop
 	}
 	file, _, failed := offsets.Read(place) // failed is the error of the last attempt
 	existed := file.Groups[name] != nil
-	if !existed && !j.Follow {
+	if !existed && !registers {
 		return stop
 	}
 	existed = existed || failed != nil // it must not be released
@@ -101,7 +106,7 @@ func (j *job) hold() (stop func()) {
 			for i, p := range at {
 				key := place.Key(i)
 				e, _ := f.Lookup(name, key)
-				f.Set(name, key, offsets.Entry{Next: p.next, Gen: e.Gen})
+				f.Set(name, key, offsets.Entry{Next: p.published, Gen: e.Gen})
 			}
 			return nil
 		})
@@ -165,7 +170,7 @@ func (j *job) withOthers(place offsets.Place, own position) map[int]position {
 		if err == nil {
 			var next uint64
 			if _, next, err = log.Bounds(context.Background()); err == nil {
-				at[i] = position{next, next}
+				at[i] = position{next, next, next}
 			}
 			_ = log.Close() // it was only read
 		}

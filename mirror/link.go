@@ -40,21 +40,21 @@ type link struct {
 
 // run copies the partition once, or until ctx ends if the job follows.
 func (l *link) run(ctx context.Context) error {
+	var began time.Time
 	err := l.limited(ctx, func() error {
-		err := l.open(ctx)
-		if err == nil {
-			l.started.Store(true)
-			err = l.fillHashes(ctx)
-		}
-		if err == nil {
-			err = l.catchUp(ctx)
-		}
-		// catchUp leaves the records that are not signed yet.
-		for end := l.end; err == nil && !l.Follow && l.next < min(end, l.end); {
-			if err = sleep(ctx, retry); err == nil {
-				err = l.catchUp(ctx)
+		began = time.Now()
+		err := l.besideOthers(ctx, func(ctx context.Context) error {
+			if l.source == nil {
+				if err := l.open(ctx); err != nil {
+					return err
+				}
 			}
-		}
+			l.started.Store(true)
+			if err := l.fillHashes(ctx); err != nil {
+				return err
+			}
+			return l.copyPresent(ctx)
+		})
 		if err == nil {
 			var lines uint64
 			if lines, _, err = l.source.Behind(); lines > 0 {
@@ -69,7 +69,34 @@ func (l *link) run(ctx context.Context) error {
 	if err != nil || !l.Follow {
 		return err
 	}
+	if l.to.Can(store.Archival) {
+		return l.close(l.followInRounds(ctx, began))
+	}
 	return l.close(l.follow(ctx))
+}
+
+// copyPresent is like catchUp, which leaves the records that are not signed yet. It waits for
+// those, unless a later call will copy them in time.
+func (l *link) copyPresent(ctx context.Context) error {
+	err := l.catchUp(ctx)
+	if l.Follow && !l.to.Can(store.Archival) {
+		return err
+	}
+	for end := l.end; err == nil && l.next < min(end, l.end); {
+		if err = sleep(ctx, retry); err != nil {
+			return err
+		}
+		if c, _, _ := l.sourceCheckpoint(); l.Follow && c != nil && c.Next() >= end { // catchUp reports an error
+			break // they arrived just before this round, so the next one is soon enough
+		}
+		err = l.catchUp(ctx)
+	}
+	return err
+}
+
+// report records the position of the link, after records with the given size were stored.
+func (l *link) report(records, size int) {
+	l.advance(l.number, position{l.next, l.end, l.to.published(l)}, records, size)
 }
 
 // follow copies new records until an error occurs or ctx ends.
@@ -186,7 +213,7 @@ func (l *link) copyNew(ctx context.Context) error {
 		return err
 	}
 	l.end = max(end, l.next)
-	l.advance(l.number, position{l.next, l.end}, 0, 0)
+	l.report(0, 0)
 	if end > max(l.next, start) {
 		if l.next > start && !l.empty() {
 			// The source may have been replaced by a longer log.

@@ -39,7 +39,13 @@ type Options struct {
 	// Follow continues with new records and partitions until the context ends. It
 	// registers a consumer group with the source, so that retention keeps the records
 	// that are not copied yet. The group remains after Copy returns; see [Result].
+	// A copy to object storage registers the group even without Follow.
 	Follow bool
+
+	// MaxLag is the longest that a record waits before a follower has copied it to object storage.
+	// A shorter one makes more and smaller objects. Zero means [DefaultMaxLag]. Any other
+	// destination gets each record at once.
+	MaxLag time.Duration
 
 	// Groups also copies or compares consumer groups, dead letters and stored settings. It
 	// never replaces those that were changed in the destination; see the package comment.
@@ -172,6 +178,9 @@ func (j *job) setLogs(from, to store.Location) error {
 	if holdsLogs(from) {
 		return from.Error("open", ErrManyLogs)
 	}
+	if j.Groups && (from.Can(store.Archival) || to.Can(store.Archival)) {
+		return fmt.Errorf("%w: object storage holds no groups or settings; omit --groups", fs.ErrInvalid)
+	}
 	if j.Groups {
 		// Opening the destination reports any error.
 		if place, err := offsets.Locate(to); err == nil && isPartition(place) {
@@ -254,7 +263,10 @@ type job struct {
 }
 
 // position is the next offset of a destination and of its source.
-type position struct{ next, end uint64 }
+type position struct {
+	next, end uint64
+	published uint64 // see backend.published
+}
 
 // advance records the position of a partition after records with the given size were stored.
 func (j *job) advance(number int, at position, records int, size int) {

@@ -8,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -67,7 +67,9 @@ func (l *link) batches(ctx context.Context, end uint64, marks []mark, do func(*b
 // readBatches fills batches from free with the records in [from, end), and sends them to full.
 // With skip, it passes over trimmed records until it has sent a batch.
 func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, marks []mark, free <-chan *batch, full chan<- *batch) (err error) {
-	log, most, limit := l.source, cmp.Or(l.batch, batchRecords), l.to.MaxBytes()
+	log, limit := l.source, l.to.MaxBytes()
+	most, fullBytes := l.to.batchLimits()
+	most = cmp.Or(l.batch, most)
 	var b *batch
 	send := func() {
 		if b != nil && len(b.ends) > 0 {
@@ -95,7 +97,9 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, mar
 			if hasNUL && bytes.IndexByte(record, 0) >= 0 {
 				return fmt.Errorf("%s: record %d cannot be copied: %w; run 'jlq verify' on the source", log.at, from, jsonl.ErrNUL)
 			}
-			if len(record) > limit {
+			if len(record) > limit && l.to.Can(store.Archival) {
+				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and object storage allows %d", log.at, from, partition.ErrTooLarge, len(record), limit)
+			} else if len(record) > limit {
 				return fmt.Errorf("%s: record %d cannot be copied: %w: it has %d bytes, and the server's max_payload allows %d; raise max_payload or the stream's max_msg_size and run the mirror again",
 					log.at, from, partition.ErrTooLarge, len(record), limit)
 			}
@@ -106,7 +110,7 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, mar
 			}
 			b.lines = append(append(b.lines, record...), '\n')
 			b.ends = append(b.ends, len(b.lines))
-			if from++; len(b.ends) == most || len(b.lines) >= batchBytes || len(marks) > 0 && from == marks[0].next {
+			if from++; len(b.ends) == most || len(b.lines) >= fullBytes || len(marks) > 0 && from == marks[0].next {
 				send()
 			}
 		}
@@ -128,7 +132,7 @@ func (l *link) skipTo(ctx context.Context, offset uint64) error {
 	}
 	l.Logger.Warn("records were trimmed before they were copied, so the copy starts after them", "log", l.from.String(), "offset", l.next, "records", offset-l.next)
 	l.start, l.next, l.last = offset, offset, nil
-	l.advance(l.number, position{l.next, l.end}, 0, 0)
+	l.report(0, 0)
 	return nil
 }
 
@@ -138,7 +142,7 @@ func (l *link) copyUnsigned(ctx context.Context, end uint64) error {
 		if err := l.skipTo(ctx, b.first); err != nil {
 			return err
 		}
-		return l.store(ctx, b)
+		return l.store(ctx, b, nil)
 	})
 	if err == nil && l.empty() {
 		err = l.skipTo(ctx, end)
@@ -146,28 +150,32 @@ func (l *link) copyUnsigned(ctx context.Context, end uint64) error {
 	return err
 }
 
-// store appends a batch at l.next.
-func (l *link) store(ctx context.Context, b *batch) error {
+// store appends a batch at l.next. c is the checkpoint that will sign it, or nil.
+func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error {
 	b.records = b.records[:0]
 	begin := 0
 	for _, end := range b.ends {
 		b.records, begin = append(b.records, b.lines[begin:end-1]), end
 	}
-	for records := range slices.Chunk(b.records, l.to.maxBatch()) {
+	for done, begin := 0, 0; done < len(b.records); {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		stored, err := l.to.append(l, records)
+		n := min(len(b.records)-done, l.to.maxBatch())
+		stored, err := l.to.append(ctx, l, b.lines[begin:b.ends[done+n-1]], b.records[done:done+n], c)
 		if stored > 0 {
-			sum, size := sha256.Sum256(records[stored-1]), stored
-			for _, record := range records[:stored] {
-				size += len(record)
-			}
+			done += stored
+			sum, end := sha256.Sum256(b.records[done-1]), b.ends[done-1]
 			l.next, l.last = l.next+uint64(stored), sum[:]
-			l.advance(l.number, position{l.next, l.end}, stored, size)
+			l.report(stored, end-begin)
+			begin = end
 		}
 		switch _, conflict := errors.AsType[*partition.ConflictError](err); {
-		case conflict, errors.Is(err, store.ErrConflict):
+		case err != nil && ctx.Err() != nil && errors.Is(err, ctx.Err()):
+			return context.Cause(ctx)
+		case errors.As(err, new(*DivergedError)):
+			return err
+		case conflict, errors.Is(err, store.ErrConflict) && !l.to.Can(store.Archival): // see besideOthers
 			return cmp.Or(l.to.check(ctx), diverged(l.from, l.to, "another writer appended to it at offset %d", l.next))
 		case errors.Is(err, partition.ErrReplaced), errors.Is(err, fs.ErrNotExist):
 			return fmt.Errorf("%s: cannot store the records from offset %d: %w", l.to, l.next, err)

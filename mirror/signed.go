@@ -91,7 +91,7 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 				return err
 			}
 		}
-		return l.store(ctx, b)
+		return l.store(ctx, b, c)
 	})
 	if err == nil && l.next < c.Next() { // that trim dropped every record
 		if err = begin(c.Next()); err == nil && !tree.Matches(c) {
@@ -103,6 +103,7 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 	}
 	if err == nil {
 		l.signed, l.frontier = c, signed
+		l.report(0, 0)
 	}
 	return err
 }

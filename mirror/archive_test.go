@@ -1,0 +1,300 @@
+package mirror
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// inObjects copies with n records in each object.
+func inObjects(t *testing.T, from, to string, n int) {
+	t.Helper()
+	_, err := Copy(t.Context(), from, to, &Options{batch: n, patience: time.Nanosecond})
+	require.NoError(t, err)
+	requireSame(t, nil, from, to)
+}
+
+// zstdcat returns what another program reads from the records objects beneath a prefix.
+func zstdcat(t *testing.T, b *archivetest.Bucket, prefix string) string {
+	decoder, err := zstd.NewReader(nil)
+	require.NoError(t, err)
+	defer decoder.Close()
+	var all []byte
+	for _, key := range b.Keys(filename.CompressedExt) {
+		if strings.HasPrefix(key, prefix) {
+			all, err = decoder.DecodeAll(b.Data(key), all)
+			require.NoError(t, err)
+		}
+	}
+	return string(all)
+}
+
+// requireArchived checks the copy of from with the name log, as other processes and programs see it.
+func requireArchived(t *testing.T, from string, b *archivetest.Bucket, key *audit.SigningKey) {
+	t.Helper()
+	url := b.Mount(t) + "/log"
+	requireSame(t, nil, from, url)
+	want, err := load(nil, from)
+	require.NoError(t, err)
+	require.True(t, want.Lines == zstdcat(t, b, "log/"), "the objects do not hold each record once")
+	_, restored := paths(t)
+	mustCopy(t, url, restored)
+	if key != nil {
+		requireSigned(t, from, restored, key)
+	}
+}
+
+func TestArchiveResume(t *testing.T) {
+	from, _ := paths(t)
+	b, url := archivetest.New(t)
+	opts := &partition.Options{SegmentRecords: 100}
+	add(t, from, opts, 450, 200)
+	require.Equal(t, uint64(250), mustCopy(t, from, url+"/log").Records)
+	b.Requests()
+	require.Zero(t, mustCopy(t, from, url+"/log").Records)
+	require.False(t, slices.ContainsFunc(b.Requests(), func(r archivetest.Request) bool { return r.Op == "put" }))
+	add(t, from, opts, 1100, 0)
+	inObjects(t, from, url+"/log", 1) // two levels of pages
+	requireArchived(t, from, b, nil)
+	requireVerdict(t, from, url+"/log", Identical)
+
+	other, _ := paths(t)
+	add(t, other, nil, 5, 0)
+	_, err := Copy(t.Context(), other, url+"/log", nil)
+	requireDiverged(t, err, "its next offset is 1550")
+	for _, to := range []string{url, url + "/log/0"} {
+		_, err = Copy(t.Context(), other, to, nil)
+		require.ErrorIs(t, err, fs.ErrInvalid, to)
+	}
+	_, err = Copy(t.Context(), other, url+"/other", &Options{Groups: true})
+	require.ErrorIs(t, err, fs.ErrInvalid)
+}
+
+func TestArchiveOfAuditTopic(t *testing.T) {
+	from, restored := paths(t)
+	b, url := archivetest.New(t)
+	to := url + "/years/2026.orders"
+	opts := auditTopic(t, from, 66_000)
+	inObjects(t, from, to, 200)
+	add(t, topic.PartitionPath(from, 0), opts, 700, 0)
+	inObjects(t, from, b.Mount(t)+"/years/2026.orders", 300)
+	mustCopy(t, b.Mount(t)+"/years/2026.orders", restored)
+	requireSigned(t, from, restored, opts.SigningKey)
+}
+
+// Records can reach the bucket before their signature: after a crash, or before the log is an audit log.
+func TestArchiveSignsLater(t *testing.T) {
+	from, _ := paths(t)
+	b, url := archivetest.New(t)
+	add(t, from, nil, 600, 0)
+	inObjects(t, from, url+"/log", 250)
+	opts := &partition.Options{SigningKey: newKey(t)}
+	require.NoError(t, audit.Init(t.Context(), from, opts))
+	inObjects(t, from, url+"/log", 250)
+	requireArchived(t, from, b, opts.SigningKey)
+
+	// One object holds records of two later checkpoints.
+	file := filepath.Join(from, filename.Checkpoint)
+	var checkpoints [][]byte
+	for range 3 {
+		c, err := os.ReadFile(file)
+		require.NoError(t, err)
+		checkpoints = append(checkpoints, c)
+		add(t, from, opts, 200, 0)
+	}
+	last, err := os.ReadFile(file)
+	require.NoError(t, err)
+	for _, c := range append(checkpoints, last) {
+		rewrite(t, file, func([]byte) []byte { return c })
+		inObjects(t, from, url+"/log", 1000)
+	}
+	requireArchived(t, from, b, opts.SigningKey)
+}
+
+var errKilled = errors.New("killed")
+
+// The mirror is killed before and after each write, also twice in a row, and the source grows in between.
+func TestArchiveCrash(t *testing.T) {
+	key := newKey(t)
+	for name, key := range map[string]*audit.SigningKey{"plain": nil, "audit": key} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			opts := &partition.Options{SigningKey: key}
+			var states []string // of the source, each an extension of the last
+			for i, n := range []int{300, 400, 150, 150} {
+				dir, _ := paths(t)
+				if i > 0 {
+					require.NoError(t, os.CopyFS(dir, os.DirFS(states[i-1])))
+				}
+				add(t, dir, opts, n, map[int]uint64{0: 300}[i])
+				states = append(states, dir)
+			}
+			for step, finished := 0, false; !finished; step++ {
+				b, _ := archivetest.New(t)
+				for i, from := range states[1:3] {
+					var mu sync.Mutex
+					left := step >> i
+					b.Hook(func(r archivetest.Request) error {
+						mu.Lock()
+						defer mu.Unlock()
+						if r.Op == "put" || r.Op == "reply" {
+							left--
+						}
+						if left < 0 {
+							return errKilled
+						}
+						return nil
+					})
+					_, err := Copy(t.Context(), from, b.Mount(t)+"/log", &Options{batch: 170})
+					require.NoError(t, ignore(err, errKilled), "step %d", step)
+					finished = finished || i == 0 && err == nil
+					b.Hook(nil)
+
+					// Readers see a prefix, which is signed and includes all that retention may drop.
+					url := b.Mount(t) + "/log"
+					got, err := load(nil, url)
+					require.NoError(t, ignore(err, fs.ErrNotExist), "step %d", step)
+					want, err := load(nil, from)
+					require.NoError(t, err)
+					require.True(t, strings.HasPrefix(want.Lines, got.Lines) && strings.HasPrefix(want.Lines, zstdcat(t, b, "")), "step %d", step)
+					if key != nil && got.Lines != "" {
+						c, err := newEnd(store.Resolve(nil, url)).checkpoint()
+						require.NoError(t, err)
+						require.Equal(t, got.Next, c.Next(), "step %d", step)
+					}
+					for _, hold := range holds(t, from) {
+						require.LessOrEqual(t, hold.Next, max(got.Next, want.Start), "step %d", step)
+					}
+					require.NoError(t, ignore(os.Remove(filepath.Join(from, filename.Offsets)), fs.ErrNotExist))
+					require.NoError(t, ignore(os.Remove(filepath.Join(from, filename.Offsets+filename.PrevExt)), fs.ErrNotExist))
+				}
+				inObjects(t, states[3], b.Mount(t)+"/log", 170)
+				requireArchived(t, states[3], b, key)
+			}
+		})
+	}
+}
+
+// After a lost reply, the client repeats a put, which then fails its own condition.
+func TestArchiveLostReplies(t *testing.T) {
+	from, _ := paths(t)
+	opts := &partition.Options{SigningKey: newKey(t)}
+	add(t, from, opts, 700, 0)
+	b, url := archivetest.New(t)
+	b.Hook(func(r archivetest.Request) error {
+		conditional := strings.HasSuffix(r.Key, filename.CompressedExt) || strings.HasSuffix(r.Key, filename.Catalog) || strings.Contains(r.Key, filename.TilesPrefix)
+		if r.Op == "reply" && conditional {
+			return store.ErrConflict
+		}
+		return nil
+	})
+	inObjects(t, from, url+"/log", 300)
+	requireArchived(t, from, b, opts.SigningKey)
+}
+
+func TestArchiveRacingMirrors(t *testing.T) {
+	for _, key := range []*audit.SigningKey{nil, newKey(t)} {
+		from, _ := paths(t)
+		add(t, from, &partition.Options{SigningKey: key}, 600, 0)
+		b, _ := archivetest.New(t)
+		errs := make([]error, 3)
+		var running sync.WaitGroup
+		for i := range errs {
+			url := b.Mount(t) + "/log"
+			running.Go(func() { _, errs[i] = Copy(t.Context(), from, url, &Options{batch: 100}) })
+		}
+		running.Wait()
+		require.NoError(t, errors.Join(errs...))
+		requireArchived(t, from, b, key)
+	}
+}
+
+// A mirror of another log has stored an object, and was killed before it published it.
+func TestArchiveTakenObject(t *testing.T) {
+	from, other := paths(t)
+	b, url := archivetest.New(t)
+	add(t, from, nil, 10, 0)
+	edit(t, other, nil, func(p *partition.Partition) {
+		_, err := p.Append([]byte(`{"other":true}`))
+		require.NoError(t, err)
+	})
+	b.Hook(func(r archivetest.Request) error {
+		if strings.HasSuffix(r.Key, filename.SearchExt) {
+			return errKilled
+		}
+		return nil
+	})
+	_, err := Copy(t.Context(), other, url+"/log", nil)
+	require.ErrorIs(t, err, errKilled)
+	b.Hook(nil)
+	key := b.Keys(filename.CompressedExt)[0]
+	taken := b.Data(key)
+	_, err = Copy(t.Context(), from, url+"/log", nil)
+	requireDiverged(t, err, key)
+	require.True(t, bytes.Equal(taken, b.Data(key)))
+
+	b.Set(key, nil)
+	mustCopy(t, from, url+"/log")
+	requireArchived(t, from, b, nil)
+
+	// A new catalog would hide the records of a lost one.
+	b.Set("log/"+filename.Catalog, nil)
+	_, err = Copy(t.Context(), from, b.Mount(t)+"/log", nil)
+	require.ErrorAs(t, err, new(*partition.CorruptError))
+}
+
+// A run from cron holds the records that arrive before the next one.
+func TestArchiveHoldsRetention(t *testing.T) {
+	from, _ := paths(t)
+	_, url := archivetest.New(t)
+	opts := &partition.Options{SegmentRecords: 10}
+	add(t, from, opts, 30, 0)
+	require.NotEmpty(t, mustCopy(t, from, url+"/log").Group)
+	add(t, from, opts, 30, 0)
+	held := holds(t, from)
+	require.Len(t, held, 1)
+	require.EqualValues(t, 30, held[0].Next)
+}
+
+func TestArchiveMaxLag(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const maxLag = 20 * time.Second
+		from, _ := paths(t)
+		b, url := archivetest.New(t)
+		add(t, from, nil, 1, 0)
+		wait := follow(t, from, url+"/log", Options{MaxLag: maxLag})
+		for second := uint64(1); second <= 60; second++ {
+			time.Sleep(time.Second)
+			synctest.Wait()
+			add(t, from, nil, 1, 0) // record n is appended at second n
+			got, err := load(nil, url+"/log")
+			require.NoError(t, err)
+			require.Less(t, second-min(second, got.Next), uint64(maxLag/time.Second))
+		}
+		require.Len(t, b.Keys(filename.CompressedExt), 4, "an object for each round")
+
+		for _, key := range b.Keys("") {
+			b.Set(key, nil)
+		}
+		_, err := wait(false)
+		require.ErrorIs(t, err, fs.ErrNotExist)
+	})
+}

@@ -1,0 +1,62 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/jlq/internal/storage/store"
+)
+
+// DefaultMaxLag is the default of [Options].MaxLag.
+const DefaultMaxLag = 10 * time.Minute
+
+// followInRounds is follow for object storage, where each update creates objects that stay for
+// years. The source holds the records between the rounds. The last one began at began.
+func (l *link) followInRounds(ctx context.Context, began time.Time) error {
+	maxLag := cmp.Or(l.MaxLag, DefaultMaxLag)
+	for first := true; ; first = false { // the first copy can take any time
+		// A record that arrives just after a round has begun is published when the next one ends.
+		// That may take longer than the last one.
+		took := time.Since(began)
+		if err := sleep(ctx, max(maxLag-maxLag/10-3*took, retry)); err != nil {
+			return err
+		}
+		previous, before := began, l.next
+		began = time.Now()
+		if err := cmp.Or(l.to.check(ctx), l.reopenReplaced(ctx)); err != nil {
+			return err
+		}
+		if err := l.limited(ctx, func() error { return l.besideOthers(ctx, l.copyPresent) }); err != nil {
+			return err
+		}
+		if time.Since(previous) > maxLag && l.next > before && !first {
+			l.warnOnce("the copy was further behind than its maximum lag, because an update took too long", "log", l.to.String(), "max_lag", maxLag)
+		}
+	}
+}
+
+// besideOthers calls update. Object storage has no write lock, so two mirrors of one source can
+// overlap, as runs from cron do. The one that loses a race continues after the other's records.
+func (l *link) besideOthers(ctx context.Context, update func(context.Context) error) error {
+	const attempts = 10 // without progress by either mirror
+	err := update(ctx)
+	for failed, reached := 0, l.next; l.to.Can(store.Archival) && errors.Is(err, store.ErrConflict); failed++ {
+		if l.next > reached {
+			failed, reached = 0, l.next
+		}
+		if failed == attempts {
+			return fmt.Errorf("%w; stop any other mirror to %s, and run this one again", err, l.to)
+		}
+		l.frontier = nil
+		if err = cmp.Or(l.close(nil), sleep(ctx, retry)); err == nil {
+			err = l.open(ctx)
+		}
+		if err == nil {
+			err = update(ctx)
+		}
+	}
+	return err
+}
