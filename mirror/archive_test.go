@@ -233,7 +233,7 @@ func TestArchiveTakenObject(t *testing.T) {
 	b, url := archivetest.New(t)
 	add(t, from, nil, 10, 0)
 	edit(t, other, nil, func(p *partition.Partition) {
-		_, err := p.Append([]byte(`{"other":true}`))
+		_, err := p.Append([]byte(`{"x":0}`))
 		require.NoError(t, err)
 	})
 	b.Hook(func(r archivetest.Request) error {

@@ -3,8 +3,8 @@
 //	result, err := mirror.Copy(ctx, "orders", "/backup/orders", &mirror.Options{Follow: true})
 //
 // The source is a partition, a plain file or a topic. The destination is a partition or a
-// topic. Either may be on a cluster; see [example.com/jlq/cluster.Connect]. [Check] compares
-// a copy with its source.
+// topic. Either may be on a cluster or in object storage; see [example.com/jlq/cluster.Connect]
+// and [example.com/jlq/bucket.Connect]. [Check] compares a copy with its source.
 //
 // # Checksums
 //
@@ -65,6 +65,12 @@
 // Retention can move the start of the source at any time. So Copy reads the first batch before
 // it decides where the copy starts, and then moves an empty destination to that offset. Once the
 // destination holds a record, records that are trimmed before they are read are a divergence.
+//
+// # Object storage
+//
+// Each batch becomes an immutable object, so a follower copies in rounds; see [Options].MaxLag.
+// Signed records become visible only with their checkpoint, and the source holds them until then.
+// Mirrors of the same source may overlap. Package internal/archive has the crash table.
 //
 // # Crashes
 //

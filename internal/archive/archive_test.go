@@ -133,10 +133,8 @@ func TestReadsInBothDirections(t *testing.T) {
 func TestLongLines(t *testing.T) {
 	testplan.Slow(t)
 	_, url := archivetest.New(t)
-	w, err := archive.OpenWriter(t.Context(), store.Resolve(nil, url+"/log"), 0, "")
-	require.NoError(t, err)
 	long := `"` + strings.Repeat("x", 33<<20) + `"` // it spans two frames
-	_, err = w.Append(t.Context(), 0, []byte("1\n"+long+"\n\n3\n"), nil)
+	_, err := openWriter(t, url+"/log").Append(t.Context(), 0, []byte("1\n"+long+"\n\n3\n"), nil)
 	require.NoError(t, err)
 	got, err := open(t, url+"/log", nil).Get(1)
 	require.NoError(t, err)

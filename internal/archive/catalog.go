@@ -152,9 +152,6 @@ func (l *log) walk(ctx context.Context, entries []entry, from, to uint64, stopAt
 	}
 }
 
-// parallel is the number of objects that a pass over a log requests at once.
-const parallel = 8
-
 // result is an entry with the result of some work on it.
 type result[T any] struct {
 	*entry
@@ -164,7 +161,7 @@ type result[T any] struct {
 
 // each calls work for the entries of a walk in parallel, and yields the results in order. It
 // passes the errors of the walk on. It ends early if ctx does.
-func each[T any](ctx context.Context, walk iter.Seq2[*entry, error], work func(context.Context, *entry) (T, error)) iter.Seq[*result[T]] {
+func each[T any](ctx context.Context, workers int, walk iter.Seq2[*entry, error], work func(context.Context, *entry) (T, error)) iter.Seq[*result[T]] {
 	entries := func(yield func(result[T]) bool) {
 		for e, err := range walk {
 			if !yield(result[T]{entry: e, err: err}) {
@@ -172,7 +169,7 @@ func each[T any](ctx context.Context, walk iter.Seq2[*entry, error], work func(c
 			}
 		}
 	}
-	return inorder.EachN(ctx, parallel, entries, func(ctx context.Context, in result[T], out *result[T]) {
+	return inorder.EachN(ctx, workers, entries, func(ctx context.Context, in result[T], out *result[T]) {
 		if *out = in; in.err == nil {
 			out.value, out.err = work(ctx, in.entry)
 		}

@@ -122,7 +122,7 @@ func (l *log) leaves(ctx context.Context, h *head, from uint64, dst []byte) erro
 	if to > h.Next {
 		return &merkle.MismatchError{Path: l.address + "/" + headKey(l.name), Reason: fmt.Sprintf("the catalog lists no records from offset %d on", h.Next)}
 	}
-	for r := range each(ctx, l.walk(ctx, h.Entries, from, to, nil), func(ctx context.Context, e *entry) ([]byte, error) {
+	for r := range each(ctx, maxRequests, l.walk(ctx, h.Entries, from, to, nil), func(ctx context.Context, e *entry) ([]byte, error) {
 		if data, ok := l.cache.get(leavesKey(e.SHA256)).([]byte); ok {
 			return data, nil
 		}

@@ -27,7 +27,7 @@ func (l *log) LoadIndex(ctx context.Context, q skipindex.Lookup) (*skipindex.Ind
 		}
 		return e.Summary.Decides(q)
 	}
-	for r := range each(ctx, l.walk(ctx, s.Entries, q.Within.From, q.Within.To, decided), func(ctx context.Context, e *entry) ([]skipindex.Block, error) {
+	for r := range each(ctx, maxRequests, l.walk(ctx, s.Entries, q.Within.From, q.Within.To, decided), func(ctx context.Context, e *entry) ([]skipindex.Block, error) {
 		if decided(e) {
 			return []skipindex.Block{{From: e.From, To: e.To, End: e.Bytes, Summary: e.Summary}}, nil
 		}

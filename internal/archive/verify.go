@@ -50,9 +50,10 @@ func (l *log) verify(ctx context.Context, lines func(first uint64, lines []byte)
 		}
 		signed = c.Next()
 	}
+	const workers = 4 // each holds whole objects
 	type objects struct{ records, search fetched }
 	var buf []byte
-	for r := range each(ctx, l.walk(ctx, s.Entries, s.Start, s.Next, nil), func(ctx context.Context, e *entry) (o objects, err error) {
+	for r := range each(ctx, workers, l.walk(ctx, s.Entries, s.Start, s.Next, nil), func(ctx context.Context, e *entry) (o objects, err error) {
 		if o.records, err = l.fetchWhole(ctx, e.key(l.name, filename.CompressedExt), e.digest); err == nil {
 			o.search, err = l.fetchWhole(ctx, e.key(l.name, filename.SearchExt), e.Search)
 		}

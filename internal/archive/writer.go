@@ -36,7 +36,7 @@ type TakenError struct{ Path string }
 
 // Error implements error.
 func (e *TakenError) Error() string {
-	return "an unfinished copy stored other records in " + e.Path + "; keep that object elsewhere if you need them, and remove it"
+	return "an unfinished copy stored other records in " + e.Path + "; if no other mirror is running, and 'jlq stat' does not count them, move that object elsewhere"
 }
 
 // OpenWriter opens the log at loc, whose backend has [store.Archival]. It creates a missing log
@@ -112,6 +112,11 @@ func (w *Writer) Append(ctx context.Context, first uint64, lines []byte, c *merk
 	go func() { built <- build(lines) }()
 	held, err := w.putRecords(ctx, &e, lines)
 	x := <-built
+	if errors.As(err, new(*TakenError)) {
+		if now, _ := w.currentHead(ctx, w.name); now.head != nil && now.Next > first { // on an error, the object is reported
+			err = store.ErrConflict // it is part of the log
+		}
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -1,0 +1,98 @@
+package archive_test
+
+import (
+	"flag"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/mirror"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+var update = flag.Bool("update", false, "write the golden objects if they are missing")
+
+// The golden bucket holds an audit topic. Its only partition was trimmed to goldenStart before
+// the copy, and has enough objects for a page.
+const goldenStart, goldenNext = 300, 640
+
+func writeGolden(t *testing.T, dir string) {
+	source, keyFile := filepath.Join(t.TempDir(), "orders"), filepath.Join(t.TempDir(), "key")
+	key, err := audit.GenerateKey("example.com/shop", keyFile)
+	require.NoError(t, err)
+	opts := partition.Options{SigningKey: key}
+	require.NoError(t, topic.Create(source, 1, &topic.Options{Partition: opts}))
+	p, err := partition.Open(topic.PartitionPath(source, 0), &opts)
+	require.NoError(t, err)
+	b, url := archivetest.New(t)
+	for n := 0; n < goldenNext; n += 10 {
+		for i := n; i < n+10; i++ {
+			line := lines(i, i+1)
+			_, err = p.Append(line[:len(line)-1])
+			require.NoError(t, err)
+		}
+		if n+10 == goldenStart {
+			require.NoError(t, p.Trim(goldenStart))
+		} else if n >= goldenStart {
+			require.NoError(t, p.Sync())
+			_, err = mirror.Copy(t.Context(), source, url+"/orders", nil)
+			require.NoError(t, err)
+		}
+	}
+	require.NoError(t, p.Close())
+	for _, name := range b.Keys("") {
+		path := filepath.Join(dir, "bucket", name)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		require.NoError(t, os.WriteFile(path, b.Data(name), 0o644))
+	}
+	public, err := os.ReadFile(keyFile + ".pub")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "key.pub"), public, 0o644))
+}
+
+func TestGolden(t *testing.T) {
+	dir := testplan.Path("testdata/bucket-v1")
+	if _, err := os.Stat(dir); err != nil && *update {
+		writeGolden(t, dir)
+	}
+	b, url := archivetest.New(t)
+	files := os.DirFS(filepath.Join(dir, "bucket"))
+	require.NoError(t, fs.WalkDir(files, ".", func(name string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		data, err := fs.ReadFile(files, name)
+		b.Set(name, data)
+		return err
+	}))
+
+	found, intact, err := verify(t, url+"/orders/0")
+	require.NoError(t, err)
+	require.Empty(t, found)
+	require.Equal(t, string(lines(goldenStart, goldenNext)), string(intact))
+	for _, q := range []*query.Query{filter(t, `.id == "r421"`), {Times: reader.TimeRange{Since: at(421), Until: at(422)}}} {
+		got, err := run(t, url+"/orders", q)
+		require.NoError(t, err)
+		require.Equal(t, string(lines(421, 422)), string(got))
+	}
+
+	restored := filepath.Join(t.TempDir(), "orders")
+	_, err = mirror.Copy(t.Context(), url+"/orders", restored, nil)
+	require.NoError(t, err)
+	key, err := audit.LoadPublicKey(filepath.Join(dir, "key.pub"))
+	require.NoError(t, err)
+	for _, path := range []string{restored} {
+		report, err := audit.Verify(t.Context(), path, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{key}})
+		require.NoError(t, err)
+		require.Equal(t, audit.Range{From: goldenStart, To: goldenNext}, report.Partitions[0].Verified)
+	}
+}
