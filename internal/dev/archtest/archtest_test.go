@@ -66,6 +66,8 @@ var owners = map[string][]string{
 	"github.com/fsnotify/fsnotify":  {"reader"},
 	"github.com/spf13/cobra":        {"cmd/jlq", "cmd/jlq/internal/help", "cmd/jlq/internal/complete"},
 	"github.com/nats-io":            {"cluster"},
+	"github.com/minio":              {"bucket", "internal/dev/s3test"},
+	"gopkg.in/ini.v1":               {"bucket"},
 	"github.com/itchyny/gojq":       {"internal/record/jq"},
 	"github.com/ulikunitz/xz":       {"internal/record/compress"},
 	"github.com/klauspost/compress": {"internal/record/compress", "internal/storage/seekable", "server", "server/internal/protocol"},

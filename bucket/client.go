@@ -1,0 +1,211 @@
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"github.com/minio/minio-go/v7/pkg/signer"
+)
+
+const (
+	idleConnections = 32
+	firstPause      = 50 * time.Millisecond // between attempts; it doubles
+	longestPause    = 2 * time.Second
+	maxErrorBytes   = 64 << 10
+	largeUpload     = 256 << 10 // in bytes; such a request waits for the store's consent
+)
+
+// client implements archive.Objects. It takes only signatures and roles from minio-go, whose own client
+// slows the start of every command, and whose retries cannot tell a slow transfer from a stalled one.
+type client struct {
+	config
+	transport *http.Transport
+	keys      *credentials.Credentials
+	pageSize  int         // of a listing
+	lockable  atomic.Bool // the bucket is known to have Object Lock
+}
+
+func newClient(conf config) (*client, error) {
+	c := &client{config: conf, pageSize: 1000, transport: &http.Transport{
+		Proxy:                 proxy,
+		DisableCompression:    true,
+		MaxIdleConnsPerHost:   idleConnections,
+		IdleConnTimeout:       time.Minute,
+		TLSHandshakeTimeout:   conf.Timeout,
+		ExpectContinueTimeout: time.Second,
+	}}
+	if conf.caBundle != "" {
+		pem, err := os.ReadFile(conf.caBundle)
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the CA bundle: %v", err)
+		}
+		c.transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
+		if !c.transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+			return nil, fmt.Errorf("the CA bundle %s has no PEM certificate", conf.caBundle)
+		}
+	}
+	if conf.AccessKeyID != "" {
+		c.keys = credentials.NewStaticV4(conf.AccessKeyID, conf.SecretAccessKey, conf.SessionToken)
+	} else {
+		c.keys = credentials.New(&credentials.IAM{Client: &http.Client{Transport: c.transport}, Endpoint: conf.roleEndpoint, Region: conf.Region})
+	}
+	return c, nil
+}
+
+// proxy keeps the credentials of a role away from a proxy, which could not reach a link-local service anyway.
+func proxy(r *http.Request) (*url.URL, error) {
+	if ip, err := netip.ParseAddr(r.URL.Hostname()); err == nil && ip.IsLinkLocalUnicast() {
+		return nil, nil
+	}
+	return http.ProxyFromEnvironment(r)
+}
+
+// request describes a call of the S3 API.
+type request struct {
+	method string
+	key    string // "" means the bucket
+	query  url.Values
+	header http.Header
+	body   []byte
+	// read consumes a successful reply. If it returns an error that is no *failure, the request is retried.
+	read func(*http.Response) error
+}
+
+// do sends a request until it succeeds, fails for good, or has kept failing for the timeout.
+func (c *client) do(ctx context.Context, r request) error {
+	var deadline time.Time
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		err := c.attempt(ctx, r)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if _, final := errors.AsType[*failure](err); final {
+			return err
+		}
+		// The time counts from the first failure, because a long transfer also deserves a retry.
+		if deadline.IsZero() {
+			deadline = time.Now().Add(c.Timeout)
+			if errors.Is(err, errStalled) {
+				deadline = deadline.Add(-c.Timeout / 2)
+			}
+		}
+		left := time.Until(deadline)
+		if left <= 0 {
+			return failf(ErrUnavailable, "the object store at %s is unavailable after %v: %v; check the endpoint, or try again later", c.Endpoint, c.Timeout, err)
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(min(left, pause/2+rand.N(pause/2))):
+		}
+	}
+}
+
+var errStalled = errors.New("it stopped responding")
+
+// attempt sends a request once. It gives up when no data has moved for half of the timeout.
+func (c *client) attempt(ctx context.Context, r request) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(c.Timeout/2, func() { cancel(errStalled) })
+	defer watchdog.Stop()
+	moved := func() { watchdog.Reset(c.Timeout / 2) }
+
+	keys, err := c.keys.GetWithContext(&credentials.CredContext{Context: ctx})
+	if err != nil || keys.AccessKeyID == "" || keys.SecretAccessKey == "" {
+		return roleError(ctx, err)
+	}
+	req, err := c.sign(ctx, r, keys)
+	if err != nil {
+		return err
+	}
+	if len(r.body) > 0 {
+		upload := &watched{reader: bytes.NewReader(r.body), moved: moved}
+		defer upload.detach()
+		req.Body = io.NopCloser(upload)
+	}
+	// Unlike an http.Client, this follows no redirect, which would take the token to another host.
+	resp, err := c.transport.RoundTrip(req)
+	if err != nil {
+		return transportError(ctx, err, keys)
+	}
+	body := resp.Body
+	defer body.Close()
+	moved()
+	resp.Body = io.NopCloser(&watched{reader: body, moved: moved})
+	if resp.StatusCode/100 == 2 {
+		err = r.read(resp)
+	} else {
+		err = c.replyError(r, resp, keys)
+	}
+	return transportError(ctx, err, keys)
+}
+
+// sign returns the HTTP request for r, without its body.
+func (c *client) sign(ctx context.Context, r request, keys credentials.Value) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, r.method, c.Endpoint+"/"+s3utils.EncodePath(r.key), nil)
+	if err != nil {
+		return nil, failf(nil, "invalid request: %v", err)
+	}
+	req.URL.RawQuery = r.query.Encode()
+	req.ContentLength = int64(len(r.body))
+	maps.Copy(req.Header, r.header)
+	sum := sha256.Sum256(r.body)
+	req.Header.Set("X-Amz-Content-Sha256", hex.EncodeToString(sum[:]))
+	req.Header.Set("User-Agent", "jlq")
+	req = signer.SignV4(*req, keys.AccessKeyID, keys.SecretAccessKey, keys.SessionToken, c.Region)
+	if len(r.body) >= largeUpload {
+		// A store that refuses in the middle of an upload resets the connection, and its reason is lost.
+		req.Header.Set("Expect", "100-continue")
+	}
+	return req, nil
+}
+
+// watched is a body that reports its progress.
+type watched struct {
+	mu     sync.Mutex
+	reader io.Reader
+	moved  func()
+}
+
+func (w *watched) Read(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.reader == nil {
+		return 0, io.ErrClosedPipe
+	}
+	// A chunked body fills all of p before it returns, which would hide the progress.
+	n, err := w.reader.Read(p[:min(len(p), 32<<10)])
+	if n > 0 {
+		w.moved()
+	}
+	return n, err
+}
+
+// detach ends the use of the caller's data. After an early reply, the transport may still be sending it.
+func (w *watched) detach() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reader = nil
+}
