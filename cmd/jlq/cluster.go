@@ -53,9 +53,9 @@ func (f *clusterFlags) add(root *cobra.Command) {
 	flags.Var(&f.lease, "lease", "how long a dead consumer keeps its partitions")
 }
 
-// connect connects to the cluster of each URL in args, and replaces the URL by a path without
+// connect connects to the cluster or bucket of each URL in args, and replaces the URL by a path without
 // credentials, which the library accepts.
-func (a *app) connect(cmd *cobra.Command, args []string) error {
+func (a *app) connect(cmd *cobra.Command, args []string) (err error) {
 	switch name := cmd.Name(); {
 	case len(args) == 0, name == cobra.ShellCompRequestCmd, name == "help", name == "man":
 		return nil
@@ -70,7 +70,20 @@ func (a *app) connect(cmd *cobra.Command, args []string) error {
 		if !store.IsURL(url) {
 			continue
 		}
-		if !store.Resolve(nil, url).Can(commandNeeds[parent] | commandNeeds[command]) {
+		needs := commandNeeds[parent] | commandNeeds[command]
+		if isBucketURL(url) {
+			if args[i], err = a.buckets.connect(url); err != nil {
+				return err
+			}
+			if !store.Resolve(nil, args[i]).Can(needs) {
+				return &usageError{
+					fmt.Errorf("%s works only on local files, and %s is in object storage", command, args[i]),
+					"use the original log, or restore it with 'jlq mirror URL DIR'",
+				}
+			}
+			continue
+		}
+		if !store.Resolve(nil, url).Can(needs) {
 			return &usageError{
 				fmt.Errorf("%s works only on local files, and %s is on a cluster", command, url),
 				"run 'jlq help cluster' for the alternatives",

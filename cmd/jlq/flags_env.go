@@ -20,7 +20,7 @@ const envPrefix = "JLQ_"
 // move data, remove a protection, or apply to a single invocation.
 var commandLineOnly = []string{
 	"help", "version", "all", "allow-http", "allow-network", "before", "discover", "distinct", "drop", "exec", "execute", "expect-offset",
-	"file", "force", "input", "level", "new-key", "offset", "partition", "partitions", "regexp", "related", "renumber", "search", "sort", "write",
+	"file", "force", "input", "level", "new-key", "object-lock", "offset", "partition", "partitions", "regexp", "related", "renumber", "search", "sort", "write",
 }
 
 // execVariables are passed to the command of --exec and set no flag.

@@ -70,7 +70,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	a.args = args
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
-	err = cmp.Or(err, a.cluster.close())
+	err = cmp.Or(err, a.cluster.close(), a.buckets.close())
 	if closed := a.out.Close(); closed != nil && !errors.Is(err, closed) {
 		// Incomplete output takes precedence over any other failure.
 		a.complain(err)
@@ -102,6 +102,7 @@ type app struct {
 	args     []string // the command line, as rewriteArgs returns it
 	shutdown shutdown
 	cluster  clusterFlags
+	buckets  bucketFlags
 	fromEnv  []string // the environment variables that set flags
 }
 

@@ -21,6 +21,11 @@ const mirrorLong = `mirror copies a partition, a plain file or a topic, with its
 It creates TO if necessary. Either log can be on a cluster, as nats://HOST:PORT/NAME. A
 local TO is a directory. To resume or update a copy, run the same command again.
 
+Either log can also be in object storage, as s3://BUCKET/PREFIX. The AWS_* variables and
+files give the endpoint, region and credentials. With -f, records wait for up to --max-lag,
+so that the objects are large. With --object-lock, nobody can delete an object for that long
+after it is written. The bucket must have Object Lock.
+
 Only durable records are copied. If the writer of FROM does not use --sync always, mirror
 syncs the file itself. The checkpoints of an audit log are copied too, without a key.
 
@@ -58,10 +63,11 @@ const longCheck = 64 << 20
 func (a *app) mirrorCmd() *cobra.Command {
 	var opts mirror.Options
 	var check bool
+	maxLag := ageFlag(mirror.DefaultMaxLag)
 	cmd := &cobra.Command{
 		Use:        "mirror FROM TO",
 		SuggestFor: []string{"backup", "restore", "replicate"},
-		Short:      "copy a log to another directory, or to or from a cluster",
+		Short:      "copy a log to another directory, or to or from a cluster or bucket",
 		Long:       mirrorLong,
 		Example: `  jlq mirror orders orders-backup
   jlq mirror --check orders orders-backup
@@ -69,7 +75,16 @@ func (a *app) mirrorCmd() *cobra.Command {
   jlq mirror --groups orders orders-standby`,
 		Args: wantArgs(2, 2, "FROM and TO"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			opts.MaxLag = time.Duration(maxLag)
+			toBucket := store.Resolve(nil, args[1]).Can(store.Archival)
+			// A variable may be meant for other mirrors.
+			lagGiven := cmd.Flags().Changed("max-lag") &&
+				!slices.ContainsFunc(variableNames(cmd, "max-lag"), func(name string) bool { return slices.Contains(a.fromEnv, name) })
 			switch {
+			case a.buckets.objectLock > 0 && !toBucket:
+				return badUsage(cmd, "--object-lock needs a TO of the form s3://BUCKET/PREFIX")
+			case lagGiven && !(toBucket && opts.Follow):
+				return badUsage(cmd, "--max-lag needs --follow and a TO of the form s3://BUCKET/PREFIX; other copies do not wait")
 			case !check:
 				return a.mirror(cmd.Context(), args[0], args[1], opts)
 			case opts.Follow:
@@ -82,6 +97,8 @@ func (a *app) mirrorCmd() *cobra.Command {
 	cmd.Flags().BoolVar(&opts.Groups, "groups", false, "also copy consumer groups, dead letters and stored settings")
 	cmd.Flags().BoolVar(&opts.All, "all", false, "copy every log of a directory or cluster")
 	cmd.Flags().BoolVar(&check, "check", false, "compare the logs completely, and change nothing")
+	cmd.Flags().Var(&maxLag, "max-lag", "with -f, upload each record to object storage within this time")
+	cmd.Flags().Var(&a.buckets.objectLock, "object-lock", "make each new object undeletable for this long, such as 2555d")
 	cmd.Flags().BoolVar(&opts.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd
 }

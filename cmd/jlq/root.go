@@ -86,6 +86,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 		},
 	}
 	a.cluster.add(root)
+	a.buckets.add(root)
 	root.SetOut(a.out)
 	root.SetErr(a.ui.Stderr)
 	root.SetIn(a.stdin)
