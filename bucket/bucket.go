@@ -41,9 +41,10 @@ var mounts struct {
 // A URL has no room for options. Open connections to one bucket are therefore shared, and Connect
 // fails if their options differ.
 func Connect(address string, opts *Options) (*Bucket, error) {
-	name, ok := strings.CutPrefix(strings.TrimRight(address, "/"), "s3://")
+	name, ok := strings.CutPrefix(address, "s3://")
+	name = strings.TrimSuffix(name, "/")
 	// Neither error repeats the address, because a key may be in it.
-	if strings.ContainsAny(name, ":@") {
+	if ok && strings.ContainsAny(name, ":@") {
 		return nil, errors.New("an s3:// URL cannot have credentials or a port; set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_ENDPOINT_URL instead")
 	}
 	if !ok || s3utils.CheckValidBucketName(name) != nil {
