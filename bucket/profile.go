@@ -8,6 +8,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 
@@ -28,7 +29,7 @@ func readProfile(getenv func(string) string) (profile, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := cmp.Or(getenv("AWS_PROFILE"), "default")
+	name := cmp.Or(getenv("AWS_PROFILE"), getenv("AWS_DEFAULT_PROFILE"), "default")
 	p := profile{}
 	if name == "default" {
 		maps.Copy(p, conf[name])
@@ -54,7 +55,10 @@ func readProfile(getenv func(string) string) (profile, error) {
 func readSections(getenv func(string) string, variable, base string) (map[string]profile, error) {
 	path := cmp.Or(getenv(variable), "~/.aws/"+base)
 	if rest, ok := strings.CutPrefix(path, "~/"); ok {
-		home := cmp.Or(getenv("USERPROFILE"), getenv("HOME"))
+		home := getenv("HOME")
+		if runtime.GOOS == "windows" {
+			home = cmp.Or(getenv("USERPROFILE"), home)
+		}
 		if home == "" {
 			return nil, nil
 		}

@@ -49,8 +49,14 @@ func NewLockedBucket(t testing.TB, kind Kind) *Bucket {
 
 func newBucket(t testing.TB, kind Kind, header http.Header) *Bucket {
 	t.Helper()
-	s, name := need(t, kind), fmt.Sprintf("bucket-%d", buckets.Add(1))
-	if _, err := s.call("PUT", "/"+name, header, nil); err != nil {
+	s, name := need(t, kind), ""
+	// SeaweedFS sometimes answers 500, and may have created the bucket in part.
+	err := s.retry(func() error {
+		name = fmt.Sprintf("bucket-%d", buckets.Add(1))
+		_, err := s.call("PUT", "/"+name, header, nil)
+		return err
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return &Bucket{Proxy: startProxy(t, s.host), Kind: kind, Address: "s3://" + name, Direct: "http://" + s.host, t: t, server: s, path: "/" + name}

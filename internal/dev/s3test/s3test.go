@@ -158,18 +158,25 @@ func start(t testing.TB, kind Kind) *server {
 
 // await waits until the server stores an object. SeaweedFS is idle for about 15 seconds before its first one.
 func (s *server) await() error {
-	for deadline := time.Now().Add(patience); ; {
+	return s.retry(func() error {
 		_, created := s.call("PUT", "/ready", nil, nil) // fails if an earlier round succeeded
-		_, err := s.call("PUT", "/ready/object", nil, []byte("data"))
-		if err == nil {
-			return nil
-		}
-		if time.Now().After(deadline) {
+		if _, err := s.call("PUT", "/ready/object", nil, []byte("data")); err != nil {
 			return errors.Join(created, err)
+		}
+		return nil
+	})
+}
+
+// retry calls try until it succeeds, the server exits or the patience ends.
+func (s *server) retry(try func() error) error {
+	for deadline := time.Now().Add(patience); ; {
+		err := try()
+		if err == nil || time.Now().After(deadline) {
+			return err
 		}
 		select {
 		case <-s.exited:
-			return errors.New("it exited")
+			return errors.New("the server exited")
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
