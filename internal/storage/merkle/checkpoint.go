@@ -30,6 +30,8 @@ type Checkpoint struct {
 	Root   tlog.Hash
 	Note   []byte // the encoded checkpoint with its signatures
 
+	PlainSignature string // the extension line that [Checkpoint.Plain] needs; 0.2.0 omits it
+
 	// The remaining fields are extension lines.
 	Time         time.Time // of signing, by the writer's clock
 	First        uint64    // offset of leaf 0
@@ -58,6 +60,9 @@ func (c *Checkpoint) Next() uint64 { return c.First + uint64(c.Size) }
 func (c *Checkpoint) text() string {
 	text := fmt.Sprintf("%s\n%d\n%s\ntime %s\nhistory %d %s\n",
 		c.Origin, c.Size, c.Root, c.Time.Format(time.RFC3339), c.HistoryBytes, c.HistoryHash)
+	if c.PlainSignature != "" {
+		text += fmt.Sprintf("plain %s\n", c.PlainSignature)
+	}
 	if c.Size >= TileWidth {
 		text += fmt.Sprintf("tiles %s\n", c.TileRoot)
 	}
@@ -112,6 +117,8 @@ func ParseCheckpoint(data []byte) (*Checkpoint, error) {
 				c.HistoryHash, err = tlog.ParseHash(hash)
 			}
 			valid = c.HistoryBytes >= 0
+		case key == "plain":
+			c.PlainSignature = value
 		case key == "tiles":
 			c.TileRoot, err = tlog.ParseHash(value)
 		case key == "first":
@@ -134,6 +141,7 @@ func ParseCheckpoint(data []byte) (*Checkpoint, error) {
 func (c *Checkpoint) Verify(keys ...*PublicKey) error {
 	var given, signers []string
 	for _, key := range keys {
+		key = c.signerOf(key)
 		_, err := note.Open(c.Note, note.VerifierList(key.verifier))
 		if err == nil {
 			return nil

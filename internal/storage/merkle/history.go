@@ -46,6 +46,11 @@ func ReadHistory(fsys vfs.FS, dir string, c *Checkpoint) ([]Event, error) {
 	return events, err
 }
 
+// HistoryAt is [ReadHistory] for a log in any backend. It also returns the signed text.
+func HistoryAt(dir store.Location, c *Checkpoint) ([]Event, []byte, error) {
+	return readHistory(dir, c)
+}
+
 func readHistory(dir store.Location, c *Checkpoint) (events []Event, data []byte, err error) {
 	file := dir.Join(filename.History)
 	path := file.String()

@@ -184,7 +184,7 @@ func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
 //	replace the checkpoint     the same; the new event is ignored
 //	overwrite the spare        the spare is the previous checkpoint, or invalid
 func (s *Signer) Sign() error {
-	if s.head.Size == s.signed.Size && s.head.Member == s.signed.Member {
+	if s.head.Size == s.signed.Size && s.head.Member == s.signed.Member && s.signed.PlainSignature != "" {
 		return nil
 	}
 	return s.sign()
@@ -213,6 +213,9 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	}
 	c.Time = now()
 	if c.Root, err = s.root(c.Size); err != nil {
+		return err
+	}
+	if c.PlainSignature, err = s.key.signPlain(&c); err != nil {
 		return err
 	}
 	if c.Size >= TileWidth {

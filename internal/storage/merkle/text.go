@@ -1,8 +1,10 @@
 package merkle
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
+	"io"
 	"strings"
 
 	"example.com/jlq/internal/record/frame"
@@ -13,11 +15,15 @@ import (
 func Normalize(text []byte) string {
 	var b strings.Builder
 	for line := range bytes.Lines(text) {
-		// Concatenated files can have a mark on any line.
-		b.Write(bytes.TrimRight(bytes.TrimPrefix(line, []byte("\ufeff")), " \t\r\n"))
+		b.Write(trimLine(line))
 		b.WriteByte('\n')
 	}
 	return strings.TrimSpace(b.String()) + "\n"
+}
+
+// trimLine normalizes one line. Concatenated files can have a byte order mark on any line.
+func trimLine(line []byte) []byte {
+	return bytes.TrimRight(bytes.TrimPrefix(line, []byte("\ufeff")), " \t\r\n")
 }
 
 // CheckEncoding returns an error if text is UTF-16 or UTF-32. Converting it would not
@@ -33,19 +39,72 @@ func CheckEncoding(text []byte) error {
 // SplitCheckpoints parses one or more concatenated checkpoints. It does not check
 // their signatures.
 func SplitCheckpoints(text []byte) (list []*Checkpoint, err error) {
-	if err := CheckEncoding(text); err != nil {
-		return nil, &MismatchError{Reason: "saved checkpoint: " + err.Error()}
-	}
-	for rest := Normalize(text); rest != ""; {
-		_, after, _ := strings.Cut(rest, "\n\n")
-		for strings.HasPrefix(after, "— ") {
-			_, after, _ = strings.Cut(after, "\n")
+	for saved := NewSavedReader(bytes.NewReader(text)); ; {
+		c, err := saved.Next()
+		if err == io.EOF {
+			return list, nil
+		} else if err != nil {
+			return nil, err
 		}
-		c, err := ParseCheckpoint([]byte(rest[:len(rest)-len(after)]))
-		if err != nil {
-			return nil, fmt.Errorf("saved checkpoint %d: %w; each one must be complete and start on a new line", len(list)+1, err)
-		}
-		list, rest = append(list, c), strings.TrimLeft(after, "\n")
+		list = append(list, c)
 	}
-	return list, nil
+}
+
+// SavedReader parses any number of concatenated checkpoints in bounded memory.
+type SavedReader struct {
+	lines *bufio.Scanner
+	count int
+	ahead []byte // the first line of the next checkpoint, if it has been read
+}
+
+// NewSavedReader returns a SavedReader that reads from r.
+func NewSavedReader(r io.Reader) *SavedReader {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(make([]byte, bufio.MaxScanTokenSize), maxCheckpointBytes)
+	return &SavedReader{lines: lines}
+}
+
+// Next returns the next checkpoint without checking its signatures, or io.EOF after the last.
+// If the input is malformed or has no checkpoint, the error matches [ErrMismatch].
+func (r *SavedReader) Next() (*Checkpoint, error) {
+	note, signatures := r.ahead, false
+	r.ahead = nil
+	for len(note) <= maxCheckpointBytes && r.lines.Scan() {
+		line := trimLine(r.lines.Bytes())
+		if signatures && !bytes.HasPrefix(line, []byte("— ")) {
+			r.ahead = appendLine(nil, line)
+			break
+		}
+		signatures = signatures || len(line) == 0 && len(note) > 0
+		note = appendLine(note, line)
+	}
+	switch err := r.lines.Err(); {
+	case err == bufio.ErrTooLong || len(note) > maxCheckpointBytes:
+		return nil, mismatch("", "saved checkpoint %d is too large to be a checkpoint", r.count+1)
+	case err != nil:
+		return nil, err
+	case len(note) == 0 && r.count == 0:
+		return nil, mismatch("", "the saved checkpoint is empty")
+	case len(note) == 0:
+		return nil, io.EOF
+	}
+	r.count++
+	c, err := ParseCheckpoint(note)
+	if err == nil {
+		return c, nil
+	}
+	if err := CheckEncoding(note); err != nil {
+		return nil, mismatch("", "saved checkpoint: %v", err)
+	}
+	return nil, fmt.Errorf("saved checkpoint %d: %w; each one must be complete and start on a new line", r.count, err)
+}
+
+// appendLine adds a line to a checkpoint. It skips white space before the origin.
+func appendLine(note, line []byte) []byte {
+	if len(note) == 0 {
+		if line = bytes.TrimSpace(line); len(line) == 0 {
+			return nil
+		}
+	}
+	return append(append(note, line...), '\n')
 }

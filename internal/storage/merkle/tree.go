@@ -138,39 +138,11 @@ func (t *Tree) readFile(path string, index uint64, dst []byte) (int, error) {
 // ReadHashes implements [tlog.HashReader]. It authenticates the hashes against the
 // root of the checkpoint.
 func (t *Tree) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
-	if len(indexes) == 0 {
-		return nil, nil
-	}
-	tiles := &tileReader{tree: t}
-	hashes, err := tlog.TileHashReader(tlog.Tree{N: t.head.Size, Hash: t.head.Root}, tiles).ReadHashes(indexes)
-	if err != nil && tiles.err == nil {
-		return nil, wrongHashes(t.dir)
-	}
-	return hashes, err
+	return Trust(t.Read, t.dir, t.head).ReadHashes(indexes)
 }
 
 func wrongHashes(dir string) error {
 	return markHashes(mismatch(dir, "the stored hashes do not match the checkpoint"))
-}
-
-// tileReader implements [tlog.TileReader].
-type tileReader struct {
-	tree *Tree
-	err  error // distinguishes a failed read from tlog's untyped errors
-}
-
-func (*tileReader) Height() int                     { return TileHeight }
-func (*tileReader) SaveTiles([]tlog.Tile, [][]byte) {}
-
-func (r *tileReader) ReadTiles(tiles []tlog.Tile) ([][]byte, error) {
-	data := make([][]byte, len(tiles))
-	for i, tile := range tiles {
-		data[i] = make([]byte, tile.W*tlog.HashSize)
-		if r.err = r.tree.Read(tile.L, tile.N*TileWidth, data[i]); r.err != nil {
-			return nil, r.err
-		}
-	}
-	return data, nil
 }
 
 // CheckTrim authenticates the stored hashes that will represent the records [from, start) once

@@ -1,0 +1,79 @@
+package merkle
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"strings"
+
+	"example.com/jlq/internal/storage/store"
+	"golang.org/x/mod/sumdb/note"
+)
+
+// A plain checkpoint has no extension lines, and its key is named after the origin. Witnesses
+// require that form. The writer signs it with each checkpoint and stores the signature in an
+// extension line, so any copy of the log can produce it without the secret key.
+
+// IsPlain reports whether c is a plain checkpoint. It then states only Origin, Size and Root.
+func (c *Checkpoint) IsPlain() bool { return c.Time.IsZero() }
+
+func (c *Checkpoint) plainText() string { return fmt.Sprintf("%s\n%d\n%s\n", c.Origin, c.Size, c.Root) }
+
+// Plain returns the plain form of c, or nil if the writer of c did not sign one.
+func (c *Checkpoint) Plain() []byte {
+	if c.PlainSignature == "" {
+		return nil
+	}
+	return fmt.Appendf(nil, "%s\n— %s %s\n", c.plainText(), c.Origin, c.PlainSignature)
+}
+
+// signPlain returns the value of [Checkpoint.PlainSignature] for c.
+func (k *Key) signPlain(c *Checkpoint) (string, error) {
+	public, err := k.public.named(c.Origin)
+	if err != nil {
+		return "", err
+	}
+	signature, err := k.signer.Sign([]byte(c.plainText()))
+	id := binary.BigEndian.AppendUint32(nil, public.verifier.KeyHash())
+	return base64.StdEncoding.EncodeToString(append(id, signature...)), err
+}
+
+// named returns the same Ed25519 key under another name. With the origin of a log, that
+// is the key of its plain checkpoints.
+func (k *PublicKey) named(name string) (*PublicKey, error) {
+	// ParsePublicKey has checked that the text is NAME+HASH+DATA, where DATA is an algorithm byte and the key.
+	data, err := base64.StdEncoding.DecodeString(strings.SplitN(k.text, "+", 3)[2])
+	if err != nil {
+		return nil, err
+	}
+	text, err := note.NewEd25519VerifierKey(name, data[1:])
+	if err != nil {
+		return nil, err
+	}
+	return ParsePublicKey(text)
+}
+
+// WitnessKey returns the key that verifies the plain form of c, the checkpoint of the log in dir.
+func WitnessKey(dir store.Location, c *Checkpoint) (*PublicKey, error) {
+	events, _, err := readHistory(dir, c)
+	if err != nil {
+		return nil, err
+	}
+	key, err := ParsePublicKey(currentKey(events))
+	if err != nil || c.Verify(key) != nil {
+		return nil, mismatch(dir.String(), "the checkpoint has no valid signature by the key in its history")
+	}
+	return key.named(c.Origin)
+}
+
+// signerOf returns key under the name with which it would have signed c.
+func (c *Checkpoint) signerOf(key *PublicKey) *PublicKey {
+	if !c.IsPlain() {
+		return key
+	}
+	renamed, err := key.named(c.Origin)
+	if err != nil { // no log has such an origin
+		return key
+	}
+	return renamed
+}
