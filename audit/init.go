@@ -192,5 +192,5 @@ func writerOptions(path string, opts *partition.Options) (partition.Options, err
 		return o, fmt.Errorf("%s: %w", path, ErrNoKey)
 	}
 	o.FS = cmp.Or(o.FS, vfs.OS)
-	return o, nil
+	return o, store.Resolve(o.FS, path).Need("open", store.Signing)
 }

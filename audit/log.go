@@ -33,20 +33,14 @@ var (
 // partitions returns the partition directories of the log at loc. For a topic,
 // dirs[k] is partition m.All()[k]. Otherwise m is nil.
 func partitions(loc store.Location) (dirs []string, m *topic.Meta, err error) {
-	if err := loc.Need("open", store.Signing); err != nil {
+	if err := loc.Need("open", store.Verification); err != nil {
 		return nil, nil, err
 	}
-	fsys, path := loc.FS(), loc.Path()
-	switch place, err := segment.Locate(fsys, path); {
-	case errors.Is(err, segment.ErrTopic):
-	case err != nil:
+	path := loc.Path()
+	if ok, err := isTopic(loc); err != nil {
 		return nil, nil, err
-	case place.Bare && segment.OwnedByPartition(fsys, path):
-		return nil, nil, fmt.Errorf("%s is one file of a partition; use its directory, %s", path, filepath.Dir(path))
-	case place.Bare:
-		return nil, nil, fmt.Errorf("%s: %w: a plain file cannot be signed", path, ErrNotAudit)
-	default:
-		return []string{path}, nil, segment.CheckTopicLost(fsys, path)
+	} else if !ok {
+		return []string{path}, nil, nil
 	}
 	meta, err := private.Of(&topic.Options{}).ReadMeta(loc)
 	if err != nil {
@@ -58,10 +52,60 @@ func partitions(loc store.Location) (dirs []string, m *topic.Meta, err error) {
 	return dirs, &meta, nil
 }
 
+// isTopic reports whether loc is a topic or a partition. Anything else is an error.
+func isTopic(loc store.Location) (bool, error) {
+	if !loc.Can(store.Segments) {
+		ok, err := private.Of(&topic.Options{}).IsTopic(loc)
+		if !ok && err == nil {
+			_, err = loc.Stat()
+		}
+		return ok, err
+	}
+	fsys, path := loc.FS(), loc.Path()
+	switch place, err := segment.Locate(fsys, path); {
+	case errors.Is(err, segment.ErrTopic):
+		return true, nil
+	case err != nil:
+		return false, err
+	case place.Bare && segment.OwnedByPartition(fsys, path):
+		return false, fmt.Errorf("%s is one file of a partition; use its directory, %s", path, filepath.Dir(path))
+	case place.Bare:
+		return false, fmt.Errorf("%s: %w: a plain file cannot be signed", path, ErrNotAudit)
+	}
+	return false, segment.CheckTopicLost(fsys, path)
+}
+
 // Checkpoint returns the latest signed checkpoint of a partition. For a topic, it
 // concatenates the checkpoints of all partitions, including hidden ones. It checks
 // neither signatures nor records; [Verify] does.
 func Checkpoint(path string) ([]byte, error) {
+	return eachCheckpoint(path, func(_ store.Location, c *merkle.Checkpoint) ([]byte, error) { return c.Note, nil })
+}
+
+// PlainCheckpoint is like [Checkpoint], but returns the form that witnesses accept: the origin, the
+// size and the root, signed by the key of [WitnessKey]. It fails if jlq 0.2.0 signed the log last.
+func PlainCheckpoint(path string) ([]byte, error) { return eachCheckpoint(path, plainForm) }
+
+func plainForm(dir store.Location, c *merkle.Checkpoint) ([]byte, error) {
+	if text := c.Plain(); text != nil {
+		return text, nil
+	}
+	return nil, fmt.Errorf("%s: the log has no plain checkpoint, because an earlier version of jlq signed it last; "+
+		"run 'jlq append LOG --signing-key FILE </dev/null' on the original log to sign it again", dir)
+}
+
+// WitnessKey returns a line with the public key that verifies [PlainCheckpoint], for each partition.
+// It is the log's current key, with the partition's origin as its name. It comes from the log's
+// history, so it is only as trustworthy as the log.
+func WitnessKey(path string) ([]byte, error) {
+	return eachCheckpoint(path, func(dir store.Location, c *merkle.Checkpoint) ([]byte, error) {
+		key, err := merkle.WitnessKey(dir, c)
+		return fmt.Appendln(nil, key), err
+	})
+}
+
+// eachCheckpoint concatenates the results of format for the latest checkpoint of each partition.
+func eachCheckpoint(path string, format func(store.Location, *merkle.Checkpoint) ([]byte, error)) ([]byte, error) {
 	dirs, _, err := partitions(store.Resolve(nil, path))
 	if err != nil {
 		return nil, err
@@ -75,7 +119,11 @@ func Checkpoint(path string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		text = append(text, c.Note...)
+		part, err := format(store.Resolve(nil, dir), c)
+		if err != nil {
+			return nil, asMismatch(err)
+		}
+		text = append(text, part...)
 	}
 	return text, nil
 }
@@ -83,9 +131,10 @@ func Checkpoint(path string) ([]byte, error) {
 // durableCheckpoint reads a checkpoint that is safe to publish. The writer may not
 // have synced its rename yet, and a power loss would then look like a rollback.
 func durableCheckpoint(fsys vfs.FS, dir string) (*merkle.Checkpoint, error) {
-	c, err := merkle.ReadCheckpoint(fsys, dir)
-	if err != nil {
-		return nil, err
+	loc := store.Resolve(fsys, dir)
+	c, err := merkle.CheckpointAt(loc)
+	if err != nil || !loc.Can(store.Segments) {
+		return c, asMismatch(err)
 	}
 	// Read-only media reject the sync and have nothing to lose.
 	if err := fsys.SyncDir(dir); err != nil && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EINVAL) {

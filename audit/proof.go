@@ -16,7 +16,6 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -59,16 +58,35 @@ func parseProof(text []byte) (*inclusionProof, error) {
 		return nil, errors.New("the index line is missing or invalid")
 	}
 	p := &inclusionProof{index: index}
-	for head != "" {
-		line, head, _ = strings.Cut(head, "\n")
-		h, err := tlog.ParseHash(line)
-		if err != nil || h.String() != line {
-			return nil, fmt.Errorf("hash %d is not 32 bytes in base64", len(p.hashes)+1)
-		}
-		p.hashes = append(p.hashes, h)
+	if p.hashes, err = parseHashes(head); err != nil {
+		return nil, err
 	}
 	p.checkpoint, err = merkle.ParseCheckpoint([]byte(note))
+	if err == nil && p.checkpoint.IsPlain() { // anyone could use one to hide an adoption or to renumber a record
+		err = errors.New("its checkpoint is plain, so it does not state the record's offset")
+	}
 	return p, err
+}
+
+// parseHashes parses lines of hashes.
+func parseHashes(text string) (hashes []tlog.Hash, err error) {
+	for line := range strings.Lines(text) {
+		line = strings.TrimSuffix(line, "\n")
+		h, err := tlog.ParseHash(line)
+		if err != nil || h.String() != line {
+			return nil, fmt.Errorf("hash %d is not 32 bytes in base64", len(hashes)+1)
+		}
+		hashes = append(hashes, h)
+	}
+	return hashes, nil
+}
+
+// appendProof appends the end of a proof: the hashes, a blank line and the checkpoint.
+func appendProof(text []byte, hashes []tlog.Hash, checkpoint []byte) []byte {
+	for _, h := range hashes {
+		text = fmt.Appendln(text, h)
+	}
+	return append(append(text, '\n'), checkpoint...)
 }
 
 // proves reports whether the hashes lead from record to the checkpoint's root.
@@ -159,28 +177,32 @@ func prove(ctx context.Context, loc store.Location, offset uint64) ([]byte, erro
 	} else if m != nil {
 		return nil, fmt.Errorf("%s: %w", path, partition.ErrTopic)
 	}
+	src, err := openSource(ctx, loc)
+	if err != nil {
+		return nil, asMismatch(err)
+	}
 	for deadline := time.Now().Add(signWait); ctx.Err() == nil; {
-		before, _, err := segment.ReadMeta(fsys, path)
+		_, before, err := src.start(ctx)
 		if err != nil {
-			return nil, err
+			return nil, asMismatch(err)
 		}
-		proof, err := proveOnce(fsys, path, offset)
+		proof, err := proveOnce(ctx, src, fsys, path, offset)
 		if err == nil {
 			return proof, nil
 		}
-		if errors.Is(err, ErrUnsigned) && time.Now().Before(deadline) {
+		if errors.Is(err, ErrUnsigned) && loc.Can(store.Signing) && time.Now().Before(deadline) {
 			time.Sleep(signPoll)
 			continue
 		}
 		// A trim saves the new start before it removes hashes that the proof needed.
-		if after, _, metaErr := segment.ReadMeta(fsys, path); metaErr != nil || after.Start == before.Start {
-			return nil, errors.Join(err, metaErr)
+		if _, after, startErr := src.start(ctx); startErr != nil || after == before {
+			return nil, errors.Join(asMismatch(err), startErr)
 		}
 	}
 	return nil, context.Cause(ctx)
 }
 
-func proveOnce(fsys vfs.FS, dir string, offset uint64) ([]byte, error) {
+func proveOnce(ctx context.Context, src source, fsys vfs.FS, dir string, offset uint64) ([]byte, error) {
 	// The checkpoint is read first, so every record that it covers is published.
 	c, err := durableCheckpoint(fsys, dir)
 	if err != nil {
@@ -202,20 +224,16 @@ func proveOnce(fsys vfs.FS, dir string, offset uint64) ([]byte, error) {
 	case offset >= c.Next():
 		return nil, fmt.Errorf("%s: record %d is %w", dir, offset, ErrUnsigned)
 	}
-	tree, err := merkle.OpenTree(fsys, dir, c)
+	stored, err := src.hashes(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	p := inclusionProof{index: int64(offset - c.First), checkpoint: c}
-	if p.hashes, err = tlog.ProveRecord(c.Size, p.index, tree); err != nil {
+	if p.hashes, err = tlog.ProveRecord(c.Size, p.index, merkle.Trust(stored, dir, c)); err != nil {
 		return nil, err
 	}
 	if !p.proves(record) {
 		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: record %d differs from the record that was signed", dir, offset)}
 	}
-	text := fmt.Appendf(nil, "%s\nindex %d\n", proofHeader, p.index)
-	for _, h := range p.hashes {
-		text = fmt.Appendln(text, h)
-	}
-	return append(append(text, '\n'), p.checkpoint.Note...), nil
+	return appendProof(fmt.Appendf(nil, "%s\nindex %d\n", proofHeader, p.index), p.hashes, c.Note), nil
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -29,10 +30,15 @@ type VerifyOptions struct {
 	// the signer.
 	UseLogKey bool
 
-	// Checkpoint, unless it is nil, holds one or more earlier results of [Checkpoint].
+	// Checkpoint, unless it is nil, holds one or more earlier results of [Checkpoint] or [PlainCheckpoint].
 	// The log must extend each of them. They must be signed by one of PublicKeys, or by
 	// a key in the log's authenticated history. An empty non-nil slice is an error.
 	Checkpoint []byte
+
+	// CheckpointReader, unless it is nil, supplies more checkpoints like those of Checkpoint. It can
+	// be of any size. Most of it is read after the log, so it must not yield a checkpoint that was
+	// signed after the call began.
+	CheckpointReader io.Reader
 
 	// MaxRecordBytes is as in partition.Options.
 	MaxRecordBytes int
@@ -49,7 +55,8 @@ type VerifyOptions struct {
 
 // Verify checks that a partition or topic holds exactly the records that were signed.
 // It hashes the lines of the segment files, and also makes the checks of
-// [example.com/jlq/partition.Partition.Verify]. It includes hidden partitions.
+// [example.com/jlq/partition.Partition.Verify]. It includes hidden partitions. The log may be in
+// object storage.
 //
 // The error is nil only if the log passes. If the log fails, the error is [Report.Err]
 // and the report is complete. Any other error means that Verify could not finish; it
@@ -64,11 +71,9 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	if len(o.PublicKeys) == 0 && !o.UseLogKey || slices.Contains(o.PublicKeys, nil) {
 		return r, fmt.Errorf("verify %s: %w: a public key is required", path, fs.ErrInvalid)
 	}
-	var saved []*merkle.Checkpoint
-	if o.Checkpoint != nil {
-		if saved, err = merkle.SplitCheckpoints(o.Checkpoint); len(saved) == 0 {
-			return r, cmp.Or(err, fmt.Errorf("%w: the saved checkpoint is empty", ErrMismatch))
-		}
+	saved, err := openSaved(&o)
+	if err != nil {
+		return r, err
 	}
 	loc := store.Resolve(o.FS, path)
 	dirs, m, err := partitions(loc)
@@ -88,32 +93,28 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	numbers := []int{place.Partition}
 	if m != nil {
 		numbers, r.Deleted = m.All(), m.Deleted
-	} else if place.Topic != "" {
-		// One partition can be compared with the checkpoint of its whole topic.
-		sibling := func(c *merkle.Checkpoint) bool {
-			return c.Member.Topic == place.Topic && c.Member.Partition != place.Partition
-		}
-		if saved = slices.DeleteFunc(saved, sibling); len(saved) == 0 && o.Checkpoint != nil {
-			fail(KindOrigin, "the saved checkpoint covers only other partitions; if this one was added later, verify the whole topic")
-		}
 	}
 
 	signedCount := 0
+	verifiers := make([]*verifier, len(dirs))
 	for k, dir := range dirs {
-		v := verifier{opts: &o, dir: dir, member: merkle.Member{Topic: place.Topic, Partition: numbers[k]}}
-		saved = slices.DeleteFunc(saved, func(c *merkle.Checkpoint) bool {
-			own := m == nil || c.Member.Topic == m.Name && c.Member.Partition == numbers[k]
-			if own {
-				v.saved = append(v.saved, c)
-			}
-			return own
-		})
+		v := &verifier{opts: &o, dir: dir, member: merkle.Member{Topic: place.Topic, Partition: numbers[k]}}
 		if err := v.run(ctx); err != nil {
 			return r, err
 		}
 		if v.Key != "" && v.head.Member.Topic == place.Topic {
 			signedCount = max(signedCount, v.head.Member.Partitions)
 		}
+		verifiers[k] = v
+	}
+	foreign, err := compareSaved(ctx, saved, verifiers, m)
+	if err != nil {
+		return Report{}, err
+	}
+	for _, reason := range foreign {
+		fail(KindOrigin, "%s", reason)
+	}
+	for _, v := range verifiers {
 		r.Partitions = append(r.Partitions, v.PartitionReport)
 	}
 	if m == nil {
@@ -129,13 +130,6 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	}
 	if len(dirs) == 0 {
 		fail(KindMember, "all partitions were deleted, so there is no signature to verify")
-	}
-	for _, c := range saved {
-		if c.Member.Topic == m.Name {
-			fail(KindOrigin, "partition %d (origin %s) is in the saved checkpoint, but no longer exists", c.Member.Partition, c.Origin)
-		} else {
-			fail(KindOrigin, "the saved checkpoint belongs to another log: %s is %s", c.Origin, memberText(c.Member))
-		}
 	}
 	return r, r.Err()
 }
@@ -157,12 +151,13 @@ func audited(fsys vfs.FS, dirs []string, m *topic.Meta) (_ bool, first error) {
 		return true, nil
 	}
 	for _, dir := range dirs {
-		// A checkpoint that exists counts even if it cannot be read.
-		_, err := fsys.Lstat(filepath.Join(dir, filename.Checkpoint))
-		if err != nil {
-			_, err = merkle.ReadCheckpoint(fsys, dir)
+		loc := store.Resolve(fsys, dir)
+		if loc.Can(store.Segments) { // a checkpoint that exists counts even if it cannot be read
+			if _, err := fsys.Lstat(filepath.Join(dir, filename.Checkpoint)); err == nil {
+				return true, nil
+			}
 		}
-		if err == nil || errors.Is(err, ErrMismatch) {
+		if _, err := merkle.CheckpointAt(loc); err == nil || errors.Is(asMismatch(err), ErrMismatch) {
 			return true, nil
 		} else if !errors.Is(err, ErrNotAudit) {
 			first = cmp.Or(first, err)

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // maxRestarts bounds how often a concurrent trim can restart a verification.
@@ -24,20 +25,27 @@ type verifier struct {
 	opts   *VerifyOptions
 	dir    string
 	member merkle.Member // where the partition was found
-	saved  []*merkle.Checkpoint
+	source source
 
 	PartitionReport
-	head    *merkle.Checkpoint // nil if it is missing or malformed
-	meta    *segment.Meta      // likewise
-	history bool               // the history matches head
-	intact  bool               // the records lead to the root of head
+	head     *merkle.Checkpoint // nil if it is missing or malformed
+	meta     *segment.Meta      // likewise
+	history  []byte             // nil unless it matches head
+	keys     []*PublicKey       // those that may have signed a saved checkpoint
+	trusted  *merkle.Trusted    // the stored hashes of head; nil unless the records were compared
+	intact   bool               // the records lead to the root of head
+	ordinary int                // the index in Problems of the first finding of the ordinary checks
+	saved    comparer
 }
+
+func (v *verifier) location() store.Location { return store.Resolve(v.opts.FS, v.dir) }
 
 func (v *verifier) rebuildAdvice() string {
+	if !v.location().Can(store.Segments) {
+		return "restore the object from a copy"
+	}
 	return "run 'jlq repair --execute " + human.ShellQuote(v.dir) + "' to rebuild the hashes"
 }
-
-func (v *verifier) store() segment.Set { return segment.Place{Path: v.dir}.Segments(v.opts.FS) }
 
 // fail reports a problem of the partition that affects the given records, if any.
 func (v *verifier) fail(kind string, records Range, format string, args ...any) {
@@ -46,7 +54,7 @@ func (v *verifier) fail(kind string, records Range, format string, args ...any) 
 
 // damaged reports err if it is about the content of an audit file, and otherwise returns it.
 func (v *verifier) damaged(err error) error {
-	e, ok := errors.AsType[*merkle.MismatchError](err)
+	e, ok := errors.AsType[*merkle.MismatchError](asMismatch(err))
 	if !ok {
 		return err
 	}
@@ -65,8 +73,11 @@ func (v *verifier) run(ctx context.Context) error {
 	for range maxRestarts {
 		*v = fresh
 		// The start is read before the checkpoint, so that a trim cannot have passed it.
-		meta, start, err := v.readStart()
-		if errors.Is(err, fs.ErrNotExist) {
+		meta, start, err := v.readStart(ctx)
+		if d, ok := errors.AsType[*store.Damage](err); ok {
+			v.Problems = append(v.Problems, Problem(integrity.ObjectProblem(d)))
+			return nil
+		} else if errors.Is(err, fs.ErrNotExist) {
 			v.fail(KindMember, Range{}, "the partition's directory is missing; restore it from a copy")
 			return nil
 		} else if err != nil {
@@ -76,7 +87,7 @@ func (v *verifier) run(ctx context.Context) error {
 		if err = v.attempt(ctx); err == nil && (v.Err() == nil || v.Key == "") {
 			return nil
 		}
-		_, now, startErr := v.readStart()
+		_, now, startErr := v.source.start(ctx)
 		trimmedDuringRead := now > v.Verified.To || slices.ContainsFunc(v.Problems, func(p Problem) bool { return !p.Note && p.Offset < now })
 		if startErr != nil || now == start || !trimmedDuringRead {
 			return cmp.Or(err, startErr)
@@ -85,17 +96,12 @@ func (v *verifier) run(ctx context.Context) error {
 	return fmt.Errorf("%s: the log is trimmed faster than it can be verified; pause its retention, or verify a copy", v.dir)
 }
 
-// readStart returns partition.json, if it is usable, and the offset at which readers start.
-func (v *verifier) readStart() (*segment.Meta, uint64, error) {
-	meta, ok, err := segment.ReadMeta(v.opts.FS, v.dir)
-	if _, corrupt := errors.AsType[*segment.CorruptError](err); ok || err != nil && !corrupt {
-		return &meta, meta.Start, err
-	}
-	pairs, err := v.store().Pairs()
-	if len(pairs) == 0 {
+// readStart opens the partition, and calls source.start.
+func (v *verifier) readStart(ctx context.Context) (_ *segment.Meta, start uint64, err error) {
+	if v.source, err = openSource(ctx, v.location()); err != nil {
 		return nil, 0, err
 	}
-	return nil, pairs[0].Base, err
+	return v.source.start(ctx)
 }
 
 func (v *verifier) attempt(ctx context.Context) error {
@@ -122,23 +128,27 @@ func (v *verifier) attempt(ctx context.Context) error {
 	from := max(start, v.Signed.To)
 	v.Unsigned = Range{from, max(from, scan.end)}
 	if v.Err() != nil {
-		// Remove the advice to repair: a repair cannot restore signed records, and it would
-		// overwrite evidence.
-		for i, p := range scan.problems {
-			before, _, found := strings.Cut(p.Reason, "'jlq repair ")
-			if end := strings.LastIndex(before, "; "); found && end >= 0 {
-				scan.problems[i].Reason = before[:end]
-			}
-		}
+		removeRepairAdvice(scan.problems)
 	}
+	v.ordinary = len(v.Problems)
 	v.Problems = append(v.Problems, scan.problems...)
 	return scan.err
 }
 
-// authenticate reads the checkpoint and its history, and sets v.Key if the signature
-// is valid. It keeps only the saved checkpoints whose roots remain to be compared.
+// removeRepairAdvice is for a log that failed an audit check. A repair cannot restore signed
+// records, and it would overwrite evidence.
+func removeRepairAdvice(problems []Problem) {
+	for i, p := range problems {
+		before, _, found := strings.Cut(p.Reason, "'jlq repair ")
+		if end := strings.LastIndex(before, "; "); found && end >= 0 {
+			problems[i].Reason = before[:end]
+		}
+	}
+}
+
+// authenticate reads the checkpoint and its history, and sets v.Key if the signature is valid.
 func (v *verifier) authenticate() (err error) {
-	if v.head, err = merkle.ReadCheckpoint(v.opts.FS, v.dir); errors.Is(err, ErrNotAudit) {
+	if v.head, err = merkle.CheckpointAt(v.location()); errors.Is(err, ErrNotAudit) {
 		v.fail(KindAuditFile, Range{}, "the partition has no checkpoint: its audit files were removed, or 'jlq audit init' did not finish")
 		return nil
 	} else if err != nil {
@@ -146,11 +156,11 @@ func (v *verifier) authenticate() (err error) {
 	}
 	head := v.head
 	v.Origin, v.Time, v.Signed = head.Origin, head.Time, Range{head.First, head.Next()}
-	events, err := merkle.ReadHistory(v.opts.FS, v.dir, head)
+	events, history, err := merkle.HistoryAt(v.location(), head)
 	if err := v.damaged(err); err != nil {
 		return err
 	}
-	v.history = err == nil
+	v.history = history
 	var logKeys []*PublicKey
 	for _, e := range events {
 		switch e.Kind {
@@ -186,52 +196,33 @@ func (v *verifier) authenticate() (err error) {
 	} else if m.Topic != v.member.Topic || m.Partition != v.member.Partition {
 		v.fail(KindMember, Range{}, "this directory is %s, but it was signed as %s", memberText(v.member), memberText(m))
 	}
-
-	saved := v.saved
-	v.saved = nil
-	for _, c := range saved {
-		switch err := c.Verify(slices.Concat(logKeys, keys)...); {
-		case c.Origin != head.Origin:
-			v.fail(KindOrigin, Range{}, "the saved checkpoint has the origin %s, but the log has %s: it belongs to another log, or this log was replaced", c.Origin, head.Origin)
-		case err != nil:
-			v.fail(KindSignature, Range{}, "saved checkpoint: %v", err)
-		case c.First != head.First:
-			v.fail(KindFork, Range{}, "fork: the records were renumbered; they start at offset %d in the saved checkpoint, and now at %d", c.First, head.First)
-		case c.Size > head.Size:
-			v.fail(KindRollback, Range{head.Next(), c.Next()}, "rollback: the saved checkpoint covers %s, but the log's checkpoint covers only %d", segment.Plural(uint64(c.Size), "record"), head.Size)
-		default:
-			v.saved = append(v.saved, c)
-		}
-	}
+	v.keys = slices.Concat(logKeys, keys)
 	return nil
 }
 
-// compareRecords compares the lines with the authenticated checkpoint and with the saved
-// ones. The error matches ErrMismatch if stored hashes are missing or damaged.
+// compareRecords compares the lines with the authenticated checkpoint. The error matches
+// ErrMismatch if stored hashes are missing or damaged.
 func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
-	stored, err := merkle.OpenTree(v.opts.FS, v.dir, v.head)
+	stored, err := v.source.hashes(ctx, v.head)
 	if err != nil {
 		return err
 	}
 	t := &rebuiltTree{ctx: ctx, head: v.head, stored: stored}
-	if err := t.build(scan, v.saved); err != nil {
+	if err := t.build(scan); err != nil {
 		return err
 	}
 	suspect, exact, err := t.firstDifference()
 	if err != nil {
 		return err
 	}
-	for _, c := range v.saved { // each is one more signed root, which can narrow the range
-		if root, ok := t.roots[c.Size]; ok && root == c.Root && c.Next() < suspect.To {
-			suspect.From = max(suspect.From, c.Next())
-		} else if ok && root != c.Root && c.Next() > suspect.From {
-			suspect.To = min(suspect.To, c.Next())
-		}
-	}
 	start, gap := scan.want.From, scan.gap
 	v.Verified = Range{start, max(start, min(suspect.From, gap.From))}
 
+	v.trusted = merkle.Trust(stored, v.dir, v.head)
+	v.saved = comparer{stored: stored, agreed: t.agreed(), matched: min(suspect.From, gap.From)}
+
 	present := Range{v.Verified.To, min(suspect.To, gap.From)}
+	named := present.To // the first findings cover every difference below this offset
 	switch {
 	case exact && present.Len() > 0:
 		v.fail(KindChanged, present, "record %d is the first that differs from what was signed: it was edited, or lines were inserted, deleted or reordered here", present.From)
@@ -253,28 +244,24 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 				"either the files were copied while the log was being written, or the log was truncated", gap.From, found)
 		}
 		v.fail(KindMissing, gap, "%s", reason)
-		if present.Len() > 0 {
-			v.fail(KindUnverified, present, "%s cannot be verified without the hashes of the missing records", integrity.RecordRange(present.From, present.Len()))
+		if named = gap.To; present.Len() > 0 {
+			v.failWithin(present, "%s cannot be verified without the hashes of the missing records")
 		}
 	case present.Len() > 0:
 		cause := "the stored hashes were changed or removed too, so the exact record is unknown"
 		if suspect.From < start {
 			cause = "it may also be in the stored hashes of trimmed records"
 		}
-		v.fail(KindUnverified, present, "the first difference from what was signed is within %s; %s", integrity.RecordRange(present.From, present.Len()), cause)
-	case !t.matches():
+		v.failWithin(present, "the first difference from what was signed is within %s; "+cause)
+	case !t.matches:
 		v.fail(KindAuditFile, Range{}, "the stored hashes of trimmed records do not match the checkpoint; restore the audit files from a copy")
 	}
-	for _, c := range v.saved {
-		if c.Next() <= suspect.From {
-			if err := v.compareSaved(t, c); err != nil {
-				return err
-			}
+	if named < scan.want.To {
+		if err := v.findLaterChanges(ctx, scan.want, named); err != nil {
+			return err
 		}
 	}
-	// Stored hashes stood in for missing records, which were therefore not compared.
-	v.Saved = slices.DeleteFunc(v.Saved, func(c Comparison) bool { return c.Matched.To > gap.From })
-	if v.intact = t.matches() && gap.Len() == 0; t.unreadable != nil || !t.matches() {
+	if v.intact = t.matches && gap.Len() == 0; t.unreadable != nil || !t.matches {
 		return t.unreadable
 	}
 	for level := range tileLevels {
@@ -289,39 +276,6 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 			}
 			v.fail(KindAuditFile, t.span(level, leaf), format, t.span(level, leaf).From, file, advice)
 		}
-	}
-	return nil
-}
-
-// compareSaved checks that the log extends c. The leaves that c covers are known to
-// match the log's own checkpoint.
-func (v *verifier) compareSaved(t *rebuiltTree, c *merkle.Checkpoint) error {
-	tiles := Range{c.First, c.First + uint64(tileFloor(c.Size))}
-	result := Comparison{Time: c.Time, Matched: Range{c.First, c.Next()}}
-	var fork Range
-	switch root, known := t.roots[c.Size]; {
-	case !t.matchesTiles(c):
-		fork = tiles
-	case !known:
-		result.Matched, result.Uncompared = tiles, Range{tiles.To, c.Next()}
-	case root != c.Root:
-		fork = Range{tiles.To, c.Next()}
-	}
-	if fork != (Range{}) {
-		v.Verified.To = max(v.Verified.From, min(v.Verified.To, fork.From))
-		v.fail(KindFork, fork, "fork: the log was changed and signed again; it first differs from the saved checkpoint within %s", integrity.RecordRange(fork.From, fork.Len()))
-		return nil
-	}
-	switch _, err := merkle.ReadHistory(v.opts.FS, v.dir, c); {
-	case c.HistoryBytes > v.head.HistoryBytes:
-		v.fail(KindRollback, Range{}, "rollback: the log lacks an adoption or key rotation that the saved checkpoint covers")
-	case !v.history: // the damage has been reported
-	case errors.Is(err, ErrMismatch):
-		v.fail(KindFork, Range{}, "the log's history of adoptions and key rotations does not extend that of the saved checkpoint")
-	case err != nil:
-		return err
-	default:
-		v.Saved = append(v.Saved, result)
 	}
 	return nil
 }

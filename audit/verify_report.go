@@ -15,8 +15,8 @@ type Problem = partition.Problem
 
 // Values of Problem.Kind.
 const (
-	KindChanged    = "changed"    // the record at Offset is the first that differs from what was signed
-	KindUnverified = "unverified" // the first difference is among these records, or in their stored hashes
+	KindChanged    = "changed"    // the records differ from what was signed, or lines were inserted before them
+	KindUnverified = "unverified" // these records or their stored hashes differ, so a change cannot be located
 	KindMissing    = "missing"    // signed records are missing, or another segment overlaps them
 	KindAuditFile  = "audit-file" // an audit file is missing or damaged
 	KindSignature  = "signature"  // a checkpoint has no valid signature by an accepted key
@@ -61,10 +61,13 @@ type PartitionReport struct {
 	// to differ. The log was truncated, or copied while it was being written.
 	EndsEarly bool `json:"ends_early,omitzero"`
 
-	// Saved has an entry for each saved checkpoint that the log is consistent with.
-	Saved []Comparison `json:"saved"`
+	// Saved has an entry for each saved checkpoint that the log is consistent with. Of more
+	// than 1,000, it has the first 999 and the last. SavedOmitted counts the rest.
+	Saved        []Comparison `json:"saved"`
+	SavedOmitted int          `json:"saved_omitted,omitzero"`
 
-	// Problems starts with the findings of the audit checks. It holds at most 1,000
+	// Problems starts with the findings of the audit checks. After the first change, it holds
+	// at most 1,000 later ones, 10 findings of each kind about saved checkpoints, and 1,000
 	// findings of the ordinary checks. Omitted counts the rest, except for notes.
 	Problems []Problem          `json:"-"`
 	Omitted  int                `json:"omitted"`
@@ -73,9 +76,9 @@ type PartitionReport struct {
 
 // Comparison describes a successful comparison with a saved checkpoint.
 type Comparison struct {
-	Time       time.Time `json:"time"`       // of the saved checkpoint
-	Matched    Range     `json:"matched"`    // the same in both checkpoints
-	Uncompared Range     `json:"uncompared"` // its last records, at most 255, if their hashes were trimmed
+	Time       time.Time `json:"time,omitzero"` // of the saved checkpoint; zero if it is plain
+	Matched    Range     `json:"matched"`       // the same in both checkpoints
+	Uncompared Range     `json:"uncompared"`    // if its last hashes were trimmed: at most 255 records, or all of a plain one
 }
 
 // Err returns nil if the log passed. Otherwise it returns an error that describes the

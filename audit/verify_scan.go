@@ -3,11 +3,8 @@ package audit
 import (
 	"cmp"
 	"context"
-	"io"
-	"math"
 	"slices"
 	"sync"
-	"time"
 
 	"golang.org/x/mod/sumdb/tlog"
 
@@ -15,15 +12,11 @@ import (
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
-	"example.com/jlq/writer"
 )
 
 const (
 	maxProblems = 1000
 	chunkBytes  = 32 * tileBytes
-
-	// writerGrace can be short, because an unfinished append is only a note.
-	writerGrace = 2 * time.Millisecond
 )
 
 // chunk holds consecutive leaf hashes, from the start of a tile.
@@ -51,18 +44,17 @@ type scanner struct {
 
 // run passes each full chunk to yield, up to the first gap.
 func (s *scanner) run(ctx context.Context, yield func(*chunk) bool) {
-	v := s.v
 	next, line := s.want.From, uint64(0) // offsets of the next leaf and of the next line
-	observer := &integrity.Observer{
-		Segment: func(h *segment.Handle, active bool) (from, to int64, err error) {
-			line = h.Base
-			if base := min(max(h.Base, s.want.From), s.want.To); s.gap.Len() == 0 {
+	sink := lineSink{
+		segment: func(first uint64) error {
+			line = first
+			if base := min(max(first, s.want.From), s.want.To); s.gap.Len() == 0 {
 				s.gap = Range{min(base, next), max(base, next)} // a hole or an overlap
-				s.segments = append(s.segments, Range{h.Base, h.Base})
+				s.segments = append(s.segments, Range{first, first})
 			}
-			return s.enter(h, active)
+			return nil
 		},
-		Leaves: func(hashes []byte) error {
+		leaves: func(hashes []byte) error {
 			first := line
 			line += uint64(len(hashes) / tlog.HashSize)
 			s.end = max(s.end, line)
@@ -86,15 +78,15 @@ func (s *scanner) run(ctx context.Context, yield func(*chunk) bool) {
 			return nil
 		},
 	}
-	limit := writer.Options{MaxRecordBytes: v.opts.MaxRecordBytes}.BatchBytes() - 1
-	log := integrity.Log{Set: v.store(), MaxLine: int(min(limit, math.MaxInt)), Strict: true, Grace: writerGrace, Observer: observer,
-		Warn: func(string) {}} // the only warning is about what a repair would accept
-	if v.opts.Progress != nil {
-		log.Progress = func(done, total int64) { v.opts.Progress(v.dir, done, total) }
-	}
-	s.done, s.err = true, log.Verify(ctx, (*integrity.Totals)(&v.Totals), s.report)
+	s.done, s.err = true, s.v.source.scan(ctx, s, sink)
 	if s.gap.Len() == 0 {
 		s.gap = Range{next, s.want.To}
+	}
+}
+
+func (s *scanner) progress(done, total int64) {
+	if report := s.v.opts.Progress; report != nil {
+		report(s.v.dir, done, total)
 	}
 }
 
@@ -152,22 +144,5 @@ func (s *scanner) report(p integrity.Problem) bool {
 // locate sets the file and byte range of p to those of the hashed line at p.Offset.
 func (s *scanner) locate(ctx context.Context, p *Problem) error {
 	base := s.segments[slices.IndexFunc(s.segments, func(r Range) bool { return p.Offset < r.To })].From
-	store := s.v.store()
-	h, err := store.Open(store.Pair(base))
-	if err != nil {
-		return err
-	}
-	defer h.Close() // it was only read
-	p.Path = h.Path()
-	lines := segment.NewScanner(segment.Stepped(h.Rec, func(int64) error { return context.Cause(ctx) }), 0, h.RecInfo.Size, 0)
-	var l segment.Line
-	for range p.Offset - base + 1 {
-		if err := lines.Scan(&l); err == io.EOF || segment.Undecodable(err) != nil {
-			return nil // the finding stands without its position
-		} else if err != nil {
-			return err
-		}
-	}
-	p.Position, p.Length = l.Start, l.End-l.Start
-	return nil
+	return s.v.source.locate(ctx, []change{{p, base, Range{p.Offset, p.Offset + 1}}})
 }

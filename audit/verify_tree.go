@@ -58,13 +58,14 @@ func (f frontier) root(leaves []byte) (tlog.Hash, error) {
 type rebuiltTree struct {
 	ctx    context.Context
 	head   *merkle.Checkpoint
-	stored *merkle.Tree
+	stored merkle.HashSource
 
-	trimmed frontier            // the tiles before the start of the log
-	tiles   frontier            // all full tiles so far
-	tail    []byte              // the leaves after those
-	sizes   []int64             // ascending tree sizes whose roots are still needed
-	roots   map[int64]tlog.Hash // by tree size
+	trimmed frontier // the tiles before the start of the log
+	tiles   frontier // all full tiles so far
+	tail    []byte   // the leaves after those
+
+	matchesTiles bool // the tree starts with the full tiles that were signed
+	matches      bool // it is the tree that was signed
 
 	differs    map[int]int64 // by level, the first leaf under the first stored hash that differs
 	suspect    []byte        // the leaves of the tile at differs[1]
@@ -72,22 +73,17 @@ type rebuiltTree struct {
 	buf        []byte
 }
 
-// build runs scan and computes the roots that the checkpoints need. It stops at the first
+// build runs scan and compares the roots with the checkpoint. It stops at the first
 // missing record. The error matches ErrMismatch if hashes of trimmed records are missing.
-func (t *rebuiltTree) build(scan *scanner, saved []*merkle.Checkpoint) error {
-	t.roots, t.differs = map[int64]tlog.Hash{}, map[int]int64{}
-	for _, c := range append(slices.Clip(saved), t.head) {
-		t.sizes = append(t.sizes, tileFloor(c.Size), c.Size)
-	}
-	slices.Sort(t.sizes)
-
+func (t *rebuiltTree) build(scan *scanner) error {
+	t.differs = map[int]int64{}
 	start := int64(scan.want.From - t.head.First)
 	if err := t.eachStored(1, 0, start, func(roots []byte) error { return t.addTiles(roots, nil) }); err != nil {
 		return err
 	}
 	t.trimmed = t.tiles
 	scan.rest.leaves = make([]byte, (start-t.tiles.size)*tlog.HashSize)
-	if err := t.stored.Read(0, t.tiles.size, scan.rest.leaves); err != nil {
+	if err := t.stored(0, t.tiles.size, scan.rest.leaves); err != nil {
 		return err
 	}
 
@@ -111,7 +107,7 @@ func (t *rebuiltTree) build(scan *scanner, saved []*merkle.Checkpoint) error {
 	rest := scan.rest.leaves
 	size := t.tiles.size + int64(len(rest)/tlog.HashSize)
 	filler := make([]byte, (min(tileFloor(size+merkle.TileWidth-1), t.head.Size)-size)*tlog.HashSize)
-	if err := t.stored.Read(0, size, filler); err == nil {
+	if err := t.stored(0, size, filler); err == nil {
 		rest = append(rest, filler...)
 	} else if !errors.Is(err, ErrMismatch) {
 		return err
@@ -120,7 +116,26 @@ func (t *rebuiltTree) build(scan *scanner, saved []*merkle.Checkpoint) error {
 		return err
 	}
 	t.tail = rest[len(rest)-len(rest)%tileBytes:]
-	return t.saveRoots(t.tail)
+	if t.tiles.size != tileFloor(t.head.Size) {
+		return nil
+	}
+	tileRoot, tileErr := t.tiles.root(nil)
+	root, err := t.tiles.root(t.tail)
+	t.matchesTiles = t.tiles.size == 0 || tileRoot == t.head.TileRoot
+	t.matches = t.matchesTiles && t.size() == t.head.Size && root == t.head.Root
+	return cmp.Or(tileErr, err)
+}
+
+// size returns the number of leaves.
+func (t *rebuiltTree) size() int64 { return t.tiles.size + int64(len(t.tail)/tlog.HashSize) }
+
+// agreed returns the size of the largest tree whose stored hashes all equal the computed ones.
+func (t *rebuiltTree) agreed() int64 {
+	size := t.size()
+	for level, leaf := range t.differs {
+		size = min(size, leaf+1<<(level*merkle.TileHeight)-1)
+	}
+	return size
 }
 
 // appendTileRoots appends the root of each full tile in leaves.
@@ -144,9 +159,6 @@ func (t *rebuiltTree) addTiles(roots, leaves []byte) error {
 		if leaf, ok := t.differs[1]; ok && leaf == t.tiles.size {
 			t.suspect = slices.Clone(tile)
 		}
-		if err := t.saveRoots(tile); err != nil {
-			return err
-		}
 		t.tiles.add(1, root)
 		for height := 2 * merkle.TileHeight; t.tiles.size%(1<<height) == 0; height += merkle.TileHeight {
 			if err := t.compare(height/merkle.TileHeight, t.tiles.size-1<<height, t.tiles.last[height][:]); err != nil {
@@ -155,16 +167,6 @@ func (t *rebuiltTree) addTiles(roots, leaves []byte) error {
 		}
 	}
 	return nil
-}
-
-// saveRoots computes the needed roots within the next tile, as far as its leaves are known.
-func (t *rebuiltTree) saveRoots(tile []byte) (err error) {
-	for ; err == nil && len(t.sizes) > 0 && tileFloor(t.sizes[0]) == t.tiles.size; t.sizes = t.sizes[1:] {
-		if n := int(t.sizes[0]-t.tiles.size) * tlog.HashSize; n <= len(tile) {
-			t.roots[t.sizes[0]], err = t.tiles.root(tile[:n])
-		}
-	}
-	return err
 }
 
 // compare notes the first difference between the stored hashes of a level and the computed
@@ -176,7 +178,7 @@ func (t *rebuiltTree) compare(level int, leaf int64, hashes []byte) error {
 	height := level * merkle.TileHeight
 	t.buf = slices.Grow(t.buf[:0], len(hashes))[:len(hashes)]
 	clear(t.buf) // the hashes before a missing one are still compared
-	if err := t.stored.Read(level, leaf>>height, t.buf); errors.Is(err, ErrMismatch) {
+	if err := t.stored(level, leaf>>height, t.buf); errors.Is(err, ErrMismatch) {
 		t.unreadable = cmp.Or(t.unreadable, err)
 	} else if err != nil {
 		return err
@@ -201,7 +203,7 @@ func (t *rebuiltTree) eachStored(level int, from, to int64, use func(hashes []by
 	from, to = from>>(level*merkle.TileHeight), to>>(level*merkle.TileHeight)
 	for buf := make([]byte, tileBytes); from < to; from += merkle.TileWidth {
 		hashes := buf[:min(to-from, merkle.TileWidth)*tlog.HashSize]
-		if err := cmp.Or(context.Cause(t.ctx), t.stored.Read(level, from, hashes)); err != nil {
+		if err := cmp.Or(context.Cause(t.ctx), t.stored(level, from, hashes)); err != nil {
 			return err
 		}
 		if err := use(hashes); err != nil {
@@ -209,18 +211,6 @@ func (t *rebuiltTree) eachStored(level int, from, to int64, use func(hashes []by
 		}
 	}
 	return nil
-}
-
-// matchesTiles reports whether the tree starts with the full tiles that c signs.
-func (t *rebuiltTree) matchesTiles(c *merkle.Checkpoint) bool {
-	root, ok := t.roots[tileFloor(c.Size)]
-	return c.Size < merkle.TileWidth || ok && root == c.TileRoot
-}
-
-// matches reports whether this is the tree that was signed.
-func (t *rebuiltTree) matches() bool {
-	root, ok := t.roots[t.head.Size]
-	return ok && root == t.head.Root && t.matchesTiles(t.head)
 }
 
 // span returns the signed offsets under the hash of a level that starts at leaf.
@@ -233,10 +223,10 @@ func (t *rebuiltTree) span(level int, leaf int64) Range {
 // is wrong or absent. exact means that its signed hash is known. If the tree matches, the
 // range is empty and at its end.
 func (t *rebuiltTree) firstDifference() (suspect Range, exact bool, err error) {
-	if t.matches() {
+	if t.matches {
 		return t.span(0, t.head.Size), false, nil
 	}
-	if t.matchesTiles(t.head) {
+	if t.matchesTiles {
 		return t.searchTile(t.tiles.size, t.tail, t.tiles, t.head.Root)
 	}
 	// Each level of stored hashes that leads to the signed root narrows the range. The
@@ -256,7 +246,7 @@ func (t *rebuiltTree) firstDifference() (suspect Range, exact bool, err error) {
 		switch {
 		case level == 1 && found:
 			var root tlog.Hash
-			if err := t.stored.Read(1, leaf>>height, root[:]); err != nil {
+			if err := t.stored(1, leaf>>height, root[:]); err != nil {
 				return suspect, false, err
 			}
 			return t.searchTile(leaf, t.suspect, frontier{}, root)
@@ -295,7 +285,7 @@ func (t *rebuiltTree) authentic(level int) (bool, error) {
 func (t *rebuiltTree) searchTile(leaf int64, computed []byte, before frontier, want tlog.Hash) (Range, bool, error) {
 	tile := t.span(1, leaf)
 	stored := make([]byte, tile.Len()*tlog.HashSize)
-	if err := t.stored.Read(0, leaf, stored); errors.Is(err, ErrMismatch) {
+	if err := t.stored(0, leaf, stored); errors.Is(err, ErrMismatch) {
 		return tile, false, nil
 	} else if err != nil {
 		return tile, false, err

@@ -38,6 +38,7 @@ const (
 	KindMeta     = "meta"     // partition.json is missing, damaged, or contradicts the records
 	KindBOM      = "bom"      // a note: a plain file starts with a byte order mark
 	KindChecksum = "checksum" // records do not match their checksum
+	KindObject   = "object"   // an object in object storage is missing, short or changed
 )
 
 // Verified holds the totals of a call to [Partition.VerifyCount].
@@ -58,6 +59,7 @@ type Verified struct {
 // the cancellation of ctx is yielded last. Verify changes nothing and takes no lock. If
 // a writer is running, each segment is verified up to its size when Verify opens it.
 // For a plain file of another format, Verify yields only [ErrForeignFormat].
+// In object storage, it checks that every object is as it was stored, and validates no records.
 //
 // Records are validated in the mode that partition.json names, or according to
 // [Options.Validate] if there is no such file. Validation uses up to GOMAXPROCS
@@ -76,15 +78,25 @@ func (p *Partition) Verify(ctx context.Context) iter.Seq2[Problem, error] {
 // when the iteration ends.
 func (p *Partition) VerifyCount(ctx context.Context, n *Verified) iter.Seq2[Problem, error] {
 	return func(yield func(Problem, error) bool) {
-		if err := p.loc.Need("verify", store.Segments); err != nil {
-			yield(Problem{}, err)
-			return
-		}
-		err := p.checker().Verify(ctx, (*integrity.Totals)(n), func(found integrity.Problem) bool { return yield(Problem(found), nil) })
+		err := p.verify(ctx, (*integrity.Totals)(n), func(found integrity.Problem) bool { return yield(Problem(found), nil) })
 		if err != nil {
 			yield(Problem{}, err)
 		}
 	}
+}
+
+func (p *Partition) verify(ctx context.Context, totals *integrity.Totals, yield func(integrity.Problem) bool) error {
+	if err := p.loc.Need("verify", store.Verification); err != nil {
+		return err
+	}
+	if p.loc.Can(store.Segments) {
+		return p.checker().Verify(ctx, totals, yield)
+	}
+	archive, err := p.loc.OpenArchive(ctx)
+	if err != nil {
+		return err
+	}
+	return integrity.VerifyArchive(ctx, archive, totals, p.opts.Progress, nil, yield)
 }
 
 // writerGrace is ample time for a running writer to finish a write that it has started.

@@ -13,7 +13,7 @@ import (
 	"example.com/jlq/topic"
 )
 
-var errNoSigning = failure(http.StatusUnprocessableEntity, "verification and proofs are %v", store.ErrNeedsFiles)
+var errNoVerification = failure(http.StatusUnprocessableEntity, "verification and proofs are %v", store.ErrNeedsFiles)
 
 func (s *Server) verifyAudit(c *call) error {
 	const maxProblems = 100
@@ -21,8 +21,8 @@ func (s *Server) verifyAudit(c *call) error {
 	if err != nil {
 		return err
 	}
-	if !l.loc.Can(store.Signing) {
-		return errNoSigning
+	if !l.loc.Can(store.Verification) {
+		return errNoVerification
 	}
 	report, err := audit.Verify(c.ctx, l.loc.Path(), &audit.VerifyOptions{UseLogKey: true})
 	if err != nil && !errors.Is(err, audit.ErrMismatch) {
@@ -53,8 +53,8 @@ func (s *Server) proof(c *call) error {
 	if err != nil {
 		return err
 	}
-	if !l.loc.Can(store.Signing) {
-		return errNoSigning
+	if !l.loc.Can(store.Verification) {
+		return errNoVerification
 	}
 	rec, err := l.source.Get(c.ctx, &query.Query{Range: position}, nil)
 	if err != nil {

@@ -251,7 +251,7 @@ func (c *appendCommand) configure() (err error) {
 	if o.Validate, err = partition.ParseValidate(c.validate.value); err != nil {
 		return err
 	}
-	if o.SigningKey, err = c.signingKey.load(); err != nil {
+	if o.SigningKey, err = c.signingKey.load(c.app); err != nil {
 		return err
 	}
 	if o.SigningKey != nil && o.Sync != partition.SyncAlways {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"runtime"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -44,7 +45,7 @@ func (a *app) auditCmd() *cobra.Command {
 		Short:   "sign a log, so that others can detect tampering",
 		Long:    auditLong,
 		Example: "  jlq audit init orders --signing-key shop.key\n  jlq audit checkpoint ledger > saved.checkpoint",
-	}, a.auditKeygenCmd(), a.auditInitCmd(), a.auditCheckpointCmd(), a.auditProveCmd(), a.auditCheckCmd(), a.auditRotateCmd())
+	}, a.auditKeygenCmd(), a.auditInitCmd(), a.auditCheckpointCmd(), a.auditProveCmd(), a.auditConsistencyCmd(), a.auditCheckCmd(), a.auditRotateCmd())
 }
 
 func (a *app) auditKeygenCmd() *cobra.Command {
@@ -92,7 +93,7 @@ func (f *auditWriteFlags) options(a *app, cmd *cobra.Command) (*partition.Option
 	if f.key == "" {
 		return nil, badUsage(cmd, "--signing-key or JLQ_SIGNING_KEY is required")
 	}
-	key, err := f.key.load()
+	key, err := f.key.load(a)
 	return &partition.Options{SigningKey: key, AllowNetwork: f.network, Logger: a.logger()}, err
 }
 
@@ -149,7 +150,8 @@ refuses appends until all of its partitions are converted.`,
 }
 
 func (a *app) auditCheckpointCmd() *cobra.Command {
-	return &cobra.Command{
+	var plain, witnessKey bool
+	cmd := &cobra.Command{
 		Use:   "checkpoint LOG",
 		Short: "print the latest signed checkpoint",
 		Long: `checkpoint prints the signed size and root hash of an audit log, in the format of
@@ -157,12 +159,23 @@ c2sp.org/tlog-checkpoint. For a topic, it prints one checkpoint per partition. A
 signs new records within one second. checkpoint needs no key and verifies nothing.
 
 Keep the output where the writer cannot change it. 'jlq verify --checkpoint' then detects a log
-that was rolled back or rewritten.`,
+that was rolled back or rewritten.
+
+--plain prints the form that witnesses accept: only the origin, the size and the root, signed
+under a key name that equals the origin. --witness-key prints the public key with that name,
+for the configuration of a witness. It changes when the log's key is rotated.`,
 		Example: `  jlq audit checkpoint ledger > saved.checkpoint
-  jlq audit checkpoint ledger | mail auditor@example.com`,
+  jlq audit checkpoint ledger | mail auditor@example.com
+  jlq audit checkpoint ledger --plain`,
 		Args: wantArgs(1, 1, "one LOG"),
-		RunE: func(_ *cobra.Command, args []string) error {
-			text, err := audit.Checkpoint(args[0])
+		RunE: func(cmd *cobra.Command, args []string) error {
+			read := audit.Checkpoint
+			if witnessKey {
+				read = audit.WitnessKey
+			} else if plain {
+				read = audit.PlainCheckpoint
+			}
+			text, err := read(args[0])
 			if err != nil {
 				return auditError(args[0], noLog(args[0], err))
 			}
@@ -170,6 +183,9 @@ that was rolled back or rewritten.`,
 			return err
 		},
 	}
+	cmd.Flags().BoolVar(&plain, "plain", false, "print the checkpoint in the form that witnesses accept")
+	cmd.Flags().BoolVar(&witnessKey, "witness-key", false, "print the public key of plain checkpoints instead")
+	return cmd
 }
 
 func (a *app) auditRotateCmd() *cobra.Command {
@@ -197,7 +213,7 @@ it again with the same keys before you append. A retired key cannot become the k
 			if newKey == "" {
 				return badUsage(cmd, "--new-key is required")
 			}
-			next, err := audit.LoadSigningKey(newKey)
+			next, err := a.loadSigningKey(newKey)
 			if err != nil {
 				return fmt.Errorf("--new-key: %w", err)
 			}
@@ -260,13 +276,27 @@ func (f *signingKeyFlag) add(cmd *cobra.Command) {
 }
 
 // load returns nil if the flag is not set.
-func (f signingKeyFlag) load() (*audit.SigningKey, error) {
+func (f signingKeyFlag) load(a *app) (*audit.SigningKey, error) {
 	if f == "" {
 		return nil, nil
 	}
-	key, err := audit.LoadSigningKey(string(f))
+	key, err := a.loadSigningKey(string(f))
 	if err != nil {
 		return nil, fmt.Errorf("--signing-key: %w", err)
+	}
+	return key, nil
+}
+
+// loadSigningKey reads a secret key, and warns if other users can read it too.
+func (a *app) loadSigningKey(path string) (*audit.SigningKey, error) {
+	key, err := audit.LoadSigningKey(path)
+	if err != nil || runtime.GOOS == "windows" { // its permission bits do not describe access
+		return key, err
+	}
+	const readByOthers = 0o044
+	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() && info.Mode()&readByOthers != 0 {
+		a.warner().Warn(fmt.Sprintf("%s: other users can read this secret key (mode %03o), and sign with it; run 'chmod 600 %s'",
+			path, info.Mode().Perm(), human.ShellQuote(path)))
 	}
 	return key, nil
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ import (
 )
 
 const (
-	maxProofBytes = 1 << 20
+	maxProofBytes = 16 << 20  // a consistency proof has about 2 kB for each partition
 	maxLineBytes  = 1<<31 + 1 // the largest record that any log accepts, and its newline
 )
 
@@ -86,8 +87,8 @@ code is 1 if the record is trimmed, unsigned or not written yet, and 4 if it was
 func (a *app) auditCheckCmd() *cobra.Command {
 	var keyFiles []string
 	cmd := &cobra.Command{
-		Use:   "check PROOF",
-		Short: "check a record against its proof, without the log",
+		Use:   "check PROOF [OLD]",
+		Short: "check a proof of a record or of consistency, without the log",
 		Long: `check reads one record from stdin and validates it against a PROOF from 'jlq audit prove'.
 The record must have exactly the bytes that 'jlq get' prints. The final newline is optional.
 
@@ -96,15 +97,20 @@ the first line of the log's checkpoints. If one key signs several logs, make sur
 the origin that you expect. check also reports if the record may have been adopted; see
 'jlq help audit'.
 
-The exit code is 4 if the record, the proof or the key does not match.`,
+With OLD, check reads no record. It validates a PROOF from 'jlq audit consistency' against the
+largest checkpoint of each partition in the file OLD, and prints the old and the new size.
+If the key was rotated in between, pass both public keys.
+
+The exit code is 4 if the record, OLD, the proof or the key does not match.`,
 		Example: `  jlq get ledger 42 | jlq audit check 42.tlog-proof --public-key shop.key.pub
-  jlq audit check 42.tlog-proof --public-key shop.key.pub < record.json`,
-		Args: wantArgs(1, 1, "one PROOF, with the record on stdin"),
+  jlq audit check 42.tlog-proof --public-key shop.key.pub < record.json
+  jlq audit check ledger.consistency saved.checkpoint --public-key shop.key.pub`,
+		Args: wantArgs(1, 2, "one PROOF, with the record on stdin or with an OLD checkpoint"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(keyFiles) == 0 {
 				return badUsage(cmd, "--public-key is required")
 			}
-			if f, ok := a.stdin.(*os.File); ok && ui.IsTerminal(f) || args[0] == stdinArg {
+			if f, ok := a.stdin.(*os.File); ok && ui.IsTerminal(f) && len(args) == 1 || args[0] == stdinArg {
 				return badUsage(cmd, "pass the proof as a file, and pipe or redirect the record to stdin")
 			}
 			keys, err := loadPublicKeys(keyFiles)
@@ -114,6 +120,12 @@ The exit code is 4 if the record, the proof or the key does not match.`,
 			proof, err := readAtMost(args[0], maxProofBytes)
 			if err != nil {
 				return err
+			}
+			if len(args) == 2 {
+				return a.checkConsistency(args[0], proof, args[1], keys)
+			}
+			if bytes.HasPrefix(proof, []byte("old ")) {
+				return badUsage(cmd, "%s is a consistency proof; pass the file with the saved checkpoint after it", args[0])
 			}
 			stdin := a.drainedStdin()
 			record, err := readOneRecord(cmd.Context(), stdin)

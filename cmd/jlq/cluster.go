@@ -20,9 +20,10 @@ import (
 
 // commandNeeds lists the capabilities that a command and its subcommands need of every log.
 var commandNeeds = map[string]store.Capability{
-	"audit": store.Signing, "config": store.Retention, "roll": store.Segments, "trim": store.Retention,
+	"audit": store.Verification, "audit init": store.Signing, "audit rotate": store.Signing,
+	"config": store.Retention, "roll": store.Segments, "trim": store.Retention,
 	"bench": store.Segments, "compress": store.Segments, "import": store.Segments, "index": store.Segments,
-	"repair": store.Segments, "verify": store.Segments, "view": store.Segments,
+	"repair": store.Segments, "verify": store.Verification, "view": store.Segments,
 }
 
 // clusterFlags holds the flags that every command has for logs on a cluster.

@@ -20,7 +20,8 @@ const envPrefix = "JLQ_"
 // move data, remove a protection, or apply to a single invocation.
 var commandLineOnly = []string{
 	"help", "version", "all", "allow-http", "allow-network", "before", "discover", "distinct", "drop", "exec", "execute", "expect-offset",
-	"file", "force", "input", "level", "new-key", "offset", "partition", "partitions", "regexp", "related", "renumber", "search", "sort", "write",
+	"file", "force", "input", "level", "new-key", "offset", "partition", "partitions", "regexp", "related", "renumber", "search", "sort",
+	"plain", "witness-key", "write",
 }
 
 // execVariables are passed to the command of --exec and set no flag.

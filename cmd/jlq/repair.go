@@ -107,7 +107,9 @@ func (a *app) repairCmd() *cobra.Command {
 				return err
 			}
 			c.how.Checkpoint = string(saved)
-			if isAuditLog(args[0]) {
+			if audited, err := isAuditLog(args[0]); err != nil {
+				return err
+			} else if audited {
 				c.report("%s is an audit log: repair does not check who signed it, and cannot make changed or lost records verify", args[0])
 				c.hint("run 'jlq verify " + human.ShellQuote(args[0]) + " --public-key FILE.pub' to check them; keep a copy of damaged files as evidence")
 			}

@@ -168,7 +168,7 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 		c.AppendTokens, err = readAppendTokens(c.appendTokenFile)
 	}
 	if err == nil {
-		c.SigningKey, err = c.signingKey.load()
+		c.SigningKey, err = c.signingKey.load(c.app)
 	}
 	if err != nil {
 		return err

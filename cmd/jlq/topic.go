@@ -62,7 +62,7 @@ With --signing-key, the topic is an audit log; see 'jlq help audit'.`,
 			if err != nil {
 				return err
 			}
-			key, err := keyFile.load()
+			key, err := keyFile.load(a)
 			if err != nil {
 				return err
 			}
@@ -106,7 +106,7 @@ An audit topic requires --signing-key, and its new partitions are audit logs too
 		Example: "  jlq topic add-partition orders\n  jlq topic add-partition orders -n 4",
 		Args:    wantArgs(1, 1, "one TOPIC"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			key, err := keyFile.load()
+			key, err := keyFile.load(a)
 			if err != nil {
 				return err
 			}

@@ -49,6 +49,7 @@ A partition has a checksum for each block of about 64 KiB, so verify also finds 
 that leaves valid JSON, and names the block's records. The summary says how many bytes
 have no checksum: the latest records of a running writer, or those of an earlier version
 of jlq (see 'jlq repair --add-checksums'). A plain file has no checksums.
+In object storage, verify reads every object, and reports each one that is missing or changed.
 
 The summary goes to stderr. With --json, each problem has the keys kind, path, offset,
 records, position, length and reason. A note also has "note":true. The blank lines that
@@ -56,20 +57,21 @@ repair left have the kind "gap" and one more key, "saved": the path of the file 
 repair copied the damaged bytes.
 
 An audit log (see 'jlq help audit') is also compared with its signed checkpoint. verify names
-the first record that was edited, inserted, deleted, reordered or truncated. If the stored
-hashes were changed too, it names a range. A wrong key and missing audit files also fail.
+every range that was edited, inserted, deleted, reordered or truncated. If the stored hashes
+were changed too, it names a wider range. A wrong key and missing audit files also fail.
 Without --public-key, it uses the log's own key, which proves nothing about who signed.
 
 Only --checkpoint detects a rollback, or a log that was changed and signed again. The file
-holds one or more earlier outputs of 'jlq audit checkpoint'. The log's current public key
+holds any number of earlier outputs of 'jlq audit checkpoint'. The log's current public key
 is enough, even if the key was rotated since.
 
 The summary states which records were verified, trimmed, unsigned, adopted, or written before
 'jlq audit init'. Unsigned records and the leftovers of a crash do not fail. With --json, each
 partition ends with a note of the kind "audit". Its "audit" object has the keys ok, trusted,
 path, origin, time, key, signed, verified, trimmed, unsigned, pre_init, adopted, saved and
-omitted (problems after the first 1,000). Ranges are {"from":N,"to":M} and exclude M. The key
-ends_early is present, and true, if the log ends before its checkpoint and no record differs.`,
+omitted (problems that are not shown). Ranges are {"from":N,"to":M} and exclude M. The key
+ends_early is present, and true, if the log ends before its checkpoint and no record differs.
+saved has at most 1,000 entries, and saved_omitted counts any others.`,
 		Example: `  jlq verify orders
   jlq verify --json app.jsonl | jq -r .reason | sort | uniq -c
   jlq verify ledger --public-key shop.key.pub --checkpoint saved.checkpoint`,
@@ -78,7 +80,12 @@ ends_early is present, and true, if the log ends before its checkpoint and no re
 			if err := c.refuseSmall(c.app, cmd); err != nil {
 				return err
 			}
-			if len(c.checkpoints) > 0 || len(c.publicKeys) > 0 || isAuditLog(args[0]) {
+			if len(c.checkpoints) > 0 || len(c.publicKeys) > 0 {
+				return c.runAudit(cmd.Context(), args[0])
+			}
+			if audited, err := isAuditLog(args[0]); err != nil {
+				return err
+			} else if audited {
 				return c.runAudit(cmd.Context(), args[0])
 			}
 			err := c.eachPartition(cmd.Context(), args[0], false, func(path string) error { return c.run(cmd.Context(), path) })
@@ -127,7 +134,7 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 		if absent.Kind == "" && found.Kind == partition.KindSegment {
 			absent = found
 		}
-		if edited.Kind == "" && found.Position == 0 && found.Records > 0 && !bare {
+		if edited.Kind == "" && found.Position == 0 && found.Records > 0 && !bare && found.Kind != partition.KindObject {
 			edited = found
 		}
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,15 +13,18 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
 
-const maxSavedBytes = 64 << 20
+// maxSavedShown is how many saved checkpoints of a partition are listed one by one.
+const maxSavedShown = 10
 
 // auditKinds are the kinds of problems that need not have a position.
 var auditKinds = []string{
 	audit.KindChanged, audit.KindUnverified, audit.KindMissing, audit.KindAuditFile, audit.KindSignature,
-	audit.KindOrigin, audit.KindRollback, audit.KindFork, audit.KindMember,
+	audit.KindOrigin, audit.KindRollback, audit.KindFork, audit.KindMember, partition.KindObject,
 }
 
 // auditSummary is the JSON line that ends the output for a partition. It has the keys of
@@ -38,11 +40,14 @@ type auditResult struct {
 	audit.PartitionReport
 }
 
-// isAuditLog reports false for a log that cannot be read. Opening it as an ordinary log
-// then gives a better error.
-func isAuditLog(path string) bool {
+// isAuditLog reports false for files that cannot be read. Opening them as an ordinary log then
+// gives a better error. An outage can end before that, and the signatures would go unchecked.
+func isAuditLog(path string) (bool, error) {
 	enabled, err := audit.Enabled(path)
-	return err == nil && enabled
+	if store.Resolve(nil, path).Can(store.Segments) {
+		return err == nil && enabled, nil
+	}
+	return enabled, noLog(path, err)
 }
 
 // runAudit verifies an audit log, and compares it with the saved checkpoints.
@@ -51,8 +56,13 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	if opts.PublicKeys, err = loadPublicKeys(c.publicKeys); err != nil {
 		return err
 	}
-	if opts.Checkpoint, err = readCheckpoints(c.checkpoints); err != nil {
-		return err
+	if len(c.checkpoints) > 0 {
+		saved, err := openCheckpoints(c.checkpoints)
+		if err != nil {
+			return fmt.Errorf("--checkpoint: %w", err)
+		}
+		defer saved.close()
+		opts.CheckpointReader = saved
 	}
 	current, bar := path, c.ui.Progress("verify "+path)
 	opts.Progress = func(dir string, done, total int64) {
@@ -99,25 +109,6 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	}
 	c.report("%s: verification failed", path)
 	return silent(exitInvalid)
-}
-
-// readCheckpoints concatenates the files that --checkpoint names.
-func readCheckpoints(files []string) (text []byte, err error) {
-	for _, file := range files {
-		saved, err := readAtMost(file, maxSavedBytes+1)
-		if len(saved) > maxSavedBytes {
-			err = fmt.Errorf("%s is too large to be a checkpoint", file)
-		}
-		// An empty file would go unnoticed among others.
-		if saved = bytes.TrimSpace(bytes.TrimPrefix(saved, []byte("\ufeff"))); err == nil && len(saved) == 0 {
-			err = fmt.Errorf("%s: %w: the file is empty; pass the output of 'jlq audit checkpoint'", file, audit.ErrMismatch)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("--checkpoint: %w", err)
-		}
-		text = append(append(text, saved...), '\n')
-	}
-	return text, nil
 }
 
 // readAtMost returns the first n bytes of a file or pipe.
@@ -173,8 +164,17 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 	for _, r := range p.Adopted {
 		sayRange("found unsigned and adopted by a writer", r)
 	}
-	for _, s := range p.Saved {
-		say("consistent with the saved checkpoint of %s: %s compared", s.Time.Format(time.RFC3339), offsetsText(s.Matched, "no records"))
+	shown := p.Saved
+	if len(shown) > maxSavedShown {
+		say("consistent with %d saved checkpoints, of which these are the first and the last", len(shown)+p.SavedOmitted)
+		shown = []audit.Comparison{shown[0], shown[len(shown)-1]}
+	}
+	for _, s := range shown {
+		name := "a saved plain checkpoint"
+		if !s.Time.IsZero() {
+			name = "the saved checkpoint of " + s.Time.Format(time.RFC3339)
+		}
+		say("consistent with %s: %s compared", name, offsetsText(s.Matched, "no records"))
 		sayRange("trimmed, so not compared with that checkpoint", s.Uncompared)
 	}
 	if len(c.checkpoints) > 0 && len(p.Saved) == 0 && p.Err() == nil {

@@ -71,6 +71,7 @@ const (
 	kindMeta     = "meta"
 	kindBOM      = "bom"
 	kindChecksum = "checksum"
+	kindObject   = "object"
 )
 
 // RecordRange formats n > 0 records that start at offset: "records 3 to 5".

@@ -29,3 +29,16 @@ type Damage struct {
 
 // Error implements error.
 func (d *Damage) Error() string { return d.Path + ": " + d.Reason }
+
+// OpenArchive is [Location.OpenLog] for a backend with [Archival].
+func (l Location) OpenArchive(ctx context.Context) (Archive, error) {
+	log, err := l.OpenLog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	archive, ok := log.(Archive)
+	if !ok {
+		return nil, l.Error("open", ErrNeedsFiles)
+	}
+	return archive, nil
+}
