@@ -4,6 +4,8 @@ import (
 	"flag"
 	"os"
 	"testing"
+
+	"example.com/jlq/internal/dev/s3test"
 )
 
 var (
@@ -16,5 +18,5 @@ func TestMain(m *testing.M) {
 	if job := os.Getenv(childJob); job != "" {
 		os.Exit(runChild(job, os.Getenv(childDir)))
 	}
-	os.Exit(m.Run())
+	os.Exit(s3test.Main(m))
 }

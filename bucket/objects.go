@@ -127,3 +127,6 @@ func (c *client) checkLockable(ctx context.Context) error {
 func (c *client) notS3() error {
 	return failf(nil, "the reply from %s is not that of an S3 store; check the endpoint and any proxy", c.Endpoint)
 }
+
+// Store returns the URL of the bucket.
+func (c *client) Store() string { return c.Endpoint }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/store"
@@ -58,6 +59,7 @@ func requireArchived(t *testing.T, from string, b *archivetest.Bucket, key *audi
 	_, restored := paths(t)
 	mustCopy(t, url, restored)
 	if key != nil {
+		requireSigned(t, from, url, key)
 		requireSigned(t, from, restored, key)
 	}
 }
@@ -272,6 +274,17 @@ func TestArchiveHoldsRetention(t *testing.T) {
 	held := holds(t, from)
 	require.Len(t, held, 1)
 	require.EqualValues(t, 30, held[0].Next)
+
+	// A copy with the same URL in another store must not release what the first one lacks.
+	const address = "s3://same-name"
+	for range 2 {
+		b, _ := archivetest.New(t)
+		unmount, ok := archive.Mount(address, b)
+		require.True(t, ok)
+		mustCopy(t, from, address+"/log")
+		unmount()
+	}
+	require.Len(t, holds(t, from), 3)
 }
 
 func TestArchiveMaxLag(t *testing.T) {

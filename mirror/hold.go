@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -28,7 +29,9 @@ func (j *job) holdName() (string, error) {
 	if abs, err := filepath.Abs(to); err == nil && j.to.Can(store.Segments) {
 		to = abs
 	}
-	if j.from.Can(store.Replication) && !j.to.Can(store.Replication) { // other hosts can use the same path
+	if j.to.Can(store.Archival) { // two stores can have buckets of one name
+		to = archive.StoreOf(j.to.Location) + "/" + j.to.Name()
+	} else if j.from.Can(store.Replication) && !j.to.Can(store.Replication) { // other hosts can use the same path
 		host, err := os.Hostname()
 		if err != nil {
 			return "", err

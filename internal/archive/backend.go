@@ -32,6 +32,9 @@ func Mount(address string, objects Objects) (unmount func(), ok bool) {
 	return store.Mount(address, &backend{address: address, objects: objects})
 }
 
+// StoreOf calls [Objects.Store] for a location whose backend has [store.Archival].
+func StoreOf(loc store.Location) string { return loc.Backend().(*backend).objects.Store() }
+
 func (*backend) Capabilities() store.Capability { return store.Archival | store.Verification }
 func (*backend) MaxBytes(string) int            { return MaxRecordBytes }
 

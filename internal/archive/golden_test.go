@@ -90,7 +90,7 @@ func TestGolden(t *testing.T) {
 	require.NoError(t, err)
 	key, err := audit.LoadPublicKey(filepath.Join(dir, "key.pub"))
 	require.NoError(t, err)
-	for _, path := range []string{restored} {
+	for _, path := range []string{url + "/orders", restored} {
 		report, err := audit.Verify(t.Context(), path, &audit.VerifyOptions{PublicKeys: []*audit.PublicKey{key}})
 		require.NoError(t, err)
 		require.Equal(t, audit.Range{From: goldenStart, To: goldenNext}, report.Partitions[0].Verified)

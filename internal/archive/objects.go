@@ -12,6 +12,9 @@ import (
 // Only the store's own statement that a key or version does not exist matches fs.ErrNotExist,
 // so a missing bucket does not. No error contains a secret.
 type Objects interface {
+	// Store tells this bucket from one of the same name elsewhere. It does no I/O.
+	Store() string
+
 	// Get reads a part of an object. The data is shorter than requested only if the object
 	// ends sooner, and is empty if the object ends before the part.
 	Get(ctx context.Context, key string, part Part) (Object, error)

@@ -4,6 +4,7 @@ package archivetest
 import (
 	"context"
 	"crypto/rand"
+	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
@@ -142,6 +143,9 @@ func (b *Bucket) do(ctx context.Context, r Request, work func() (int, error)) (e
 	b.requests = append(b.requests, r)
 	return err
 }
+
+// Store implements [archive.Objects].
+func (b *Bucket) Store() string { return fmt.Sprintf("%p", b) }
 
 // Get implements [archive.Objects].
 func (b *Bucket) Get(ctx context.Context, key string, part archive.Part) (o archive.Object, err error) {

@@ -87,6 +87,7 @@ type model struct {
 	small   bool   // disk is a tmpfs that can be filled
 	log     string
 	mirror  string
+	bucket  string // the URL of a copy of the mirror, or ""
 	backup  string
 	key     string
 	server  *server.Server // stays open, so that it has to notice every change

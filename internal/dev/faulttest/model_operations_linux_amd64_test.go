@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/mirror"
 	"example.com/jlq/topic"
 )
 
@@ -187,7 +189,7 @@ func (m *model) auditInit() {
 
 func (m *model) dropMirror() {
 	require.NoError(m, os.RemoveAll(m.mirror))
-	m.copied = nil
+	m.copied, m.bucket = nil, ""
 }
 
 func (m *model) copyToMirror() {
@@ -214,6 +216,16 @@ func (m *model) copyToMirror() {
 	if !m.dirty { // lines without index entries count as not copied
 		m.must("mirror", "--check", m.log, m.mirror)
 	}
+
+	// A copy in object storage would hold back the retention of its source, so that is the mirror.
+	if m.bucket == "" {
+		_, m.bucket = archivetest.New(m)
+	}
+	_, err := mirror.Copy(m.Context(), m.mirror, m.bucket+"/log", nil)
+	require.NoError(m, err)
+	report, err := mirror.Check(m.Context(), m.mirror, m.bucket+"/log", nil)
+	require.NoError(m, err)
+	require.Equal(m, mirror.Identical, report.Verdict, "%+v", report)
 }
 
 func (m *model) consume() {
