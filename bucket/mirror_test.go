@@ -116,6 +116,7 @@ func (h *host) check() {
 	h.t.Helper()
 	h.bucket.Inject(nil)
 	require.Equal(h.t, h.records, h.run("cat", h.url))
+	h.run("verify", h.url)
 	h.restore()
 	if installed(h.t, "zstdcat") {
 		require.Equal(h.t, h.records, output(h.t, exec.Command("zstdcat", h.download()...)))
