@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
@@ -34,6 +35,14 @@ type VerifyOptions struct {
 	// a key in the log's authenticated history. An empty non-nil slice is an error.
 	Checkpoint []byte
 
+	// Strict makes a problem of each change that the key holder did not authorize. It waits
+	// up to three seconds for the signature of a partition's last lines. It needs PublicKeys.
+	Strict bool
+
+	// SignedWithin, unless it is 0, is the greatest age that the latest signature of each
+	// partition may have. Ages are in whole seconds. It needs PublicKeys.
+	SignedWithin time.Duration
+
 	// MaxRecordBytes is as in partition.Options.
 	MaxRecordBytes int
 
@@ -54,14 +63,14 @@ type VerifyOptions struct {
 // The error is nil only if the log passes. If the log fails, the error is [Report.Err]
 // and the report is complete. Any other error means that Verify could not finish; it
 // matches [ErrNotAudit] if the log has no audit files. Unsigned, adopted and trimmed
-// records do not fail, so check the report for those that you do not expect.
+// records fail only with [VerifyOptions.Strict].
 //
 // Verify changes nothing and takes no lock, so the log may be appended to, trimmed and
 // compressed meanwhile. It uses all processors and a bounded amount of memory.
 func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, err error) {
 	o := *cmp.Or(opts, &VerifyOptions{})
 	o.FS = cmp.Or(o.FS, vfs.OS)
-	if len(o.PublicKeys) == 0 && !o.UseLogKey || slices.Contains(o.PublicKeys, nil) {
+	if len(o.PublicKeys) == 0 && (!o.UseLogKey || o.Strict || o.SignedWithin != 0) || slices.Contains(o.PublicKeys, nil) {
 		return r, fmt.Errorf("verify %s: %w: a public key is required", path, fs.ErrInvalid)
 	}
 	var saved []*merkle.Checkpoint
@@ -108,7 +117,11 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 			}
 			return own
 		})
+		began := time.Now()
 		if err := v.run(ctx); err != nil {
+			return r, err
+		}
+		if err := v.judge(ctx, began); err != nil {
 			return r, err
 		}
 		if v.Key != "" && v.head.Member.Topic == place.Topic {
@@ -124,6 +137,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	if err != nil {
 		return r, err
 	}
+	r.judgeTopic(path, m, o.Strict)
 	if signedCount > now.Partitions {
 		fail(KindMember, "partition %d was removed: the topic was signed with %d partitions, but topic.json lists %d", now.Partitions, signedCount, now.Partitions)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/partition"
 )
 
@@ -40,6 +41,9 @@ type Report struct {
 	Partitions []PartitionReport // in order; exactly one unless the log is a topic
 	Deleted    []int             // partitions that topic.json, which is not signed, lists as deleted
 	Problems   []Problem         // findings that belong to no entry of Partitions
+
+	// Unauthorized is like [PartitionReport.Unauthorized] for the changes of a topic.
+	Unauthorized []Problem
 }
 
 // PartitionReport describes one partition. If its checkpoint cannot be authenticated,
@@ -56,6 +60,11 @@ type PartitionReport struct {
 	Unsigned Range   `json:"unsigned"` // complete lines after the checkpoint, indexed or not
 	PreInit  Range   `json:"pre_init"` // written before the log became an audit log, and signed then
 	Adopted  []Range `json:"adopted"`  // found unsigned by a writer, which then signed them
+
+	// Unauthorized lists the changes that the key holder did not authorize. With
+	// [VerifyOptions.Strict], they are in Problems too.
+	Unauthorized []Problem      `json:"unauthorized,omitempty"`
+	accepted     []merkle.Event // see merkle.Authority.Accepted
 
 	// EndsEarly means that the log ends before its checkpoint, and that no record is known
 	// to differ. The log was truncated, or copied while it was being written.

@@ -47,7 +47,10 @@ func (v *privateOptions) InitAudit(ctx context.Context, path string, member merk
 	if err != nil {
 		return err
 	}
-	return p.Close()
+	if o.policy != nil {
+		err = private.Of(p).SignPolicy(*o.policy)
+	}
+	return errors.Join(err, p.Close())
 }
 
 // RotateKey replaces the signing key of an audit log, which must be open with its
@@ -219,11 +222,15 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 	if start := p.meta.current().Start; start > from {
 		return fmt.Errorf("%s: %w: records %d to %d were trimmed before they were signed", dir, ErrAuditMismatch, from, start-1)
 	}
+	if err := s.observeStart(p.meta.current().Start); err != nil {
+		return err
+	}
 	if next > from {
 		if err := p.hashStored(cmp.Or(p.opts.initAudit, context.Background()), s.signer, p.pairs, next); err != nil {
 			return fmt.Errorf("cannot sign the records from offset %d: %w", from, err)
 		}
 	}
+	s.signer.SetClosed(true) // until the first append
 	if err := s.signer.Adopt(); err != nil {
 		return err
 	}

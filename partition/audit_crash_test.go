@@ -217,10 +217,10 @@ func (r *auditRun) checkCrashes(step int) {
 func TestFaultAuditAfterRename(t *testing.T) {
 	l := newSignedLog(t)
 	l.fill(Options{SigningKey: l.key}, 1)
-	var full atomic.Bool
+	var appended, full atomic.Bool
 	l.fs = vfstest.NewFault(l.fs, func(op vfstest.Op) error {
 		if filepath.Base(op.To) == filename.Checkpoint {
-			full.Store(true)
+			full.Store(appended.Load())
 		} else if op.Kind == vfstest.OpSyncDir && full.Swap(false) {
 			return &fs.PathError{Op: "open", Path: op.Path, Err: syscall.ENOSPC}
 		}
@@ -229,6 +229,7 @@ func TestFaultAuditAfterRename(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := l.open(Options{SigningKey: l.key})
 		l.append(p, 1)
+		appended.Store(true)
 		time.Sleep(time.Second)
 		err := p.Close()
 		require.ErrorIs(t, err, syscall.ENOSPC)

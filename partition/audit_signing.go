@@ -31,6 +31,7 @@ type signing struct {
 	wake, quit chan struct{} // nil if no loop runs
 	running    sync.WaitGroup
 	failed     atomic.Bool // err is set; lets appends avoid mu
+	appending  atomic.Bool // this writer has signed that the log is open
 
 	// Recovery needs no mu, because the loop has not started or the log is shared.
 	mu     sync.Mutex
@@ -79,7 +80,10 @@ func (s *signing) hash() (full bool) {
 
 // sign signs every record that was added before the call. It does nothing if s is nil.
 // Only a full disk is a temporary failure.
-func (s *signing) sign() error {
+func (s *signing) sign() error { return s.signWith(nil) }
+
+// signWith is like sign, but first applies change, unless it is nil.
+func (s *signing) signWith(change func(*merkle.Signer) error) error {
 	if s == nil {
 		return nil
 	}
@@ -89,7 +93,13 @@ func (s *signing) sign() error {
 	if s.stopped() {
 		return s.err
 	}
-	if s.err = s.signer.Sign(); s.err != nil {
+	if s.err = nil; change != nil {
+		s.err = change(s.signer)
+	}
+	if s.err == nil {
+		s.err = s.signer.Sign()
+	}
+	if s.err != nil {
 		s.err = fmt.Errorf("cannot sign the stored records from offset %d: %w", s.signer.Signed().Next(), s.err)
 		if !vfs.IsDiskFull(s.err) {
 			s.err = &writer.PoisonedError{Err: s.err}
@@ -97,6 +107,42 @@ func (s *signing) sign() error {
 	}
 	s.failed.Store(s.err != nil)
 	return s.err
+}
+
+// markOpen withdraws the clean close before records are stored. A shared writer checks each time,
+// because another may have closed the log.
+func (s *signing) markOpen() error {
+	if exclusive := s.quit != nil; exclusive && s.appending.Load() {
+		return nil
+	}
+	err := s.signWith(func(signer *merkle.Signer) error {
+		signer.SetClosed(false)
+		return nil
+	})
+	s.appending.Store(err == nil)
+	return err
+}
+
+func markClosed(signer *merkle.Signer) error {
+	signer.SetClosed(true)
+	return nil
+}
+
+// observeStart is [merkle.Signer.ObserveStart]. It does nothing if s is nil.
+func (s *signing) observeStart(start uint64) error {
+	if s == nil {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.signer.ObserveStart(start)
+}
+
+// untilDue is [merkle.Signer.UntilDue]. The caller holds the locks of a shared log.
+func (s *signing) untilDue() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.signer.UntilDue()
 }
 
 // stopped reports whether the signer must not be used again. The caller holds mu.
@@ -160,8 +206,9 @@ func (s *signing) start(warn func(string)) {
 	})
 }
 
-// close signs the remaining records, after the writer has stopped.
-func (s *signing) close() error {
+// close signs the remaining records, after the writer has stopped. Unless that was clean, the
+// files may hold records that were never passed to add.
+func (s *signing) close(clean bool) (err error) {
 	if s == nil {
 		return nil
 	}
@@ -169,7 +216,11 @@ func (s *signing) close() error {
 		close(s.quit)
 		s.running.Wait()
 	}
-	err := s.flush()
+	if s.quit != nil && clean {
+		err = s.signWith(markClosed)
+	} else {
+		err = s.flush()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err, s.err = cmp.Or(err, s.err), errClosed

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -121,6 +122,10 @@ func (p *Partition) open(path string) error {
 	if p.signing != nil && !p.opts.Shared {
 		p.signing.start(p.warn)
 	}
+	renewal := merkle.Never
+	if p.signing != nil {
+		renewal = p.signing.untilDue()
+	}
 	opts := private.Of(new(p.opts.writer()))
 	opts.SetAllowEmpty(p.opts.mirror.on)
 	p.appender = fileAppender{opts.NewWriter(active, p.live, p.owner())}
@@ -128,11 +133,14 @@ func (p *Partition) open(path string) error {
 		p.unlockShared()
 	}
 	retains := p.opts.Retention.any() || p.opts.Compress
-	if !retains && !p.opts.SearchIndex {
+	if !retains && !p.opts.SearchIndex && renewal == merkle.Never {
 		return nil
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	p.retention.stop = stop
+	if renewal != merkle.Never {
+		p.retention.running.Go(func() { p.signIdle(ctx, renewal) })
+	}
 	if retains {
 		p.retention.running.Go(func() { p.retentionLoop(ctx) })
 	}

@@ -171,6 +171,7 @@ type Options struct {
 	// initAudit and member are the arguments of the InitAudit call that opens the log, if any.
 	initAudit context.Context
 	member    merkle.Member
+	policy    *merkle.Policy // see SetPolicy
 
 	// mirror holds the arguments of the OpenMirror call that opens the log, if any.
 	mirror mirrorOptions

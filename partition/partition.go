@@ -240,8 +240,9 @@ func (p *Partition) Sync() error {
 	return p.signing.flush()
 }
 
-// Close syncs all records, closes the files and releases the lock. Followers end
-// with [fs.ErrClosed], which a second Close also returns.
+// Close syncs all records, closes the files and releases the lock. With the key of an audit
+// log, it signs that the log was closed cleanly. Followers end with [fs.ErrClosed], which a second
+// Close also returns.
 func (p *Partition) Close() error {
 	if p.closed.Swap(true) {
 		return errClosed
@@ -256,7 +257,8 @@ func (p *Partition) Close() error {
 	// Wait for a running trim: nothing may change the log after the lock is released.
 	p.trimming.Lock()
 	defer p.trimming.Unlock()
-	err := errors.Join(p.appender.Close(), p.signing.close(), p.log.Close(), p.locks.Release())
+	err := errors.Join(p.closeShared(), p.appender.Close())
+	err = errors.Join(err, p.signing.close(err == nil), p.log.Close(), p.locks.Release())
 	p.finishSearch() // first, because plain segments are faster to read
 	p.finishCompression()
 	return err

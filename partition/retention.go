@@ -19,7 +19,8 @@ import (
 //
 // The writer runs a round of retention in the background after Open, after each
 // roll, periodically if MaxAge is set, and during Close. Dropped records cannot
-// be recovered, and reading them returns a [*RangeError].
+// be recovered, and reading them returns a [*RangeError]. In an audit log with a signed
+// policy, a round drops only what that policy allows too; see [example.com/jlq/audit.SignPolicy].
 //
 // A log on a cluster has no segments, so the limits apply to single records, and MaxSegments
 // is refused. Ages come from the servers' clocks. A round runs at most five seconds after an
@@ -108,7 +109,12 @@ type TrimPolicy struct {
 	Retention
 	// Force ignores holds, and proceeds even if they cannot be read.
 	Force bool
+	// Sign records in the history of an audit log that the key holder authorizes this trim.
+	// ApplyTrim then fails with [ErrNoKey] unless the partition has [Options.SigningKey].
+	// Do not sign limits that others can edit, such as those of [ReadConfig].
+	Sign bool
 
+	routine    bool            // a signed policy binds it; see trimAuthority
 	brief      bool            // omit the reasons of segments that are within the limits
 	background bool            // it is the policy of a round, which may drop less to save work
 	ctx        context.Context // may be nil
@@ -123,6 +129,9 @@ func (*privatePolicy) Bind(p *TrimPolicy) *privatePolicy { return (*privatePolic
 
 // SetContext lets ctx interrupt the trim of a log without segments, which may read many records.
 func (p *privatePolicy) SetContext(ctx context.Context) { p.ctx = ctx }
+
+// SetRoutine keeps the trim within the signed policy of an audit log, as background retention is.
+func (p *privatePolicy) SetRoutine() { p.routine = true }
 
 // Values of [TrimSegment.Action].
 const (
@@ -145,8 +154,12 @@ type TrimPlan struct {
 	// Ranges reports that the log has no segments, as on a cluster. Segments then lists ranges
 	// of records. Their Bytes are estimates, which include the servers' overhead.
 	Ranges bool `json:"ranges,omitempty"`
+	// Unauthorized reports that the trim drops records of an audit log that neither its signed
+	// policy nor a signature releases. A strict verification then fails.
+	Unauthorized bool `json:"unauthorized,omitempty"`
 
-	misdated bool // the first segment that is kept is newer than one that has expired
+	awaitsPolicy bool // the signed policy keeps the first segment that is kept
+	misdated     bool // the first segment that is kept is newer than one that has expired
 }
 
 // Loss reports that a trim drops Records records, starting at Offset, that the
@@ -194,7 +207,7 @@ func (p *TrimPlan) dropped() (n int) {
 
 // prepend adds the segments that an earlier pass of the same trim has dropped.
 func (p *TrimPlan) prepend(earlier *TrimPlan) {
-	p.Done, p.Start = true, earlier.Start
+	p.Done, p.Start, p.Unauthorized = true, earlier.Start, p.Unauthorized || earlier.Unauthorized
 	p.Segments = slices.Concat(earlier.Segments[:earlier.dropped()], p.Segments)
 	for _, l := range earlier.Lost {
 		if i := slices.IndexFunc(p.Lost, func(later Loss) bool { return later.Name == l.Name }); i >= 0 {

@@ -48,8 +48,8 @@ type retentionState struct {
 	compression CompressionStats
 	search      SearchIndexStats
 	// The last values that were logged, so that each is logged once.
-	loggedError, loggedHolders string
-	loggedMisdated             bool
+	loggedError, loggedHolders         string
+	loggedMisdated, loggedAwaitsPolicy bool
 }
 
 // wake requests a round, because the log has rolled or, without segments, has grown.
@@ -66,13 +66,13 @@ func (p *Partition) retentionLoop(ctx context.Context) {
 		return
 	}
 	p.retention.started = true
-	policy := TrimPolicy{Retention: p.opts.Retention, brief: true}
+	policy := TrimPolicy{Retention: p.opts.Retention, brief: true, routine: true}
 	for closing := false; ; {
 		wait := time.Duration(math.MaxInt64)
 		if policy.any() {
 			plan, err := p.trim(&policy, false)
 			p.logTrim(&plan, err)
-			if err != nil || len(plan.Held) > 0 {
+			if err != nil || len(plan.Held) > 0 || plan.awaitsPolicy {
 				wait = retryRetention
 			}
 		}
@@ -152,12 +152,12 @@ func (p *Partition) storeRetentionLoop(ctx context.Context, limits Retention) {
 		if err != nil {
 			p.retention.count(&plan, err)
 		} else if limits = current; limits.any() {
-			plan, err = p.trim(&TrimPolicy{Retention: limits, brief: true, background: true}, false)
+			plan, err = p.trim(&TrimPolicy{Retention: limits, brief: true, background: true, routine: true}, false)
 		}
 		if p.logTrim(&plan, err); last {
 			return
 		}
-		if wait = math.MaxInt64; err != nil || len(plan.Held) > 0 {
+		if wait = math.MaxInt64; err != nil || len(plan.Held) > 0 || plan.awaitsPolicy {
 			wait = retryRetention
 		}
 	}
@@ -205,8 +205,12 @@ func (p *Partition) logTrim(plan *TrimPlan, err error) {
 	newHolders, newError := holders != r.loggedHolders, errorText(err) != r.loggedError
 	r.loggedHolders, r.loggedError = holders, errorText(err)
 	newMisdated := plan.misdated && !r.loggedMisdated
-	r.loggedMisdated = plan.misdated
+	newAwaitsPolicy := plan.awaitsPolicy && !r.loggedAwaitsPolicy
+	r.loggedMisdated, r.loggedAwaitsPolicy = plan.misdated, plan.awaitsPolicy
 	r.mu.Unlock()
+	if newAwaitsPolicy {
+		p.opts.Logger.Info("retention keeps segments until the signed policy releases them", "log", p.place.Path, "base", plan.NewStart)
+	}
 	if newMisdated {
 		p.opts.Logger.Warn("retention keeps expired segments, because an earlier segment has newer files; run 'jlq trim' for details",
 			"log", p.place.Path, "base", plan.NewStart)

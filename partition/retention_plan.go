@@ -20,7 +20,8 @@ type trimPlanner struct {
 	now    time.Time
 	seal   bool // the active segment may be dropped too
 
-	signed *merkle.Checkpoint // if set, the records after it are kept, because they are unsigned
+	signed    *merkle.Checkpoint // if set, the records after it are kept, because they are unsigned
+	authority *trimAuthority     // nil unless the trim of an audit log is unsigned
 }
 
 // trimCandidate is a segment with the values that the limits are compared with.
@@ -70,6 +71,9 @@ func (d *trimPlanner) plan() TrimPlan {
 			reason = d.keepReason(c)
 		case d.signed != nil && c.end > d.signed.Next():
 			reason = "has unsigned records; a writer with the signing key must adopt them first"
+		case d.authority != nil && d.authority.binds && c.end > d.authority.limit:
+			reason += ", but the signed policy does not release it yet"
+			plan.awaitsPolicy = plan.awaitsPolicy || oldest
 		case len(holds) > 0:
 			if oldest {
 				plan.Held = holds
@@ -99,6 +103,7 @@ func (d *trimPlanner) plan() TrimPlan {
 			plan.Segments[n].Reason += fmt.Sprintf(", but a later segment has expired; if this one was copied or repaired, drop it with 'jlq trim --before %d'", c.end)
 		}
 	}
+	plan.Unauthorized = d.authority != nil && plan.NewStart > max(plan.Start, d.authority.limit)
 	for _, h := range d.holds {
 		if from := max(h.Offset, plan.Start); from < plan.NewStart {
 			plan.Lost = append(plan.Lost, Loss{Name: h.Name, Offset: from, Records: plan.NewStart - from})

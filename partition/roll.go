@@ -61,7 +61,7 @@ func (p *Partition) owner() hooks.Owner {
 	}
 	o.Admit = p.admitAudit
 	if p.signing != nil {
-		o.Stored = p.signing.add
+		o.Storing, o.Stored = p.signing.markOpen, p.signing.add
 	}
 	o.Save, o.Next, o.PutOff, o.Rolled, o.Created = p.save, p.nextSegment, p.logDeferredRoll, p.retention.wake, p.meta.current().Created
 	return o

@@ -173,6 +173,9 @@ func (p *Partition) lockDir(active *segment.Active, t *hooks.Taken) (ok bool, er
 	if err := p.loadSigner(meta); err != nil {
 		return false, err
 	}
+	if err := p.signing.observeStart(meta.Start); err != nil {
+		return false, err
+	}
 	p.meta.restart(*meta)
 	t.Position, t.Created = meta.Synced.Position, meta.Created
 	return active.LockedBy(&p.locks) == nil, nil

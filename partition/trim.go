@@ -63,6 +63,9 @@ func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
 	if err := cmp.Or(p.checkTrimmable(), p.needWriter("trim", store.Retention), policy.check()); err != nil {
 		return TrimPlan{}, err
 	}
+	if policy.Sign && p.signing == nil {
+		return TrimPlan{}, fmt.Errorf("%s: %w", p.loc, ErrNoKey)
+	}
 	return p.trim(&policy, true)
 }
 
@@ -79,6 +82,7 @@ func (p *Partition) checkTrimmable() error {
 // The effect of a power loss before each step:
 //
 //	sync the retained records   nothing has changed
+//	sign the trim, if asked to  nothing has changed
 //	save an audit log's edge    nothing has changed
 //	write the new start offset  the edge file repeats hashes that still exist
 //	each unlink                 readers ignore segments below the start, and Open
@@ -195,6 +199,11 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 	if err := turn.CheckNames(); err != nil {
 		return plan, errors.Join(sealErr, err)
 	}
+	if policy.Sign {
+		if err := p.signing.signWith(func(s *merkle.Signer) error { return s.AuthorizeTrim(plan.Start, plan.NewStart) }); err != nil {
+			return plan, errors.Join(sealErr, fmt.Errorf("nothing was dropped: %w", err))
+		}
+	}
 	if err := p.commitTrim(&plan); err != nil {
 		return plan, errors.Join(sealErr, err)
 	}
@@ -202,7 +211,7 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 	for _, s := range plan.Segments[:plan.dropped()] {
 		p.statCache.Delete(s.Base)
 	}
-	return plan, errors.Join(sealErr, p.log.Refresh())
+	return plan, errors.Join(sealErr, p.signing.observeStart(plan.NewStart), p.log.Refresh())
 }
 
 // planTrim applies policy to the current segments.
@@ -216,11 +225,15 @@ func (p *Partition) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimP
 			return TrimPlan{}, &RangeError{Offset: policy.Before, Start: log.start, Next: log.next}
 		}
 		d := trimPlanner{policy: policy, log: log, holds: holds, now: time.Now(), seal: seal}
+		c, err := p.checkpoint()
+		if err != nil {
+			return TrimPlan{}, err
+		}
+		if d.authority, err = p.trimAuthority(c, policy); err != nil {
+			return TrimPlan{}, err
+		}
 		if p.signing == nil { // otherwise each segment is signed when it is sealed
-			if d.signed, err = p.checkpoint(); err != nil {
-				return TrimPlan{}, err
-			}
-			if d.signed == nil && p.opts.mirror.audit {
+			if d.signed = c; d.signed == nil && p.opts.mirror.audit {
 				d.signed = &merkle.Checkpoint{} // the first checkpoint needs the hash of every record
 			}
 		}

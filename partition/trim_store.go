@@ -117,6 +117,11 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 		} else if d.signed != nil {
 			cuts = append(cuts, min(d.signed.Next(), limit))
 		}
+		if d.authority, err = p.trimAuthority(d.signed, policy); err != nil {
+			return TrimPlan{}, err
+		} else if d.authority != nil && d.authority.binds {
+			cuts = append(cuts, min(d.authority.limit, limit))
+		}
 	}
 
 	slices.Sort(cuts)

@@ -87,11 +87,17 @@ func (d directory) create(m Meta) (err error) {
 
 // makePartitions creates the partitions of m from number from on. They are durable,
 // readable and, in an audit topic, signed before topic.json lists them. The caller
-// has checked that any existing directories are blank.
+// has checked that any existing directories are blank. They inherit a signed policy.
 func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode) error {
 	mode, err := vfs.PermLike(o.fs(), filepath.Join(dir, filename.Topic), o.Partition.Mode)
 	if err != nil {
 		return err
+	}
+	var policy *merkle.Policy
+	if all := m.All(); m.Audit && all[0] < from {
+		if policy, err = merkle.SignedPolicy(o.fs(), PartitionPath(dir, all[0]), o.Partition.SigningKey); err != nil {
+			return err
+		}
 	}
 	for i := from; i < m.Partitions; i++ {
 		path := PartitionPath(dir, i)
@@ -109,6 +115,7 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 		var p *partition.Partition
 		if m.Audit {
 			member := merkle.Member{Topic: m.Name, Partition: i, Partitions: m.Partitions}
+			private.Of(&opts).SetPolicy(policy)
 			err = private.Of(&opts).InitAudit(context.Background(), path, member)
 		} else if p, err = partition.Open(path, &opts); err == nil {
 			err = p.Close()

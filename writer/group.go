@@ -127,7 +127,11 @@ func (w *Writer) commitForming(g *group) {
 // commit stores a group and sets its result. The caller is the leader or has exclusive access, so
 // one commit runs at a time. It does not hold mu.
 func (w *Writer) commit(g *group) {
-	if err := w.checkOwner(); err != nil {
+	err := w.checkOwner()
+	if err == nil && w.owner.Storing != nil {
+		err = w.owner.Storing()
+	}
+	if err != nil {
 		g.result = result{err: err}
 		return
 	}

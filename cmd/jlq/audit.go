@@ -25,7 +25,7 @@ JSON lines.
   jlq audit init ledger --signing-key shop.key
   app | jlq append ledger --signing-key shop.key
   jlq audit checkpoint ledger > saved.checkpoint
-  jlq verify ledger --public-key shop.key.pub --checkpoint saved.checkpoint
+  jlq verify ledger --strict --public-key shop.key.pub --checkpoint saved.checkpoint
 
 Keep saved checkpoints where the writer cannot change them. Without one, verify cannot detect
 that the log was replaced by an older copy, or rewritten by someone who has the secret key.
@@ -36,7 +36,10 @@ Reading, consume, roll, trim and compress need no key.
 
 A crash can leave records that are stored but not signed. The next writer cannot distinguish
 them from lines that were added by hand. It adopts them: it signs them, reports them, and
-records their offsets under the signature.`
+records their offsets under the signature.
+
+'jlq verify --strict' fails for adopted records until the key holder runs 'jlq audit accept'. It
+fails for a trim, unless that had --signing-key or follows a policy that 'jlq config' signed.`
 
 func (a *app) auditCmd() *cobra.Command {
 	return a.withCommands(&cobra.Command{
@@ -44,7 +47,7 @@ func (a *app) auditCmd() *cobra.Command {
 		Short:   "sign a log, so that others can detect tampering",
 		Long:    auditLong,
 		Example: "  jlq audit init orders --signing-key shop.key\n  jlq audit checkpoint ledger > saved.checkpoint",
-	}, a.auditKeygenCmd(), a.auditInitCmd(), a.auditCheckpointCmd(), a.auditProveCmd(), a.auditCheckCmd(), a.auditRotateCmd())
+	}, a.auditKeygenCmd(), a.auditInitCmd(), a.auditCheckpointCmd(), a.auditProveCmd(), a.auditCheckCmd(), a.auditRotateCmd(), a.auditAcceptCmd())
 }
 
 func (a *app) auditKeygenCmd() *cobra.Command {

@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/ui"
@@ -42,6 +44,13 @@ including those that are added later.
 The settings are in LOG/jlq-config.json, which you can edit. If it is invalid, writers
 refuse to start and readers are unaffected. Correct the file, or replace it with --reset.
 
+With --signing-key, config also signs --max-age, --keep-records and --sign-interval as the policy
+of an audit log. Retention then needs no key, drops only what the policy allows, and passes
+'jlq verify --strict'. It can keep records for up to 1/32 longer than --max-age. Limits of bytes
+and segments cannot be signed. A stored limit that is not signed yet must be given again. Stop the
+writers first, unless they are shared. The signed policy is shown on stderr, or in the key
+signed_policy.
+
 A log on a cluster has no segments. It accepts --keep-bytes, --keep-records, --max-age,
 --max-held-bytes and --max-held-age. Its writers follow changes of these limits without a
 restart, unless they were started without any limit.`
@@ -51,6 +60,8 @@ type configCommand struct {
 	settings             settingFlags
 	unset                partition.Setting
 	mode                 string
+	key                  signingKeyFlag
+	signInterval         time.Duration
 	reset, json, network bool
 }
 
@@ -70,7 +81,10 @@ func (a *app) configCmd() *cobra.Command {
 				return badUsage(cmd, "cannot both set and unset %v", both)
 			}
 			c.settings.given |= c.unset
-			if c.settings.given != 0 || c.reset {
+			if cmd.Flags().Changed("sign-interval") && c.key == "" {
+				return badUsage(cmd, "--sign-interval is part of the signed policy, so it needs --signing-key")
+			}
+			if c.settings.given != 0 || c.reset || c.key != "" {
 				return noLog(args[0], c.store(cmd, args[0]))
 			}
 			_, err := c.show(args[0])
@@ -90,6 +104,12 @@ func (a *app) configCmd() *cobra.Command {
 		}
 		return nil
 	}), "unset", "remove the settings with these flag `NAMES`, such as max-age,compress")
+	c.key.add(cmd)
+	cmd.Flag("signing-key").Usage = "sign the policy of an audit log with the secret key in `FILE`"
+	f.Var(parsed("DURATION", func(text string) (err error) {
+		c.signInterval, err = human.ParseAge(text)
+		return err
+	}), "sign-interval", "make a running writer sign an idle audit log every `DURATION`; 0 means never")
 	f.BoolVar(&c.reset, "reset", false, "remove all stored settings first, even if jlq-config.json is invalid")
 	f.BoolVar(&c.json, "json", false, "print one JSON object, in bytes and nanoseconds; 0 means not set")
 	f.StringVar(&c.mode, "mode", "", "`OCTAL` permissions of the files if the log is new (default 0600)")
@@ -111,23 +131,27 @@ func (c *configCommand) show(path string) (settings.Values, error) {
 	if err != nil {
 		return config, err
 	}
+	policy := c.signedPolicy(path)
 	if c.json {
 		err = c.out.WriteJSON(struct {
 			Log  string `json:"log"`
 			File string `json:"file"`
 			partition.Config
-		}{path, file, stored})
+			Policy *audit.Policy `json:"signed_policy,omitempty"`
+		}{path, file, stored, policy})
 	} else {
 		t := ui.NewTable("ll")
 		segments := store.Resolve(nil, path).Can(store.Segments)
 		for _, s := range settingUsage {
 			if segments || s.Setting&settings.NeedSegments == 0 || config.Has(s.Setting) {
-				t.Add(s.String(), cmp.Or(config.Get(s.Setting), "not set"))
+				t.Add(s.String(), settingText(config, s.Setting))
 			}
 		}
 		err = c.out.WriteText(t.Text(""))
 	}
-	return config, cmp.Or(err, c.out.Flush())
+	err = cmp.Or(err, c.out.Flush())
+	c.reportPolicy(path, policy, config)
+	return config, err
 }
 
 // store changes the settings, prints them and reports their consequences.
@@ -143,6 +167,11 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 	_, err = loc.Stat()
 	isNew := errors.Is(err, fs.ErrNotExist)
 	opts := &partition.Options{NoCreate: !c.settings.values.Has(partition.AllSettings), Mode: mode, AllowNetwork: c.network, Logger: c.logger()}
+	if c.key != "" {
+		if err := c.signPolicy(cmd.Context(), path, *opts, cmd.Flags().Changed("sign-interval")); err != nil {
+			return err
+		}
+	}
 	if c.reset {
 		err = partition.WriteConfig(path, opts, partition.Config(c.settings.values))
 	} else {
@@ -189,6 +218,7 @@ func (c *configCommand) store(cmd *cobra.Command, path string) error {
 		if err == nil {
 			defer p.Close()
 			policy := partition.TrimPolicy{Retention: retentionOf(config)}
+			private.Of(&policy).SetRoutine()
 			private.Of(&policy).SetContext(cmd.Context())
 			plan, err = p.PlanTrim(policy)
 		}

@@ -56,6 +56,10 @@ func variableNames(cmd *cobra.Command, flag string) []string {
 	if cmd.Name() == "config" && flag != "json" && flag != "mode" || cmd.Name() == "import" && slices.Contains(settingNames(), flag) {
 		return nil
 	}
+	// Authorizing a trim is deliberate, and trim has always ignored the writer's variable.
+	if cmd.Name() == "trim" && flag == "signing-key" {
+		return nil
+	}
 	path := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())
 	return []string{variableName(path + " " + flag), variableName(flag)}
 }

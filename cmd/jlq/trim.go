@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -61,6 +62,11 @@ limits, also while writers are running. --keep-segments does not apply. --max-ag
 from when a server stored each record. --keep-bytes reads the records to keep, unless an
 earlier trim or writer has measured them. The sizes in the output are estimates.
 
+In an audit log with a signed policy (see 'jlq help config'), stored limits drop only what that
+policy allows too. So do --max-age and --keep-records if they are no stricter than the policy.
+Any other trim fails 'jlq verify --strict', unless --signing-key signs it. That needs a limit on
+the command line, and JLQ_SIGNING_KEY does not apply.
+
 The exit code is 1 if there is nothing to drop, and 6 if a writer holds the lock.`
 
 type trimCommand struct {
@@ -68,6 +74,8 @@ type trimCommand struct {
 	readFlags
 	keep    settingFlags
 	before  beforeFlags
+	key     signingKeyFlag
+	stored  bool // the limits come from jlq-config.json
 	execute bool
 	force   bool
 	json    bool
@@ -91,6 +99,8 @@ func (a *app) trimCmd() *cobra.Command {
 	f := cmd.Flags()
 	c.before.add(cmd, "drop segments that end before `OFFSET|@TIME`")
 	c.keep.add(cmd, partition.RetentionLimits|holdLimits)
+	c.key.add(cmd)
+	cmd.Flag("signing-key").Usage = "sign the trim of an audit log with the secret key in `FILE`"
 	f.BoolVar(&c.execute, "execute", false, "drop the segments instead of showing a dry run")
 	f.BoolVar(&c.force, "force", false, "also drop records that a consumer group has not consumed")
 	f.BoolVar(&c.json, "json", false, "print one JSON object")
@@ -105,7 +115,10 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 			return &usageError{err: fmt.Errorf("trim: --%v must be greater than 0", s), hint: "to drop all records, use --keep-records 0"}
 		}
 	}
-	if c.before.text == "" && c.keep.given&partition.RetentionLimits == 0 {
+	if c.stored = c.before.text == "" && c.keep.given&partition.RetentionLimits == 0; c.stored {
+		if c.key != "" {
+			return badUsage(cmd, "--signing-key needs --before, --max-age or a --keep flag, because anyone can edit the stored limits")
+		}
 		stored, _, err := partition.ReadConfig(path, nil)
 		if err = cmp.Or(err, c.keep.overlay(&stored)); err != nil {
 			return noLog(path, err)
@@ -123,6 +136,19 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 func (c *trimCommand) trim(ctx context.Context, path string) error {
 	bar := c.ui.Progress("measure " + path)
 	defer bar.Finish()
+	key, err := c.key.load()
+	if err != nil {
+		return err
+	}
+	if key != nil { // opening an empty log with a key would make it an audit log
+		loc := store.Resolve(nil, path)
+		if err := loc.Need("sign", store.Signing); err != nil {
+			return err
+		}
+		if err := merkle.CheckSigner(loc.FS(), path, key); err != nil {
+			return damaged(path, noLog(path, err))
+		}
+	}
 	// The dry run spares a local log its lock. Elsewhere it would only measure the records twice.
 	direct := c.execute && !store.Resolve(nil, path).Can(store.Segments)
 	plan, policy, err := c.plan(ctx, path, !direct, bar.Set)
@@ -134,7 +160,7 @@ func (c *trimCommand) trim(ctx context.Context, path string) error {
 		if direct {
 			p, err = partition.Open(path, &partition.Options{Override: partition.AllSettings, NoCreate: true, Logger: c.logger(), Progress: bar.Set})
 		} else {
-			p, err = private.Of(&partition.Options{Logger: c.logger(), AllowNetwork: c.network}).Reopen(path)
+			p, err = private.Of(&partition.Options{Logger: c.logger(), AllowNetwork: c.network, SigningKey: key}).Reopen(path)
 		}
 		if err == nil {
 			plan, err = p.ApplyTrim(policy)
@@ -164,7 +190,10 @@ func (c *trimCommand) plan(ctx context.Context, path string, dryRun bool, progre
 		return plan, policy, err
 	}
 	defer p.Close()
-	policy = partition.TrimPolicy{Retention: retentionOf(c.keep.values), Force: c.force}
+	policy = partition.TrimPolicy{Retention: retentionOf(c.keep.values), Force: c.force, Sign: c.key != ""}
+	if c.stored {
+		private.Of(&policy).SetRoutine()
+	}
 	if policy.Before, err = c.before.offset(ctx, p.Log()); err != nil {
 		return plan, policy, err
 	}
@@ -203,6 +232,13 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 	}
 	for _, h := range plan.Held {
 		c.report("%s: group %s still needs offset %d; use --force to drop it anyway", path, h.Name, h.Offset)
+	}
+	if plan.Unauthorized {
+		remedy := "add --signing-key to authorize it"
+		if plan.Done {
+			remedy = "the key holder can accept it with 'jlq audit accept'"
+		}
+		c.report("%s: no signed policy allows this trim, so it fails 'jlq verify --strict'; %s", path, remedy)
 	}
 	lost := "would lose"
 	if plan.Done {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,9 +25,11 @@ import (
 type verifyCommand struct {
 	*app
 	readFlags
-	json        bool
-	publicKeys  []string
-	checkpoints []string
+	json         bool
+	publicKeys   []string
+	checkpoints  []string
+	strict       bool
+	signedWithin time.Duration
 }
 
 func (a *app) verifyCmd() *cobra.Command {
@@ -69,13 +73,15 @@ The summary states which records were verified, trimmed, unsigned, adopted, or w
 partition ends with a note of the kind "audit". Its "audit" object has the keys ok, trusted,
 path, origin, time, key, signed, verified, trimmed, unsigned, pre_init, adopted, saved and
 omitted (problems after the first 1,000). Ranges are {"from":N,"to":M} and exclude M. The key
-ends_early is present, and true, if the log ends before its checkpoint and no record differs.`,
+ends_early is present, and true, if the log ends before its checkpoint and no record differs.
+
+` + strictLong,
 		Example: `  jlq verify orders
   jlq verify --json app.jsonl | jq -r .reason | sort | uniq -c
-  jlq verify ledger --public-key shop.key.pub --checkpoint saved.checkpoint`,
+  jlq verify ledger --strict --public-key shop.key.pub --checkpoint saved.checkpoint`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := c.refuseSmall(c.app, cmd); err != nil {
+			if err := cmp.Or(c.refuseSmall(c.app, cmd), c.checkStrictFlags(cmd)); err != nil {
 				return err
 			}
 			if len(c.checkpoints) > 0 || len(c.publicKeys) > 0 || isAuditLog(args[0]) {
@@ -90,6 +96,7 @@ ends_early is present, and true, if the log ends before its checkpoint and no re
 		},
 	}
 	c.readFlags.add(cmd)
+	c.addStrictFlags(cmd)
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
 	cmd.Flags().StringArrayVar(&c.publicKeys, "public-key", nil, "require an audit log signed by the key in `FILE` (repeatable)")
 	cmd.Flags().StringArrayVar(&c.checkpoints, "checkpoint", nil, "require that the log extends the checkpoints in `FILE` (repeatable)")
@@ -182,6 +189,8 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 			length = ui.Count(p.Length, "byte") + " from "
 		}
 		switch {
+		case slices.Contains(strictKinds, p.Kind):
+			where = ""
 		case p.Length > 0 || !slices.Contains(auditKinds, p.Kind):
 			where += fmt.Sprintf(", %sposition %d: ", length, p.Position)
 		case p.Records > 0:

@@ -48,6 +48,7 @@ func isAuditLog(path string) bool {
 // runAudit verifies an audit log, and compares it with the saved checkpoints.
 func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, MaxRecordBytes: int(c.max)}
+	opts.Strict, opts.SignedWithin = c.strict, c.signedWithin
 	if opts.PublicKeys, err = loadPublicKeys(c.publicKeys); err != nil {
 		return err
 	}
@@ -91,6 +92,7 @@ func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	if err := c.out.Flush(); err != nil {
 		return err
 	}
+	c.reportUnauthorized(path, report)
 	if opts.UseLogKey && len(report.Partitions) > 0 {
 		c.report("%s: the key came from the log itself, so this proves nothing about who signed it; pass --public-key", path)
 	}

@@ -296,7 +296,9 @@ func (d *Destination) Expire() error {
 	return errors.Join(d.use(func(t target) error {
 		open, err := t.partitions(true)
 		for _, p := range open {
-			_, trimErr := p.ApplyTrim(partition.TrimPolicy{Retention: partition.Retention{MaxAge: d.open.config.MaxAge, MaxHeldAge: d.open.config.MaxHeldAge}})
+			policy := partition.TrimPolicy{Retention: partition.Retention{MaxAge: d.open.config.MaxAge, MaxHeldAge: d.open.config.MaxHeldAge}}
+			private.Of(&policy).SetRoutine()
+			_, trimErr := p.ApplyTrim(policy)
 			err = cmp.Or(err, trimErr)
 		}
 		return err

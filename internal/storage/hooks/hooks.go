@@ -32,6 +32,10 @@ type Owner struct {
 	// the other functions.
 	Admit func() error
 
+	// Storing is called after Admit for a batch that has records, under the locks of a
+	// shared log. Its error fails the append. It may be nil.
+	Storing func() error
+
 	// Stored receives the lines that a SyncAlways writer has added to the segment at
 	// base. They are durable, and valid only during the call. It may be nil, and it may
 	// be called concurrently with Save.

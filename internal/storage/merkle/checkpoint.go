@@ -38,6 +38,8 @@ type Checkpoint struct {
 	HistoryBytes int       // signed length of the history
 	HistoryHash  tlog.Hash // SHA-256 of those bytes
 	Adopted      Adopted
+	Marks        []Mark // oldest first
+	Closed       bool   // see [Signer.SetClosed]
 }
 
 // Member identifies a partition of a topic. It is zero outside a topic.
@@ -69,6 +71,16 @@ func (c *Checkpoint) text() string {
 	}
 	if a := c.Adopted; a.Records > 0 {
 		text += fmt.Sprintf("adopted %d %d %d\n", a.Records, a.From, a.To)
+	}
+	if len(c.Marks) > 0 {
+		text += "marks"
+		for _, m := range c.Marks {
+			text += fmt.Sprintf(" %d@%d", m.Next, m.Time.Unix())
+		}
+		text += "\n"
+	}
+	if c.Closed {
+		text += "closed\n"
 	}
 	return text
 }
@@ -121,12 +133,29 @@ func ParseCheckpoint(data []byte) (*Checkpoint, error) {
 			valid = c.Member.Partition >= 0 && c.Member.Partitions >= 0
 		case key == "adopted":
 			_, err = fmt.Sscanf(value, "%d %d %d", &c.Adopted.Records, &c.Adopted.From, &c.Adopted.To)
+		case key == "marks":
+			c.Marks, err = parseMarks(value)
+		case line == "closed":
+			c.Closed = true
 		}
 		if err != nil || !valid {
 			return nil, mismatch("", "line %d of the checkpoint is invalid", i+1)
 		}
 	}
 	return c, nil
+}
+
+func parseMarks(text string) (marks []Mark, err error) {
+	for field := range strings.SplitSeq(text, " ") {
+		offset, seconds, _ := strings.Cut(field, "@")
+		next, nextErr := strconv.ParseUint(offset, 10, 63)
+		unix, unixErr := strconv.ParseInt(seconds, 10, 64)
+		if err := errors.Join(nextErr, unixErr); err != nil {
+			return nil, err
+		}
+		marks = append(marks, Mark{next, time.Unix(unix, 0).UTC()})
+	}
+	return marks, nil
 }
 
 // Verify checks that one of keys signed c. The error matches [ErrWrongKey] if only

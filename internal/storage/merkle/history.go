@@ -20,6 +20,19 @@ const (
 	EventInit   = "init"   // the log became an audit log; the range is its existing records
 	EventAdopt  = "adopt"  // a writer found the range unsigned and signed it
 	EventRotate = "rotate" // the key changed; the range is empty and at the end of the log
+	EventPolicy = "policy" // the policy changed; the range was trimmed before
+	EventTrim   = "trim"   // the key holder authorized dropping the range
+	EventBreach = "breach" // a writer found the range trimmed without authorization
+	EventAccept = "accept" // the key holder accepted a change
+)
+
+// Values of [Event.Change].
+const (
+	ChangeAdopted    = "adopted"     // the range was found unsigned, and a crash may have left it
+	ChangeAfterClose = "after-close" // the range was added after a clean close
+	ChangeTrimmed    = "trimmed"     // the range was trimmed without authorization
+	ChangeDeleted    = "deleted"     // topic.json lists the partition as deleted
+	ChangeHidden     = "hidden"      // topic.json hides the partition from consumers
 )
 
 // Event is one line of the history.
@@ -29,6 +42,10 @@ type Event struct {
 	From uint64    `json:"from"`          // first offset
 	To   uint64    `json:"to"`            // end offset, exclusive
 	Key  string    `json:"key,omitempty"` // the public key from this event on
+
+	Policy    *Policy `json:"policy,omitempty"`    // from this event on
+	Change    string  `json:"change,omitempty"`    // what was accepted; in an adoption, ChangeAfterClose or empty
+	Partition *int    `json:"partition,omitempty"` // the one whose change was accepted
 }
 
 // currentKey returns the public key that is in use after events.

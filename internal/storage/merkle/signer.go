@@ -36,9 +36,10 @@ type Signer struct {
 	perm fs.FileMode
 	key  *Key
 
-	signed  *Checkpoint // on disk; nil before the first
-	head    Checkpoint  // the next to be signed
-	history []byte
+	signed    *Checkpoint // on disk; nil before the first
+	head      Checkpoint  // the next to be signed
+	history   []byte
+	authority Authority // of history
 
 	base    uint64 // of the segment that has the unflushed leaves
 	flushed int64  // number of leaves on disk
@@ -73,7 +74,7 @@ func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*
 	if err != nil {
 		return nil, err
 	}
-	s.key, s.signed, s.history = key, c, history
+	s.key, s.signed, s.history, s.authority = key, c, history, replay(events)
 	if root, err := s.root(c.Size); err != nil || root != c.Root {
 		return nil, cmp.Or(err, wrongHashes(dir))
 	}
@@ -145,7 +146,11 @@ func (s *Signer) Adopt() error {
 		a.From = from
 	}
 	a.Records, a.To = a.Records+s.Next()-from, s.Next()
-	return s.signEvent(Event{Kind: EventAdopt, From: from})
+	e := Event{Kind: EventAdopt, From: from}
+	if s.signed.Closed {
+		e.Change = ChangeAfterClose
+	}
+	return s.signEvent(e)
 }
 
 // Rotate makes next the log's key. Both keys sign the checkpoint that records this.
@@ -158,8 +163,18 @@ func (s *Signer) Rotate(next *Key) error {
 	return s.signEvent(Event{Kind: EventRotate, From: s.Next(), Key: next.public.text}, old.signer)
 }
 
+// signEvent signs an event whose range ends with the log.
 func (s *Signer) signEvent(e Event, cosigners ...note.Signer) error {
-	e.Time, e.To = now(), s.Next()
+	e.To = s.Next()
+	if err := s.addEvent(e); err != nil {
+		return err
+	}
+	return s.sign(cosigners...)
+}
+
+// addEvent adds e to the history of the next checkpoint.
+func (s *Signer) addEvent(e Event) error {
+	e.Time = now()
 	line, err := json.Marshal(e)
 	if err != nil {
 		return err
@@ -169,12 +184,13 @@ func (s *Signer) signEvent(e Event, cosigners ...note.Signer) error {
 		return fmt.Errorf("%s: the audit history is full; continue in a new log", s.dir)
 	}
 	s.head.HistoryBytes, s.head.HistoryHash = len(s.history), sha256.Sum256(s.history)
-	return s.sign(cosigners...)
+	s.authority.apply(e)
+	return nil
 }
 
 func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
 
-// Sign durably replaces the checkpoint, unless nothing has changed.
+// Sign durably replaces the checkpoint, unless nothing has changed and no renewal is due.
 //
 // The effect of a power loss before each step:
 //
@@ -184,7 +200,9 @@ func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
 //	replace the checkpoint     the same; the new event is ignored
 //	overwrite the spare        the spare is the previous checkpoint, or invalid
 func (s *Signer) Sign() error {
-	if s.head.Size == s.signed.Size && s.head.Member == s.signed.Member {
+	next, last := &s.head, s.signed
+	if next.Size == last.Size && next.Member == last.Member && next.HistoryBytes == last.HistoryBytes &&
+		next.Closed == last.Closed && s.UntilDue() > 0 {
 		return nil
 	}
 	return s.sign()
@@ -212,6 +230,7 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 		}
 	}
 	c.Time = now()
+	c.Marks = s.Policy().marks(&c)
 	if c.Root, err = s.root(c.Size); err != nil {
 		return err
 	}
@@ -230,7 +249,7 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 		}
 		return err
 	}
-	s.signed = &c
+	s.signed, s.head.Marks = &c, c.Marks
 	return writeSpare(fsys, s.dir, c.Note, s.perm)
 }
 

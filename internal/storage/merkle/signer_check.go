@@ -14,15 +14,24 @@ import (
 // writes nothing. Its errors are those of [ReadCheckpoint] and [Load], and [ErrNoKey]
 // if the partition is an audit log and key is nil.
 func CheckSigner(fsys vfs.FS, dir string, key *Key) error {
+	_, err := SignedPolicy(fsys, dir, key)
+	return err
+}
+
+// SignedPolicy is like [CheckSigner], and also returns the policy that key has signed, or nil.
+func SignedPolicy(fsys vfs.FS, dir string, key *Key) (*Policy, error) {
 	c, err := ReadCheckpoint(fsys, dir)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if key == nil {
-		return fmt.Errorf("%s: %w", dir, ErrNoKey)
+		return nil, fmt.Errorf("%s: %w", dir, ErrNoKey)
 	}
-	_, err = Load(fsys, dir, 0, key, c)
-	return err
+	s, err := Load(fsys, dir, 0, key, c)
+	if err != nil {
+		return nil, err
+	}
+	return s.Policy(), nil
 }
 
 // Extends reports whether the tree and the history of c, the checkpoint of the partition

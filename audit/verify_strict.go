@@ -1,0 +1,146 @@
+package audit
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/topic"
+)
+
+// Values of Problem.Kind for the changes that the key holder did not authorize. They are in
+// [Report.Unauthorized] and [PartitionReport.Unauthorized], and fail only a strict verification.
+const (
+	KindTrimmed    = merkle.ChangeTrimmed    // neither the signed policy nor a signature allowed the trim
+	KindUnsigned   = "unsigned"              // no checkpoint covers these lines
+	KindAdopted    = merkle.ChangeAdopted    // a writer found these records unsigned; a crash may have left them
+	KindAfterClose = merkle.ChangeAfterClose // these lines were added after a clean close, so no crash left them
+	KindDeleted    = merkle.ChangeDeleted    // a partition was deleted from its topic
+	KindHidden     = merkle.ChangeHidden     // a partition was hidden from consumers
+)
+
+// KindStale is the Problem.Kind of a signature that fails [VerifyOptions.SignedWithin].
+const KindStale = "stale"
+
+const (
+	// signatureWait is how long a strict verification waits for the signature of the last lines.
+	// A writer needs at most one second.
+	signatureWait = 3 * time.Second
+	signaturePoll = 100 * time.Millisecond
+)
+
+// judge finds the unauthorized changes of a partition, after run. began is a time before the
+// checkpoint was read. It uses nothing that differs between copies of a log, such as segments.
+func (v *verifier) judge(ctx context.Context, began time.Time) error {
+	if v.Key == "" || !v.history { // the verification has failed, and nothing can be trusted
+		return nil
+	}
+	v.checkAge(began)
+	dir, latest := store.Resolve(v.opts.FS, v.dir), v.head
+	if v.opts.Strict && v.Unsigned.Len() > 0 {
+		var err error
+		if latest, err = v.awaitSignature(ctx, dir); err != nil {
+			return v.damaged(err)
+		}
+	}
+	a, err := merkle.AuthorityAt(dir, latest)
+	if err != nil {
+		return v.damaged(err)
+	}
+	v.accepted = a.Accepted
+
+	found := func(kind string, r Range, what string) {
+		if r.Len() > 0 {
+			v.Unauthorized = append(v.Unauthorized, Problem{Kind: kind, Path: v.dir, Offset: r.From, Records: r.Len(),
+				Reason: integrity.RecordRange(r.From, r.Len()) + ": " + what})
+		}
+	}
+	trimmed := Range{a.MustKeep(latest, time.Now()), v.Trimmed.To}
+	if a.Policy == nil {
+		found(KindTrimmed, trimmed, "trimmed without a signature, and the log has no signed policy")
+	} else {
+		found(KindTrimmed, trimmed, "trimmed without a signature, before the signed policy allowed it")
+	}
+	for _, e := range a.Adoptions {
+		when := e.Time.Format(time.RFC3339)
+		if e.Change == merkle.ChangeAfterClose {
+			found(KindAfterClose, Range{e.From, e.To}, "added after a clean close, so not left by a crash; adopted at "+when)
+		} else {
+			found(KindAdopted, Range{e.From, e.To}, "left by a crash, or added while a writer was running; adopted at "+when)
+		}
+	}
+	if unsigned := (Range{max(v.Unsigned.From, latest.Next()), v.Unsigned.To}); latest.Closed {
+		found(KindAfterClose, unsigned, "added after a clean close, and not signed")
+	} else {
+		found(KindUnsigned, unsigned, "not signed")
+	}
+	if m := v.head.Member; v.member.Topic == "" && m.Partitions > 1 && len(v.Saved) == 0 {
+		v.Unauthorized = append(v.Unauthorized, Problem{Kind: KindMember, Path: v.dir,
+			Reason: "the other partitions of topic " + m.Topic + " are absent; to verify this one alone, pass its own saved checkpoint"})
+	}
+	if v.opts.Strict {
+		v.Problems = append(v.Problems, v.Unauthorized...)
+	}
+	return nil
+}
+
+// checkAge applies VerifyOptions.SignedWithin. A time far in the future fails too, because it
+// would hide a stopped writer until then.
+func (v *verifier) checkAge(began time.Time) {
+	limit, when := v.opts.SignedWithin, v.Time.Format(time.RFC3339)
+	switch {
+	case limit == 0:
+	case began.Truncate(time.Second).Sub(v.Time) > limit:
+		v.fail(KindStale, Range{}, "the latest signature is of %s, more than %s ago: the writer has stopped or is idle, or the log was rolled back", when, human.Age(limit))
+	case time.Until(v.Time) > limit:
+		v.fail(KindStale, Range{}, "the latest signature is of %s, which is in the future; check the clocks", when)
+	}
+}
+
+// awaitSignature returns the latest authentic checkpoint, once it covers the unsigned lines or
+// a running writer would have signed them. The next verification compares those lines with it.
+func (v *verifier) awaitSignature(ctx context.Context, dir store.Location) (*merkle.Checkpoint, error) {
+	latest, deadline := v.head, time.Now().Add(signatureWait)
+	for {
+		late := time.Now().After(deadline)
+		c, err := merkle.CheckpointAt(dir)
+		if err != nil {
+			return nil, err
+		}
+		if c.Verify(v.opts.PublicKeys...) == nil && c.Origin == latest.Origin && c.Size >= latest.Size && c.HistoryBytes >= latest.HistoryBytes {
+			latest = c
+		}
+		if late || latest.Next() >= v.Unsigned.To {
+			return latest, nil
+		}
+		select {
+		case <-time.After(signaturePoll):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
+
+// judgeTopic finds the changes of topic.json that take records from readers, unless one of the
+// partitions has signed their acceptance.
+func (r *Report) judgeTopic(path string, m *topic.Meta, strict bool) {
+	check := func(kind string, partitions []int, what string) {
+		for _, i := range partitions {
+			accepts := func(e merkle.Event) bool { return e.Change == kind && e.Partition != nil && *e.Partition == i }
+			if !slices.ContainsFunc(r.Partitions, func(p PartitionReport) bool { return slices.ContainsFunc(p.accepted, accepts) }) {
+				r.Unauthorized = append(r.Unauthorized, Problem{Kind: kind, Path: topic.PartitionPath(path, i),
+					Reason: fmt.Sprintf("partition %d: %s without a signature", i, what)})
+			}
+		}
+	}
+	check(KindDeleted, m.Deleted, "deleted")
+	check(KindHidden, m.Hidden.Consumers, "hidden from consumers")
+	if strict {
+		r.Problems = append(r.Problems, r.Unauthorized...)
+	}
+}

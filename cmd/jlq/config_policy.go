@@ -1,0 +1,105 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/settings"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// provableLimits are the retention limits that a signed policy can have.
+const provableLimits = partition.SettingMaxAge | partition.SettingMaxRecords
+
+// signPolicy signs the retention limits that the command is about to store. It comes first, so
+// that a wrong key or a running writer changes nothing.
+func (c *configCommand) signPolicy(ctx context.Context, path string, opts partition.Options, intervalGiven bool) (err error) {
+	if opts.SigningKey, err = c.key.load(); err != nil {
+		return err
+	}
+	var config partition.Config
+	if !c.reset {
+		if config, _, err = partition.ReadConfig(path, nil); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if err := c.settings.overlay(&config); err != nil {
+		return err
+	}
+	limits := settings.Values(config)
+	if other := limits.Among(partition.RetentionLimits &^ provableLimits); other != 0 {
+		return &usageError{fmt.Errorf("config: %v cannot be signed, because a checkpoint states neither sizes nor segments", other),
+			fmt.Sprintf("use --max-age or --keep-records instead, and remove a stored limit with --unset %v", other)}
+	}
+	if !opts.NoCreate && !exists(path) {
+		if err := audit.Init(ctx, path, &opts); err != nil {
+			return err
+		}
+	}
+	opts.Mode = 0 // it is only for a new log
+	var newAge bool
+	err = audit.SignPolicy(ctx, path, &opts, func(p *audit.Policy) error {
+		// Anyone who can write the log can edit the stored limits, so only flags change the policy.
+		signed := settings.Values{MaxAge: p.MaxAge, MaxRecords: p.MaxRecords}
+		for _, s := range []partition.Setting{partition.SettingMaxAge, partition.SettingMaxRecords} {
+			if c.settings.given&s == 0 && !c.reset && limits.Get(s) != signed.Get(s) {
+				return &usageError{fmt.Errorf("config: the stored %v is %s, but the signed one is %s", s, settingText(limits, s), settingText(signed, s)),
+					fmt.Sprintf("give the limit to sign with --%v, or remove it with --unset %[1]v", s)}
+			}
+		}
+		newAge = p.MaxAge == 0 && limits.MaxAge > 0
+		if p.MaxAge, p.MaxRecords = limits.MaxAge, limits.MaxRecords; intervalGiven || c.reset {
+			p.SignInterval = c.signInterval
+		}
+		return nil
+	})
+	if err == nil && newAge {
+		c.report("%s: existing records have no signed age, so max-age counts from now for them; 'jlq trim --signing-key' drops them earlier", path)
+	}
+	return auditError(path, err)
+}
+
+// signedPolicy returns the policy of the log at path, or nil. A damaged audit log must not hide
+// the stored settings, so it only reports an error.
+func (c *configCommand) signedPolicy(path string) *audit.Policy {
+	if !store.Resolve(nil, path).Can(store.Signing) || !isAuditLog(path) {
+		return nil
+	}
+	policy, err := audit.ReadPolicy(path)
+	if err != nil {
+		c.report("%s: cannot read the signed policy: %v", path, err)
+	}
+	return policy
+}
+
+// reportPolicy describes the signed policy, and how the stored limits differ from it.
+func (c *configCommand) reportPolicy(path string, policy *audit.Policy, stored settings.Values) {
+	if policy == nil {
+		if stored.Has(partition.RetentionLimits) && isAuditLog(path) {
+			c.report("%s: the retention limits are not signed, so a trim fails 'jlq verify --strict'; store them with --signing-key", path)
+		}
+		return
+	}
+	signed := settings.Values{MaxAge: policy.MaxAge, MaxRecords: policy.MaxRecords}
+	parts := []string{"max-age " + settingText(signed, partition.SettingMaxAge), "keep-records " + settingText(signed, partition.SettingMaxRecords)}
+	if policy.SignInterval > 0 {
+		parts = append(parts, "sign-interval "+human.Age(policy.SignInterval))
+	}
+	c.report("%s: signed policy: %s", path, strings.Join(parts, ", "))
+	if signed.With(partition.RetentionLimits, stored) != signed {
+		c.report("%s: the stored limits differ from the signed policy; retention drops only what both allow", path)
+	}
+}
+
+func settingText(values settings.Values, s partition.Setting) string {
+	if !values.Has(s) {
+		return "not set"
+	}
+	return values.Get(s)
+}

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/human"
+)
+
+const strictLong = `--strict also fails for every change that the key holder did not authorize. These have the kinds
+trimmed, unsigned, adopted, after-close, deleted and hidden. It waits up to three seconds for a
+running writer to sign the last lines. Without --strict, they are listed on stderr, and in the
+key unauthorized of the "audit" object. See 'jlq help audit accept' and 'jlq help config'.`
+
+// strictKinds are the kinds of problems whose reason names the records, if there are any.
+var strictKinds = []string{
+	audit.KindTrimmed, audit.KindUnsigned, audit.KindAdopted, audit.KindAfterClose, audit.KindDeleted, audit.KindHidden, audit.KindStale,
+}
+
+func (c *verifyCommand) addStrictFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&c.strict, "strict", false, "fail for any change that the key holder did not authorize; needs --public-key")
+	cmd.Flags().Var(parsed("DURATION", func(text string) (err error) {
+		c.signedWithin, err = human.ParseAge(text)
+		return err
+	}), "signed-within", "fail if the latest signature is older than `DURATION`; needs --public-key")
+}
+
+func (c *verifyCommand) checkStrictFlags(cmd *cobra.Command) error {
+	switch {
+	case cmd.Flags().Changed("signed-within") && c.signedWithin == 0:
+		return badUsage(cmd, "--signed-within must be greater than 0")
+	case (c.strict || c.signedWithin > 0) && len(c.publicKeys) == 0:
+		return badUsage(cmd, "--strict and --signed-within need --public-key, because anyone can sign a log with another key")
+	}
+	return nil
+}
+
+// reportUnauthorized lists the unauthorized changes, unless --strict has made them problems.
+func (c *verifyCommand) reportUnauthorized(path string, report audit.Report) {
+	var changes []audit.Problem
+	for _, p := range report.Partitions {
+		changes = append(changes, p.Unauthorized...)
+	}
+	changes = append(changes, report.Unauthorized...)
+	if !c.strict && len(changes) > 0 {
+		for _, change := range changes {
+			c.report("%s: not authorized: %s", change.Path, change.Reason)
+		}
+		c.hint("add --strict to fail for changes that the key holder did not authorize")
+	}
+	if c.strict && slices.ContainsFunc(changes, func(p audit.Problem) bool { return p.Kind != audit.KindMember }) {
+		c.hint("if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellQuote(path) + "'")
+	}
+}
