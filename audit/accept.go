@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -16,7 +18,7 @@ import (
 // opts.SigningKey. It changes nothing, and returns the unauthorized changes for [Accept]. If the
 // log has any other problem, the error matches [ErrMismatch].
 func Pending(ctx context.Context, path string, opts *partition.Options) (changes []Problem, err error) {
-	o, _, err := signable(path, opts)
+	o, _, err := signable(store.Resolve(cmp.Or(opts, &partition.Options{}).FS, path), opts)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +44,7 @@ func Pending(ctx context.Context, path string, opts *partition.Options) (changes
 // Accept works beside shared writers. It fails with [partition.ErrLocked] if another writer has
 // the log open. If it is interrupted in a topic, Pending returns the changes that remain.
 func Accept(ctx context.Context, path string, opts *partition.Options, changes []Problem) error {
-	o, dirs, err := signable(path, opts)
+	o, dirs, err := signable(store.Resolve(cmp.Or(opts, &partition.Options{}).FS, path), opts)
 	if err != nil {
 		return err
 	}

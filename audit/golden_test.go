@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/mod/sumdb/note"
@@ -60,6 +62,51 @@ func TestGolden(t *testing.T) {
 	require.ErrorIs(t, err, ErrWrongKey)
 	require.Zero(t, growGolden(t, path, current, 0, 600))
 	verify(600)
+}
+
+// TestGoldenPolicy verifies a log with every line and event that came with signed policies.
+// Do not regenerate it.
+func TestGoldenPolicy(t *testing.T) {
+	path, key := filepath.Join("..", "testdata", "audit-policy-v1"), goldenKey(t, "policy")
+	if *createGolden {
+		synctest.Test(t, func(t *testing.T) { writeGoldenPolicy(t, path, key) })
+	}
+	synctest.Test(t, func(t *testing.T) { // the clock is before the time of the log
+		report, err := Verify(t.Context(), path, &VerifyOptions{PublicKeys: []*PublicKey{key.Public()}, Strict: true})
+		require.ErrorIs(t, err, ErrMismatch)
+		p := report.Partitions[0]
+		require.Equal(t, Range{6, 10}, p.Verified)
+		require.Len(t, p.Problems, 1)
+		require.Equal(t, []any{KindAfterClose, uint64(9)}, []any{p.Problems[0].Kind, p.Problems[0].Offset})
+	})
+	policy, err := ReadPolicy(path)
+	require.NoError(t, err)
+	require.Equal(t, &Policy{MaxAge: time.Hour, MaxRecords: 100, SignInterval: time.Minute}, policy)
+}
+
+func writeGoldenPolicy(t *testing.T, path string, key *SigningKey) {
+	require.NoError(t, os.Mkdir(path, 0o755))
+	opts := &partition.Options{SigningKey: key}
+	growGolden(t, path, key, 2, 2)
+	require.NoError(t, SignPolicy(t.Context(), path, opts, func(p *Policy) error {
+		*p = Policy{MaxAge: time.Hour, MaxRecords: 100, SignInterval: time.Minute}
+		return nil
+	}))
+	changes, err := Pending(t.Context(), path, opts)
+	require.NoError(t, errors.Join(err, Accept(t.Context(), path, opts, changes)))
+	growGolden(t, path, key, 0, 4)
+	p, err := partition.Open(path, opts)
+	require.NoError(t, err)
+	_, err = p.ApplyTrim(partition.TrimPolicy{Before: 4, Sign: true})
+	require.NoError(t, errors.Join(err, p.Close()))
+	growGolden(t, path, key, 0, 6)
+	time.Sleep(2 * time.Hour)
+	growGolden(t, path, key, 6, 6)
+	growGolden(t, path, key, 0, 9)
+	records := segment.PairAt(path, 6).Records
+	data, err := os.ReadFile(records)
+	require.NoError(t, errors.Join(err, os.WriteFile(records, fmt.Appendf(data, "%s\n", numberedRecord(9)), 0o644)))
+	growGolden(t, path, key, 0, 10)
 }
 
 // goldenKey derives a key from its name, so that the repository holds no key file.

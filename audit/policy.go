@@ -39,7 +39,7 @@ type Policy struct {
 // SignPolicy works beside shared writers. It fails with [partition.ErrLocked] if another writer
 // has the log open. If it is interrupted in a topic, call it again with the same change.
 func SignPolicy(ctx context.Context, path string, opts *partition.Options, change func(*Policy) error) error {
-	o, dirs, err := signable(path, opts)
+	o, dirs, err := signable(store.Resolve(cmp.Or(opts, &partition.Options{}).FS, path), opts)
 	if err != nil {
 		return err
 	}
@@ -85,16 +85,15 @@ func ReadPolicy(path string) (*Policy, error) {
 
 // signable returns the options for amend, and the partitions of a log or a whole topic. There is
 // at least one, and opts has the current key of each.
-func signable(path string, opts *partition.Options) (o partition.Options, dirs []string, err error) {
-	if o, err = writerOptions(path, opts); err != nil {
+func signable(loc store.Location, opts *partition.Options) (o partition.Options, dirs []string, err error) {
+	if o, err = writerOptions(loc.String(), opts); err != nil {
 		return o, nil, err
 	}
-	loc := store.Resolve(o.FS, path)
 	if dirs, _, err = partitions(loc); err != nil {
 		return o, nil, err
 	}
 	if len(dirs) == 0 {
-		return o, nil, fmt.Errorf("%s: the topic has no partitions, so nothing can be signed", path)
+		return o, nil, fmt.Errorf("%s: the topic has no partitions, so nothing can be signed", loc)
 	}
 	for _, dir := range dirs {
 		if err := merkle.CheckSigner(o.FS, dir, o.SigningKey); err != nil {

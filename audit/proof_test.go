@@ -176,10 +176,13 @@ func TestProveWaitsForTheSignature(t *testing.T) {
 		_, err = p.Append(numberedRecord(1))
 		require.NoError(t, err)
 		requireProvable(t, mem, key, 1)
+		current, err := merkle.ReadCheckpoint(mem, "log")
+		require.NoError(t, err)
 
 		require.NoError(t, vfs.ReplaceFile(mem, "log/"+filename.Checkpoint, old.Note, 0))
 		_, err = prove(t.Context(), store.Resolve(mem, "log"), 1)
 		require.ErrorIs(t, err, ErrUnsigned)
+		require.NoError(t, vfs.ReplaceFile(mem, "log/"+filename.Checkpoint, current.Note, 0)) // for Close
 	})
 }
 

@@ -121,7 +121,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 		if err := v.run(ctx); err != nil {
 			return r, err
 		}
-		if err := v.judge(ctx, began); err != nil {
+		if err := v.judge(ctx, store.Resolve(o.FS, dir), began); err != nil {
 			return r, err
 		}
 		if v.Key != "" && v.head.Member.Topic == place.Topic {

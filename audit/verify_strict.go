@@ -34,14 +34,14 @@ const (
 	signaturePoll = 100 * time.Millisecond
 )
 
-// judge finds the unauthorized changes of a partition, after run. began is a time before the
-// checkpoint was read. It uses nothing that differs between copies of a log, such as segments.
-func (v *verifier) judge(ctx context.Context, began time.Time) error {
+// judge finds the unauthorized changes of the partition in dir, after run. began is a time before
+// the checkpoint was read. It uses nothing that differs between copies of a log, such as segments.
+func (v *verifier) judge(ctx context.Context, dir store.Location, began time.Time) error {
 	if v.Key == "" || !v.history { // the verification has failed, and nothing can be trusted
 		return nil
 	}
 	v.checkAge(began)
-	dir, latest := store.Resolve(v.opts.FS, v.dir), v.head
+	latest := v.head
 	if v.opts.Strict && v.Unsigned.Len() > 0 {
 		var err error
 		if latest, err = v.awaitSignature(ctx, dir); err != nil {
@@ -61,9 +61,13 @@ func (v *verifier) judge(ctx context.Context, began time.Time) error {
 		}
 	}
 	trimmed := Range{a.MustKeep(latest, time.Now()), v.Trimmed.To}
-	if a.Policy == nil {
+	switch b := a.Breach; {
+	case a.Policy == nil:
 		found(KindTrimmed, trimmed, "trimmed without a signature, and the log has no signed policy")
-	} else {
+	case b != nil && trimmed.Len() == 0: // it affects no records, so accepting it releases none
+		v.Unauthorized = append(v.Unauthorized, Problem{Kind: KindTrimmed, Path: v.dir, Offset: trimmed.To,
+			Reason: integrity.RecordRange(b.From, b.To-b.From) + ": present here, but a writer found an unauthorized trim at " + b.Time.Format(time.RFC3339)})
+	default:
 		found(KindTrimmed, trimmed, "trimmed without a signature, before the signed policy allowed it")
 	}
 	for _, e := range a.Adoptions {

@@ -231,7 +231,10 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 		}
 	}
 	s.signer.SetClosed(true) // until the first append
-	if err := s.signer.Adopt(); err != nil {
+	if err := s.signer.Adopt(); vfs.IsDiskFull(err) && next == from && p.audited.Load() && !explicit {
+		p.warn("cannot renew the signature: " + err.Error()) // the log must open, so that retention can make room
+		s.signer.SetClosed(s.signer.Signed().Closed)
+	} else if err != nil {
 		return err
 	}
 	if !p.audited.Swap(true) {

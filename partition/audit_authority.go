@@ -60,16 +60,17 @@ func (p *Partition) signAlone(change func(*merkle.Signer) error) error {
 	return p.Writer().Alone(func(writer.Turn) error { return p.signing.signWith(change) })
 }
 
-// closeShared signs the clean close of a shared writer. If it cannot get the lock, another
-// writer is active, so the log is not at rest.
-func (p *Partition) closeShared() error {
-	if p.signing == nil || !p.opts.Shared || !p.signing.appending.Load() || p.Writer().Err() != nil {
+// closeShared signs the clean close of a shared writer that has appended.
+func (p *Partition) closeShared() (err error) {
+	if p.signing == nil || !p.opts.Shared || !p.signing.appending.Load() {
 		return nil
 	}
-	if err := p.signAlone(markClosed); !errors.Is(err, ErrLocked) {
-		return err
-	}
-	return nil
+	// Without a turn, the close is left to the writer that holds the locks or takes them next.
+	_ = p.Writer().Alone(func(writer.Turn) error {
+		err = p.signing.markClosed(p.warn)
+		return nil
+	})
+	return err
 }
 
 // signIdle renews the signature at the interval of the policy, first after wait, until ctx ends
@@ -98,8 +99,9 @@ func (p *Partition) signIdle(ctx context.Context, wait time.Duration) {
 
 // trimAuthority is how far an audit log can be trimmed without the key.
 type trimAuthority struct {
-	limit uint64 // dropping a record from this offset on is unauthorized
-	binds bool   // the trim stops at limit
+	limit    uint64 // dropping a record from this offset on is unauthorized
+	binds    bool   // the trim stops at limit
+	stricter bool   // the trim has limits beyond those of the signed policy
 }
 
 // trimAuthority judges policy in the log with the checkpoint c. It returns nil if c is nil.
@@ -125,5 +127,5 @@ func (p *Partition) trimAuthority(c *merkle.Checkpoint, policy *TrimPolicy) (*tr
 	if binds {
 		now = now.Add(-min(maxSkew, signed.MaxAge/skewsPerAge))
 	}
-	return &trimAuthority{limit: a.MayTrim(c, now), binds: binds}, nil
+	return &trimAuthority{limit: a.MayTrim(c, now), binds: binds, stricter: !within}, nil
 }

@@ -23,6 +23,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // RequireUntampered runs audit.Verify. The external test package sets it, because
@@ -46,6 +47,7 @@ type auditRun struct {
 	trimmed uint64       // records below this offset may be gone
 	saved   []byte       // the last checkpoint that a call guaranteed
 	visible []*merkle.Checkpoint
+	byHand  bool // lines were added without a writer
 }
 
 // keptRecord is a record that must survive. It is zero if the outcome is unknown.
@@ -193,6 +195,7 @@ func (r *auditRun) addByHand(base uint64, n int) {
 	f, err := r.mem.Open(segment.PairAt(signedDir, base).Records, os.O_WRONLY|os.O_APPEND, 0)
 	require.NoError(r.t, err)
 	records := r.send(n)
+	r.byHand = true
 	for _, data := range records {
 		_, err = fmt.Fprintf(f, "%s\n", data)
 		require.NoError(r.t, err)
@@ -255,6 +258,14 @@ func (r *auditRun) check(how string, after *vfstest.Mem) {
 	require.Equal(t, next+1, final.Next())
 	events, err := merkle.ReadHistory(after, signedDir, final)
 	require.NoError(t, err)
+	for _, e := range events {
+		require.False(t, e.Change == merkle.ChangeAfterClose && !r.byHand, "a crash left records after a clean close")
+	}
+	if r.scenario.authorized {
+		a, err := merkle.AuthorityAt(store.Local(after, signedDir), final)
+		require.NoError(t, err)
+		require.LessOrEqual(t, start, a.MustKeep(final, time.Now()), "a signed trim is unauthorized")
+	}
 	report, unsigned := p.Recovery(), next-found.Next()
 	require.Equal(t, unsigned, report.UnsignedTo-report.UnsignedFrom)
 	require.Equal(t, unsigned, final.Adopted.Records-found.Adopted.Records)
@@ -270,7 +281,9 @@ func (r *auditRun) check(how string, after *vfstest.Mem) {
 		if err != nil || n <= previous || kept.data != "" && kept.data != data {
 			t.Fatalf("record %d is %q after %d; stored: %q", i, data, previous, kept.data)
 		}
-		listed := slices.ContainsFunc(events, func(e merkle.Event) bool { return e.From <= offset && offset < e.To })
+		listed := slices.ContainsFunc(events, func(e merkle.Event) bool {
+			return (e.Kind == merkle.EventInit || e.Kind == merkle.EventAdopt) && e.From <= offset && offset < e.To
+		})
 		if offset < next && (!kept.acked || offset >= found.Next()) && !listed {
 			t.Fatalf("record %d was signed without an adoption: %+v", i, events)
 		}

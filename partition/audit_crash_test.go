@@ -31,6 +31,8 @@ type auditScenario struct {
 	full  bool        // no file fits on the disk until others are removed
 	work  []auditStep // between Open and Close; nil runs InitAudit instead
 
+	authorized bool // the key holder signs every trim
+
 	// survivor is the work of a shared writer that is open during the fault and
 	// continues after it.
 	survivor    []auditStep
@@ -46,6 +48,7 @@ var auditScenarios = []auditScenario{
 	{name: "append", setup: almostOneTile, key: true, work: []auditStep{stepAppend(2), stepWait, stepAppend(20), stepSync}},
 	{name: "roll", setup: almostOneTile, key: true, opts: Options{SegmentRecords: 255}, work: []auditStep{stepAppend(1), stepAppend(2)}},
 	{name: "trim-all", setup: almostOneTile, key: true, work: []auditStep{stepAppend(3), stepTrim(257)}},
+	{name: "signed-trim", setup: almostOneTile, key: true, authorized: true, work: []auditStep{stepPolicy, stepAppend(3), stepSignedTrim}},
 	{name: "keyless-trim", work: []auditStep{stepTrim(250), stepTrim(260)}, setup: func(r *auditRun) {
 		r.prepare(true, stepAppend(200), stepTrim(200), stepAppend(50), stepRoll, stepAppend(10), stepRoll, stepAppend(1))
 	}},
@@ -91,6 +94,16 @@ func stepTrim(before uint64) auditStep {
 func stepWait(*auditRun, *Partition) error     { time.Sleep(time.Second); return nil }
 func stepSync(r *auditRun, p *Partition) error { return r.signedBy(p, p.Sync()) }
 func stepRoll(r *auditRun, p *Partition) error { return ignoreEmpty(p.Roll()) }
+
+func stepPolicy(_ *auditRun, p *Partition) error {
+	return private.Of(p).SignPolicy(merkle.Policy{MaxAge: time.Hour})
+}
+
+func stepSignedTrim(r *auditRun, p *Partition) error {
+	_, r.trimmed = p.Bounds()
+	_, err := p.ApplyTrim(TrimPolicy{Before: r.trimmed, Sign: true})
+	return err
+}
 
 func stepRotate(r *auditRun, p *Partition) error { return r.signedBy(p, p.RotateKey(r.keys[1])) }
 

@@ -123,9 +123,27 @@ func (s *signing) markOpen() error {
 	return err
 }
 
-func markClosed(signer *merkle.Signer) error {
-	signer.SetClosed(true)
-	return nil
+// markClosed signs the remaining records and the clean close. If only the close is missing, a
+// full disk is just a warning.
+func (s *signing) markClosed(warn func(string)) error {
+	err := s.signWith(func(signer *merkle.Signer) error {
+		signer.SetClosed(true)
+		return nil
+	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.onlyFull() {
+		warn("cannot sign the clean close: " + errors.Unwrap(err).Error())
+		s.signer.SetClosed(false)
+		s.err, err = nil, nil
+	}
+	return err
+}
+
+// onlyFull reports whether a full disk has prevented a signature that no record needs. The caller
+// holds mu.
+func (s *signing) onlyFull() bool {
+	return vfs.IsDiskFull(s.err) && !s.stopped() && s.signer.Signed().Next() == s.signer.Next()
 }
 
 // observeStart is [merkle.Signer.ObserveStart]. It does nothing if s is nil.
@@ -208,7 +226,7 @@ func (s *signing) start(warn func(string)) {
 
 // close signs the remaining records, after the writer has stopped. Unless that was clean, the
 // files may hold records that were never passed to add.
-func (s *signing) close(clean bool) (err error) {
+func (s *signing) close(clean bool, warn func(string)) (err error) {
 	if s == nil {
 		return nil
 	}
@@ -217,12 +235,15 @@ func (s *signing) close(clean bool) (err error) {
 		s.running.Wait()
 	}
 	if s.quit != nil && clean {
-		err = s.signWith(markClosed)
+		err = s.markClosed(warn)
 	} else {
 		err = s.flush()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err, s.err = cmp.Or(err, s.err), errClosed
+	if !s.onlyFull() { // a shared writer has warned of that
+		err = cmp.Or(err, s.err)
+	}
+	s.err = errClosed
 	return err
 }

@@ -194,7 +194,7 @@ func TestAuditAdoptsAfterKeylessTrim(t *testing.T) {
 	require.Equal(t, merkle.Adopted{Records: 2, From: 3, To: 5}, c.Adopted)
 	events, err := merkle.ReadHistory(l.fs, signedDir, c)
 	require.NoError(t, err)
-	require.Equal(t, []merkle.Event{{Time: events[1].Time, Kind: merkle.EventAdopt, From: 3, To: 5}}, events[1:])
+	require.Equal(t, []merkle.Event{{Time: events[1].Time, Kind: merkle.EventAdopt, From: 3, To: 5, Change: merkle.ChangeAfterClose}}, events[1:])
 }
 
 func TestAuditSurvivesTrims(t *testing.T) {
@@ -279,6 +279,8 @@ func TestAuditStopsIfCheckpointIsReplaced(t *testing.T) {
 	l, other := newSignedLog(t), newSignedLog(t)
 	other.fill(Options{SigningKey: l.key}, 1)
 	p := l.open(Options{SigningKey: l.key})
+	l.append(p, 1)
+	require.NoError(t, p.Sync())
 	l.write(filename.Checkpoint, other.read(filename.Checkpoint))
 	l.append(p, 1)
 	require.ErrorIs(t, p.Close(), ErrAuditMismatch)

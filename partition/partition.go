@@ -258,7 +258,7 @@ func (p *Partition) Close() error {
 	p.trimming.Lock()
 	defer p.trimming.Unlock()
 	err := errors.Join(p.closeShared(), p.appender.Close())
-	err = errors.Join(err, p.signing.close(err == nil), p.log.Close(), p.locks.Release())
+	err = errors.Join(err, p.signing.close(err == nil, p.warn), p.log.Close(), p.locks.Release())
 	p.finishSearch() // first, because plain segments are faster to read
 	p.finishCompression()
 	return err

@@ -159,6 +159,7 @@ type TrimPlan struct {
 	Unauthorized bool `json:"unauthorized,omitempty"`
 
 	awaitsPolicy bool // the signed policy keeps the first segment that is kept
+	overruled    bool // it does so because the limits are stricter than the signed ones
 	misdated     bool // the first segment that is kept is newer than one that has expired
 }
 

@@ -48,8 +48,8 @@ type retentionState struct {
 	compression CompressionStats
 	search      SearchIndexStats
 	// The last values that were logged, so that each is logged once.
-	loggedError, loggedHolders         string
-	loggedMisdated, loggedAwaitsPolicy bool
+	loggedError, loggedHolders      string
+	loggedMisdated, loggedOverruled bool
 }
 
 // wake requests a round, because the log has rolled or, without segments, has grown.
@@ -205,11 +205,11 @@ func (p *Partition) logTrim(plan *TrimPlan, err error) {
 	newHolders, newError := holders != r.loggedHolders, errorText(err) != r.loggedError
 	r.loggedHolders, r.loggedError = holders, errorText(err)
 	newMisdated := plan.misdated && !r.loggedMisdated
-	newAwaitsPolicy := plan.awaitsPolicy && !r.loggedAwaitsPolicy
-	r.loggedMisdated, r.loggedAwaitsPolicy = plan.misdated, plan.awaitsPolicy
+	newOverruled := plan.overruled && !r.loggedOverruled
+	r.loggedMisdated, r.loggedOverruled = plan.misdated, plan.overruled
 	r.mu.Unlock()
-	if newAwaitsPolicy {
-		p.opts.Logger.Info("retention keeps segments until the signed policy releases them", "log", p.place.Path, "base", plan.NewStart)
+	if newOverruled {
+		p.opts.Logger.Warn("retention keeps segments, because its limits are stricter than the signed policy; run 'jlq config' for details", "log", p.place.Path, "base", plan.NewStart)
 	}
 	if newMisdated {
 		p.opts.Logger.Warn("retention keeps expired segments, because an earlier segment has newer files; run 'jlq trim' for details",

@@ -73,7 +73,9 @@ func (d *trimPlanner) plan() TrimPlan {
 			reason = "has unsigned records; a writer with the signing key must adopt them first"
 		case d.authority != nil && d.authority.binds && c.end > d.authority.limit:
 			reason += ", but the signed policy does not release it yet"
-			plan.awaitsPolicy = plan.awaitsPolicy || oldest
+			if oldest {
+				plan.awaitsPolicy, plan.overruled = true, d.authority.stricter
+			}
 		case len(holds) > 0:
 			if oldest {
 				plan.Held = holds

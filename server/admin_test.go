@@ -41,6 +41,9 @@ func TestCreateTopic(t *testing.T) {
 	config, _, err := partition.ReadConfig(f.path("new"), nil)
 	require.NoError(t, err)
 	require.Equal(t, time.Hour, config.MaxAge)
+	policy, err := audit.ReadPolicy(f.path("new"))
+	require.NoError(t, err)
+	require.Equal(t, &audit.Policy{MaxAge: time.Hour}, policy)
 
 	f.post("empty/topic", "")
 	require.Contains(t, f.expect(http.StatusConflict, "POST fifth/topic", ""), "--max-logs")

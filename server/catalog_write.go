@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"time"
 
+	"example.com/jlq/audit"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/inspect"
@@ -117,6 +118,17 @@ func (c *catalog) storeRetention(name string) error {
 	err := partition.WriteConfig(loc.Path(), &partition.Options{LockWait: c.opts.lockWait, NoCreate: true}, config)
 	if err != nil {
 		return fmt.Errorf("%s was created without retention; store that with 'jlq config': %w", name, err)
+	}
+	if c.opts.SigningKey == nil || config.MaxBytes > 0 { // a limit of bytes cannot be signed
+		return nil
+	}
+	opts := &partition.Options{LockWait: c.opts.lockWait, SigningKey: c.opts.SigningKey}
+	err = audit.SignPolicy(context.Background(), loc.Path(), opts, func(p *audit.Policy) error {
+		p.MaxAge = config.MaxAge
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("%s was created without a signed policy; sign that with 'jlq config': %w", name, err)
 	}
 	return nil
 }

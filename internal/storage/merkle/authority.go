@@ -58,9 +58,9 @@ type Authority struct {
 	Policy    *Policy // the latest; nil if none was signed
 	Adoptions []Event // those that were not accepted, oldest first
 	Accepted  []Event // the acceptances of deleted and hidden partitions
+	Breach    *Event  // the first unauthorized trim that a writer found, until it is accepted
 
 	trimmed uint64 // the key holder has authorized the absence of the records below it
-	breach  *Event // the first unauthorized trim, until it is accepted
 }
 
 // AuthorityAt replays the history that c signs. The result is as trustworthy as c. If the file
@@ -86,21 +86,18 @@ func (a *Authority) apply(e Event) {
 	case EventTrim:
 		a.trimmed = max(a.trimmed, e.To)
 	case EventBreach:
-		a.breach = &e
+		a.Breach = &e
 	case EventAccept:
 		a.accept(e)
 	}
 }
 
 func (a *Authority) accept(e Event) {
-	within := func(other Event) bool { return e.From <= other.From && other.To <= e.To }
 	switch e.Change {
 	case ChangeAdopted, ChangeAfterClose:
-		a.Adoptions = slices.DeleteFunc(a.Adoptions, within)
+		a.Adoptions = slices.DeleteFunc(a.Adoptions, func(adopt Event) bool { return e.From <= adopt.From && adopt.To <= e.To })
 	case ChangeTrimmed:
-		if a.trimmed = max(a.trimmed, e.To); a.breach != nil && within(*a.breach) {
-			a.breach = nil
-		}
+		a.trimmed, a.Breach = max(a.trimmed, e.To), nil
 	case ChangeDeleted, ChangeHidden:
 		a.Accepted = append(a.Accepted, e)
 	}
@@ -129,8 +126,8 @@ func (a *Authority) MayTrim(c *Checkpoint, now time.Time) uint64 {
 // MustKeep returns the offset from which absent records are a fault. Unlike [Authority.MayTrim],
 // it does not move past a trim that a writer has found to be unauthorized.
 func (a *Authority) MustKeep(c *Checkpoint, now time.Time) uint64 {
-	if a.breach != nil {
-		return min(a.breach.From, a.MayTrim(c, now))
+	if a.Breach != nil {
+		return min(a.Breach.From, a.MayTrim(c, now))
 	}
 	return a.MayTrim(c, now)
 }

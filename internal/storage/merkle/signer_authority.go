@@ -40,7 +40,7 @@ func (s *Signer) ObserveStart(start uint64) error {
 // noteBreach records only the first unauthorized trim, so repeated ones cannot fill the history.
 func (s *Signer) noteBreach(start uint64) error {
 	allowed := s.authority.MayTrim(s.signed, now())
-	if start <= allowed || s.authority.breach != nil {
+	if start <= allowed || s.authority.Breach != nil {
 		return nil
 	}
 	return s.addEvent(Event{Kind: EventBreach, From: allowed, To: start})
