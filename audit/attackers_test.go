@@ -228,6 +228,7 @@ func TestAttackers(t *testing.T) {
 		cells := strings.Split(row, "|")
 		name, results := strings.TrimSpace(cells[2]), cells[3:6]
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			require.Contains(t, attacks, name)
 			synctest.Test(t, func(t *testing.T) {
 				s := &site{T: t, path: filepath.Join(t.TempDir(), "log"), key: key}
