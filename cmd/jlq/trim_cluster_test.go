@@ -16,6 +16,7 @@ func TestTrimOnCluster(t *testing.T) {
 	testplan.Slow(t)
 	t.Parallel()
 	root := natstest.Start(t, 1).Address()
+	dir := t.TempDir()
 	// A line has the exit code, the arguments and, after =>, a part of the output. Each append
 	// stores 100 records of three bytes.
 	for line := range strings.Lines(strings.TrimSpace(`
@@ -39,9 +40,21 @@ func TestTrimOnCluster(t *testing.T) {
 		0 trim --before shop-1@45 --execute $C/shop => shop/1: dropped 45 records
 		0 trim --execute $C/shop => shop/0: dropped 40 records
 		0 count $C/shop => 15
+		0 audit keygen example.com/shop $D/key => created the secret key
+		0 config --keep-records 60 --signing-key $D/key $D/ledger => signed policy
+		0 append --signing-key $D/key $D/ledger => 100 records stored
+		0 mirror $D/ledger $C/ledger => 100 records copied
+		0 config --keep-records 10 $C/ledger => the next writer can drop 40 records
+		0 trim --execute $C/ledger => the log now starts at offset 40
+		0 mirror $C/ledger $D/restored => 60 records copied
+		0 verify --strict --public-key $D/key.pub $D/restored => trimmed: records 0 to 39
+		0 trim --keep-records 10 --execute $C/ledger => fails 'jlq verify --strict'
 	`)) {
 		command, want, _ := strings.Cut(strings.ReplaceAll(strings.TrimSpace(line), "$C", root), " => ")
 		words := strings.Fields(command)
+		for i := range words {
+			words[i] = strings.Replace(words[i], "$D", dir, 1)
+		}
 		cmd := exec.Command("jlq", words[1:]...)
 		var input strings.Builder
 		for n := range 100 {
