@@ -34,14 +34,14 @@ const (
 	signaturePoll = 100 * time.Millisecond
 )
 
-// judge finds the unauthorized changes of the partition in dir, after run. began is a time before
-// the checkpoint was read. It uses nothing that differs between copies of a log, such as segments.
-func (v *verifier) judge(ctx context.Context, dir store.Location, began time.Time) error {
-	if v.Key == "" || !v.history { // the verification has failed, and nothing can be trusted
+// judge finds the unauthorized changes of a partition that has been compared. began is a time
+// before the checkpoint was read. It uses nothing that differs between copies of a log, such as segments.
+func (v *verifier) judge(ctx context.Context, began time.Time) error {
+	if v.Key == "" || v.history == nil { // the verification has failed, and nothing can be trusted
 		return nil
 	}
 	v.checkAge(began)
-	latest := v.head
+	dir, latest := v.location(), v.head
 	if v.opts.Strict && v.Unsigned.Len() > 0 {
 		var err error
 		if latest, err = v.awaitSignature(ctx, dir); err != nil {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -28,7 +29,9 @@ func (j *job) holdName() (string, error) {
 	if abs, err := filepath.Abs(to); err == nil && j.to.Can(store.Segments) {
 		to = abs
 	}
-	if j.from.Can(store.Replication) && !j.to.Can(store.Replication) { // other hosts can use the same path
+	if j.to.Can(store.Archival) { // two stores can have buckets of one name
+		to = archive.StoreOf(j.to.Location) + "/" + j.to.Name()
+	} else if j.from.Can(store.Replication) && !j.to.Can(store.Replication) { // other hosts can use the same path
 		host, err := os.Hostname()
 		if err != nil {
 			return "", err
@@ -40,12 +43,17 @@ func (j *job) holdName() (string, error) {
 }
 
 // hold keeps a consumer group of the source at the position of the destination, until
-// stop is called. Only a follower registers the group. Any copy advances an existing one.
+// stop is called. Only a follower, or a copy to object storage, registers the group. Any copy
+// advances an existing one.
 //
 // It writes offsets.json directly, because package group cannot commit in a partition that
 // is hidden from consumers.
 func (j *job) hold() (stop func()) {
 	stop = func() {}
+	if j.from.Can(store.Archival) { // it is never trimmed
+		return stop
+	}
+	registers := j.Follow || j.to.Can(store.Archival)
 	warned := false
 	warn := func(err error) {
 		if !warned {
@@ -63,14 +71,14 @@ func (j *job) hold() (stop func()) {
 		sameSource, err = j.from.pin()
 	}
 	if err != nil {
-		if j.Follow {
+		if registers {
 			warn(err)
 		}
 		return stop
 	}
 	file, _, failed := offsets.Read(place) // failed is the error of the last attempt
 	existed := file.Groups[name] != nil
-	if !existed && !j.Follow {
+	if !existed && !registers {
 		return stop
 	}
 	existed = existed || failed != nil // it must not be released
@@ -101,7 +109,7 @@ func (j *job) hold() (stop func()) {
 			for i, p := range at {
 				key := place.Key(i)
 				e, _ := f.Lookup(name, key)
-				f.Set(name, key, offsets.Entry{Next: p.next, Gen: e.Gen})
+				f.Set(name, key, offsets.Entry{Next: p.published, Gen: e.Gen})
 			}
 			return nil
 		})
@@ -165,7 +173,7 @@ func (j *job) withOthers(place offsets.Place, own position) map[int]position {
 		if err == nil {
 			var next uint64
 			if _, next, err = log.Bounds(context.Background()); err == nil {
-				at[i] = position{next, next}
+				at[i] = position{next, next, next}
 			}
 			_ = log.Close() // it was only read
 		}

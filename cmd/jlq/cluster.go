@@ -20,9 +20,10 @@ import (
 
 // commandNeeds lists the capabilities that a command and its subcommands need of every log.
 var commandNeeds = map[string]store.Capability{
-	"audit": store.Signing, "config": store.Retention, "roll": store.Segments, "trim": store.Retention,
+	"audit": store.Verification, "audit init": store.Signing, "audit rotate": store.Signing, "audit accept": store.Signing,
+	"config": store.Retention, "roll": store.Segments, "trim": store.Retention,
 	"bench": store.Segments, "compress": store.Segments, "import": store.Segments, "index": store.Segments,
-	"repair": store.Segments, "verify": store.Segments, "view": store.Segments,
+	"repair": store.Segments, "verify": store.Verification, "view": store.Segments,
 }
 
 // clusterFlags holds the flags that every command has for logs on a cluster.
@@ -53,9 +54,9 @@ func (f *clusterFlags) add(root *cobra.Command) {
 	flags.Var(&f.lease, "lease", "how long a dead consumer keeps its partitions")
 }
 
-// connect connects to the cluster of each URL in args, and replaces the URL by a path without
+// connect connects to the cluster or bucket of each URL in args, and replaces the URL by a path without
 // credentials, which the library accepts.
-func (a *app) connect(cmd *cobra.Command, args []string) error {
+func (a *app) connect(cmd *cobra.Command, args []string) (err error) {
 	switch name := cmd.Name(); {
 	case len(args) == 0, name == cobra.ShellCompRequestCmd, name == "help", name == "man":
 		return nil
@@ -70,7 +71,20 @@ func (a *app) connect(cmd *cobra.Command, args []string) error {
 		if !store.IsURL(url) {
 			continue
 		}
-		if !store.Resolve(nil, url).Can(commandNeeds[parent] | commandNeeds[command]) {
+		needs := commandNeeds[parent] | commandNeeds[command]
+		if isBucketURL(url) {
+			if args[i], err = a.buckets.connect(url); err != nil {
+				return err
+			}
+			if !store.Resolve(nil, args[i]).Can(needs) {
+				return &usageError{
+					fmt.Errorf("%s works only on local files, and %s is in object storage", command, args[i]),
+					"use the original log, or restore it with 'jlq mirror URL DIR'",
+				}
+			}
+			continue
+		}
+		if !store.Resolve(nil, url).Can(needs) {
 			return &usageError{
 				fmt.Errorf("%s works only on local files, and %s is on a cluster", command, url),
 				"run 'jlq help cluster' for the alternatives",

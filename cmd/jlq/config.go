@@ -131,7 +131,7 @@ func (c *configCommand) show(path string) (settings.Values, error) {
 	if err != nil {
 		return config, err
 	}
-	policy := c.signedPolicy(path)
+	policy, audited := c.signedPolicy(path)
 	if c.json {
 		err = c.out.WriteJSON(struct {
 			Log  string `json:"log"`
@@ -150,7 +150,9 @@ func (c *configCommand) show(path string) (settings.Values, error) {
 		err = c.out.WriteText(t.Text(""))
 	}
 	err = cmp.Or(err, c.out.Flush())
-	c.reportPolicy(path, policy, config)
+	if audited {
+		c.reportPolicy(path, policy, config)
+	}
 	return config, err
 }
 

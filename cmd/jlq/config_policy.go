@@ -20,7 +20,7 @@ const provableLimits = partition.SettingMaxAge | partition.SettingMaxRecords
 // signPolicy signs the retention limits that the command is about to store. It comes first, so
 // that a wrong key or a running writer changes nothing.
 func (c *configCommand) signPolicy(ctx context.Context, path string, opts partition.Options, intervalGiven bool) (err error) {
-	if opts.SigningKey, err = c.key.load(); err != nil {
+	if opts.SigningKey, err = c.key.load(c.app); err != nil {
 		return err
 	}
 	var config partition.Config
@@ -65,23 +65,26 @@ func (c *configCommand) signPolicy(ctx context.Context, path string, opts partit
 	return auditError(path, err)
 }
 
-// signedPolicy returns the policy of the log at path, or nil. A damaged audit log must not hide
-// the stored settings, so it only reports an error.
-func (c *configCommand) signedPolicy(path string) *audit.Policy {
-	if !store.Resolve(nil, path).Can(store.Signing) || !isAuditLog(path) {
-		return nil
+// signedPolicy returns the policy of the log at path, or nil, and whether it is known to be an
+// audit log. A damaged one must not hide the stored settings, so an error is only reported.
+func (c *configCommand) signedPolicy(path string) (policy *audit.Policy, audited bool) {
+	if !store.Resolve(nil, path).Can(store.Verification) {
+		return nil, false
 	}
-	policy, err := audit.ReadPolicy(path)
+	audited, err := isAuditLog(path)
+	if audited {
+		policy, err = audit.ReadPolicy(path)
+	}
 	if err != nil {
 		c.report("%s: cannot read the signed policy: %v", path, err)
 	}
-	return policy
+	return policy, audited && err == nil
 }
 
-// reportPolicy describes the signed policy, and how the stored limits differ from it.
+// reportPolicy describes the policy of an audit log, and how the stored limits differ from it.
 func (c *configCommand) reportPolicy(path string, policy *audit.Policy, stored settings.Values) {
 	if policy == nil {
-		if stored.Has(partition.RetentionLimits) && isAuditLog(path) {
+		if stored.Has(partition.RetentionLimits) {
 			c.report("%s: the retention limits are not signed, so a trim fails 'jlq verify --strict'; store them with --signing-key", path)
 		}
 		return

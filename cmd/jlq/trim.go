@@ -130,16 +130,16 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if path, err = c.before.parse(cmd, path); err != nil {
 		return err
 	}
-	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), path) })
-}
-
-func (c *trimCommand) trim(ctx context.Context, path string) error {
-	bar := c.ui.Progress("measure " + path)
-	defer bar.Finish()
-	key, err := c.key.load()
+	key, err := c.key.load(c.app)
 	if err != nil {
 		return err
 	}
+	return c.eachPartition(cmd.Context(), path, true, func(path string) error { return c.trim(cmd.Context(), path, key) })
+}
+
+func (c *trimCommand) trim(ctx context.Context, path string, key *partition.SigningKey) error {
+	bar := c.ui.Progress("measure " + path)
+	defer bar.Finish()
 	if key != nil { // opening an empty log with a key would make it an audit log
 		loc := store.Resolve(nil, path)
 		if err := loc.Need("sign", store.Signing); err != nil {

@@ -24,7 +24,7 @@ const module = "example.com/jlq"
 // layers orders the folders from the top down. A package may import only from its own
 // layer or a later one.
 var layers = [][]string{
-	{"bench", "packaging", "internal/dev", "internal/base/vfs/vfstest"}, // not part of the product
+	{"bench", "packaging", "internal/dev", "internal/base/vfs/vfstest", "internal/archive/archivetest"}, // not part of the product
 	{"cmd/jlq"},
 	{"server"},
 	{"internal/service"},
@@ -66,6 +66,8 @@ var owners = map[string][]string{
 	"github.com/fsnotify/fsnotify":  {"reader"},
 	"github.com/spf13/cobra":        {"cmd/jlq", "cmd/jlq/internal/help", "cmd/jlq/internal/complete"},
 	"github.com/nats-io":            {"cluster"},
+	"github.com/minio":              {"bucket", "internal/dev/s3test"},
+	"gopkg.in/ini.v1":               {"bucket"},
 	"github.com/itchyny/gojq":       {"internal/record/jq"},
 	"github.com/ulikunitz/xz":       {"internal/record/compress"},
 	"github.com/klauspost/compress": {"internal/record/compress", "internal/storage/seekable", "server", "server/internal/protocol"},

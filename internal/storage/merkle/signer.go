@@ -202,7 +202,7 @@ func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
 func (s *Signer) Sign() error {
 	next, last := &s.head, s.signed
 	if next.Size == last.Size && next.Member == last.Member && next.HistoryBytes == last.HistoryBytes &&
-		next.Closed == last.Closed && s.UntilDue() > 0 {
+		next.Closed == last.Closed && last.PlainSignature != "" && s.UntilDue() > 0 {
 		return nil
 	}
 	return s.sign()
@@ -232,6 +232,9 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	c.Time = now()
 	c.Marks = s.Policy().marks(&c)
 	if c.Root, err = s.root(c.Size); err != nil {
+		return err
+	}
+	if c.PlainSignature, err = s.key.signPlain(&c); err != nil {
 		return err
 	}
 	if c.Size >= TileWidth {
