@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
@@ -40,6 +41,14 @@ type VerifyOptions struct {
 	// signed after the call began.
 	CheckpointReader io.Reader
 
+	// Strict makes a problem of each change that the key holder did not authorize. It waits
+	// up to three seconds for the signature of a partition's last lines. It needs PublicKeys.
+	Strict bool
+
+	// SignedWithin, unless it is 0, is the greatest age that the latest signature of each
+	// partition may have. Ages are in whole seconds. It needs PublicKeys.
+	SignedWithin time.Duration
+
 	// MaxRecordBytes is as in partition.Options.
 	MaxRecordBytes int
 
@@ -61,14 +70,14 @@ type VerifyOptions struct {
 // The error is nil only if the log passes. If the log fails, the error is [Report.Err]
 // and the report is complete. Any other error means that Verify could not finish; it
 // matches [ErrNotAudit] if the log has no audit files. Unsigned, adopted and trimmed
-// records do not fail, so check the report for those that you do not expect.
+// records fail only with [VerifyOptions.Strict].
 //
 // Verify changes nothing and takes no lock, so the log may be appended to, trimmed and
 // compressed meanwhile. It uses all processors and a bounded amount of memory.
 func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, err error) {
 	o := *cmp.Or(opts, &VerifyOptions{})
 	o.FS = cmp.Or(o.FS, vfs.OS)
-	if len(o.PublicKeys) == 0 && !o.UseLogKey || slices.Contains(o.PublicKeys, nil) {
+	if len(o.PublicKeys) == 0 && (!o.UseLogKey || o.Strict || o.SignedWithin != 0) || slices.Contains(o.PublicKeys, nil) {
 		return r, fmt.Errorf("verify %s: %w: a public key is required", path, fs.ErrInvalid)
 	}
 	saved, err := openSaved(&o)
@@ -95,7 +104,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 		numbers, r.Deleted = m.All(), m.Deleted
 	}
 
-	signedCount := 0
+	signedCount, began := 0, time.Now()
 	verifiers := make([]*verifier, len(dirs))
 	for k, dir := range dirs {
 		v := &verifier{opts: &o, dir: dir, member: merkle.Member{Topic: place.Topic, Partition: numbers[k]}}
@@ -115,6 +124,9 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 		fail(KindOrigin, "%s", reason)
 	}
 	for _, v := range verifiers {
+		if err := v.judge(ctx, began); err != nil {
+			return Report{}, err
+		}
 		r.Partitions = append(r.Partitions, v.PartitionReport)
 	}
 	if m == nil {
@@ -125,6 +137,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	if err != nil {
 		return r, err
 	}
+	r.judgeTopic(path, m, o.Strict)
 	if signedCount > now.Partitions {
 		fail(KindMember, "partition %d was removed: the topic was signed with %d partitions, but topic.json lists %d", now.Partitions, signedCount, now.Partitions)
 	}
