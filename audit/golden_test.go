@@ -63,7 +63,7 @@ func TestGolden(t *testing.T) {
 }
 
 // goldenKey derives a key from its name, so that the repository holds no key file.
-func goldenKey(t *testing.T, name string) *SigningKey {
+func goldenKey(t testing.TB, name string) *SigningKey {
 	private, _, err := note.GenerateKey(strings.NewReader(strings.Repeat(name, 32)), "example.com/"+name)
 	require.NoError(t, err)
 	key, err := ParseSigningKey(private)

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -75,6 +76,12 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	if err != nil {
 		return r, err
 	}
+	defer func() { // damage to a catalog can stop any step
+		if d, ok := errors.AsType[*store.Damage](err); ok {
+			r.Problems = append(r.Problems, Problem(integrity.ObjectProblem(d)))
+			err = r.Err()
+		}
+	}()
 	loc := store.Resolve(o.FS, path)
 	dirs, m, err := partitions(loc)
 	if err != nil {

@@ -20,11 +20,10 @@ func VerifyArchive(ctx context.Context, archive store.Archive, totals *Totals, p
 	defer stop()
 	stopped := false
 	err = archive.Verify(ctx, func(first uint64, data []byte) error {
-		count := uint64(bytes.Count(data, []byte("\n")))
-		totals.Records, totals.Bytes = totals.Records+count, totals.Bytes+int64(len(data))
-		if progress != nil { // the size before compression is not known, so it is extrapolated
-			left := max(state.Next, first+count) - (first + count)
-			progress(totals.Bytes, totals.Bytes+totals.Bytes/int64(totals.Records+1)*int64(left))
+		totals.Records += uint64(bytes.Count(data, []byte("\n")))
+		totals.Bytes += int64(len(data))
+		if progress != nil {
+			progress(totals.Bytes, max(totals.Bytes, state.LineBytes))
 		}
 		if lines == nil {
 			return nil

@@ -18,7 +18,7 @@ var (
 	// records have a fraction, so they are still compared.
 	volatile = regexp.MustCompile(`\([0-9.]+ s\)|\b20\d\d-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 	// Each run has new keys, and therefore new key IDs, origins, signatures and history hashes.
-	random = regexp.MustCompile(`(?m)(example\.com/shop|^history \d+)(?:\+[0-9a-f]{8}(?:\+[\w+/]{44})?|/[a-z2-7]{12}| [\w+/]{43,}=)`)
+	random = regexp.MustCompile(`(?m)(example\.com/shop|^history \d+|^plain)(?:\+[0-9a-f]{8}(?:\+[\w+/]{44})?|/[a-z2-7]{12}| [\w+/]{43,}=)+`)
 	// A command that uses one of these is skipped if it is not installed.
 	optionalTool = regexp.MustCompile(`(?:^|[ |;(])(curl|jq|duckdb|python3|zstdcat|zstdgrep)\b`)
 )
