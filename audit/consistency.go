@@ -42,12 +42,12 @@ func ProveConsistency(ctx context.Context, path string, saved io.Reader, opts *C
 	if err != nil {
 		return nil, err
 	}
-	// One partition can be compared with the checkpoint of its whole topic.
-	count, sibling := len(old), false
-	text, err := eachCheckpoint(path, func(dir store.Location, head *merkle.Checkpoint) (text []byte, err error) {
+	loc, origins := store.Resolve(nil, path), len(old)
+	partOfTopic := false // one partition can be compared with the checkpoint of its whole topic
+	text, err := eachCheckpoint(loc, func(dir store.Location, head *merkle.Checkpoint) (text []byte, err error) {
 		from := cmp.Or(old[head.Origin], &merkle.Checkpoint{})
 		delete(old, head.Origin)
-		sibling = dir.Path() == store.Resolve(nil, path).Path() && head.Member.Topic != ""
+		partOfTopic = dir.Path() == loc.Path() && head.Member.Topic != ""
 		note := head.Note
 		if opts != nil && opts.Plain {
 			if note, err = plainForm(dir, head); err != nil {
@@ -57,7 +57,7 @@ func ProveConsistency(ctx context.Context, path string, saved io.Reader, opts *C
 		hashes, err := proveTree(ctx, dir, from, head)
 		return appendProof(fmt.Appendf(nil, "%s%d\n", oldPrefix, from.Size), hashes, note), err
 	})
-	if err == nil && len(old) > 0 && (!sibling || len(old) == count) {
+	if err == nil && len(old) > 0 && (!partOfTopic || len(old) == origins) {
 		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: the saved checkpoint of %s belongs to another log, or this log was replaced", path, firstOrigin(old))}
 	}
 	return text, err

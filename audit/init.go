@@ -176,7 +176,7 @@ func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.
 		if err != nil {
 			return nil, err
 		}
-		c, err := durableCheckpoint(o.FS, dir)
+		c, err := durableCheckpoint(store.Local(o.FS, dir))
 		if err != nil {
 			return nil, err
 		}
@@ -192,5 +192,5 @@ func writerOptions(path string, opts *partition.Options) (partition.Options, err
 		return o, fmt.Errorf("%s: %w", path, ErrNoKey)
 	}
 	o.FS = cmp.Or(o.FS, vfs.OS)
-	return o, store.Resolve(o.FS, path).Need("open", store.Signing)
+	return o, nil
 }

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"syscall"
 
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -30,26 +30,37 @@ var (
 	ErrUnsigned = errors.New("not signed yet")
 )
 
-// partitions returns the partition directories of the log at loc. For a topic,
-// dirs[k] is partition m.All()[k]. Otherwise m is nil.
-func partitions(loc store.Location) (dirs []string, m *topic.Meta, err error) {
+// members returns the partitions of the log at loc. For a topic, dirs[k] is partition
+// m.All()[k]. Otherwise m is nil.
+func members(loc store.Location) (dirs []store.Location, m *topic.Meta, err error) {
 	if err := loc.Need("open", store.Verification); err != nil {
 		return nil, nil, err
 	}
-	path := loc.Path()
 	if ok, err := isTopic(loc); err != nil {
 		return nil, nil, err
 	} else if !ok {
-		return []string{path}, nil, nil
+		return []store.Location{loc}, nil, nil
 	}
 	meta, err := private.Of(&topic.Options{}).ReadMeta(loc)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, i := range meta.All() {
-		dirs = append(dirs, topic.PartitionPath(path, i))
+		dirs = append(dirs, loc.Join(strconv.Itoa(i)))
 	}
 	return dirs, &meta, nil
+}
+
+// partitions is members for an operation that signs, and returns the directories.
+func partitions(loc store.Location) (dirs []string, m *topic.Meta, err error) {
+	if err := loc.Need("open", store.Signing); err != nil {
+		return nil, nil, err
+	}
+	all, m, err := members(loc)
+	for _, dir := range all {
+		dirs = append(dirs, dir.Path())
+	}
+	return dirs, m, err
 }
 
 // isTopic reports whether loc is a topic or a partition. Anything else is an error.
@@ -79,12 +90,14 @@ func isTopic(loc store.Location) (bool, error) {
 // concatenates the checkpoints of all partitions, including hidden ones. It checks
 // neither signatures nor records; [Verify] does.
 func Checkpoint(path string) ([]byte, error) {
-	return eachCheckpoint(path, func(_ store.Location, c *merkle.Checkpoint) ([]byte, error) { return c.Note, nil })
+	return eachCheckpoint(store.Resolve(nil, path), func(_ store.Location, c *merkle.Checkpoint) ([]byte, error) { return c.Note, nil })
 }
 
 // PlainCheckpoint is like [Checkpoint], but returns the form that witnesses accept: the origin, the
 // size and the root, signed by the key of [WitnessKey]. It fails if jlq 0.2.0 signed the log last.
-func PlainCheckpoint(path string) ([]byte, error) { return eachCheckpoint(path, plainForm) }
+func PlainCheckpoint(path string) ([]byte, error) {
+	return eachCheckpoint(store.Resolve(nil, path), plainForm)
+}
 
 func plainForm(dir store.Location, c *merkle.Checkpoint) ([]byte, error) {
 	if text := c.Plain(); text != nil {
@@ -98,28 +111,28 @@ func plainForm(dir store.Location, c *merkle.Checkpoint) ([]byte, error) {
 // It is the log's current key, with the partition's origin as its name. It comes from the log's
 // history, so it is only as trustworthy as the log.
 func WitnessKey(path string) ([]byte, error) {
-	return eachCheckpoint(path, func(dir store.Location, c *merkle.Checkpoint) ([]byte, error) {
+	return eachCheckpoint(store.Resolve(nil, path), func(dir store.Location, c *merkle.Checkpoint) ([]byte, error) {
 		key, err := merkle.WitnessKey(dir, c)
 		return fmt.Appendln(nil, key), err
 	})
 }
 
 // eachCheckpoint concatenates the results of format for the latest checkpoint of each partition.
-func eachCheckpoint(path string, format func(store.Location, *merkle.Checkpoint) ([]byte, error)) ([]byte, error) {
-	dirs, _, err := partitions(store.Resolve(nil, path))
+func eachCheckpoint(loc store.Location, format func(store.Location, *merkle.Checkpoint) ([]byte, error)) ([]byte, error) {
+	dirs, _, err := members(loc)
 	if err != nil {
 		return nil, err
 	}
 	if len(dirs) == 0 {
-		return nil, fmt.Errorf("%s: the topic has no partitions, so it has no checkpoint", path)
+		return nil, fmt.Errorf("%s: the topic has no partitions, so it has no checkpoint", loc)
 	}
 	var text []byte
 	for _, dir := range dirs {
-		c, err := durableCheckpoint(vfs.OS, dir)
+		c, err := durableCheckpoint(dir)
 		if err != nil {
 			return nil, err
 		}
-		part, err := format(store.Resolve(nil, dir), c)
+		part, err := format(dir, c)
 		if err != nil {
 			return nil, asMismatch(err)
 		}
@@ -130,14 +143,13 @@ func eachCheckpoint(path string, format func(store.Location, *merkle.Checkpoint)
 
 // durableCheckpoint reads a checkpoint that is safe to publish. The writer may not
 // have synced its rename yet, and a power loss would then look like a rollback.
-func durableCheckpoint(fsys vfs.FS, dir string) (*merkle.Checkpoint, error) {
-	loc := store.Resolve(fsys, dir)
+func durableCheckpoint(loc store.Location) (*merkle.Checkpoint, error) {
 	c, err := merkle.CheckpointAt(loc)
 	if err != nil || !loc.Can(store.Segments) {
 		return c, asMismatch(err)
 	}
 	// Read-only media reject the sync and have nothing to lose.
-	if err := fsys.SyncDir(dir); err != nil && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EINVAL) {
+	if err := loc.FS().SyncDir(loc.Path()); err != nil && !errors.Is(err, syscall.EROFS) && !errors.Is(err, syscall.EINVAL) {
 		return nil, err
 	}
 	return c, nil

@@ -14,7 +14,6 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -171,11 +170,10 @@ func Prove(ctx context.Context, path string, offset uint64) ([]byte, error) {
 }
 
 func prove(ctx context.Context, loc store.Location, offset uint64) ([]byte, error) {
-	fsys, path := loc.FS(), loc.Path()
-	if _, m, err := partitions(loc); err != nil {
+	if _, m, err := members(loc); err != nil {
 		return nil, err
 	} else if m != nil {
-		return nil, fmt.Errorf("%s: %w", path, partition.ErrTopic)
+		return nil, fmt.Errorf("%s: %w", loc, partition.ErrTopic)
 	}
 	src, err := openSource(ctx, loc)
 	if err != nil {
@@ -186,7 +184,7 @@ func prove(ctx context.Context, loc store.Location, offset uint64) ([]byte, erro
 		if err != nil {
 			return nil, asMismatch(err)
 		}
-		proof, err := proveOnce(ctx, src, fsys, path, offset)
+		proof, err := proveOnce(ctx, src, loc, offset)
 		if err == nil {
 			return proof, nil
 		}
@@ -202,9 +200,10 @@ func prove(ctx context.Context, loc store.Location, offset uint64) ([]byte, erro
 	return nil, context.Cause(ctx)
 }
 
-func proveOnce(ctx context.Context, src source, fsys vfs.FS, dir string, offset uint64) ([]byte, error) {
+func proveOnce(ctx context.Context, src source, loc store.Location, offset uint64) ([]byte, error) {
+	fsys, dir := loc.FS(), loc.Path()
 	// The checkpoint is read first, so every record that it covers is published.
-	c, err := durableCheckpoint(fsys, dir)
+	c, err := durableCheckpoint(loc)
 	if err != nil {
 		return nil, err
 	}

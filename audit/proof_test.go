@@ -219,7 +219,7 @@ func TestReturnedCheckpointSurvivesPowerLoss(t *testing.T) {
 		return nil
 	})
 	require.ErrorIs(t, Init(t.Context(), "log", &opts), syscall.EIO)
-	saved, err := durableCheckpoint(mem, "log")
+	saved, err := durableCheckpoint(store.Local(mem, "log"))
 	require.NoError(t, err)
 	found, err := merkle.ReadCheckpoint(mem.Crash(vfstest.CrashConfig{Data: vfstest.DataLost, Names: vfstest.NamesLost}), "log")
 	require.NoError(t, err)

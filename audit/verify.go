@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"path/filepath"
 	"slices"
 
 	"example.com/jlq/internal/base/filename"
@@ -83,11 +82,11 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 		}
 	}()
 	loc := store.Resolve(o.FS, path)
-	dirs, m, err := partitions(loc)
+	dirs, m, err := members(loc)
 	if err != nil {
 		return r, err
 	}
-	if ok, err := audited(o.FS, dirs, m); !ok {
+	if ok, err := audited(dirs, m); !ok {
 		return r, cmp.Or(err, fmt.Errorf("%s: %w", path, ErrNotAudit))
 	}
 	place, err := offsets.Locate(loc)
@@ -105,7 +104,7 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	signedCount := 0
 	verifiers := make([]*verifier, len(dirs))
 	for k, dir := range dirs {
-		v := &verifier{opts: &o, dir: dir, member: merkle.Member{Topic: place.Topic, Partition: numbers[k]}}
+		v := &verifier{opts: &o, loc: dir, dir: dir.Path(), member: merkle.Member{Topic: place.Topic, Partition: numbers[k]}}
 		if err := v.run(ctx); err != nil {
 			return r, err
 		}
@@ -144,23 +143,22 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 // Enabled reports whether the partition or topic at path has a checkpoint, or is marked
 // as an audit log. It verifies nothing.
 func Enabled(path string) (bool, error) {
-	dirs, m, err := partitions(store.Resolve(nil, path))
+	dirs, m, err := members(store.Resolve(nil, path))
 	if errors.Is(err, ErrNotAudit) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
-	return audited(vfs.OS, dirs, m)
+	return audited(dirs, m)
 }
 
-func audited(fsys vfs.FS, dirs []string, m *topic.Meta) (_ bool, first error) {
+func audited(dirs []store.Location, m *topic.Meta) (_ bool, first error) {
 	if m != nil && m.Audit {
 		return true, nil
 	}
-	for _, dir := range dirs {
-		loc := store.Resolve(fsys, dir)
+	for _, loc := range dirs {
 		if loc.Can(store.Segments) { // a checkpoint that exists counts even if it cannot be read
-			if _, err := fsys.Lstat(filepath.Join(dir, filename.Checkpoint)); err == nil {
+			if _, err := loc.FS().Lstat(loc.Join(filename.Checkpoint).Path()); err == nil {
 				return true, nil
 			}
 		}

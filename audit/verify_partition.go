@@ -23,7 +23,8 @@ const maxRestarts = 100
 // verifier verifies one partition.
 type verifier struct {
 	opts   *VerifyOptions
-	dir    string
+	loc    store.Location
+	dir    string        // the path of loc
 	member merkle.Member // where the partition was found
 	source source
 
@@ -38,10 +39,8 @@ type verifier struct {
 	saved    comparer
 }
 
-func (v *verifier) location() store.Location { return store.Resolve(v.opts.FS, v.dir) }
-
 func (v *verifier) rebuildAdvice() string {
-	if !v.location().Can(store.Segments) {
+	if !v.loc.Can(store.Segments) {
 		return "restore the object from a copy"
 	}
 	return "run 'jlq repair --execute " + human.ShellQuote(v.dir) + "' to rebuild the hashes"
@@ -98,7 +97,7 @@ func (v *verifier) run(ctx context.Context) error {
 
 // readStart opens the partition, and calls source.start.
 func (v *verifier) readStart(ctx context.Context) (_ *segment.Meta, start uint64, err error) {
-	if v.source, err = openSource(ctx, v.location()); err != nil {
+	if v.source, err = openSource(ctx, v.loc); err != nil {
 		return nil, 0, err
 	}
 	return v.source.start(ctx)
@@ -148,7 +147,7 @@ func removeRepairAdvice(problems []Problem) {
 
 // authenticate reads the checkpoint and its history, and sets v.Key if the signature is valid.
 func (v *verifier) authenticate() (err error) {
-	if v.head, err = merkle.CheckpointAt(v.location()); errors.Is(err, ErrNotAudit) {
+	if v.head, err = merkle.CheckpointAt(v.loc); errors.Is(err, ErrNotAudit) {
 		v.fail(KindAuditFile, Range{}, "the partition has no checkpoint: its audit files were removed, or 'jlq audit init' did not finish")
 		return nil
 	} else if err != nil {
@@ -156,7 +155,7 @@ func (v *verifier) authenticate() (err error) {
 	}
 	head := v.head
 	v.Origin, v.Time, v.Signed = head.Origin, head.Time, Range{head.First, head.Next()}
-	events, history, err := merkle.HistoryAt(v.location(), head)
+	events, history, err := merkle.HistoryAt(v.loc, head)
 	if err := v.damaged(err); err != nil {
 		return err
 	}
