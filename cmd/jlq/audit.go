@@ -238,6 +238,9 @@ func auditError(path string, err error) error {
 	if errors.Is(err, partition.ErrLocked) {
 		return &usageError{err, "stop the writer, then run this command again"}
 	}
+	if hasType[*partition.CorruptError](err) && !store.Resolve(nil, path).Can(store.Segments) { // repair does not apply
+		return &usageError{err, auditHint(path, audit.ErrMismatch)}
+	}
 	return damaged(path, err)
 }
 
@@ -250,6 +253,8 @@ func auditHint(path string, err error) string {
 		return "pass the secret key with --signing-key FILE, or set JLQ_SIGNING_KEY to its path"
 	case errors.Is(err, audit.ErrWrongKey):
 		return "pass the log's current key; if 'jlq audit rotate' was interrupted, run it again"
+	case errors.Is(err, audit.ErrNotAudit) && !store.Resolve(nil, path).Can(store.Signing):
+		return "only a mirror of a local audit log is signed; see 'jlq help audit'"
 	case errors.Is(err, audit.ErrNotAudit):
 		if info, err := os.Stat(path); err != nil {
 			return "use a name that does not end in .jsonl, .ndjson or .records"
