@@ -41,7 +41,7 @@ func (v *verifier) judge(ctx context.Context, began time.Time) error {
 		return nil
 	}
 	v.checkAge(began)
-	dir, latest := v.location(), v.head
+	dir, latest := v.loc, v.head
 	if v.opts.Strict && v.Unsigned.Len() > 0 {
 		var err error
 		if latest, err = v.awaitSignature(ctx, dir); err != nil {
