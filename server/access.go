@@ -129,7 +129,7 @@ func (s *Server) access(c *call) error {
 		Write  bool   `json:"write"`
 		Reason string `json:"reason,omitempty"`
 	}{Write: true}
-	if err := c.authorize(mayWrite); err != nil {
+	if err := cmp.Or(s.catalog.readOnly(), c.authorize(mayWrite)); err != nil {
 		reply.Write, reply.Reason = false, err.Error()
 	}
 	return c.reply(reply)

@@ -160,7 +160,7 @@ func (c *catalog) acquire(name string) (*openLog, error) { return c.open(name, t
 func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 	r, local := c.resolve(name)
 	set, err := c.findSet(name)
-	var readOnly error
+	readOnly := r.dir.Join(local).Writable("write")
 	if set != nil || strings.Contains(local, "/") {
 		readOnly = failure(http.StatusForbidden, "%s is read-only, because it was found by --discover or is not plain JSON lines; copy it with 'jlq append NEW FILE'", name)
 	}
@@ -305,6 +305,16 @@ func (l *openLog) close() (err error) {
 	return errors.Join(err, l.pin.Close())
 }
 
+// readOnly returns why no log can be changed or created, or nil.
+func (c *catalog) readOnly() error {
+	for _, r := range c.others {
+		if !r.dir.Can(store.Archival) {
+			return nil
+		}
+	}
+	return store.ErrReadOnly
+}
+
 // names returns the sorted names that may be logs. It includes those of known logs, so that
 // acquiring each name closes the logs that were deleted. With an error, some others are missing.
 func (c *catalog) names() (names []string, failed error) {
@@ -315,7 +325,7 @@ func (c *catalog) names() (names []string, failed error) {
 		case r.tree != nil:
 			found, err = r.tree.list(c.opts)
 		case r.only == "":
-			found, err = r.dir.List()
+			found, err = r.space.list()
 		default:
 			found = []string{""} // the label is the whole name
 		}

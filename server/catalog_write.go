@@ -28,9 +28,13 @@ func (c *catalog) destination(name, kind string) *ingest.Destination {
 // append is [ingest.Destination.Append] for the log with a name. It creates a missing log,
 // unless that would reject the batch, or there are maxLogs logs. 0 means no limit.
 func (c *catalog) append(ctx context.Context, name string, b *ingest.Batch, maxLogs int, total *ingest.Result) error {
+	r, local := c.resolve(name)
+	if err := r.dir.Join(local).Writable("append"); err != nil {
+		return err
+	}
 	l, err := c.acquire(name)
 	damaged := hasType[*partition.CorruptError](err) || hasType[*partition.SegmentAwayError](err)
-	if r, _ := c.resolve(name); r == c.root && c.only == "" && c.others[name] == nil && (errors.Is(err, fs.ErrNotExist) && !damaged || errors.Is(err, partition.ErrNotLog)) {
+	if r == c.root && c.only == "" && c.others[name] == nil && (errors.Is(err, fs.ErrNotExist) && !damaged || errors.Is(err, partition.ErrNotLog)) {
 		l, err = c.create(name, b, maxLogs)
 	}
 	if err != nil {

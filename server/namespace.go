@@ -28,6 +28,8 @@ import (
 type namespace interface {
 	// A catalog holds this lock while it creates a log, to hide the half-created log from other appends.
 	sync.Locker
+	// list returns the names that may be logs.
+	list() ([]string, error)
 	// identify returns the kind of the log with a name, and its file if it has one. The error
 	// matches errNoLog if that is not a log, or must not be served.
 	identify(name string) (kind string, info fs.FileInfo, err error)
@@ -53,6 +55,8 @@ type fileNames struct {
 	*root
 	sync.Mutex
 }
+
+func (n *fileNames) list() ([]string, error) { return n.dir.List() }
 
 func (n *fileNames) identify(name string) (kind string, info fs.FileInfo, err error) {
 	loc := n.dir.Join(name)
@@ -167,6 +171,8 @@ type streamNames struct{ *root }
 
 func (streamNames) Lock()   {}
 func (streamNames) Unlock() {}
+
+func (n streamNames) list() ([]string, error) { return n.dir.List() }
 
 func (n streamNames) identify(name string) (kind string, _ fs.FileInfo, err error) {
 	if name != n.only && topic.CheckName(name) != nil {

@@ -119,7 +119,7 @@ paths:
     parameters: [{$ref: "#/components/parameters/log"}]
     get:
       summary: Get segments, record sizes, the audit checkpoint and problems
-      description: On a cluster, each partition has a `stream` with its leader and replicas, and no segments or record sizes. `bucket` gives the replicas of the topics and groups.
+      description: On a cluster, each partition has a `stream` with its leader and replicas, and no segments or record sizes. `bucket` gives the replicas of the topics and groups. In object storage, `archive` gives the number and size of the objects instead.
       operationId: stat
       responses:
         "200": {description: The output of `jlq stat --json`., content: {application/json: {schema: {type: object}}}}
@@ -655,10 +655,11 @@ components:
       content: {application/json: {schema: {type: object, required: [name, partitions]}}}
     Error:
       description: |
-        400 invalid request or record, 401 no valid token, 403 change or origin not allowed, 404 not found,
+        400 invalid request or record, 401 no valid token, 403 change or origin not allowed or log read-only, 404 not found,
         408 the client was too slow, 409 conflict or locked, 410 records were trimmed, 413 body or record too large,
         415 unknown content encoding, 422 the log's records do not allow the request or it needs local files,
-        429 too many requests, 500 damage or I/O error, 503 shutting down or cluster unavailable, 507 disk full.
+        429 too many requests, 500 damage, I/O error or denial by the object store,
+        503 shutting down, or cluster or object store unavailable, 507 disk full.
       content:
         application/json:
           schema:
@@ -751,6 +752,7 @@ components:
         last_append: {type: string, format: date-time}
         audit: {type: boolean}
         cluster: {type: boolean, description: The log is on a cluster.}
+        archive: {type: boolean, description: The log is a read-only copy in object storage. Its entry in the list of logs can be a minute old.}
         error: {type: string, description: Why the other values are incomplete.}
         partitions:
           type: array

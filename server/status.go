@@ -25,6 +25,7 @@ type logStatus struct {
 	Files            int     `json:"files,omitempty"` // of a log that is read through a temporary copy
 
 	uncounted   bool
+	measured    time.Time
 	stamp       uint64              // of the files that it describes; 0 if it cannot be reused
 	destination *ingest.Destination // nil if the log cannot be opened
 }
@@ -62,7 +63,7 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 	known, open := *cmp.Or(c.known[name], &logStatus{}), c.logs[name]
 	c.mu.Unlock()
 	status = logStatus{Name: name, RecordsPerSecond: s.history.rate(name), destination: known.destination}
-	status.Overview = emptyOverview(known.Kind, r)
+	status.Overview = inspect.EmptyOverview(known.Kind, r.dir)
 	if set != nil {
 		if open != nil && open.set.version != set.version {
 			c.forget(open)
@@ -71,7 +72,7 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 		return status, nil
 	}
 	var stamp uint64
-	if err == nil && known.Kind != "" && !status.Cluster {
+	if err == nil && known.Kind != "" && r.dir.Can(store.Segments) {
 		if stamp = stampOf(r.dir.Join(local).Path()); stamp != 0 && stamp == known.stamp {
 			status.Overview = known.Overview
 			return status, nil
@@ -82,11 +83,11 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 		return status, err
 	}
 	defer c.release(l)
-	if known.Kind == "" && !status.Cluster {
+	if known.Kind == "" && r.dir.Can(store.Segments) {
 		stamp = stampOf(l.loc.Path())
 	}
 	status.Overview, err = inspect.Describe(ctx, l.loc, l.source, s.alerts.Waits(name))
-	status.destination = l.destination
+	status.destination, status.measured = l.destination, time.Now()
 	partOfTopic := status.Topic != "" && l.kind != inspect.KindTopic
 	changesWithoutStamp := func(g inspect.Backlog) bool { return g.Active || g.Lag > 0 || l.kind == inspect.KindFile }
 	if err != nil {
@@ -103,10 +104,6 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 		c.known[name] = new(status)
 	}
 	return status, nil
-}
-
-func emptyOverview(kind string, r *root) inspect.Overview {
-	return inspect.Overview{Kind: kind, Cluster: r.dir.Can(store.Replication), Partitions: []inspect.Extent{}, Groups: []inspect.Backlog{}}
 }
 
 // describeSet completes the status of a file set. It leaves what it cannot count to countLater.
@@ -130,7 +127,7 @@ func (s *Server) describeSet(ctx context.Context, status *logStatus, set *fileSe
 	}
 }
 
-// statusOfAll describes all logs, including those that cannot be opened. If a cluster is
+// statusOfAll describes all logs, including those that cannot be opened. If a backend is
 // unavailable, it returns that error, and also the known logs with that error as their status.
 func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 	c, budget := s.catalog, s.opts.countBytes
@@ -142,6 +139,10 @@ func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 	for _, name := range names {
 		if ctx.Err() != nil {
 			break
+		}
+		if status, ok := s.recentStatus(name); ok && outage == nil {
+			all = append(all, status)
+			continue
 		}
 		r, local := c.resolve(name)
 		status, err := logStatus{}, outage // otherwise each log would wait for its own timeout
@@ -159,9 +160,9 @@ func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 		}
 		c.mu.Unlock()
 		if !gone {
-			empty := emptyOverview(cmp.Or(kind, r.space.guessKind(local)), r)
+			empty := inspect.EmptyOverview(cmp.Or(kind, r.space.guessKind(local)), r.dir)
 			all = append(all, logStatus{Name: name, Overview: empty, Error: err.Error()})
-			if r.only != "" && errors.Is(err, store.ErrUnavailable) {
+			if (r.only != "" || r.dir.Can(store.Archival)) && errors.Is(err, store.ErrUnavailable) {
 				outage = err
 			}
 		}

@@ -33,6 +33,8 @@ func (s *Server) createTopic(c *call) error {
 func (c *catalog) createTopic(name string, partitions int) error {
 	loc := c.dir.Join(name)
 	switch {
+	case loc.Can(store.Archival):
+		return loc.Writable("create")
 	case c.only != "":
 		return refuse(errNotServed, "cannot create a topic, because the server has only the log %s; serve a directory or a cluster", c.only)
 	case c.others[name] != nil:

@@ -59,6 +59,7 @@ declare namespace API {
     last_append?: string;
     audit?: boolean;
     cluster?: boolean;
+    archive?: boolean;
     error?: string;
     partitions: Partition[];
     groups: Group[];

@@ -24,7 +24,7 @@ export async function logPage(name, [tab = "", group], signal) {
       ? { path: "streams", label: "Streams", render: streamsTab }
       : { path: "segments", label: "Segments", render: segmentsTab },
     ...(log.audit ? [{ path: "audit", label: "Audit", render: auditTab }] : []),
-  ];
+  ].filter(({ path }) => !log.archive || path === "" || path === "audit"); // A read-only copy has no groups or segments.
   if (log.files) tabs.length = 1; // It has neither groups nor segments.
   const links = tabs.map(({ path, label }) =>
     h("a", { href: href(path ? ["logs", name, path] : ["logs", name]), "aria-current": path === tab && "page" }, label),

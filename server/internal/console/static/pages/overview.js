@@ -12,6 +12,7 @@ const maxRows = 200;
 export const kindBadges = (log) => [
   badge((log.files ?? 0) > 1 ? `${log.files} files` : log.kind),
   log.cluster && badge("cluster"),
+  log.archive && badge("object storage"),
   log.audit && badge("audit", "good"),
 ];
 
@@ -67,7 +68,7 @@ export function overviewPage(signal) {
           ),
         ),
       ),
-      !logs.some((log) => log.cluster) &&
+      !logs.some((log) => log.cluster || log.archive) &&
         h(
           "p",
           "muted",
