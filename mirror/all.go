@@ -28,6 +28,9 @@ const (
 
 	// retryLog is how long a follower waits before it tries a failed log again.
 	retryLog = 10 * time.Second
+
+	// relistBucket is how often a follower looks for new logs in a bucket, where each request has a price.
+	relistBucket = time.Minute
 )
 
 // logJob returns the job for one log. Its progress counts toward that of j.
@@ -77,7 +80,7 @@ func (j *job) copyEntry(ctx context.Context, e entry, c *job) error {
 	return err
 }
 
-// outage returns an error if err shows that a whole cluster is unavailable. Each further log
+// outage returns an error if err shows that a whole cluster or bucket is unavailable. Each further log
 // would then wait for the timeout.
 func (j *job) outage(err error) error {
 	if !errors.Is(err, store.ErrUnavailable) {
@@ -115,7 +118,7 @@ func (j *job) eachLog(parent context.Context, logs []entry, do func(context.Cont
 	}
 	running.Wait()
 	if ctx.Err() != nil {
-		errs = append(errs, errors.New("the remaining logs were left out, because the cluster is unavailable"))
+		errs = append(errs, errors.New("the remaining logs were left out, because the source or destination is unavailable"))
 	}
 	return cmp.Or(context.Cause(parent), errors.Join(errs...))
 }
@@ -167,7 +170,7 @@ type follower struct {
 	ended      chan error
 }
 
-// followAll follows every log, including new ones, until ctx ends or a cluster is unavailable.
+// followAll follows every log, including new ones, until ctx ends or a backend is unavailable.
 func (j *job) followAll(ctx context.Context) error {
 	followers := map[string]*follower{}
 	free := cmp.Or(j.following, min(maxFollowing, max(1, cmp.Or(vfs.OpenLimit(), maxFollowing*filesPerPartition)/filesPerPartition-maxCopying)))
@@ -203,6 +206,8 @@ func (j *job) followAll(ctx context.Context) error {
 		}
 	}()
 
+	var logs []entry
+	var listed time.Time
 	for crowded := false; ; {
 		for _, f := range followers {
 			if f.job == nil {
@@ -223,13 +228,19 @@ func (j *job) followAll(ctx context.Context) error {
 				if f.failure = nil; crowded {
 					f.stop()
 					finish(f, <-f.ended)
+					if j.to.Can(store.Archival) { // each turn creates objects
+						f.due = f.due.Add(cmp.Or(j.MaxLag, DefaultMaxLag) / 2)
+					}
 				}
 			}
 		}
 
-		logs, err := j.list()
-		if err != nil {
-			return err
+		if !j.from.Can(store.Archival) || time.Since(listed) >= relistBucket {
+			var err error
+			if logs, err = j.list(); err != nil {
+				return err
+			}
+			listed = time.Now()
 		}
 		var waiting []*follower
 		for _, e := range logs {

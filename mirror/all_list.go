@@ -19,7 +19,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// entry is a log of a directory or cluster.
+// entry is a log of a directory, cluster or prefix.
 type entry struct {
 	name, copy string // in the source and in the destination
 	err        error  // why it cannot be copied
@@ -42,6 +42,10 @@ func (j *job) list() (logs []entry, err error) {
 				}
 			}
 		}
+		if at.Can(store.Archival) {
+			log, e.err = isArchive(at)
+			log = log && filepath.IsLocal(name) // a key can contain anything
+		}
 		if name == filename.LostAndFound {
 			continue
 		}
@@ -53,7 +57,7 @@ func (j *job) list() (logs []entry, err error) {
 		if plain || j.to.Can(store.Segments) && foreign.LinesName(name) {
 			e.copy = cmp.Or(strings.TrimSuffix(name, filepath.Ext(name)), "_")
 		}
-		if err := offsets.CheckName(e.copy); err != nil && !j.to.Can(store.Segments) {
+		if err := offsets.CheckName(e.copy); err != nil && j.to.Can(store.Replication) {
 			e.err = fmt.Errorf("%w; rename the log, or mirror it separately", err)
 		}
 		logs = append(logs, e)
@@ -145,8 +149,24 @@ func isLog(at store.Location) (log, plain bool, err error) {
 	return len(start) == 0 || start[0] == '{', true, err
 }
 
-// holdsLogs reports whether at is a cluster, or a directory that has logs and is not one.
+// isArchive reports whether a prefix in a bucket is a log or topic.
+func isArchive(at store.Location) (bool, error) {
+	_, err := at.Stat()
+	return err == nil, ignore(err, fs.ErrNotExist)
+}
+
+// holdsLogs reports whether at is a cluster, or a directory or prefix that has logs and is not one.
 func holdsLogs(at store.Location) bool {
+	if at.Can(store.Archival) {
+		if log, err := isArchive(at); log || err != nil {
+			return false // opening the log reports the error
+		}
+		names, _ := at.List() // without it, the log is reported as missing
+		return slices.ContainsFunc(names, func(name string) bool {
+			log, _ := isArchive(at.Join(name))
+			return log
+		})
+	}
 	if !at.Can(store.Segments) {
 		return at.Name() == ""
 	}
@@ -171,10 +191,18 @@ func sameDir(a, b store.Location) bool {
 }
 
 // setDirs sets the source and the destination of a job for all logs, and checks them.
-func (j *job) setDirs(from, to store.Location) error {
+func (j *job) setDirs(from, to store.Location) (err error) {
+	if err := j.checkGroupsOption(from, to); err != nil {
+		return err
+	}
 	j.from, j.to = newEnd(from), newEnd(to)
 	for _, at := range []store.Location{from, to} {
 		single := at.Name() != ""
+		if at.Can(store.Archival) {
+			if single, err = isArchive(at); err != nil {
+				return err
+			}
+		}
 		if at.Can(store.Segments) {
 			info, err := at.Stat()
 			if err == nil {
@@ -187,7 +215,7 @@ func (j *job) setDirs(from, to store.Location) error {
 			}
 		}
 		if single {
-			return fmt.Errorf("%s: %w: it is not a directory of logs or a whole cluster; omit --all to copy one log", at, fs.ErrInvalid)
+			return fmt.Errorf("%s: %w: it does not hold several logs; omit --all to copy one log", at, fs.ErrInvalid)
 		}
 	}
 	if sameDir(from, to) {

@@ -108,7 +108,7 @@ type Result struct {
 }
 
 // ErrManyLogs reports a source that needs [Options.All]. It also matches [partition.ErrNotLog].
-var ErrManyLogs = fmt.Errorf("%w, but a directory or cluster of logs", partition.ErrNotLog)
+var ErrManyLogs = fmt.Errorf("%w, but holds several", partition.ErrNotLog)
 
 // DivergedError reports a destination that cannot be continued from the source.
 type DivergedError struct {
@@ -178,8 +178,8 @@ func (j *job) setLogs(from, to store.Location) error {
 	if holdsLogs(from) {
 		return from.Error("open", ErrManyLogs)
 	}
-	if j.Groups && (from.Can(store.Archival) || to.Can(store.Archival)) {
-		return fmt.Errorf("%w: object storage holds no groups or settings; omit --groups", fs.ErrInvalid)
+	if err := j.checkGroupsOption(from, to); err != nil {
+		return err
 	}
 	if j.Groups {
 		// Opening the destination reports any error.
@@ -188,6 +188,14 @@ func (j *job) setLogs(from, to store.Location) error {
 		}
 	}
 	return j.setEnds(from, to)
+}
+
+// checkGroupsOption refuses Options.Groups for an end that cannot have groups.
+func (j *job) checkGroupsOption(from, to store.Location) error {
+	if j.Groups && (from.Can(store.Archival) || to.Can(store.Archival)) {
+		return fmt.Errorf("%w: object storage holds no groups or settings; omit --groups", fs.ErrInvalid)
+	}
+	return nil
 }
 
 func newJob(opts *Options) *job {
