@@ -21,13 +21,17 @@ type Group struct {
 
 // Open returns a handle for the named group of the topic, partition directory or
 // JSON-lines file at path. It takes no lock and writes nothing. The group need
-// not be registered yet.
+// not be registered yet. A log in object storage cannot have groups, so Open refuses it.
 func Open(path, name string, opts *Options) (*Group, error) {
 	o := opts.withDefaults()
 	if err := offsets.CheckName(name); err != nil {
 		return nil, fmt.Errorf("group: %w", err)
 	}
-	src, err := newSource(store.Resolve(o.FS, path))
+	loc := store.Resolve(o.FS, path)
+	if err := loc.Writable("consume"); err != nil {
+		return nil, err
+	}
+	src, err := newSource(loc)
 	if err != nil {
 		return nil, err
 	}

@@ -81,10 +81,10 @@ type Writer struct {
 
 // Open opens or creates the log at path. Its errors are those of [partition.Open].
 // For an audit log without Options.Log.SigningKey, it fails with [partition.ErrNoKey].
-// It refuses a log on a cluster.
+// It refuses a URL.
 func Open(path string, opts *Options) (*Writer, error) {
 	if loc := store.Resolve(nil, path); !loc.Can(store.Segments) {
-		return nil, loc.Error("open", errors.New("a logger must not wait for a cluster; log to a local path, and copy it with 'jlq mirror -f'"))
+		return nil, cmp.Or(loc.Writable("open"), loc.Error("open", errors.New("a logger must not wait for a cluster; log to a local path, and copy it with 'jlq mirror -f'")))
 	}
 	w := &Writer{path: path, opts: *cmp.Or(opts, &Options{})}
 	if w.opts.Log.FS == nil {

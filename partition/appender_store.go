@@ -32,6 +32,9 @@ const maxPartBytes = 32 << 20
 
 // openStore opens or creates the log of a backend without segments.
 func (p *Partition) openStore() (err error) {
+	if err := p.loc.Writable("open"); err != nil {
+		return err
+	}
 	o := &p.opts
 	if o.hasSegmentLimit() || o.Retention.MaxSegments > 0 || o.Compress || o.SearchIndex || o.SigningKey != nil {
 		return p.loc.Error("open", fmt.Errorf("segments, compression, search indexes and signing are %w", store.ErrNeedsFiles))

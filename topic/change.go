@@ -106,6 +106,9 @@ var errUnchanged = errors.New("unchanged")
 // change applies edit to the topic.json of dir, atomically and durably, and returns the
 // result. It calls edit again if the backend detects a concurrent update.
 func change(dir store.Location, o *Options, edit func(*Meta) error) (m Meta, err error) {
+	if err := dir.Writable("change"); err != nil {
+		return Meta{}, err
+	}
 	locks, err := backendOf(dir, o).lock()
 	if err != nil {
 		return Meta{}, err

@@ -1,6 +1,7 @@
 package topic
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,8 +44,8 @@ func Create(dir string, partitions int, opts *Options) error {
 		m.Name = filepath.Base(abs)
 	}
 	loc := store.Resolve(o.fs(), dir)
-	if err := m.check(); err != nil {
-		return loc.Error("create", err)
+	if err := cmp.Or(loc.Writable("create"), loc.Error("create", m.check())); err != nil {
+		return err
 	}
 	return backendOf(loc, &o).create(m)
 }

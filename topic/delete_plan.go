@@ -146,6 +146,9 @@ func onlyCopy(partitions int) string {
 }
 
 func newDeletion(dir store.Location, what Deletion, o *Options) (_ *deletion, err error) {
+	if err := dir.Writable("delete"); err != nil {
+		return nil, err
+	}
 	if what.Log {
 		if what.Partitions != nil {
 			return nil, dir.Error("delete", errors.New("Deletion.Log deletes a whole log, so Partitions must be nil"))

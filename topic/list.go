@@ -34,6 +34,9 @@ func List(root string, opts *Options) ([]Listed, error) {
 		if errors.Is(err, store.ErrUnavailable) {
 			return nil, err
 		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && dir.Can(store.Archival) { // it may be a topic
+			found = append(found, Listed{Dir: dir.Path(), Err: err})
+		}
 		if err != nil || !info.Dir {
 			continue // a dangling link or a file
 		}

@@ -55,6 +55,9 @@ func (s *source) explain(err error) error {
 	case missing != nil && s.Topic() == nil && len(s.inputs) == 1 && s.inputs[0].Log != nil:
 		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
 		hints = []string{render.MissingSegmentHint(s.path, missing.Base)}
+	case corrupt && store.Resolve(nil, path).Can(store.Archival):
+		skippable = true
+		hints = []string{fmt.Sprintf("run 'jlq verify %s' to list the damaged objects", human.ShellQuote(path))}
 	case corrupt && !store.Resolve(nil, path).Can(store.Segments): // verify and repair do not apply
 		skippable = true
 	case missing != nil || corrupt && !skippable:
@@ -83,7 +86,11 @@ func recordError(path string, e *query.RecordError) error {
 func noLog(path string, err error) error {
 	var similar string
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
-		err, similar = fmt.Errorf("%s: no such log: %w", path, e.Err), help.NearestLog(path)
+		err = fmt.Errorf("%s: no such log: %w", path, e.Err)
+		if loc := store.Resolve(nil, path); loc.Can(store.Archival) {
+			return &usageError{err, prefixHint(loc)}
+		}
+		similar = help.NearestLog(path)
 	} else if errors.Is(err, partition.ErrNotLog) && (!ok || filepath.Clean(e.Path) == filepath.Clean(path)) {
 		similar = help.LogIn(path)
 	}
@@ -91,6 +98,26 @@ func noLog(path string, err error) error {
 		return &usageError{err, "did you mean " + similar + "?"}
 	}
 	return err
+}
+
+// prefixHint suggests other names for a prefix in a bucket that is not a log. An error only loses the hint.
+func prefixHint(loc store.Location) string {
+	const shown = 5
+	if names, _ := loc.List(); len(names) > 0 {
+		if len(names) > shown {
+			names = append(names[:shown], fmt.Sprintf("and %d more", len(names)-shown))
+		}
+		return fmt.Sprintf("add one of the names beneath %s/: %s", loc, strings.Join(names, ", "))
+	}
+	parent := loc.Dir()
+	if _, err := parent.Stat(); err == nil { // as for the URL of an object
+		return fmt.Sprintf("did you mean %s?", parent)
+	}
+	siblings, _ := parent.List()
+	if name := human.Nearest(filepath.Base(loc.Name()), siblings); name != "" {
+		return fmt.Sprintf("did you mean %s?", parent.Join(name))
+	}
+	return ""
 }
 
 // named adds the path of the log to a RangeError, which does not include it.

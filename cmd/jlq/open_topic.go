@@ -98,7 +98,9 @@ func topicError(path string, err error) error {
 	}
 	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
 		err := &usageError{err: fmt.Errorf("%s: no such topic: %w", path, e.Err)}
-		if near := help.NearestLog(path); near != "" {
+		if loc := store.Resolve(nil, path); loc.Can(store.Archival) {
+			err.hint = prefixHint(loc)
+		} else if near := help.NearestLog(path); near != "" {
 			err.hint = "did you mean " + near + "?"
 		}
 		return err

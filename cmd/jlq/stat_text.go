@@ -28,12 +28,23 @@ func statusText(s *inspect.Status, abridge bool) string {
 			line("stored", "%d (%s) in one replica", s.Bytes, ui.Bytes(s.Bytes))
 			return
 		}
+		if a := s.Archive; a != nil {
+			line("bytes", "%d (%s)", s.Bytes, ui.Bytes(s.Bytes))
+			line("stored", "%d (%s) in %s", a.StoredBytes, ui.Bytes(a.StoredBytes), ui.Count(a.Objects, "object"))
+			line("uploaded", "%s", appendTimeText(a.LastUpload))
+			return
+		}
 		line("bytes", "%d (%s), index %d (%s)", s.Bytes, ui.Bytes(s.Bytes), s.IndexBytes, ui.Bytes(s.IndexBytes))
 		if s.CompressedSegments > 0 {
 			line("stored", "%d (%s), %s", s.StoredBytes, ui.Bytes(s.StoredBytes), ui.Count(s.CompressedSegments, "compressed segment"))
 		}
 		if s.SearchBytes > 0 {
 			line("search", "index of %d bytes (%s)", s.SearchBytes, ui.Bytes(s.SearchBytes))
+		}
+	}
+	signed := func(a *inspect.Audit) {
+		if a != nil {
+			line("audit", "offsets %d to %d (next) signed at %s; stat does not check the signature", a.First, a.Next, appendTimeText(a.Time))
 		}
 	}
 	if s.Kind == inspect.KindTopic {
@@ -43,8 +54,13 @@ func statusText(s *inspect.Status, abridge bool) string {
 		if len(s.Deleted) > 0 {
 			line("deleted", "%v", s.Deleted)
 		}
-		b.WriteString(partitionTable(s.Partitions, s.Streams).Text("  "))
-	} else if l := s.Partitions[0].Log; s.Streams {
+		b.WriteString(partitionTable(s).Text("  "))
+	} else if l := s.Partitions[0].Log; s.Archive != nil {
+		line("log", "%s (%s)", l.Path, l.Kind)
+		line("records", "%d, offsets %d to %d (next)", l.Records, l.Start, l.Next)
+		sizes()
+		signed(l.Audit)
+	} else if s.Streams {
 		line("log", "%s (%s)", l.Path, l.Kind)
 		line("records", "%d, offsets %d to %d (next)", l.Records, l.Start, l.Next)
 		sizes()
@@ -79,9 +95,7 @@ func statusText(s *inspect.Status, abridge bool) string {
 		case l.Kind == inspect.KindPartition:
 			line("writer", "unknown: partition.json is missing")
 		}
-		if a := l.Audit; a != nil {
-			line("audit", "offsets %d to %d (next) signed at %s; stat does not check the signature", a.First, a.Next, appendTimeText(a.Time))
-		}
+		signed(l.Audit)
 		line("segments", "%d", len(l.Segments))
 		if len(l.Segments) > 0 {
 			b.WriteString(segmentTable(l, abridge).Text("  "))
@@ -97,18 +111,24 @@ func statusText(s *inspect.Status, abridge bool) string {
 	return b.String()
 }
 
-func partitionTable(partitions []inspect.Partition, streams bool) *ui.Table {
+func partitionTable(status *inspect.Status) *ui.Table {
 	t := ui.NewTable("rrrrrrllll")
-	if streams {
+	switch {
+	case status.Streams:
 		t.Add("partition", "records", "start", "next", "stored", "replicas", "last append", "stream", "leader", "hidden")
-	} else {
+	case status.Archive != nil:
+		t.Add("partition", "records", "start", "next", "bytes", "objects", "last upload", "hidden")
+	default:
 		t.Add("partition", "records", "start", "next", "bytes", "segments", "last append", "index", "hidden")
 	}
-	for _, p := range partitions {
+	for _, p := range status.Partitions {
 		row := []string{ui.Int(p.Number), ui.Int(p.Records), ui.Int(p.Start), ui.Int(p.Next), ui.Int(p.Bytes)}
-		if s := p.Stream; s != nil {
+		switch s := p.Stream; {
+		case s != nil:
 			row = append(row, fmt.Sprintf("%d/%d", s.Current, s.Replicas), appendTimeText(p.LastAppend), s.Name, cmp.Or(s.Leader, "-"))
-		} else {
+		case p.Archive != nil:
+			row = append(row, ui.Int(p.Archive.Objects), appendTimeText(p.LastAppend))
+		default:
 			row = append(row, ui.Int(len(p.Segments)), appendTimeText(p.LastAppend), p.Index)
 		}
 		t.Add(append(row, cmp.Or(p.Hidden, "no"))...)

@@ -128,7 +128,7 @@ func (a *app) topicListCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list [DIR]",
 		Short:   "list the topics in a directory",
-		Long:    "list prints the topics directly inside DIR, which defaults to the current directory.\nDIR may be the URL of a cluster.\nThe exit code is 1 if there are no topics, and 4 if a topic.json is damaged.",
+		Long:    "list prints the topics directly inside DIR, which defaults to the current directory.\nDIR may be the URL of a cluster, or of a prefix in a bucket.\nThe exit code is 1 if there are no topics, and 4 if a topic.json is damaged.",
 		Example: "  jlq topic list /var/lib/jlq\n  jlq topic list --json | jq -r .name",
 		Args:    wantArgs(0, 1, "at most one DIR"),
 		RunE: func(_ *cobra.Command, args []string) error {

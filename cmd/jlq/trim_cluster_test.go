@@ -20,7 +20,7 @@ func TestTrimOnCluster(t *testing.T) {
 	// stores 100 records of three bytes.
 	for line := range strings.Lines(strings.TrimSpace(`
 		2 trim --keep-records 1 --execute $C/log => no such log
-		2 config --compress $C/log => compress: not supported on a cluster
+		2 config --compress $C/log => compress: supported only for local files
 		0 config --keep-records 60 $C/log => created an empty partition
 		1 trim $C/log => there are no records
 		0 append $C/log => retention dropped 40 records
@@ -29,7 +29,7 @@ func TestTrimOnCluster(t *testing.T) {
 		0 trim --keep-records 10 --execute --json $C/log => "new_start":45
 		1 trim --keep-records 10 --execute $C/log => group billing still needs offset 45
 		1 trim --before 101 --execute $C/log => $C/log: offset 101 does not exist yet
-		2 trim --keep-segments 1 $C/log => keep-segments: not supported on a cluster
+		2 trim --keep-segments 1 $C/log => keep-segments: supported only for local files
 		0 trim --keep-bytes 30 --force --execute $C/log => group billing lost 45 records
 		0 append --keep-records 1 --max-held-bytes 30 $C/log => dropped 100 records that a group had not consumed
 		2 roll $C/log => only on local files

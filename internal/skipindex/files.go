@@ -2,6 +2,7 @@ package skipindex
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ var errNoSegments = errors.New("a log on a cluster cannot have a search index")
 // filesOf lists the current records files of a log.
 func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
 	if loc := private.Of(log).Location(); !loc.Can(store.Segments) {
-		return nil, loc.Error("index", errNoSegments)
+		return nil, cmp.Or(loc.Writable("index"), loc.Error("index", errNoSegments))
 	}
 	if err := log.Refresh(); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 )
 
 // ErrNeedsFiles reports an operation that only local files support.
-var ErrNeedsFiles = errors.New("not supported on a cluster; copy the log to local files with 'jlq mirror'")
+var ErrNeedsFiles = errors.New("supported only for local files; copy the log to a directory with 'jlq mirror'")
 
 // SplitURL divides a nats://, tls:// or s3:// URL into an address and a name. It also accepts what
 // filepath.Join and filepath.Dir make of a URL, because programs treat URLs as paths.

@@ -59,6 +59,9 @@ func gaugeFor(loc store.Location) gauge {
 	if loc.Can(store.Segments) {
 		return fileGauge{}
 	}
+	if loc.Can(store.Archival) {
+		return archiveGauge{}
+	}
 	return streamGauge{}
 }
 
@@ -79,8 +82,8 @@ func topicAt(loc store.Location) (*topic.Meta, error) {
 	return &meta, err
 }
 
-// DirKind returns KindTopic or KindPartition, or "" if dir is another directory or the root of
-// a cluster.
+// DirKind returns KindTopic or KindPartition, or "" if dir is another directory, the root of
+// a cluster, or a prefix of other keys in a bucket.
 func DirKind(dir store.Location) (string, error) { return gaugeFor(dir).kind(dir) }
 
 func (fileGauge) kind(loc store.Location) (string, error) {

@@ -22,7 +22,8 @@ type Overview struct {
 	LastAppend time.Time `json:"last_append,omitzero"`
 	Audit      bool      `json:"audit,omitempty"`
 	Cluster    bool      `json:"cluster,omitempty"`
-	Partitions []Extent  `json:"partitions"` // including hidden ones
+	Archive    bool      `json:"archive,omitempty"` // the log is in object storage
+	Partitions []Extent  `json:"partitions"`        // including hidden ones
 	Groups     []Backlog `json:"groups"`
 	Waits      Waits     `json:"-"` // for the next call of Describe
 }
@@ -45,10 +46,15 @@ type Backlog struct {
 	Active      bool    `json:"active"` // a member holds a partition
 }
 
+// EmptyOverview returns the overview of a log without partitions in the backend of loc.
+func EmptyOverview(kind string, loc store.Location) Overview {
+	return Overview{Kind: kind, Cluster: loc.Can(store.Replication), Archive: loc.Can(store.Archival), Partitions: []Extent{}, Groups: []Backlog{}}
+}
+
 // Describe returns the overview of the log at loc, which s has open. With an error, the
 // result covers the partitions and groups that could be read. waits corrects the ages.
 func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Waits) (o Overview, err error) {
-	o = Overview{Kind: KindPartition, Cluster: loc.Can(store.Replication), Partitions: []Extent{}, Groups: []Backlog{}}
+	o = EmptyOverview(KindPartition, loc)
 	g := gaugeFor(loc)
 	add := func(log *reader.Log, number int, hidden string) error {
 		e, appended, err := g.extent(ctx, log)
@@ -80,7 +86,7 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 		in := inputs[0]
 		if o.Topic, err = in.ID.Topic, add(in.Log, in.ID.Partition, ""); private.Of(in.Log).Place().Bare {
 			o.Kind = KindFile
-		} else if loc.Can(store.Signing) {
+		} else if loc.Can(store.Verification) {
 			checkpoint, auditErr := readAudit(loc)
 			o.Audit, err = checkpoint != nil, cmp.Or(err, auditErr)
 		}

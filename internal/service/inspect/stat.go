@@ -37,9 +37,10 @@ type Status struct {
 	Deleted    []int       `json:"deleted,omitempty"`
 	Partitions []Partition `json:"partitions"`
 	Groups     []GroupLag  `json:"groups,omitempty"`
-	Bucket     *Bucket     `json:"bucket,omitempty"` // nil unless a cluster has one
-	Errors     []error     `json:"-"`                // why partitions or groups of a topic are omitted
-	Streams    bool        `json:"-"`                // each partition has a Stream instead of segments
+	Bucket     *Bucket     `json:"bucket,omitempty"`  // nil unless a cluster has one
+	Archive    *Archive    `json:"archive,omitempty"` // the total of the partitions; nil unless they are in object storage
+	Errors     []error     `json:"-"`                 // why partitions or groups of a topic are omitted
+	Streams    bool        `json:"-"`                 // each partition has a Stream instead of segments
 
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
@@ -99,9 +100,10 @@ type Log struct {
 	Segments   []Segment     `json:"segments"`
 	Groups     []GroupLag    `json:"groups,omitempty"` // nil within the Status of a topic
 	Problems   []Problem     `json:"problems,omitempty"`
-	Audit      *Audit        `json:"audit,omitempty"`  // nil unless this is an audit log
-	Stream     *Stream       `json:"stream,omitempty"` // nil unless the log is on a cluster
-	Bucket     *Bucket       `json:"bucket,omitempty"` // as in Status; nil within the Status of a topic
+	Audit      *Audit        `json:"audit,omitempty"`   // nil unless this is an audit log
+	Stream     *Stream       `json:"stream,omitempty"`  // nil unless the log is on a cluster
+	Archive    *Archive      `json:"archive,omitempty"` // nil unless the log is in object storage
+	Bucket     *Bucket       `json:"bucket,omitempty"`  // as in Status; nil within the Status of a topic
 
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
@@ -168,7 +170,7 @@ func (l *Log) addProblems(errs ...error) {
 }
 
 // Stat returns the status of the topic, partition or plain file at loc. It fails
-// only if that cannot be opened, its cluster is unavailable or ctx is done. Other errors
+// only if that cannot be opened, its backend is unavailable or ctx is done. Other errors
 // are part of the result, in Log.Problems and Status.Errors.
 func Stat(ctx context.Context, loc store.Location, opts *Options) (*Status, error) {
 	o, g := cmp.Or(opts, &Options{}), gaugeFor(loc)
@@ -227,6 +229,9 @@ func Stat(ctx context.Context, loc store.Location, opts *Options) (*Status, erro
 		s.SearchBytes += p.SearchBytes
 	}
 	s.Compression = compressionOf(s.Partitions...)
+	if loc.Can(store.Archival) {
+		s.Archive = archiveOf(s.Partitions)
+	}
 	return s, nil
 }
 

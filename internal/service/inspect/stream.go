@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -43,7 +44,11 @@ func (streamGauge) stat(ctx context.Context, loc store.Location, log *reader.Log
 }
 
 func (g streamGauge) extent(ctx context.Context, log *reader.Log) (*Extent, time.Time, error) {
-	l, err := g.stat(ctx, private.Of(log).Location(), log)
+	return extentOf(g.stat(ctx, private.Of(log).Location(), log))
+}
+
+// extentOf converts the results of [gauge.stat] to those of [gauge.extent].
+func extentOf(l *Log, err error) (*Extent, time.Time, error) {
 	if err != nil {
 		return nil, time.Time{}, err
 	}
@@ -94,8 +99,9 @@ func (s *streamSampler) sample(now time.Time) (rows []Growth, replaced bool, err
 	if !compare || s.state.Next < before.Next {
 		return nil, compare, nil
 	}
+	size := func(s store.State) int64 { return cmp.Or(s.LineBytes, s.Bytes) } // as in Log.Bytes
 	return []Growth{{
 		Records: new(s.state.Next - before.Next), Next: new(s.state.Next),
-		Bytes: max(0, s.state.Bytes-before.Bytes), Size: s.state.Bytes, appended: s.state.LastAppend,
+		Bytes: max(0, size(s.state)-size(before)), Size: size(s.state), appended: s.state.LastAppend,
 	}}, false, nil
 }

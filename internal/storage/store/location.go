@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -100,7 +101,8 @@ func (l Location) Dir() Location {
 func (l Location) Can(c Capability) bool { return l.backend.Capabilities()&c == c }
 
 // Need returns an error that matches [ErrNeedsFiles] unless the backend has the
-// capabilities c. op names the operation that needs them.
+// capabilities c. op names the operation that needs them. A backend with [Archival] lacks
+// only those of writers, besides Positions, so there the error is [ErrReadOnly].
 func (l Location) Need(op string, c Capability) error {
 	switch {
 	case l.Can(c):
@@ -108,7 +110,15 @@ func (l Location) Need(op string, c Capability) error {
 	case c == Positions:
 		return l.Error(op, ErrNoPositions)
 	}
-	return l.Error(op, ErrNeedsFiles)
+	return cmp.Or(l.Writable(op), l.Error(op, ErrNeedsFiles))
+}
+
+// Writable returns an error that matches [ErrReadOnly] if only a mirror can write to l. It does no I/O.
+func (l Location) Writable(op string) error {
+	if l.Can(Archival) {
+		return l.Error(op, ErrReadOnly)
+	}
+	return nil
 }
 
 // Connected returns an error that matches [ErrNotConnected] if no backend serves l. It does no I/O.
@@ -145,10 +155,15 @@ func (l Location) Error(op string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, ErrUnavailable) && IsFile(l.name) {
+	if errors.Is(err, ErrUnavailable) && l.isFile() {
 		l = l.Dir() // the user named the log, which may not have this file
 	}
 	return &fs.PathError{Op: op, Path: l.String(), Err: err}
+}
+
+// isFile is [IsFile] for any backend. With [Archival], the name of a log can have dots too.
+func (l Location) isFile() bool {
+	return IsFile(l.name) && (!l.Can(Archival) || filename.Classify(path.Base(l.name)).Owner != filename.Foreign)
 }
 
 // IsFile reports whether a name in a URL is that of a small file, such as orders/topic.json.

@@ -129,7 +129,7 @@ var (
 	// ErrReadOnly reports a write to a backend with [Archival].
 	ErrReadOnly = errors.New("a log in object storage is read-only; change the original, or restore it with 'jlq mirror URL DIR'")
 	// ErrNotConnected reports a URL that no mounted backend serves.
-	ErrNotConnected = errors.New("not connected to this cluster; call cluster.Connect, and use the result of Cluster.Path")
+	ErrNotConnected = errors.New("not connected to this cluster or bucket; call cluster.Connect or bucket.Connect, and use the result of the Path method")
 	// ErrUnavailable reports that the backend did not respond within its timeout.
 	ErrUnavailable = errors.New("the cluster is unavailable")
 	// ErrUnknown accompanies the error of a write that may have been stored.
