@@ -17,6 +17,10 @@ import (
 // safe to try again. Package cluster has the same value.
 var ErrUnavailable = store.ErrUnavailable
 
+// ErrReadOnly matches the error of a call that would change a log in a bucket, or give it a
+// consumer group. Such a call makes no request.
+var ErrReadOnly = store.ErrReadOnly
+
 // Bucket is a connection to a bucket. It is safe for concurrent use and must be closed.
 type Bucket struct {
 	address string

@@ -24,7 +24,7 @@ type root struct {
 // newRoot decides whether loc is a directory of logs or a single log.
 func newRoot(loc store.Location, opts *Options) (*root, error) {
 	if opts.SigningKey != nil && !loc.Can(store.Signing) {
-		return nil, fmt.Errorf("%s: only a local log can be signed; omit the signing key", loc)
+		return nil, fmt.Errorf("%s: a log at a URL cannot be signed; omit the signing key", loc)
 	}
 	r := &root{dir: loc, label: filepath.Base(loc.Path()), opts: opts}
 	r.space = streamNames{r}

@@ -73,6 +73,9 @@ func (v *view) with(i int, p *partition.Partition, writes bool) *view {
 // shared topic instead opens partitions on demand and closes the one that has been
 // open longest.
 func Open(dir string, opts *Options) (*Topic, error) {
+	if err := store.Resolve(nil, dir).Writable("open"); err != nil {
+		return nil, err
+	}
 	t, err := OpenReader(dir, opts)
 	if err != nil {
 		return nil, err

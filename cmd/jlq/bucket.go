@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,25 @@ func (f *bucketFlags) add(root *cobra.Command) {
 
 // isBucketURL reports whether a path is in object storage.
 func isBucketURL(path string) bool { return store.IsURL(path) && strings.HasPrefix(path, "s3:") }
+
+// writesTo reports whether a command, such as "topic create", exists to change the log in an argument.
+// That includes its previews and its consumer groups.
+func writesTo(command string, arg int) bool {
+	parent, sub, _ := strings.Cut(command, " ")
+	switch parent {
+	case "append", "bench", "compress", "config", "consume", "dead", "delete", "index", "repair", "roll", "trim":
+		return true
+	case "import":
+		return arg == 1
+	case "audit":
+		return !slices.Contains([]string{"check", "checkpoint", "consistency", "prove"}, sub)
+	case "group":
+		return !slices.Contains([]string{"export", "list", "show"}, sub)
+	case "topic":
+		return sub != "list" && sub != "show"
+	}
+	return false
+}
 
 // connect connects to the bucket of an s3:// URL, and returns the path that the library accepts.
 func (f *bucketFlags) connect(url string) (string, error) {

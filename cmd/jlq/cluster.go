@@ -72,6 +72,9 @@ func (a *app) connect(cmd *cobra.Command, args []string) (err error) {
 		}
 		needs := commandNeeds[parent] | commandNeeds[command]
 		if isBucketURL(url) {
+			if writesTo(command, i) {
+				return fmt.Errorf("%s: %s: %w", command, url, store.ErrReadOnly)
+			}
 			if args[i], err = a.buckets.connect(url); err != nil {
 				return err
 			}
