@@ -110,6 +110,9 @@ func (r *run) skipDamage(path string, id topic.ID, d reader.Damage) error {
 	if r.OnBad != Skip && !(kind == TooLarge && r.OnBad == Report && r.parses()) {
 		return d.Err
 	}
+	if d.Position < 0 { // the log has no byte positions
+		d.End = d.Position
+	}
 	id.Offset = d.Offset
 	r.notify(Event{Kind: kind, Path: path, ID: id, Records: d.Records, Bytes: max(0, d.End-d.Position), Err: d.Err})
 	return nil
