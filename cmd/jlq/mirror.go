@@ -34,9 +34,10 @@ groups, and the stored settings. A later run updates them. A group that was used
 in TO is left as it is, and the exit code is 4. Settings that were changed in TO stay too.
 mirror itself never applies the retention settings that it copied.
 
-With --all, FROM and TO are directories of logs, or cluster URLs without a log name. The copy
-of a plain file loses its extension. A log that fails is reported, the others are still
-copied, and the exit code is not 0. With -f, mirror adds new logs and retries failed ones.
+With --all, FROM and TO are directories of logs, prefixes in a bucket, or cluster URLs without
+a log name. The copy of a plain file loses its extension. A log that fails is reported, the
+others are still copied, and the exit code is not 0. With -f, mirror adds new logs and retries
+failed ones.
 
 mirror checks each record before it stores it. It stops with exit code 4 at a record that
 fails its checksum, and if the records of an audit log do not lead to the signed root.
@@ -95,7 +96,7 @@ func (a *app) mirrorCmd() *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&opts.Follow, "follow", "f", false, "keep copying new records and partitions")
 	cmd.Flags().BoolVar(&opts.Groups, "groups", false, "also copy consumer groups, dead letters and stored settings")
-	cmd.Flags().BoolVar(&opts.All, "all", false, "copy every log of a directory or cluster")
+	cmd.Flags().BoolVar(&opts.All, "all", false, "copy every log of a directory, cluster or prefix")
 	cmd.Flags().BoolVar(&check, "check", false, "compare the logs completely, and change nothing")
 	cmd.Flags().Var(&maxLag, "max-lag", "with -f, upload each record to object storage within this time")
 	cmd.Flags().Var(&a.buckets.objectLock, "object-lock", "make each new object undeletable for this long, such as 2555d")

@@ -30,7 +30,8 @@ an index of their byte positions.
 
 LOG is a partition directory, a topic directory (see 'jlq help topic'), a record ID such as
 orders-0@42, any JSON-lines file, or nats://HOST:PORT/NAME (see 'jlq help cluster'). Read
-commands also accept compressed files, and - or no LOG for stdin (see 'jlq help input').
+commands also accept s3://BUCKET/PREFIX (see 'jlq help object-storage'), compressed files,
+and - or no LOG for stdin (see 'jlq help input').
 Records are numbered from 0. An OFFSET or RANGE is start, end, N, -N (the last N), A:B, @TIME
 or @T1:T2 (see 'jlq help offsets').
 

@@ -48,7 +48,8 @@ that can only append, optionally followed by the names or patterns of its logs.
 docs/ingest.md has a configuration for each shipper.
 
 DIR may be the URL of a cluster, and LOG the URL of one of its logs. Several servers can
-serve the same cluster. While it is unavailable, requests fail with status 503.
+serve the same cluster. While it is unavailable, requests fail with status 503. DIR and
+LOG may also be s3://BUCKET/PREFIX. Those logs are read-only.
 
 An address other than loopback requires --tls-cert and --tls-key, or --allow-http. Clients
 can address the server by IP address, as localhost, by a name in its certificate, or by

@@ -41,6 +41,9 @@ For a log on a cluster, stat shows its stream, the leader, and how many of the c
 replicas are current. Its size is what one replica stores, including the server's overhead
 for each record. It has no segments, index or record sizes, and --watch shows one total.
 
+For a log in object storage, stat shows the number and size of its objects, and the time of
+the last upload. It reads only the catalog; use 'jlq verify' to check the objects.
+
 For a compressed file or other stream (see 'jlq help input'), stat describes the decoded
 records.
 

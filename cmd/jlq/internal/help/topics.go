@@ -18,6 +18,8 @@ var (
 	formats string
 	//go:embed topics/cluster.txt
 	cluster string
+	//go:embed topics/object-storage.txt
+	objectStorage string
 	//go:embed topics/jq.txt
 	jq string
 	//go:embed topics/exit-codes.txt
@@ -37,6 +39,7 @@ func Topics() []Topic {
 		{"formats", "output formats and templates for -F", formats},
 		{"jq", "transforming records with --jq", jq},
 		{"cluster", "logs on a NATS JetStream cluster", cluster},
+		{"object-storage", "copies of logs in an S3 bucket", objectStorage},
 		{"exit-codes", "the meaning of each exit code", exitCodes},
 		{"environment", "setting flags through environment variables", environment},
 	}
