@@ -108,7 +108,7 @@ type Result struct {
 }
 
 // ErrManyLogs reports a source that needs [Options.All]. It also matches [partition.ErrNotLog].
-var ErrManyLogs = fmt.Errorf("%w, but holds several", partition.ErrNotLog)
+var ErrManyLogs = fmt.Errorf("%w, but a directory, cluster or prefix of logs", partition.ErrNotLog)
 
 // DivergedError reports a destination that cannot be continued from the source.
 type DivergedError struct {

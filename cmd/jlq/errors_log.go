@@ -56,7 +56,7 @@ func (s *source) explain(err error) error {
 		skippable = slices.ContainsFunc(s.inputs[0].Log.Info().Segments, func(seg reader.SegmentInfo) bool { return seg.Base > missing.Base })
 		hints = []string{render.MissingSegmentHint(s.path, missing.Base)}
 	case corrupt && store.Resolve(nil, path).Can(store.Archival):
-		skippable = true
+		skippable = !hasType[*store.Damage](err) // a reader reports only a lost catalog as such
 		hints = []string{fmt.Sprintf("run 'jlq verify %s' to list the damaged objects", human.ShellQuote(path))}
 	case corrupt && !store.Resolve(nil, path).Can(store.Segments): // verify and repair do not apply
 		skippable = true

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"math"
@@ -32,6 +33,9 @@ func Lag(ctx context.Context, loc store.Location, logger *slog.Logger, names ...
 		}
 	}
 	for _, name := range names {
+		if loc.Can(store.Archival) {
+			return nil, fmt.Errorf("%s: %w; a log in object storage has no groups", loc, group.ErrNotRegistered)
+		}
 		g, err := group.Open(loc.Path(), name, opts)
 		if err != nil {
 			return nil, err
