@@ -47,6 +47,19 @@ type Damage struct {
 // Error implements error.
 func (d *Damage) Error() string { return d.Path + ": " + d.Reason }
 
+// OpenArchive is [Location.OpenLog] for a backend with [Archival].
+func (l Location) OpenArchive(ctx context.Context) (Archive, error) {
+	log, err := l.OpenLog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	archive, ok := log.(Archive)
+	if !ok {
+		return nil, l.Error("open", ErrNeedsFiles)
+	}
+	return archive, nil
+}
+
 // Unwrap returns d as a [*segment.CorruptError], by which callers recognize damage.
 func (d *Damage) Unwrap() error {
 	return &segment.CorruptError{Path: d.Path, Offset: d.Offset, Records: d.Records, Position: -1, Err: errors.New(d.Reason)}
