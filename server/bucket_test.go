@@ -128,7 +128,14 @@ func TestBucketPolling(t *testing.T) {
 		}
 		require.Less(t, len(b.Requests()), minutes*20)
 
+		one, err := New(prefix+"/orders", &Options{Token: token})
+		require.NoError(t, err)
+		defer func() { require.NoError(t, one.Close()) }()
 		b.Hook(func(archivetest.Request) error { return fmt.Errorf("no reply: %w", store.ErrUnavailable) })
+		time.Sleep(2 * time.Second)
+		for _, s := range []*Server{s, one} { // the list is still cached
+			require.ErrorIs(t, s.search(&call{server: s, ctx: t.Context()}), store.ErrUnavailable)
+		}
 		time.Sleep(bucketStatusLife)
 		all, err := s.statusOfAll(t.Context())
 		require.Equal(t, http.StatusServiceUnavailable, classify(err).status)

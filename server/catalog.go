@@ -317,13 +317,16 @@ func (c *catalog) readOnly() error {
 
 // names returns the sorted names that may be logs. It includes those of known logs, so that
 // acquiring each name closes the logs that were deleted. With an error, some others are missing.
-func (c *catalog) names() (names []string, failed error) {
+// Unless current is set, the names in object storage can be up to bucketStatusLife old.
+func (c *catalog) names(current bool) (names []string, failed error) {
 	for _, r := range c.others {
 		var found []string
 		var err error
 		switch {
 		case r.tree != nil:
 			found, err = r.tree.list(c.opts)
+		case r.only == "" && current:
+			found, err = r.dir.List()
 		case r.only == "":
 			found, err = r.space.list()
 		default:

@@ -28,7 +28,7 @@ import (
 type namespace interface {
 	// A catalog holds this lock while it creates a log, to hide the half-created log from other appends.
 	sync.Locker
-	// list returns the names that may be logs.
+	// list returns the names that may be logs, for callers that poll.
 	list() ([]string, error)
 	// identify returns the kind of the log with a name, and its file if it has one. The error
 	// matches errNoLog if that is not a log, or must not be served.

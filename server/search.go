@@ -45,9 +45,14 @@ func (s *Server) search(c *call) error {
 	if err := c.checkParams(); err != nil {
 		return err
 	}
-	names, err := s.catalog.names()
+	names, err := s.catalog.names(true)
 	if err != nil {
 		return err
+	}
+	if one := s.catalog.root; len(names) == 1 && one.only != "" && one.dir.Can(store.Archival) { // no listing has shown an outage
+		if _, err := one.dir.Join(one.only).Stat(); errors.Is(err, store.ErrUnavailable) {
+			return err
+		}
 	}
 
 	var outages atomic.Int32

@@ -131,7 +131,7 @@ func (s *Server) describeSet(ctx context.Context, status *logStatus, set *fileSe
 // unavailable, it returns that error, and also the known logs with that error as their status.
 func (s *Server) statusOfAll(ctx context.Context) ([]logStatus, error) {
 	c, budget := s.catalog, s.opts.countBytes
-	names, outage := c.names()
+	names, outage := c.names(false)
 	if outage != nil && !errors.Is(outage, store.ErrUnavailable) {
 		return nil, outage
 	}

@@ -11,6 +11,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/server"
 )
 
@@ -190,7 +192,10 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if err := cmp.Or(c.out.WriteText(url), c.out.Flush()); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	if c.Write {
+	writable := func(path string) bool { return !store.Resolve(nil, path).Can(store.Archival) }
+	if !slices.ContainsFunc(args, writable) {
+		c.report("serving %s read-only", strings.Join(args, ", "))
+	} else if c.Write {
 		c.report("serving %s; clients with the token can make changes", strings.Join(args, ", "))
 	} else {
 		c.report("serving %s read-only; pass --write to allow changes", strings.Join(args, ", "))
