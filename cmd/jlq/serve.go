@@ -11,6 +11,7 @@ import (
 	"math"
 	"net"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/server"
 )
 
@@ -48,7 +50,8 @@ that can only append, optionally followed by the names or patterns of its logs.
 docs/ingest.md has a configuration for each shipper.
 
 DIR may be the URL of a cluster, and LOG the URL of one of its logs. Several servers can
-serve the same cluster. While it is unavailable, requests fail with status 503.
+serve the same cluster. While it is unavailable, requests fail with status 503. DIR and
+LOG may also be s3://BUCKET/PREFIX. Those logs are read-only.
 
 An address other than loopback requires --tls-cert and --tls-key, or --allow-http. Clients
 can address the server by IP address, as localhost, by a name in its certificate, or by
@@ -189,7 +192,10 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 	if err := cmp.Or(c.out.WriteText(url), c.out.Flush()); err != nil {
 		return errors.Join(err, listener.Close())
 	}
-	if c.Write {
+	writable := func(path string) bool { return !store.Resolve(nil, path).Can(store.Archival) }
+	if !slices.ContainsFunc(args, writable) {
+		c.report("serving %s read-only", strings.Join(args, ", "))
+	} else if c.Write {
 		c.report("serving %s; clients with the token can make changes", strings.Join(args, ", "))
 	} else {
 		c.report("serving %s read-only; pass --write to allow changes", strings.Join(args, ", "))
