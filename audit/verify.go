@@ -49,6 +49,10 @@ type VerifyOptions struct {
 	// partition may have. Ages are in whole seconds. It needs PublicKeys.
 	SignedWithin time.Duration
 
+	// RetainedFrom, if not nil, is an offset from which each partition must have its records,
+	// whatever was signed. It is for a copy that keeps more than the policy of its source.
+	RetainedFrom *uint64
+
 	// MaxRecordBytes is as in partition.Options.
 	MaxRecordBytes int
 

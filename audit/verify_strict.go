@@ -41,6 +41,10 @@ func (v *verifier) judge(ctx context.Context, began time.Time) error {
 		return nil
 	}
 	v.checkAge(began)
+	if from := v.opts.RetainedFrom; from != nil && v.Trimmed.To > *from {
+		lost := Range{*from, v.Trimmed.To}
+		v.fail(KindMissing, lost, "the log starts at offset %d, but it must retain the records from offset %d on", lost.To, lost.From)
+	}
 	dir, latest := v.loc, v.head
 	if v.opts.Strict && v.Unsigned.Len() > 0 {
 		var err error

@@ -30,6 +30,7 @@ type verifyCommand struct {
 	checkpoints  []string
 	strict       bool
 	signedWithin time.Duration
+	retainedFrom *uint64
 }
 
 func (a *app) verifyCmd() *cobra.Command {

@@ -53,7 +53,7 @@ func isAuditLog(path string) (bool, error) {
 // runAudit verifies an audit log, and compares it with the saved checkpoints.
 func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, MaxRecordBytes: int(c.max)}
-	opts.Strict, opts.SignedWithin = c.strict, c.signedWithin
+	opts.Strict, opts.SignedWithin, opts.RetainedFrom = c.strict, c.signedWithin, c.retainedFrom
 	if opts.PublicKeys, err = loadPublicKeys(c.publicKeys); err != nil {
 		return err
 	}

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -12,7 +14,10 @@ import (
 const strictLong = `--strict also fails for every change that the key holder did not authorize. These have the kinds
 trimmed, unsigned, adopted, after-close, deleted and hidden. It waits up to three seconds for a
 running writer to sign the last lines. Without --strict, they are listed on stderr, and in the
-key unauthorized of the "audit" object. See 'jlq help audit accept' and 'jlq help config'.`
+key unauthorized of the "audit" object. See 'jlq help audit accept' and 'jlq help config'.
+
+A copy has the signed policy of its source. If it is to keep more, as in object storage, add
+--retained-from with its first offset.`
 
 // strictKinds are the kinds of problems whose reason names the records, if there are any.
 var strictKinds = []string{
@@ -25,14 +30,22 @@ func (c *verifyCommand) addStrictFlags(cmd *cobra.Command) {
 		c.signedWithin, err = human.ParseAge(text)
 		return err
 	}), "signed-within", "fail if the latest signature is older than `DURATION`; needs --public-key")
+	cmd.Flags().Var(parsed("OFFSET", func(text string) error {
+		offset, err := strconv.ParseUint(text, 10, 63)
+		if err != nil {
+			return errors.New("want an offset, such as 0")
+		}
+		c.retainedFrom = &offset
+		return nil
+	}), "retained-from", "fail if a partition starts after `OFFSET`, whatever was signed; needs --public-key")
 }
 
 func (c *verifyCommand) checkStrictFlags(cmd *cobra.Command) error {
 	switch {
 	case cmd.Flags().Changed("signed-within") && c.signedWithin == 0:
 		return badUsage(cmd, "--signed-within must be greater than 0")
-	case (c.strict || c.signedWithin > 0) && len(c.publicKeys) == 0:
-		return badUsage(cmd, "--strict and --signed-within need --public-key, because anyone can sign a log with another key")
+	case (c.strict || c.signedWithin > 0 || c.retainedFrom != nil) && len(c.publicKeys) == 0:
+		return badUsage(cmd, "--strict, --signed-within and --retained-from need --public-key, because anyone can sign a log with another key")
 	}
 	return nil
 }
