@@ -205,7 +205,7 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 		}
 		in.decoder = &decoder{
 			ctx: ctx, source: s, limit: cmp.Or(s.opts.MaxRecordBytes, jsonl.DefaultMaxBytes),
-			trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), warn: in.warn, rotating: &r.rotating,
+			trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), warn: in.warn, rotating: &r.busy,
 			chunks: make(chan chunk), readBytes: in.readBytes,
 		}
 		if in.decoder.limit < 0 {

@@ -180,7 +180,7 @@ func (r *run) follow(live arrivals) stream {
 		r.quiet.Store(false)
 		r.notify(Event{Kind: Following})
 		timer := idle.NewTimer(r.IdleTimeout, r.cancel)
-		timer.Unless(func() bool { return r.rotating.Load() > 0 })
+		timer.Unless(func() bool { return r.busy.Load() > 0 })
 		defer timer.Stop()
 		timer.Start()
 		for rec, err := range live {

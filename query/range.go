@@ -238,7 +238,7 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 		if err := r.loadZones(times); err != nil {
 			return 0, err
 		}
-		return r.log.OffsetSince(r.ctx, times)
+		return private.Of(r.log).WithZones(r.notes.Zones).OffsetSince(r.ctx, times)
 	case AtEnd:
 		err := r.loadBounds()
 		return r.next, err

@@ -154,7 +154,7 @@ type partial interface {
 // range, the position is not clamped: a record that does not exist is a
 // *partition.RangeError or [ErrTooFew]. For a topic, the range must name a partition.
 // Of the other fields of q, Get uses only OptionalOffsets, Positions, the search settings
-// of Times, and Explain with Notify. If the record is damaged or too large, the result
+// of Times, NoSearchIndex, and Explain with Notify. If the record is damaged or too large, the result
 // still has its ID.
 func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err error) {
 	q = cmp.Or(q, &Query{})
@@ -202,7 +202,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	if s.plain {
 		log = log.View(ctx, reader.ViewOptions{}) // counting lines can take long
 	}
-	r := resolver{ctx: ctx, log: log, times: q.Times}
+	r := resolver{ctx: ctx, log: log, times: q.Times, noSearchIndex: q.NoSearchIndex}
 	var available uint64
 	if at.Kind == BeforeEnd && at.N > 0 && q.OptionalOffsets && s.plain && s.origins == nil && !log.Info().HasIndex {
 		for stored, err := range log.Tail(at.N).Records() {

@@ -84,11 +84,11 @@ type run struct {
 
 	prints bool // the run serves Source.Print
 
-	quiet    atomic.Bool  // skipped records are reported by another pass over them
-	rotating atomic.Int32 // decoders that are waiting to move to the next file
-	doubted  sync.Map     // the members whose records without a time were reported
-	mu       sync.Mutex   // serializes Notify; guards stats.Skipped and stats.Failed
-	stats    Stats
+	quiet   atomic.Bool  // skipped records are reported by another pass over them
+	busy    atomic.Int32 // readers that are waiting for a backend, or to move to the next file; see [idle.Busy]
+	doubted sync.Map     // the members whose records without a time were reported
+	mu      sync.Mutex   // serializes Notify; guards stats.Skipped and stats.Failed
+	stats   Stats
 }
 
 func newRun(q *Query) *run {
@@ -137,6 +137,9 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 			return Stats{}, err
 		}
 		defer func() { err = cmp.Or(err, r.source.Close()) }()
+	}
+	if r.IdleTimeout > 0 {
+		ctx = idle.WithBusy(ctx, &r.busy)
 	}
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
 	defer r.cancel(nil)

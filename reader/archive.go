@@ -8,6 +8,7 @@ import (
 	"io"
 	"sync"
 
+	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -39,6 +40,7 @@ func (r *archiveCursor) forward() error {
 		r.blocks.Close()
 		return err
 	}
+	defer idle.Busy(r.ctx, 0)()
 	first, lines, err := r.blocks.Forward(r.ctx, r.next, end)
 	if err != nil {
 		return r.failed(err, r.next, r.next, end)

@@ -9,7 +9,9 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -32,6 +34,9 @@ type backendLog struct {
 const (
 	// backendBlockBytes amortizes a round trip.
 	backendBlockBytes = 3 * blockBytes
+
+	// slowPoll is the time after which a request for the bounds shows trouble, not an idle log.
+	slowPoll = 500 * time.Millisecond
 
 	// noPosition is the position of the first line of a block, so that every position is negative.
 	noPosition = math.MinInt64 / 2
@@ -85,6 +90,7 @@ func (l *backendSource) bounds(ctx context.Context) (start, next uint64, err err
 	if err := l.alive(); err != nil {
 		return 0, 0, err
 	}
+	defer idle.Busy(ctx, slowPoll)()
 	state, err := l.log.State(ctx)
 	if err != nil {
 		return 0, 0, cmp.Or(context.Cause(ctx), l.loc.Error("read", err))
@@ -205,6 +211,7 @@ func (r *backendCursor) read(from, to uint64, size int) ([][]byte, error) {
 	if err := l.alive(); err != nil {
 		return nil, err
 	}
+	defer idle.Busy(r.ctx, 0)()
 	records, err := l.log.Read(r.ctx, from, to, size)
 	if err == nil {
 		return records, nil

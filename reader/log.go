@@ -26,6 +26,7 @@ type Log struct {
 	onMissed  func(reason error)       // ViewOptions.Missed
 	lostEnd   func(Damage) error       // ViewOptions.LostEnd
 	timeNotes *timesearch.Notes        // see privateLog.WithTimeNotes
+	timeZones []timesearch.Zone        // see privateLog.WithZones
 }
 
 // shared is the state that a Log shares with its views.

@@ -25,6 +25,13 @@ func (l *privateLog) WithTimeNotes(notes *timesearch.Notes) *Log {
 	return l.source.view(v)
 }
 
+// WithZones returns a view of l whose searches by time use zones, unless they have notes.
+func (l *privateLog) WithZones(zones []timesearch.Zone) *Log {
+	v := *(*Log)(l)
+	v.isView, v.timeZones = true, zones
+	return l.source.view(v)
+}
+
 // timeLog adapts a Log to [timesearch.Log] and, if file is set, to [timesearch.File].
 type timeLog struct {
 	log   *Log
@@ -52,7 +59,7 @@ func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	l := t.log
 	c.Log, c.Name = t, cmp.Or(l.opts.name, l.opts.Name, l.loc.String())
 	c.Logger, c.Checked, c.Unordered, c.Origins = l.logger, &l.ordered, l.unordered, l.opts.origins
-	c.Surveyed, c.Notes, c.Plain = &l.surveyed, cmp.Or(l.timeNotes, new(timesearch.Notes)), private.Of(l).Place().Bare
+	c.Surveyed, c.Notes, c.Plain = &l.surveyed, cmp.Or(l.timeNotes, &timesearch.Notes{Zones: l.timeZones}), private.Of(l).Place().Bare
 	if c.File != nil {
 		c.Notes.Zones = nil // their keys are offsets
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -73,5 +74,27 @@ func (t *Timer) expire() {
 	} else if t.rounds > 1 {
 		t.rounds--
 		t.timer.Reset(gracePeriod)
+	}
+}
+
+type busyKey struct{}
+
+// WithBusy returns a context in which [Busy] adds to count.
+func WithBusy(ctx context.Context, count *atomic.Int32) context.Context {
+	return context.WithValue(ctx, busyKey{}, count)
+}
+
+// Busy reports that the work of ctx waits for something other than a new record, from delay
+// on until done is called. Such a wait must end in a record or an error, not in a timeout.
+func Busy(ctx context.Context, delay time.Duration) (done func()) {
+	count, ok := ctx.Value(busyKey{}).(*atomic.Int32)
+	if !ok {
+		return func() {}
+	}
+	timer := time.AfterFunc(delay, func() { count.Add(1) })
+	return func() {
+		if !timer.Stop() {
+			count.Add(-1)
+		}
 	}
 }
