@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"strings"
 	"sync"
 
@@ -110,7 +111,7 @@ func (m *mounted) release(address string) {
 // Path returns the URL of the log or topic under a prefix, such as orders or shop/2026/orders.
 // The URL is valid in this process until b is closed.
 func (b *Bucket) Path(name string) string {
-	return strings.TrimSuffix(b.address+"/"+strings.Trim(name, "/"), "/")
+	return strings.TrimSuffix(b.address+path.Clean("/"+name), "/")
 }
 
 // Close closes the connection, unless another Bucket shares it. Close the logs first. A second

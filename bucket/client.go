@@ -30,6 +30,8 @@ const (
 	firstPause      = 50 * time.Millisecond // between attempts; it doubles
 	longestPause    = 2 * time.Second
 	maxErrorBytes   = 64 << 10
+	sendBuffer      = 4 << 20   // in bytes; the default limit of Linux
+	slowUpload      = 256 << 10 // the bytes that an upload must send in half of the timeout
 	largeUpload     = 256 << 10 // in bytes; such a request waits for the store's consent
 )
 
@@ -141,7 +143,9 @@ func (c *client) attempt(ctx context.Context, r request) error {
 		return err
 	}
 	if len(r.body) > 0 {
-		upload := &watched{reader: bytes.NewReader(r.body), moved: moved}
+		// The kernel takes up to sendBuffer bytes at once, and does not tell when it has sent them.
+		patience := c.Timeout / 2 * time.Duration(1+min(len(r.body), sendBuffer)/slowUpload)
+		upload := &watched{reader: bytes.NewReader(r.body), moved: func() { watchdog.Reset(patience) }}
 		defer upload.detach()
 		req.Body = io.NopCloser(upload)
 	}

@@ -110,7 +110,7 @@ func (c *config) findCredentials(p profile, getenv func(string) string) error {
 	case (c.AccessKeyID == "") != (c.SecretAccessKey == ""):
 		return fmt.Errorf("incomplete credentials in %s: both an access key ID and a secret key are needed", source)
 	case strings.ContainsAny(c.AccessKeyID+c.SecretAccessKey+c.SessionToken, "\r\n"):
-		return fmt.Errorf("the credentials in %s contain a line break", source)
+		return fmt.Errorf("the credentials in %s, or their session token, contain a line break", source)
 	case c.AccessKeyID != "":
 	case !c.InstanceRole:
 		return failf(fs.ErrPermission, "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE")
