@@ -95,7 +95,7 @@ func BenchmarkBucketObjects(b *testing.B) {
 	defer connection.Close()
 	for _, objects := range []int{10, set.Len() / records} {
 		url := connection.Path(strconv.Itoa(objects) + "-objects")
-		w, err := archive.OpenWriter(b.Context(), store.Resolve(nil, url), 0, "")
+		w, err := archive.OpenWriter(b.Context(), store.Resolve(nil, url), archive.NewLog{})
 		require.NoError(b, err)
 		for first := 0; first < objects*records; first += records {
 			_, err := w.Append(b.Context(), uint64(first), set.Lines(first, first+records), nil)

@@ -3,6 +3,7 @@ package mirror
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -82,7 +83,8 @@ func TestArchiveResume(t *testing.T) {
 	add(t, other, nil, 5, 0)
 	_, err := Copy(t.Context(), other, url+"/log", nil)
 	requireDiverged(t, err, "its next offset is 1550")
-	for _, to := range []string{url, url + "/log/0"} {
+	mustCopy(t, other, url+"/shop/log")
+	for _, to := range []string{url, url + "/log/0", url + "/log/a/b", url + "/topic.json", url + "/shop"} {
 		_, err = Copy(t.Context(), other, to, nil)
 		require.ErrorIs(t, err, fs.ErrInvalid, to)
 	}
@@ -310,4 +312,117 @@ func TestArchiveMaxLag(t *testing.T) {
 		_, err := wait(false)
 		require.ErrorIs(t, err, fs.ErrNotExist)
 	})
+}
+
+func TestArchiveOfTopicLosesCatalog(t *testing.T) {
+	from, _ := paths(t)
+	require.NoError(t, topic.Create(from, 2, nil))
+	add(t, topic.PartitionPath(from, 0), nil, 5, 0)
+	b, url := archivetest.New(t)
+	mustCopy(t, from, url+"/log")
+	requireDamaged := func() {
+		t.Helper()
+		_, restored := paths(t)
+		_, err := Copy(t.Context(), b.Mount(t)+"/log", restored, nil)
+		require.ErrorAs(t, err, new(*partition.CorruptError))
+	}
+	b.Set("log/"+filename.Catalog, nil)
+	requireDamaged()
+	mustCopy(t, from, b.Mount(t)+"/log")
+
+	// A new partition could start after records that only the lost one had.
+	b.Set("log/1/"+filename.Catalog, nil)
+	requireDamaged()
+	_, err := Copy(t.Context(), from, b.Mount(t)+"/log", nil)
+	require.ErrorAs(t, err, new(*partition.CorruptError))
+}
+
+func TestArchiveKeepsDeletedPartition(t *testing.T) {
+	from, restored := paths(t)
+	require.NoError(t, topic.Create(from, 2, nil))
+	add(t, topic.PartitionPath(from, 1), nil, 15, 0)
+	_, url := archivetest.New(t)
+	mustCopy(t, from, url+"/log")
+	want, err := load(nil, topic.PartitionPath(from, 1))
+	require.NoError(t, err)
+	rewrite(t, filepath.Join(from, filename.Topic), func([]byte) []byte {
+		return []byte(`{"format":1,"name":"from","partitions":2,"deleted":[1]}`)
+	})
+	for range 2 {
+		_, err = Copy(t.Context(), from, url+"/log", nil)
+		require.NoError(t, err)
+	}
+	requireVerdict(t, from, url+"/log", Identical)
+	mustCopy(t, url+"/log", restored)
+	got, err := load(nil, topic.PartitionPath(restored, 1))
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+}
+
+func TestArchiveOfRacingTopics(t *testing.T) {
+	var topics [2]string
+	for n := range topics {
+		topics[n], _ = paths(t)
+		require.NoError(t, topic.Create(topics[n], 6, nil))
+		for i := range 6 {
+			edit(t, topic.PartitionPath(topics[n], i), nil, func(p *partition.Partition) {
+				_, err := p.Append(fmt.Appendf(nil, `{"topic":%d}`, n))
+				require.NoError(t, err)
+			})
+		}
+	}
+	for range 10 {
+		b, _ := archivetest.New(t)
+		var errs [2]error
+		var running sync.WaitGroup
+		for n, from := range topics {
+			url := b.Mount(t) + "/log"
+			running.Go(func() { _, errs[n] = Copy(t.Context(), from, url, nil) })
+		}
+		running.Wait()
+		winner := slices.Index(errs[:], nil)
+		require.GreaterOrEqual(t, winner, 0, errs)
+		require.ErrorAs(t, errs[1-winner], new(*DivergedError))
+		requireSame(t, nil, topics[winner], b.Mount(t)+"/log")
+	}
+}
+
+func TestArchiveOfRotatedFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "app.jsonl")
+		require.NoError(t, os.WriteFile(file, nil, 0o600))
+		b, url := archivetest.New(t)
+		wait := follow(t, file, url+"/log", Options{})
+		synctest.Wait()
+		require.NoError(t, os.WriteFile(file, []byte("1\n2\n"), 0o600))
+		require.NoError(t, os.Rename(file, file+".1"))
+		require.NoError(t, os.WriteFile(file, []byte("3\n4\n5\n"), 0o600))
+		_, err := wait(false)
+		require.ErrorAs(t, err, new(*DivergedError))
+		require.Equal(t, "1\n2\n", zstdcat(t, b, ""))
+	})
+}
+
+func TestArchiveHoldsAfterOutage(t *testing.T) {
+	for cause, want := range map[error]int{store.ErrUnavailable: 1, fs.ErrPermission: 0} {
+		from, _ := paths(t)
+		add(t, from, nil, 5, 0)
+		b, url := archivetest.New(t)
+		b.Hook(func(archivetest.Request) error { return cause })
+		_, err := Copy(t.Context(), from, url+"/log", nil)
+		require.ErrorIs(t, err, cause)
+		require.Len(t, holds(t, from), want)
+	}
+}
+
+func TestArchiveWarnsOfUnknownSource(t *testing.T) {
+	from, other := paths(t)
+	_, url := archivetest.New(t)
+	opts := &partition.Options{SegmentRecords: 10}
+	add(t, from, opts, 20, 10)
+	require.Contains(t, warnings(t, from, url+"/log"), "the copy starts after them")
+	add(t, from, opts, 10, 20)
+	require.Empty(t, warnings(t, from, url+"/log"))
+	add(t, other, opts, 40, 30)
+	require.Contains(t, warnings(t, other, url+"/log"), "nothing shows that it is the same log")
 }

@@ -111,8 +111,8 @@ func (c *checker) run(ctx context.Context) error {
 		}
 		if err := c.compareTopics(&old, &m); err != nil {
 			c.add(Finding{Verdict: Different, Path: c.to.String(), Reason: err.(*DivergedError).Reason})
-		} else if !reflect.DeepEqual(old, m) {
-			c.add(Finding{Verdict: Behind, Path: c.to.String(), Reason: "its topic.json lacks a change of the source: " + topicChange(&old, &m)})
+		} else if want := c.wanted(&old, &m); !reflect.DeepEqual(&old, want) {
+			c.add(Finding{Verdict: Behind, Path: c.to.String(), Reason: "its topic.json lacks a change of the source: " + topicChange(&old, want)})
 		}
 		links = nil
 		for _, i := range m.All() {

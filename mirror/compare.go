@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"iter"
 
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -60,6 +61,13 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 		}
 		if l.last = nil; len(got) > 0 && until == l.next {
 			l.last = got[len(got)-1][:]
+		}
+		if !l.empty() {
+			l.hasRecords.Store(true)
+		}
+		// Retention leaves no record to compare if it follows a copy closely. The source then has its group.
+		if recovered && len(got) == 0 && !l.empty() && l.to.Can(store.Archival) && l.signed == nil && !l.held && !l.started.Load() {
+			l.warnOnce("the source has dropped every record of the copy, and has no group of this mirror, so nothing shows that it is the same log", "log", l.from.String(), "copy", l.to.String())
 		}
 		if recovered {
 			l.advance(l.number, position{l.next, max(end, l.next), l.next}, 0, 0)

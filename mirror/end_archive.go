@@ -7,10 +7,13 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"path"
+	"slices"
 
 	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -55,28 +58,44 @@ func (o *objects) verifySigned(ctx context.Context, c *checker, _ *openLog) erro
 }
 
 func (o *objects) open(ctx context.Context, l *link, start uint64) (err error) {
-	if l.partitions == 0 {
-		if _, err := o.Stat(); errors.Is(err, fs.ErrNotExist) {
-			if err := o.checkPrefix(); err != nil {
-				return err
-			}
+	_, err = o.Stat()
+	if errors.Is(err, fs.ErrNotExist) && l.partitions == 0 {
+		if err := o.checkPrefix(func(string) bool { return false }); err != nil {
+			return err
 		}
 	}
-	if o.writer, err = archive.OpenWriter(ctx, o.Location, start, skipindex.TimeField(l.fs, l.source.Log)); err == nil {
+	if errors.Is(err, fs.ErrNotExist) && start > 0 {
+		l.Logger.Warn("the source has dropped its first records, so the copy starts after them", "log", l.to.String(), "offset", start)
+	}
+	first := archive.NewLog{Start: start, TimeField: skipindex.TimeField(l.fs, l.source.Log), InTopic: l.partitions > 0}
+	if o.writer, err = archive.OpenWriter(ctx, o.Location, first); err == nil {
 		o.id, err = o.identity()
 	}
 	return err
 }
 
-// checkPrefix refuses a name for a new log or topic that would hide other logs, or add a partition to a topic.
-func (o *objects) checkPrefix() error {
+// checkPrefix refuses a name for a new log or topic that is inside another, or would hide others.
+// own accepts the names beneath it that an interrupted copy can leave.
+func (o *objects) checkPrefix(own func(name string) bool) error {
+	refuse := func(format string, args ...any) error {
+		return fmt.Errorf("%s: %w: %s", o, fs.ErrInvalid, fmt.Sprintf(format, args...))
+	}
 	if o.Name() == "" {
-		return fmt.Errorf("%s: %w: the URL has no log name; use s3://BUCKET/NAME", o, fs.ErrInvalid)
+		return refuse("the URL has no log name; use s3://BUCKET/NAME")
 	}
-	if _, err := o.Dir().Stat(); err == nil {
-		return fmt.Errorf("%s: %w: %s is a log or topic, so it cannot contain another; use another prefix", o, fs.ErrInvalid, o.Dir())
+	if name := path.Base(o.Name()); archive.IsFile(name) {
+		return refuse("%s is the name of one of jlq's files; use another prefix", name)
 	}
-	return nil // the parent may be out of this user's reach
+	for dir := o.Dir(); dir.Name() != ""; dir = dir.Dir() {
+		if _, err := dir.Stat(); err == nil { // any error may mean that it is out of this user's reach
+			return refuse("%s is a log or topic, so it cannot contain another; use another prefix", dir)
+		}
+	}
+	names, err := o.List()
+	if i := slices.IndexFunc(names, func(name string) bool { return !own(name) }); i >= 0 {
+		return refuse("the prefix already contains %s/; add the name of the log to the URL", names[i])
+	}
+	return err
 }
 
 func (o *objects) check(context.Context) error {
@@ -116,10 +135,13 @@ func (o *objects) storeCheckpoint(ctx context.Context, _ *link, c *merkle.Checkp
 func (o *objects) claimTopic(notTopic error) error {
 	if _, err := o.Stat(); err == nil {
 		return notTopic
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	} else if !errors.Is(err, fs.ErrNotExist) && !archive.IsLostTopic(err) {
 		return err
 	}
-	return o.checkPrefix()
+	return o.checkPrefix(func(name string) bool {
+		_, numbered := offsets.ParsePartition(name)
+		return numbered
+	})
 }
 
 func (o *objects) storeTopic(data []byte) error {

@@ -78,7 +78,7 @@ func (j *job) hold() (stop func()) {
 	}
 	file, _, failed := offsets.Read(place) // failed is the error of the last attempt
 	existed := file.Groups[name] != nil
-	if !existed && !registers {
+	if j.held = existed; !existed && !registers {
 		return stop
 	}
 	existed = existed || failed != nil // it must not be released

@@ -43,23 +43,9 @@ func (l *link) run(ctx context.Context) error {
 	var began time.Time
 	err := l.limited(ctx, func() error {
 		began = time.Now()
-		err := l.besideOthers(ctx, func(ctx context.Context) error {
-			if l.source == nil {
-				if err := l.open(ctx); err != nil {
-					return err
-				}
-			}
-			l.started.Store(true)
-			if err := l.fillHashes(ctx); err != nil {
-				return err
-			}
-			return l.copyPresent(ctx)
-		})
+		err := l.first(ctx)
 		if err == nil {
-			var lines uint64
-			if lines, _, err = l.source.Behind(); lines > 0 {
-				l.Logger.Warn("lines without index entries are not copied; if the writer crashed, start it or run 'jlq repair'", "log", l.from.String(), "lines", lines)
-			}
+			err = l.warnOfUnindexed(ctx)
 		}
 		if err != nil || !l.Follow {
 			return l.close(err) // within the limit, because a topic can have thousands of partitions
@@ -73,6 +59,39 @@ func (l *link) run(ctx context.Context) error {
 		return l.close(l.followInRounds(ctx, began))
 	}
 	return l.close(l.follow(ctx))
+}
+
+// first opens both logs, and copies what the source has now.
+func (l *link) first(ctx context.Context) error {
+	return l.besideOthers(ctx, func(ctx context.Context) error {
+		if l.source == nil {
+			if err := l.open(ctx); err != nil {
+				return err
+			}
+		}
+		l.started.Store(true)
+		if err := l.fillHashes(ctx); err != nil {
+			return err
+		}
+		return l.copyPresent(ctx)
+	})
+}
+
+// warnOfUnindexed warns of lines that a crash has left without index entries. A running writer has
+// such lines too, but publishes them soon.
+func (l *link) warnOfUnindexed(ctx context.Context) error {
+	lines, _, err := l.source.Behind()
+	if lines == 0 || err != nil {
+		return err
+	}
+	if err := sleep(ctx, min(l.patience, 4*retry)); err != nil {
+		return err
+	}
+	_, end, err := l.source.Bounds(ctx)
+	if err == nil && end <= l.end {
+		l.Logger.Warn("lines without index entries are not copied; if the writer crashed, start it or run 'jlq repair'", "log", l.from.String(), "lines", lines)
+	}
+	return err
 }
 
 // copyPresent is like catchUp, which leaves the records that are not signed yet. It waits for

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -21,7 +22,7 @@ func (l *link) followInRounds(ctx context.Context, began time.Time) error {
 		// A record that arrives just after a round has begun is published when the next one ends.
 		// That may take longer than the last one.
 		took := time.Since(began)
-		if err := sleep(ctx, max(maxLag-maxLag/10-3*took, retry)); err != nil {
+		if err := l.awaitRound(ctx, max(maxLag-maxLag/10-3*took, retry)); err != nil {
 			return err
 		}
 		previous, before := began, l.next
@@ -36,6 +37,26 @@ func (l *link) followInRounds(ctx context.Context, began time.Time) error {
 			l.warnOnce("the copy was further behind than its maximum lag, because an update took too long", "log", l.to.String(), "max_lag", maxLag)
 		}
 	}
+}
+
+// awaitRound waits for d. If the source is a plain file that is rotated meanwhile, it then copies
+// the last lines of the old file.
+func (l *link) awaitRound(ctx context.Context, d time.Duration) error {
+	source := l.source
+	pinned, release, err := private.Of(source.Log).Pin()
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := sleep(ctx, d); err != nil || !source.plain {
+		return err
+	}
+	if now, err := l.from.identity(); err == nil && now == l.identity {
+		return nil
+	}
+	l.source = &openLog{Log: pinned, at: source.at, plain: true}
+	defer func() { l.source = source }()
+	return l.limited(ctx, func() error { return l.catchUp(ctx) })
 }
 
 // besideOthers calls update. Object storage has no write lock, so two mirrors of one source can

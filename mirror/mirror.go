@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/storage/offsets"
@@ -151,6 +152,10 @@ func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 // copyLog copies one log or topic.
 func (j *job) copyLog(ctx context.Context, from, to store.Location) error {
 	if err := j.setLogs(from, to); err != nil {
+		if to.Can(store.Archival) && errors.Is(err, store.ErrUnavailable) {
+			j.started.Store(true) // a later run will succeed, so retention must wait for it
+			j.hold()()
+		}
 		return err
 	}
 	if err := j.prepareWriter(); err != nil {
@@ -175,6 +180,7 @@ func (j *job) copyRecords(ctx context.Context) error {
 
 // setLogs is like setEnds, but first refuses the arguments that suit other options.
 func (j *job) setLogs(from, to store.Location) error {
+	j.from, j.to = newEnd(from), newEnd(to)
 	if holdsLogs(from) {
 		return from.Error("open", ErrManyLogs)
 	}
@@ -230,7 +236,7 @@ func (j *job) setEnds(from, to store.Location) error {
 	if err != nil {
 		return err
 	}
-	if dest, err := j.to.identity(); ignore(err, fs.ErrNotExist) != nil {
+	if dest, err := j.to.identity(); ignore(err, fs.ErrNotExist) != nil && !archive.IsLostTopic(err) {
 		return err
 	} else if err == nil && dest == source {
 		return fmt.Errorf("%w: %s and %s are the same log; specify another destination", fs.ErrInvalid, from, to)
@@ -254,10 +260,12 @@ func (j *job) checkSource(ctx context.Context) error {
 // job is one call of Copy or Check.
 type job struct {
 	Options
-	from, to end
-	ofTopic  bool          // the source is a topic
-	slots    chan struct{} // has an element for each partition that is being copied
-	started  atomic.Bool   // the destination has passed its checks
+	from, to   end
+	ofTopic    bool          // the source is a topic
+	slots      chan struct{} // has an element for each partition that is being copied
+	started    atomic.Bool   // the destination has passed its checks
+	hasRecords atomic.Bool   // a log of the destination was found with records
+	held       bool          // the source had the group of this destination before the call
 
 	writer      partition.Options // the settings and mode for a local destination
 	warned      *sync.Map         // the messages of warnOnce

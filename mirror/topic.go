@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/topic"
@@ -42,6 +43,9 @@ func (j *job) copyTopic(ctx context.Context) error {
 			if sameDestination, err = j.to.pin(); err != nil {
 				return err
 			}
+		}
+		if err == nil {
+			err = j.claimArchive(ctx, &m)
 		}
 		if err == nil {
 			pass, cancel := context.WithCancel(ctx)
@@ -119,7 +123,7 @@ func (j *job) compareTopics(old, m *topic.Meta) error {
 // makes its topic.json equal to m.
 func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 	old, err := j.to.topicMeta()
-	missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, topic.ErrNotTopic) || errors.Is(err, segment.ErrTopicLost)
+	missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, topic.ErrNotTopic) || errors.Is(err, segment.ErrTopicLost) || archive.IsLostTopic(err)
 	if err != nil && !missing && j.to.Can(store.Segments) {
 		info, statErr := j.to.Stat()
 		missing = statErr == nil && !info.Dir
@@ -154,10 +158,11 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 		delete(j.at, i)
 	}
 	j.mu.Unlock()
-	if reflect.DeepEqual(&old, m) {
+	want := j.wanted(&old, m)
+	if reflect.DeepEqual(&old, want) {
 		return j.to.storeTopic(nil)
 	}
-	data, err := json.Marshal(m)
+	data, err := json.Marshal(want)
 	if err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/store"
 )
 
 const strictLong = `--strict also fails for every change that the key holder did not authorize. These have the kinds
@@ -63,7 +64,7 @@ func (c *verifyCommand) reportUnauthorized(path string, report audit.Report) {
 		}
 		c.hint("add --strict to fail for changes that the key holder did not authorize")
 	}
-	if c.strict && slices.ContainsFunc(changes, func(p audit.Problem) bool { return p.Kind != audit.KindMember }) {
+	if c.strict && store.Resolve(nil, path).Can(store.Signing) && slices.ContainsFunc(changes, func(p audit.Problem) bool { return p.Kind != audit.KindMember }) {
 		c.hint("if these changes are legitimate, the key holder can run 'jlq audit accept " + human.ShellQuote(path) + "'")
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -33,7 +34,7 @@ func lines(from, to int) (text []byte) {
 
 // fill stores a log that starts at bounds[0], with an object between each two bounds.
 func fill(t *testing.T, url string, bounds ...int) {
-	w, err := archive.OpenWriter(t.Context(), store.Resolve(nil, url), uint64(bounds[0]), "")
+	w, err := archive.OpenWriter(t.Context(), store.Resolve(nil, url), archive.NewLog{Start: uint64(bounds[0])})
 	require.NoError(t, err)
 	for i, from := range bounds[:len(bounds)-1] {
 		n, err := w.Append(t.Context(), uint64(from), lines(from, bounds[i+1]), nil)
@@ -190,6 +191,14 @@ func TestTransfers(t *testing.T) {
 		count, _ := transferred(cost(q, lines(500, 503)), "")
 		require.Less(t, count, 20, "a time range reads only the objects at its bounds")
 	}
+	s, err := query.Open(b.Mount(t)+"/log", nil)
+	require.NoError(t, err)
+	defer s.Close()
+	b.Requests()
+	rec, err := s.Get(t.Context(), &query.Query{Range: query.Range{From: query.Bound{Kind: query.AtTime, Time: at(500)}}}, nil)
+	require.NoError(t, err)
+	require.EqualValues(t, 500, rec.ID.Offset)
+	require.Less(t, len(b.Requests()), 10)
 }
 
 func TestDamage(t *testing.T) {
@@ -309,5 +318,29 @@ func TestOutageIsNeitherDamageNorTheEnd(t *testing.T) {
 			require.ErrorIs(t, err, cause, key)
 			require.Empty(t, found)
 		}
+	}
+}
+
+func TestSlowStoreIsNotIdle(t *testing.T) {
+	for _, slow := range []string{"00000000000000000010" + filename.CompressedExt, filename.Catalog} {
+		synctest.Test(t, func(t *testing.T) {
+			b, url := archivetest.New(t)
+			fill(t, url+"/log", 0, 10, 20)
+			q := &query.Query{Follow: true, IdleTimeout: 3 * time.Second}
+			got, err := run(t, url+"/log", q)
+			require.NoError(t, err)
+			require.Equal(t, string(lines(0, 20)), string(got))
+
+			url, opened := b.Mount(t), time.Now()
+			b.Hook(func(r archivetest.Request) error {
+				if r.Key != "log/"+slow || slow == filename.Catalog && time.Since(opened) == 0 {
+					return nil
+				}
+				time.Sleep(30 * time.Second)
+				return store.ErrUnavailable
+			})
+			_, err = run(t, url+"/log", q)
+			require.ErrorIs(t, err, store.ErrUnavailable, slow)
+		})
 	}
 }

@@ -51,7 +51,7 @@ func (*backend) Lock(string, store.LockKind, fs.FileMode, []byte) (store.Lock, e
 }
 
 func (b *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
-	s, err := b.head(ctx, name)
+	s, err := b.open(ctx, name, b.head)
 	if err != nil {
 		return nil, err
 	} else if s.Topic != nil {
@@ -63,8 +63,8 @@ func (b *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 // Stat describes a log or topic as a directory whose Version is its ID.
 func (b *backend) Stat(name string) (store.Info, error) {
 	dir, file := path.Split(name)
-	if !isFile(file) {
-		s, err := b.head(context.Background(), name)
+	if !IsFile(file) {
+		s, err := b.open(context.Background(), name, b.head)
 		if err != nil {
 			return store.Info{}, err
 		}
@@ -74,8 +74,8 @@ func (b *backend) Stat(name string) (store.Info, error) {
 	return store.Info{Size: int64(len(data)), Version: uint64(checksum(data))}, err
 }
 
-// isFile reports whether a name is that of a small file in the local layout.
-func isFile(name string) bool {
+// IsFile reports whether a name is that of a small file in the local layout.
+func IsFile(name string) bool {
 	return strings.Contains(name, ".") && filename.Classify(name).Owner != filename.Foreign || name == filename.Mirror
 }
 
@@ -94,6 +94,9 @@ func (b *backend) file(ctx context.Context, dir, name string) ([]byte, error) {
 		return nil, fs.ErrNotExist
 	}
 	s, err := b.head(ctx, dir)
+	if errors.Is(err, fs.ErrNotExist) && name != filename.Topic { // every open asks for a topic first
+		s, err = b.open(ctx, dir, b.head)
+	}
 	switch {
 	case err != nil:
 		return nil, err

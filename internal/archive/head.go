@@ -31,6 +31,7 @@ type head struct {
 	ID    uint32          `json:"id"`              // random; tells a log from an earlier one of its name
 	Topic json.RawMessage `json:"topic,omitempty"` // topic.json; a topic has no later field
 
+	InTopic    bool    `json:"in_topic,omitempty"`
 	Start      uint64  `json:"start"`
 	Next       uint64  `json:"next"`
 	TimeField  string  `json:"time_field,omitempty"` // of the search index
@@ -105,7 +106,7 @@ func (b *backend) currentHead(ctx context.Context, name string) (*stored, error)
 	case s.intact:
 		s.err = parseErr
 	case s.current.Absent:
-		s.err = b.missingHead(ctx, name)
+		s.err = fs.ErrNotExist
 	default:
 		s.err = b.lostHead(name, s.fault)
 	}
@@ -118,32 +119,6 @@ func (b *backend) currentHead(ctx context.Context, name string) (*stored, error)
 func (b *backend) remember(name string, s *stored) {
 	s.read = time.Now()
 	b.cache.put(headKey(name), s, 2*len(s.Data))
-}
-
-var errStop = errors.New("stop listing")
-
-// missingHead tells a log that does not exist from one that has lost its head. A new head must
-// not hide the records of the latter.
-func (b *backend) missingHead(ctx context.Context, name string) error {
-	const enough = 1000 // a large directory is not a log, because a log's records sort first
-	seen, err := 0, error(fs.ErrNotExist)
-	listErr := b.objects.List(ctx, name, func(file string) error {
-		if filename.Classify(file).Kind == filename.Compressed {
-			err = b.lostHead(name, "the object is missing, although the prefix holds records")
-		}
-		if seen++; seen == enough || err != fs.ErrNotExist {
-			return errStop
-		}
-		return nil
-	})
-	if listErr != nil && listErr != errStop {
-		return listErr
-	}
-	return err
-}
-
-func (b *backend) lostHead(name, reason string) error {
-	return b.damage(headKey(name), 0, 0, reason+"; restore it from a copy, or read the "+filename.CompressedExt+" objects with zstdcat")
 }
 
 // putHead stores h in place of the version that old describes. If another writer was first, the error

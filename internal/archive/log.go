@@ -28,7 +28,7 @@ func (b *backend) newLog(name string, h *head) *log {
 // refresh returns a head that is at most headLife old.
 func (l *log) refresh(ctx context.Context) (*stored, error) {
 	known := l.latest.Load()
-	s, err := l.head(ctx, l.name)
+	s, err := l.open(ctx, l.name, l.head)
 	if err == nil && s.Next < known.Next {
 		s, err = l.currentHead(ctx, l.name) // a slow request may have cached an older one
 	}

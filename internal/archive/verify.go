@@ -140,7 +140,7 @@ func (l *log) reportUnlisted(ctx context.Context, h *head, report func(*store.Da
 		return nil
 	})
 	if later > 0 {
-		d := l.damage(l.name, h.Next, h.Next, fmt.Sprintf("%s from offset %d on, which a mirror has not published yet, were not verified", human.Count(later, "object"), h.Next))
+		d := l.damage(l.name, h.Next, h.Next, fmt.Sprintf("not verified: %s from offset %d on, which a mirror has not published yet", human.Count(later, "object"), h.Next))
 		d.Note = true
 		report(d)
 	}

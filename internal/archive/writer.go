@@ -39,13 +39,21 @@ func (e *TakenError) Error() string {
 	return "an unfinished copy stored other records in " + e.Path + "; if no other mirror is running, and 'jlq stat' does not count them, move that object elsewhere"
 }
 
+// NewLog describes a log that has no records yet.
+type NewLog struct {
+	Start     uint64 // the offset of its first record
+	TimeField string // for its search index
+	InTopic   bool
+}
+
 // OpenWriter opens the log at loc, whose backend has [store.Archival]. It creates a missing log
-// at the offset start. timeField is for the search index of a new log.
-func OpenWriter(ctx context.Context, loc store.Location, start uint64, timeField string) (*Writer, error) {
+// as first describes it.
+func OpenWriter(ctx context.Context, loc store.Location, first NewLog) (*Writer, error) {
 	b, name := loc.Backend().(*backend), loc.Name()
-	s, err := b.currentHead(ctx, name)
+	s, err := b.open(ctx, name, b.currentHead)
 	if errors.Is(err, fs.ErrNotExist) {
-		s, err = b.putHead(ctx, name, &head{ID: rand.Uint32(), Start: start, Next: start, TimeField: timeField}, Condition{Absent: true})
+		h := &head{ID: rand.Uint32(), InTopic: first.InTopic, Start: first.Start, Next: first.Start, TimeField: first.TimeField}
+		s, err = b.putHead(ctx, name, h, Condition{Absent: true})
 	}
 	if errors.Is(err, store.ErrConflict) { // another writer has just created it
 		s, err = b.currentHead(ctx, name)
@@ -62,12 +70,12 @@ func OpenWriter(ctx context.Context, loc store.Location, start uint64, timeField
 // StoreTopic creates the topic at loc, or replaces its topic.json. loc is as in [OpenWriter].
 func StoreTopic(ctx context.Context, loc store.Location, meta []byte) error {
 	b, h, old := loc.Backend().(*backend), &head{ID: rand.Uint32(), Topic: bytes.TrimSpace(meta)}, Condition{Absent: true}
-	switch s, err := b.currentHead(ctx, loc.Name()); {
+	switch s, err := b.open(ctx, loc.Name(), b.currentHead); {
 	case err == nil && s.Topic == nil:
 		return loc.Error("write", store.ErrConflict)
 	case err == nil:
 		h.ID, old = s.ID, s.current
-	case !errors.Is(err, fs.ErrNotExist):
+	case !errors.Is(err, fs.ErrNotExist) && !IsLostTopic(err):
 		return loc.Error("write", err)
 	}
 	_, err := b.putHead(ctx, loc.Name(), h, old)

@@ -13,7 +13,7 @@ import (
 )
 
 func openWriter(t *testing.T, url string) *archive.Writer {
-	w, err := archive.OpenWriter(t.Context(), store.Resolve(nil, url), 0, "")
+	w, err := archive.OpenWriter(t.Context(), store.Resolve(nil, url), archive.NewLog{})
 	require.NoError(t, err)
 	return w
 }

@@ -155,7 +155,7 @@ func (l Location) Error(op string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, ErrUnavailable) && l.isFile() {
+	if (errors.Is(err, ErrUnavailable) || l.Can(Archival) && !errors.Is(err, fs.ErrNotExist)) && l.isFile() {
 		l = l.Dir() // the user named the log, which may not have this file
 	}
 	return &fs.PathError{Op: op, Path: l.String(), Err: err}
