@@ -18,7 +18,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// failure is an error that ends the retries. It matches its kind without using that one's words.
+// failure is an error that ends the retries. It matches kind with errors.Is, but has its own text.
 type failure struct {
 	kind   error // may be nil
 	text   string

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"example.com/jlq/internal/archive"
 )
 
 // maxPageBytes limits a page of a listing. That has at most 1,000 keys of 1 KB, before escaping.
@@ -78,8 +80,8 @@ func (c *client) Versions(ctx context.Context, key string) (ids []string, _ erro
 		if unversioned && !page.IsTruncated {
 			return nil, nil
 		}
-		if !page.IsTruncated {
-			return ids, nil
+		if !page.IsTruncated || len(ids) >= archive.MaxVersions {
+			return ids[:min(len(ids), archive.MaxVersions)], nil
 		}
 		nextKey := advance(query, "key-marker", page.NextKeyMarker)
 		nextVersion := advance(query, "version-id-marker", page.NextVersionIdMarker)

@@ -29,7 +29,8 @@ type Options struct {
 	InstanceRole bool
 
 	// Timeout is how long a failing request is retried. An attempt fails if no data moves for half
-	// of it, so a slow transfer can take longer. Zero means [DefaultTimeout].
+	// of it, so a slow transfer can take longer. An upload gets another half for each 256 KiB, up to
+	// 4 MiB, because the kernel hides its progress. Zero means [DefaultTimeout].
 	Timeout time.Duration
 
 	// ObjectLock, unless it is zero, retains each object for this long after it is written, in compliance

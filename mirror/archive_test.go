@@ -426,3 +426,15 @@ func TestArchiveWarnsOfUnknownSource(t *testing.T) {
 	add(t, other, opts, 40, 30)
 	require.Contains(t, warnings(t, other, url+"/log"), "nothing shows that it is the same log")
 }
+
+func TestArchiveProvesWithHiddenHashes(t *testing.T) {
+	from, _ := paths(t)
+	add(t, from, &partition.Options{SigningKey: newKey(t)}, 10, 0)
+	b, url := archivetest.New(t)
+	b.Versioned = true
+	mustCopy(t, from, url+"/log")
+	key := b.Keys(filename.HashesExt)[0]
+	b.Set(key, make([]byte, len(b.Data(key))))
+	_, err := audit.Prove(t.Context(), url+"/log", 3)
+	require.NoError(t, err)
+}

@@ -44,13 +44,8 @@ func (o *objects) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 	if o.writer != nil { // the log may have no checkpoint yet
 		return o.writer.StoredHashes(ctx, c.First), nil
 	}
-	log, err := o.OpenLog(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return func(level int, index int64, dst []byte) error {
-		return log.(store.Archive).Hashes(ctx, level, index, dst)
-	}, nil
+	log, err := o.OpenArchive(ctx)
+	return func(level int, index int64, dst []byte) error { return log.Hashes(ctx, level, index, dst) }, err
 }
 
 func (o *objects) verifySigned(ctx context.Context, c *checker, _ *openLog) error {

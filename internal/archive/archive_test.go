@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -280,10 +281,11 @@ func TestUnlistedObjects(t *testing.T) {
 	for _, base := range []int{5, 15, 30} {
 		b.Set(fmt.Sprintf("log/%020d%s", base, filename.CompressedExt), data)
 	}
+	b.Set("log/x"+filename.CompressedExt, data)
 	found, _, err := verify(t, url+"/log")
 	require.NoError(t, err)
-	require.Len(t, found, 3)
-	require.Equal(t, []bool{false, false, true}, []bool{found[0].Note, found[1].Note, found[2].Note})
+	require.Len(t, found, 4)
+	require.Equal(t, []bool{false, false, false, true}, []bool{found[0].Note, found[1].Note, found[2].Note, found[3].Note})
 }
 
 // Whichever request fails, the result is that failure or the right records.
@@ -343,4 +345,23 @@ func TestSlowStoreIsNotIdle(t *testing.T) {
 			require.ErrorIs(t, err, store.ErrUnavailable, slow)
 		})
 	}
+}
+
+// Each attempt can take the whole timeout.
+func TestFailedPageIsRequestedOnce(t *testing.T) {
+	t.Parallel()
+	b, url := archivetest.New(t)
+	fill(t, url+"/log", steps(0, 64, 1)...)
+	var attempts atomic.Int32
+	b.Hook(func(r archivetest.Request) error {
+		if strings.Contains(r.Key, "32"+filename.PageInfix) {
+			attempts.Add(1)
+			return store.ErrUnavailable
+		}
+		return nil
+	})
+	got, err := run(t, url+"/log", &query.Query{})
+	require.ErrorIs(t, err, store.ErrUnavailable)
+	require.Equal(t, string(lines(0, 32)), string(got))
+	require.EqualValues(t, 1, attempts.Load())
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/mod/sumdb/tlog"
+
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/skipindex"
@@ -40,6 +42,7 @@ type entry struct {
 
 	// Only a records object has these.
 	Search digest  `json:"search,omitzero"`
+	Hashes digest  `json:"hashes,omitzero"` // absent if the records were copied before they were signed
 	Blocks []block `json:"blocks,omitempty"`
 }
 
@@ -85,6 +88,9 @@ func validEntries(entries []entry, from, to uint64, limit int) bool {
 				return false
 			}
 			records, bytes, stored = records+b.records(), bytes+b.bytes(), stored+b.stored()
+		}
+		if e.Hashes != (digest{}) && e.Hashes.Size != int64(records)*tlog.HashSize {
+			return false
 		}
 		if records != e.To-e.From || records > uint64(bytes) || bytes != e.Bytes || bytes > maxObjectBytes || stored > e.Size || !e.Search.valid() {
 			return false

@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -52,6 +53,7 @@ type cursor struct {
 	cancel   context.CancelFunc
 	backward bool
 	queue    []*piece // consecutive, in the order of reading
+	stuck    error    // why the queue cannot be extended
 	read     int64    // the stored bytes of the pieces that have left the queue
 }
 
@@ -148,23 +150,25 @@ func (c *cursor) plan(ctx context.Context, offset, from, to uint64) error {
 			requests++
 		}
 	}
-	for ; queued < window && requests < maxRequests; requests++ {
+	for ; c.stuck == nil && queued < window && requests < maxRequests; requests++ {
 		if len(c.queue) > 0 {
 			offset = c.beyond()
 		}
 		if offset < from || offset >= to {
 			break
 		}
-		e, err := c.log.find(ctx, h.Entries, offset)
-		if err != nil && len(c.queue) == 0 {
-			return err
-		} else if err != nil {
-			break // the reader meets the error when it gets there
+		var e *entry
+		if e, c.stuck = c.log.find(ctx, h.Entries, offset); c.stuck == nil {
+			queued += c.request(e, offset, from, to, runBytes)
 		}
-		queued += c.request(e, offset, from, to, runBytes)
 	}
-	if len(c.queue) == 0 {
-		return store.ErrMissing
+	if len(c.queue) == 0 { // the reader meets an error only when it gets there
+		err := cmp.Or(c.stuck, store.ErrMissing)
+		c.stuck = nil
+		return err
+	}
+	if ctx.Err() != nil {
+		c.stuck = nil // the next call may have another context
 	}
 	return nil
 }

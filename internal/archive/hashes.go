@@ -126,7 +126,7 @@ func (l *log) leaves(ctx context.Context, h *head, from uint64, dst []byte) erro
 		if data, ok := l.cache.get(leavesKey(e.SHA256)).([]byte); ok {
 			return data, nil
 		}
-		f, err := l.fetchLeaves(ctx, e, e.To-e.From)
+		f, err := l.fetchLeaves(ctx, e, true)
 		if err != nil {
 			return nil, err
 		} else if !f.intact {
@@ -145,9 +145,17 @@ func (l *log) leaves(ctx context.Context, h *head, from uint64, dst []byte) erro
 	return context.Cause(ctx)
 }
 
-// fetchLeaves reads the hashes of the first n records of the object e.
-func (l *log) fetchLeaves(ctx context.Context, e *entry, n uint64) (fetched, error) {
-	return l.fetch(ctx, e.key(l.name, filename.HashesExt), Part{Length: int64(n) * tlog.HashSize}, func(o Object) string {
-		return wrongSize(o, int64(e.To-e.From)*tlog.HashSize)
+// fetchLeaves reads the hashes of the records of the object e: all of them, or only the first.
+func (l *log) fetchLeaves(ctx context.Context, e *entry, all bool) (fetched, error) {
+	key, size := e.key(l.name, filename.HashesExt), int64(e.To-e.From)*tlog.HashSize
+	if all && e.Hashes != (digest{}) {
+		return l.fetchWhole(ctx, key, e.Hashes)
+	}
+	part := Part{Length: tlog.HashSize}
+	if all {
+		part.Length = size
+	}
+	return l.fetch(ctx, key, part, func(o Object) string {
+		return wrongSize(o, size)
 	})
 }

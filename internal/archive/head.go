@@ -93,7 +93,7 @@ func (b *backend) head(ctx context.Context, name string) (*stored, error) {
 
 // currentHead reads the head of a log or topic.
 func (b *backend) currentHead(ctx context.Context, name string) (*stored, error) {
-	s := new(stored)
+	s, began := new(stored), time.Now()
 	var parseErr error
 	s.fetched, s.err = b.fetch(ctx, headKey(name), Part{Length: maxHeadBytes}, func(o Object) string {
 		if s.head, parseErr = parseHead(o.Data); parseErr == errInvalidHead {
@@ -110,7 +110,8 @@ func (b *backend) currentHead(ctx context.Context, name string) (*stored, error)
 	default:
 		s.err = b.lostHead(name, s.fault)
 	}
-	if ctx.Err() == nil {
+	// A slow reply must not replace a head that was read or written meanwhile.
+	if other, ok := b.cache.get(headKey(name)).(*stored); ctx.Err() == nil && !(ok && other.read.After(began)) {
 		b.remember(name, s)
 	}
 	return s, s.err

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,7 +34,7 @@ func (b *backend) open(ctx context.Context, name string, read func(context.Conte
 
 // whyMissing returns fs.ErrNotExist, unless other objects show that name had a head.
 func (b *backend) whyMissing(ctx context.Context, name string) error {
-	const enough = 1000 // a large directory is neither, because records and partitions sort first
+	const enough = 1000 // records and partitions sort first, so this many other names rule out a log
 	var seen int
 	var records bool
 	var partition string
@@ -52,15 +53,21 @@ func (b *backend) whyMissing(ctx context.Context, name string) error {
 		return err
 	case records:
 		return b.lostHead(name, "the object is missing, although the prefix holds records")
-	case b.topicLists(ctx, name):
+	}
+	if listed, err := b.topicLists(ctx, name); err != nil {
+		return err
+	} else if listed {
 		return b.damage(headKey(name), 0, 0, "the object is missing, although the topic lists this partition; restore the partition's objects from a copy")
 	}
-	if partition != "" { // a first copy stores the topic's head after those of its partitions, but before any record
-		if p, _ := b.head(ctx, path.Join(name, partition)); p.head != nil && p.InTopic && p.Next > p.Start {
-			return &lostTopic{b.damage(headKey(name), 0, 0, "the object is missing, although the prefix holds partitions; run the mirror again to restore it")}
-		}
+	if partition == "" {
+		return fs.ErrNotExist
 	}
-	return fs.ErrNotExist
+	// A first copy stores the topic's head after those of its partitions, but before any record.
+	p, err := b.head(ctx, path.Join(name, partition))
+	if err == nil && p.InTopic && p.Next > p.Start {
+		return &lostTopic{b.damage(headKey(name), 0, 0, "the object is missing, although the prefix holds partitions; run the mirror again to restore it")}
+	}
+	return cmp.Or(err, fs.ErrNotExist)
 }
 
 // lostTopic is the damage of a topic without a head, which a mirror can store again.
@@ -77,18 +84,23 @@ func isPartition(name string) bool {
 }
 
 // topicLists reports whether name is known to be a partition of a topic.
-func (b *backend) topicLists(ctx context.Context, name string) bool {
+func (b *backend) topicLists(ctx context.Context, name string) (bool, error) {
 	dir, base := path.Split(name)
 	number, ok := offsets.ParsePartition(base)
 	if !ok {
-		return false
+		return false, nil
+	}
+	s, err := b.head(ctx, strings.TrimSuffix(dir, "/"))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // a user may have access to only one log
+		return false, nil
+	} else if err != nil {
+		return false, err
 	}
 	var topic struct {
 		Partitions int
 		Deleted    []int
 	}
-	s, err := b.head(ctx, strings.TrimSuffix(dir, "/"))
-	return err == nil && json.Unmarshal(s.Topic, &topic) == nil && number < topic.Partitions && !slices.Contains(topic.Deleted, number)
+	return json.Unmarshal(s.Topic, &topic) == nil && number < topic.Partitions && !slices.Contains(topic.Deleted, number), nil
 }
 
 func (b *backend) lostHead(name, reason string) error {

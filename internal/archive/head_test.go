@@ -66,9 +66,11 @@ func checkCatalog(t *testing.T, catalog []byte) {
 	l := opened.(*log)
 	if h := l.latest.Load(); h.Start < h.Next {
 		for _, offset := range []uint64{h.Start, h.Next - 1} {
-			records, err := l.Read(t.Context(), offset, offset+1, 0)
+			c := l.Cursor()
+			first, _, err := c.Forward(t.Context(), offset, offset+1)
+			c.Close()
 			requireDamage(err)
-			require.True(t, err != nil || len(records) == 1)
+			require.LessOrEqual(t, first, offset)
 		}
 	}
 	_, err = l.LoadIndex(t.Context(), skipindex.Lookup{Within: reader.Span{To: reader.UnknownOffset}})

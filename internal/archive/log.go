@@ -1,7 +1,6 @@
 package archive
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -60,18 +59,9 @@ func (l *log) State(ctx context.Context) (store.State, error) {
 	return state, nil
 }
 
-// Read returns the records of one block. Package reader uses a Cursor instead.
-func (l *log) Read(ctx context.Context, from, to uint64, _ int) (records [][]byte, err error) {
-	c := l.Cursor()
-	defer c.Close()
-	offset, lines, err := c.Forward(ctx, from, from+1)
-	for line := range bytes.Lines(lines) {
-		if from <= offset && offset < to {
-			records = append(records, bytes.Clone(line[:len(line)-1]))
-		}
-		offset++
-	}
-	return records, err
+// Read is not supported, because a Cursor replaces it.
+func (*log) Read(context.Context, uint64, uint64, int) ([][]byte, error) {
+	return nil, errors.ErrUnsupported
 }
 
 // Watch does nothing, so followers poll.

@@ -28,10 +28,13 @@ type Objects interface {
 	// ends the listing and is returned.
 	List(ctx context.Context, dir string, each func(name string) error) error
 
-	// Versions returns the IDs of the versions of key that hold data, newest first. It returns
-	// none if the store keeps no versions, or does not let this user list them.
+	// Versions returns the IDs of the versions of key that hold data, newest first, and at most
+	// [MaxVersions]. It returns none if the store keeps no versions, or does not let this user list them.
 	Versions(ctx context.Context, key string) ([]string, error)
 }
+
+// MaxVersions bounds the search for an intact version. A catalog gets one with every update.
+const MaxVersions = 10_000
 
 // Part selects the bytes [At, At+Length) of an object. Length must be positive.
 type Part struct {

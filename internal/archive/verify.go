@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 
 	"example.com/jlq/internal/base/filename"
@@ -58,7 +59,7 @@ func (l *log) verify(ctx context.Context, lines func(first uint64, lines []byte)
 			o.search, err = l.fetchWhole(ctx, e.key(l.name, filename.SearchExt), e.Search)
 		}
 		if err == nil && e.From < signed {
-			_, err = l.fetchLeaves(ctx, e, 1)
+			_, err = l.fetchLeaves(ctx, e, false)
 		}
 		return o, err
 	}) {
@@ -123,13 +124,14 @@ func (l *log) reportUnlisted(ctx context.Context, h *head, report func(*store.Da
 	var later int
 	err := l.objects.List(ctx, l.name, func(name string) error {
 		file := filename.Classify(name)
-		if file.Kind != filename.Compressed {
+		if !strings.HasSuffix(name, filename.CompressedExt) {
 			return nil
-		} else if file.Base >= h.Next {
+		}
+		if file.Kind == filename.Compressed && file.Base >= h.Next {
 			later++
 			return nil
 		}
-		if file.Base >= h.Start {
+		if file.Kind == filename.Compressed && file.Base >= h.Start {
 			if e, err := l.find(ctx, h.Entries, file.Base); asDamage(err) != nil {
 				return nil // it was reported
 			} else if err != nil || e.From == file.Base {

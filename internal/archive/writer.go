@@ -142,7 +142,7 @@ func (w *Writer) Append(ctx context.Context, first uint64, lines []byte, c *merk
 		if err := w.hashStored(ctx, c); err != nil {
 			return 0, err
 		}
-		if err := w.hash(ctx, c, &e, held); err != nil {
+		if e.Hashes, err = w.hash(ctx, c, &e, held); err != nil {
 			return 0, err
 		}
 	}

@@ -82,23 +82,23 @@ func (w *Writer) hashStored(ctx context.Context, c *merkle.Checkpoint) (err erro
 		if !f.intact || err != nil {
 			return w.damage(key, e.From, e.To, cmp.Or(f.fault, reasonChanged))
 		}
-		if err := w.hash(ctx, c, e, lines); err != nil {
+		if _, err := w.hash(ctx, c, e, lines); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// hash stores the leaves of the object e, and extends the tree by those that c signs.
-func (w *Writer) hash(ctx context.Context, c *merkle.Checkpoint, e *entry, lines []byte) error {
+// hash stores the leaves of the object e, and returns their digest. It extends the tree by those that c signs.
+func (w *Writer) hash(ctx context.Context, c *merkle.Checkpoint, e *entry, lines []byte) (digest, error) {
 	leaves := make([]byte, 0, (e.To-e.From)*tlog.HashSize)
 	for line := range bytes.Lines(lines) {
 		leaf := tlog.RecordHash(line[:len(line)-1])
 		leaves = append(leaves, leaf[:]...)
 	}
 	if _, err := w.objects.Put(ctx, e.key(w.name, filename.HashesExt), leaves, Condition{}); err != nil {
-		return err
+		return digest{}, err
 	}
 	signed := leaves[(w.tree.Next()-e.From)*tlog.HashSize : (min(e.To, c.Next())-e.From)*tlog.HashSize]
-	return w.lostPart(w.parts(ctx, c.First, nil).AddAbove(w.tree, signed), 1)
+	return digestOf(leaves), w.lostPart(w.parts(ctx, c.First, nil).AddAbove(w.tree, signed), 1)
 }

@@ -22,6 +22,19 @@ type Archive interface {
 	Verify(ctx context.Context, lines func(first uint64, lines []byte) error, report func(*Damage)) error
 }
 
+// OpenArchive is [Location.OpenLog] for a backend with [Archival].
+func (l Location) OpenArchive(ctx context.Context) (Archive, error) {
+	log, err := l.OpenLog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	archive, ok := log.(Archive)
+	if !ok {
+		return nil, l.Error("open", ErrNeedsFiles)
+	}
+	return archive, nil
+}
+
 // Cursor reads the blocks of an [Archive]. It belongs to one goroutine.
 //
 // Its methods return whole lines, which are valid until the next call, and the offset of the first.
@@ -46,19 +59,6 @@ type Damage struct {
 
 // Error implements error.
 func (d *Damage) Error() string { return d.Path + ": " + d.Reason }
-
-// OpenArchive is [Location.OpenLog] for a backend with [Archival].
-func (l Location) OpenArchive(ctx context.Context) (Archive, error) {
-	log, err := l.OpenLog(ctx)
-	if err != nil {
-		return nil, err
-	}
-	archive, ok := log.(Archive)
-	if !ok {
-		return nil, l.Error("open", ErrNeedsFiles)
-	}
-	return archive, nil
-}
 
 // Unwrap returns d as a [*segment.CorruptError], by which callers recognize damage.
 func (d *Damage) Unwrap() error {
