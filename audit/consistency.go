@@ -66,23 +66,37 @@ func ProveConsistency(ctx context.Context, path string, saved io.Reader, opts *C
 // maxOrigins bounds the memory for a file of unrelated checkpoints.
 const maxOrigins = 1 << 16
 
-// largestSaved returns the largest checkpoint of each origin in r, and the last of equal ones.
+// largestSaved returns the largest checkpoint of each origin in r. Of equal ones, it takes the
+// longest history. They must not contradict each other, or their order would decide the result.
 func largestSaved(ctx context.Context, r io.Reader) (map[string]*merkle.Checkpoint, error) {
 	saved, err := readSaved(r)
 	if err != nil {
 		return nil, err
 	}
-	largest := map[string]*merkle.Checkpoint{}
+	largest, forked := map[string]*merkle.Checkpoint{}, map[string]*merkle.Checkpoint{}
 	for c := range saved.all {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		if other := largest[c.Origin]; other == nil || c.Size >= other.Size {
+		switch other := largest[c.Origin]; {
+		case other == nil || c.Size > other.Size:
 			largest[c.Origin] = c
+			delete(forked, c.Origin)
+		case c.Size == other.Size:
+			if c.HistoryBytes < other.HistoryBytes {
+				c, other = other, c
+			}
+			if largest[c.Origin] = c; contradiction(other, c, nil) != "" {
+				forked[c.Origin] = c
+			}
 		}
 		if len(largest) > maxOrigins {
 			return nil, fmt.Errorf("%w: the saved checkpoints belong to more than %d partitions", fs.ErrInvalid, maxOrigins)
 		}
+	}
+	if saved.err == nil && len(forked) > 0 {
+		c := forked[firstOrigin(forked)]
+		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("fork: two saved checkpoints of %s have the size %d, but contradict each other", c.Origin, c.Size)}
 	}
 	return largest, saved.err
 }

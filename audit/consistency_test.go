@@ -133,3 +133,18 @@ func FuzzCheckConsistency(f *testing.F) {
 		}
 	})
 }
+
+func TestSavedCheckpointsThatContradictEachOther(t *testing.T) {
+	s := &site{T: t, path: filepath.Join(t.TempDir(), "log"), key: memoryKey(t)}
+	s.fork(true)
+	current, err := Checkpoint(s.path)
+	s.must(err)
+	proof, err := ProveConsistency(t.Context(), s.path, bytes.NewReader(current), nil)
+	s.must(err)
+	for _, saved := range [][]byte{slices.Concat(s.saved, current), slices.Concat(current, s.saved), slices.Concat(s.saved, current, current)} {
+		_, err := ProveConsistency(t.Context(), s.path, bytes.NewReader(saved), nil)
+		require.ErrorIs(t, err, ErrMismatch)
+		_, err = CheckConsistency(proof, bytes.NewReader(saved), s.key.Public())
+		require.ErrorIs(t, err, ErrMismatch)
+	}
+}

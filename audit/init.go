@@ -29,7 +29,8 @@ import (
 //
 // Init fails with [partition.ErrLocked] if a writer has the log open. Calling it again
 // with the same key is safe and completes an interrupted call. With another key, it
-// fails with [ErrWrongKey].
+// fails with [ErrWrongKey]. It fails with [ErrMismatch] if a partition was added to a
+// signed topic without the key.
 func Init(ctx context.Context, path string, opts *partition.Options) error {
 	o, err := writerOptions(path, opts)
 	if err != nil {
@@ -55,7 +56,10 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 			return err
 		}
 		// Partitions may have been added meanwhile. From here on, new ones are signed.
-		if dirs, _, err = partitions(loc); err != nil {
+		if dirs, m, err = partitions(loc); err != nil {
+			return err
+		}
+		if err := refusePlanted(path, m, o); err != nil {
 			return err
 		}
 	}
@@ -79,6 +83,26 @@ func refuseMember(loc store.Location) error {
 		return fmt.Errorf("%s is a partition of a topic; use the whole topic, %s", loc, place.Path)
 	}
 	return err
+}
+
+// refusePlanted rejects a partition beyond the count that the topic's partitions have signed.
+// An interrupted Init leaves none, because its first checkpoint has the whole count.
+func refusePlanted(path string, m *topic.Meta, o partition.Options) error {
+	signed, last := 0, -1
+	for _, i := range m.All() {
+		c, err := merkle.ReadCheckpoint(o.FS, topic.PartitionPath(path, i))
+		if err != nil && !errors.Is(err, ErrNotAudit) {
+			return err
+		}
+		if last = i; err == nil && c.Member.Topic == m.Name && c.Member.Partition == i {
+			signed = max(signed, c.Member.Partitions)
+		}
+	}
+	if 0 < signed && signed <= last {
+		return &merkle.MismatchError{Path: topic.PartitionPath(path, last), Reason: fmt.Sprintf("this partition was added without the key, so its records may be forged; "+
+			"move it out of the topic, and set \"partitions\" in topic.json back to %d", signed)}
+	}
+	return nil
 }
 
 // refuseDamage recovers and verifies the partitions that are not signed yet. Signed

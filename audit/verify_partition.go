@@ -37,6 +37,7 @@ type verifier struct {
 	intact   bool               // the records lead to the root of head
 	ordinary int                // the index in Problems of the first finding of the ordinary checks
 	saved    comparer
+	stray    bool // bytes that are no record follow the records of a closed checkpoint
 }
 
 func (v *verifier) rebuildAdvice() string {

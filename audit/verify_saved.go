@@ -206,10 +206,10 @@ func (v *verifier) comparePrefix(ctx context.Context, c *merkle.Checkpoint) erro
 		v.Verified.To = max(v.Verified.From, min(v.Verified.To, fork.From))
 		v.failSaved(KindFork, fork, "fork: the log was changed and signed again; it first differs from the saved checkpoint within %s", integrity.RecordRange(fork.From, fork.Len()))
 	case c.HistoryBytes > v.head.HistoryBytes:
-		v.failSaved(KindRollback, Range{}, "rollback: the log lacks an adoption or key rotation that the saved checkpoint covers")
+		v.failSaved(KindRollback, Range{}, "rollback: the log's history lacks an event that the saved checkpoint covers")
 	case v.history == nil: // likewise
 	case !c.IsPlain() && v.historyHash(c.HistoryBytes) != c.HistoryHash:
-		v.failSaved(KindFork, Range{}, "the log's history of adoptions and key rotations does not extend that of the saved checkpoint")
+		v.failSaved(KindFork, Range{}, "the log's history does not extend that of the saved checkpoint")
 	case v.head.First+uint64(c.Size) > v.saved.matched: // some of its records are changed or missing
 	case len(v.Saved) < maxComparisons:
 		v.Saved = append(v.Saved, result)

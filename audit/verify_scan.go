@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"sync"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -124,8 +125,14 @@ func (s *scanner) enter(h *segment.Handle, active bool) (from, to int64, err err
 func (s *scanner) report(p integrity.Problem) bool {
 	unsigned := s.active && p.Offset >= s.want.To
 	switch p.Kind {
-	case partition.KindRecord, partition.KindNUL, partition.KindTail, partition.KindAhead, partition.KindShift, partition.KindSplit:
+	case partition.KindAhead, partition.KindShift, partition.KindSplit:
 		p.Note = unsigned && p.Position >= s.durable
+	case partition.KindRecord, partition.KindNUL, partition.KindTail:
+		p.Note = unsigned && p.Position >= s.durable
+		if p.Note && s.v.head != nil && s.v.head.Closed {
+			s.v.stray = true
+			p.Reason, _, _ = strings.Cut(p.Reason, "; this torn tail is harmless")
+		}
 	case partition.KindIndex: // without records, it is about the size of the index
 		p.Note = unsigned || s.active && p.Records == 0 && s.indexed >= s.want.To
 	case partition.KindBehind, partition.KindEntry:

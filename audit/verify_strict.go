@@ -46,9 +46,15 @@ func (v *verifier) judge(ctx context.Context, began time.Time) error {
 		v.fail(KindMissing, lost, "the log starts at offset %d, but it must retain the records from offset %d on", lost.To, lost.From)
 	}
 	dir, latest := v.loc, v.head
-	if v.opts.Strict && v.Unsigned.Len() > 0 {
+	// A partial line under a closed checkpoint is innocent only if it gets signed, because a writer
+	// has reopened the log since or a mirror is at work.
+	end, partial := v.Unsigned.To, v.stray && v.Unsigned.Len() == 0 // complete lines are a finding already
+	if partial {
+		end++
+	}
+	if v.opts.Strict && end > v.Unsigned.From {
 		var err error
-		if latest, err = v.awaitSignature(ctx, dir); err != nil {
+		if latest, err = v.awaitSignature(ctx, dir, end); err != nil {
 			return v.damaged(err)
 		}
 	}
@@ -87,6 +93,10 @@ func (v *verifier) judge(ctx context.Context, began time.Time) error {
 	} else {
 		found(KindUnsigned, unsigned, "not signed")
 	}
+	if partial && latest.Closed && latest.Next() < end {
+		v.Unauthorized = append(v.Unauthorized, Problem{Kind: KindAfterClose, Path: v.dir, Offset: v.Unsigned.To,
+			Reason: "a last line without a newline was added after a clean close, so no crash left it"})
+	}
 	if m := v.head.Member; v.member.Topic == "" && m.Partitions > 1 && len(v.Saved) == 0 {
 		v.Unauthorized = append(v.Unauthorized, Problem{Kind: KindMember, Path: v.dir,
 			Reason: "the other partitions of topic " + m.Topic + " are absent; to verify this one alone, pass its own saved checkpoint"})
@@ -110,9 +120,9 @@ func (v *verifier) checkAge(began time.Time) {
 	}
 }
 
-// awaitSignature returns the latest authentic checkpoint, once it covers the unsigned lines or
+// awaitSignature returns the latest authentic checkpoint, once it covers the lines below end or
 // a running writer would have signed them. The next verification compares those lines with it.
-func (v *verifier) awaitSignature(ctx context.Context, dir store.Location) (*merkle.Checkpoint, error) {
+func (v *verifier) awaitSignature(ctx context.Context, dir store.Location, end uint64) (*merkle.Checkpoint, error) {
 	latest, deadline := v.head, time.Now().Add(signatureWait)
 	for {
 		late := time.Now().After(deadline)
@@ -123,7 +133,7 @@ func (v *verifier) awaitSignature(ctx context.Context, dir store.Location) (*mer
 		if c.Verify(v.opts.PublicKeys...) == nil && c.Origin == latest.Origin && c.Size >= latest.Size && c.HistoryBytes >= latest.HistoryBytes {
 			latest = c
 		}
-		if late || latest.Next() >= v.Unsigned.To {
+		if late || latest.Next() >= end {
 			return latest, nil
 		}
 		select {
@@ -135,19 +145,25 @@ func (v *verifier) awaitSignature(ctx context.Context, dir store.Location) (*mer
 }
 
 // judgeTopic finds the changes of topic.json that take records from readers, unless one of the
-// partitions has signed their acceptance.
+// partitions has signed their acceptance. That of a hidden partition covers no later records.
 func (r *Report) judgeTopic(path string, m *topic.Meta, strict bool) {
-	check := func(kind string, partitions []int, what string) {
-		for _, i := range partitions {
-			accepts := func(e merkle.Event) bool { return e.Change == kind && e.Partition != nil && *e.Partition == i }
-			if !slices.ContainsFunc(r.Partitions, func(p PartitionReport) bool { return slices.ContainsFunc(p.accepted, accepts) }) {
-				r.Unauthorized = append(r.Unauthorized, Problem{Kind: kind, Path: topic.PartitionPath(path, i),
-					Reason: fmt.Sprintf("partition %d: %s without a signature", i, what)})
-			}
+	check := func(kind string, i int, signed Range, what string) {
+		accepts := func(e merkle.Event) bool {
+			return e.Change == kind && e.Partition != nil && *e.Partition == i && signed.To <= e.To
+		}
+		if !slices.ContainsFunc(r.Partitions, func(p PartitionReport) bool { return slices.ContainsFunc(p.accepted, accepts) }) {
+			r.Unauthorized = append(r.Unauthorized, Problem{Kind: kind, Path: topic.PartitionPath(path, i), Offset: signed.From, Records: signed.Len(),
+				Reason: fmt.Sprintf("partition %d: %s without a signature", i, what)})
 		}
 	}
-	check(KindDeleted, m.Deleted, "deleted")
-	check(KindHidden, m.Hidden.Consumers, "hidden from consumers")
+	for _, i := range m.Deleted {
+		check(KindDeleted, i, Range{}, "deleted")
+	}
+	for k, i := range m.All() {
+		if slices.Contains(m.Hidden.Consumers, i) {
+			check(KindHidden, i, r.Partitions[k].Signed, "hidden from consumers")
+		}
+	}
 	if strict {
 		r.Problems = append(r.Problems, r.Unauthorized...)
 	}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -14,7 +16,9 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
+	"example.com/jlq/topic"
 )
 
 // eachWriter runs test on a fake clock, with an exclusive and a shared writer of n records.
@@ -136,13 +140,7 @@ func TestNothingLaundersATrim(t *testing.T) {
 	t.Run("without a policy", func(t *testing.T) {
 		for _, launder := range []func(*ledger){
 			func(l *ledger) { l.signPolicy(Policy{MaxRecords: 1}); l.strictly("trimmed 0 10") },
-			func(l *ledger) {
-				l.with(func(p *partition.Partition) error {
-					_, err := p.ApplyTrim(partition.TrimPolicy{Before: 20, Sign: true})
-					return err
-				})
-				l.strictly("trimmed 0 20")
-			},
+			func(l *ledger) { l.trimSigned(20); l.strictly("trimmed 0 20") },
 		} {
 			eachWriter(t, 40, func(l *ledger) { l.trim(10); launder(l) })
 		}
@@ -171,12 +169,9 @@ func TestNothingLaundersATrim(t *testing.T) {
 func TestRestoredRecordsStayProtected(t *testing.T) {
 	eachWriter(t, 30, func(l *ledger) {
 		l.signPolicy(Policy{MaxRecords: 30})
-		restore := l.snapshot()
+		restore := l.restoreRecords()
 		l.trim(10)
-		history, checkpoint := l.read(ledgerFile(filename.History)), l.read(ledgerFile(filename.Checkpoint))
 		restore()
-		l.write(ledgerFile(filename.History), history)
-		l.write(ledgerFile(filename.Checkpoint), checkpoint)
 		l.strictly("trimmed 0 0")
 		l.accept(l.pending())
 		l.strictly()
@@ -288,4 +283,177 @@ func TestFullDiskNeedsNoSignature(t *testing.T) {
 		require.NoError(l, p.Close())
 		l.strictly()
 	})
+}
+
+// restoreRecords returns a function that brings back the present records under the later signatures.
+func (l *ledger) restoreRecords() func() {
+	restore := l.snapshot()
+	return func() {
+		history, checkpoint := l.read(ledgerFile(filename.History)), l.read(ledgerFile(filename.Checkpoint))
+		restore()
+		l.write(ledgerFile(filename.History), history)
+		l.write(ledgerFile(filename.Checkpoint), checkpoint)
+	}
+}
+
+func (l *ledger) trimSigned(before uint64) {
+	l.with(func(p *partition.Partition) error {
+		_, err := p.ApplyTrim(partition.TrimPolicy{Before: before, Sign: true})
+		return err
+	})
+}
+
+func TestSignatureOverABreachReleasesNothing(t *testing.T) {
+	for _, sign := range []func(*ledger){
+		func(l *ledger) { l.signPolicy(Policy{MaxAge: time.Hour}) },
+		func(l *ledger) { l.trimSigned(20) },
+	} {
+		eachWriter(t, 30, func(l *ledger) {
+			restore := l.restoreRecords()
+			l.trimWithoutKey(partition.TrimPolicy{Before: 10})
+			sign(l)
+			restore()
+			l.accept(l.pending())
+			l.strictly()
+			l.trimWithoutKey(partition.TrimPolicy{Before: 10})
+			l.strictly("trimmed 0 10")
+		})
+	}
+}
+
+// archive removes a segment except for its hashes, and returns a function that puts it back.
+func (l *ledger) archive(base uint64) func() {
+	pair := ledgerPair(base)
+	records, index := l.read(pair.Records), l.read(pair.Index)
+	l.remove(pair.Records, pair.Index)
+	return func() { l.write(pair.Records, records); l.write(pair.Index, index) }
+}
+
+func TestRunningWriterSeesAnEditedStart(t *testing.T) {
+	eachWriter(t, 40, func(l *ledger) {
+		l.signPolicy(Policy{MaxRecords: 30})
+		l.with(func(p *partition.Partition) (err error) {
+			meta, _, err := segment.ReadMeta(l.opts.FS, ledgerDir)
+			require.NoError(l, err)
+			meta.Start = 30
+			require.NoError(l, segment.WriteMeta(l.opts.FS, ledgerDir, meta, 0o600))
+			for i := 0; i < 40 && err == nil; i++ {
+				_, err = p.Append([]byte("{}"))
+			}
+			return err
+		})
+		l.trimWithoutKey(partition.TrimPolicy{Before: 50})
+		l.strictly("trimmed 10 50")
+	})
+}
+
+func TestPolicyReleasesNoMissingRecords(t *testing.T) {
+	for name, end := range map[string]func(l *ledger, moveBack func()){
+		"moved back": func(l *ledger, moveBack func()) {
+			moveBack()
+			l.append(80, 81)
+			require.EqualValues(l, 40, l.strictly())
+		},
+		"signed trim": func(l *ledger, _ func()) {
+			l.trimSigned(20)
+			l.append(80, 81)
+			require.EqualValues(l, 40, l.strictly())
+		},
+		"other trim": func(l *ledger, _ func()) {
+			require.True(l, l.trimWithoutKey(partition.TrimPolicy{Before: 20}).Unauthorized)
+			require.Equal(l, KindTrimmed, l.pending()[0].Kind)
+		},
+	} {
+		for _, base := range []uint64{0, 10} {
+			for _, running := range []bool{false, true} {
+				t.Run(fmt.Sprint(name, base, running), func(t *testing.T) {
+					eachWriter(t, 40, func(l *ledger) {
+						l.signPolicy(Policy{MaxRecords: 40})
+						l.opts.Retention.MaxRecords = 40
+						var moveBack func()
+						if !running {
+							moveBack = l.archive(base)
+						}
+						l.with(func(p *partition.Partition) (err error) {
+							if running {
+								moveBack = l.archive(base)
+							}
+							for i := 0; i < 40 && err == nil; i++ {
+								_, err = p.Append([]byte("{}"))
+							}
+							return err
+						})
+						_, err := l.verifyWith(VerifyOptions{Strict: true})
+						require.ErrorIs(l, err, ErrMismatch)
+						end(l, moveBack)
+					})
+				})
+			}
+		}
+	}
+	t.Run("by age", func(t *testing.T) {
+		eachWriter(t, 30, func(l *ledger) {
+			l.signPolicy(Policy{MaxAge: time.Hour})
+			l.archive(0)
+			l.append(30, 31)
+			time.Sleep(2 * time.Hour)
+			l.trimWithoutKey(partition.TrimPolicy{Before: 10})
+			l.strictly("trimmed 0 10")
+		})
+	})
+}
+
+func TestPartialLineAfterACleanClose(t *testing.T) {
+	for _, tail := range []string{`{"forged":1}`, `{"for`, "\x00\x00", " "} {
+		eachWriter(t, 2, func(l *ledger) {
+			var crash func()
+			l.with(func(p *partition.Partition) error {
+				_, err := p.Append([]byte("{}"))
+				require.NoError(l, errors.Join(err, p.Sync()))
+				crash = l.snapshot()
+				return nil
+			})
+			l.extend(ledgerPair(0).Records, tail)
+			l.strictly("after-close 3 3")
+			l.accept(l.pending())
+			l.strictly()
+
+			crash()
+			l.extend(ledgerPair(0).Records, tail)
+			l.strictly()
+		})
+	}
+}
+
+func TestAcceptedHideCoversNoLaterRecords(t *testing.T) {
+	s := &site{T: t, path: filepath.Join(t.TempDir(), "log"), key: memoryKey(t)}
+	s.topic()
+	_, err := topic.Hide(s.path, 1, topic.Consumers, nil)
+	s.must(err)
+	opts := &partition.Options{SigningKey: s.key}
+	for range 2 {
+		changes, err := Pending(t.Context(), s.path, opts)
+		s.must(err)
+		require.Len(t, changes, 1)
+		s.must(Accept(t.Context(), s.path, opts, changes))
+		_, err = Verify(t.Context(), s.path, &VerifyOptions{PublicKeys: []*PublicKey{s.key.Public()}, Strict: true})
+		s.must(err)
+		s.add(s.file("1"), 0, 1)
+	}
+}
+
+func TestInitRefusesAPlantedPartition(t *testing.T) {
+	key := memoryKey(t)
+	for _, plantedKey := range []*SigningKey{nil, key} {
+		s := &site{T: t, path: filepath.Join(t.TempDir(), "log"), key: key}
+		s.topic()
+		other := &site{T: t, path: filepath.Join(t.TempDir(), "other"), key: plantedKey}
+		other.add(other.path, 0, 3)
+		s.must(os.Rename(other.path, s.file("2")))
+		s.replace(filename.Topic, `"partitions":2`, `"partitions":3`)
+		s.add(s.file("0"), 0, 1) // it must not sign the new count
+		require.ErrorIs(t, Init(t.Context(), s.path, &partition.Options{SigningKey: key}), ErrMismatch)
+		_, err := Verify(t.Context(), s.path, &VerifyOptions{PublicKeys: []*PublicKey{key.Public()}})
+		require.ErrorIs(t, err, ErrMismatch)
+	}
 }

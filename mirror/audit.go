@@ -31,7 +31,7 @@ func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err err
 	case c.Size == old.Size && c.Root != old.Root:
 		err = diverged(l.from, l.to, "the checkpoints sign different records below offset %d", c.Next())
 	case sha256.Sum256(history[:min(len(history), old.HistoryBytes)]) != old.HistoryHash:
-		err = diverged(l.from, l.to, "its history has an adoption or a key rotation that the source lacks")
+		err = diverged(l.from, l.to, "its audit history has an event that the source lacks, so the copy was signed separately or the source was rolled back")
 	}
 	return c, history, err
 }

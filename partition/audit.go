@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"syscall"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -211,7 +212,7 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 		s.signer = merkle.Create(p.opts.FS, dir, p.opts.Mode.Perm(), s.key, p.meta.current().Start)
 		s.signer.Join(member)
 	} else if was := s.signer.Signed().Member; explicit && was.Topic == "" ||
-		was.Topic == member.Topic && was.Partition == member.Partition && was.Partitions < member.Partitions {
+		was.Topic == member.Topic && was.Partition == member.Partition && was.Partitions < member.Partitions && p.countIsSigned(place.Path, member) {
 		s.signer.Join(member) // any other change would approve a moved or removed partition
 	}
 
@@ -222,7 +223,7 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 	if start := p.meta.current().Start; start > from {
 		return fmt.Errorf("%s: %w: records %d to %d were trimmed before they were signed", dir, ErrAuditMismatch, from, start-1)
 	}
-	if err := s.observeStart(p.meta.current().Start); err != nil {
+	if err := s.losses.observe(s.signer); err != nil {
 		return err
 	}
 	if next > from {
@@ -244,6 +245,14 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 		report.UnsignedFrom, report.UnsignedTo = from, next
 	}
 	return nil
+}
+
+// countIsSigned reports whether the last partition of the topic in dir was signed as such. Anyone
+// can raise the count in topic.json, and signing it would make room for a planted partition.
+func (p *Partition) countIsSigned(dir string, m merkle.Member) bool {
+	m.Partition = m.Partitions - 1
+	c, err := merkle.ReadCheckpoint(p.opts.FS, filepath.Join(dir, strconv.Itoa(m.Partition)))
+	return err == nil && c.Member == m && c.Verify(p.signing.key.Public()) == nil
 }
 
 // hashStored reads the records that signer lacks, up to offset next, and adds them.

@@ -37,6 +37,7 @@ type signing struct {
 	mu     sync.Mutex
 	key    *SigningKey
 	signer *merkle.Signer
+	losses lossWatch
 	err    error  // why the last attempt to sign failed
 	spare  []byte // the previous queue, for reuse
 
@@ -93,7 +94,7 @@ func (s *signing) signWith(change func(*merkle.Signer) error) error {
 	if s.stopped() {
 		return s.err
 	}
-	if s.err = nil; change != nil {
+	if s.err = s.losses.observe(s.signer); s.err == nil && change != nil {
 		s.err = change(s.signer)
 	}
 	if s.err == nil {

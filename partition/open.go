@@ -52,7 +52,7 @@ func Open(path string, opts *Options) (*Partition, error) {
 	}
 	p.handoff = newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting for the write lock", "log", path, "error", err) })
 	if o.SigningKey != nil {
-		p.signing = &signing{key: o.SigningKey}
+		p.signing = &signing{key: o.SigningKey, losses: lossWatch{p: p}}
 	}
 	if err := p.open(path); err != nil {
 		return nil, errors.Join(err, p.locks.Release())

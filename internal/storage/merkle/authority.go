@@ -61,6 +61,7 @@ type Authority struct {
 	Breach    *Event  // the first unauthorized trim that a writer found, until it is accepted
 
 	trimmed uint64 // the key holder has authorized the absence of the records below it
+	away    Event  // the latest of its kind; unless its range is empty, the policy stops before it
 }
 
 // AuthorityAt replays the history that c signs. The result is as trustworthy as c. If the file
@@ -84,9 +85,13 @@ func (a *Authority) apply(e Event) {
 	case EventPolicy:
 		a.Policy, a.trimmed = e.Policy, max(a.trimmed, e.To)
 	case EventTrim:
-		a.trimmed = max(a.trimmed, e.To)
+		if a.Breach == nil { // otherwise it would cover the breach too; the acceptance covers both
+			a.trimmed = max(a.trimmed, e.To)
+		}
 	case EventBreach:
 		a.Breach = &e
+	case EventAway:
+		a.away = e
 	case EventAccept:
 		a.accept(e)
 	}
@@ -105,12 +110,16 @@ func (a *Authority) accept(e Event) {
 
 // MayTrim returns the offset below which records may be absent from a log with the checkpoint c.
 func (a *Authority) MayTrim(c *Checkpoint, now time.Time) uint64 {
-	limit := max(c.First, a.trimmed)
+	return max(c.First, a.trimmed, a.released(c, now))
+}
+
+// released returns the offset below which the policy releases the records.
+func (a *Authority) released(c *Checkpoint, now time.Time) (limit uint64) {
 	if a.Policy == nil {
-		return limit
+		return 0
 	}
 	if keep := a.Policy.MaxRecords; keep > 0 {
-		limit = max(limit, c.Next()-min(c.Next(), keep))
+		limit = c.Next() - min(c.Next(), keep)
 	}
 	if c.Time.After(now) { // the writer has discarded marks by its own clock
 		now = c.Time
@@ -119,6 +128,9 @@ func (a *Authority) MayTrim(c *Checkpoint, now time.Time) uint64 {
 		if a.Policy.MaxAge > 0 && now.Sub(m.Time) >= a.Policy.MaxAge {
 			limit = max(limit, m.Next)
 		}
+	}
+	if a.away.From < a.away.To {
+		return min(limit, a.away.From)
 	}
 	return limit
 }

@@ -20,9 +20,10 @@ const (
 	EventInit   = "init"   // the log became an audit log; the range is its existing records
 	EventAdopt  = "adopt"  // a writer found the range unsigned and signed it
 	EventRotate = "rotate" // the key changed; the range is empty and at the end of the log
-	EventPolicy = "policy" // the policy changed; the range was trimmed before
+	EventPolicy = "policy" // the policy changed; the range was trimmed before, with authorization
 	EventTrim   = "trim"   // the key holder authorized dropping the range
 	EventBreach = "breach" // a writer found the range trimmed without authorization
+	EventAway   = "away"   // a writer found segments missing in the range; it is empty once none are
 	EventAccept = "accept" // the key holder accepted a change
 )
 

@@ -37,9 +37,23 @@ func (s *Signer) ObserveStart(start uint64) error {
 	return s.noteBreach(start)
 }
 
+// MayTrim is [Authority.MayTrim] for the last checkpoint, and for the next one.
+func (s *Signer) MayTrim() (last, next uint64) {
+	return s.authority.MayTrim(s.signed, now()), s.authority.MayTrim(&s.head, now())
+}
+
+// ObserveAway records that [from, to) spans the missing segments that are not released. Both are
+// 0 if there are none. It reports whether that is new.
+func (s *Signer) ObserveAway(from, to uint64) (changed bool, err error) {
+	if old := s.authority.away; old.From == from && old.To == to {
+		return false, nil
+	}
+	return true, s.addEvent(Event{Kind: EventAway, From: from, To: to})
+}
+
 // noteBreach records only the first unauthorized trim, so repeated ones cannot fill the history.
 func (s *Signer) noteBreach(start uint64) error {
-	allowed := s.authority.MayTrim(s.signed, now())
+	allowed, _ := s.MayTrim()
 	if start <= allowed || s.authority.Breach != nil {
 		return nil
 	}
@@ -60,7 +74,8 @@ func (s *Signer) SetPolicy(p Policy, start uint64) error {
 	if last := len(s.head.Marks) - 1; last >= 0 && s.head.Marks[last].Time.After(now()) {
 		s.head.Marks[last].Time = now().Add(time.Second)
 	}
-	return s.addEvent(Event{Kind: EventPolicy, From: s.head.First, To: start, Policy: &p})
+	allowed, _ := s.MayTrim()
+	return s.addEvent(Event{Kind: EventPolicy, From: s.head.First, To: min(start, allowed), Policy: &p})
 }
 
 // AuthorizeTrim authorizes dropping the records [start, end), but no earlier trim.
