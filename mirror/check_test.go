@@ -170,7 +170,7 @@ func TestCheckAudit(t *testing.T) {
 	requireVerdict(t, from, to, Identical)
 	edit(t, from, opts, func(p *partition.Partition) { require.NoError(t, p.RotateKey(newKey(t))) })
 	requireVerdict(t, from, to, Behind, "the latest checkpoint is not copied yet")
-	requireVerdict(t, to, from, Different, "a key rotation that the source lacks")
+	requireVerdict(t, to, from, Different, "an event that the source lacks")
 	mustCopy(t, from, to)
 
 	for _, dir := range []string{from, to} {

@@ -232,7 +232,7 @@ func TestDiverged(t *testing.T) {
 			require.NoError(t, audit.Init(t.Context(), to, opts))
 			require.NoError(t, audit.Init(t.Context(), from, opts))
 		},
-		"a key rotation that the source lacks": func(t *testing.T, from, to string) {
+		"an event that the source lacks": func(t *testing.T, from, to string) {
 			opts := &partition.Options{SigningKey: newKey(t)}
 			require.NoError(t, audit.Init(t.Context(), from, opts))
 			mustCopy(t, from, to)

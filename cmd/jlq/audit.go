@@ -266,7 +266,8 @@ func auditHint(path string, err error) string {
 			return "run 'jlq append --signing-key FILE NEW " + log + "' to copy its records to a new audit log"
 		}
 		if signed, err := audit.Enabled(path); err == nil && signed {
-			return "if 'jlq audit init' was interrupted, run it again; otherwise a partition was added or replaced without the key, so do not sign it"
+			return "if 'jlq audit init " + log + " --signing-key FILE' was interrupted, run it again; " +
+				"otherwise a partition was added or replaced without the key, so do not sign it"
 		}
 		return "run 'jlq audit init " + log + " --signing-key FILE' to make it an audit log; if it was one before, restore it from a backup instead"
 	case errors.Is(err, audit.ErrMismatch):

@@ -34,6 +34,7 @@ var operations = []operation{
 	{"trim", 3, (*model).trim},
 	{"config", 2, (*model).config},
 	{"audit", 1, (*model).auditInit},
+	{"accept", 2, (*model).accept},
 	{"mirror", 3, (*model).copyToMirror},
 	{"consume", 3, (*model).consume},
 	{"repair", 2, (*model).damageAndRepair},
@@ -50,6 +51,11 @@ func (m *model) signed(args ...string) []string {
 		return append(args, "--signing-key", m.key)
 	}
 	return args
+}
+
+// maybeSigned is like signed, but leaves half of the commands without the key.
+func (m *model) maybeSigned(args ...string) []string {
+	return pick(m, args, m.signed(args...))
 }
 
 // dir returns the directory of a partition.
@@ -144,7 +150,7 @@ func (m *model) trim() {
 	keep := m.rand.IntN(pick(m, 1, 100, 400))
 	before := m.stat(m.log)
 	dirty := m.dirty
-	_, finished := m.try("", "trim", "--keep-records", strconv.Itoa(keep), "--execute", m.log)
+	_, finished := m.try("", m.maybeSigned("trim", "--keep-records", strconv.Itoa(keep), "--execute", m.log)...)
 	for i := range m.parts {
 		p := &m.parts[i]
 		p.mayTrim(len(p.sent) - keep)
@@ -160,7 +166,7 @@ func (m *model) config() {
 	switch m.rand.IntN(5) {
 	case 0:
 		keep := pick(m, 150, 300)
-		if _, finished := m.try("", "config", "--keep-records", strconv.Itoa(keep), m.log); finished || m.keep == 0 || keep < m.keep {
+		if _, finished := m.try("", m.maybeSigned("config", "--keep-records", strconv.Itoa(keep), m.log)...); finished || m.keep == 0 || keep < m.keep {
 			m.keep = keep
 		}
 	case 1:
@@ -185,6 +191,19 @@ func (m *model) auditInit() {
 	if slices.ContainsFunc(m.parts, func(p modelPartition) bool { return p.start > 0 }) {
 		m.dropMirror()
 	}
+}
+
+// accept signs whatever the earlier steps did without the key. The log must then verify strictly.
+func (m *model) accept() {
+	if !m.audit {
+		return
+	}
+	m.recover()
+	args := m.signed("audit", "accept", "--execute", m.log)
+	if _, finished := m.try("", args...); !finished {
+		m.read(args...)
+	}
+	m.must("verify", "--strict", "--public-key", m.key+".pub", m.log)
 }
 
 func (m *model) dropMirror() {
