@@ -100,7 +100,7 @@ func TestArchiveEqualsItsSource(t *testing.T) {
 		_, err = read(a.url() + "2")
 		require.ErrorIs(t, err, fs.ErrNotExist)
 	}
-	require.ErrorIs(t, audit.Init(t.Context(), a.url(), &partition.Options{SigningKey: a.key}), store.ErrNeedsFiles)
+	require.ErrorIs(t, audit.Init(t.Context(), a.url(), &partition.Options{SigningKey: a.key}), store.ErrReadOnly)
 }
 
 func TestArchiveDamageIsAFinding(t *testing.T) {
