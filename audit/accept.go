@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -23,7 +24,7 @@ func Pending(ctx context.Context, path string, opts *partition.Options) (changes
 		return nil, err
 	}
 	r, err := Verify(ctx, path, &VerifyOptions{PublicKeys: []*PublicKey{o.SigningKey.Public()}, Strict: true, FS: o.FS})
-	if r.Err() == nil || err == nil {
+	if r.Err() == nil || !errors.Is(err, ErrMismatch) { // only a finished verification has every change
 		return nil, err
 	}
 	for _, p := range append(r.Partitions, PartitionReport{Problems: r.Problems, Unauthorized: r.Unauthorized}) {
@@ -39,7 +40,7 @@ func Pending(ctx context.Context, path string, opts *partition.Options) (changes
 
 // Accept signs that the key holder accepts changes, which [Pending] returned for the same path.
 // The history records each of them, and they then pass a strict [Verify]. Accept adopts unsigned
-// lines, as any writer does, but accepts nothing that happened after the call to Pending.
+// lines, as any writer does, but accepts only the offsets that changes name.
 //
 // Accept works beside shared writers. It fails with [partition.ErrLocked] if another writer has
 // the log open. If it is interrupted in a topic, Pending returns the changes that remain.

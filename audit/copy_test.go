@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -15,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -169,7 +171,9 @@ func TestRestoreLiveCopy(t *testing.T) {
 			}
 			require.Empty(t, restored.repair(how).Actions, what)
 			if l.opts.SigningKey != nil {
-				restored.saved = before.files[filename.SpareCheckpoint]
+				spare, err := merkle.NewSavedReader(bytes.NewReader(before.files[filename.SpareCheckpoint])).Next()
+				require.NoError(t, err)
+				restored.saved = spare.Note
 				restored.passes()
 			}
 			restored.requireWhole(history[last].start, before.acked, what)

@@ -70,11 +70,11 @@ func SignPolicy(ctx context.Context, path string, opts *partition.Options, chang
 // nil if none was signed. It does not check the signature; [Verify] does. The error matches
 // [ErrNotAudit] for an ordinary log.
 func ReadPolicy(path string) (*Policy, error) {
-	dirs, _, err := partitions(store.Resolve(nil, path))
+	dirs, _, err := members(store.Resolve(nil, path))
 	if err != nil || len(dirs) == 0 {
 		return nil, err
 	}
-	dir := store.Resolve(nil, dirs[0])
+	dir := dirs[0]
 	c, err := merkle.CheckpointAt(dir)
 	if err != nil {
 		return nil, err

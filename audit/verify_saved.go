@@ -207,7 +207,7 @@ func (v *verifier) comparePrefix(ctx context.Context, c *merkle.Checkpoint) erro
 		v.failSaved(KindFork, fork, "fork: the log was changed and signed again; it first differs from the saved checkpoint within %s", integrity.RecordRange(fork.From, fork.Len()))
 	case c.HistoryBytes > v.head.HistoryBytes:
 		v.failSaved(KindRollback, Range{}, "rollback: the log's history lacks an event that the saved checkpoint covers")
-	case v.history == nil: // likewise
+	case v.history == nil: // the damage has been reported
 	case !c.IsPlain() && v.historyHash(c.HistoryBytes) != c.HistoryHash:
 		v.failSaved(KindFork, Range{}, "the log's history does not extend that of the saved checkpoint")
 	case v.head.First+uint64(c.Size) > v.saved.matched: // some of its records are changed or missing

@@ -27,13 +27,6 @@ const (
 // KindStale is the Problem.Kind of a signature that fails [VerifyOptions.SignedWithin].
 const KindStale = "stale"
 
-const (
-	// signatureWait is how long a strict verification waits for the signature of the last lines.
-	// A writer needs at most one second.
-	signatureWait = 3 * time.Second
-	signaturePoll = 100 * time.Millisecond
-)
-
 // judge finds the unauthorized changes of a partition that has been compared. began is a time
 // before the checkpoint was read. It uses nothing that differs between copies of a log, such as segments.
 func (v *verifier) judge(ctx context.Context, began time.Time) error {
@@ -123,7 +116,7 @@ func (v *verifier) checkAge(began time.Time) {
 // awaitSignature returns the latest authentic checkpoint, once it covers the lines below end or
 // a running writer would have signed them. The next verification compares those lines with it.
 func (v *verifier) awaitSignature(ctx context.Context, dir store.Location, end uint64) (*merkle.Checkpoint, error) {
-	latest, deadline := v.head, time.Now().Add(signatureWait)
+	latest, deadline := v.head, time.Now().Add(signWait)
 	for {
 		late := time.Now().After(deadline)
 		c, err := merkle.CheckpointAt(dir)
@@ -137,7 +130,7 @@ func (v *verifier) awaitSignature(ctx context.Context, dir store.Location, end u
 			return latest, nil
 		}
 		select {
-		case <-time.After(signaturePoll):
+		case <-time.After(signPoll):
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}

@@ -21,13 +21,14 @@ authorize them: adopted and unsigned records, trims, and deleted or hidden parti
 --execute, it signs the listed changes into the log's history, and they no longer fail.
 
 Read the records first. A crash leaves less than a second of appends. It cannot leave records
-that were added after a clean close.
+that were added after a clean close. --execute lists the changes again and accepts those, so
+compare its list with the one that you reviewed.
 
 Never sign a mirror, because it could no longer follow its source. Accept the changes in the
 source, and run 'jlq mirror' again. If only the mirror has them, mirror to a new destination.
 
-accept verifies the whole log, and refuses one that has any other problem. It works beside shared
-writers. Stop any other writer first. The exit code is 1 if there is nothing to accept.`,
+accept verifies the whole log, and refuses one that has any other problem. It works beside
+shared writers. Stop any other writer first. The exit code is 1 if there is nothing to accept.`,
 		Example: `  jlq audit accept ledger --signing-key shop.key
   jlq audit accept ledger --signing-key shop.key --execute`,
 		Args: wantArgs(1, 1, "one LOG"),

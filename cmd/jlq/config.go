@@ -44,12 +44,12 @@ including those that are added later.
 The settings are in LOG/jlq-config.json, which you can edit. If it is invalid, writers
 refuse to start and readers are unaffected. Correct the file, or replace it with --reset.
 
-With --signing-key, config also signs --max-age, --keep-records and --sign-interval as the policy
-of an audit log. Retention then needs no key, drops only what the policy allows, and passes
-'jlq verify --strict'. It can keep records for up to 1/32 longer than --max-age. Limits of bytes
-and segments cannot be signed. A stored limit that is not signed yet must be given again. Stop the
-writers first, unless they are shared. The signed policy is shown on stderr, or in the key
-signed_policy.
+With --signing-key, config also signs --max-age, --keep-records and --sign-interval as the
+policy of an audit log. Retention then needs no key, drops only what the policy allows, and
+passes 'jlq verify --strict'. It can keep records for up to 1/32 longer than --max-age. Limits
+of bytes and segments cannot be signed. A stored limit that is not signed yet must be given
+again. Stop the writers first, unless they are shared. The signed policy is shown on stderr, or
+in the key signed_policy.
 
 A log on a cluster has no segments. It accepts --keep-bytes, --keep-records, --max-age,
 --max-held-bytes and --max-held-age. Its writers follow changes of these limits without a

@@ -41,7 +41,7 @@ audit)
 	jlq audit keygen example.com/shop shop.key; jlq audit keygen example.com/shop next.key
 	jlq append --signing-key shop.key ledger more.jsonl; cp -R ledger orders
 	jlq audit checkpoint ledger > saved.checkpoint; jlq audit prove ledger 42 > 42.tlog-proof
-	jlq get ledger 42 > record.json
+	jlq get ledger 42 > record.json; jlq audit consistency ledger saved.checkpoint > ledger.consistency
 	exit ;;
 esac
 jlq group commit --partition 0 orders billing 1

@@ -67,7 +67,7 @@ type Authority struct {
 // AuthorityAt replays the history that c signs. The result is as trustworthy as c. If the file
 // contradicts c, the error matches [ErrMismatch].
 func AuthorityAt(dir store.Location, c *Checkpoint) (Authority, error) {
-	events, _, err := readHistory(dir, c)
+	events, _, err := HistoryAt(dir, c)
 	return replay(events), err
 }
 

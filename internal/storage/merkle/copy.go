@@ -13,7 +13,7 @@ import (
 // of c with the last key in it. That finds damage, but does not prove who signed. If either
 // file is damaged, the error matches [ErrMismatch].
 func HistoryText(dir store.Location, c *Checkpoint) ([]byte, error) {
-	events, text, err := readHistory(dir, c)
+	events, text, err := HistoryAt(dir, c)
 	if err != nil {
 		return nil, err
 	}

@@ -60,16 +60,12 @@ func currentKey(events []Event) (key string) {
 // ReadHistory returns the events that c signs, oldest first. c may be an earlier
 // checkpoint of the log. If the file contradicts c, the error matches [ErrMismatch].
 func ReadHistory(fsys vfs.FS, dir string, c *Checkpoint) ([]Event, error) {
-	events, _, err := readHistory(store.Local(fsys, dir), c)
+	events, _, err := HistoryAt(store.Local(fsys, dir), c)
 	return events, err
 }
 
 // HistoryAt is [ReadHistory] for a log in any backend. It also returns the signed text.
-func HistoryAt(dir store.Location, c *Checkpoint) ([]Event, []byte, error) {
-	return readHistory(dir, c)
-}
-
-func readHistory(dir store.Location, c *Checkpoint) (events []Event, data []byte, err error) {
+func HistoryAt(dir store.Location, c *Checkpoint) (events []Event, data []byte, err error) {
 	file := dir.Join(filename.History)
 	path := file.String()
 	if data, err = file.Read(maxHistoryBytes); err != nil {

@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"example.com/jlq/internal/storage/store"
 	"golang.org/x/mod/sumdb/note"
+
+	"example.com/jlq/internal/storage/store"
 )
 
 // A plain checkpoint has no extension lines, and its key is named after the origin. Witnesses
@@ -55,7 +56,7 @@ func (k *PublicKey) named(name string) (*PublicKey, error) {
 
 // WitnessKey returns the key that verifies the plain form of c, the checkpoint of the log in dir.
 func WitnessKey(dir store.Location, c *Checkpoint) (*PublicKey, error) {
-	events, _, err := readHistory(dir, c)
+	events, _, err := HistoryAt(dir, c)
 	if err != nil {
 		return nil, err
 	}

@@ -63,7 +63,7 @@ func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*
 	if err := c.Verify(key.public); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	events, history, err := readHistory(store.Local(fsys, dir), c)
+	events, history, err := HistoryAt(store.Local(fsys, dir), c)
 	if err != nil {
 		return nil, err
 	}

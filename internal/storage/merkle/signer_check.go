@@ -42,7 +42,7 @@ func Extends(fsys vfs.FS, dir string, c, old *Checkpoint, start uint64) (bool, e
 		return false, nil
 	}
 	if c.HistoryHash != old.HistoryHash {
-		_, history, err := readHistory(store.Local(fsys, dir), c)
+		_, history, err := HistoryAt(store.Local(fsys, dir), c)
 		if err != nil || sha256.Sum256(history[:min(len(history), old.HistoryBytes)]) != old.HistoryHash {
 			return false, err
 		}

@@ -1,6 +1,7 @@
 package merkle
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"os"
@@ -47,5 +48,6 @@ func ReadSpare(fsys vfs.FS, dir string) (*Checkpoint, error) {
 	if err != nil {
 		return nil, required(path, err)
 	}
-	return ParseCheckpoint(data)
+	// A copy that was made just before the truncation ends with the rest of a longer checkpoint.
+	return NewSavedReader(bytes.NewReader(data)).Next()
 }
