@@ -43,7 +43,7 @@ func runCounted(b *testing.B, s3 *s3test.Bucket, jlq string, args ...string) {
 	m.Report(b)
 }
 
-// BenchmarkBucket copies a million records to MinIO, and reads them there.
+// BenchmarkBucket reads a million records on MinIO.
 func BenchmarkBucket(b *testing.B) {
 	s3, d := newBucket(b), newDataset(newFixtures(b), shapes[0], ManyRecords)
 	jlq, url := d.jlq(b), s3.Address+"/log"
@@ -74,15 +74,6 @@ func BenchmarkBucket(b *testing.B) {
 		id, err := os.ReadFile(d.ids(b, 1))
 		require.NoError(b, err)
 		runCounted(b, s3, jlq, "cat", url, "--where", fmt.Sprintf(".trace == %q", strings.TrimSpace(string(id))))
-	})
-	copies := 0
-	b.Run("mirror", func(b *testing.B) {
-		args := []string{"mirror", "-q", source, ""}
-		runJLQ(b, jlq, args, func() error {
-			copies++
-			args[len(args)-1] = fmt.Sprint(s3.Address, "/copy", copies)
-			return nil
-		})
 	})
 }
 
