@@ -34,7 +34,7 @@ func Pending(ctx context.Context, path string, opts *partition.Options) (changes
 		}
 		changes = append(changes, p.Unauthorized...)
 	}
-	// No signature can vouch for the rest of a topic.
+	// A signature cannot replace the missing partitions of a topic.
 	return slices.DeleteFunc(changes, func(c Problem) bool { return c.Kind == KindMember }), nil
 }
 

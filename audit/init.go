@@ -86,21 +86,29 @@ func refuseMember(loc store.Location) error {
 }
 
 // refusePlanted rejects a partition beyond the count that the topic's partitions have signed.
-// An interrupted Init leaves none, because its first checkpoint has the whole count.
+// An interrupted Init leaves none, because its first checkpoint has the whole count. It can leave
+// partitions without a checkpoint, so those cause only a warning.
 func refusePlanted(path string, m *topic.Meta, o partition.Options) error {
 	signed, last := 0, -1
+	var unsigned []int
 	for _, i := range m.All() {
 		c, err := merkle.ReadCheckpoint(o.FS, topic.PartitionPath(path, i))
 		if err != nil && !errors.Is(err, ErrNotAudit) {
 			return err
 		}
-		if last = i; err == nil && c.Member.Topic == m.Name && c.Member.Partition == i {
+		if last = i; err != nil {
+			unsigned = append(unsigned, i)
+		} else if c.Member.Topic == m.Name && c.Member.Partition == i {
 			signed = max(signed, c.Member.Partitions)
 		}
 	}
 	if 0 < signed && signed <= last {
 		return &merkle.MismatchError{Path: topic.PartitionPath(path, last), Reason: fmt.Sprintf("this partition was added without the key, so its records may be forged; "+
 			"move it out of the topic, and set \"partitions\" in topic.json back to %d", signed)}
+	}
+	if signed > 0 && len(unsigned) > 0 && o.Logger != nil {
+		o.Logger.Warn("signing partitions without a checkpoint in a signed topic; unless an earlier init was interrupted, they were replaced, so verify with saved checkpoints",
+			"log", path, "partitions", fmt.Sprint(unsigned))
 	}
 	return nil
 }

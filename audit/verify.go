@@ -179,9 +179,11 @@ func audited(dirs []store.Location, m *topic.Meta) (_ bool, first error) {
 				return true, nil
 			}
 		}
-		if _, err := merkle.CheckpointAt(loc); err == nil || errors.Is(asMismatch(err), ErrMismatch) {
+		switch _, err := merkle.CheckpointAt(loc); {
+		case m != nil && errors.As(err, new(*store.Damage)): // the other partitions decide
+		case err == nil, errors.Is(asMismatch(err), ErrMismatch):
 			return true, nil
-		} else if !errors.Is(err, ErrNotAudit) {
+		case !errors.Is(err, ErrNotAudit):
 			first = cmp.Or(first, err)
 		}
 	}

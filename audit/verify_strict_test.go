@@ -391,6 +391,16 @@ func TestPolicyReleasesNoMissingRecords(t *testing.T) {
 			}
 		}
 	}
+	t.Run("emptied", func(t *testing.T) {
+		eachWriter(t, 40, func(l *ledger) {
+			l.signPolicy(Policy{MaxRecords: 40})
+			l.opts.Retention.MaxRecords = 40
+			l.write(ledgerFile("00000000000000000010.jsonl"), nil)
+			l.append(40, 80)
+			_, err := l.verifyWith(VerifyOptions{Strict: true})
+			require.ErrorIs(l, err, ErrMismatch)
+		})
+	})
 	t.Run("by age", func(t *testing.T) {
 		eachWriter(t, 30, func(l *ledger) {
 			l.signPolicy(Policy{MaxAge: time.Hour})

@@ -101,6 +101,7 @@ func (p *Partition) signIdle(ctx context.Context, wait time.Duration) {
 type trimAuthority struct {
 	limit    uint64 // dropping a record from this offset on is unauthorized
 	binds    bool   // the trim stops at limit
+	away     bool   // limit is where a writer found records missing
 	stricter bool   // the trim has limits beyond those of the signed policy
 }
 
@@ -127,5 +128,6 @@ func (p *Partition) trimAuthority(c *merkle.Checkpoint, policy *TrimPolicy) (*tr
 	if binds {
 		now = now.Add(-min(maxSkew, signed.MaxAge/skewsPerAge))
 	}
-	return &trimAuthority{limit: a.MayTrim(c, now), binds: binds, stricter: !within}, nil
+	limit := a.MayTrim(c, now)
+	return &trimAuthority{limit: limit, binds: binds, away: a.Away(limit + 1), stricter: !within}, nil
 }

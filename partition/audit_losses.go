@@ -3,7 +3,6 @@ package partition
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"time"
 
@@ -72,17 +71,26 @@ func (w *lossWatch) observe(s *merkle.Signer) error {
 func (w *lossWatch) missing(pairs []segment.Pair, covered uint64) (from, to uint64, err error) {
 	store := w.p.store()
 	pairs = segment.Retained(pairs, covered)
+	absent := func(base uint64) (bool, error) {
+		info, _, err := store.StatStored(store.Pair(base))
+		return info.Size == 0, ignoreMissing(err)
+	}
 	for i, pair := range pairs {
 		if covered < pair.Base {
 			// A listing can overlook a segment that is being compressed.
-			if _, _, err := store.StatStored(store.Pair(covered)); errors.Is(err, fs.ErrNotExist) {
+			if gone, err := absent(covered); err != nil {
+				return 0, 0, err
+			} else if gone {
 				if to == 0 {
 					from = covered
 				}
 				to = pair.Base
-			} else if err != nil {
-				return 0, 0, err
 			}
+		}
+		if gone, err := absent(pair.Base); err != nil {
+			return 0, 0, err
+		} else if gone {
+			continue // an empty file covers nothing, whatever its index lists
 		}
 		idx, err := store.StatIndex(pair)
 		if ignoreMissing(err) != nil {

@@ -72,7 +72,11 @@ func (d *trimPlanner) plan() TrimPlan {
 		case d.signed != nil && c.end > d.signed.Next():
 			reason = "has unsigned records; a writer with the signing key must adopt them first"
 		case d.authority != nil && d.authority.binds && c.end > d.authority.limit:
-			reason += ", but the signed policy does not release it yet"
+			if d.authority.away {
+				reason += ", but a writer found signed records missing; move them back and open the log with its key, or use a signed trim"
+			} else {
+				reason += ", but the signed policy does not release it yet"
+			}
 			if oldest {
 				plan.awaitsPolicy, plan.overruled = true, d.authority.stricter
 			}

@@ -135,6 +135,10 @@ func (a *Authority) released(c *Checkpoint, now time.Time) (limit uint64) {
 	return limit
 }
 
+// Away reports whether a writer found signed records missing, below offset end. The policy
+// releases nothing from them on.
+func (a *Authority) Away(end uint64) bool { return a.away.From < min(a.away.To, end) }
+
 // MustKeep returns the offset from which absent records are a fault. Unlike [Authority.MayTrim],
 // it does not move past a trim that a writer has found to be unauthorized.
 func (a *Authority) MustKeep(c *Checkpoint, now time.Time) uint64 {
