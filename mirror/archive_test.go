@@ -341,7 +341,7 @@ func TestArchiveKeepsDeletedPartition(t *testing.T) {
 	from, restored := paths(t)
 	require.NoError(t, topic.Create(from, 2, nil))
 	add(t, topic.PartitionPath(from, 1), nil, 15, 0)
-	_, url := archivetest.New(t)
+	b, url := archivetest.New(t)
 	mustCopy(t, from, url+"/log")
 	want, err := load(nil, topic.PartitionPath(from, 1))
 	require.NoError(t, err)
@@ -352,11 +352,26 @@ func TestArchiveKeepsDeletedPartition(t *testing.T) {
 		_, err = Copy(t.Context(), from, url+"/log", nil)
 		require.NoError(t, err)
 	}
-	requireVerdict(t, from, url+"/log", Identical)
+	b.Set("log/"+filename.Catalog, nil)
+	url = b.Mount(t)
+	_, err = Copy(t.Context(), from, url+"/log", nil)
+	require.NoError(t, err)
+	checkWith(t, from, url+"/log", nil, Identical)
 	mustCopy(t, url+"/log", restored)
 	got, err := load(nil, topic.PartitionPath(restored, 1))
 	require.NoError(t, err)
 	require.Equal(t, want, got)
+
+	for _, key := range b.Keys("") {
+		if strings.HasPrefix(key, "log/1/") {
+			b.Set(key, nil)
+		}
+	}
+	_, err = Copy(t.Context(), from, b.Mount(t)+"/log", nil)
+	require.ErrorAs(t, err, new(*partition.CorruptError))
+	signed, err := audit.Enabled(b.Mount(t) + "/log")
+	require.NoError(t, err)
+	require.False(t, signed)
 }
 
 func TestArchiveOfRacingTopics(t *testing.T) {
@@ -405,13 +420,20 @@ func TestArchiveOfRotatedFile(t *testing.T) {
 
 func TestArchiveHoldsAfterOutage(t *testing.T) {
 	for cause, want := range map[error]int{store.ErrUnavailable: 1, fs.ErrPermission: 0} {
-		from, _ := paths(t)
-		add(t, from, nil, 5, 0)
-		b, url := archivetest.New(t)
-		b.Hook(func(archivetest.Request) error { return cause })
-		_, err := Copy(t.Context(), from, url+"/log", nil)
-		require.ErrorIs(t, err, cause)
-		require.Len(t, holds(t, from), want)
+		for _, op := range []string{"get", "put"} {
+			from, _ := paths(t)
+			add(t, from, nil, 5, 0)
+			b, url := archivetest.New(t)
+			b.Hook(func(r archivetest.Request) error {
+				if r.Op == op {
+					return cause
+				}
+				return nil
+			})
+			_, err := Copy(t.Context(), from, url+"/log", nil)
+			require.ErrorIs(t, err, cause)
+			require.Len(t, holds(t, from), want, op)
+		}
 	}
 }
 

@@ -109,10 +109,19 @@ func (c *checker) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		want, err := c.wanted(&old, &m)
+		if err != nil {
+			return err
+		}
 		if err := c.compareTopics(&old, &m); err != nil {
 			c.add(Finding{Verdict: Different, Path: c.to.String(), Reason: err.(*DivergedError).Reason})
-		} else if want := c.wanted(&old, &m); !reflect.DeepEqual(&old, want) {
+		} else if !reflect.DeepEqual(&old, want) {
 			c.add(Finding{Verdict: Behind, Path: c.to.String(), Reason: "its topic.json lacks a change of the source: " + topicChange(&old, want)})
+		}
+		for _, i := range m.Deleted {
+			if want.Has(i) {
+				c.add(Finding{Verdict: Identical, Path: c.to.partition(i).String(), Reason: "not compared: the partition was deleted from the source"})
+			}
 		}
 		links = nil
 		for _, i := range m.All() {

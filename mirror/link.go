@@ -56,7 +56,12 @@ func (l *link) run(ctx context.Context) error {
 		return err
 	}
 	if l.to.Can(store.Archival) {
-		return l.close(l.followInRounds(ctx, began))
+		plain := l.source.plain
+		err := l.followInRounds(ctx, began)
+		if e, ok := errors.AsType[*DivergedError](err); ok && plain {
+			e.Reason += "; if the file was rotated, mirror the rotated file to this copy, and the new file to another prefix"
+		}
+		return l.close(err)
 	}
 	return l.close(l.follow(ctx))
 }

@@ -150,18 +150,27 @@ func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 }
 
 // copyLog copies one log or topic.
-func (j *job) copyLog(ctx context.Context, from, to store.Location) error {
-	if err := j.setLogs(from, to); err != nil {
-		if to.Can(store.Archival) && errors.Is(err, store.ErrUnavailable) {
-			j.started.Store(true) // a later run will succeed, so retention must wait for it
-			j.hold()()
+func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) {
+	// A later run gets past an outage of object storage, so retention must wait for that run.
+	outage := func(err error) bool { return to.Can(store.Archival) && errors.Is(err, store.ErrUnavailable) }
+	if err = j.setLogs(from, to); err == nil {
+		err = j.prepareWriter()
+	}
+	if err != nil && !outage(err) {
+		return err
+	}
+	stop := j.hold()
+	defer func() {
+		if outage(err) {
+			j.started.Store(true)
+		} else if to.Can(store.Archival) && j.result.Records == 0 && errors.As(err, new(*DivergedError)) {
+			j.started.Store(false) // another log was first
 		}
+		stop()
+	}()
+	if err != nil {
 		return err
 	}
-	if err := j.prepareWriter(); err != nil {
-		return err
-	}
-	defer j.hold()()
 	if j.Groups {
 		return j.withGroups(ctx, j.copyRecords)
 	}

@@ -158,7 +158,10 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 		delete(j.at, i)
 	}
 	j.mu.Unlock()
-	want := j.wanted(&old, m)
+	want, err := j.wanted(&old, m)
+	if err != nil {
+		return err
+	}
 	if reflect.DeepEqual(&old, want) {
 		return j.to.storeTopic(nil)
 	}

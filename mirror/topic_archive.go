@@ -2,6 +2,8 @@ package mirror
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"slices"
 
 	"example.com/jlq/internal/storage/store"
@@ -11,21 +13,28 @@ import (
 // wanted returns the topic.json that the destination should have, given its old one and m, that of
 // the source. Object storage outlives the retention of the source, so it keeps a partition that
 // the source has deleted. That partition stays readable.
-func (j *job) wanted(old, m *topic.Meta) *topic.Meta {
-	if !j.to.Can(store.Archival) || !slices.ContainsFunc(m.Deleted, old.Has) {
-		return m
+func (j *job) wanted(old, m *topic.Meta) (*topic.Meta, error) {
+	if !j.to.Can(store.Archival) || len(m.Deleted) == 0 {
+		return m, nil
 	}
 	want := *m
 	want.Deleted, want.Hidden.Producers = nil, slices.Clone(m.Hidden.Producers)
 	for _, i := range m.Deleted {
-		if old.Has(i) {
+		err := error(fs.ErrNotExist)
+		if !slices.Contains(old.Deleted, i) { // old may be lost, so the partition itself decides
+			_, err = j.to.partition(i).Stat()
+		}
+		switch {
+		case err == nil:
 			want.Hidden.Producers = append(want.Hidden.Producers, i)
-		} else {
+		case errors.Is(err, fs.ErrNotExist):
 			want.Deleted = append(want.Deleted, i)
+		default:
+			return nil, err
 		}
 	}
 	slices.Sort(want.Hidden.Producers)
-	return &want
+	return &want, nil
 }
 
 // claimArchive copies one partition alone if the topic in object storage has no records yet.

@@ -26,7 +26,7 @@ func (f *bucketFlags) add(root *cobra.Command) {
 	flags := root.PersistentFlags()
 	flags.BoolVar(&f.instanceRole, "s3-instance-role", false, "without other credentials, use the role of the instance, task or pod")
 	f.timeout = ageFlag(bucket.DefaultTimeout)
-	flags.Var(&f.timeout, "s3-timeout", "fail if the object store does not respond for this long")
+	flags.Var(&f.timeout, "s3-timeout", "retry a failing object store for this long; an attempt gets half of it")
 }
 
 // isBucketURL reports whether a path is in object storage.

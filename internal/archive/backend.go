@@ -76,7 +76,7 @@ func (b *backend) Stat(name string) (store.Info, error) {
 
 // IsFile reports whether a name is that of a small file in the local layout.
 func IsFile(name string) bool {
-	return strings.Contains(name, ".") && filename.Classify(name).Owner != filename.Foreign || name == filename.Mirror
+	return strings.Contains(name, ".") && filename.Classify(name).Owner != filename.Foreign || name == filename.Mirror || name == filename.Catalog
 }
 
 func (b *backend) Read(name string, limit int64) ([]byte, error) {
