@@ -202,7 +202,7 @@ func TestTransfers(t *testing.T) {
 	require.Less(t, len(b.Requests()), 10)
 }
 
-func TestDamage(t *testing.T) {
+func TestDamagedObjects(t *testing.T) {
 	t.Parallel()
 	const next = 6400
 	changes := map[string]func([]byte) []byte{
