@@ -2,8 +2,10 @@ package s3test
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -70,9 +72,18 @@ func (b *Bucket) Environ() []string {
 }
 
 // Do sends a request about an object, and returns the body of the reply. query may be empty.
-func (b *Bucket) Do(method, key, query string, body []byte) ([]byte, error) {
-	return b.server.call(method, b.path+"/"+s3utils.EncodePath(key)+"?"+query, nil, body)
+func (b *Bucket) Do(method, key, query string, body []byte) (reply []byte, err error) {
+	// SeaweedFS can answer 500 while it allocates the volumes of a new bucket. Any client must retry that.
+	failed := b.server.retry(func() error {
+		if reply, err = b.server.call(method, b.path+"/"+s3utils.EncodePath(key)+"?"+query, nil, body); errors.Is(err, errServer) {
+			return err
+		}
+		return nil
+	})
+	return reply, cmp.Or(failed, err)
 }
+
+var errServer = errors.New("server error")
 
 func (b *Bucket) must(data []byte, err error) []byte {
 	b.t.Helper()
@@ -126,6 +137,9 @@ func (s *server) call(method, path string, header http.Header, body []byte) ([]b
 	data, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode/100 != 2 {
 		err = fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, data)
+	}
+	if resp.StatusCode >= http.StatusInternalServerError {
+		err = errors.Join(errServer, err)
 	}
 	return data, err
 }
