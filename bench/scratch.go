@@ -14,7 +14,7 @@ func scratch(b *testing.B) (dir string, remove func()) {
 	return dir, func() { must(b, os.RemoveAll(dir)) }
 }
 
-func must(b *testing.B, err error) {
+func must(b testing.TB, err error) {
 	b.Helper()
 	if err != nil {
 		b.Fatal(err)

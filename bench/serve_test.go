@@ -21,13 +21,13 @@ import (
 
 // webServer is a server in another process.
 type webServer struct {
-	b          *testing.B
+	b          testing.TB
 	url, token string
 	pid        int
 }
 
 // startWeb starts a program that prints its URL, and kills it when the test ends.
-func startWeb(b *testing.B, cmd *exec.Cmd) webServer {
+func startWeb(b testing.TB, cmd *exec.Cmd) webServer {
 	out, err := cmd.StdoutPipe()
 	require.NoError(b, err)
 	require.NoError(b, cmd.Start())
@@ -41,7 +41,7 @@ func startWeb(b *testing.B, cmd *exec.Cmd) webServer {
 	return webServer{b, url, token, cmd.Process.Pid}
 }
 
-func startServe(b *testing.B, jlq, dir string) webServer {
+func startServe(b testing.TB, jlq, dir string) webServer {
 	return startWeb(b, exec.Command(jlq, "serve", "--write", "--listen", "127.0.0.1:0", "--client-timeout", "1h", dir))
 }
 
