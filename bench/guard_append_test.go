@@ -56,7 +56,7 @@ func streaming(t *testing.T, dir string, fs *countingFS) func() error {
 // trimming drops one segment each time, of more than there are times. It reads
 // the names of those that are kept, and looks at no more files for them.
 func trimming(t *testing.T, dir string, fs *countingFS) func() error {
-	manySegments(t, dir, 200)
+	manySegments(t, dir, JSON(200), 200)
 	log := guarded(t, dir, fs, partition.SyncOS)
 	before := uint64(0)
 	return func() error {

@@ -26,11 +26,11 @@ func openGuards() []guard {
 		{"open to write and close", 315, 216, 10, openingToWrite(records, 0)},
 		{"open to write, append one, close", 390, 241, 10, openingToWrite(records, 1)},
 		{"open to read among 1,000 segments", 5350, 167, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
-			manySegments(t, dir, 1000)
+			manySegments(t, dir, JSON(1000), 1000)
 			return func() error { return openRead(dir, 1000, fs) }
 		}},
 		{"open to write among 1,000 segments and close", 5240, 62, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
-			manySegments(t, dir, 1000)
+			manySegments(t, dir, JSON(1000), 1000)
 			return func() error {
 				p, err := partition.Open(dir, &partition.Options{FS: fs})
 				return firstError(err, p.Close())

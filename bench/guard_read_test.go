@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"math/bits"
 	"testing"
 	"time"
 
@@ -27,6 +28,7 @@ func readGuards() []guard {
 			return counted(log.Backward(uint64(set.Len())), set.Len())
 		})},
 		{"get, mapped", 0, 0, 5000, getting(func(fs *countingFS) vfs.FS { return fs })},
+		{"get among 300 segments", 0, 0, 5000, gettingAmongSegments},
 		{"get, not mapped", 0, 2, 1000, getting(func(fs *countingFS) vfs.FS { return unmapped{fs} })},
 		{"get what was appended before", 0, 1, 500, gettingYoung},
 		{"follow a record of this process", 0, 1, 500, followingOwn},
@@ -102,6 +104,25 @@ func getting(seen func(*countingFS) vfs.FS) func(*testing.T, string, *countingFS
 		}
 		return get
 	}
+}
+
+func gettingAmongSegments(t *testing.T, dir string, fs *countingFS) func() error {
+	if bits.UintSize < 64 {
+		t.Skip("only open segments stay mapped")
+	}
+	const segments = 300
+	manySegments(t, dir, JSON(segments), segments)
+	log := guardedReader(t, dir, fs)
+	buf, at := make([]byte, 0, 1024), uint64(0)
+	get := func() error {
+		at = (at + 77) % segments
+		_, err := log.GetInto(buf, at)
+		return err
+	}
+	for range 5 * segments { // a few reads come before the files are mapped
+		require.NoError(t, get())
+	}
+	return get
 }
 
 // gettingYoung reads what the index file will not have for 2 ms: it is read

@@ -20,7 +20,7 @@ const manyFiles = 10_000
 // every way of opening must do: read the names in the directory.
 func BenchmarkOpenSegments(b *testing.B) {
 	dir := b.TempDir()
-	manySegments(b, dir, manyFiles)
+	manySegments(b, dir, JSON(manyFiles), manyFiles)
 	b.Run("list", func(b *testing.B) {
 		runOpens(b, func() (func() error, error) {
 			names, err := vfs.OS.List(dir)
@@ -62,15 +62,57 @@ func runOpens(b *testing.B, open func() (end func() error, err error)) {
 	m.Report(b)
 }
 
-// manySegments writes a log of n segments with one record each, as files: to
-// roll so often would take the syncs of all of them.
-func manySegments(t testing.TB, dir string, n int) {
+// BenchmarkRandomSegments reads single records in random order, once each segment has
+// been read a few times. The peer is one pread of a known position in a single file.
+func BenchmarkRandomSegments(b *testing.B) {
+	set, offsets, f := JSON(ManyRecords), Shuffled(ManyRecords, RandomReads), newFixtures(b)
+	for _, n := range []int{1, 300, 3000} {
+		b.Run(fmt.Sprint("segments=", n), func(b *testing.B) {
+			b.Run("pread", func(b *testing.B) { RunRandom(b, set, offsets, onePread(b, set, f.log(b, set))) })
+			b.Run("jlq", func(b *testing.B) {
+				dir := f.get(b, fmt.Sprint("segments-", n), func(dir string) { manySegments(b, dir, set, n) })
+				get := openReader(b, dir).GetInto
+				var first Meter
+				first.Measure(len(offsets), func() {
+					_, err := sumOf(offsets, get)
+					require.NoError(b, err)
+				})
+				RunRandom(b, set, offsets, get)
+				b.ReportMetric(first.parts["ns/rec"][0], "first-ns/rec")
+			})
+		})
+	}
+}
+
+func onePread(b *testing.B, set *Set, dir string) Getter {
+	f, err := os.Open(RecordsPath(dir))
+	require.NoError(b, err)
+	b.Cleanup(func() { require.NoError(b, f.Close()) })
+	positions := make([]int64, set.Len()+1)
+	for i := range set.Len() {
+		positions[i+1] = positions[i] + int64(len(set.Record(i))) + 1
+	}
+	return func(dst []byte, offset uint64) ([]byte, error) {
+		dst = dst[:positions[offset+1]-positions[offset]-1]
+		_, err := f.ReadAt(dst, positions[offset])
+		return dst, err
+	}
+}
+
+// manySegments writes a set as a log of n segments. It writes the files itself, because
+// each roll would take several syncs.
+func manySegments(t testing.TB, dir string, set *Set, n int) {
 	t.Helper()
-	line := append(JSON(1).Record(0), '\n')
-	entries := binary.BigEndian.AppendUint64(make([]byte, 8), uint64(len(line)))
-	for i := range n {
-		base := filepath.Join(dir, fmt.Sprintf("%020d", i))
-		require.NoError(t, os.WriteFile(base+".jsonl", line, 0o600))
+	require.NoError(t, os.MkdirAll(dir, 0o700))
+	for i := range int64(n) {
+		from, to := int(i*int64(set.Len())/int64(n)), int((i+1)*int64(set.Len())/int64(n))
+		entries, position := make([]byte, 8), 0
+		for _, record := range set.Batch(from, to) {
+			position += len(record) + 1
+			entries = binary.BigEndian.AppendUint64(entries, uint64(position))
+		}
+		base := filepath.Join(dir, fmt.Sprintf("%020d", from))
+		require.NoError(t, os.WriteFile(base+".jsonl", set.Lines(from, to), 0o600))
 		require.NoError(t, os.WriteFile(base+".index", entries, 0o600))
 	}
 }

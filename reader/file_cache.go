@@ -44,8 +44,8 @@ type fileCache struct {
 
 func (c *fileCache) overLimit() bool { return c.count.Load() > int64(c.limit) }
 
-// add installs a newly opened segment in its slot, replacing any other. On success
-// the caller holds a reference. On failure the segment is closed.
+// add installs a newly opened segment in its slot, replacing any other. The caller holds
+// the slot's lock, and on success a reference. On failure the segment is closed.
 func (c *fileCache) add(l *fileSet, seg *openSegment) error {
 	seg.refs.Store(2) // the slot and the caller
 	seg.used.Store(true)
@@ -57,6 +57,9 @@ func (c *fileCache) add(l *fileSet, seg *openSegment) error {
 	seg.owner, seg.inLog, seg.inCache = l, l.open.PushBack(seg), c.all.PushBack(seg)
 	c.count.Add(1)
 	c.mu.Unlock()
+	if m := seg.slot.mapping.Load(); m != nil && !m.of(seg) {
+		seg.slot.mapping.Store(nil)
+	}
 	seg.slot.seg.Swap(seg).release()
 	c.evict(&l.open, maxOpen, maxSweep)
 	c.evict(&c.all, c.limit, maxSweep)
@@ -76,6 +79,9 @@ func (c *fileCache) evict(clock *list.List, limit, steps int) {
 		clock.MoveToBack(clock.Front())
 		c.mu.Unlock()
 		if !seg.used.Swap(false) && seg.refs.Load() == 1 && seg.slot.seg.CompareAndSwap(seg, nil) {
+			if !keepMappings {
+				seg.slot.mapping.Store(nil)
+			}
 			seg.release()
 		}
 	}
@@ -176,8 +182,21 @@ func (s *sweeper) stop() {
 }
 
 // releaseStale drops the cached files of sealed segments that were converted or removed.
-// A Reader that is within such a file keeps it until it moves on.
+// A Reader that is within such a file keeps it until it moves on. It also drops the mappings
+// of such files, and those that were not read since the last sweep and have no open files.
 func (l *fileSource) releaseStale() {
+	for _, s := range l.layout.Load().slots {
+		m := s.mapping.Load()
+		if m == nil {
+			continue
+		}
+		if m.used.Swap(false) || s.seg.Load() != nil {
+			if fresh, err := l.store.Fresh(m.files); fresh && err == nil {
+				continue
+			}
+		}
+		s.mapping.CompareAndSwap(m, nil)
+	}
 	for _, seg := range openFiles.appendSegments(nil, l.fileSet) {
 		if seg.slot == l.layout.Load().last() {
 			continue

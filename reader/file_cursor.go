@@ -65,7 +65,7 @@ func (r *fileCursor) seek() {
 func (r *fileCursor) dropCaches() {
 	r.log.stats.retries.Add(1)
 	r.window.seg = nil
-	r.lease.seg.mmap.current.Store(nil)
+	r.lease.seg.slot.mapping.Store(nil)
 }
 
 func (r *fileCursor) mayBeSaving(err error) bool {

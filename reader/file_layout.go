@@ -17,7 +17,9 @@ import (
 // slot represents one segment of the log, whether or not its files are open.
 type slot struct {
 	segment.Pair
-	opening sync.Mutex                  // held while the files are being opened
+	mapping atomic.Pointer[mapping]     // nil if the files are not mapped
+	misses  atomic.Int64                // point reads since they were last mapped
+	opening sync.Mutex                  // held while they are being opened or mapped
 	seg     atomic.Pointer[openSegment] // nil if they are not open
 	counts  atomic.Pointer[segmentCounts]
 }
@@ -93,6 +95,7 @@ func (l *fileSource) reload(pairs []segment.Pair) (*layout, error) {
 	}
 	l.stats.gone.mu.Unlock()
 	for _, s := range gone {
+		s.mapping.Store(nil)
 		s.seg.Swap(nil).release()
 	}
 	if len(ly.slots) > 1 {

@@ -3,25 +3,23 @@ package reader
 import (
 	"bytes"
 	"encoding/binary"
-	"sync"
+	"math/bits"
+	"runtime"
 	"sync/atomic"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
-// mmapState decides when to map a segment, which speeds up point reads and repeated scans.
+// A mapping speeds up point reads and repeated scans. It needs no descriptor, so it belongs
+// to the slot and outlasts the open files. A point read therefore costs the same among any
+// number of segments.
 //
 // A segment is mapped after enough reads without a mapping, because two system calls are
 // cheaper than two mappings for a single lookup. A mapping ends where the file ended, so a growing
 // file is mapped again after enough reads have missed it. That threshold grows with the file,
 // because reads must fault in the pages of a new mapping one by one.
-type mmapState struct {
-	current atomic.Pointer[mapping]
-	misses  atomic.Int64 // point reads without a mapping
-	scanned atomic.Int64 // bytes scanned without a mapping
-	mu      sync.Mutex
-}
 
 // mapping is an immutable mapping of both files of a segment. The garbage collector unmaps it
 // when no read refers to it.
@@ -30,22 +28,40 @@ type mapping struct {
 	count    uint64
 	limit    int64 // longest record
 	reads    *mappedCount
+	used     atomic.Bool     // read since the last sweep
+	files    *segment.Handle // identifies the mapped files; may be closed
 }
 
 const (
 	missesBeforeMap = 16
+	missesPerOpen   = 4 // opening a segment costs as much as several reads
 	bytesPerMiss    = 1 << 20
+
+	// maxMappings limits the mapped segments of the process. Each takes two of the 65,530
+	// mappings that Linux allows by default, and the Go runtime aborts if it gets none.
+	maxMappings = 16_000
+
+	// keepMappings is false where mappings that outlast their open files could exhaust the address space.
+	keepMappings = bits.UintSize == 64
 )
+
+// liveMappings counts the mappings that the garbage collector has not yet freed.
+var liveMappings atomic.Int64
+
+// of reports whether m maps the files of seg.
+func (m *mapping) of(seg *openSegment) bool {
+	return m.files == seg.Handle || m.files.RecInfo.Same(seg.RecInfo) && seg.Idx != nil && m.files.IdxInfo.Same(seg.IdxInfo)
+}
 
 // mapped reads record k from the mapping. If the record is not mapped or fails validation, ok is
 // false, and the caller reads the files.
-func (s *openSegment) mapped(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
-	m := s.mmap.current.Load()
+func (s *slot) mapped(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
+	m := s.mapping.Load()
 	if m == nil || k >= m.count {
 		return nil, false
 	}
-	if !s.used.Load() {
-		s.used.Store(true)
+	if !m.used.Load() {
+		m.used.Store(true)
 	}
 	data, ok = m.get(dst, k, noNUL)
 	if ok {
@@ -99,10 +115,10 @@ func (l *fileSource) countMiss(seg *openSegment) {
 		return
 	}
 	due := int64(missesBeforeMap)
-	if m := seg.mmap.current.Load(); m != nil {
-		due += (m.idx.Len() + m.rec.Len()) / bytesPerMiss
+	if m := seg.slot.mapping.Load(); m != nil {
+		due += m.bytes() / bytesPerMiss
 	}
-	if seg.mmap.misses.Add(1) >= due {
+	if seg.slot.misses.Add(1) >= due {
 		l.remap(seg)
 	}
 }
@@ -115,22 +131,32 @@ func (l *fileSource) mayMap(seg *openSegment) bool {
 
 // remap maps the current contents of seg. If that fails, reads continue to use the files.
 func (l *fileSource) remap(seg *openSegment) {
-	if !seg.mmap.mu.TryLock() {
+	s := seg.slot
+	if !s.opening.TryLock() {
 		return
 	}
-	defer seg.mmap.mu.Unlock()
-	seg.mmap.misses.Store(0)
-	seg.mmap.scanned.Store(0)
+	defer s.opening.Unlock()
+	s.misses.Store(0)
+	seg.scanned.Store(0)
+	if s.seg.Load() != seg || liveMappings.Load() >= maxMappings {
+		return
+	}
 	idx, rec, ok := l.store.Map(seg.Handle)
 	if !ok {
 		return
 	}
 	l.stats.maps.Add(1)
-	seg.mmap.current.Store(&mapping{
-		idx: idx, rec: rec, count: index.Count(idx.Len()),
+	m := &mapping{
+		idx: idx, rec: rec, count: index.Count(idx.Len()), files: seg.Handle,
 		limit: l.recordLimit(), reads: loadOrNew(&seg.counts.mapped),
-	})
+	}
+	liveMappings.Add(1)
+	runtime.AddCleanup(m, func(n *atomic.Int64) { n.Add(-1) }, &liveMappings)
+	s.mapping.Store(m)
 }
+
+// bytes returns the size of both mapped files.
+func (m *mapping) bytes() int64 { return m.idx.Len() + m.rec.Len() }
 
 // Most of a scan's time goes to the kernel finding and copying pages. Copying from a
 // mapping takes half as long, and concurrent readers do not contend. But faulting in
@@ -148,7 +174,7 @@ const scanMapped = 1 << 30
 
 // readRecords reads from the mapping if possible, and otherwise from the file.
 func (r *fileCursor) readRecords(seg *openSegment, p []byte, at int64) (int, error) {
-	if m := seg.mmap.current.Load(); m != nil && m.read(p, at) {
+	if m := seg.slot.mapping.Load(); m != nil && m.of(seg) && m.read(p, at) {
 		return len(p), nil
 	}
 	n, err := seg.readAt(p, at)
@@ -173,10 +199,10 @@ func (m *mapping) read(p []byte, at int64) bool {
 // mapScanned counts bytes scanned without a mapping, and maps the segment once it is
 // being scanned again.
 func (l *fileSource) mapScanned(seg *openSegment, bytes int) {
-	if seg.mmap.scanned.Add(int64(bytes)) <= max(seg.RecInfo.Size, bytesPerMiss) || !l.mayMap(seg) {
+	if seg.scanned.Add(int64(bytes)) <= max(seg.RecInfo.Size, bytesPerMiss) || !l.mayMap(seg) {
 		return
 	}
-	if size, err := seg.size(); err == nil && size <= scanMapped && seg.mmap.scanned.Load() > size {
+	if size, err := seg.size(); err == nil && size <= scanMapped && seg.scanned.Load() > size {
 		l.remap(seg)
 	}
 }

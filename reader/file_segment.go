@@ -27,8 +27,8 @@ type openSegment struct {
 	matchedSize  atomic.Int64  // last size at which a plain file still matched its index
 	countChecked atomic.Bool   // count was compared with the base of the next segment
 	checksums    atomic.Pointer[checksumPage]
-	mmap         mmapState
-	lines        lineTable // for plain files
+	scanned      atomic.Int64 // bytes scanned without a mapping
+	lines        lineTable    // for plain files
 
 	// The state of the file cache.
 	used           atomic.Bool  // read since the last eviction pass
@@ -52,6 +52,7 @@ func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 		return nil, err
 	}
 	l.stats.opens.Add(1)
+	s.misses.Add(missesPerOpen)
 	seg := &openSegment{Handle: h, slot: s, counts: loadOrNew(&s.counts), bare: l.bare}
 	seg.counts.size.Store(h.RecInfo.Size)
 	if err := l.checkIndex(seg); err != nil {

@@ -80,6 +80,11 @@ func (l *fileSource) recordLimit() int64 { return l.layout.Load().limit }
 
 func (l *fileSource) close() (err error) {
 	l.sweeper.stop()
+	if ly := l.layout.Load(); ly != nil {
+		for _, s := range ly.slots {
+			s.mapping.Store(nil)
+		}
+	}
 	for _, seg := range openFiles.appendSegments(make([]*openSegment, 0, maxOpen), l.fileSet) {
 		err = errors.Join(err, openFiles.close(seg))
 	}

@@ -11,8 +11,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// Get returns a copy of the record at offset. A trimmed record may still be returned
-// while its segment is open.
+// Get returns a copy of the record at offset. A record that another process has trimmed
+// may still be returned for up to a minute.
 func (l *Log) Get(offset uint64) ([]byte, error) {
 	scratch := scratches.Get().(*[]byte)
 	defer scratches.Put(scratch)
@@ -39,10 +39,8 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 		return l.getUnmapped(dst[:0], offset)
 	}
 	if s, _ := segments.layout.Load().find(offset); s != nil {
-		if seg := s.seg.Load(); seg != nil {
-			if data, ok := seg.mapped(dst[:0], offset-s.Base, l.opts.RejectNUL); ok {
-				return data, l.alive()
-			}
+		if data, ok := s.mapped(dst[:0], offset-s.Base, l.opts.RejectNUL); ok {
+			return data, l.alive()
 		}
 	}
 	if data, ok := segments.recent(dst[:0], offset); ok {

@@ -165,10 +165,6 @@ func (l *fileSource) addStats(s *Stats) {
 		if seg.Idx != nil {
 			s.OpenFiles++
 		}
-		if n := seg.mappedBytes(); n > 0 {
-			s.Mappings++
-			s.MappedBytes += n
-		}
 	}
 }
 
@@ -182,6 +178,10 @@ func (l *fileSource) segmentStats(s *Stats) {
 	s.SegmentCount = len(ly.slots)
 	s.Segments = make([]SegmentStats, 0, ly.touched())
 	for i, slot := range ly.slots {
+		if m := slot.mapping.Load(); m != nil {
+			s.Mappings++
+			s.MappedBytes += m.bytes()
+		}
 		counts := slot.counts.Load()
 		if counts == nil {
 			continue
@@ -216,10 +216,12 @@ func (l *fileSource) slotStats(s *slot, c *segmentCounts, last bool) SegmentStat
 	if m := c.mapped.Load(); m != nil {
 		st.Mapping = m.load()
 	}
+	if m := s.mapping.Load(); m != nil {
+		st.MappedBytes = m.bytes()
+	}
 	if seg := s.seg.Load(); seg != nil {
 		st.Open = true
 		st.Records = seg.count.Load()
-		st.MappedBytes = seg.mappedBytes()
 		if size, err := seg.size(); err == nil {
 			c.size.Store(size)
 		}
@@ -230,15 +232,6 @@ func (l *fileSource) slotStats(s *slot, c *segmentCounts, last bool) SegmentStat
 	}
 	st.Bytes = c.size.Load()
 	return st
-}
-
-// mappedBytes returns the size of the segment's mappings.
-func (s *openSegment) mappedBytes() int64 {
-	m := s.mmap.current.Load()
-	if m == nil {
-		return 0
-	}
-	return m.idx.Len() + m.rec.Len()
 }
 
 // loadOrNew returns the value of p, which it allocates on the first call.
