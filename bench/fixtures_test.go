@@ -42,6 +42,20 @@ func (f fixtures) jlq(tb testing.TB) string {
 	return f.get(tb, "jlq.exe", func(path string) { buildRelease(tb, path, "..", "./cmd/jlq") })
 }
 
+func hasSimdjson() bool {
+	_, err := exec.LookPath("c++")
+	return err == nil && exec.Command("pkg-config", "--exists", "simdjson").Run() == nil
+}
+
+// simdjson returns the peer in testdata, compiled for this processor.
+func (f fixtures) simdjson(tb testing.TB) string {
+	return f.get(tb, "simdjson.exe", func(path string) {
+		const compile = `c++ -O3 -march=native -std=c++17 -pthread -o "$0" testdata/simdjson.cpp ` +
+			`$(pkg-config --cflags --libs simdjson) -Wl,-rpath,"$(pkg-config --variable=libdir simdjson)"`
+		mustRun(tb, "sh", "-c", compile, path)
+	})
+}
+
 // log returns a partition that holds a set from JSON. Callers must not change it.
 func (f fixtures) log(tb testing.TB, set *Set) string {
 	return f.get(tb, fmt.Sprint("json-", set.Len()), func(dir string) {
@@ -97,6 +111,8 @@ func (d dataset) variable(tb testing.TB, name string) string {
 	switch name {
 	case "jlq":
 		return d.jlq(tb)
+	case "simdjson":
+		return d.simdjson(tb)
 	case "file":
 		return d.file(tb)
 	case "partition":
@@ -117,6 +133,8 @@ func (d dataset) variable(tb testing.TB, name string) string {
 		id, err := os.ReadFile(d.ids(tb, 1))
 		require.NoError(tb, err)
 		return strings.TrimSpace(string(id))
+	case "ID":
+		return strings.ToUpper(d.variable(tb, "id"))
 	case "ids300":
 		return d.ids(tb, 300)
 	case "ids10000":

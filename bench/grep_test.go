@@ -1,9 +1,6 @@
 package bench
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
 // greps are searches that jlq and ripgrep take alike. The records are those of
 // JSON: one in eight is an error, and trace is a random number.
@@ -24,9 +21,6 @@ var greps = []struct {
 func BenchmarkGrep(b *testing.B) {
 	d := newDataset(newFixtures(b), shapes[0], *queryRecords)
 	for _, g := range greps {
-		grep := func(name, log string) command {
-			return jlqCommand(name, exactOutput, slices.Concat([]string{"grep"}, g.args, []string{log})...)
-		}
-		d.run(b, task{"grep-" + g.name, []command{ripgrep(g.args...), grep("jlq", "$partition"), grep("jlq-file", "$file")}})
+		d.run(b, grepTask("grep-"+g.name, g.args...))
 	}
 }

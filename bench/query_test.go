@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +40,7 @@ const (
 	exactOutput outputKind = iota // every byte
 	csvOutput                     // the cells, because programs quote differently
 	lineCount                     // only the number of lines
+	countOutput                   // the first three cells of each line, because percentiles are estimates
 	logOutput                     // only the number of lines that start with a date, because a message can span lines
 )
 
@@ -60,6 +62,19 @@ func duckDB(output outputKind, columns, sql string) command {
 	return command{"duckdb", output, append(duckDBArgs(), "-c", sql)}
 }
 
+// simdjson runs the program in testdata, which is compiled on first use.
+func simdjson(question string) command {
+	return command{"simdjson", exactOutput, []string{"$simdjson", question, "$file"}}
+}
+
+// grepTask searches the partition and the plain file with arguments that jlq and ripgrep take alike.
+func grepTask(name string, args ...string) task {
+	grep := func(name, log string) command {
+		return jlqCommand(name, exactOutput, slices.Concat([]string{"grep"}, args, []string{log})...)
+	}
+	return task{name, []command{ripgrep(args...), grep("jlq", "$partition"), grep("jlq-file", "$file")}}
+}
+
 var lookup = task{"id", []command{
 	ripgrep("-F", "$id"),
 	jlqCommand("jlq-get", exactOutput, "get", "$indexed", "$middle"),
@@ -76,6 +91,23 @@ var tasks = []task{
 		duckDB(exactOutput, "level: 'VARCHAR'", "SELECT level, count(*) FROM records GROUP BY 1 ORDER BY 2 DESC, 1"),
 		jlqCommand("jlq", exactOutput, "count", "--by", "level", "$partition"),
 	}},
+	{"stats", []command{
+		duckDB(countOutput, "ts: 'TIMESTAMP', level: 'VARCHAR', amount: 'DOUBLE'", `SELECT strftime(minute, '%Y-%m-%dT%H:%M:%SZ'), * EXCLUDE minute FROM (
+			SELECT date_trunc('minute', ts) AS minute, level, count(*), sum(amount), min(amount), avg(amount), max(amount),
+			quantile_disc(amount, [0.5, 0.95, 0.99]) FROM records GROUP BY 1, 2) ORDER BY 1, 3 DESC, 2`),
+		jlqCommand("jlq", countOutput, "count", "--by", "level", "--every", "1m", "--stats", "amount", "$partition"),
+	}},
+	{"groups", []command{
+		duckDB(exactOutput, "trace: 'VARCHAR'", "SELECT trace, count(*) FROM records GROUP BY 1 ORDER BY 2 DESC, 1"),
+		jlqCommand("jlq", exactOutput, "count", "--by", "trace", "$partition"),
+	}},
+	{"level", []command{simdjson("level"), jlqCommand("jlq", exactOutput, "cat", "--level", "error", "$partition")}},
+	{"jq", []command{
+		simdjson("project"),
+		jlqCommand("jlq", exactOutput, "cat", "--jq", "select(.amount > 500) | {ts, level, amount}", "$partition"),
+	}},
+	grepTask("literal", "-F", "$id"),
+	grepTask("case", "-F", "-i", "$ID"),
 	{"export", []command{
 		// As text, the timestamps need no conversion.
 		duckDB(csvOutput, "ts: 'VARCHAR', level: 'VARCHAR', msg: 'VARCHAR'", "COPY (FROM records) TO '/dev/stdout' (FORMAT csv, USE_TMP_FILE false)"),
@@ -166,6 +198,9 @@ func treeSize(tb testing.TB, root string) (size int64) {
 }
 
 func (c command) installed() bool {
+	if c.args[0] == "$simdjson" {
+		return hasSimdjson()
+	}
 	_, err := exec.LookPath(c.args[0])
 	return err == nil || c.args[0] == "$jlq"
 }
@@ -181,7 +216,7 @@ func (d dataset) check(tb testing.TB, t task, c command) {
 			lines, sum := d.answer(tb, t, c)
 			require.Positive(tb, lines, "%s prints nothing", c.name)
 			require.Equal(tb, wantLines, lines, "lines of %s and %s", first.name, c.name)
-			if c.output == exactOutput || c.output == csvOutput {
+			if c.output != lineCount && c.output != logOutput {
 				require.Equal(tb, wantSum, sum, "%s and %s give different answers", first.name, c.name)
 			}
 			return
@@ -214,13 +249,23 @@ func (d dataset) answer(tb testing.TB, t task, c command) (lines int, sum string
 func digest(r io.Reader, kind outputKind) (lines int, sum []byte, err error) {
 	hash := sha256.New()
 	if kind != csvOutput {
-		sc := bufio.NewScanner(io.TeeReader(r, hash))
-		for sc.Scan() {
-			if kind != logOutput || bytes.HasPrefix(sc.Bytes(), []byte("2026-")) {
+		text := bufio.NewReader(r)
+		for {
+			line, err := text.ReadBytes('\n')
+			if len(line) > 0 && (kind != logOutput || bytes.HasPrefix(line, []byte("2026-"))) {
 				lines++
 			}
+			if cells := bytes.SplitAfterN(line, []byte("\t"), 4); kind == countOutput && len(cells) == 4 {
+				line = bytes.Join(cells[:3], nil)
+			}
+			hash.Write(line)
+			if err == io.EOF {
+				return lines, hash.Sum(nil), nil
+			}
+			if err != nil {
+				return 0, nil, err
+			}
 		}
-		return lines, hash.Sum(nil), sc.Err()
 	}
 	for rows := csv.NewReader(r); ; lines++ {
 		row, err := rows.Read()
@@ -244,6 +289,8 @@ func TestDigest(t *testing.T) {
 	require.NotEqual(t, of("a,b\n1,23\n", csvOutput), of("a,b\n12,3\n", csvOutput))
 	require.NotEqual(t, of("é\n", exactOutput), of("\"é\"\n", exactOutput))
 	require.Regexp(t, "^1 ", of("a,b\n1,\"two\nlines\"\n", csvOutput))
+	require.Equal(t, of("a\tb\t1\t0.5\n", countOutput), of("a\tb\t1\t0.6\n", countOutput))
+	require.NotEqual(t, of("a\tb\t1\t0.5\n", countOutput), of("a\tb\t2\t0.5\n", countOutput))
 	require.Regexp(t, "^2 ", of("two\nlines\n", lineCount))
 	require.Regexp(t, "^1 ", of("2026-01-01 two\n    lines\n", logOutput))
 }

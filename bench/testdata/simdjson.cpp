@@ -1,0 +1,95 @@
+// The simdjson peer of the benchmarks: a program that is written for one log and
+// one question. It knows the names, the order and the types of the fields.
+//
+//	simdjson level FILE    like jlq cat --level error FILE
+//	simdjson project FILE  like jlq cat --jq 'select(.amount > 500) | {ts, level, amount}' FILE
+//
+// Each core takes the next chunk of the file, and the chunks are printed in order.
+
+#include <fcntl.h>
+#include <simdjson.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+
+#include <atomic>
+#include <condition_variable>
+#include <cstdio>
+#include <cstring>
+#include <mutex>
+#include <thread>
+#include <vector>
+
+namespace {
+
+using simdjson::ondemand::document_reference;
+
+constexpr size_t chunk_bytes = 256 << 10;
+
+// rest is the text from the start of the record to the end of its chunk.
+void level(document_reference record, std::string_view rest, std::string &out) {
+	std::string_view name = record["level"];
+	if (name == "error" || name == "fatal") out += rest.substr(0, rest.find('\n') + 1);
+}
+
+void project(document_reference record, std::string_view, std::string &out) {
+	std::string_view ts = record["ts"].raw_json_token();
+	std::string_view name = record["level"].raw_json_token();
+	simdjson::ondemand::value amount = record["amount"];
+	std::string_view number = amount.raw_json_token();
+	if (double(amount) <= 500) return;
+	out.append("{\"ts\":").append(ts).append(",\"level\":").append(name).append(",\"amount\":").append(number).append("}\n");
+}
+
+[[noreturn]] void fail(const char *what) {
+	perror(what);
+	exit(1);
+}
+
+}  // namespace
+
+int main(int argc, char **argv) {
+	if (argc != 3 || (strcmp(argv[1], "level") != 0 && strcmp(argv[1], "project") != 0)) {
+		fputs("usage: simdjson level|project FILE\n", stderr);
+		return 2;
+	}
+	auto answer = strcmp(argv[1], "level") == 0 ? level : project;
+	int fd = open(argv[2], O_RDONLY);
+	struct stat info;
+	if (fd < 0 || fstat(fd, &info) != 0) fail(argv[2]);
+
+	// simdjson reads past the end of its input, so the file lies within a larger mapping.
+	size_t size = info.st_size;
+	void *memory = mmap(nullptr, size + simdjson::SIMDJSON_PADDING, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+	if (memory == MAP_FAILED || mmap(memory, size, PROT_READ, MAP_PRIVATE | MAP_FIXED, fd, 0) == MAP_FAILED) fail("mmap");
+	std::string_view file(static_cast<char *>(memory), size);
+	auto chunk_start = [&](size_t n) { return n == 0 ? 0 : std::min(file.find('\n', n * chunk_bytes), size - 1) + 1; };
+
+	std::atomic<size_t> taken{0};
+	size_t printed = 0;
+	std::mutex mutex;
+	std::condition_variable turn;
+	auto work = [&] {
+		simdjson::ondemand::parser parser;
+#ifdef SIMDJSON_THREADS_ENABLED
+		parser.threaded = false;
+#endif
+		std::string out;
+		for (size_t n; (n = taken++) * chunk_bytes < size;) {
+			std::string_view chunk = file.substr(chunk_start(n), chunk_start(n + 1) - chunk_start(n));
+			out.clear();
+			simdjson::ondemand::document_stream records = parser.iterate_many(chunk.data(), chunk.size(), 2 * chunk_bytes);
+			for (auto record = records.begin(); record != records.end(); ++record) {
+				answer(*record, chunk.substr(record.current_index()), out);
+			}
+			std::unique_lock lock(mutex);
+			turn.wait(lock, [&] { return printed == n; });
+			if (fwrite(out.data(), 1, out.size(), stdout) != out.size()) fail("write");
+			printed++;
+			turn.notify_all();
+		}
+	};
+	std::vector<std::thread> threads;
+	for (unsigned i = 0; i < std::max(1u, std::thread::hardware_concurrency()); i++) threads.emplace_back(work);
+	for (auto &thread : threads) thread.join();
+	if (fflush(stdout) != 0) fail("write");
+}
