@@ -32,7 +32,7 @@ own name, as in nginx/access.log. The server describes its API at /openapi.yaml.
 
 --discover also serves subdirectories, and .json, compressed, CRI and prefixed files. A
 rotated set, such as app.log, app.log.1 and app.log.2.gz, is one log. Files whose content is
-not that of a JSON log are left out. Discovered logs are read-only, even with --write.
+not that of a JSON log are left out. A log that only --discover shows is read-only.
 
 serve prints its URL on stdout. Every request for data needs the header
 'Authorization: Bearer TOKEN', or the token as a Basic password. Without --token-file, serve
