@@ -106,7 +106,7 @@ func (e *expr) others() (all []*operand) {
 var digits = []byte("0123456789")
 
 // apply returns a JSON number, or nil if value has none. For toLevel, value is the result of
-// doc.level.
+// levelNumber.
 func (c conversion) apply(value []byte) []byte {
 	switch c {
 	case toNumber:

@@ -45,7 +45,7 @@
 // A time is compared with the field's value as [jsonl.Time] parses it. If the
 // value is not a timestamp, only != is true.
 //
-// number(.a) is null if .a is not numeric, and level() is null if [jsonl.LevelOf]
+// number(.a) is null if .a is not numeric, and level() is null if [jsonl.ReadLevel]
 // finds none. Unlike a field, they then satisfy none of < <= > >=.
 //
 // Each [] chooses its element independently. A value that is not an array has no

@@ -108,6 +108,7 @@ func (f *Filter) collectFields() {
 			name := formatPath(o.path)
 			if o.convert == toLevel {
 				name = LevelField
+				e.tabulateLevels()
 				f.expectsNoLevel = f.expectsNoLevel || e.op == opTruthy || e.isExists() ||
 					slices.ContainsFunc(e.others(), func(o *operand) bool { return o.kind == kindNull })
 			}

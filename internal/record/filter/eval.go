@@ -43,6 +43,8 @@ type expr struct {
 	indirect    bool           // an operand has [] or is level()
 	numeric     bool           // the field is compared only with number literals
 	readings    []reading      // what the string that the field is ordered against may stand for
+
+	forLevel [jsonl.LevelFatal + 1]bool // the results of a condition on level()
 }
 
 // operand is a path or a literal. level() counts as a path without steps.
@@ -92,7 +94,7 @@ func (e *expr) eval(d *doc) bool {
 	case !e.indirect:
 		return e.test(d, e.left.value(d), e.right.value(d))
 	case e.left.convert == toLevel:
-		return e.test(d, d.level(), e.right.raw)
+		return e.forLevel[d.level()]
 	}
 	return e.testAny(d, [2][]byte{e.left.value(d), e.right.value(d)}, [2][]step{e.left.rest, e.right.rest})
 }

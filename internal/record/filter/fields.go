@@ -24,6 +24,7 @@ type Fields struct {
 	texts []string
 	met   []bool // for each field, whether any record had it
 	unmet int    // the number of fields that no record had
+	level bool   // a field is LevelField
 
 	structure jsonl.Structure
 }
@@ -88,6 +89,7 @@ func (f *Fields) Add(text string) (int, error) {
 	}
 	f.takes, f.texts, f.met = append(f.takes, t), append(f.texts, text), append(f.met, false)
 	f.unmet++
+	f.level = f.level || t.level
 	f.found = make([][]byte, len(f.takes))
 	f.doc.slots = make([][]byte, len(f.paths))
 	return len(f.takes) - 1, nil
@@ -108,7 +110,7 @@ func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 		if err := f.structure.Check(rec); err != nil {
 			return nil, err
 		}
-	case f.tree.expected > 1:
+	case f.tree.expected > 1 || f.level:
 		f.structure.Scan(rec)
 	default:
 		f.structure.Reset() // the skipping scanner can stop after the one key

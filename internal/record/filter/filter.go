@@ -76,7 +76,7 @@ func (f *Filter) match(line []byte, checked bool, notes *Notes) (bool, error) {
 	if !f.May(line) {
 		return false, nil
 	}
-	return f.decide(line, &structure, notes)
+	return f.decide(line, checked, &structure, notes)
 }
 
 // errBroken means that the skipping scanner rejected a valid line, which is a
@@ -86,9 +86,9 @@ var errBroken = errors.New("record cannot be read")
 // inlineSlots is how many paths a filter may have before matching allocates.
 const inlineSlots = 8
 
-// decide evaluates the filter on line. If notes is not nil, it receives the doubts that
-// decided the result.
-func (f *Filter) decide(line []byte, scanned *jsonl.Structure, notes *Notes) (bool, error) {
+// decide evaluates the filter on line. scanned has its structure, unless checked is set. If
+// notes is not nil, it receives the doubts that decided the result.
+func (f *Filter) decide(line []byte, checked bool, scanned *jsonl.Structure, notes *Notes) (bool, error) {
 	var inline [inlineSlots + 1][]byte
 	slots := inline[:]
 	if f.slots > inlineSlots {
@@ -96,14 +96,17 @@ func (f *Filter) decide(line []byte, scanned *jsonl.Structure, notes *Notes) (bo
 	}
 	slots[len(slots)-1] = line
 	d := doc{slots: slots}
+	if f.root.startsWithLevel() {
+		if checked {
+			scanned.Scan(line) // detection looks at every key
+		}
+		d.readLevel(scanned) // d cannot keep scanned for later, because it would escape to the heap
+	}
 	if f.slots > len(f.calls) && !d.read(&f.tree, line, scanned) {
 		return false, broken(line)
 	}
 	for _, c := range f.calls {
 		slots[c.slot] = c.function(nil, line, &f.origin)
-	}
-	if f.root.left.convert == toLevel {
-		d.readLevel(scanned) // d cannot keep scanned for later, because it would escape to the heap
 	}
 	ok := f.root.eval(&d)
 	if d.broken {

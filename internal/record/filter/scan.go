@@ -49,7 +49,7 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 				notes.position = start
 			}
 			if ok = f.OnlyValidates(); !ok {
-				ok, err = f.decide(line, &structure, notes)
+				ok, err = f.decide(line, checked, &structure, notes)
 			}
 		}
 		if (ok || err != nil) && !yield(start, end, err) {

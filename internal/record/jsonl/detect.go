@@ -34,7 +34,7 @@ func (d *detector) entry(rec []byte, scanned *Structure) Entry {
 	}
 	level, from := d.level(logger)
 	message := d.best[messageRole]
-	if logger != nil && (from.raw != nil && from.mark != logger.level || d.messages > 1 && message.mark != logger.message) {
+	if logger != nil && (from.raw != nil && from.mark != logger.level || d.messages > 1 && message.raw != nil && message.mark != logger.message) {
 		own := detector{only: logger}
 		own.read(rec, scanned)
 		if own.best[messageRole].raw != nil {
@@ -115,12 +115,18 @@ func (d *detector) level(logger *signature) (Level, candidate) {
 	return d.named, name
 }
 
-// ReadLevel is [LevelOf] with the reasons to doubt the result. If rival is not 0, nothing in rec
+// ReadLevel returns the level of rec, or 0, and the reasons to doubt it. A batch of OpenTelemetry
+// records has the highest level in the batch. If rival is not 0, nothing in rec
 // settles whether that is meant instead. It is the level of another field, whose value is other,
 // or if other is nil, the meaning of a number in Python.
 // raw is the value that was read, or else the first one in a level field, or nil.
 // scanned is the structure of rec, or nil.
 func ReadLevel(rec []byte, scanned *Structure) (level, rival Level, raw, other []byte) {
+	if scanned != nil {
+		if level, raw = scanned.soleLevel(rec); level != 0 {
+			return level, 0, raw, nil
+		}
+	}
 	var d detector
 	if !d.read(rec, scanned) {
 		return 0, 0, nil, nil
@@ -135,11 +141,38 @@ func ReadLevel(rec []byte, scanned *Structure) (level, rival Level, raw, other [
 	return e.Level, d.rival, e.RawLevel, d.rivalRaw
 }
 
-// LevelOf returns the level of rec, and whether it has one. A batch of
-// OpenTelemetry records has the highest level in the batch.
-func LevelOf(rec []byte) (Level, bool) {
-	level := Detect(rec).Level
-	return level, level != 0
+// soleLevel is a shortcut for the usual record, in which one member names the level and nothing
+// can overrule it. It returns 0 if the record needs a detector.
+func (s *Structure) soleLevel(rec []byte) (level Level, raw []byte) {
+	root, messages := entryFields(), 0
+	for i := range s.Len() {
+		key := s.Key(rec, i)
+		f := root.plainChild(key)
+		if f == nil && s.found.escapes {
+			f = root.child(key)
+		}
+		if f == nil {
+			continue
+		}
+		if f.children != nil && rec[s.members[i][2]] != '"' {
+			return 0, nil // it may contain other fields
+		}
+		switch {
+		case f.role == levelRole:
+			start, end := s.Value(rec, i)
+			if level = NamedLevel(rec[start:end]); level == 0 || raw != nil {
+				return 0, nil
+			}
+			raw = rec[start:end:end]
+		case f.role == messageRole:
+			if messages++; messages > 1 {
+				return 0, nil // a signature decides
+			}
+		case f.role == serilogRole, f.mark == markV && raw == nil:
+			return 0, nil
+		}
+	}
+	return level, raw
 }
 
 // candidate is a value and the field that holds it.

@@ -154,13 +154,18 @@ func (f *knownField) add(key string) *knownField {
 
 // child looks up a key, which may contain escapes. It returns nil for an unknown key.
 func (f *knownField) child(key []byte) *knownField {
-	if len(key) == 0 {
-		return nil
-	}
 	// A known key needs no escapes, so it can only have the six-byte kind.
 	if len(key) >= 6 && slices.Contains(key[:len(key)-5], '\\') {
 		var buf [64]byte
 		key = AppendUnescaped(buf[:0], key)
+	}
+	return f.plainChild(key)
+}
+
+// plainChild is child for a key without escapes.
+func (f *knownField) plainChild(key []byte) *knownField {
+	if len(key) == 0 {
+		return nil
 	}
 	for c := f.children[bucket(key)]; c != nil; c = c.next {
 		if c.key == string(key) {

@@ -157,18 +157,18 @@ func TestDetectLoggers(t *testing.T) {
 	}
 }
 
-func TestLevelOf(t *testing.T) {
+func TestDetectLevel(t *testing.T) {
 	const batch = `"resourceLogs":[{"scopeLogs":[{"logRecords":[%s]}]}]`
 	for members, want := range map[string]Level{
 		`"level":3`: 0, `"level":""`: 0, `"level":null`: 0, `"level":"inferno"`: 0, `"s":30`: 0, `"x":{"level":"warn"}`: 0,
-		`"l\u0065vel":"warn"`:      LevelWarn,
-		`"log":"{\"level\":50}\n"`: LevelError,
+		`"l\u0065vel":"warn"`:                       LevelWarn,
+		`"level":"warn","message":0,"ts":1,"msg":0`: LevelWarn,
+		`"log":"{\"level\":50}\n"`:                  LevelError,
 		fmt.Sprintf(batch, `{"severityText":"INFO"},{"severityText":"ERROR"},{"severityText":"WARN"}`): LevelError,
 		fmt.Sprintf(batch, `{"severityText":"INFO","severityNumber":9},{"severityNumber":13}`):         LevelWarn,
 	} {
-		got, ok := LevelOf(expand(members))
+		got := Detect(expand(members)).Level
 		require.Equal(t, want, got, members)
-		require.Equal(t, want != 0, ok, members)
 	}
 }
 

@@ -69,6 +69,10 @@ func NamedLevel(raw []byte) Level {
 		return LevelDebug
 	case `"info"`, `"INFO"`:
 		return LevelInfo
+	case `"warn"`, `"WARN"`:
+		return LevelWarn
+	case `"error"`, `"ERROR"`:
+		return LevelError
 	}
 	text := unquote(raw)
 	if len(text) == len(raw) {

@@ -10,7 +10,7 @@ func BenchmarkLevel(b *testing.B) {
 		rec := expand(members)
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				if level, _ := LevelOf(rec); level != LevelInfo {
+				if level := Detect(rec).Level; level != LevelInfo {
 					b.Fatal(level)
 				}
 			}
