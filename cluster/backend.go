@@ -102,13 +102,13 @@ func unescape(element string) string { return strings.ReplaceAll(element, "=", "
 
 // logName matches a log, a partition and its dead letters. With any other name, the subjects of
 // two logs could overlap.
-var logName = regexp.MustCompile(`^[^/]+((/dead/[^/]+)?/(0|[1-9][0-9]*))?$`)
+var logName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^/]+((/dead/[^/]+)?/(0|[1-9][0-9]*))?$`) })
 
 // newLog returns the log with a name, which need not exist. A log outside a topic uses the
 // stream of partition 0, so the server keeps a log and a topic from sharing a name.
 func (s *backend) newLog(name string) (*log, error) {
 	escaped, err := escape(name, "~")
-	if err == nil && !logName.MatchString(name) {
+	if err == nil && !logName().MatchString(name) {
 		err = fs.ErrNotExist
 	}
 	if !strings.Contains(name, "/") {

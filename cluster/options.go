@@ -12,6 +12,7 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -88,7 +89,7 @@ func (o *Options) withDefaults() (Options, error) {
 	return c, nil
 }
 
-var hostPort = regexp.MustCompile(`^([\w.-]+|\[[0-9a-fA-F:.]+\])(:\d{1,5})?$`)
+var hostPort = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^([\w.-]+|\[[0-9a-fA-F:.]+\])(:\d{1,5})?$`) })
 
 // takeAddress moves the credentials in address to o. It returns the rest of the address, and
 // the list of servers in the client's syntax.
@@ -113,7 +114,7 @@ func (o *Options) takeAddress(address string) (public, servers string, err error
 	// The nats command repeats the scheme for each server.
 	list := strings.Split(strings.ReplaceAll(strings.TrimSuffix(hosts, "/"), ","+scheme+"://", ","), ",")
 	for _, host := range list {
-		if !hostPort.MatchString(host) {
+		if !hostPort().MatchString(host) {
 			return "", "", invalid
 		}
 	}

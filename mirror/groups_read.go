@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"sync"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/offsets"
@@ -28,7 +29,7 @@ const maxRedriveBytes = 256 << 20
 var noRedrives = []byte(`{"format":1}` + "\n")
 
 // holdPattern matches the groups of mirrors, which describe other destinations.
-var holdPattern = regexp.MustCompile(`^mirror-[0-9a-f]{8}$`)
+var holdPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^mirror-[0-9a-f]{8}$`) })
 
 // snapshot is what [Options.Groups] copies, as one log had it at one time.
 type snapshot struct {
@@ -138,7 +139,7 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 		j.warnOnce(fallback.String())
 	}
 	for name, entries := range file.Groups {
-		if holdPattern.MatchString(name) {
+		if holdPattern().MatchString(name) {
 			continue
 		}
 		if isPartition(s.place) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/record/compress"
@@ -23,9 +24,9 @@ const maxStep = 9
 
 var (
 	// logrotate adds a date and .backup to a file that appears just before it creates one.
-	tagPattern  = regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`)
-	datePattern = regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) // or a Unix time
-	digits      = regexp.MustCompile(`\d+`)
+	tagPattern  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`) })
+	datePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) }) // or a Unix time
+	digits      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d+`) })
 )
 
 // Holds reports whether, by their names, the file at path is a rotated file of the log at log.
@@ -41,13 +42,13 @@ func parseName(base, name string) (s Sibling, ok bool) {
 		s.infix = true
 		tag, ok = strings.CutPrefix(strings.TrimSuffix(name, ext), strings.TrimSuffix(base, ext))
 	}
-	if !ok || !tagPattern.MatchString(tag) {
+	if !ok || !tagPattern().MatchString(tag) {
 		return s, false
 	}
 	s.tag = tag[1:]
-	s.series = fmt.Sprint(s.infix, s.number() < 0, digits.ReplaceAllString(tag, "0"))
+	s.series = fmt.Sprint(s.infix, s.number() < 0, digits().ReplaceAllString(tag, "0"))
 	if s.number() < 0 {
-		return s, datePattern.MatchString(s.tag)
+		return s, datePattern().MatchString(s.tag)
 	}
 	// worker-2.log is more likely another log than a predecessor of worker.log.
 	return s, !s.infix || tag[0] == '.'
@@ -64,7 +65,7 @@ func (s Sibling) number() int {
 // byName orders files from oldest to newest, as logrotate names them.
 func byName(a, b Sibling) int {
 	return cmp.Or(cmp.Compare(b.number(), a.number()),
-		slices.CompareFunc(digits.FindAllString(a.tag, -1), digits.FindAllString(b.tag, -1), func(a, b string) int {
+		slices.CompareFunc(digits().FindAllString(a.tag, -1), digits().FindAllString(b.tag, -1), func(a, b string) int {
 			return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 		}))
 }
