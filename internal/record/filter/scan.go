@@ -32,7 +32,7 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 				if hit >= len(block) {
 					return
 				}
-				start += bytes.LastIndexByte(block[at:hit], '\n') + 1
+				start = rare.LineStart(block, at, hit)
 			}
 		}
 		end := rare.OrEnd(bytes.IndexByte(block[start:], '\n'), start, block)

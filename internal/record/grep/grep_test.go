@@ -278,6 +278,30 @@ func TestAgree(t *testing.T) {
 	}
 }
 
+// An occurrence may be longer or shorter than the pattern. The filler makes the prefilter pay.
+func TestFoldedLiteral(t *testing.T) {
+	src := rand.New(rand.NewPCG(3, 5))
+	letters := [][]string{{"k", "K", "\u212A"}, {"s", "S", "\u017F"}, {"å", "Å", "\u212B"}, {"i", "I", "\u0130", "\u0131"}, {"a", "A"}, {"b", "B"}, {"@", "`"}}
+	for range 300 {
+		word := make([]int, 1+src.IntN(5))
+		for i := range word {
+			word[i] = src.IntN(len(letters))
+		}
+		spell := func() (text string) {
+			for _, l := range word {
+				text += letters[l][src.IntN(len(letters[l]))]
+			}
+			return text
+		}
+		var block []byte
+		for range 8 {
+			filler := strings.Repeat(".", src.IntN(300))
+			block = fmt.Appendf(block, "%s\n%s%s\n%s\n%s", spell(), filler, spell(), strings.Repeat("-", 500), spell())
+		}
+		requireAgree(t, compile(t, Options{IgnoreCase: true, Fixed: true}, spell()), block)
+	}
+}
+
 // TestCommonText: a text in most lines is not hunted for, a rarest byte that is
 // everywhere is given up, and the lines are the same.
 func TestCommonText(t *testing.T) {

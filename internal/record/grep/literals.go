@@ -18,6 +18,7 @@ type literal struct {
 	fold     bool   // ignore case
 	nonASCII bool   // with fold, an occurrence may contain non-ASCII bytes
 	at       int    // index of the anchor byte, or -1 to search for the whole string
+	partner  int    // with fold, the index of a second anchor at a fixed distance, or at itself
 }
 
 // requiredLiterals returns sets of literals such that every match of re contains
@@ -99,8 +100,9 @@ func newLiteral(text string, fold bool) (t literal, ok bool) {
 	}
 	if t.fold {
 		t.text = strings.Map(func(r rune) rune {
-			if r < utf8.RuneSelf {
-				return unicode.ToLower(r)
+			// U+212A and U+017F become k and s, because an occurrence may be all ASCII.
+			if lower := unicode.ToLower(unicode.ToUpper(r)); lower < utf8.RuneSelf && strings.EqualFold(string(r), string(lower)) {
+				return lower
 			}
 			return r
 		}, text)

@@ -14,7 +14,6 @@ type prefilter struct {
 	literals []literal
 	block    []byte
 	cursors  [maxLiterals]literalCursor
-	nonASCII int // cached position of the next non-ASCII byte
 }
 
 // literalCursor caches the search for one literal. A position is stale once the
@@ -27,7 +26,7 @@ type literalCursor struct {
 }
 
 func (h *prefilter) begin(literals []literal, block []byte) {
-	h.literals, h.block, h.nonASCII = literals, block, -1
+	h.literals, h.block = literals, block
 	for i := range literals {
 		h.cursors[i] = literalCursor{next: -1, lower: -1, upper: -1}
 	}
@@ -66,13 +65,14 @@ func (h *prefilter) exact(t *literal, s *literalCursor, from int) {
 // folded searches for a case-insensitive literal. It confirms only ASCII
 // occurrences.
 func (h *prefilter) folded(t *literal, s *literalCursor, from int) {
-	for i := from + t.at; ; i++ {
-		if i = h.eitherCase(t.text[t.at], s, i); i >= len(h.block) {
+	// The bytes before the anchor may be fewer in an occurrence: U+212B also matches å.
+	for i := from + t.at/utf8.UTFMax; ; i++ {
+		if i = h.anchor(t, s, i); i >= len(h.block) {
 			s.next = len(h.block)
 			return
 		}
 		start := i - t.at
-		if equalFold(h.block[start:], t.text) {
+		if start >= from && equalFold(h.block[start:], t.text) {
 			s.next, s.sure = start, true
 			return
 		}
@@ -83,9 +83,11 @@ func (h *prefilter) folded(t *literal, s *literalCursor, from int) {
 	}
 }
 
-// eitherCase returns the first position of c, in either case, at or after i.
-func (h *prefilter) eitherCase(c byte, s *literalCursor, i int) int {
-	if i >= len(h.block) {
+// anchor returns the first position at or after i that may hold the anchor byte of an occurrence.
+func (h *prefilter) anchor(t *literal, s *literalCursor, i int) int {
+	c := t.text[t.at]
+	i = rare.SkipFolded(h.block, i, c, t.text[t.partner], t.partner-t.at)
+	if i >= len(h.block) || lower(h.block[i]) == c {
 		return i
 	}
 	if s.lower < i {
@@ -104,24 +106,18 @@ func (h *prefilter) eitherCase(c byte, s *literalCursor, i int) int {
 // of the literal.
 func (h *prefilter) nearNonASCII(t *literal, i int) bool {
 	reach := utf8.UTFMax * len(t.text)
-	if before := max(0, i-reach); h.nonASCII < before {
-		h.nonASCII = notASCII(h.block, before)
-	}
-	return h.nonASCII < i+reach && h.nonASCII < len(h.block)
+	return !isASCII(h.block[max(0, i-reach):min(i+reach, len(h.block))])
 }
 
-// notASCII returns the position of the first non-ASCII byte at or after i, or
-// len(block).
-func notASCII(block []byte, i int) int {
-	for ; i+8 <= len(block); i += 8 {
-		if binary.LittleEndian.Uint64(block[i:])&0x8080808080808080 != 0 {
-			break
-		}
+func isASCII(data []byte) bool {
+	var all uint64
+	for ; len(data) >= 8; data = data[8:] {
+		all |= binary.LittleEndian.Uint64(data)
 	}
-	for i < len(block) && block[i] < utf8.RuneSelf {
-		i++
+	for _, c := range data {
+		all |= uint64(c)
 	}
-	return i
+	return all&0x8080808080808080 == 0
 }
 
 // equalFold reports whether data begins with the lower-case text, ignoring case.
@@ -131,13 +127,16 @@ func equalFold(data []byte, text string) bool {
 		return false
 	}
 	for i := range len(text) {
-		c := data[i]
-		if c >= 'A' && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		if c != text[i] || c >= utf8.RuneSelf {
+		if c := lower(data[i]); c != text[i] || c >= utf8.RuneSelf {
 			return false
 		}
 	}
 	return true
+}
+
+func lower(c byte) byte {
+	if c >= 'A' && c <= 'Z' {
+		return c + 'a' - 'A'
+	}
+	return c
 }

@@ -79,7 +79,18 @@ func (t *literal) anchor(seen *[256]int, size int) (cost int) {
 			best, t.at = n, i
 		}
 	}
-	if !t.fold && len(t.text) > 1 && rare.Paired() {
+	// The farthest byte is the most independent. One that is no anchor may vary in length.
+	first, last := t.at, t.at
+	for first > 0 && t.anchors(first-1) {
+		first--
+	}
+	for last+1 < len(t.text) && t.anchors(last+1) {
+		last++
+	}
+	if t.partner = first; last-t.at > t.at-first {
+		t.partner = last
+	}
+	if first < last && rare.Paired() {
 		best /= pairGain
 	}
 	cost = perByte*size + perHit*best/16

@@ -14,7 +14,8 @@ type search struct {
 	dfa       *dfa      // nil means use the literal set or package regexp
 	literals  []literal // for the prefilter; empty disables it
 	chosen    bool
-	since     int // bytes that were searched since they were chosen
+	counting  bool // see Matcher.runs
+	since     int  // bytes that were searched since they were chosen
 	prefilter prefilter
 	common    rare.Tally
 	scan      setScan // of the block
@@ -45,11 +46,15 @@ func (m *Matcher) Selects(line []byte) bool {
 // Runs yields the byte range of each selected line of block, including its
 // newline. The last line may lack one. With Options.Invert, a range may span
 // several lines.
-func (m *Matcher) Runs(block []byte) iter.Seq2[int, int] {
+func (m *Matcher) Runs(block []byte) iter.Seq2[int, int] { return m.runs(block, false) }
+
+// runs is Runs. With counting, a range may start anywhere in its line.
+func (m *Matcher) runs(block []byte, counting bool) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) {
 		s := m.acquire()
 		defer m.release(s)
 		s.begin(block)
+		s.counting = counting
 		for at := 0; at < len(block); {
 			start, end := s.next(block, at)
 			from, to := start, end
@@ -66,7 +71,7 @@ func (m *Matcher) Runs(block []byte) iter.Seq2[int, int] {
 
 // Count returns how many lines of a block are selected.
 func (m *Matcher) Count(block []byte) (n int) {
-	for start, end := range m.Runs(block) {
+	for start, end := range m.runs(block, !m.invert) {
 		if !m.invert {
 			n++
 			continue
@@ -103,6 +108,9 @@ func (s *search) next(block []byte, at int) (start, end int) {
 		hit, sure := s.prefilter.from(at)
 		if hit >= len(block) {
 			return len(block), len(block)
+		}
+		if s.counting && s.m.whole && sure {
+			return hit, lineEnd(block, hit)
 		}
 		start, end = lineAround(block, at, hit)
 		if s.m.whole && sure || s.matches(withoutNewline(block[start:end])) {
@@ -172,7 +180,7 @@ func lineAround(block []byte, from, hit int) (start, end int) {
 	if hit < 0 {
 		return len(block), len(block)
 	}
-	return from + bytes.LastIndexByte(block[from:hit], '\n') + 1, lineEnd(block, hit)
+	return rare.LineStart(block, from, hit), lineEnd(block, hit)
 }
 
 // lineEnd returns the position after the next newline, or len(block).

@@ -4,10 +4,15 @@ package rare
 
 import "golang.org/x/sys/cpu"
 
-var hasVector = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasBMI2
+var hasVector = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasBMI2 && cpu.X86.HasPOPCNT
 
-// indexPairAVX2 returns the first i below size with p[i] == a and q[i] == b, or else size,
-// which must be at least 64. internal/dev/tools/avx2 generates it.
+// indexPairAVX2 returns the first i below size with p[i]|ignored == a and q[i]|ignored == b,
+// or else size, which must be at least 64. internal/dev/tools/avx2 generates it.
 //
 //go:noescape
-func indexPairAVX2(p, q *byte, size int, a, b byte) int
+func indexPairAVX2(p, q *byte, size int, a, b, ignored byte) int
+
+// countEitherAVX2 is [CountEither] for a size that is a positive multiple of 64.
+//
+//go:noescape
+func countEitherAVX2(p *byte, size int, a, b byte) int

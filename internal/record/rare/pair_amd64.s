@@ -4,30 +4,37 @@
 
 #include "textflag.h"
 
-// func indexPairAVX2(p *byte, q *byte, size int, a byte, b byte) int
+// func indexPairAVX2(p *byte, q *byte, size int, a byte, b byte, ignored byte) int
 // Requires: AVX, AVX2, BMI, BMI2
 TEXT ·indexPairAVX2(SB), NOSPLIT, $0-40
 	MOVQ         p+0(FP), AX
-	MOVBLZX      a+24(FP), CX
-	VMOVD        CX, X0
-	VPBROADCASTB X0, Y0
 	MOVQ         q+8(FP), CX
+	MOVBLZX      a+24(FP), DX
+	VMOVD        DX, X0
+	VPBROADCASTB X0, Y0
 	MOVBLZX      b+25(FP), DX
 	VMOVD        DX, X1
 	VPBROADCASTB X1, Y1
+	MOVBLZX      ignored+26(FP), DX
+	VMOVD        DX, X2
+	VPBROADCASTB X2, Y2
 	MOVQ         size+16(FP), DX
 	SUBQ         $0x40, DX
 	XORL         BX, BX
 
 chunk:
-	VPCMPEQB  (AX)(BX*1), Y0, Y3
-	VPCMPEQB  (CX)(BX*1), Y1, Y2
-	VPAND     Y2, Y3, Y3
-	VPCMPEQB  32(AX)(BX*1), Y0, Y4
-	VPCMPEQB  32(CX)(BX*1), Y1, Y2
-	VPAND     Y2, Y4, Y4
-	VPOR      Y3, Y4, Y2
-	VPMOVMSKB Y2, SI
+	VPOR      (AX)(BX*1), Y2, Y4
+	VPCMPEQB  Y4, Y0, Y4
+	VPOR      (CX)(BX*1), Y2, Y3
+	VPCMPEQB  Y3, Y1, Y3
+	VPAND     Y3, Y4, Y4
+	VPOR      32(AX)(BX*1), Y2, Y5
+	VPCMPEQB  Y5, Y0, Y5
+	VPOR      32(CX)(BX*1), Y2, Y3
+	VPCMPEQB  Y3, Y1, Y3
+	VPAND     Y3, Y5, Y5
+	VPOR      Y4, Y5, Y3
+	VPMOVMSKB Y3, SI
 	TESTL     SI, SI
 	JNZ       found
 	ADDQ      $0x40, BX
@@ -44,8 +51,8 @@ chunk:
 
 found:
 	XORL      AX, AX
-	VPMOVMSKB Y3, CX
-	VPMOVMSKB Y4, DX
+	VPMOVMSKB Y4, CX
+	VPMOVMSKB Y5, DX
 	SHLQ      $0x20, DX
 	ORQ       DX, CX
 	SHRXQ     AX, CX, CX
@@ -54,5 +61,40 @@ found:
 
 done:
 	MOVQ BX, ret+32(FP)
+	VZEROUPPER
+	RET
+
+// func countEitherAVX2(p *byte, size int, a byte, b byte) int
+// Requires: AVX, AVX2, POPCNT
+TEXT ·countEitherAVX2(SB), NOSPLIT, $0-32
+	MOVQ         p+0(FP), AX
+	MOVQ         size+8(FP), CX
+	MOVBLZX      a+16(FP), DX
+	VMOVD        DX, X0
+	VPBROADCASTB X0, Y0
+	MOVBLZX      b+17(FP), DX
+	VMOVD        DX, X1
+	VPBROADCASTB X1, Y1
+	XORL         DX, DX
+
+chunk:
+	VMOVDQU   (AX), Y2
+	VPCMPEQB  Y2, Y0, Y3
+	VPCMPEQB  Y2, Y1, Y2
+	VPOR      Y2, Y3, Y2
+	VPMOVMSKB Y2, BX
+	POPCNTQ   BX, BX
+	ADDQ      BX, DX
+	VMOVDQU   32(AX), Y2
+	VPCMPEQB  Y2, Y0, Y3
+	VPCMPEQB  Y2, Y1, Y2
+	VPOR      Y2, Y3, Y2
+	VPMOVMSKB Y2, BX
+	POPCNTQ   BX, BX
+	ADDQ      BX, DX
+	ADDQ      $0x40, AX
+	SUBQ      $0x40, CX
+	JG        chunk
+	MOVQ      DX, ret+24(FP)
 	VZEROUPPER
 	RET

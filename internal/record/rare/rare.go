@@ -2,7 +2,10 @@
 // several times as fast as bytes.Index, which stops at every quote.
 package rare
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+)
 
 // common lists JSON punctuation and digits, then letters by frequency in English.
 const common = `"0123456789 :,.-_{}[]etaoinsrhldcumfpgwybvkxjqz`
@@ -35,7 +38,7 @@ func Index(data []byte, text string, at, i int) int {
 			far = len(text) - 1
 		}
 		for end := len(data) - len(text) + 1; end-i >= 64; i++ {
-			if i += indexPairAVX2(&data[i+at], &data[i+far], end-i, rarest, text[far]); i == end {
+			if i += indexPairAVX2(&data[i+at], &data[i+far], end-i, rarest, text[far], 0); i == end {
 				return len(data)
 			}
 			if string(data[i:i+len(text)]) == text {
@@ -55,6 +58,39 @@ func Index(data []byte, text string, at, i int) int {
 		}
 	}
 	return len(data)
+}
+
+// caseBit is the bit in which the two cases of an ASCII letter differ.
+const caseBit = 'a' - 'A'
+
+// SkipFolded returns a position, at or after i, before which no byte of data equals a and has b
+// at the given distance, ignoring ASCII case. It returns i unless [Paired] is true.
+func SkipFolded(data []byte, i int, a, b byte, distance int) int {
+	size := len(data) - i - max(distance, 0)
+	if !hasVector || size < 64 || i+distance < 0 {
+		return i
+	}
+	return i + indexPairAVX2(&data[i], &data[i+distance], size, a|caseBit, b|caseBit, caseBit)
+}
+
+// CountEither returns how many bytes of data are a or b, which must differ.
+func CountEither(data []byte, a, b byte) (n int) {
+	if size := len(data) &^ 63; hasVector && size > 0 {
+		n, data = countEitherAVX2(&data[0], size, a, b), data[size:]
+	}
+	return n + bytes.Count(data, []byte{a}) + bytes.Count(data, []byte{b})
+}
+
+// LineStart returns the position after the last newline in data[from:at], or else from.
+// Unlike bytes.LastIndexByte, it tests eight bytes at a time.
+func LineStart(data []byte, from, at int) int {
+	const ones, high = 0x0101010101010101, 0x8080808080808080
+	for ; at-from >= 8; at -= 8 {
+		if w := binary.LittleEndian.Uint64(data[at-8:at]) ^ '\n'*ones; (w-ones)&^w&high != 0 {
+			break
+		}
+	}
+	return from + bytes.LastIndexByte(data[from:at], '\n') + 1
 }
 
 // OrEnd converts the result i of a search in data[at:] to a position in data.

@@ -30,3 +30,24 @@ func TestIndexStaysInItsBuffer(t *testing.T) {
 		}
 	}
 }
+
+func TestVectorsStayInTheirBuffers(t *testing.T) {
+	page, random := testplan.Fenced(t), rand.New(rand.NewPCG(1, 2))
+	for i := range page {
+		page[i] = "aAbBcdefghijklmn\x00\n\x0b\x8a"[random.IntN(20)]
+	}
+	for size := 1; size < 400; size++ {
+		for _, data := range [][]byte{page[:size], page[len(page)-size:]} {
+			require.Equal(t, bytes.Count(data, []byte{0})+bytes.Count(data, []byte{'\n'}), rare.CountEither(data, 0, '\n'))
+
+			from, distance := random.IntN(size), random.IntN(17)-8
+			require.Equal(t, from+bytes.LastIndexByte(data[from:], '\n')+1, rare.LineStart(data, from, size))
+
+			stop := rare.SkipFolded(data, from, 'a', 'b', distance)
+			require.True(t, from <= stop && stop <= size)
+			for i := max(from, -distance); i < min(stop, size-distance); i++ {
+				require.False(t, bytes.EqualFold([]byte{data[i], data[i+distance]}, []byte("ab")), "%q at %d", data, i)
+			}
+		}
+	}
+}
