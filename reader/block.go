@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math/bits"
 	"slices"
+
+	"example.com/jlq/internal/record/rare"
 )
 
 // block is a run of whole lines that was read at once. Line i is the bytes from positions[i] up
@@ -48,7 +50,10 @@ func (b *block) valid() bool {
 		prev = end
 	}
 	body := b.buf[b.positions[0]-b.at : prev]
-	return bytes.Count(body, newline) == b.n && !(b.noNUL && bytes.IndexByte(body, 0) >= 0)
+	if b.noNUL {
+		return rare.CountEither(body, '\n', 0) == b.n
+	}
+	return bytes.Count(body, newline) == b.n
 }
 
 // startsLine reports whether line i starts the file or follows a newline. With noNUL, it may

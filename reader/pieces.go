@@ -17,8 +17,9 @@ const (
 type Piece = iter.Seq2[Lines, error]
 
 // Pieces splits [Log.Blocks] into pieces that can be read concurrently. A piece of a
-// partition does its own I/O. For a plain file, on a cluster, or with Options.Skip, the
-// loop over Pieces reads and copies the data.
+// partition does its own I/O, as do most pieces of a plain file without an index. Otherwise, or
+// for a partition with Options.Skip, the loop over Pieces reads and copies the data. A piece
+// may be empty.
 //
 // An error is yielded by the piece in which it occurs. A piece that is trimmed
 // before it is read is an error if an earlier piece has yielded records, and is
@@ -29,7 +30,7 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	}
 	segments, ok := l.source.(*segmentSource)
 	if !ok || segments.bare || l.opts.Skip != nil {
-		return copies(l.Blocks(from, to))
+		return l.serialPieces(from, to)
 	}
 	return func(yield func(Piece) bool) {
 		start, next, err := l.Bounds(ctx)
@@ -47,7 +48,7 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 			at = end
 		}
 		if to > next && l.checkEnd() != nil {
-			copies(l.Blocks(max(from, next), to))(yield) // a serial read reports the loss
+			l.serialPieces(max(from, next), to)(yield) // a serial read reports the loss
 		}
 	}
 }
@@ -122,20 +123,28 @@ func (l *segmentSource) piece(from, to uint64, gaps *gapGuard) Piece {
 // copied pools buffers for blocks that must outlive the next read.
 var copied = sync.Pool{New: func() any { return new([]byte) }}
 
-// copies copies each block into its own [Piece].
-func copies(blocks iter.Seq2[Lines, error]) iter.Seq[Piece] {
+// serialPieces is [Log.Pieces] with one cursor.
+func (l *Log) serialPieces(from, to uint64) iter.Seq[Piece] {
 	return func(yield func(Piece) bool) {
-		for lines, err := range blocks {
-			buf := copied.Get().(*[]byte)
-			*buf = append((*buf)[:0], lines.Data...)
-			lines.Data = *buf
-			piece := func(yield func(Lines, error) bool) {
-				yield(lines, err)
-				copied.Put(buf)
-			}
-			if !yield(piece) {
-				return
-			}
-		}
+		r := l.borrowRange(from, true)
+		defer r.recycle()
+		r.checksums = l.opts.Checksums
+		r.pieces(r.bound(to), yield)
 	}
+}
+
+// pieces is like blocks, but copies each block into its own [Piece]. In a plain file, pieces
+// that read for themselves may follow a block.
+func (r *Reader) pieces(err error, yield func(Piece) bool) {
+	plain, _ := r.cursor.(*plainCursor)
+	r.blocks(err, func(lines Lines, err error) bool {
+		buf := copied.Get().(*[]byte)
+		*buf = append((*buf)[:0], lines.Data...)
+		lines.Data = *buf
+		more := yield(func(yield func(Lines, error) bool) {
+			yield(lines, err)
+			copied.Put(buf)
+		})
+		return more && (plain == nil || lines.Count == 0 || plain.yieldChunks(yield))
+	})
 }

@@ -116,7 +116,13 @@ func (l *Log) RecordsAt(s Stretch) iter.Seq2[Record, error] {
 }
 
 // PiecesAt is like [Log.Pieces] for a byte range of a plain file.
-func (l *Log) PiecesAt(s Stretch) iter.Seq[Piece] { return copies(l.BlocksAt(s)) }
+func (l *Log) PiecesAt(s Stretch) iter.Seq[Piece] {
+	return func(yield func(Piece) bool) {
+		r, err := l.borrowAt(s, false)
+		defer r.recycle()
+		r.pieces(err, yield)
+	}
+}
 
 // borrowAt returns a pooled Reader for a byte range of a plain file. The error is io.EOF for
 // an empty range. The caller recycles the Reader, even after an error.

@@ -1,0 +1,91 @@
+package reader
+
+import (
+	"bytes"
+	"sync"
+	"sync/atomic"
+)
+
+// The lines of a plain file are found in order, but most of a scan's time goes to the kernel's
+// copy. So each [Piece] reads and counts a chunk of fixed size by itself. It then waits for the
+// chunk before it, from which it takes its first offset and the start of its first line.
+//
+// Chunks handle only ordinary lines. At anything else they stop, and the cursor reads on from the
+// last whole line. It thus reports every error, oversized record and rewrite.
+
+const chunkBytes = blockBytes
+
+// chunkBuffer has room for a chunk and, before it, for the unfinished line of the previous one.
+type chunkBuffer [overlapBytes + 2*chunkBytes + cacheLine]byte
+
+var chunkBuffers = sync.Pool{New: func() any { return new(chunkBuffer) }}
+
+// relay passes a cursor from each chunk to the next.
+type relay struct {
+	cursor  *plainCursor
+	seen    []byte // the cursor's overlap, and the bytes that were read after it
+	stopped atomic.Bool
+}
+
+// yieldChunks yields pieces from the end of the block, and leaves the cursor after their last
+// line. It returns false if yield did.
+func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
+	ordinary := r.byLine && r.i == r.block.n && r.block.n > 1 && r.block.n < r.lineLimit() && len(r.line.overlap) == overlapBytes
+	if !ordinary || r.log.opts.smallBlocks || r.files.recordLimit() < 2*chunkBytes {
+		return true
+	}
+	c := &relay{cursor: r, seen: bytes.Clone(r.line.overlap)}
+	// A chunk that nobody has begun is read by whoever needs it, so pieces work in any order.
+	last := func() {}
+	defer func() { last() }()
+	for at := r.line.pos; at+chunkBytes <= r.end && !c.stopped.Load() && r.log.alive() == nil; at += chunkBytes {
+		var lines Lines
+		var buf *chunkBuffer
+		from, previous := at, last
+		read := sync.OnceFunc(func() {
+			buf = chunkBuffers.Get().(*chunkBuffer)
+			lines = c.read(buf, from, previous)
+		})
+		last = read
+		if !yield(func(yield func(Lines, error) bool) {
+			if read(); lines.Count > 0 {
+				yield(lines, nil)
+			}
+			chunkBuffers.Put(buf)
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+// read returns the lines that end in the chunk at position at, or none if the relay stops.
+// previous returns once the chunk before it has been read.
+func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
+	r := c.cursor
+	start := overlapBytes + chunkBytes + int(at%cacheLine)
+	overlapped, chunk := buf[start-overlapBytes:start+chunkBytes], buf[start:start+chunkBytes]
+	n, err := r.lease.seg.readAt(overlapped, at-overlapBytes)
+	count := bytes.Count(chunk, newline)
+
+	previous()
+	intact := err == nil && n == len(overlapped) && bytes.HasSuffix(c.seen, overlapped[:overlapBytes])
+	if c.stopped.Load() || !intact || count == 0 || count > r.lineLimit() {
+		c.stopped.Store(true)
+		return Lines{}
+	}
+	text := buf[start-len(c.seen) : start+chunkBytes]
+	copy(text, c.seen)
+	end := bytes.LastIndexByte(text, '\n') + 1
+	lines := Lines{First: r.next, Count: count, Data: text[overlapBytes:end]}
+	c.seen = append(c.seen[:0], text[end-overlapBytes:]...)
+	copy(r.line.overlap, c.seen)
+	r.line.pos += int64(len(lines.Data))
+	if r.step == 1 {
+		r.next += uint64(count)
+		r.lease.seg.lines.add(mark{r.next, r.line.pos}, r.line.overlap)
+	}
+	r.log.stats.blocks.Add(1)
+	r.log.stats.bytes.Add(uint64(len(lines.Data)))
+	return lines
+}
