@@ -170,3 +170,14 @@ func TestScannedLevelProperty(t *testing.T) {
 		}
 	})
 }
+
+func TestUsualRecordNeedsNoDetector(t *testing.T) {
+	if !hasVector {
+		t.Skip("the shortcut needs the vector scanner")
+	}
+	rec := expand(`"time":$T,"level":"WARN","msg":"m","user":{"id":1},"source":"main.go"`)
+	var scanned Structure
+	require.NoError(t, scanned.Check(rec))
+	level, _ := scanned.soleLevel(rec)
+	require.Equal(t, LevelWarn, level)
+}
