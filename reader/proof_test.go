@@ -37,6 +37,8 @@ func TestBlockProof(t *testing.T) {
 			b := block{n: len(c.positions) - 1, positions: c.positions, buf: []byte(c.buf), at: c.at, noNUL: true}
 			require.Equal(t, c.good, b.valid())
 			require.Equal(t, c.good, b.validPrefix() == b.n, "flaw finds what proven finds")
+			b.noNUL = false
+			require.Equal(t, b.validPrefix() == b.n, b.valid(), "with NUL bytes allowed")
 		})
 	}
 }
