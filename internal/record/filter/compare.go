@@ -47,9 +47,9 @@ func kindOf(raw []byte) kind {
 // inside returns a raw JSON string without its quotes.
 func inside(raw []byte) []byte { return raw[1:max(len(raw)-1, 1)] }
 
-// compareValues compares two validated JSON values. Validation has bounded the
+// CompareValues compares two validated JSON values. Validation has bounded the
 // recursion depth.
-func compareValues(a, b []byte) int {
+func CompareValues(a, b []byte) int {
 	k := kindOf(a)
 	if c := cmp.Compare(k, kindOf(b)); c != 0 {
 		return c
@@ -60,14 +60,14 @@ func compareValues(a, b []byte) int {
 	case kindString:
 		return compareStrings(inside(a), inside(b))
 	case kindArray:
-		return slices.CompareFunc(slices.Collect(jsonl.Elements(a)), slices.Collect(jsonl.Elements(b)), compareValues)
+		return slices.CompareFunc(slices.Collect(jsonl.Elements(a)), slices.Collect(jsonl.Elements(b)), CompareValues)
 	case kindObject:
 		// The sorted keys decide first, and then the values in the order of the keys.
 		x, y := membersOf(a), membersOf(b)
 		if c := slices.CompareFunc(x, y, compareMemberKeys); c != 0 {
 			return c
 		}
-		return slices.CompareFunc(x, y, func(m, n member) int { return compareValues(m.value, n.value) })
+		return slices.CompareFunc(x, y, func(m, n member) int { return CompareValues(m.value, n.value) })
 	}
 	return 0
 }

@@ -191,10 +191,10 @@ func (d *doc) order(left, right []byte, o *operand) int {
 	if !d.whole(left) || o.isPath && !d.whole(right) {
 		return 0
 	}
-	return compareValues(left, right)
+	return CompareValues(left, right)
 }
 
-// whole validates raw, as compareValues requires. The skipping scanner accepts malformed
+// whole validates raw, as CompareValues requires. The skipping scanner accepts malformed
 // numbers and keywords, and does not bound nesting. whole does not allocate.
 func (d *doc) whole(raw []byte) bool {
 	if len(raw) == 0 || raw[0] == '"' || jsonl.CheckStrict(raw, -1) == nil {

@@ -17,7 +17,7 @@ var orderedValues = strings.Fields(`null false true 0 -0.0 0e9 1 1.0 10e-1 1.01 
 	[] [null] [1] [1.0,2] [[]] [[],1] ["a"] {} {"":1} {"a":1} {"a":2,"a":1} {"a":2} {"b":0,"a":9} {"a":9,"b":0.0} {"a":{"b":[]}}`)
 
 func requireOrder(t *testing.T, a, b []byte) {
-	x, y, want := AppendOrder(nil, a), AppendOrder(nil, b), compareValues(a, b)
+	x, y, want := AppendOrder(nil, a), AppendOrder(nil, b), CompareValues(a, b)
 	require.Equal(t, want, bytes.Compare(x, y), "%s and %s", a, b)
 	require.Equal(t, want == 0, bytes.HasPrefix(x, y), "%s and %s", a, b)
 	ReverseOrder(x)

@@ -132,7 +132,8 @@ func (d *document) string(start int) (string, int) {
 	if strings.IndexByte(s, '\\') < 0 {
 		return s, end
 	}
-	s = string(jsonl.AppendUnescaped(nil, d.data[start+1:end-1]))
+	// A conversion would give all equal strings of one byte the same address.
+	s = view(jsonl.AppendUnescaped(nil, d.data[start+1:end-1]))
 	d.escaped.add(span{unsafe.Pointer(unsafe.StringData(s)), len(s), start, end})
 	return s, end
 }

@@ -1,7 +1,7 @@
 // Package jq runs jq programs on records. Values that a program does not
 // change keep their stored bytes.
 //
-// Programs run on gojq. This package preserves what gojq and jq lose between
+// The interpreter is gojq. This package preserves what gojq and jq lose between
 // decoding a value and printing it:
 //
 //	record                  program          output                     jq 1.6
@@ -22,6 +22,21 @@
 // in the program names all its keys, they are printed in that order. Otherwise
 // the record's keys come first, then the keys that the program names, then the
 // rest in sorted order.
+//
+// # The subset
+//
+// Common programs run on the bytes of a record instead, without decoding it. They
+// consist of:
+//
+//	.  .a  ."a b"  .["a"]  .[0]  .[-1]  .[]  ?     paths
+//	null  true  1.5  "text"  "\(f)"                literals and interpolation
+//	[f]  {a, "b c", d: f}                          arrays, and objects with constant keys
+//	|  ,  //  and  or  ==  !=  <  <=  >  >=        operators
+//	select(f)  not  empty  length                  functions
+//	has  startswith  endswith  contains  test      functions of a constant string
+//
+// gojq defines their meaning. It also takes every record on which such a program fails,
+// grows large, or does something rare, such as comparing two objects.
 //
 // # Restrictions
 //

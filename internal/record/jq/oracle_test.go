@@ -137,7 +137,7 @@ func TestLikeGojq(t *testing.T) {
 		results, failure := run(t, p.Runner(), record)
 
 		whole := *p
-		whole.projection, whole.path = &projection{all: true}, nil
+		whole.projection, whole.subset = &projection{all: true}, nil
 		same, sameFailure := run(t, whole.Runner(), record)
 		require.Equal(t, same, results, "%s of %s", text, record)
 		require.Equal(t, sameFailure, failure, "%s of %s", text, record)

@@ -16,7 +16,7 @@ type Program struct {
 	uses       uses
 	projection *projection
 	budget     *budget
-	path       []string // set if the program is only a path
+	subset     *subset // nil if only gojq can run the program
 }
 
 // variables lists the predefined variables, in the order of their values.
@@ -39,7 +39,8 @@ func Compile(text string, memory int64) (*Program, error) {
 		}
 		return nil, wrong
 	}
-	p := &Program{text: text, query: query, uses: usesOf(query), projection: new(projection), path: pathOf(query)}
+	p := &Program{text: text, query: query, uses: usesOf(query), projection: new(projection)}
+	p.subset = subsetOf(text, query, p.uses.shapes)
 	p.projection.query(query, true)
 	if err := p.uses.refused(text); err != nil {
 		return nil, err
@@ -59,6 +60,9 @@ func (p *Program) String() string { return p.text }
 
 // Keys returns top-level keys that the program reads. It may read others too.
 func (p *Program) Keys() []string { return p.projection.names }
+
+// Direct reports whether [Runner.Direct] can run the program on ordinary records.
+func (p *Program) Direct() bool { return p.subset != nil }
 
 // Speaks reports whether the program calls debug or stderr.
 func (p *Program) Speaks() bool { return p.uses.logs }

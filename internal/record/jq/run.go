@@ -1,7 +1,6 @@
 package jq
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"math"
@@ -45,7 +44,9 @@ type Runner struct {
 
 	meter   meter
 	results gojq.Iter
-	direct  bool // result was computed without gojq
+
+	evaluator evaluator
+	direct    [][]byte // the remaining results of the evaluator
 }
 
 // Runner returns a new Runner for p.
@@ -81,13 +82,14 @@ func (r *Runner) Run(ctx context.Context, rec Record, yield func(result []byte) 
 // Start starts the program on rec, whose Data must not change until the last call to
 // Next. If rec is not valid JSON, it returns the error of [jsonl.CheckStrict].
 func (r *Runner) Start(ctx context.Context, rec Record) error {
+	var ok bool
+	if r.direct, ok = r.Direct(rec.Data); ok {
+		r.results = nil
+		return nil
+	}
 	line := jsonl.SkipBOM(rec.Data)
 	if err := jsonl.CheckStrict(line, -1); err != nil {
 		return err
-	}
-	if r.direct = r.program.path != nil && r.field(line); r.direct {
-		r.results = nil
-		return nil
 	}
 	if r.read += len(line); r.program.uses.patterns && r.read > patternBytes {
 		r.code, r.read = nil, 0
@@ -109,11 +111,10 @@ func (r *Runner) Start(ctx context.Context, rec Record) error {
 // results. It is a [*Failure], a [*Halt], a [*LimitError], or the context's cause.
 func (r *Runner) Next() (result []byte, err error) {
 	if r.results == nil {
-		if r.direct {
-			r.direct = false
-			return r.result, nil
+		if len(r.direct) > 0 {
+			result, r.direct = r.direct[0], r.direct[1:]
 		}
-		return nil, nil
+		return result, nil
 	}
 	r.meter.resume()
 	defer func() {
@@ -198,44 +199,4 @@ func (r *Runner) failure(err error) error {
 		h.Text = string(text)
 	}
 	return h
-}
-
-// pathOf returns the keys of a program that is only a path, such as .user.id. It
-// returns nil for any other program.
-func pathOf(q *gojq.Query) (path []string) {
-	t := q.Term
-	if t == nil || len(q.FuncDefs) > 0 || len(q.Imports) > 0 || t.Type != gojq.TermTypeIndex || t.Index.Name == "" {
-		return nil
-	}
-	path = append(path, t.Index.Name)
-	for _, s := range t.SuffixList {
-		if s.Index == nil || s.Index.Name == "" {
-			return nil
-		}
-		path = append(path, s.Index.Name)
-	}
-	return path
-}
-
-// field evaluates a path-only program on a validated line. It returns false if the path
-// does not exist, which leaves that case to gojq.
-func (r *Runner) field(line []byte) bool {
-	raw, ok := jsonl.Field(line, r.program.path...)
-	if !ok {
-		return false
-	}
-	r.result = r.result[:0]
-	switch {
-	case raw[0] == '{' || raw[0] == '[':
-		var err error
-		r.result, err = jsonl.Compact(r.result, raw)
-		return err == nil
-	case raw[0] == '"' && r.Raw:
-		if raw = raw[1 : len(raw)-1]; bytes.IndexByte(raw, '\\') >= 0 {
-			r.result = jsonl.AppendUnescaped(r.result, raw)
-			return true
-		}
-	}
-	r.result = append(r.result, raw...)
-	return true
 }

@@ -64,3 +64,6 @@ func within(s, text string) bool {
 	base := uintptr(unsafe.Pointer(unsafe.StringData(text)))
 	return at >= base && at+uintptr(len(s)) <= base+uintptr(len(text))
 }
+
+// view returns b as a string that is valid until b changes.
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

@@ -112,3 +112,18 @@ func (s *Structure) Value(rec []byte, i int) (start, end int) {
 	}
 	return int(s.members[i][2]), end
 }
+
+// Member returns the value of the last of the [Structure.Len] members that is called name, or nil.
+func (s *Structure) Member(rec []byte, name string) []byte {
+	for i := s.Len() - 1; i >= 0; i-- {
+		// The first byte rules out most keys.
+		if first := rec[s.members[i][0]+1]; name != "" && first != name[0] && first != '\\' {
+			continue
+		}
+		if key := s.Key(rec, i); !s.found.escapes && string(key) == name || s.found.escapes && StringIs(key, name) {
+			start, end := s.Value(rec, i)
+			return rec[start:end:end]
+		}
+	}
+	return nil
+}
