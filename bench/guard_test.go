@@ -39,7 +39,7 @@ func TestGuard(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector allocates, and makes slow what is done by the clock")
 	}
-	for _, guards := range [][]guard{appendGuards(), readGuards(), openGuards(), groupGuards()} {
+	for _, guards := range [][]guard{appendGuards(), readGuards(), jqGuards(), openGuards(), groupGuards()} {
 		if testplan.Quick() {
 			guards = testplan.Sample(t, guards, 3)
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/record/jq"
@@ -94,6 +95,33 @@ func (r *run) jqError(rec *Record, err error) error {
 	return r.recordError(rec, fmt.Errorf("jq: %w", err))
 }
 
+// projectsInScan reports whether the workers of a scan can run the program and format its results.
+func (r *run) projectsInScan() bool {
+	return r.JQ.program.Direct() && r.format != nil && r.Take.kind == takeAll
+}
+
+// addResults adds the text of the program's results for t.rec to a bulk row. It returns false
+// if the record needs gojq or a message, and so has to reach run.project as a row of its own.
+func (t *task) addResults() bool {
+	if t.runner == nil {
+		t.runner = t.run.newRunner()
+	}
+	line, text := t.rec.Data, t.data
+	results, ok := t.runner.Direct(line)
+	for i := 0; ok && i < len(results); i++ {
+		if ok = t.format != nil && len(text) <= maxTaskText; ok {
+			t.rec.Data = results[i]
+			text, ok = t.format(text, &t.rec, false)
+		}
+	}
+	if t.rec.Data = line; ok {
+		t.data = text
+		t.addBulk(1)
+		t.entries[len(t.entries)-1].results += uint64(len(results))
+	}
+	return ok
+}
+
 // project replaces rows by the results of the program, and applies First if that counts results.
 func (r *run) project(rows stream) stream {
 	return func(deliver func(*row) error) error {
@@ -105,7 +133,7 @@ func (r *run) project(rows stream) stream {
 		left := r.first
 		return ignoreDone(rows(func(row *row) error {
 			before := r.stats.Results + r.stats.Failed
-			b.start(r.ctx, r, append(b.records[:0], row.Record))
+			b.start(r.ctx, r, append(b.records[:0], jqRecord{row.Record, row.count, row.results}))
 			err := b.drain(r, deliver)
 			if err == nil && r.countsResults() && r.stats.Results+r.stats.Failed > before {
 				if left--; left == 0 {
@@ -119,31 +147,43 @@ func (r *run) project(rows stream) stream {
 
 // projectBatches runs the program on all workers.
 func (r *run) projectBatches(rows stream, deliver func(*row) error) error {
+	type copies struct {
+		records []jqRecord
+		data    []byte
+	}
+	pool := sync.Pool{New: func() any { return new(copies) }}
 	var readErr error
-	batches := func(yield func([]Record) bool) {
-		var batch []Record
-		var data []byte
+	batches := func(yield func(*copies) bool) {
+		c := new(copies)
 		size := 4 << 10 // bytes; small at first, so that the first results come soon
 		for row := range rows.all(&readErr) {
-			rec, start := row.Record, len(data)
-			data = append(append(data, rec.Data...), '\n')
-			rec.Data = data[start : len(data)-1]
-			if batch = append(batch, rec); len(data) < size {
+			rec, start := row.Record, len(c.data)
+			c.data = append(append(c.data, rec.Data...), '\n')
+			rec.Data = c.data[start : len(c.data)-1]
+			if c.records = append(c.records, jqRecord{rec, row.count, row.results}); len(c.data) < size {
 				continue
 			}
-			if !yield(batch) {
+			if !yield(c) {
 				return
 			}
-			size = min(2*size, 128<<10)
-			batch, data = make([]Record, 0, len(batch)+8), make([]byte, 0, size+size/8)
+			size, c = min(2*size, 128<<10), pool.Get().(*copies)
+			c.records, c.data = c.records[:0], slices.Grow(c.data[:0], size+size/8)
 		}
-		yield(batch)
+		yield(c)
 	}
-	for b := range inorder.EachN(r.ctx, r.Workers, batches, func(ctx context.Context, batch []Record, b *jqBatch) { b.start(ctx, r, batch) }) {
-		if err := b.drain(r, deliver); err != nil {
+	type work struct {
+		jqBatch
+		input *copies
+	}
+	for w := range inorder.EachN(r.ctx, r.Workers, batches, func(ctx context.Context, c *copies, w *work) {
+		w.input = c
+		w.start(ctx, r, c.records)
+	}) {
+		if err := w.drain(r, deliver); err != nil {
 			r.cancel(err) // the scan may be far from its next match
 			return err
 		}
+		pool.Put(w.input)
 	}
 	return cmp.Or(context.Cause(r.ctx), readErr)
 }
@@ -152,12 +192,18 @@ func (r *run) projectBatches(rows stream, deliver func(*row) error) error {
 // results, so the batch pauses when its buffer is full, and drain resumes it.
 type jqBatch struct {
 	runner  *jq.Runner
-	records []Record
+	records []jqRecord
 	current int  // the first record that is not finished
 	running bool // the runner has started on it
 	results []jqResult
 	text    []byte
 	out     row
+}
+
+// jqRecord is a record, or a bulk row of task.addResults that only has to keep its place.
+type jqRecord struct {
+	Record
+	count, results uint64 // as in row
 }
 
 // jqResult is one result or error of the program.
@@ -167,11 +213,11 @@ type jqResult struct {
 	err    error
 }
 
-func (b *jqBatch) start(ctx context.Context, r *run, records []Record) {
+func (b *jqBatch) start(ctx context.Context, r *run, records []jqRecord) {
 	if b.runner == nil {
 		b.runner = r.newRunner()
 		b.runner.Note = func(kind, text string) {
-			rec := &b.records[b.current]
+			rec := &b.records[b.current].Record
 			r.notify(Event{Kind: JQMessage, Path: r.pathOf(rec), ID: rec.ID, Err: errors.New(kind + ": " + text)})
 		}
 	}
@@ -184,10 +230,18 @@ func (b *jqBatch) fill(ctx context.Context, r *run) {
 	const maxText, maxResults = 1 << 20, 16 << 10
 	b.results, b.text = b.results[:0], b.text[:0]
 	for b.current < len(b.records) && len(b.text) < maxText && len(b.results) < maxResults {
+		rec := &b.records[b.current]
+		if rec.count > 0 {
+			if rec.results > 0 {
+				b.results = append(b.results, jqResult{b.current, len(b.text), nil})
+			}
+			b.current++
+			continue
+		}
 		var result []byte
 		var err error
 		if !b.running {
-			err = b.runner.Start(ctx, r.jqInput(&b.records[b.current]))
+			err = b.runner.Start(ctx, r.jqInput(&rec.Record))
 		}
 		if err == nil {
 			result, err = b.runner.Next()
@@ -209,7 +263,7 @@ func (b *jqBatch) fill(ctx context.Context, r *run) {
 func (b *jqBatch) drain(r *run, deliver func(*row) error) (err error) {
 	for i := range b.records {
 		if !b.records[i].Context {
-			r.stats.Matched++
+			r.stats.Matched += max(b.records[i].count, 1)
 		}
 	}
 	for ; len(b.results) > 0; b.fill(r.ctx, r) {
@@ -219,11 +273,13 @@ func (b *jqBatch) drain(r *run, deliver func(*row) error) (err error) {
 			if r.ctx.Err() != nil {
 				err = context.Cause(r.ctx)
 			} else if result.err != nil {
-				err = r.jqError(rec, result.err)
+				err = r.jqError(&rec.Record, result.err)
 			} else {
-				b.out.Record, rec.Gap = *rec, false
-				b.out.Data = b.text[start:result.end:result.end]
-				r.stats.Results++
+				b.out.Record, b.out.count, rec.Gap = rec.Record, rec.count, false
+				if rec.count == 0 {
+					b.out.Data = b.text[start:result.end:result.end]
+				}
+				r.stats.Results += max(rec.results, 1)
 				err = deliver(&b.out)
 			}
 			if start = result.end; err != nil {

@@ -61,7 +61,8 @@ func (r *run) newPlan() plan {
 	}
 	simpleTail := r.Take.kind == takeLast && r.seekable() && !r.matches()
 	simpleHead := r.Take.kind == takeFirst && r.format == nil && r.newPartial == nil // limit can cut plain lines
-	p.bulk = r.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.JQ == nil && r.sorter == nil
+	p.bulk = r.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.sorter == nil
+	p.bulk = p.bulk && (r.JQ == nil || r.projectsInScan())
 	p.access = r.chooseAccess(p.bulk)
 	p.stages = r.chooseStages(p.access.does, p.first)
 	return p

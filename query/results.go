@@ -45,6 +45,8 @@ func (s *Source) Copy(ctx context.Context, q *Query, w io.Writer) (Stats, error)
 	format := appendLine
 	if r.Format != nil {
 		format = r.Format
+	}
+	if r.Format != nil || r.JQ != nil {
 		r.format = func() Formatter {
 			return func(dst []byte, rec *Record, _ bool) ([]byte, bool) { return format(dst, rec), true }
 		}

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/reader"
@@ -28,6 +29,7 @@ type task struct {
 	notes   filter.Notes
 	sieve   *sieve       // for Query.Sort, on first use
 	values  *valueReader // for Query.Related, on first use
+	runner  *jq.Runner   // for Query.JQ, on first use
 	matches uint64
 	scanned int64 // bytes
 	err     error // follows the entries
@@ -61,6 +63,7 @@ type entry struct {
 	sortKey       uint32 // how many bytes before end are row.sortKey
 	end           int    // in task.data
 	offset, count uint64
+	results       uint64
 	key           time.Time
 	err           error
 	marked        *jsonl.Origin
@@ -89,7 +92,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 					out.Data, out.sortKey = out.Data[:n:n], out.Data[n:]
 				}
 				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
-				out.Origin = originOf(e.marked, in.name)
+				out.Origin, out.results = originOf(e.marked, in.name), e.results
 				if out.valid, out.Position = e.valid, -1; e.first {
 					out.Position = 0
 				}
@@ -201,7 +204,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 }
 
 func (t *task) reset(in *input) {
-	*t = task{run: in.run, in: in, sieve: t.sieve, values: t.values, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
+	*t = task{run: in.run, in: in, sieve: t.sieve, values: t.values, runner: t.runner, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
 		t.partial.Reset()
 	} else if t.run.bulk && t.run.newPartial != nil {
@@ -249,7 +252,8 @@ func (t *task) add(lines reader.Lines) {
 	t.valid, t.unchecked = lines.Valid || r.Filter != nil, false
 	t.scanned += int64(len(block))
 	r.envelopes[t.rec.Source].stored(block)
-	if lines.Changed && t.changed.To == 0 {
+	onlyJQ := r.bulk && r.JQ != nil && !r.matches() // must warn alike with gojq, which reads no blocks
+	if lines.Changed && t.changed.To == 0 && !onlyJQ {
 		t.changed = reader.Span{From: lines.First, To: lines.First + uint64(lines.Count)}
 	}
 	if r.bulk && r.format != nil && t.format == nil {
@@ -399,6 +403,11 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		}
 	case t.partial != nil:
 		t.partial.Add(t.rec.Data)
+	case r.JQ != nil:
+		if t.addResults() {
+			return
+		}
+		bulk = false
 	case r.format == nil:
 		t.data = appendLine(t.data, &t.rec)
 	case t.format == nil || len(t.data) > maxTaskText:

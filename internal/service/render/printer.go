@@ -118,7 +118,7 @@ func (s *scratch) append(dst []byte, p *Printer, layout *recordfmt.Layout, rec *
 // a message, so that Print alone reports problems, in order. Fork may be called
 // concurrently with itself and with Print.
 func (p *Printer) Fork() query.Formatter {
-	if !p.settled.Load() {
+	if !p.settled.Load() || p.RawText && p.Console.Out.Terminal { // only Print splits raw text into lines
 		return nil
 	}
 	var extra bool
