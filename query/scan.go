@@ -252,8 +252,7 @@ func (t *task) add(lines reader.Lines) {
 	t.valid, t.unchecked = lines.Valid || r.Filter != nil, false
 	t.scanned += int64(len(block))
 	r.envelopes[t.rec.Source].stored(block)
-	onlyJQ := r.bulk && r.JQ != nil && !r.matches() // must warn alike with gojq, which reads no blocks
-	if lines.Changed && t.changed.To == 0 && !onlyJQ {
+	if lines.Changed && t.changed.To == 0 {
 		t.changed = reader.Span{From: lines.First, To: lines.First + uint64(lines.Count)}
 	}
 	if r.bulk && r.format != nil && t.format == nil {

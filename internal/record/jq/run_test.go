@@ -67,6 +67,7 @@ func TestRun(t *testing.T) {
 		{`[3,1]`, `first(.[]), limit(1;.[]), (.[] as $x | $x)`, `3|3|3|1`},
 		// What it is told.
 		{`{"a":1}`, `[$offset,$partition,$id]`, `[7,2,"orders-2@7"]`},
+		{`{"a":1}`, `{$id, $offset}`, `{"id":"orders-2@7","offset":7}`},
 		{`{"a":1}`, `1 as $offset | $offset`, `1`},
 	} {
 		r := compile(t, c.program).Runner()

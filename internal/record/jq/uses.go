@@ -77,6 +77,9 @@ func (u *uses) add(node any) {
 	case *gojq.Object:
 		var shape []string
 		for _, kv := range n.KeyVals {
+			if strings.HasPrefix(kv.Key, "$") { // as in {$id}
+				u.called[kv.Key] = true
+			}
 			if name := cmp.Or(kv.Key, plainString(kv.KeyString)); kv.KeyQuery == nil && name != "" {
 				shape = append(shape, strings.TrimPrefix(name, "$"))
 			}
