@@ -96,16 +96,18 @@ func TestChangedSaveKeepsTheOriginals(t *testing.T) {
 	} {
 		eachEdit(t, name, func(t *testing.T, l editedLog) {
 			l.save(text)
-			acknowledged := 200
-			if _, err := l.ReadFrom(strings.NewReader(payments(200, 201))); err == nil {
-				acknowledged++
+			// In the weaker modes the record is stored, even if its publication then finds the save.
+			_, err := l.ReadFrom(strings.NewReader(payments(200, 201)))
+			stored := 201
+			if failed, ok := errors.AsType[*BatchError](err); ok {
+				stored = 200 + failed.Stored
 			}
 			unsaved := strings.Replace(l.records, "0.jsonl", "0", 1) + ".unsaved-120"
-			err := l.Close()
+			err = l.Close()
 			require.ErrorIs(t, err, ErrPoisoned)
-			require.ErrorContains(t, err, fmt.Sprintf("%s holds the original records 120 to %d", unsaved, acknowledged-1))
+			require.ErrorContains(t, err, fmt.Sprintf("%s holds the original records 120 to %d", unsaved, stored-1))
 			require.True(t, strings.HasPrefix(fileText(t, l.mem, l.records), text), "the edit stays")
-			require.Equal(t, payments(120, acknowledged), fileText(t, l.mem.Crash(vfstest.CrashConfig{}), unsaved))
+			require.Equal(t, payments(120, stored), fileText(t, l.mem.Crash(vfstest.CrashConfig{}), unsaved))
 		})
 	}
 }

@@ -55,9 +55,15 @@ func (o *Options) explain(err error) error {
 // check returns the index of the first invalid record and its error, or len(data) and nil.
 func (o *Options) check(data [][]byte) (bad int, err error) {
 	if len(data) > 1 && lineBytes(data) >= parallelBytes {
-		if procs := runtime.GOMAXPROCS(0); procs > 1 { // GOMAXPROCS takes a lock, so it comes last
-			return o.checkParallel(data, min(procs, len(data)))
-		}
+		return o.checkOn(data, runtime.GOMAXPROCS(0)) // GOMAXPROCS takes a lock, so it comes last
+	}
+	return o.checkPart(data)
+}
+
+// checkOn is check on at most procs processors.
+func (o *Options) checkOn(data [][]byte, procs int) (bad int, err error) {
+	if n := min(procs, len(data)); n > 1 {
+		return o.checkParallel(data, n)
 	}
 	return o.checkPart(data)
 }

@@ -72,7 +72,7 @@ func (w *Writer) writeBatch(data [][]byte) result {
 		w.live.Extend(w.ends, buf)
 	}
 	w.stats.batch(len(data), len(buf))
-	err := w.afterWrite()
+	err := w.afterWrite(len(data))
 	return result{first: first, stored: len(data), unknown: err != nil, err: err}
 }
 
@@ -96,7 +96,7 @@ func (w *Writer) encode(room []byte, size int64, data [][]byte) []byte {
 }
 
 // afterWrite starts or schedules the sync, flush and publication of a stored batch.
-func (w *Writer) afterWrite() error {
+func (w *Writer) afterWrite(records int) error {
 	if w.opts.Sync == SyncInterval && w.dirty.since.IsZero() {
 		w.dirty.since = time.Now()
 	}
@@ -106,7 +106,11 @@ func (w *Writer) afterWrite() error {
 			return err
 		}
 	}
-	if len(w.live.Pending()) >= maxPending || w.publishDue.Load() {
+	// After an idle moment there is nothing to wait for. SyncBuffered waits anyway, because its
+	// callers chose appends without system calls.
+	pending := len(w.live.Pending())
+	alone := pending == records && w.opts.Sync != SyncBuffered && w.bursts.Begins()
+	if alone || pending >= maxPending || w.publishDue.Load() {
 		w.publish()
 	} else {
 		w.tasks.wantPublish()

@@ -2,6 +2,7 @@ package writer
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/storage/segment"
@@ -13,23 +14,28 @@ type group struct {
 	buf    []byte
 	ends   []int64   // where each record ends in buf; commit converts them to file positions
 	since  time.Time // when the first caller joined
-	done   chan struct{}
-	lead   chan struct{} // makes one of its callers the leader
-	result result        // of the whole group; valid once done is closed
+	result result    // of the whole group; valid once done is closed
+
+	// The first caller that has to wait makes these, so a lone caller needs neither.
+	done chan struct{}
+	lead chan struct{} // makes one of its callers the leader
+}
+
+// groupBuffers is the memory of a finished group, for reuse.
+type groupBuffers struct {
+	buf  []byte
+	ends []int64
 }
 
 func (w *Writer) newGroup() *group {
-	g := &group{since: time.Now()}
-	if w.spare != nil {
-		g.buf, g.ends = w.spare.buf[:0], w.spare.ends[:0]
-		w.spare = nil
-	}
-	g.done, g.lead = make(chan struct{}), make(chan struct{}, 1)
+	g := &group{buf: w.spare.buf[:0], ends: w.spare.ends[:0], since: time.Now()}
+	w.spare = groupBuffers{}
 	return g
 }
 
 // add appends the lines of data to the group.
 func (g *group) add(data [][]byte) {
+	g.buf, g.ends = slices.Grow(g.buf, int(lineBytes(data))), slices.Grow(g.ends, len(data))
 	for _, rec := range data {
 		g.buf = append(append(g.buf, rec...), '\n')
 		g.ends = append(g.ends, int64(len(g.buf)))
@@ -58,6 +64,9 @@ func (w *Writer) appendGrouped(data [][]byte) result {
 	}
 	leader := !w.leading
 	w.leading = true
+	if !leader && g.done == nil {
+		g.done, g.lead = make(chan struct{}), make(chan struct{}, 1)
+	}
 	w.mu.Unlock()
 	if !leader {
 		select {
@@ -121,7 +130,9 @@ func (w *Writer) commitForming(g *group) {
 	}
 	w.changed.Broadcast()
 	w.mu.Unlock()
-	close(g.done)
+	if g.done != nil {
+		close(g.done)
+	}
 }
 
 // commit stores a group and sets its result. The caller is the leader or has exclusive access, so
@@ -181,9 +192,9 @@ func (w *Writer) finishGroup(g *group, stored int, err error) {
 		w.stats.group.Observe(uint64(max(0, time.Since(g.since))))
 	}
 	if cap(g.buf) <= defaultBatch { // larger buffers are released
-		w.spare = &group{buf: g.buf, ends: g.ends}
+		w.spare = groupBuffers{g.buf, g.ends}
 	} else {
-		w.spare = nil
+		w.spare = groupBuffers{}
 	}
 }
 

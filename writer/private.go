@@ -1,6 +1,7 @@
 package writer
 
 import (
+	"runtime"
 	"sync"
 
 	"example.com/jlq/internal/base/private"
@@ -11,8 +12,12 @@ import (
 type (
 	privateKey     = private.Key[*privateOptions]
 	privateOptions Options
+
+	writerKey     = private.Key[*privateWriter]
+	privateWriter Writer
 )
 
+func (*privateWriter) Bind(w *Writer) *privateWriter    { return (*privateWriter)(w) }
 func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
 
 // SetAllowEmpty accepts empty records, which a copy of another log may need.
@@ -28,6 +33,18 @@ func (o *privateOptions) SetLimit(maxBytes int, tooLarge error) {
 
 // Prepare validates and compacts records as [Writer.AppendBatch] does.
 func (o *privateOptions) Prepare(data [][]byte) ([][]byte, error) { return (*Options)(o).prepare(data) }
+
+// Valid reports whether a writer accepts all of data as it is. It leaves one processor to the
+// append of the previous batch, which would otherwise wait for one after each system call.
+func (o *privateOptions) Valid(data [][]byte) bool {
+	_, err := (*Options)(o).checkOn(data, runtime.GOMAXPROCS(0)-1)
+	return err == nil
+}
+
+// AppendValid is [Writer.AppendBatch] for records that Valid has accepted.
+func (w *privateWriter) AppendValid(data [][]byte) (first uint64, err error) {
+	return (*Writer)(w).appendValid(data, nil)
+}
 
 // NewWriter starts a Writer on a recovered segment and takes ownership of active.
 func (o *privateOptions) NewWriter(active *segment.Active, live *segment.Live, owner hooks.Owner) *Writer {

@@ -103,8 +103,8 @@ func TestStatsOfGroups(t *testing.T) {
 	})
 }
 
-// TestStatsOfCoalescing: in the weaker modes the entries of a burst are
-// written at once.
+// TestStatsOfCoalescing: in the weaker modes the first entry of a burst is written
+// alone, and the others together.
 func TestStatsOfCoalescing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := mustOpen(t, vfstest.NewMem(), Options{Sync: SyncOS})
@@ -116,7 +116,7 @@ func TestStatsOfCoalescing(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		s := w.Stats()
-		require.Equal(t, Histogram{Count: 3, Sum: 30, Max: 10, Buckets: Buckets{4: 3}}, s.IndexEntries)
+		require.Equal(t, Histogram{Count: 6, Sum: 30, Max: 9, Buckets: Buckets{1: 3, 4: 3}}, s.IndexEntries)
 		require.Equal(t, uint64(30), s.Batches)
 		require.Zero(t, s.Group.Count)
 		require.NoError(t, w.Close())

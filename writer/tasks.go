@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// publishDelay is how long index entries are collected. A record stays invisible to other
-	// processes for at most twice as long, which leaves room for late timers within 2 ms.
+	// publishDelay is how long the index entries of a burst are collected. A record stays invisible
+	// to other processes for at most twice as long, which leaves room for late timers within 2 ms.
 	publishDelay = 800 * time.Microsecond
 	// flushDelay replaces publishDelay for SyncBuffered, whose limit is 10 ms.
 	flushDelay = 4500 * time.Microsecond
@@ -77,9 +77,9 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// publisher publishes pending entries shortly after the first record of a burst. While appends
+// publisher publishes pending entries shortly after an append has left some. While appends
 // continue, it sets publishDue and the next append publishes. That append already holds mu, so it
-// does not wait for the publisher, and no goroutine is woken for each burst.
+// does not wait for the publisher, and no goroutine is woken for each publication.
 func (w *Writer) publisher() {
 	delay := publishDelay
 	if w.opts.Sync == SyncBuffered {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/storage/hooks"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -16,6 +17,8 @@ import (
 // [example.com/jlq/partition.Partition.Writer]. The partition holds the locks of
 // the log and closes the Writer.
 type Writer struct {
+	writerKey //lint:ignore U1000 private.Of uses it
+
 	opts  Options
 	batch int64
 	live  *segment.Live
@@ -32,16 +35,17 @@ type Writer struct {
 	changed    *sync.Cond // wakes callers that wait for exclusive access, space or a sync
 	active     *segment.Active
 	stats      counts
-	err        error     // why the writer is poisoned or closed; sticky
-	publishErr error     // the last index write failed; the next append retries it
-	tickets    tickets   // the queue for exclusive access
-	leading    bool      // a leader is committing a group
-	forming    *group    // the group that appends join; nil if there is none
-	spare      *group    // the buffers of a finished group, for reuse
+	err        error   // why the writer is poisoned or closed; sticky
+	publishErr error   // the last index write failed; the next append retries it
+	tickets    tickets // the queue for exclusive access
+	leading    bool    // a leader is committing a group
+	forming    *group  // the group that appends join; nil if there is none
+	spare      groupBuffers
 	buf        []byte    // encodes a direct batch that does not fit in the tail cache
 	ends       []int64   // the end position of each record of a direct batch
 	synced     syncPoint // the records and the index are durable up to here
 	dirty      dirty
+	bursts     idle.Bursts // of direct appends
 	rolling    rolling
 
 	tasks tasks

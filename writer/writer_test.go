@@ -204,8 +204,8 @@ func TestGroupCommit(t *testing.T) {
 	})
 }
 
-// TestPublishDelay: in the weaker modes other processes see a record within
-// 2 ms (SyncBuffered: 10 ms), and under SyncAlways at once.
+// TestPublishDelay: other processes see a record at once after an idle moment, unless it is
+// buffered. In the weaker modes, they see the rest of a burst within 2 ms (SyncBuffered: 10 ms).
 func TestPublishDelay(t *testing.T) {
 	for sync, delay := range map[SyncMode]time.Duration{
 		SyncAlways: 0, SyncInterval: 2 * time.Millisecond, SyncOS: 2 * time.Millisecond, SyncBuffered: 10 * time.Millisecond,
@@ -213,17 +213,43 @@ func TestPublishDelay(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			fsys := vfstest.NewMem()
 			w, live := mustOpen(t, fsys, Options{Sync: sync})
-			_, err := w.Append(rec(0))
-			require.NoError(t, err)
-			require.Equal(t, uint64(1), live.Next())
-			require.Equal(t, sync == SyncAlways, live.Published() == 1)
-			time.Sleep(delay)
-			synctest.Wait()
-			require.Equal(t, uint64(1), live.Published())
-			require.Equal(t, lines(0, 1), stored(t, fsys))
+			n := 0
+			for _, burst := range []int{1, 1, 2, 50, 1} {
+				for i := range burst {
+					_, err := w.Append(rec(n))
+					require.NoError(t, err)
+					n++
+					require.Equal(t, uint64(n), live.Next())
+					atOnce := sync == SyncAlways || i == 0 && sync != SyncBuffered
+					require.Equal(t, atOnce, live.Published() == uint64(n), "%v: record %d", sync, n)
+				}
+				time.Sleep(delay)
+				synctest.Wait()
+				require.Equal(t, uint64(n), live.Published())
+				require.Equal(t, lines(0, n), stored(t, fsys))
+			}
 			require.NoError(t, w.Close())
 		})
 	}
+}
+
+// TestPublishAfterBurst: a trickle that follows a burst does not stay batched.
+func TestPublishAfterBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, live := mustOpen(t, vfstest.NewMem(), Options{Sync: SyncOS})
+		const burst, settled = 10, 20
+		for n := range 40 {
+			if n >= burst {
+				time.Sleep(300 * time.Microsecond)
+			}
+			_, err := w.Append(rec(n))
+			require.NoError(t, err)
+			if n >= settled {
+				require.Equal(t, live.Next(), live.Published())
+			}
+		}
+		require.NoError(t, w.Close())
+	})
 }
 
 // TestInterval: under SyncInterval a record survives a power loss after the

@@ -1,4 +1,5 @@
-// Package idle cancels work that waits too long for its next record.
+// Package idle cancels work that waits too long for its next record, and recognizes the first
+// record after an idle moment.
 package idle
 
 import (
