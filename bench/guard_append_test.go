@@ -25,7 +25,7 @@ func appendGuards() (out []guard) {
 		{partition.SyncOS, 0, 1, 1, 400, 6400},
 		{partition.SyncInterval, 0, 1, 1, 400, 6400},
 		{partition.SyncBuffered, 0, 0.01, 0.3, 400, 50},
-		{partition.SyncAlways, 10, 6, 6, 6000, 1400},
+		{partition.SyncAlways, 7, 6, 6, 6000, 1400},
 	} {
 		out = append(out,
 			guard{"append one, " + m.mode.String(), m.allocs, m.one, 500, appending(m.mode, 1)},
@@ -34,6 +34,8 @@ func appendGuards() (out []guard) {
 		)
 	}
 	return append(out,
+		// After an idle moment, an append also checks both files and writes the index.
+		guard{"append one after a pause, os", 4, 4, 50, appendingAfterPause},
 		// A shared log is locked and looked at anew for each batch.
 		guard{"append one, shared, os", 67, 17, 50, appendingShared(partition.SyncOS, 1)},
 		guard{"append a batch of 100, shared, os", 67, 17, 50, appendingShared(partition.SyncOS, BatchSize)},
@@ -43,6 +45,14 @@ func appendGuards() (out []guard) {
 		guard{"append one and roll, os", 205, 41, 20, rolling},
 		guard{"trim one segment of 120 to 140", 2340, 47, 20, trimming},
 	)
+}
+
+func appendingAfterPause(t *testing.T, dir string, fs *countingFS) func() error {
+	appendOne := appending(partition.SyncOS, 1)(t, dir, fs)
+	return func() error {
+		time.Sleep(followedAt)
+		return appendOne()
+	}
 }
 
 func streaming(t *testing.T, dir string, fs *countingFS) func() error {

@@ -13,12 +13,13 @@ import (
 
 	"golang.org/x/term"
 
+	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/record/recordfmt"
 )
 
 const (
 	outputBuffer = 256 << 10
-	// flushDelay is how long a record may stay in the buffer while following.
+	// flushDelay is how long a record may stay in the buffer while following a busy log.
 	flushDelay = 2 * time.Millisecond
 )
 
@@ -40,6 +41,8 @@ type Output struct {
 	err     error
 	live    bool
 	timer   *time.Timer
+	delay   time.Duration // of the next use of timer
+	bursts  idle.Bursts
 	failed  func(error)
 	first   func() // see BeforeWrite
 	pager   *pager // between buf and Raw, or nil
@@ -105,15 +108,28 @@ func (o *Output) write(p []byte, end string) error {
 		o.first()
 		o.first = nil
 	}
-	idle := o.buf.Buffered() == 0
+	wasEmpty := o.buf.Buffered() == 0
 	_, err := o.buf.Write(p)
 	if err == nil {
 		_, err = o.buf.WriteString(end)
 	}
-	if o.live && idle {
-		o.timer.Reset(flushDelay)
+	if err == nil && o.live && wasEmpty && o.buf.Buffered() > 0 {
+		err = o.flushSoon()
 	}
 	return o.setErr(err)
+}
+
+// flushSoon handles the first write into the empty buffer while following. After an idle moment,
+// that write goes out at once. Those that follow it, such as the rest of its batch, go out together
+// as soon as the timer can run. Only then does the output wait for more.
+func (o *Output) flushSoon() error {
+	if o.bursts.Begins() {
+		o.delay = 0
+		return o.buf.Flush()
+	}
+	o.timer.Reset(o.delay)
+	o.delay = flushDelay
+	return nil
 }
 
 // Flush writes what is buffered.
@@ -141,8 +157,9 @@ func (o *Output) setErr(err error) error {
 	return o.err
 }
 
-// Follow makes the output flush within milliseconds of each write, and bypass a
-// pager that has not started. failed is called as soon as a write fails.
+// Follow makes the output flush at once after an idle moment, and otherwise within
+// milliseconds of each write. It bypasses a pager that has not started. failed is called
+// as soon as a write fails.
 func (o *Output) Follow(failed func(error)) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
