@@ -1,16 +1,18 @@
 package query
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/reader"
 )
 
+// pollPeriod is how often a file is checked without a notification. Writes to a rotated file raise none.
 const pollPeriod = 100 * time.Millisecond
 
 // growingFile reads a file that is still being written and must be decoded as a stream.
@@ -18,8 +20,9 @@ const pollPeriod = 100 * time.Millisecond
 // in the next file.
 type growingFile struct {
 	*decoder
-	file *rotation.File
-	read int64
+	file   *rotation.File
+	read   int64
+	waiter reader.Waiter
 
 	// A stream cannot be resumed, so later writes to the previous file are only reported.
 	left     *rotation.File
@@ -83,12 +86,7 @@ func (g *growingFile) pause(rotated bool) error {
 		g.rotating.Add(1)
 		defer g.rotating.Add(-1)
 	}
-	select {
-	case <-time.After(pollPeriod):
-		return nil
-	case <-g.ctx.Done():
-		return context.Cause(g.ctx)
-	}
+	return private.Of(&g.waiter).WaitFile(g.ctx, g.source.path, pollPeriod)
 }
 
 // moveTo continues in the next file. It returns io.EOF if it succeeds.
@@ -135,5 +133,6 @@ func (g *growingFile) closeLeft() {
 
 func (g *growingFile) close() {
 	g.closeLeft()
-	_ = g.file.Close() // likewise
+	_ = g.file.Close()   // likewise
+	_ = g.waiter.Close() // and only watched
 }

@@ -26,12 +26,19 @@ type target struct {
 
 func (l *fileSource) watchTarget() target {
 	switch last := l.layout.Load().last(); {
-	case l.bare && !watchFiles:
-		return target{path: filepath.Dir(l.path), name: filepath.Base(l.path)}
-	case !l.bare && watchFiles && last != nil:
+	case l.bare:
+		return plainTarget(l.path)
+	case watchFiles && last != nil:
 		return target{path: last.Index}
 	}
 	return target{path: l.path}
+}
+
+func plainTarget(path string) target {
+	if watchFiles {
+		return target{path: path}
+	}
+	return target{path: filepath.Dir(path), name: filepath.Base(path)}
 }
 
 // notifications serves all followers and waiters of the process, because Linux

@@ -14,13 +14,16 @@ import (
 type (
 	privateLog     Log
 	privateOptions Options
+	privateWaiter  Waiter
 
 	logKey     = private.Key[*privateLog]
 	optionsKey = private.Key[*privateOptions]
+	waiterKey  = private.Key[*privateWaiter]
 )
 
 func (*privateLog) Bind(l *Log) *privateLog             { return (*privateLog)(l) }
 func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
+func (*privateWaiter) Bind(w *Waiter) *privateWaiter    { return (*privateWaiter)(w) }
 
 // SetName replaces the path of a temporary copy in the messages of searches by time.
 func (o *privateOptions) SetName(name string) { o.name = name }

@@ -22,6 +22,8 @@ const watchedPoll = time.Second
 // Waiter blocks until any of several logs may have new records. It belongs to
 // one goroutine. The zero value is ready for use; call Close when done.
 type Waiter struct {
+	waiterKey //lint:ignore U1000 private.Of uses it
+
 	changed  chan struct{}
 	subs     map[target]*subscription // nil for a target that could not be watched
 	retry    time.Time                // when to try those targets again
@@ -56,6 +58,26 @@ func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Dura
 	return w.sleep(ctx, wake, limit)
 }
 
+// WaitFile is like Wait for one plain file that is not open as a [Log]. If the file cannot be
+// watched, the caller polls it every limit.
+func (p *privateWaiter) WaitFile(ctx context.Context, path string, limit time.Duration) error {
+	w := (*Waiter)(p)
+	w.init()
+	t := plainTarget(path)
+	if s, tried := w.subs[t]; !tried || s != nil && s.stale.Load() {
+		s.cancel()
+		w.subs[t], _ = w.watchPath(t)
+		return nil // the file may have grown before the watch began
+	}
+	return w.sleep(ctx, nil, limit)
+}
+
+func (w *Waiter) init() {
+	if w.subs == nil {
+		w.changed, w.subs = make(chan struct{}, 1), map[target]*subscription{}
+	}
+}
+
 // sleep blocks until a watched log changes, wake is ready or limit has passed.
 func (w *Waiter) sleep(ctx context.Context, wake <-chan struct{}, limit time.Duration) error {
 	timer := time.NewTimer(limit)
@@ -72,9 +94,7 @@ func (w *Waiter) sleep(ctx context.Context, wake <-chan struct{}, limit time.Dur
 // watch subscribes to the logs of the places and to no others. It returns how
 // often to check them regardless of events, or 0 if there is no need.
 func (w *Waiter) watch(at ...Place) (poll time.Duration) {
-	if w.subs == nil {
-		w.changed, w.subs = make(chan struct{}, 1), map[target]*subscription{}
-	}
+	w.init()
 	retry := time.Now().After(w.retry)
 	wanted := make(map[target]bool, len(at))
 	for _, p := range at {
@@ -123,6 +143,10 @@ func (l *fileSource) watch(w *Waiter, t target) (*subscription, error) {
 	if pinned, ok := l.opts.FS.(*rotation.Pinned); l.opts.FS != vfs.OS && !(ok && pinned.FS == vfs.OS) {
 		return nil, nil
 	}
+	return w.watchPath(t)
+}
+
+func (w *Waiter) watchPath(t target) (*subscription, error) {
 	if !w.acquired {
 		if err := notifications.acquire(); err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/reader"
 )
 
@@ -46,6 +47,17 @@ func TestWaiterIsWokenByAnyLog(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	require.ErrorIs(t, w.Wait(ctx, nil, time.Hour, places...), context.Canceled)
+}
+
+// A file that is not open as a log ends the wait too, long before it would be polled.
+func TestWaiterIsWokenByFile(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "a.log")
+	require.NoError(t, os.WriteFile(name, []byte("1\n"), 0o600))
+	var w reader.Waiter
+	defer func() { require.NoError(t, w.Close()) }()
+	require.NoError(t, private.Of(&w).WaitFile(t.Context(), name, time.Hour)) // watching has begun
+	require.NoError(t, os.WriteFile(name, []byte("1\n2\n"), 0o600))
+	require.NoError(t, private.Of(&w).WaitFile(t.Context(), name, time.Hour))
 }
 
 func TestReplacedTellsAnotherFile(t *testing.T) {
