@@ -42,12 +42,18 @@ func (a fileAppender) append(_ context.Context, expect *uint64, data [][]byte, _
 	} else {
 		head.first, err = a.AppendBatch(data)
 	}
+	return storedRun(run{head.first, len(data)}, err), nil, err
+}
+
+// storedRun returns the part of all that a writer has stored if its append returned err.
+func storedRun(all run, err error) run {
 	if err == nil {
-		head.n = len(data)
-	} else if batch, ok := errors.AsType[*BatchError](err); ok {
-		head = run{batch.First, batch.Stored}
+		return all
 	}
-	return head, nil, err
+	if batch, ok := errors.AsType[*BatchError](err); ok {
+		return run{batch.First, batch.Stored}
+	}
+	return run{first: all.first}
 }
 
 // readOnly is the appender of [OpenReader].

@@ -32,6 +32,26 @@ func (o *privateOptions) Check(record []byte, maxBytes int) error {
 	return o.Validate.Check(record, o.MaxRecordBytes)
 }
 
+// Valid reports whether a local log accepts all of records as they are.
+func (o *privateOptions) Valid(records [][]byte) bool {
+	opts := (*Options)(o).writer()
+	return private.Of(&opts).Valid(records)
+}
+
+// AppendValid is AppendRuns for records that Valid has accepted with the options of p. A local
+// log does not validate them again.
+func (p *privatePartition) AppendValid(ctx context.Context, data [][]byte, stored func(first uint64, n int)) error {
+	local, ok := p.appender.(fileAppender)
+	if !ok {
+		return p.AppendRuns(ctx, nil, data, stored)
+	}
+	first, err := private.Of(local.Writer).AppendValid(data)
+	if head := storedRun(run{first, len(data)}, err); head.n > 0 {
+		stored(head.first, head.n)
+	}
+	return err
+}
+
 // Check returns the error for which the log at path would reject a record, or nil.
 //
 // Deprecated: It exists for jlq's own packages, which no longer use it.

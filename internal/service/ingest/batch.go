@@ -22,6 +22,7 @@ type Batch struct {
 	IDs []topic.ID
 
 	keyed []topic.Keyed
+	valid bool // Records have passed the validation of the log
 }
 
 // KeepTogether sets Keys so that the records of a split line go to one partition of a topic,

@@ -28,8 +28,8 @@ import (
 )
 
 // Appender decompresses streams, splits them into records and appends those in batches. A
-// batch ends when the input pauses or reaches about 1 MiB. An Appender is not safe for
-// concurrent use, but several may share a destination.
+// batch ends when the input pauses or reaches about 1 MiB, or 4 MiB in a large file. An Appender
+// is not safe for concurrent use, but several may share a destination.
 type Appender struct {
 	To      *Destination // the caller closes it
 	Routing              // Expect applies only to the first record
@@ -130,7 +130,13 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 		blanks.validate = partition.Strict
 	}
 	s := newScanner(ctx, in, jsonl.Splitter{Values: a.Compact}, opts.MaxRecordBytes)
-	s.fullBatches = size >= 0
+	next := s.next
+	if size >= 0 {
+		var stop func()
+		s.readsFile(size)
+		next, stop = a.scanAhead(ctx, s)
+		defer stop()
+	}
 	untimed, list := uint64(0), false // list: the only record is an indented object around one
 	defer func() {
 		if untimed > 0 {
@@ -139,7 +145,7 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 		}
 	}()
 	for first := true; ; first = false {
-		items, err := s.next(ctx)
+		items, err := next(ctx)
 		a.reframed = in.reframed()
 		if first && s.split.SkippedBOM {
 			notice(opts, "%s: skipped the leading byte order mark", name)
@@ -248,8 +254,9 @@ func (a *Appender) write(items []item) (stored int, err error) {
 	if a.Result.Stored > 0 {
 		b.Expect = nil
 	}
+	b.valid = true
 	for i := range items {
-		b.Records = append(b.Records, items[i].data)
+		b.Records, b.valid = append(b.Records, items[i].data), b.valid && items[i].valid
 		if items[i].more || items[i].continued {
 			if b.Keys == nil {
 				b.Keys = make([][]byte, len(items))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
@@ -15,6 +16,14 @@ const (
 	batchBytes = 1 << 20 // input that arrives without a pause is stored in batches of about this size
 	readAhead  = 4       // blocks
 	blockBytes = batchBytes / readAhead
+
+	// A large file is stored in larger batches, because each costs an fsync. With the block that
+	// completes it, such a batch still fits in the 4 MiB buffer that a writer keeps.
+	fileBatchBytes = 4<<20 - 2*blockBytes
+	// fileBatches is the least number of batches in a file whose batches are larger than batchBytes.
+	fileBatches = 16
+	// fileBatchItems ends such a batch early, because short records take more memory as items.
+	fileBatchItems = 16 << 10
 )
 
 var newline = []byte{'\n'}
@@ -29,6 +38,7 @@ type item struct {
 	more      bool   // a fragment other than the last
 	wrapped   bool   // data holds the text of raw, or of a part of it; see wrapText
 	cut       bool   // the input failed before the end of the line
+	valid     bool   // data has passed the validation of the log
 }
 
 // block is the result of one Read.
@@ -38,10 +48,11 @@ type block struct {
 }
 
 // scanner splits a stream into batches of items. It buffers at most one batch
-// and one record.
+// and one record, or twice that for a file.
 type scanner struct {
 	split       jsonl.Splitter
 	limit       int  // most input bytes buffered for one record
+	batch       int  // bytes at which fill stops reading
 	fullBatches bool // the input never pauses, so waiting for more delays nothing
 
 	blocks chan block
@@ -54,6 +65,22 @@ type scanner struct {
 	items     []item
 	oversized bool  // inside a record that exceeds limit
 	err       error // why no more input will arrive
+
+	previous *buffers // for a file, those of the previous batch; otherwise nil
+	bufInUse bool     // the previous batch refers to buf
+}
+
+// buffers is the memory that the items of a batch refer to.
+type buffers struct {
+	buf, compacted []byte
+	items          []item
+}
+
+// readsFile prepares s for a regular file of size bytes. The items of next then stay valid
+// during one more call.
+func (s *scanner) readsFile(size int64) {
+	s.fullBatches, s.previous = true, &buffers{}
+	s.batch = int(min(max(size/fileBatches, batchBytes), fileBatchBytes))
 }
 
 // newScanner reads r ahead in a goroutine, so that next can detect a pause and
@@ -66,7 +93,7 @@ func newScanner(ctx context.Context, r io.Reader, split jsonl.Splitter, limit in
 	if split.Values {
 		limit = 4 * min(limit, math.MaxInt/4) // Whitespace is not stored, but it must be bounded.
 	}
-	s := &scanner{split: split, limit: limit, line: 1, blocks: make(chan block, readAhead), free: make(chan []byte, readAhead)}
+	s := &scanner{split: split, limit: limit, batch: batchBytes, line: 1, blocks: make(chan block, readAhead), free: make(chan []byte, readAhead)}
 	for range readAhead {
 		s.free <- make([]byte, blockBytes)
 	}
@@ -89,8 +116,16 @@ func newScanner(ctx context.Context, r io.Reader, split jsonl.Splitter, limit in
 // next returns at least one item. The items are valid until the next call. At the
 // end the error is io.EOF. After any other error, buf[pos:] is an incomplete record.
 func (s *scanner) next(ctx context.Context) ([]item, error) {
+	if p := s.previous; p != nil {
+		s.items, p.items = p.items, s.items
+		s.compacted, p.compacted = p.compacted, s.compacted
+		s.bufInUse = true
+		if s.err == nil && len(s.buf)-s.pos < batchBytes {
+			s.fill(ctx) // what a full batch has left must not get an fsync of its own
+		}
+	}
 	s.items, s.compacted = s.items[:0], s.compacted[:0]
-	for {
+	for size := 0; s.previous == nil || size < batchBytes || len(s.items) < fileBatchItems; {
 		data := s.buf[s.pos:]
 		start, end, ok := s.split.Next(data, s.err == io.EOF)
 		if start > 0 {
@@ -100,6 +135,7 @@ func (s *scanner) next(ctx context.Context) ([]item, error) {
 		switch pending := len(data) - start; {
 		case ok:
 			s.add(data[start:end], false)
+			size += end
 		case s.err == nil && pending > 0 && (s.oversized || pending > s.limit):
 			s.split.Discard()
 			s.add(data[start:], true)
@@ -111,6 +147,7 @@ func (s *scanner) next(ctx context.Context) ([]item, error) {
 			s.fill(ctx)
 		}
 	}
+	return s.items, nil
 }
 
 // add consumes raw as one item.
@@ -138,8 +175,15 @@ func (s *scanner) add(raw []byte, more bool) {
 
 // fill waits for one block and adds any others that are ready, up to a batch.
 func (s *scanner) fill(ctx context.Context) {
-	if s.pos > 0 {
-		s.buf, s.pos = append(s.buf[:0], s.buf[s.pos:]...), 0
+	if rest := s.buf[s.pos:]; s.pos > 0 {
+		if s.bufInUse {
+			s.buf, s.previous.buf = s.previous.buf, s.buf
+		}
+		s.buf, s.pos = append(s.buf[:0], rest...), 0
+	}
+	s.bufInUse = false
+	if s.batch > batchBytes { // growing in steps would leave several times as much garbage
+		s.buf = slices.Grow(s.buf, max(0, s.batch+blockBytes-len(s.buf)))
 	}
 	for {
 		select {
@@ -152,7 +196,7 @@ func (s *scanner) fill(ctx context.Context) {
 			}
 			s.err = context.Cause(ctx)
 		}
-		if s.err != nil || len(s.buf) >= batchBytes || !s.fullBatches && len(s.blocks) == 0 {
+		if s.err != nil || len(s.buf) >= s.batch || !s.fullBatches && len(s.blocks) == 0 {
 			return
 		}
 	}

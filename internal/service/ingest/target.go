@@ -39,7 +39,7 @@ func (l *logTarget) partitions(bool) ([]*partition.Partition, error) {
 }
 
 func (l *logTarget) append(ctx context.Context, b *Batch, total *Result) (stored int, err error) {
-	err = private.Of(l.Partition).AppendRuns(ctx, b.Expect, b.Records, func(first uint64, n int) {
+	count := func(first uint64, n int) {
 		if stored == 0 && total.Stored == 0 {
 			total.First = first
 		}
@@ -48,7 +48,12 @@ func (l *logTarget) append(ctx context.Context, b *Batch, total *Result) (stored
 		for id.Offset = first; !b.NoIDs && id.Offset < total.Next; id.Offset++ {
 			b.IDs = append(b.IDs, id)
 		}
-	})
+	}
+	if p := private.Of(l.Partition); b.valid && b.Expect == nil {
+		err = p.AppendValid(ctx, b.Records, count)
+	} else {
+		err = p.AppendRuns(ctx, b.Expect, b.Records, count)
+	}
 	if batch, ok := errors.AsType[*partition.BatchError](err); ok {
 		total.Unknown, err = total.Unknown || batch.Unknown, batch.Err
 	}
