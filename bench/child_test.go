@@ -35,6 +35,7 @@ var jobs = map[string]func(dir string, n int) error{
 	"run":          childRun,
 	"consume":      childConsume,
 	"file-server":  childFileServer,
+	"post-server":  childPostServer,
 }
 
 func runChild(job, dir string) int {
