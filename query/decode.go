@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -87,7 +88,7 @@ func (d *decoder) decode(raw io.Reader) error {
 		}
 		raw = io.NewSectionReader(s.file, 0, info.Size)
 	} else if raw == nil {
-		file, err := os.Open(s.path)
+		file, err := vfs.OpenOS(s.path)
 		if err != nil {
 			return err
 		}

@@ -45,6 +45,7 @@ type catalog struct {
 // openLog is a log that requests share.
 type openLog struct {
 	name, kind  string
+	local       string // the name within its root
 	loc         store.Location
 	source      *query.Source
 	destination *ingest.Destination
@@ -66,7 +67,6 @@ type openLog struct {
 var (
 	errNoLog     = fmt.Errorf("no such log: %w", fs.ErrNotExist)
 	errNotServed = fmt.Errorf("not served: %w", fs.ErrNotExist)
-	errLink      = errors.New("symbolic link")
 	errNotLines  = errors.New("not JSON lines")
 	errNameTaken = errors.New("name taken")
 )
@@ -88,6 +88,11 @@ func noLog(name string) error { return refuse(errNoLog, "no log is named %q", na
 
 func newCatalog(life context.Context, paths []store.Location, opts *Options) (_ *catalog, err error) {
 	c := &catalog{life: life, others: map[string]*root{}, logs: map[string]*openLog{}, known: map[string]*logStatus{}}
+	defer func() {
+		if err != nil {
+			c.closeFences()
+		}
+	}()
 	roots := make([]*root, len(paths))
 	for i, path := range paths {
 		if roots[i], err = newRoot(path, opts); err != nil {
@@ -115,6 +120,12 @@ func newCatalog(life context.Context, paths []store.Location, opts *Options) (_ 
 		}
 	}
 	return c, nil
+}
+
+func (c *catalog) closeFences() {
+	for _, r := range c.others {
+		r.fence.Close()
+	}
 }
 
 func plainName(name string) bool {
@@ -211,7 +222,7 @@ func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 
 	for c.closeIdle(false) {
 	}
-	l = &openLog{name: name, kind: kind, loc: r.dir.Join(local), set: set, readOnly: readOnly, weight: 1, used: used, users: 2} // the catalog and the caller
+	l = &openLog{name: name, kind: kind, local: local, loc: r.dir.Join(local), set: set, readOnly: readOnly, weight: 1, used: used, users: 2} // the catalog and the caller
 	if err := c.openSource(l, r, info); err != nil {
 		return nil, err
 	}
@@ -239,6 +250,9 @@ func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 
 // openSource sets the pin, source and weight of a new log. After an error, nothing is open.
 func (c *catalog) openSource(l *openLog, r *root, info fs.FileInfo) (err error) {
+	if err := r.fenceSet(l.set); err != nil {
+		return err
+	}
 	if l.set.copied {
 		err = c.openCopy(l)
 		if l.pin == nil { // there is nothing to close

@@ -60,9 +60,12 @@ func (t *tree) folder(name string) (f *folder, err error) {
 	}
 	now := folder{path: f.path, modified: info.ModTime(), read: time.Now(), folders: map[string]*folder{}, examined: map[string][]*logFile{}, managed: map[string]bool{}}
 	kind, err := inspect.DirKind(store.Local(nil, f.path))
+	if now.isLog = kind != ""; now.isLog {
+		*f = now
+		return f, nil
+	}
 	entries, readErr := os.ReadDir(f.path)
-	now.isLog = kind != ""
-	if !now.isLog && cmp.Or(err, readErr) != nil {
+	if cmp.Or(err, readErr) != nil {
 		return nil, cmp.Or(err, readErr)
 	}
 	has := func(name string) bool {
@@ -72,7 +75,7 @@ func (t *tree) folder(name string) (f *folder, err error) {
 	var files []string
 	for _, entry := range entries {
 		switch name := entry.Name(); { // a symbolic link has neither of the types
-		case now.isLog, !plainName(name), name == filename.LostAndFound, filepath.Ext(name) == filename.IndexExt:
+		case !plainName(name), name == filename.LostAndFound, filepath.Ext(name) == filename.IndexExt:
 		case entry.IsDir() && !now.managed[strings.TrimSuffix(name, "."+filename.Dead)]:
 			now.folders[name] = cmp.Or(f.folders[name], &folder{path: filepath.Join(f.path, name)})
 		case entry.Type().IsRegular():
@@ -122,7 +125,7 @@ func (t *tree) findOnce(name string, opts *Options) (*fileSet, error) {
 	f.examined[base] = files
 	if len(files) > 1 {
 		info, err := os.Lstat(f.path)
-		vanished := slices.ContainsFunc(files, func(file *logFile) bool { return errors.Is(file.err, fs.ErrNotExist) })
+		vanished := slices.ContainsFunc(files, func(file *logFile) bool { return errors.Is(file.err, fs.ErrNotExist) || file.err == errShifted })
 		if vanished || err == nil && !info.ModTime().Equal(f.modified) && !f.lists(base) {
 			f.modified = time.Time{} // so that the next attempt lists the directory again
 			return nil, errShifted

@@ -67,7 +67,7 @@ func classify(err error) *apiError {
 		e.status = http.StatusServiceUnavailable
 	case errors.Is(err, errNoLog):
 		return with(http.StatusNotFound, "GET /v1/logs lists the topics, partitions and JSON-lines files")
-	case errors.Is(err, errLink), errors.Is(err, store.ErrReadOnly):
+	case errors.Is(err, store.ErrLink), errors.Is(err, store.ErrReadOnly):
 		e.status = http.StatusForbidden
 	case errors.Is(err, store.ErrNeedsFiles), errors.Is(err, errNotLines), errors.Is(err, query.ErrMalformed):
 		e.status = http.StatusUnprocessableEntity

@@ -59,7 +59,7 @@ func examine(path string, named bool, known []*logFile, opts *Options) *logFile 
 	if isSecret(f.info, opts) {
 		return f
 	}
-	file, err := os.Open(path)
+	file, err := openSame(path, f.info)
 	if err != nil {
 		f.err = err
 		return f

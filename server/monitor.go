@@ -82,6 +82,10 @@ func (s *Server) useLog(name string, use func(path string, source *query.Source)
 		if n := len(set.files); sample.empty && n > 1 {
 			sample = set.files[n-2]
 		}
+		r, _ := s.catalog.resolve(name)
+		if err := r.fenceSet(set); err != nil {
+			return err
+		}
 		source, err := query.Open(sample.path, nil)
 		if err != nil {
 			return err

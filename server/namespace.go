@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/record/foreign"
@@ -75,8 +76,6 @@ func (n *fileNames) identify(name string) (kind string, info fs.FileInfo, err er
 		err = refuse(errNotServed, "%s is not a log, or holds a key or token", loc)
 	case kind == "" && (err == nil || errors.Is(err, fs.ErrNotExist)):
 		err = noLog(name)
-	case err == nil:
-		err = refuseLinks(loc)
 	}
 	return kind, info, err
 }
@@ -86,12 +85,12 @@ func (n *fileNames) identifyFile(path string, info fs.FileInfo) (string, error) 
 	if isSecret(info, n.opts) {
 		return "", nil
 	}
-	f, err := os.Open(path)
+	f, err := n.dir.FS().Open(path, os.O_RDONLY, 0)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close() // read-only
-	start, err := io.ReadAll(io.LimitReader(f, 512))
+	start, err := io.ReadAll(io.NewSectionReader(f, 0, 512))
 	if err != nil {
 		return "", err
 	}
@@ -114,15 +113,6 @@ func isSecret(info fs.FileInfo, opts *Options) bool {
 	})
 }
 
-// refuseLinks fails if reading or writing a log could follow a symbolic link.
-func refuseLinks(loc store.Location) error {
-	link, err := inspect.FindSymlink(loc)
-	if link != "" {
-		return refuse(errLink, "%s is a symbolic link, which the server does not follow; replace it with the file", link)
-	}
-	return err
-}
-
 func (n *fileNames) guessKind(name string) string {
 	kind, info, _ := n.identify(name) // the caller has the cause
 	if kind == "" && info != nil && info.IsDir() {
@@ -140,19 +130,35 @@ func (n *fileNames) checkNew(name string, unfinished bool) error {
 	if entries, err := os.ReadDir(loc.Path()); len(entries) > 0 && !unfinished || err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return refuse(errNameTaken, "cannot create a log named %q, because another file has that name", name)
 	}
-	return refuseLinks(loc)
+	if _, err := refuseLinks(loc); err != nil {
+		return err
+	}
+	return n.fenceLog(name)
 }
 
-func (*fileNames) pin(l *openLog, info fs.FileInfo) (pin, error) {
-	f, err := os.Open(l.loc.Path())
-	return &filePin{Closer: f, info: info}, err
+func (n *fileNames) pin(l *openLog, info fs.FileInfo) (_ pin, err error) {
+	p := &filePin{loc: l.loc, info: info}
+	if l.set.last == nil { // a set has left out its links
+		if err := p.search(info); err != nil {
+			return nil, err
+		}
+		if err := n.fenceLog(l.local); err != nil {
+			return nil, err
+		}
+	}
+	p.Closer, err = os.Open(l.loc.Path())
+	return p, err
 }
 
 // filePin keeps the file or directory of a log open, so that the system cannot reuse its inode number.
 type filePin struct {
 	io.Closer
-	mu   sync.Mutex
-	info fs.FileInfo
+	loc store.Location
+
+	mu       sync.Mutex
+	info     fs.FileInfo
+	small    bool      // see smallLog
+	searched time.Time // the time of the directory at the last search for links
 }
 
 func (p *filePin) check(info fs.FileInfo, _ *fileSet) error {
@@ -161,8 +167,28 @@ func (p *filePin) check(info fs.FileInfo, _ *fileSet) error {
 	if !os.SameFile(p.info, info) || !info.IsDir() && info.Size() < p.info.Size() {
 		return partition.ErrReplaced
 	}
+	if p.small && p.search(info) != nil {
+		return partition.ErrReplaced // opening it again reports the cause
+	}
 	p.info = info
 	return nil
+}
+
+// search calls refuseLinks, unless the directory with the files of the log has not changed since the last call.
+func (p *filePin) search(info fs.FileInfo) (err error) {
+	if !info.IsDir() {
+		if info, err = os.Stat(p.loc.Dir().Path()); err != nil {
+			return err
+		}
+	}
+	if p.small && info.ModTime().Equal(p.searched) {
+		return nil
+	}
+	files, err := refuseLinks(p.loc)
+	if err == nil {
+		p.small, p.searched = files <= smallLog, info.ModTime()
+	}
+	return err
 }
 
 // streamNames is the namespace of a backend without files. That creates a log atomically,

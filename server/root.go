@@ -17,6 +17,7 @@ type root struct {
 	label string // the name of that log, or the first part of all names; "" if they are as in dir
 	opts  *Options
 	space namespace
+	fence store.Fence             // the local logs that have been served; see links.go
 	tree  *tree                   // nil without discovery
 	file  atomic.Pointer[logFile] // as only was last examined
 }

@@ -13,6 +13,9 @@
 //
 // The server appends as a shared writer and consumes as an ordinary group member, so other
 // processes can use the same logs.
+//
+// The server follows no symbolic link within a log. From its first use of a log until it is
+// closed, neither do the other packages of this module, in the same process and for that path.
 package server
 
 import (
@@ -229,6 +232,7 @@ func (s *Server) shutDown() error {
 	for _, l := range s.catalog.logs {
 		err = errors.Join(err, l.close())
 	}
+	s.catalog.closeFences()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if alertErr := s.alerts.Close(ctx); alertErr != nil {

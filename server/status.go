@@ -78,6 +78,11 @@ func (s *Server) status(ctx context.Context, name string, budget *int64) (status
 			return status, nil
 		}
 	}
+	if open != nil && r.dir.Can(store.Segments) {
+		if _, err := refuseLinks(open.loc); errors.Is(err, store.ErrLink) {
+			c.forget(open) // opening it again reports the link
+		}
+	}
 	l, err := c.open(name, time.Time{})
 	if err != nil {
 		return status, err

@@ -92,7 +92,7 @@ func (o osFS) create(name string, flag int, perm fs.FileMode) (File, error) {
 	}
 	if err := o.own.apply(f, perm); err != nil {
 		f.Close()
-		os.Remove(name)
+		o.Remove(name)
 		return nil, err
 	}
 	return f, nil
@@ -112,12 +112,6 @@ func withOp(err error, op string) error {
 		return &fs.PathError{Op: op, Path: pe.Path, Err: pe.Err}
 	}
 	return err
-}
-
-func (osFS) Remove(name string) error { return os.Remove(name) }
-
-func (osFS) Link(oldname, newname string) error {
-	return pathError(os.Link(oldname, newname))
 }
 
 // pathError converts an *os.LinkError to a path error.

@@ -6,6 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// searchOnly opens a directory for finding names in it.
+const searchOnly = unix.O_RDONLY
+
 // Sync uses F_FULLFSYNC, because a plain fsync leaves the data in the disk's cache.
 func (f *osFile) Sync() error { return f.File.Sync() }
 

@@ -6,6 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// searchOnly opens a directory for finding names in it, which needs no permission to list it.
+const searchOnly = unix.O_PATH
+
 // Sync uses fdatasync, which flushes the content and size but not the timestamps.
 func (f *osFile) Sync() error { return f.control("sync", unix.Fdatasync) }
 

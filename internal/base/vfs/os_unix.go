@@ -15,7 +15,7 @@ import (
 // openHandle opens with O_NONBLOCK, so that it does not block on a FIFO that just replaced the
 // file. The flag has no effect on regular files.
 func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
-	f, err := os.OpenFile(name, flag|unix.O_NONBLOCK, perm)
+	f, err := openFile(name, flag|unix.O_NONBLOCK, perm)
 	if err != nil {
 		return nil, err
 	}
@@ -23,12 +23,12 @@ func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
 }
 
 func openDir(dir string) (*os.File, error) {
-	return os.OpenFile(dir, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
+	return openFile(dir, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NONBLOCK, 0)
 }
 
 func (o osFS) Mkdir(name string, perm fs.FileMode) error {
-	if err := os.Mkdir(name, perm.Perm()); err != nil {
-		return explainCreate(name, err)
+	if err := beneath(name, func(dir int, name string) error { return unix.Mkdirat(dir, name, uint32(perm.Perm())) }); err != nil {
+		return explainCreate(name, &fs.PathError{Op: "mkdir", Path: name, Err: err})
 	}
 	// O_NOFOLLOW keeps root from changing the target of a link that took the name.
 	const flag = os.O_RDONLY | unix.O_DIRECTORY | unix.O_NOFOLLOW
@@ -44,7 +44,7 @@ func (o osFS) Mkdir(name string, perm fs.FileMode) error {
 		err = errors.Join(o.own.apply(d, perm), d.Close())
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(name))
+		return errors.Join(err, o.Remove(name))
 	}
 	return nil
 }
@@ -53,13 +53,33 @@ func (fsys osFS) Rename(oldname, newname string) error {
 	// os.Rename checks for a directory too, but would ignore an I/O error.
 	info, err := fsys.Lstat(newname)
 	switch {
-	case errors.Is(err, unix.EIO):
+	case errors.Is(err, unix.EIO), errors.Is(err, ErrLink):
 		return err
 	case err == nil && info.Mode.IsDir():
 		return pathError(os.Rename(oldname, newname))
 	}
-	if err := retry(func() error { return unix.Rename(oldname, newname) }); err != nil {
-		return pathError(&os.LinkError{Op: "rename", Old: oldname, New: newname, Err: err})
+	return beneathBoth("rename", oldname, newname, unix.Renameat)
+}
+
+func (osFS) Link(oldname, newname string) error {
+	return beneathBoth("link", oldname, newname, func(oldDir int, oldname string, newDir int, newname string) error {
+		return unix.Linkat(oldDir, oldname, newDir, newname, 0)
+	})
+}
+
+func (osFS) Remove(name string) error {
+	err := beneath(name, func(dir int, name string) error {
+		asFile := unix.Unlinkat(dir, name, 0)
+		if asFile == nil || asFile == unix.EINTR {
+			return asFile
+		}
+		if asDir := unix.Unlinkat(dir, name, unix.AT_REMOVEDIR); asDir != unix.ENOTDIR {
+			return asDir
+		}
+		return asFile
+	})
+	if err != nil {
+		return &fs.PathError{Op: "remove", Path: name, Err: err}
 	}
 	return nil
 }
@@ -76,12 +96,20 @@ func (osFS) SyncDir(dir string) error {
 	return errors.Join(err, d.Close())
 }
 
-func (osFS) Stat(name string) (Info, error)  { return statPath("stat", name, unix.Stat) }
-func (osFS) Lstat(name string) (Info, error) { return statPath("lstat", name, unix.Lstat) }
+func (osFS) Stat(name string) (Info, error) { return statPath("stat", name, 0) }
+func (osFS) Lstat(name string) (Info, error) {
+	return statPath("lstat", name, unix.AT_SYMLINK_NOFOLLOW)
+}
 
-func statPath(op, name string, stat func(string, *unix.Stat_t) error) (Info, error) {
+func statPath(op, name string, flags int) (Info, error) {
 	var st unix.Stat_t
-	err := retry(func() error { return stat(name, &st) })
+	_, noFollow := fenced(name)
+	err := beneath(name, func(dir int, name string) error {
+		if noFollow {
+			return statNoFollow(dir, name, &st)
+		}
+		return unix.Fstatat(dir, name, &st, flags)
+	})
 	if err != nil {
 		return Info{}, &fs.PathError{Op: op, Path: name, Err: err}
 	}
@@ -92,8 +120,8 @@ func (f *osFile) SyncModTime(t time.Time) error {
 	ts, err := unix.TimeToTimespec(t)
 	if err == nil {
 		// The portable call that takes a descriptor rounds to microseconds.
-		err = retry(func() error {
-			return unix.UtimesNanoAt(unix.AT_FDCWD, f.Name(), []unix.Timespec{ts, ts}, unix.AT_SYMLINK_NOFOLLOW)
+		err = beneath(f.Name(), func(dir int, name string) error {
+			return unix.UtimesNanoAt(dir, name, []unix.Timespec{ts, ts}, unix.AT_SYMLINK_NOFOLLOW)
 		})
 	}
 	if err != nil {

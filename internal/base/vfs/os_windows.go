@@ -46,6 +46,9 @@ func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {
 // createFile calls CreateFile with all sharing modes.
 func createFile(op, name string, access, disposition, attrs uint32) (*osFile, error) {
 	const share = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
+	if err := checkFences(op, name); err != nil {
+		return nil, err
+	}
 	p, err := windows.UTF16PtrFromString(name)
 	if err != nil {
 		return nil, &fs.PathError{Op: op, Path: name, Err: err}
@@ -82,12 +85,49 @@ func (ownership) apply(*osFile, fs.FileMode) error     { return nil }
 func CheckGroup(FS, string) error { return nil }
 
 func (osFS) Mkdir(name string, perm fs.FileMode) error {
+	if err := checkFences("mkdir", name); err != nil {
+		return err
+	}
 	return explainCreate(name, os.Mkdir(name, perm))
+}
+
+func (osFS) Remove(name string) error {
+	if err := checkFences("remove", filepath.Dir(name)); err != nil {
+		return err
+	}
+	return os.Remove(name)
+}
+
+func (osFS) Link(oldname, newname string) error {
+	if err := checkFences("link", oldname, newname); err != nil {
+		return err
+	}
+	return pathError(os.Link(oldname, newname))
+}
+
+// checkFences fails if a name is or passes through a symbolic link within a [Fence].
+func checkFences(op string, names ...string) error {
+	for _, name := range names {
+		start, ok := fenced(name)
+		for end := start + 1; ok && end <= len(name); end++ {
+			if end < len(name) && !os.IsPathSeparator(name[end]) {
+				continue
+			}
+			// The operation itself reports any other error.
+			if info, err := os.Lstat(name[:end]); err == nil && info.Mode()&fs.ModeSymlink != 0 {
+				return &fs.PathError{Op: op, Path: name, Err: ErrLink}
+			}
+		}
+	}
+	return nil
 }
 
 // Rename uses an [os.Root] if both names are in one directory, because that requests POSIX
 // semantics. A plain rename cannot replace a file that is open.
 func (osFS) Rename(oldname, newname string) error {
+	if err := checkFences("rename", oldname, newname); err != nil {
+		return err
+	}
 	dir := filepath.Dir(newname)
 	if filepath.Dir(oldname) != dir {
 		return pathError(os.Rename(oldname, newname))

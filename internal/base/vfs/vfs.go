@@ -4,7 +4,7 @@
 // [OS] is the real file system, and package vfstest has the test implementations.
 // [Mapper], [Networker], [Director] and [Labeler] are optional interfaces.
 // [Replace] replaces a small file atomically. [Like] gives new files the owner,
-// group and mode of their log.
+// group and mode of their log. A [Fence] keeps [OS] from following symbolic links.
 package vfs
 
 import (
@@ -21,7 +21,7 @@ type FS interface {
 	// Open opens a regular file or, with [os.O_RDONLY], a directory. For a FIFO, socket or device
 	// it returns [ErrNotRegular] without blocking. flag and perm are those of [os.OpenFile], but
 	// the umask does not apply. A file that root creates belongs to the owner of its directory.
-	// Symbolic links are followed, but no file is created through one.
+	// Symbolic links are followed, except within a [Fence], but no file is created through one.
 	Open(name string, flag int, perm fs.FileMode) (File, error)
 
 	// Mkdir creates one directory. The umask does not apply to perm.

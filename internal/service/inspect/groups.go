@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 )
@@ -93,7 +94,7 @@ func Unterminated(loc store.Location) (bool, error) {
 	if err != nil || !info.Mode().IsRegular() || info.Size() == 0 {
 		return false, err
 	}
-	f, err := os.Open(loc.Path())
+	f, err := vfs.OpenOS(loc.Path())
 	if err != nil {
 		return false, err
 	}

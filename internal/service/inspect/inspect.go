@@ -105,8 +105,9 @@ func (fileGauge) kind(loc store.Location) (string, error) {
 }
 
 // FindSymlink returns the path of a symbolic link among the files of the local log at loc,
-// including those of its groups, or "" if there is none. The log need not exist.
-func FindSymlink(loc store.Location) (link string, err error) {
+// including those of its groups, or "" if there is none. It also counts the files that it visits.
+// The log need not exist.
+func FindSymlink(loc store.Location) (link string, files int, err error) {
 	path := loc.Path()
 	roots := []string{path}
 	if info, err := os.Lstat(path); err != nil || !info.IsDir() {
@@ -120,11 +121,11 @@ func FindSymlink(loc store.Location) (link string, err error) {
 			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 				return nil // a reader may lack access to the files of groups
 			}
-			if err == nil && entry.Type()&fs.ModeSymlink != 0 {
+			if files++; err == nil && entry.Type()&fs.ModeSymlink != 0 {
 				link, err = path, fs.SkipAll
 			}
 			return err
 		})
 	}
-	return link, err
+	return link, files, err
 }

@@ -73,7 +73,7 @@ func list(fsys vfs.FS, path string) (all []Sibling, err error) {
 			}
 			s.Path = filepath.Join(dir, name)
 			// A link is not followed, because it could lead to any file.
-			if s.Info, err = fsys.Lstat(s.Path); errors.Is(err, fs.ErrNotExist) {
+			if s.Info, err = fsys.Lstat(s.Path); errors.Is(err, fs.ErrNotExist) || errors.Is(err, vfs.ErrLink) {
 				continue
 			} else if err != nil {
 				return nil, err

@@ -43,3 +43,9 @@ func (b local) Update(name string, perm fs.FileMode, change func(old []byte) ([]
 
 // OpenLimit returns how many local files this process may have open, or 0 if that is unknown.
 func OpenLimit() int { return vfs.OpenLimit() }
+
+// Fence is a set of local paths within which no symbolic link is followed.
+type Fence = vfs.Fence
+
+// ErrLink is matched by the error for a symbolic link within a [Fence].
+var ErrLink = vfs.ErrLink
