@@ -44,9 +44,9 @@ func (s *Server) appendRecords(c *call) error {
 		return failure(http.StatusBadRequest, "the body is empty; send one JSON value per line")
 	}
 	// With skip or wrap, a compressed body would otherwise be lost with the status 200.
-	for encoding, magic := range map[string]string{"gzip": "\x1f\x8b", "zstd": "\x28\xb5\x2f\xfd"} {
-		if bytes.HasPrefix(body, []byte(magic)) {
-			e := failure(http.StatusBadRequest, "the body is compressed; nothing was stored; for %s, send the header 'Content-Encoding: %[1]s'", encoding)
+	for _, format := range [...]struct{ encoding, magic string }{{"gzip", "\x1f\x8b"}, {"zstd", "\x28\xb5\x2f\xfd"}} {
+		if bytes.HasPrefix(body, []byte(format.magic)) {
+			e := failure(http.StatusBadRequest, "the body is compressed; nothing was stored; for %s, send the header 'Content-Encoding: %[1]s'", format.encoding)
 			e.Line, e.Column = 1, 1
 			return e
 		}

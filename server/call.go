@@ -27,6 +27,10 @@ type call struct {
 	status   int   // 0 until the response has begun
 	lost     error // why the client cannot be written to
 	cleanups []func()
+	room     struct { // saves most requests from growing these slices
+		accepted [8]string
+		cleanups [8]func()
+	}
 
 	turnedAway bool // a fetch was refused, and must not keep the server in the group
 
@@ -38,6 +42,7 @@ type call struct {
 // nil unless the route belongs to the protocol of a shipper.
 func (s *Server) serve(r route, exchange protocol.Exchange, w http.ResponseWriter, req *http.Request) {
 	c := &call{ResponseWriter: w, server: s, req: req, exchange: exchange, ctx: req.Context(), control: http.NewResponseController(w)}
+	c.accepted, c.cleanups = c.room.accepted[:0], c.room.cleanups[:0]
 	if values, err := url.ParseQuery(req.URL.RawQuery); err != nil {
 		c.invalid = failure(http.StatusBadRequest, "invalid query string: %v; percent-encode each value", err)
 	} else {

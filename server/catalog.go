@@ -171,7 +171,8 @@ func (c *catalog) acquire(name string) (*openLog, error) { return c.open(name, t
 func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 	r, local := c.resolve(name)
 	set, err := c.findSet(name)
-	readOnly := r.dir.Join(local).Writable("write")
+	loc := r.dir.Join(local)
+	readOnly := loc.Writable("write")
 	if set != nil || strings.Contains(local, "/") {
 		readOnly = failure(http.StatusForbidden, "%s is read-only, because it was found by --discover or is not plain JSON lines; copy it with 'jlq append NEW FILE'", name)
 	}
@@ -222,7 +223,7 @@ func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 
 	for c.closeIdle(false) {
 	}
-	l = &openLog{name: name, kind: kind, local: local, loc: r.dir.Join(local), set: set, readOnly: readOnly, weight: 1, used: used, users: 2} // the catalog and the caller
+	l = &openLog{name: name, kind: kind, local: local, loc: loc, set: set, readOnly: readOnly, weight: 1, used: used, users: 2} // the catalog and the caller
 	if err := c.openSource(l, r, info); err != nil {
 		return nil, err
 	}

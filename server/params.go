@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -58,12 +57,17 @@ func (p *params) reject(name string, err error) {
 // checkParams returns the first error. A parameter that the handler did not read is an
 // error too, because ignoring a misspelled filter would give a wrong answer.
 func (p *params) checkParams() error {
-	for _, name := range slices.Sorted(maps.Keys(p.values)) {
+	var unknown []string
+	for name := range p.values {
 		if !slices.Contains(p.accepted, name) {
-			e := failure(http.StatusBadRequest, "unknown parameter %q; this route accepts: %s", name, cmp.Or(strings.Join(p.accepted, ", "), "none"))
-			e.Parameter = name
-			return e
+			unknown = append(unknown, name)
 		}
+	}
+	if len(unknown) > 0 {
+		name := slices.Min(unknown)
+		e := failure(http.StatusBadRequest, "unknown parameter %q; this route accepts: %s", name, cmp.Or(strings.Join(p.accepted, ", "), "none"))
+		e.Parameter = name
+		return e
 	}
 	if p.invalid != nil {
 		return p.invalid

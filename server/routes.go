@@ -70,7 +70,10 @@ func (s *Server) routes() []route {
 
 // escapeName escapes the slashes in the name of a log. Proxies decode them, and people omit the escapes.
 func (s *Server) escapeName(req *http.Request) *http.Request {
-	prefix := map[bool]string{false: "/v1/logs/", true: "/ingest/"}[strings.HasPrefix(req.URL.Path, "/ingest/")]
+	prefix := "/v1/logs/"
+	if strings.HasPrefix(req.URL.Path, "/ingest/") {
+		prefix = "/ingest/"
+	}
 	rest, ok := strings.CutPrefix(req.URL.Path, prefix)
 	for n, parts := 1, strings.Split(rest, "/"); ok && n < len(parts) && s.catalog.isFolder(strings.Join(parts[:n], "/")); n++ {
 		req = req.Clone(req.Context())

@@ -200,14 +200,22 @@ func New(path string, opts *Options) (*Server, error) {
 	return s, nil
 }
 
+// commonHeaders are in every response. The names are in canonical form.
+var commonHeaders = [...]struct{ name, value string }{
+	{"Content-Security-Policy", contentSecurityPolicy},
+	{"X-Content-Type-Options", "nosniff"},
+	{"Cross-Origin-Resource-Policy", "same-origin"},
+	{"Referrer-Policy", "same-origin"},
+	{"Cache-Control", "no-store"},
+}
+
 // ServeHTTP implements [http.Handler].
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h := w.Header()
-	h.Set("Content-Security-Policy", contentSecurityPolicy)
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Referrer-Policy", "same-origin")
-	h.Set("Cache-Control", "no-store")
+	h, values := w.Header(), make([]string, len(commonHeaders)) // one allocation for all
+	for i, header := range commonHeaders {
+		values[i] = header.value
+		h[header.name] = values[i : i+1 : i+1]
+	}
 	s.mux.ServeHTTP(w, s.escapeName(r))
 }
 

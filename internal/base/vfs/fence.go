@@ -12,8 +12,9 @@ import (
 var ErrLink = errors.New("the path is or passes through a symbolic link, which the server does not follow; replace the link with the file")
 
 // Fence is a set of paths at and beneath which [OS] follows no symbolic link. Such an operation
-// fails with [ErrLink], and so does Lstat of a link. The zero value is empty. It is safe for
-// concurrent use, and must be closed.
+// fails with [ErrLink], and so does Lstat of a link. The one exception is that Stat and Lstat may
+// describe a file beneath a path of the set that has itself become a link. The zero value is empty.
+// It is safe for concurrent use, and must be closed.
 //
 // A fence applies to the whole process, and is not an [FS] of its own. Most packages take a log as a
 // path, so any of them that failed to pass such an FS on would silently follow links.

@@ -47,6 +47,13 @@ func openNoFollow(dir int, name string, flag int, perm fs.FileMode) (fd int, err
 	return fd, err
 }
 
+// statFenced does not check the first element of a longer path, which would triple the system calls
+// of every check of a writer. The owner of the fence looks at that element itself.
+func statFenced(path string, start int, st *unix.Stat_t) error {
+	start += strings.IndexByte(path[start:], '/') + 1
+	return descend(unix.AT_FDCWD, path, start, func(dir int, name string) error { return statNoFollow(dir, name, st) })
+}
+
 func statNoFollow(dir int, name string, st *unix.Stat_t) error {
 	err := unix.Fstatat(dir, name, st, unix.AT_SYMLINK_NOFOLLOW)
 	if err == nil && st.Mode&unix.S_IFMT == unix.S_IFLNK {

@@ -128,6 +128,9 @@ func linkError(op, oldname, newname string, err error) error {
 	return &fs.PathError{Op: op, Path: oldname, Err: fmt.Errorf("to %s: %w", newname, err)}
 }
 
+// OpenDir opens a directory of [OS], for a caller that may not need all of its names.
+func OpenDir(dir string) (*os.File, error) { return openDir(dir) }
+
 func (osFS) List(dir string) ([]string, error) {
 	d, err := openDir(dir)
 	if err != nil {

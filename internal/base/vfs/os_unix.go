@@ -103,13 +103,12 @@ func (osFS) Lstat(name string) (Info, error) {
 
 func statPath(op, name string, flags int) (Info, error) {
 	var st unix.Stat_t
-	_, noFollow := fenced(name)
-	err := beneath(name, func(dir int, name string) error {
-		if noFollow {
-			return statNoFollow(dir, name, &st)
-		}
-		return unix.Fstatat(dir, name, &st, flags)
-	})
+	var err error
+	if start, ok := fenced(name); ok {
+		err = statFenced(strings.TrimRight(name, "/"), start, &st)
+	} else {
+		err = retry(func() error { return unix.Fstatat(unix.AT_FDCWD, name, &st, flags) })
+	}
 	if err != nil {
 		return Info{}, &fs.PathError{Op: op, Path: name, Err: err}
 	}

@@ -4,14 +4,18 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -176,19 +180,39 @@ func (d *Destination) use(f func(target) error) (err error) {
 type recentConfig struct {
 	partition.Config
 	read time.Time
+	file store.Info // of a local log, just before; zero if it has no settings
 }
 
 // settings returns the stored settings. From a cluster it reads them at most once a second, so
 // that an append pays no round trip. A writer there reads them itself before it drops records.
+// It reads those of a local log again as soon as their file has changed.
 func (d *Destination) settings() (partition.Config, error) {
-	if r := d.recent.Load(); r != nil && time.Since(r.read) < time.Second {
+	file, reusable := store.Info{}, d.loc.Can(store.Replication)
+	if d.loc.Can(store.Segments) {
+		file, reusable = d.settingsFile()
+	}
+	if r := d.recent.Load(); reusable && r != nil && r.file == file && time.Since(r.read) < time.Second {
 		return r.Config, nil
 	}
 	config, _, err := partition.ReadConfig(d.loc.Path(), nil)
-	if err == nil && d.loc.Can(store.Replication) {
-		d.recent.Store(&recentConfig{config, time.Now()})
+	if err == nil && reusable {
+		d.recent.Store(&recentConfig{config, time.Now(), file})
 	}
 	return config, err
+}
+
+// settingsFile describes the file with the settings of a local log. ok is false if the settings
+// could change without a change of the result.
+func (d *Destination) settingsFile() (file store.Info, ok bool) {
+	if _, numbered := offsets.ParsePartition(filepath.Base(d.loc.Path())); numbered {
+		return store.Info{}, false // it may have those of a topic
+	}
+	file, err := d.loc.Join(filename.Config).Stat()
+	if err != nil {
+		return store.Info{}, errors.Is(err, fs.ErrNotExist)
+	}
+	const clockTick = 2 * time.Second // edits this close together can get the same time
+	return file, time.Since(file.ModTime) > clockTick
 }
 
 // needsReopen reports whether a new writer might succeed. A key is missing if the log became

@@ -11,14 +11,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -95,13 +98,21 @@ func (fileGauge) kind(loc store.Location) (string, error) {
 		return KindPartition, nil
 	}
 	// A partition is readable without partition.json.
-	entries, err := os.ReadDir(dir)
-	for _, entry := range entries {
-		if filename.Classify(entry.Name()).IsSegment() {
+	d, err := vfs.OpenDir(dir)
+	if err != nil {
+		return "", err
+	}
+	defer d.Close() // read-only
+	for {
+		names, err := d.Readdirnames(64) // not all, because a server asks for each request
+		if slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).IsSegment() }) {
 			return KindPartition, nil
+		} else if err == io.EOF {
+			return "", nil
+		} else if err != nil {
+			return "", err
 		}
 	}
-	return "", err
 }
 
 // FindSymlink returns the path of a symbolic link among the files of the local log at loc,
