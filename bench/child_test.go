@@ -36,6 +36,8 @@ var jobs = map[string]func(dir string, n int) error{
 	"consume":      childConsume,
 	"file-server":  childFileServer,
 	"post-server":  childPostServer,
+
+	"traced-requests": childTracedRequests,
 }
 
 func runChild(job, dir string) int {

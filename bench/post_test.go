@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -56,8 +55,7 @@ func BenchmarkPost(b *testing.B) {
 		overHTTP := func(b *testing.B, start func(dir string) webServer) {
 			dir := b.TempDir()
 			log := filepath.Join(dir, "log")
-			require.NoError(b, os.Mkdir(log, 0o700))
-			manySegments(b, log, segments)
+			manySegments(b, log, JSON(segments), segments)
 			s := start(dir)
 			sent := run(b, func() func([]byte) error {
 				c := s.connect()

@@ -78,9 +78,10 @@ type Partition struct {
 	meta         *metaWriter // also nil for a plain file
 	locks        segment.Locks
 	handoff      *handoff
-	inAuditTopic atomic.Bool    // the log is not an audit log, but its topic is
-	signing      *signing       // nil without a signing key
-	pairs        []segment.Pair // the segments that recovery found, until the reader is attached
+	turnMeta     segment.MetaReader // for the turns of a shared writer
+	inAuditTopic atomic.Bool        // the log is not an audit log, but its topic is
+	signing      *signing           // nil without a signing key
+	pairs        []segment.Pair     // the segments that recovery found, until the reader is attached
 
 	// The writer serializes rolls, which guards these fields.
 	rollLeftovers []segment.Pair // files that failed rolls may have left

@@ -163,20 +163,20 @@ func (p *Partition) lockDir(active *segment.Active, t *hooks.Taken) (ok bool, er
 	if err := p.locks.Take(p.opts.FS, p.place.Path); err != nil {
 		return false, err
 	}
-	meta, err := p.readMeta()
-	if err != nil || meta == nil || !p.metaMatches(meta, active) {
+	meta, exists, err := p.turnMeta.Read(p.opts.FS, p.place.Path)
+	if err != nil || !exists || !p.metaMatches(&meta, active) {
 		return false, err
 	}
 	if ok, err := p.lockFile(active.Records); err != nil || !ok {
 		return false, err
 	}
-	if err := p.loadSigner(meta); err != nil {
+	if err := p.loadSigner(&meta); err != nil {
 		return false, err
 	}
 	if err := p.signing.observeStart(meta.Start); err != nil {
 		return false, err
 	}
-	p.meta.restart(*meta)
+	p.meta.restart(meta)
 	t.Position, t.Created = meta.Synced.Position, meta.Created
 	return active.LockedBy(&p.locks) == nil, nil
 }

@@ -62,6 +62,9 @@ func IsTopic(dir string, opts *Options) bool {
 // attempt to open dir as a log.
 func (*privateOptions) IsTopic(dir store.Location) (bool, error) {
 	_, err := dir.Join(filename.Topic).Stat()
+	if errors.Is(err, store.ErrLink) {
+		return true, nil // reading it reports the link
+	}
 	if err == nil || errors.Is(err, fs.ErrNotExist) || dir.Can(store.Segments) {
 		return err == nil, nil
 	}

@@ -21,6 +21,13 @@ import (
 // onEach runs a test on every file system, in an empty directory of it.
 func onEach(t *testing.T, test func(t *testing.T, fsys vfs.FS, dir string)) {
 	t.Run("OS", func(t *testing.T) { test(t, vfs.OS, t.TempDir()) })
+	t.Run("Fenced", func(t *testing.T) {
+		var fence vfs.Fence
+		defer fence.Close()
+		dir := t.TempDir()
+		require.NoError(t, fence.Add(filepath.Dir(dir), filepath.Base(dir)))
+		test(t, vfs.OS, dir)
+	})
 	t.Run("Mem", func(t *testing.T) { test(t, vfstest.NewMem(), "/") })
 	t.Run("Fault", func(t *testing.T) { test(t, vfstest.NewFault(vfs.OS, nil), t.TempDir()) })
 }

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -150,6 +151,18 @@ func (m Mark) UpTo(end Mark) Mark {
 // ReadMeta reads the partition.json of dir. ok is false if it is missing. An invalid file
 // gives a [*CorruptError], and a newer format an error that matches [ErrNewerFormat].
 func ReadMeta(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
+	return new(MetaReader).Read(fsys, dir)
+}
+
+// MetaReader reads partition.json repeatedly, and parses it only if its bytes have changed.
+// It is not safe for concurrent use.
+type MetaReader struct {
+	data []byte
+	meta Meta
+}
+
+// Read is [ReadMeta].
+func (r *MetaReader) Read(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
 	path := filepath.Join(dir, filename.Partition)
 	data, err := vfs.ReadFile(fsys, path, maxMetaBytes)
 	switch {
@@ -159,6 +172,8 @@ func ReadMeta(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
 		return Meta{}, false, &CorruptError{Path: path, Err: err}
 	case err != nil:
 		return Meta{}, false, err
+	case r.data != nil && bytes.Equal(data, r.data):
+		return r.meta, true, nil
 	}
 	m, err = parseMeta(data)
 	if errors.Is(err, ErrNewerFormat) {
@@ -167,6 +182,7 @@ func ReadMeta(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
 	if err != nil {
 		return Meta{}, false, &CorruptError{Path: path, Err: err}
 	}
+	r.data, r.meta = data, m
 	return m, true, nil
 }
 

@@ -1,0 +1,155 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// moveOut moves a file or directory out of the served directory, and leaves a link to it.
+// A server that followed the link would work as before.
+func (f *fixture) moveOut(name string) (target string) {
+	target = filepath.Join(f.TempDir(), "moved")
+	require.NoError(f, os.Rename(f.path(name), target))
+	if err := os.Symlink(target, f.path(name)); err != nil {
+		f.Skip(err)
+	}
+	return target
+}
+
+// enlarge gives a log so many files that no request searches it for links.
+func (f *fixture) enlarge(log string) {
+	for n := range smallLog {
+		f.write(filepath.Join(log, fmt.Sprint("note", n)), "")
+	}
+}
+
+func contentOf(t *testing.T, root string) map[string]string {
+	files := map[string]string{}
+	require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		data, err := os.ReadFile(path)
+		files[path] = string(data)
+		return err
+	}))
+	return files
+}
+
+// rarely keeps the monitor from finding a link before the request does.
+func rarely(o *Options) { o.Every = time.Hour }
+
+func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
+	const segment = "00000000000000000000"
+	for _, c := range []struct{ link, request string }{
+		{"app/" + segment + ".jsonl", "POST app/records"},
+		{"app/" + segment + ".jsonl", "GET app/records"},
+		{"app/" + segment + ".index", "POST app/records"},
+		{"app/" + segment + ".index", "GET app/page"},
+		{"app/partition.json", "POST app/records"},
+		{"app/jlq-config.json", "POST app/records"},
+		{"app/offsets.json", "GET app/groups/g"},
+		{"app/offsets.json", "POST app/groups/new/fetch?wait=0s"},
+		{"app/groups", "POST app/groups/new/fetch?wait=0s"},
+		{"app/dead", "GET app/groups/g/dead"},
+		{"app/dead/g", "POST app/groups/g/dead/redrive"},
+		{"orders/topic.json", "POST orders/records"},
+		{"orders/1", "POST orders/records?partition=1"},
+		{"orders/1", "GET orders/records"},
+		{"orders/1/" + segment + ".jsonl", "POST orders/records?partition=1"},
+	} {
+		t.Run(c.link+" "+c.request, func(t *testing.T) {
+			f := start(t, rarely)
+			f.enlarge("app")
+			f.enlarge("orders")
+			require.NoError(t, partition.WriteConfig(f.path("app"), nil, partition.Config{MaxBytes: 1 << 30}))
+			f.post("app/records", "1")
+			f.post("orders/records?partition=1", "1")
+			f.get("app/records")
+			f.get("orders/records")
+			var reply fetched
+			require.NoError(t, json.Unmarshal([]byte(f.post("app/groups/g/fetch?limit=1", "")), &reply))
+			f.post("app/groups/g/nack", fmt.Sprintf(`{"dead":true,"receipts":[%q]}`, reply.Messages[0].Receipt))
+
+			target := f.moveOut(c.link)
+			before := contentOf(t, target)
+			require.Contains(t, f.expect(http.StatusForbidden, c.request, `{"all":true}`), "symbolic link")
+			require.Equal(t, before, contentOf(t, target))
+
+			// The list refuses the whole log, until the file is back.
+			require.Contains(t, f.get("/v1/logs"), "is a symbolic link")
+			log, _, _ := strings.Cut(c.link, "/")
+			f.expect(http.StatusForbidden, "GET "+log+"/records", "")
+			require.NoError(t, os.Remove(f.path(c.link)))
+			require.NoError(t, os.Rename(target, f.path(c.link)))
+			f.post(log+"/records", "2")
+		})
+	}
+}
+
+func TestLogWithUnusedLinkIsRefused(t *testing.T) {
+	f := start(t, rarely)
+	f.enlarge("orders")
+	f.get("orders/records")
+	f.write("orders/1/unused", "")
+	f.moveOut("orders/1/unused")
+	f.expect(http.StatusForbidden, "GET orders", "")
+	f.expect(http.StatusForbidden, "GET orders/records", "")
+	f.expect(http.StatusForbidden, "POST orders/records", "1")
+}
+
+func TestLogSwappedForLinkIsGone(t *testing.T) {
+	f := start(t, rarely)
+	for _, log := range []string{"app", "orders", "plain.jsonl"} {
+		f.post(log+"/records", "1")
+		target := f.moveOut(log)
+		f.expect(http.StatusNotFound, "GET "+log+"/records", "")
+		before := contentOf(t, target)
+		f.expect(http.StatusConflict, "POST "+log+"/records", "2")
+		require.Equal(t, before, contentOf(t, target))
+	}
+}
+
+func TestAppendFollowsTheName(t *testing.T) {
+	f := start(t, rarely)
+	f.enlarge("app")
+	f.post("app/records", "1")
+
+	require.NoError(t, os.Rename(f.path("app"), f.path("old")))
+	require.JSONEq(t, `{"first":0,"count":1}`, f.post("app/records", "2"))
+	require.Equal(t, records(0, 10)+"1\n", f.get("old/records"))
+
+	require.NoError(t, os.RemoveAll(f.path("app")))
+	require.NoError(t, topic.Create(f.path("app"), 1, nil))
+	require.Contains(t, f.post("app/records", "3"), `"partition":0,"first":0`)
+
+	require.NoError(t, os.RemoveAll(f.dir))
+	require.NoError(t, os.Mkdir(f.dir, 0o700))
+	f.post("app/records", "4")
+	require.Equal(t, "4\n", f.get("app/records"))
+}
+
+// A program that embeds the server keeps its own links.
+func TestFenceEndsWithServer(t *testing.T) {
+	f := start(t, rarely)
+	f.moveOut("orders/1")
+	f.expect(http.StatusForbidden, "GET orders/records", "")
+	appendLines(t, f.path("orders/1"), nil, "1\n") // the server has never used this log
+
+	f.get("app/records")
+	f.moveOut("app")
+	require.NoError(t, f.Close())
+	appendLines(t, f.path("app"), nil, "1\n")
+}
