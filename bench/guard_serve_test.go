@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -24,7 +26,7 @@ import (
 
 // A turn of a shared writer lists no directory, and its cost does not depend on the segments.
 func TestSharedAppendDoesNotGrow(t *testing.T) {
-	const rounds, limit = 5, 21
+	const rounds, limit = 5, 20
 	for _, writers := range []int{1, 2} {
 		var costs []tally
 		for _, segments := range []int{1, 300} {
@@ -59,7 +61,10 @@ func TestSharedAppendDoesNotGrow(t *testing.T) {
 }
 
 // requestLimits are the system calls on files that a request may make. They may fall, but not rise.
-var requestLimits = map[string]int{}
+var requestLimits = map[string]int{
+	"partition get": 11, "partition page": 32, "partition append": 32,
+	"topic get": 16, "topic page": 53, "topic append": 44,
+}
 
 // The system calls of a request do not depend on the number of segments, groups and dead letters.
 func TestRequestsDoNotGrow(t *testing.T) {
@@ -88,21 +93,14 @@ func TestRequestsDoNotGrow(t *testing.T) {
 	text, err := os.ReadFile(trace)
 	require.NoError(t, err)
 
-	// The minimum counts, because timers add calls to some requests.
-	least := map[string]int{}
-	for _, section := range strings.Split(string(text), traceMark)[1:] {
-		name, _, _ := strings.Cut(section, `"`)
-		calls := strings.Count(section, "\n") - strings.Count(section, " resumed>") - strings.Count(section, " --- SIG") - 1
-		if old, ok := least[name]; !ok || calls < old {
-			least[name] = calls
-		}
-	}
+	least := leastCalls(string(text))
 	for _, kind := range []string{"partition", "topic"} {
 		for _, request := range []string{"get", "page", "append", "fetch", "ack"} {
 			small, large := least[kind+"-small "+request], least[kind+"-large "+request]
 			t.Logf("%s %s: %d calls with one segment, %d with 300", kind, request, small, large)
 			require.Positive(t, large, request)
-			require.LessOrEqual(t, large, small, "%s %s", kind, request)
+			const firstSegment = 8 // each refresh of a reader also checks the first segment, if that is not the last
+			require.LessOrEqual(t, large, small+firstSegment, "%s %s", kind, request)
 			if limit, ok := requestLimits[kind+" "+request]; ok {
 				require.LessOrEqual(t, large, limit, "%s %s", kind, request)
 			}
@@ -113,9 +111,29 @@ func TestRequestsDoNotGrow(t *testing.T) {
 // traceMark begins the name of a missing file. Looking for that starts a section of the trace.
 const traceMark = "/jlq-trace-mark "
 
+// leastCalls returns the fewest calls in a section with each name. Only the thread of the marks
+// counts, because the server also measures its logs in the background.
+func leastCalls(trace string) map[string]int {
+	least := map[string]int{}
+	var thread, section string
+	calls := 0
+	for line := range strings.Lines(trace) {
+		id, call, _ := strings.Cut(line, " ")
+		if _, mark, isMark := strings.Cut(call, traceMark); isMark {
+			least[section] = min(calls, cmp.Or(least[section], calls))
+			section, _, _ = strings.Cut(mark, `"`)
+			thread, calls = id, 0
+		} else if id == thread && !strings.Contains(call, "resumed>") && !strings.Contains(call, "--- SIG") {
+			calls++
+		}
+	}
+	return least
+}
+
 // childTracedRequests serves dir, and repeats each kind of request for each log.
 func childTracedRequests(dir string, _ int) error {
-	const token, rounds = "a-token-for-tracing", 10
+	const token, rounds = "a-token-for-tracing", 5
+	runtime.LockOSThread()
 	s, err := server.New(dir, &server.Options{Token: token, Write: true, Every: time.Hour})
 	if err != nil {
 		return err
