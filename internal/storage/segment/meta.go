@@ -172,18 +172,26 @@ func (r *MetaReader) Read(fsys vfs.FS, dir string) (m Meta, ok bool, err error) 
 		return Meta{}, false, &CorruptError{Path: path, Err: err}
 	case err != nil:
 		return Meta{}, false, err
-	case r.data != nil && bytes.Equal(data, r.data):
-		return r.meta, true, nil
 	}
-	m, err = parseMeta(data)
+	m, err = r.parse(data)
 	if errors.Is(err, ErrNewerFormat) {
 		return Meta{}, false, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
 	if err != nil {
 		return Meta{}, false, &CorruptError{Path: path, Err: err}
 	}
-	r.data, r.meta = data, m
 	return m, true, nil
+}
+
+func (r *MetaReader) parse(data []byte) (Meta, error) {
+	if r.data != nil && bytes.Equal(data, r.data) {
+		return r.meta, nil
+	}
+	m, err := parseMeta(data)
+	if err == nil {
+		r.data, r.meta = data, m
+	}
+	return m, err
 }
 
 // CheckFormat checks the format version of a JSON file. One above known gives an error that
