@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -150,6 +151,18 @@ func (m Mark) UpTo(end Mark) Mark {
 // ReadMeta reads the partition.json of dir. ok is false if it is missing. An invalid file
 // gives a [*CorruptError], and a newer format an error that matches [ErrNewerFormat].
 func ReadMeta(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
+	return new(MetaReader).Read(fsys, dir)
+}
+
+// MetaReader reads partition.json repeatedly, and parses it only if its bytes have changed.
+// It is not safe for concurrent use.
+type MetaReader struct {
+	data []byte
+	meta Meta
+}
+
+// Read is [ReadMeta].
+func (r *MetaReader) Read(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
 	path := filepath.Join(dir, filename.Partition)
 	data, err := vfs.ReadFile(fsys, path, maxMetaBytes)
 	switch {
@@ -160,7 +173,7 @@ func ReadMeta(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
 	case err != nil:
 		return Meta{}, false, err
 	}
-	m, err = parseMeta(data)
+	m, err = r.parse(data)
 	if errors.Is(err, ErrNewerFormat) {
 		return Meta{}, false, &fs.PathError{Op: "open", Path: path, Err: err}
 	}
@@ -168,6 +181,17 @@ func ReadMeta(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
 		return Meta{}, false, &CorruptError{Path: path, Err: err}
 	}
 	return m, true, nil
+}
+
+func (r *MetaReader) parse(data []byte) (Meta, error) {
+	if r.data != nil && bytes.Equal(data, r.data) {
+		return r.meta, nil
+	}
+	m, err := parseMeta(data)
+	if err == nil {
+		r.data, r.meta = data, m
+	}
+	return m, err
 }
 
 // CheckFormat checks the format version of a JSON file. One above known gives an error that
