@@ -165,6 +165,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		opts.Share = g.Share.compiled.Watch(false, func(warning error) { warn("share: %s%v", scope, warning) })
 		opts.Share.WarnLog = func(member int, warning error) { warnOf(s.sources()[member].path, "share: %v", warning) }
 	}
+	scan.histogram = newHistogram(&scan, opts)
 	table, stats, err := Aggregate(ctx, s, &scan, func() *tally.Table { return tally.New(opts) })
 	if err = cmp.Or(context.Cause(ctx), err); err != nil && err != ErrSkipped {
 		return nil, err
@@ -172,9 +173,9 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 
 	if counted := stats.Matched - table.Empty; table.Untimed > 0 {
 		if table.Untimed == counted {
-			return nil, fmt.Errorf("%s: %w: %s", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Samples[0], scan.Times.Field))
+			return nil, fmt.Errorf("%s: %w: %s", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Timeless, scan.Times.Field))
 		}
-		warn("no time was found in %d of %d records; they are counted last, with the time null; %s", table.Untimed, counted, explainUntimed(table.Samples, scan.Times.Field))
+		warn("no time was found in %d of %d records; they are counted last, with the time null; %s", table.Untimed, counted, timesearch.Explain(table.Timeless, scan.Times.Field))
 	}
 	if table.Rivaled > 0 && !scan.timed() { // a range has its own notice
 		warn("%s", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.Times.Field))

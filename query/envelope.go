@@ -173,6 +173,9 @@ func (w *envelopeWatch) stored(lines []byte) {
 	}
 }
 
+// examining reports whether further lines can cause a warning. w may be nil.
+func (w *envelopeWatch) examining() bool { return w != nil && w.patience.Load() > 0 }
+
 func (w *envelopeWatch) examine(lines []byte) {
 	if w.patience.Load() <= 0 {
 		return

@@ -172,8 +172,10 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 		return "blocks, ahead of the merge", in.scan(in.readAhead(slots))
 	case r.Positions || r.merged || in.scattered():
+	case r.histogram != nil && r.bulk:
+		return "blocks in parallel, unless their counts are cached", in.scan(in.cachedTasks)
 	case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
-		return "blocks in parallel", in.scan(in.parallel())
+		return "blocks in parallel", in.scan(in.parallel(in.readSpans(), 0))
 	case r.bulk && r.OnBad != Skip:
 		return "whole blocks, without splitting them", in.copyBlocks
 	}

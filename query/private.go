@@ -1,6 +1,9 @@
 package query
 
-import "example.com/jlq/internal/base/private"
+import (
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/tally"
+)
 
 // The view that the other packages of this module reach with [private.Of].
 type (
@@ -13,6 +16,9 @@ func (*privateQuery) Bind(q *Query) *privateQuery { return (*privateQuery)(q) }
 // SetReads lists the fields that the caller takes from the results, as in Grouping.By. A
 // warning suggests a [Framing] if they are inside an envelope.
 func (q *privateQuery) SetReads(fields []string) { q.reads = fields }
+
+// SetCache lets [Source.CountBy] keep its counts by time and level() for later queries.
+func (q *privateQuery) SetCache(c *tally.Cache) { q.cache = c }
 
 // SetPartition sets the number in the record IDs and spans of s, which is a single file.
 func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }

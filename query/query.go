@@ -52,6 +52,7 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -170,7 +171,9 @@ type Query struct {
 	// they can come from any goroutine and run ahead of the results.
 	Notify func(Event)
 
-	reads []string // see privateQuery.SetReads
+	reads     []string     // see privateQuery.SetReads
+	cache     *tally.Cache // see privateQuery.SetCache
+	histogram *histogram   // set by CountBy if it can use cache
 }
 
 // Order is a way to combine the partitions of a topic and the members of a [Union].

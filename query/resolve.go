@@ -36,8 +36,8 @@ func (r *run) resolve(n need) (err error) {
 		err := in.loadIndex()
 		switch {
 		case err != nil:
-		case r.Times.Scan && r.canTestEachRecord():
-			err = errSequential
+		case r.Times.Scan && r.canTestEachRecord() && (r.newPartial == nil || in.zonesOf(in.index) == nil || in.index.Uncovered > maxUncovered):
+			err = errSequential // with a search index, a survey is as exact, and lets an aggregate run in parallel
 		case in.source.topic != nil || r.Follow:
 			// Fix the end of every partition before reading the first.
 			err = cmp.Or(in.loadBounds(), in.resolve(needOffsets))

@@ -108,8 +108,9 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 	}
 }
 
-// parallel scans one input on all workers.
-func (in *input) parallel() iter.Seq[*task] {
+// parallel scans spans of one input, or its byte ranges, on all workers. done is the number of
+// spans that were read before.
+func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	r := in.run
 	type piece struct {
 		blocks reader.Piece
@@ -125,8 +126,8 @@ func (in *input) parallel() iter.Seq[*task] {
 				first = false
 			}
 		}
-		for i, s := range in.readSpans() {
-			if err := in.checkRetained(i, s); err != nil {
+		for i, s := range spans {
+			if err := in.checkRetained(done+i, s); err != nil {
 				yield(piece{blocks: func(yield func(reader.Lines, error) bool) { yield(reader.Lines{}, err) }})
 				return
 			}
@@ -248,7 +249,9 @@ func (t *task) add(lines reader.Lines) {
 	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
 	t.valid, t.unchecked = lines.Valid || r.Filter != nil, false
 	t.scanned += int64(len(block))
-	r.envelopes[t.rec.Source].stored(block)
+	if !t.notes.Complete { // cachedTasks reads such a block again if it may matter
+		r.envelopes[t.rec.Source].stored(block)
+	}
 	if lines.Changed && t.changed.To == 0 {
 		t.changed = reader.Span{From: lines.First, To: lines.First + uint64(lines.Count)}
 	}

@@ -12,6 +12,9 @@ import (
 // This file applies Query.Times with the time bounds in the search index, which is exact
 // in any order. A record without a timestamp inherits that of its predecessor.
 
+// maxUncovered is the most bytes outside the search index that are worth a survey.
+const maxUncovered = 32 << 20
+
 // timesIndexed reports whether the search index has the timestamps that the query uses.
 func (in *input) timesIndexed() bool { return in.hasTimes(in.index) }
 
@@ -39,10 +42,7 @@ func holds(times *reader.TimeRange, b *skipindex.Block, inherited bool) (all, no
 // zonesOf converts the usable blocks of a search index to the zones of a search by time. It returns
 // nil if the index lacks the timestamps or, unless the caller asked for a scan, too much of the log.
 func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
-	const (
-		maxUncovered = 32 << 20 // bytes; beyond this, a binary search is much faster
-		sampleBlocks = 4        // that are read only to count the records without a time
-	)
+	const sampleBlocks = 4 // that are read only to count the records without a time
 	if index == nil || index.Uncovered > maxUncovered && !r.times.Scan || r.loadBounds() != nil || !r.hasTimes(index) {
 		return nil
 	}

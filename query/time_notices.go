@@ -65,16 +65,6 @@ func (r *run) reportTimes() {
 	doubtful.sumUp(r, "records without a usable time could change the result in %s")
 }
 
-// explainUntimed explains the first of samples that has no time.
-func explainUntimed(samples [][]byte, field string) string {
-	for _, line := range samples {
-		if _, ok := jsonl.Time(line, field); !ok {
-			return timesearch.Explain(line, field)
-		}
-	}
-	return jsonl.ExplainNoTime(nil, field)
-}
-
 // firstDoubt reports whether this is the first call for a member of the source.
 func (r *run) firstDoubt(member int) bool {
 	_, repeated := r.doubted.LoadOrStore(member, true)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/fieldstats"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
@@ -65,6 +66,7 @@ func (s *Server) count(c *call) error {
 		}
 		return c.reply(reply)
 	}
+	private.Of(&q.Query).SetCache(&s.counts)
 	counts, err := source.CountBy(c.ctx, &q.Query, g)
 	if err != nil {
 		return err

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/server/internal/alert"
 )
@@ -120,6 +121,7 @@ type Server struct {
 	uncounted chan *fileSet
 	counters  counters
 	refusals  refusals
+	counts    tally.Cache
 
 	retentionChecked sync.Map // has the names of the logs that warnIfUnlimited has seen
 

@@ -122,6 +122,9 @@ func (r *recordsFile) readSidecar(f io.ReaderAt, h *segment.Handle) (header, []B
 	return head, blocks, err
 }
 
+// Sum returns the CRC32C that the lines of b had when they were indexed.
+func (b *Block) Sum() uint32 { return b.sum }
+
 // compare fails if the lines of b have changed.
 func (b *Block) compare(records io.ReaderAt) error {
 	sum := crc32.New(castagnoli)

@@ -19,6 +19,7 @@ type Filter struct {
 
 	calls          []call
 	origin         jsonl.Origin // see From
+	timed          bool         // see HasTime
 	expectsNoLevel bool         // a condition tests whether there is a level
 }
 
@@ -40,7 +41,7 @@ func CompileAt(text string, now time.Time) (*Filter, error) {
 	if p.rest() != "" {
 		return nil, p.unexpected()
 	}
-	f := &Filter{text: text, root: root, slots: len(p.paths), calls: p.calls, required: root.requiredLiterals()}
+	f := &Filter{text: text, root: root, slots: len(p.paths), calls: p.calls, timed: p.timed, required: root.requiredLiterals()}
 	for slot, path := range p.paths {
 		if !slices.ContainsFunc(f.calls, func(c call) bool { return c.slot == slot }) {
 			f.tree.add(path, slot)

@@ -239,6 +239,7 @@ func (p *parser) time() (operand, error) {
 	if err != nil {
 		return operand{}, p.fail(start, "%v", err)
 	}
+	p.timed = true
 	o := operand{isTime: true, time: t}
 	if text == t.Format("20060102") || text == t.Format("200601021504") {
 		o.raw = []byte(text)

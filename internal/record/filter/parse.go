@@ -18,6 +18,7 @@ type parser struct {
 	depth int
 	paths [][]step
 	calls []call
+	timed bool // a time was read
 }
 
 func (p *parser) fail(pos int, format string, args ...any) error {

@@ -33,6 +33,7 @@ type findings struct {
 
 	probes []*Filter // exists(field), for each field
 	all    fieldSet
+	given  facts // what is known before the first record
 	live   bool
 	warn   func(error)
 
@@ -59,6 +60,10 @@ func (b *sampleBudget) spent() bool     { return b.records >= 1024 || b.bytes >=
 // Notes holds one worker's findings about consecutive records. The zero value is empty.
 type Notes struct {
 	Log int // identifies the log of the records, if the query has several
+
+	// Complete makes the notes independent of what the watch knows, so that they can be saved
+	// with [Notes.Detach]. They then have no sample records.
+	Complete bool
 
 	watch    *Watch
 	levels   levelTally
@@ -94,6 +99,7 @@ func (f *Filter) Watch(live bool, warn func(error)) *Watch {
 			known[present] |= field.bit
 		}
 	}
+	w.given = *known
 	w.known.Store(known)
 	return w
 }
@@ -102,7 +108,7 @@ func (f *Filter) Watch(live bool, warn func(error)) *Watch {
 func (w *Watch) Scan(block []byte, checked bool, notes *Notes, yield func(start, end int, err error) bool) {
 	first := len(notes.list)
 	notes.watch = w
-	if notes.known.add(w.known.Load()); notes.known[present] != w.all {
+	if notes.known.add(w.knownTo(notes)); notes.known[present] != w.all {
 		w.findFields(block, notes)
 	}
 	w.filter.scan(block, checked, notes, yield)
@@ -116,7 +122,7 @@ func (w *Watch) Match(line []byte, checked bool, notes *Notes) (bool, error) {
 		notes = &Notes{known: *w.known.Load()}
 		defer w.Observe(notes)
 	} else if notes.watch == nil || notes.known[present] != w.all {
-		notes.known.add(w.known.Load())
+		notes.known.add(w.knownTo(notes))
 	}
 	if notes.watch = w; notes.known[present] != w.all {
 		w.findFields(jsonl.SkipBOM(line), notes)
@@ -147,7 +153,7 @@ func (w *Watch) findFields(block []byte, notes *Notes) {
 		}
 		sampleEnd = max(sampleEnd, found)
 	}
-	for start := 0; start < sampleEnd && !notes.budget.spent() && !w.sampled.Load(); {
+	for start := 0; start < sampleEnd && !notes.Complete && !notes.budget.spent() && !w.sampled.Load(); {
 		end := rare.OrEnd(bytes.IndexByte(block[start:], '\n'), start, block)
 		if line := jsonl.SkipBOM(block[start:end]); jsonl.CheckStrict(line, -1) == nil {
 			notes.budget.add(line)

@@ -88,7 +88,8 @@ type Findings struct {
 	Nested      bool     // Distinct lies deeper than what is counted
 	Rivaled     uint64   // records whose times disagree
 	Rival       []byte   // the first of them
-	Samples     [][]byte // the first records that lack a field or a time
+	Timeless    []byte   // the first record without a time
+	Samples     [][]byte // the first records that lack a field
 	sampled     int      // bytes in Samples
 	seenField   []bool
 }
@@ -208,9 +209,7 @@ func (t *Table) add(record []byte, checked bool) error {
 					t.Rival = bytes.Clone(record)
 				}
 			}
-			at, t.key[0] = t.clock.Start(at), timed
-			t.key = binary.BigEndian.AppendUint64(t.key, uint64(at.Unix())^1<<63)
-			t.key = binary.BigEndian.AppendUint32(t.key, uint32(at.Nanosecond()))
+			t.key = appendBucket(t.key[:0], t.clock.Start(at))
 		}
 	}
 	bucket, by, depths := len(t.key), len(t.opts.By), t.fields.Depths
@@ -260,7 +259,10 @@ func (t *Table) add(record []byte, checked bool) error {
 	if t.fields.NotArray != nil {
 		t.NotArrays.add(t.fields.NotArray)
 	}
-	if lacksTime || slices.Contains(t.seenField, false) {
+	if lacksTime && t.Timeless == nil {
+		t.Timeless = bytes.Clone(record)
+	}
+	if slices.Contains(t.seenField, false) {
 		t.sample(record)
 	}
 	return nil
@@ -336,19 +338,27 @@ func (t *Table) Merge(other *Table) {
 	for _, p := range other.pendingValues {
 		t.postpone(t.merged[p.group], p.fingerprint)
 	}
-	t.Records, t.Empty, t.Untimed = t.Records+other.Records, t.Empty+other.Empty, t.Untimed+other.Untimed
-	t.Expanded, t.Whole, t.Nested = t.Expanded || other.Expanded, t.Whole || other.Whole, t.Nested || other.Nested
-	if t.Rivaled += other.Rivaled; t.Rival == nil {
-		t.Rival = other.Rival
+	t.Findings.merge(&other.Findings)
+}
+
+// merge adds the findings about later records.
+func (f *Findings) merge(other *Findings) {
+	f.Records, f.Empty, f.Untimed = f.Records+other.Records, f.Empty+other.Empty, f.Untimed+other.Untimed
+	f.Expanded, f.Whole, f.Nested = f.Expanded || other.Expanded, f.Whole || other.Whole, f.Nested || other.Nested
+	if f.Rivaled += other.Rivaled; f.Rival == nil {
+		f.Rival = other.Rival
 	}
-	t.Ignored.merge(other.Ignored)
-	t.NotArrays.merge(other.NotArrays)
-	t.RivalLevels.merge(other.RivalLevels)
+	if f.Timeless == nil {
+		f.Timeless = other.Timeless
+	}
+	f.Ignored.merge(other.Ignored)
+	f.NotArrays.merge(other.NotArrays)
+	f.RivalLevels.merge(other.RivalLevels)
 	for i, seen := range other.seenField {
-		t.seenField[i] = t.seenField[i] || seen
+		f.seenField[i] = f.seenField[i] || seen
 	}
 	for _, record := range other.Samples {
-		t.sample(record)
+		f.sample(record)
 	}
 }
 
@@ -359,10 +369,10 @@ func (t *Table) observe() {
 	}
 }
 
-func (t *Table) sample(record []byte) {
-	if t.sampled < 16<<10 {
-		t.Samples = append(t.Samples, bytes.Clone(record))
-		t.sampled += len(record)
+func (f *Findings) sample(record []byte) {
+	if f.sampled < 16<<10 {
+		f.Samples = append(f.Samples, bytes.Clone(record))
+		f.sampled += len(record)
 	}
 }
 
@@ -473,6 +483,12 @@ func compareBuckets(a, b Group) int {
 		return int(a.key[0]) - int(b.key[0])
 	}
 	return strings.Compare(a.key[:timedSize], b.key[:timedSize])
+}
+
+// appendBucket appends the part of a key that names the bucket that begins at start.
+func appendBucket(key []byte, start time.Time) []byte {
+	key = binary.BigEndian.AppendUint64(append(key, timed), uint64(start.Unix())^1<<63)
+	return binary.BigEndian.AppendUint32(key, uint32(start.Nanosecond()))
 }
 
 func (g Group) bucket() string {

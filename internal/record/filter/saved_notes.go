@@ -1,0 +1,30 @@
+package filter
+
+import "unsafe"
+
+// This file lets a query save the notes about a block, for later queries with the same expression.
+
+// HasTime reports whether the expression has a time, such as @-3h. Its text then does not
+// determine which records match.
+func (f *Filter) HasTime() bool { return f.timed }
+
+// knownTo returns the facts that notes need not record again.
+func (w *Watch) knownTo(notes *Notes) *facts {
+	if notes.Complete {
+		return &w.given
+	}
+	return w.known.Load()
+}
+
+// WantsSamples reports whether the next records may be kept to suggest a field. Until it
+// returns false, Complete notes cannot replace ordinary ones.
+func (w *Watch) WantsSamples() bool { return w.known.Load()[present] != w.all && !w.sampled.Load() }
+
+// Detach returns the findings of Complete notes, and their size in bytes. Any watch of the same
+// expression may observe a copy of the result.
+func (n *Notes) Detach() (_ Notes, size int) {
+	for _, found := range n.list {
+		size += int(unsafe.Sizeof(found)) + len(found.example)
+	}
+	return Notes{levels: n.levels, list: n.list}, size + len(n.levels.first)
+}

@@ -1,0 +1,144 @@
+package tally
+
+import (
+	"crypto/sha256"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unsafe"
+
+	"example.com/jlq/internal/record/filter"
+)
+
+// Ticks is a compact copy of a table whose buckets are so short that they can be combined
+// into those of other clocks. It does not change.
+type Ticks struct {
+	length   time.Duration
+	cells    []cell
+	values   []string // the keys of the groups, without their buckets
+	findings Findings
+}
+
+// cell is a group of a [Ticks].
+type cell struct {
+	start int64 // in Unix seconds
+	count uint32
+	value uint8 // an index in values
+	timed bool
+}
+
+// TickFor returns the length of the ticks for records whose times lie within span. Each length
+// divides the longer ones, and the offsets of today's zones.
+func TickFor(span time.Duration) time.Duration {
+	const enough = 64
+	for _, tick := range [...]time.Duration{time.Second, 10 * time.Second, time.Minute, 5 * time.Minute} {
+		if span <= enough*tick {
+			return tick
+		}
+	}
+	return 15 * time.Minute
+}
+
+// ticks copies the groups and the findings.
+func (t *Table) ticks() *Ticks {
+	ticks := &Ticks{length: t.clock.Every, cells: make([]cell, len(t.groups)), findings: t.Findings}
+	ticks.findings.Samples = nil // they serve to suggest a field, and level() is none
+	ticks.findings.seenField = slices.Clone(t.seenField)
+	for i, g := range t.groups {
+		value := g.key[len(g.bucket()):]
+		n := slices.Index(ticks.values, value)
+		if n < 0 {
+			n, ticks.values = len(ticks.values), append(ticks.values, strings.Clone(value))
+		}
+		start, timed := g.Time()
+		ticks.cells[i] = cell{start.Unix(), uint32(g.Count), uint8(n), timed}
+	}
+	return ticks
+}
+
+// AddTicks adds the records of ticks. If a bucket of t ends within a tick, it returns false,
+// and t must be reset.
+func (t *Table) AddTicks(ticks *Ticks) bool {
+	for _, c := range ticks.cells {
+		if t.key = append(t.key[:0], untimed); c.timed {
+			first := time.Unix(c.start, 0)
+			start := t.clock.Start(first)
+			if !t.clock.Start(first.Add(ticks.length - 1)).Equal(start) {
+				return false
+			}
+			t.key = appendBucket(t.key[:0], start)
+		}
+		t.key = append(t.key, ticks.values[c.value]...)
+		t.count(t.key, uint64(c.count))
+	}
+	t.Findings.merge(&ticks.findings)
+	return true
+}
+
+// cacheBytes limits the estimated memory of a [Cache].
+const cacheBytes = 64 << 20
+
+// Digest is a SHA-256 hash.
+type Digest = [sha256.Size]byte
+
+// Key identifies a block of records, and a way to select and count them.
+type Key struct {
+	Selection Digest
+	From, To  uint64 // offsets
+	Bytes     int64
+	Sum       uint32 // the CRC32C of the lines
+}
+
+// Counted is what a query has found in one block of records.
+type Counted struct {
+	Ticks *Ticks
+	Notes filter.Notes // detached
+	Stamp Digest       // of the files that held the block; zero if it could miss a change
+
+	size int
+}
+
+// NewCounted saves a table that counts one block by [filter.LevelField], in ticks of UTC. notes are
+// those of the filter that chose the records.
+func NewCounted(t *Table, notes *filter.Notes) Counted {
+	const overhead = 1 << 10 // the structures, the key and the levels
+	c := Counted{Ticks: t.ticks()}
+	c.Notes, c.size = notes.Detach()
+	c.size += overhead + len(c.Ticks.cells)*int(unsafe.Sizeof(cell{})) + len(t.Rival) + len(t.Timeless)
+	return c
+}
+
+// Cache holds the counts of blocks. The zero value is empty. It is safe for concurrent use.
+type Cache struct {
+	mu     sync.Mutex
+	blocks map[Key]Counted
+	bytes  int
+}
+
+// Get returns the counts that were put under key, unless they were evicted.
+func (c *Cache) Get(key Key) (_ Counted, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	counted, ok := c.blocks[key]
+	return counted, ok
+}
+
+// Put adds or replaces counts. It evicts others at random: a repeated scan of a log that is too
+// large would never find a block if the oldest were evicted.
+func (c *Cache) Put(key Key, counted Counted) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.blocks == nil {
+		c.blocks = map[Key]Counted{}
+	}
+	c.bytes += counted.size - c.blocks[key].size
+	c.blocks[key] = counted
+	for key, evicted := range c.blocks {
+		if c.bytes <= cacheBytes {
+			break
+		}
+		delete(c.blocks, key)
+		c.bytes -= evicted.size
+	}
+}

@@ -1,0 +1,250 @@
+package query
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"math"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/tally"
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
+)
+
+// This file reuses counts by time and level, for each block of the search index. Cached counts
+// stand for a block only if its files have not changed since it was read, or if it is read again
+// and has the same checksum. Every block that could cause an event is left to the ordinary scan.
+
+// histogram is a count that can use a cache.
+type histogram struct {
+	opts      *tally.Options
+	selection tally.Digest // of all that decides which records of a block count, and their times
+}
+
+// newHistogram returns nil unless q has a cache that can hold the groups of opts.
+func newHistogram(q *Query, opts *tally.Options) *histogram {
+	byLevel := opts.Clock.Every > 0 && slices.Equal(opts.By, []string{filter.LevelField})
+	onlyCounts := opts.Stats == "" && opts.Distinct == "" && opts.Share == nil
+	if q.cache == nil || !byLevel || !onlyCounts || q.NoSearchIndex || q.Related != "" || q.Filter.compiled.HasTime() {
+		return nil
+	}
+	var patterns grepSource
+	if q.Grep != nil {
+		patterns = *q.Grep.source
+	}
+	watched := q.Notify != nil // otherwise the filter takes no notes
+	return &histogram{opts, digest(q.Filter.compiled.String(), patterns, q.Times.Field, watched)}
+}
+
+func digest(values ...any) tally.Digest { return sha256.Sum256(fmt.Appendf(nil, "%#v", values)) }
+
+// cacheable is a block of the search index whose counts may be cached.
+type cacheable struct {
+	reader.Span
+	key   tally.Key
+	file  segment.Pair
+	stamp tally.Digest // see stampOf
+	tick  time.Duration
+}
+
+// cacheableBlocks returns the blocks that lie within spans and have only valid records.
+func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
+	r, log := in.run, private.Of(in.log)
+	if len(spans) == 0 || !log.Location().Can(store.Segments) || !skipindex.Exists(in.log) {
+		return nil
+	}
+	index := in.index
+	if index == nil {
+		// The result does not depend on the index, so its problems need no warning.
+		within := reader.Span{From: spans[0].From, To: spans[len(spans)-1].To}
+		index, _ = skipindex.Load(in.ctx, in.log, skipindex.Lookup{Within: within, Times: r.Times})
+	}
+	files := log.Files()
+	start, next, err := in.log.Bounds(in.ctx)
+	if index == nil || index.OtherTimeField || len(files) == 0 || err != nil {
+		return nil // the scan reports err
+	}
+	selection := digest(r.histogram.selection, in.path, in.name)
+	var last cacheable
+	for _, b := range index.Blocks {
+		for len(spans) > 1 && spans[0].To <= b.From {
+			spans = spans[1:]
+		}
+		for len(files) > 1 && files[1].Base <= b.From {
+			files = files[1:]
+		}
+		tick := tally.TickFor(b.Max.Sub(b.Min))
+		within := max(start, spans[0].From) <= b.From && b.To <= min(next, spans[0].To)
+		if !within || b.Flags&skipindex.Invalid != 0 || in.mustRead(b) || r.histogram.opts.Clock.Every%tick != 0 {
+			continue
+		}
+		if last.file != files[0] {
+			last.file, last.stamp = files[0], stampOf(files[0])
+		}
+		key := tally.Key{Selection: selection, From: b.From, To: b.To, Bytes: b.End - b.Position, Sum: b.Sum()}
+		blocks = append(blocks, cacheable{reader.Span{From: b.From, To: b.To}, key, last.file, last.stamp, tick})
+	}
+	return blocks
+}
+
+// settleTime is how long two changes of a file can have the same time. Tests lower it.
+var settleTime = 2 * time.Second
+
+// stampOf returns a value that changes with any file of a segment, or zero if there is none.
+func stampOf(file segment.Pair) tally.Digest {
+	var versions []vfs.Version
+	for _, path := range []string{file.Records, file.Compressed(), file.Index, file.Checksums()} {
+		v, err := vfs.VersionOf(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) || time.Since(time.Unix(0, v.Changed)) < settleTime {
+			return tally.Digest{}
+		}
+		versions = append(versions, v)
+	}
+	return digest(versions)
+}
+
+// cachedTask is the result of [input.countBlock].
+type cachedTask struct {
+	task
+	span    reader.Span
+	counted bool // task has the counts of span; otherwise its ticks do not fit the buckets
+	intact  bool // the block is readable, and is what the search index describes
+}
+
+// cachedTasks is like parallel, but takes the counts of whole blocks from the cache, and adds to it.
+func (in *input) cachedTasks(yield func(*task) bool) {
+	r, rest, done := in.run, slices.Clone(in.readSpans()), 0
+	scan := func(spans []reader.Span) bool {
+		for t := range in.parallel(spans, done) {
+			if !yield(t) {
+				return false
+			}
+		}
+		done += len(spans)
+		return true
+	}
+	for c := range inorder.EachN(in.ctx, r.Workers, slices.Values(in.cacheableBlocks(rest)), in.countBlock) {
+		if !c.intact {
+			break // the index cannot be trusted, and the scan reports any damage
+		}
+		if !c.counted {
+			continue
+		}
+		var before, block []reader.Span
+		if before, rest = cutSpans(rest, c.span.From); before != nil && !scan(before) {
+			return
+		}
+		block, rest = cutSpans(rest, c.span.To)
+		// Some warnings depend on the first records themselves.
+		if r.envelopes[in.member].examining() || r.Filter.watch != nil && r.Filter.watch.WantsSamples() {
+			if !scan(block) {
+				return
+			}
+		} else if done++; !yield(&c.task) {
+			return
+		}
+	}
+	scan(rest)
+}
+
+// cutSpans divides ascending spans at an offset. It modifies spans.
+func cutSpans(spans []reader.Span, offset uint64) (before, after []reader.Span) {
+	for len(spans) > 0 && spans[0].To <= offset {
+		before, spans = append(before, spans[0]), spans[1:]
+	}
+	if len(spans) > 0 && spans[0].From < offset {
+		before = append(before, reader.Span{From: spans[0].From, To: offset})
+		spans[0].From = offset
+	}
+	return before, spans
+}
+
+// countBlock fills out from the cache, and first the cache if necessary. It runs concurrently.
+func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
+	r := in.run
+	out.reset(in)
+	out.span, out.counted, out.intact = b.Span, false, false
+	counted, found := r.cache.Get(b.key)
+	if !found || counted.Stamp != b.stamp || b.stamp == (tally.Digest{}) {
+		visit := func(lines reader.Lines) { out.scanned += int64(len(lines.Data)) }
+		var ticks *tally.Table
+		t := task{run: r, in: in, rec: out.rec, notes: filter.Notes{Complete: true}}
+		if !found {
+			opts := *r.histogram.opts
+			opts.Clock = tally.NewClock(b.tick, time.UTC)
+			opts.MaxGroups, opts.MaxBytes = math.MaxInt, math.MaxInt64 // the size of a block limits them
+			ticks = tally.New(&opts)
+			t.partial, visit = ticks, t.add
+			t.setOrigin(nil)
+		}
+		if !in.readBlock(ctx, b, visit) || slices.ContainsFunc(t.entries, func(e entry) bool { return e.err != nil }) {
+			return
+		}
+		if !found {
+			counted, out.scanned = tally.NewCounted(ticks, &t.notes), t.scanned
+		}
+		counted.Stamp = b.stamp
+		r.cache.Put(b.key, counted)
+	}
+	table := out.partial.(*tally.Table)
+	out.intact, out.counted, out.notes = true, table.AddTicks(counted.Ticks), counted.Notes
+	out.addBulk(int(table.Records))
+}
+
+// readBlock passes the lines of b to visit, and reports whether they are intact.
+func (in *input) readBlock(ctx context.Context, b cacheable, visit func(reader.Lines)) bool {
+	wide, err := in.withWholeChecksums(b)
+	if err != nil {
+		return false
+	}
+	castagnoli, sum := crc32.MakeTable(crc32.Castagnoli), uint32(0)
+	for lines, err := range in.log.View(ctx, reader.ViewOptions{RejectNUL: true, Checksums: true}).Blocks(wide.From, wide.To) {
+		if err != nil || lines.Changed || ctx.Err() != nil {
+			return false
+		}
+		for ; lines.Count > 0 && lines.First < b.From; lines.First, lines.Count = lines.First+1, lines.Count-1 {
+			_, lines.Data, _ = bytes.Cut(lines.Data, newline)
+		}
+		for ; lines.Count > 0 && lines.First+uint64(lines.Count) > b.To; lines.Count-- {
+			lines.Data = lines.Data[:bytes.LastIndexByte(lines.Data[:len(lines.Data)-1], '\n')+1]
+		}
+		if lines.Count > 0 {
+			sum = crc32.Update(sum, castagnoli, lines.Data)
+			visit(lines)
+		}
+	}
+	return sum == b.key.Sum
+}
+
+// withWholeChecksums extends b to the ends of the checksum blocks that it overlaps. A read cannot
+// verify part of one, so it would miss a change that an uninterrupted scan reports.
+func (in *input) withWholeChecksums(b cacheable) (reader.Span, error) {
+	if in.source.plain {
+		return b.Span, nil
+	}
+	f, err := checksum.Open(vfs.OS, b.file.Checksums())
+	if err != nil {
+		return reader.Span{}, err
+	}
+	page, err := f.Page(b.From - b.file.Base)
+	wide := b.Span
+	for _, c := range page {
+		if from, to := b.file.Base+c.First, b.file.Base+c.Next; from < b.To && to > b.From {
+			wide = reader.Span{From: min(wide.From, from), To: max(wide.To, to)}
+		}
+	}
+	return wide, errors.Join(err, f.Close())
+}
