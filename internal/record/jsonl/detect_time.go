@@ -47,6 +47,9 @@ func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 		return time.Time{}, nil, nil
 	}
 	d := timeDetector{record: obj, layout: strings.TrimPrefix(field, layoutMark)}
+	if t, raw := d.leadingTime(); raw != nil {
+		return t, raw, nil
+	}
 	switch {
 	case !d.walk(obj, timeFields()):
 	case (d.contested || d.unreadable != nil) && d.known.raw != nil && d.settle(), d.known.raw != nil && d.known.role == timeRole:
@@ -63,6 +66,34 @@ func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 		return d.number.time, d.number.raw, nil
 	}
 	return time.Time{}, nil, nil
+}
+
+// leadingTime is a shortcut for the many loggers that start a record with ts or time, in RFC 3339.
+// raw is nil unless walk would end with that member.
+func (d *timeDetector) leadingTime() (t time.Time, raw []byte) {
+	obj, key := d.record, d.record[:0]
+	switch {
+	case d.layout != "":
+		return t, nil
+	case bytes.HasPrefix(obj, []byte(`{"ts":"`)):
+		key = obj[2:4]
+	case bytes.HasPrefix(obj, []byte(`{"time":"`)):
+		key = obj[2:6]
+	default:
+		return t, nil
+	}
+	start := len(`{"":`) + len(key)
+	end := start + len(`""`) + bytes.IndexByte(obj[start+1:], '"')
+	t, ok := parseRFC3339(obj[start+1 : max(start+1, end-1)])
+	if !ok || t.IsZero() || obj[end] != ',' {
+		return t, nil
+	}
+	d.visited, d.read = 1, end
+	if !d.unrivaled(timeFields().child(key)) {
+		d.visited, d.read = 0, 0
+		return t, nil
+	}
+	return t, obj[start:end:end]
 }
 
 // refineTime handles the time fields whose meaning depends on another member of obj.
