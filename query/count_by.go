@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
@@ -223,38 +224,62 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		}
 	}
 	counts := &Counts{
-		Groups: make([]Group, len(groups)), Columns: columns, Records: stats.Matched, Omitted: omitted,
+		Groups: make([]Group, groups.Len()), Columns: columns, Records: stats.Matched, Omitted: omitted,
 		bucketed: g.Every > 0, stats: g.Stats != "", distinct: g.Distinct != "", share: g.Share != nil,
 	}
 	if table.Expanded {
 		counts.Elements = table.Total
 	}
-	estimates, worst := 0, 0.0
-	for i, from := range groups {
-		if ctx.Err() != nil {
-			return nil, context.Cause(ctx)
+	// Percentiles need a sort in each group, and many groups need many reads of scattered memory.
+	const parts = 64
+	size := groups.Len()/parts + 1
+	starts := func(yield func(int) bool) {
+		for start := 0; start < groups.Len() && yield(start); start += size {
 		}
-		group := Group{Values: from.Values(), Count: from.Count, Matches: from.Matches}
+	}
+	estimates, worst := 0, 0.0
+	for standardErrors := range inorder.EachN(ctx, scan.Workers, starts, func(_ context.Context, start int, standardErrors *[]float64) {
+		*standardErrors = g.describe(counts.Groups, table, groups, start, min(start+size, groups.Len()))
+	}) {
+		for _, e := range *standardErrors {
+			estimates, worst = estimates+1, max(worst, e)
+		}
+	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if estimates > 0 {
+		warn("distinct is an estimate in %d of %d groups, with a standard error of up to %.2g%%; for exact numbers, select records with at most %d values of %s in all groups together",
+			estimates, groups.Len(), min(100*worst, 99), opts.Budget(), g.Distinct)
+	}
+	if groups.Len() == 0 && len(g.By) == 0 && g.Every == 0 {
+		counts.Groups = []Group{{}}
+	}
+	return counts, err
+}
+
+// describe sets dst[start:end] from the groups of a finished table. It returns the standard error
+// of each estimate.
+func (g *Grouping) describe(dst []Group, table *tally.Table, groups tally.Sorted, start, end int) (standardErrors []float64) {
+	values := make([]string, 0, (end-start)*len(g.By))
+	for i, from := range groups.Range(start, end) {
+		group := &dst[i]
+		if group.Count, group.Matches = from.Count, from.Matches; len(g.By) > 0 {
+			values = from.AppendValues(values)
+			group.Values = slices.Clip(values[len(values)-len(g.By):])
+		}
 		var standardError float64
 		if group.Distinct, standardError = table.Distinct(from); standardError > 0 {
-			group.Estimated, estimates, worst = true, estimates+1, max(worst, standardError)
+			group.Estimated, standardErrors = true, append(standardErrors, standardError)
 		}
 		if at, ok := from.Time(); ok {
-			group.Time, group.HasTime = at.In(opts.Clock.Zone), true
+			group.Time, group.HasTime = at.In(cmp.Or(g.Zone, time.UTC)), true
 		}
 		if from.Stats != nil {
 			group.Stats = (*Summary)(from.Stats.Summary())
 		}
-		counts.Groups[i] = group
 	}
-	if estimates > 0 {
-		warn("distinct is an estimate in %d of %d groups, with a standard error of up to %.2g%%; for exact numbers, select records with at most %d values of %s in all groups together",
-			estimates, len(groups), min(100*worst, 99), opts.Budget(), g.Distinct)
-	}
-	if len(groups) == 0 && len(g.By) == 0 && g.Every == 0 {
-		counts.Groups = []Group{{}}
-	}
-	return counts, err
+	return standardErrors
 }
 
 func isTable(p partial) bool {
@@ -295,8 +320,11 @@ func (g *Grouping) columns(warn func(string, ...any)) ([]string, error) {
 // Row returns the JSON text of each column of Groups[i]. A time is an RFC 3339 string.
 // A share is a number from 0 to 1. A missing time, missing statistics and the share of no
 // records are null.
-func (c *Counts) Row(i int) []string {
-	g, row := &c.Groups[i], make([]string, 0, len(c.Columns))
+func (c *Counts) Row(i int) []string { return c.appendRow(make([]string, 0, len(c.Columns)), i) }
+
+// appendRow is separate so that Row is inlined, which keeps a short row on the caller's stack.
+func (c *Counts) appendRow(row []string, i int) []string {
+	g := &c.Groups[i]
 	if g.HasTime {
 		row = append(row, `"`+tally.Stamp(g.Time)+`"`)
 	} else if c.bucketed {

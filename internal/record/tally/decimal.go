@@ -141,18 +141,29 @@ func (n *number) set(from *number) {
 }
 
 // sum adds decimals exactly, without the allocations of math/big. Its value is the
-// total of limbs[i] × limbBase^(low+i). Each limb has its own sign.
+// total of micros and limbs[i] × limbBase^(low+i). Each limb has its own sign.
 type sum struct {
 	limbs []int64
 	low   int
+
+	micros int64 // millionths that flush has yet to add; most numbers are cheaper to add here
 }
 
 const (
 	limbDigits = 18
 	limbBase   = 1e18
+
+	microDigits = 6
+	microBase   = 1e6
 )
 
 func (s *sum) add(d *decimal) {
+	if shift := d.exponent + microDigits; shift >= 0 && shift+len(d.digits) <= limbDigits {
+		if s.micros += d.integer(d.digits) * int64(math.Pow10(shift)); max(s.micros, -s.micros) >= limbBase {
+			s.flush()
+		}
+		return
+	}
 	shift := (d.exponent%limbDigits + limbDigits) % limbDigits
 	place := (d.exponent - shift) / limbDigits
 	for digits := d.digits; len(digits) > 0; place, shift = place+1, 0 {
@@ -162,9 +173,16 @@ func (s *sum) add(d *decimal) {
 	}
 }
 
+// flush moves micros to the limbs.
+func (s *sum) flush() {
+	s.addLimb(0, s.micros/microBase)
+	s.addLimb(-1, s.micros%microBase*(limbBase/microBase))
+	s.micros = 0
+}
+
 // addLimb adds n × limbBase^place, where |n| < limbBase.
 func (s *sum) addLimb(place int, n int64) {
-	if place < s.low {
+	if place < s.low && n != 0 {
 		s.limbs, s.low = slices.Insert(s.limbs, 0, make([]int64, s.low-place)...), place
 	}
 	for i := place - s.low; n != 0; i++ {
@@ -178,6 +196,7 @@ func (s *sum) addLimb(place int, n int64) {
 
 // result returns the sum, and the float64 that is nearest to the sum divided by n.
 func (s *sum) result(n uint64) (total *decimal, mean float64) {
+	s.flush()
 	var value, divisor big.Int
 	base := big.NewInt(limbBase)
 	for _, limb := range slices.Backward(s.limbs) {

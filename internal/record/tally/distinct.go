@@ -100,7 +100,7 @@ func (o *Options) Budget() int { return int(max(minQuota, min(o.MaxBytes/2/value
 
 // values returns the set of a group, creating it if necessary.
 func (t *Table) values(group int) *valueSet {
-	g := &t.groups[group]
+	g := t.groups[group]
 	if g.values == nil {
 		g.values = &valueSet{slots: make([]fingerprint, 2)}
 		t.grow(setBytes)
@@ -179,7 +179,7 @@ func (t *Table) halveQuota() {
 
 // Distinct returns the number of distinct values in a group of t. Its relative standard
 // error is 0 if the number is exact.
-func (t *Table) Distinct(g Group) (n uint64, standardError float64) {
+func (t *Table) Distinct(g *Group) (n uint64, standardError float64) {
 	s := g.values
 	switch {
 	case s == nil:

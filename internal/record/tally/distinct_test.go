@@ -48,9 +48,9 @@ func TestDistinct(t *testing.T) {
 			groups, _ := total.Finish(0)
 			var results []string
 			estimates, slots := 0, 0
-			for _, g := range groups {
+			for _, g := range groups.Range(0, groups.Len()) {
 				var group int
-				_, err := fmt.Sscan(g.Values()[0], &group)
+				_, err := fmt.Sscan(g.AppendValues(nil)[0], &group)
 				require.NoError(t, err)
 				n, standardError := total.Distinct(g)
 				require.InDelta(t, c.sizes[group], n, 4*standardError*float64(c.sizes[group]), name)

@@ -8,7 +8,7 @@ import (
 // index is a list of groups with a hash table of their keys. Unlike a map, it does not
 // allocate for each key, and it grows without reading the keys again.
 type index struct {
-	groups  []Group
+	groups  []*Group        // beyond its length, it may have unused groups
 	slots   []slot          // probed linearly; the length is a power of two
 	keys    strings.Builder // holds the latest keys
 	fetched uint32          // keeps the compiler from removing the reads of prefetch
@@ -18,6 +18,9 @@ type slot struct {
 	hash  uint32
 	group uint32 // the position in groups plus 1, or 0 if the slot is free
 }
+
+// slabGroups is the most groups that are allocated together.
+const slabGroups = 512
 
 var seed = maphash.MakeSeed()
 
@@ -38,7 +41,16 @@ func (x *index) find(key []byte) (position int, added bool) {
 		x.keys.Grow(max(len(key), min(8*len(key), 1<<20), 4<<10))
 	}
 	x.keys.Write(key)
-	x.groups = append(x.groups, Group{key: x.keys.String()[x.keys.Len()-len(key):]})
+	n := len(x.groups)
+	if x.groups = x.groups[:n+1]; x.groups[n] == nil {
+		// One array for all groups would have to be copied, and collected, as it grows.
+		unused := x.groups[n:min(n+slabGroups, cap(x.groups))]
+		slab := make([]Group, len(unused))
+		for j := range unused {
+			unused[j] = &slab[j]
+		}
+	}
+	x.groups[n].key = x.keys.String()[x.keys.Len()-len(key):]
 	x.slots[i] = slot{hash, uint32(len(x.groups))}
 	return len(x.groups) - 1, true
 }
@@ -48,7 +60,7 @@ const batchSize = 64
 
 // prefetch reads the memory that find will need for the keys of batch. In a large index,
 // find waits for one cache miss after another, whereas those of these short loops overlap.
-func (x *index) prefetch(batch []Group) {
+func (x *index) prefetch(batch []*Group) {
 	if len(x.groups) == 0 {
 		return
 	}
@@ -77,5 +89,5 @@ func (x *index) double() {
 			slots[i] = s
 		}
 	}
-	x.slots, x.groups = slots, append(make([]Group, 0, len(slots)/2), x.groups...)
+	x.slots, x.groups = slots, append(make([]*Group, 0, len(slots)/2), x.groups...)
 }

@@ -42,6 +42,7 @@ func (s *Stats) add(n *number) {
 
 func (s *Stats) merge(other *Stats) {
 	s.extend(other.n, &other.min, &other.max)
+	other.sum.flush()
 	for i, limb := range other.sum.limbs {
 		s.sum.addLimb(other.sum.low+i, limb)
 	}
@@ -118,7 +119,9 @@ func (s *Stats) Summary() *Summary {
 	for bits := range s.histogram {
 		values = append(values, math.Float64frombits(bits))
 	}
-	slices.Sort(values)
+	if s.histogram != nil {
+		slices.Sort(values)
+	}
 	low, high := json.Number(s.min.String()), json.Number(s.max.String())
 	var d decimal
 	// Rounding must not move a result outside the exact bounds.
@@ -138,7 +141,7 @@ func (s *Stats) Summary() *Summary {
 			return high
 		}
 		if s.histogram == nil {
-			return text(values[rank-1])
+			return text(nthSmallest(values, int(rank-1)))
 		}
 		i := 0
 		for seen := uint64(0); seen < rank; i++ {
@@ -148,4 +151,30 @@ func (s *Stats) Summary() *Summary {
 	}
 	total, mean := s.sum.result(s.n)
 	return &Summary{s.n, json.Number(total.String()), low, text(mean), high, percentile(50), percentile(95), percentile(99)}
+}
+
+// nthSmallest returns what values[n] would be after a sort, by Hoare's selection. It reorders values.
+func nthSmallest(values []float64, n int) float64 {
+	for low, high := 0, len(values)-1; low < high; {
+		pivot, i, j := values[n], low, high
+		for i <= j {
+			for values[i] < pivot {
+				i++
+			}
+			for values[j] > pivot {
+				j--
+			}
+			if i <= j {
+				values[i], values[j] = values[j], values[i]
+				i, j = i+1, j-1
+			}
+		}
+		if j < n {
+			low = i
+		}
+		if n < i {
+			high = j
+		}
+	}
+	return values[n]
 }

@@ -155,7 +155,9 @@ func New(opts *Options) *Table {
 // Reset empties the table.
 func (t *Table) Reset() {
 	clear(t.slots)
-	clear(t.groups)
+	for _, g := range t.groups {
+		*g = Group{}
+	}
 	clear(t.seenField)
 	t.pending, t.digits, t.pendingValues = t.pending[:0], t.digits[:0], t.pendingValues[:0]
 	t.groups, t.bytes, t.Findings = t.groups[:0], 0, Findings{seenField: t.seenField}
@@ -298,7 +300,7 @@ func (t *Table) addNumber(group int, n *number) {
 // stats returns the statistics of a group, creating them if necessary, and the size
 // that t.bytes includes for them.
 func (t *Table) stats(group int) (_ *Stats, size int) {
-	g := &t.groups[group]
+	g := t.groups[group]
 	if g.Stats == nil {
 		g.Stats = newStats()
 		return g.Stats, 0
@@ -416,13 +418,14 @@ func (t *Table) Missing() (fields []string) {
 // Finish returns the groups ordered by time, descending count and value. A positive top
 // keeps the largest groups of each bucket or, without By, the largest buckets and the
 // records without a time. Finish may call Abort. The table accepts no records afterwards.
-func (t *Table) Finish(top int) (groups []Group, omitted int) {
+func (t *Table) Finish(top int) (_ Sorted, omitted int) {
 	for _, p := range t.pending {
 		t.addNumber(p.group, &p.number)
 	}
 	t.addPendingValues()
 	t.observe()
-	groups, t.slots = t.groups, nil
+	groups := t.groups
+	t.slots = nil
 	for _, g := range groups {
 		t.Total += g.Count
 	}
@@ -430,7 +433,7 @@ func (t *Table) Finish(top int) (groups []Group, omitted int) {
 		// Each ranking is sorted and cut to top entries whenever it has twice as many.
 		// Most groups then rank below its last entry and are never sorted.
 		type ranking struct {
-			entries []Group
+			entries []*Group
 			cut     bool
 		}
 		rankings := map[string]*ranking{}
@@ -458,17 +461,11 @@ func (t *Table) Finish(top int) (groups []Group, omitted int) {
 			groups = append(groups, c.entries[:min(top, len(c.entries))]...)
 		}
 	}
-	slices.SortFunc(groups, func(a, b Group) int {
-		if c := compareBuckets(a, b); c != 0 {
-			return c
-		}
-		return byRank(a, b)
-	})
-	return groups, len(t.groups) - len(groups)
+	return sortGroups(groups), len(t.groups) - len(groups)
 }
 
 // byRank orders groups by descending count, then by time and value.
-func byRank(a, b Group) int {
+func byRank(a, b *Group) int {
 	if a.Count != b.Count {
 		return cmp.Compare(b.Count, a.Count)
 	}
@@ -478,7 +475,7 @@ func byRank(a, b Group) int {
 	return compareValues(a.key[len(a.bucket()):], b.key[len(b.bucket()):])
 }
 
-func compareBuckets(a, b Group) int {
+func compareBuckets(a, b *Group) int {
 	if a.key[0] == untimed || b.key[0] == untimed {
 		return int(a.key[0]) - int(b.key[0])
 	}
@@ -491,7 +488,7 @@ func appendBucket(key []byte, start time.Time) []byte {
 	return binary.BigEndian.AppendUint32(key, uint32(start.Nanosecond()))
 }
 
-func (g Group) bucket() string {
+func (g *Group) bucket() string {
 	if g.key[0] == untimed {
 		return g.key[:1]
 	}
@@ -499,7 +496,7 @@ func (g Group) bucket() string {
 }
 
 // Time returns the start of the group's bucket, if it has one.
-func (g Group) Time() (time.Time, bool) {
+func (g *Group) Time() (time.Time, bool) {
 	if g.key[0] == untimed {
 		return time.Time{}, false
 	}
@@ -507,10 +504,11 @@ func (g Group) Time() (time.Time, bool) {
 	return time.Unix(int64(binary.BigEndian.Uint64(b)^1<<63), int64(binary.BigEndian.Uint32(b[8:]))), true
 }
 
-// Values returns the canonical JSON text of each field of By.
-func (g Group) Values() []string {
-	if values, ok := strings.CutSuffix(g.key[len(g.bucket()):], "\x00"); ok {
-		return strings.Split(values, "\x00")
+// AppendValues appends the canonical JSON text of each field of By.
+func (g *Group) AppendValues(dst []string) []string {
+	for rest := g.key[len(g.bucket()):]; rest != ""; {
+		end := strings.IndexByte(rest, 0)
+		dst, rest = append(dst, rest[:end]), rest[end+1:]
 	}
-	return nil
+	return dst
 }

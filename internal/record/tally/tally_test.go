@@ -71,7 +71,7 @@ func summarize(t *testing.T, numbers []string, size int) *Summary {
 	}
 	require.Zero(t, total.Ignored)
 	groups, _ := total.Finish(0)
-	return groups[0].Stats.Summary()
+	return groups.At(0).Stats.Summary()
 }
 
 func TestStatsAgainstExactArithmetic(t *testing.T) {
@@ -132,9 +132,9 @@ func TestManyGroups(t *testing.T) {
 		total.Merge(part)
 	}
 	groups, _ := total.Finish(0)
-	require.Len(t, groups, n)
-	for i, g := range groups {
-		require.Equal(t, fmt.Sprintln(i-50, 3, 3*(i-50)), fmt.Sprintln(g.Values()[0], g.Count, g.Stats.Summary().Sum))
+	require.Equal(t, n, groups.Len())
+	for i, g := range groups.Range(0, groups.Len()) {
+		require.Equal(t, fmt.Sprintln(i-50, 3, 3*(i-50)), fmt.Sprintln(g.AppendValues(nil)[0], g.Count, g.Stats.Summary().Sum))
 	}
 }
 

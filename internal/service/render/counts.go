@@ -2,14 +2,17 @@ package render
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"math"
 	"math/big"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/record/tally"
@@ -18,55 +21,83 @@ import (
 )
 
 // CountsJSON writes one JSON object for each group.
-func CountsJSON(w io.Writer, c *query.Counts) error {
-	var line []byte
-	for i := range c.Groups {
-		line = append(c.AppendJSON(line[:0], i), '\n')
-		if _, err := w.Write(line); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func CountsJSON(w io.Writer, c *query.Counts) error { return writeGroups(w, c, c.AppendJSON) }
 
 // CountsTSV writes one line of tab-separated columns for each group.
 func CountsTSV(w io.Writer, c *query.Counts) error {
-	row := plainRows(c)
-	for i := range c.Groups {
-		if _, err := io.WriteString(w, strings.Join(row(i), "\t")+"\n"); err != nil {
+	plain := plainCells(c)
+	return writeGroups(w, c, func(line []byte, i int) []byte {
+		for column, value := range c.Row(i) {
+			line = append(append(line, plain(column, value)...), '\t')
+		}
+		return line[:len(line)-1]
+	})
+}
+
+// writeGroups writes a line for each group. It calls appendLine concurrently.
+func writeGroups(w io.Writer, c *query.Counts, appendLine func(dst []byte, i int) []byte) error {
+	const batch = 2048
+	starts := func(yield func(int) bool) {
+		for start := 0; start < len(c.Groups) && yield(start); start += batch {
+		}
+	}
+	for lines := range inorder.EachN(context.Background(), 0, starts, func(_ context.Context, start int, lines *[]byte) {
+		text, groups := (*lines)[:0], c.Groups[start:min(start+batch, len(c.Groups))]
+		// The values are scattered in memory. In a short loop, the waits for them overlap.
+		var fetched byte
+		for i := range groups {
+			for _, value := range groups[i].Values {
+				fetched += value[0]
+			}
+		}
+		runtime.KeepAlive(fetched)
+		for i := range groups {
+			text = append(appendLine(text, start+i), '\n')
+		}
+		*lines = text
+	}) {
+		if _, err := w.Write(*lines); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// plainRows returns a function like c.Row that removes the quotes of strings. A string
-// keeps them if it would look like another value of its column, as "1" does beside 1.
-func plainRows(c *query.Counts) func(i int) []string {
-	type cell struct {
-		column int
-		text   string
-	}
+// plainCells returns a function that removes the quotes of a string in c.Row. A string keeps
+// them if it would look like another value of its column, as "1" does beside 1.
+func plainCells(c *query.Counts) func(column int, value string) string {
 	count := slices.Index(c.Columns, "count")
-	others := map[cell]bool{}
-	for _, g := range c.Groups {
-		for i, value := range g.Values {
-			if value[0] != '"' {
-				others[cell{count - len(g.Values) + i, value}] = true
+	others := make([]map[string]bool, len(c.Columns))
+	for i := 0; len(c.Groups) > 0 && i < len(c.Groups[0].Values); i++ {
+		var texts []string
+		for j := range c.Groups {
+			if value := c.Groups[j].Values[i]; value[0] != '"' {
+				texts = append(texts, value)
 			}
+		}
+		if len(texts) == len(c.Groups) {
+			continue // the column has no string
+		}
+		column := count - len(c.Groups[0].Values) + i
+		others[column] = map[string]bool{}
+		for _, text := range texts {
+			others[column][text] = true
 		}
 	}
-	var text []byte
-	return func(i int) []string {
-		row := c.Row(i)
-		for column, value := range row {
-			if value[0] == '"' {
-				if text = jsonl.AppendUnescaped(text[:0], []byte(value[1:len(value)-1])); !others[cell{column, string(text)}] {
-					row[column] = string(recordfmt.AppendTSV(nil, text))
-				}
-			}
+	return func(column int, value string) string {
+		if value[0] != '"' {
+			return value
 		}
-		return row
+		text := value[1 : len(value)-1]
+		plain := text
+		if strings.Contains(text, `\`) {
+			unescaped := jsonl.AppendUnescaped(nil, []byte(text))
+			text, plain = string(unescaped), string(recordfmt.AppendTSV(nil, unescaped))
+		}
+		if others[column][text] {
+			return value
+		}
+		return plain
 	}
 }
 
@@ -77,13 +108,13 @@ func CountsTable(w io.Writer, c *query.Counts, g *query.Grouping, width int) err
 	const minBar, maxBar = 10, 50
 	const noBar = -2 // without a bar, no space follows the last column
 	count := slices.Index(c.Columns, "count")
-	plain, layout := plainRows(c), timeLayout(c, g.Every)
+	plain, layout := plainCells(c), timeLayout(c, g.Every)
 	abbreviate := false
 	// Rows are formatted again for each pass, instead of being kept.
 	row := func(i int) []string {
-		cells := plain(i)
+		cells := c.Row(i)
 		for column, cell := range cells {
-			switch {
+			switch cell = plain(column, cell); {
 			case column > count && c.Columns[column] == "distinct":
 				if c.Groups[i].Estimated {
 					cell = "~" + cell
