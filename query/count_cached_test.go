@@ -66,7 +66,7 @@ func (l *changingLog) append(n int) {
 			lines = append(lines, []byte(line))
 		}
 		if l.kind != "file" {
-			appendTo(l.t, part, 50, lines...)
+			appendTo(l.t, part, uint64(max(50, n/2)), lines...)
 			continue
 		}
 		f := must(os.OpenFile(part, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600))
@@ -240,5 +240,34 @@ func TestCachedCountsSpareTheRecords(t *testing.T) {
 				require.Less(t, scanned, all/5, "%s, %+v", kind, times)
 			}
 		}
+	}
+}
+
+// The search index does not notice an edit that is followed by an append.
+func TestCachedCountsNoticeAnEdit(t *testing.T) {
+	settleQuickly(t)
+	for _, kind := range []string{"file", "partition"} {
+		l := &changingLog{t: t, rng: rand.New(rand.NewPCG(1, 1)), kind: kind, path: filepath.Join(t.TempDir(), "log"), pace: time.Second}
+		l.create()
+		l.append(400)
+		l.index()
+		time.Sleep(settleTime)
+		cache, g := new(tally.Cache), &Grouping{By: []string{"level()"}, Every: time.Hour}
+		countWith(t, open(t, l.path), Query{}, g, cache)
+
+		path := l.path
+		if kind == "partition" {
+			path = slices.Max(must(filepath.Glob(filepath.Join(path, "*.jsonl"))))
+		}
+		data := must(os.ReadFile(path))
+		copy(data[len(data)/2+bytes.Index(data[len(data)/2:], []byte("info")):], "warn")
+		require.NoError(t, os.WriteFile(path, data, 0o600))
+		l.append(1)
+		time.Sleep(settleTime)
+
+		s := open(t, l.path)
+		want, _ := countWith(t, s, Query{}, g, nil)
+		got, _ := countWith(t, s, Query{}, g, cache)
+		require.Equal(t, want, got)
 	}
 }
