@@ -71,7 +71,8 @@ func findTime(rec []byte, field string) (t time.Time, raw, rival []byte) {
 // leadingTime is a shortcut for the many loggers that start a record with ts or time, in RFC 3339.
 // raw is nil unless walk would end with that member.
 func (d *timeDetector) leadingTime() (t time.Time, raw []byte) {
-	obj, key := d.record, d.record[:0]
+	obj := d.record
+	var key []byte
 	switch {
 	case d.layout != "":
 		return t, nil
