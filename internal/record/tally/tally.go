@@ -88,7 +88,8 @@ type Findings struct {
 	Nested      bool     // Distinct lies deeper than what is counted
 	Rivaled     uint64   // records whose times disagree
 	Rival       []byte   // the first of them
-	Samples     [][]byte // the first records that lack a field or a time
+	Timeless    []byte   // the first record without a time
+	Samples     [][]byte // the first records that lack a field
 	sampled     int      // bytes in Samples
 	seenField   []bool
 }
@@ -154,7 +155,9 @@ func New(opts *Options) *Table {
 // Reset empties the table.
 func (t *Table) Reset() {
 	clear(t.slots)
-	clear(t.groups)
+	for _, g := range t.groups {
+		*g = Group{}
+	}
 	clear(t.seenField)
 	t.pending, t.digits, t.pendingValues = t.pending[:0], t.digits[:0], t.pendingValues[:0]
 	t.groups, t.bytes, t.Findings = t.groups[:0], 0, Findings{seenField: t.seenField}
@@ -208,9 +211,7 @@ func (t *Table) add(record []byte, checked bool) error {
 					t.Rival = bytes.Clone(record)
 				}
 			}
-			at, t.key[0] = t.clock.Start(at), timed
-			t.key = binary.BigEndian.AppendUint64(t.key, uint64(at.Unix())^1<<63)
-			t.key = binary.BigEndian.AppendUint32(t.key, uint32(at.Nanosecond()))
+			t.key = appendBucket(t.key[:0], t.clock.Start(at))
 		}
 	}
 	bucket, by, depths := len(t.key), len(t.opts.By), t.fields.Depths
@@ -260,7 +261,10 @@ func (t *Table) add(record []byte, checked bool) error {
 	if t.fields.NotArray != nil {
 		t.NotArrays.add(t.fields.NotArray)
 	}
-	if lacksTime || slices.Contains(t.seenField, false) {
+	if lacksTime && t.Timeless == nil {
+		t.Timeless = bytes.Clone(record)
+	}
+	if slices.Contains(t.seenField, false) {
 		t.sample(record)
 	}
 	return nil
@@ -296,7 +300,7 @@ func (t *Table) addNumber(group int, n *number) {
 // stats returns the statistics of a group, creating them if necessary, and the size
 // that t.bytes includes for them.
 func (t *Table) stats(group int) (_ *Stats, size int) {
-	g := &t.groups[group]
+	g := t.groups[group]
 	if g.Stats == nil {
 		g.Stats = newStats()
 		return g.Stats, 0
@@ -336,19 +340,27 @@ func (t *Table) Merge(other *Table) {
 	for _, p := range other.pendingValues {
 		t.postpone(t.merged[p.group], p.fingerprint)
 	}
-	t.Records, t.Empty, t.Untimed = t.Records+other.Records, t.Empty+other.Empty, t.Untimed+other.Untimed
-	t.Expanded, t.Whole, t.Nested = t.Expanded || other.Expanded, t.Whole || other.Whole, t.Nested || other.Nested
-	if t.Rivaled += other.Rivaled; t.Rival == nil {
-		t.Rival = other.Rival
+	t.Findings.merge(&other.Findings)
+}
+
+// merge adds the findings about later records.
+func (f *Findings) merge(other *Findings) {
+	f.Records, f.Empty, f.Untimed = f.Records+other.Records, f.Empty+other.Empty, f.Untimed+other.Untimed
+	f.Expanded, f.Whole, f.Nested = f.Expanded || other.Expanded, f.Whole || other.Whole, f.Nested || other.Nested
+	if f.Rivaled += other.Rivaled; f.Rival == nil {
+		f.Rival = other.Rival
 	}
-	t.Ignored.merge(other.Ignored)
-	t.NotArrays.merge(other.NotArrays)
-	t.RivalLevels.merge(other.RivalLevels)
+	if f.Timeless == nil {
+		f.Timeless = other.Timeless
+	}
+	f.Ignored.merge(other.Ignored)
+	f.NotArrays.merge(other.NotArrays)
+	f.RivalLevels.merge(other.RivalLevels)
 	for i, seen := range other.seenField {
-		t.seenField[i] = t.seenField[i] || seen
+		f.seenField[i] = f.seenField[i] || seen
 	}
 	for _, record := range other.Samples {
-		t.sample(record)
+		f.sample(record)
 	}
 }
 
@@ -359,10 +371,10 @@ func (t *Table) observe() {
 	}
 }
 
-func (t *Table) sample(record []byte) {
-	if t.sampled < 16<<10 {
-		t.Samples = append(t.Samples, bytes.Clone(record))
-		t.sampled += len(record)
+func (f *Findings) sample(record []byte) {
+	if f.sampled < 16<<10 {
+		f.Samples = append(f.Samples, bytes.Clone(record))
+		f.sampled += len(record)
 	}
 }
 
@@ -406,13 +418,14 @@ func (t *Table) Missing() (fields []string) {
 // Finish returns the groups ordered by time, descending count and value. A positive top
 // keeps the largest groups of each bucket or, without By, the largest buckets and the
 // records without a time. Finish may call Abort. The table accepts no records afterwards.
-func (t *Table) Finish(top int) (groups []Group, omitted int) {
+func (t *Table) Finish(top int) (_ Sorted, omitted int) {
 	for _, p := range t.pending {
 		t.addNumber(p.group, &p.number)
 	}
 	t.addPendingValues()
 	t.observe()
-	groups, t.slots = t.groups, nil
+	groups := t.groups
+	t.slots = nil
 	for _, g := range groups {
 		t.Total += g.Count
 	}
@@ -420,7 +433,7 @@ func (t *Table) Finish(top int) (groups []Group, omitted int) {
 		// Each ranking is sorted and cut to top entries whenever it has twice as many.
 		// Most groups then rank below its last entry and are never sorted.
 		type ranking struct {
-			entries []Group
+			entries []*Group
 			cut     bool
 		}
 		rankings := map[string]*ranking{}
@@ -448,17 +461,11 @@ func (t *Table) Finish(top int) (groups []Group, omitted int) {
 			groups = append(groups, c.entries[:min(top, len(c.entries))]...)
 		}
 	}
-	slices.SortFunc(groups, func(a, b Group) int {
-		if c := compareBuckets(a, b); c != 0 {
-			return c
-		}
-		return byRank(a, b)
-	})
-	return groups, len(t.groups) - len(groups)
+	return sortGroups(groups), len(t.groups) - len(groups)
 }
 
 // byRank orders groups by descending count, then by time and value.
-func byRank(a, b Group) int {
+func byRank(a, b *Group) int {
 	if a.Count != b.Count {
 		return cmp.Compare(b.Count, a.Count)
 	}
@@ -468,14 +475,20 @@ func byRank(a, b Group) int {
 	return compareValues(a.key[len(a.bucket()):], b.key[len(b.bucket()):])
 }
 
-func compareBuckets(a, b Group) int {
+func compareBuckets(a, b *Group) int {
 	if a.key[0] == untimed || b.key[0] == untimed {
 		return int(a.key[0]) - int(b.key[0])
 	}
 	return strings.Compare(a.key[:timedSize], b.key[:timedSize])
 }
 
-func (g Group) bucket() string {
+// appendBucket appends the part of a key that names the bucket that begins at start.
+func appendBucket(key []byte, start time.Time) []byte {
+	key = binary.BigEndian.AppendUint64(append(key, timed), uint64(start.Unix())^1<<63)
+	return binary.BigEndian.AppendUint32(key, uint32(start.Nanosecond()))
+}
+
+func (g *Group) bucket() string {
 	if g.key[0] == untimed {
 		return g.key[:1]
 	}
@@ -483,7 +496,7 @@ func (g Group) bucket() string {
 }
 
 // Time returns the start of the group's bucket, if it has one.
-func (g Group) Time() (time.Time, bool) {
+func (g *Group) Time() (time.Time, bool) {
 	if g.key[0] == untimed {
 		return time.Time{}, false
 	}
@@ -491,10 +504,11 @@ func (g Group) Time() (time.Time, bool) {
 	return time.Unix(int64(binary.BigEndian.Uint64(b)^1<<63), int64(binary.BigEndian.Uint32(b[8:]))), true
 }
 
-// Values returns the canonical JSON text of each field of By.
-func (g Group) Values() []string {
-	if values, ok := strings.CutSuffix(g.key[len(g.bucket()):], "\x00"); ok {
-		return strings.Split(values, "\x00")
+// AppendValues appends the canonical JSON text of each field of By.
+func (g *Group) AppendValues(dst []string) []string {
+	for rest := g.key[len(g.bucket()):]; rest != ""; {
+		end := strings.IndexByte(rest, 0)
+		dst, rest = append(dst, rest[:end]), rest[end+1:]
 	}
-	return nil
+	return dst
 }
