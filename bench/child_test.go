@@ -35,6 +35,9 @@ var jobs = map[string]func(dir string, n int) error{
 	"run":          childRun,
 	"consume":      childConsume,
 	"file-server":  childFileServer,
+	"post-server":  childPostServer,
+
+	"traced-requests": childTracedRequests,
 }
 
 func runChild(job, dir string) int {

@@ -13,6 +13,9 @@
 //
 // The server appends as a shared writer and consumes as an ordinary group member, so other
 // processes can use the same logs.
+//
+// The server follows no symbolic link within a log. From its first use of a log until it is
+// closed, neither do the other packages of this module, in the same process and for that path.
 package server
 
 import (
@@ -197,14 +200,22 @@ func New(path string, opts *Options) (*Server, error) {
 	return s, nil
 }
 
+// commonHeaders are in every response. The names are in canonical form.
+var commonHeaders = [...]struct{ name, value string }{
+	{"Content-Security-Policy", contentSecurityPolicy},
+	{"X-Content-Type-Options", "nosniff"},
+	{"Cross-Origin-Resource-Policy", "same-origin"},
+	{"Referrer-Policy", "same-origin"},
+	{"Cache-Control", "no-store"},
+}
+
 // ServeHTTP implements [http.Handler].
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h := w.Header()
-	h.Set("Content-Security-Policy", contentSecurityPolicy)
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Referrer-Policy", "same-origin")
-	h.Set("Cache-Control", "no-store")
+	h, values := w.Header(), make([]string, len(commonHeaders)) // one allocation for all
+	for i, header := range commonHeaders {
+		values[i] = header.value
+		h[header.name] = values[i : i+1 : i+1]
+	}
 	s.mux.ServeHTTP(w, s.escapeName(r))
 }
 
@@ -229,6 +240,7 @@ func (s *Server) shutDown() error {
 	for _, l := range s.catalog.logs {
 		err = errors.Join(err, l.close())
 	}
+	s.catalog.closeFences()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
 	if alertErr := s.alerts.Close(ctx); alertErr != nil {

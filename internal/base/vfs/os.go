@@ -92,7 +92,7 @@ func (o osFS) create(name string, flag int, perm fs.FileMode) (File, error) {
 	}
 	if err := o.own.apply(f, perm); err != nil {
 		f.Close()
-		os.Remove(name)
+		o.Remove(name)
 		return nil, err
 	}
 	return f, nil
@@ -114,12 +114,6 @@ func withOp(err error, op string) error {
 	return err
 }
 
-func (osFS) Remove(name string) error { return os.Remove(name) }
-
-func (osFS) Link(oldname, newname string) error {
-	return pathError(os.Link(oldname, newname))
-}
-
 // pathError converts an *os.LinkError to a path error.
 func pathError(err error) error {
 	le, ok := errors.AsType[*os.LinkError](err)
@@ -133,6 +127,9 @@ func pathError(err error) error {
 func linkError(op, oldname, newname string, err error) error {
 	return &fs.PathError{Op: op, Path: oldname, Err: fmt.Errorf("to %s: %w", newname, err)}
 }
+
+// OpenDir opens a directory of [OS], for a caller that may not need all of its names.
+func OpenDir(dir string) (*os.File, error) { return openDir(dir) }
 
 func (osFS) List(dir string) ([]string, error) {
 	d, err := openDir(dir)
