@@ -44,7 +44,8 @@ func (c *catalog) closeIdle(copies bool) bool {
 // times are so recent that a change might not alter them.
 func stampOf(path string) uint64 {
 	sum, recent := fnv.New64a(), false
-	for _, root := range []string{path, filename.IndexOf(path), path + "." + filename.Offsets} {
+	offsets := path + "." + filename.Offsets
+	for _, root := range []string{path, filename.IndexOf(path), offsets, offsets + filename.JournalExt} {
 		_ = filepath.Walk(root, func(path string, info fs.FileInfo, err error) error { // a missing file changes the sum
 			if err == nil {
 				fmt.Fprint(sum, path, info.Size(), info.ModTime().UnixNano(), info.Mode())

@@ -138,6 +138,7 @@ var table = []row{
 	// Groups may be registered before their log has records.
 	{false, Offsets, nil, Other, OfGroups, Metadata, 0, beforePartition},
 	{false, Offsets + PrevExt, nil, Other, OfGroups, Metadata, 0, beforePartition},
+	{false, Offsets + JournalExt, nil, Other, OfGroups, Metadata, 0, beforePartition},
 	{false, Offsets + BadExt, isCopy, Other, OfGroups, Salvaged, 0, beforePartition},
 	{false, Groups, nil, Other, OfGroups, Transient, 0, beforePartition},
 	{false, Dead, nil, Other, OfGroups, Data, 0, beforePartition},

@@ -52,7 +52,7 @@ var corpus = []struct {
 	{"topic.json.lock topic.json.tmp topic.json.tmp-1", "Tt", Other},
 	{"jlq-config.json jlq-config.json.lock jlq-config.json.tmp-1", "T", Other},
 	{"offsets.json.lock", "pTt", Other},
-	{"offsets.json offsets.json.prev offsets.json.bad-1 offsets.json.tmp offsets.json.prev.tmp-1 groups dead", "pT", Other},
+	{"offsets.json offsets.json.prev offsets.json.journal offsets.json.bad-1 offsets.json.tmp offsets.json.prev.tmp-1 groups dead", "pT", Other},
 	{"lost+found partition.json.tmpl partition.json~ partition.jsonl offsets.json.bak offsets.json~ offsets.jsonl partition.json.prev offsets.json.bak.prev", "p", Other},
 	{"app.jsonl app.jsonl.index 0.jsonl #0.jsonl #x #-1.jsonl +0000000000000000007.jsonl 99999999999999999999 .jsonl .tmp", "", Other},
 	{"topic.jsonl topic.json.bak topic.json.prev topic.json.bad jlq-config.json.prev topic.json.tmpl jlq-config.json.bak config.json groups.txt dead.jsonl lock.tmp app.jsonl.torn-8", "", Other},

@@ -47,12 +47,13 @@ const (
 const (
 	ZstdExt       = ".zst"
 	LockExt       = ".lock"
-	TempExt       = ".tmp"    // is renamed when it is complete
-	NewExt        = ".new"    // a membership file that is not locked yet
-	PrevExt       = ".prev"   // the previous version
-	BadExt        = ".bad"    // a damaged file that was replaced
-	AheadInfix    = ".ahead-" // a replaced checkpoint, followed by the number of records that it signed
-	AlertStateExt = ".state"  // the state of the alerts of a server
+	TempExt       = ".tmp"     // is renamed when it is complete
+	NewExt        = ".new"     // a membership file that is not locked yet
+	PrevExt       = ".prev"    // the previous version
+	JournalExt    = ".journal" // the changes since the file was written
+	BadExt        = ".bad"     // a damaged file that was replaced
+	AheadInfix    = ".ahead-"  // a replaced checkpoint, followed by the number of records that it signed
+	AlertStateExt = ".state"   // the state of the alerts of a server
 )
 
 // Names of the files of an audit log; see package merkle. A number follows each prefix.

@@ -124,7 +124,7 @@ func FindSymlink(loc store.Location) (link string, files int, err error) {
 	if info, err := os.Lstat(path); err != nil || !info.IsDir() {
 		roots = append(roots, segment.BarePair(path).Index)
 		if p, err := offsets.Locate(loc); err == nil { // otherwise the groups cannot be opened either
-			roots = append(roots, p.File, p.Prev(), p.Lock, p.Groups.Path(), p.Dead.Path())
+			roots = append(roots, p.File, p.Prev(), p.Journal(), p.Lock, p.Groups.Path(), p.Dead.Path())
 		}
 	}
 	for i := 0; i < len(roots) && link == "" && err == nil; i++ {

@@ -9,6 +9,7 @@
 //	topic or partition DIR            plain file F
 //	DIR/offsets.json                  F.offsets.json
 //	DIR/offsets.json.lock             F.offsets.json.lock
+//	DIR/offsets.json.journal          F.offsets.json.journal
 //	DIR/groups/<group>/<partition>/   F.groups/<group>/0/
 //	DIR/dead/<group>/<partition>/     F.dead/<group>/0/
 //
@@ -48,6 +49,26 @@
 //	offsets.json is replaced              likewise
 //	the directory is synced               the complete old or new version; .prev is the old
 //	                                      version or its predecessor
+//
+// # Journal
+//
+// [Committer.Append] commits with one sync. Under the lock, it appends each changed entry to
+// offsets.json.journal:
+//
+//	{"group":"billing","partition":"orders-0","entry":{"next":89056,…},"sum":"215ddd5567ca2590"}
+//
+// The sum covers the line, and the bytes and time of offsets.json. Readers apply the last valid
+// line of each entry. Every Update stores the result and removes the journal. Whoever else changes
+// offsets.json makes the lines stale. Lines only advance a claim, so ignoring one repeats records,
+// but never skips any.
+//
+//	power fails before                    result
+//	the journal's name is synced          no change; the journal has no line of this member yet
+//	the line is synced                    each entry is old or new; a torn line is ignored
+//	Update has synced the directory       the old version with its journal, or the new version
+//	the removal of the journal is synced  the new version, for which the journal is stale
+//
+// After any error of the journal, the member replaces offsets.json before it appends again.
 //
 // # Damage
 //

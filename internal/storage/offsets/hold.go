@@ -38,7 +38,10 @@ func Holds(p Place, partition int) (holds []Hold, release func() error, err erro
 	if err != nil {
 		return nil, release, err
 	}
-	holds, err = Peek(p, partition)
+	// A trim must not rely on a commit that a power loss could undo.
+	if err = syncJournal(p.Dir.FS(), p); err == nil {
+		holds, err = Peek(p, partition)
+	}
 	if err != nil {
 		return nil, release, errors.Join(err, lock.Close())
 	}
@@ -51,15 +54,22 @@ func Holds(p Place, partition int) (holds []Hold, release func() error, err erro
 var lastPeek atomic.Pointer[state]
 
 // Peek is like [Holds] but takes no lock, so the result may be stale.
-func Peek(p Place, partition int) ([]Hold, error) {
+func Peek(p Place, partition int) (_ []Hold, err error) {
+	var journal journalFile
+	if _, local := p.protocol.(lockAndRename); local {
+		if journal, err = readJournal(p.Dir.FS(), p); err != nil {
+			return nil, err
+		}
+	}
 	data, err := p.Dir.Join(filepath.Base(p.File)).Read(maxFileBytes)
 	if err == nil {
 		if last := lastPeek.Load(); last != nil && bytes.Equal(last.data, data) {
-			return last.file.Holds(p.Key(partition)), nil
+			return last.holds(journal, p.Key(partition)), nil
 		}
 		if f, err := decode(data); err == nil {
-			lastPeek.Store(&state{file: f, data: data})
-			return f.Holds(p.Key(partition)), nil
+			s := &state{file: f, data: data}
+			lastPeek.Store(s)
+			return s.holds(journal, p.Key(partition)), nil
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, vfs.ErrTooLarge) {
 		return nil, err
@@ -69,6 +79,16 @@ func Peek(p Place, partition int) ([]Hold, error) {
 		return nil, err
 	}
 	return f.Holds(p.Key(partition)), nil
+}
+
+// holds returns the holds on a partition after the lines of a journal. It does not change s.
+func (s *state) holds(journal journalFile, key string) []Hold {
+	var part File
+	for group, entries := range s.file.Groups {
+		part.Set(group, key, entries[key])
+	}
+	journal.replay(s.data, &part)
+	return part.Holds(key)
 }
 
 // ErrNewHold reports that a group was registered or moved back while a trim was planned.

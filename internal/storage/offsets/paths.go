@@ -50,6 +50,9 @@ func (p Place) Key(partition int) string {
 // Prev returns the path of the previous version of the offsets file.
 func (p Place) Prev() string { return p.File + filename.PrevExt }
 
+// Journal returns the path of the journal of the offsets file.
+func (p Place) Journal() string { return p.File + filename.JournalExt }
+
 // Model returns the file of the log whose owner, group and mode the files of its
 // consumer groups inherit. The directory is no substitute: it is often readable
 // by users who must not read the records that dead letters contain.

@@ -35,7 +35,8 @@ func (lockAndRename) read(p Place) (File, *Fallback, error) {
 type state struct {
 	file     File
 	fallback *Fallback
-	data     []byte // the bytes of offsets.json; nil unless it is usable
+	data     []byte      // the bytes of offsets.json; nil unless it is usable
+	journal  journalFile // file includes its valid lines
 }
 
 // load returns the usable version. If the file seems lost, load reads again: another process
@@ -49,23 +50,28 @@ func load(fsys vfs.FS, p Place) (state, error) {
 }
 
 func loadOnce(fsys vfs.FS, p Place) (state, error) {
+	journal, err := readJournal(fsys, p)
+	if err != nil {
+		return state{}, err
+	}
 	f, data, bad, err := readVersion(fsys, p.File)
 	if err != nil {
 		return state{}, err
 	}
 	if bad == nil {
-		return state{file: f, data: data}, nil
+		journal.replay(data, &f)
+		return state{file: f, data: data, journal: journal}, nil
 	}
 	prev, _, badPrev, err := readVersion(fsys, p.Prev())
 	switch {
 	case err != nil:
 		return state{}, err
 	case badPrev == nil:
-		return state{file: prev, fallback: &Fallback{File: p.File, Prev: p.Prev(), Err: bad}}, nil
+		return state{file: prev, fallback: &Fallback{File: p.File, Prev: p.Prev(), Err: bad}, journal: journal}, nil
 	case errors.Is(bad, errNoFile) && errors.Is(badPrev, errNoFile):
 		// Groups are registered before they have a directory, so that directory proves a loss.
 		if _, err := fsys.Lstat(p.Groups.Path()); errors.Is(err, fs.ErrNotExist) {
-			return state{file: emptyFile()}, nil
+			return state{file: emptyFile(), journal: journal}, nil
 		} else if err != nil {
 			return state{}, err
 		}

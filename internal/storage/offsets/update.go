@@ -30,7 +30,7 @@ func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error)
 	return s.fallback, save(fsys, p, &s, perm)
 }
 
-// save stores the new version, after it has quarantined an unusable one.
+// save stores the new version, after it has quarantined an unusable one. It ends the journal.
 func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 	data, err := encode(&s.file)
 	if err != nil {
@@ -42,12 +42,21 @@ func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 			return err
 		}
 		// .prev is the only usable version until this returns, so it is not replaced.
-		return vfs.ReplaceFile(fsys, p.File, data, perm)
+		err = vfs.ReplaceFile(fsys, p.File, data, perm)
 	case bytes.Equal(data, s.data):
+		// The version stays, so its journal would stay valid.
+		if err := s.journal.remove(fsys, p); err != nil {
+			return err
+		}
 		// Its writer may have been killed, or have failed, before the sync.
 		return fsys.SyncDir(p.Dir.Path())
+	default:
+		err = vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
 	}
-	return vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
+	if err != nil {
+		return err
+	}
+	return s.journal.remove(fsys, p) // if a power loss brings it back, it is stale
 }
 
 // quarantine moves the unusable file to a free name. After a crash before the new version is

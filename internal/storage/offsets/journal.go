@@ -1,0 +1,139 @@
+package offsets
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/vfs"
+)
+
+// maxJournalBytes limits the journal, which every reader of the offsets reads whole.
+const maxJournalBytes = 1 << 20
+
+// The fixed parts of a line of the journal. Names need no escapes, so none can contain these.
+const (
+	groupField     = `{"group":"`
+	partitionField = `","partition":"`
+	entryField     = `","entry":`
+	sumField       = `,"sum":"`
+	lineEnd        = `"}` + "\n"
+)
+
+// version identifies the offsets.json that a line of the journal extends. The time tells it
+// from a file with the same bytes that was restored or written again.
+type version string
+
+func versionOf(data []byte, modified time.Time) version {
+	return version(fmt.Sprintf("%s %d ", Check(data), modified.UnixNano()))
+}
+
+// sum returns the sum of a line, given the text before its sumField.
+func (v version) sum(text []byte) string { return Check(append([]byte(v), text...)) }
+
+// appendLine appends the line that stores an entry.
+func (v version) appendLine(dst []byte, group, key string, e Entry) ([]byte, error) {
+	entry, err := json.Marshal(e)
+	if err != nil {
+		return dst, err
+	}
+	text := append([]byte(groupField+group+partitionField+key+entryField), entry...)
+	return append(append(dst, text...), sumField+v.sum(text)+lineEnd...), nil
+}
+
+// journalFile is the journal as a reader found it.
+type journalFile struct {
+	exists   bool
+	lines    []byte
+	modified time.Time // of offsets.json
+}
+
+// readJournal must run before offsets.json is read. An update in between then leaves a version
+// that includes the lines. In the other order, a reader without the lock could miss them in both.
+func readJournal(fsys vfs.FS, p Place) (journalFile, error) {
+	lines, err := vfs.ReadFile(fsys, p.Journal(), maxJournalBytes)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return journalFile{}, nil
+	case errors.Is(err, vfs.ErrTooLarge): // no writer makes such a file
+		return journalFile{exists: true}, nil
+	case err != nil:
+		return journalFile{}, err
+	}
+	base, err := fsys.Stat(p.File)
+	if errors.Is(err, fs.ErrNotExist) {
+		return journalFile{exists: true}, nil
+	}
+	return journalFile{exists: true, lines: lines, modified: base.ModTime}, err
+}
+
+// replay applies the last valid line of each entry to f, which was decoded from data. Lines do
+// not depend on each other, so one that is torn or stale hides no other.
+func (j journalFile) replay(data []byte, f *File) {
+	if len(j.lines) == 0 {
+		return
+	}
+	v, done := versionOf(data, j.modified), map[string]bool{}
+	for _, line := range slices.Backward(slices.Collect(bytes.Lines(j.lines))) {
+		line = line[max(0, bytes.LastIndex(line, []byte(groupField))):] // it may follow a torn line
+		name, _, _ := bytes.Cut(line, []byte(entryField))
+		if done[string(name)] {
+			continue
+		}
+		text, sum, _ := bytes.Cut(line, []byte(sumField))
+		if string(sum) != v.sum(text)+lineEnd {
+			continue
+		}
+		group, key, e, err := decodeLine(line)
+		if old, ok := f.Lookup(group, key); err == nil && ok && old.Gen == e.Gen {
+			f.Set(group, key, e)
+			done[string(name)] = true
+		}
+	}
+}
+
+func decodeLine(line []byte) (group, key string, e Entry, err error) {
+	err = decodeAll(line, func(d decoder) error {
+		return d.object(func(name string) (err error) {
+			switch name {
+			case "group":
+				group, err = value[string](d)
+			case "partition":
+				key, err = value[string](d)
+			case "entry":
+				e, err = d.entry()
+			default:
+				err = d.skip()
+			}
+			return err
+		})
+	})
+	return group, key, e, err
+}
+
+// remove removes the journal. Its valid lines must be durable in offsets.json.
+func (j journalFile) remove(fsys vfs.FS, p Place) error {
+	if !j.exists {
+		return nil
+	}
+	return fsys.Remove(p.Journal())
+}
+
+// syncJournal makes the lines durable whose writers have not synced them yet.
+func syncJournal(fsys vfs.FS, p Place) error {
+	f, err := fsys.Open(p.Journal(), os.O_WRONLY, 0) // Windows syncs only such a file
+	if errors.Is(err, fs.ErrPermission) {
+		f, err = fsys.Open(p.Journal(), os.O_RDONLY, 0)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
