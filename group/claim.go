@@ -210,7 +210,7 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 }
 
 // entry returns the claim's entry, or [ErrFenced] if its generation was superseded.
-func (c *claim) entry(f *offsets.File) (offsets.Entry, error) {
+func (c *claim) entry(f offsets.Entries) (offsets.Entry, error) {
 	e, ok := f.Lookup(c.g.name, c.key)
 	if !ok || e.Gen != c.gen {
 		return e, fmt.Errorf("%w: group %s, partition %d: generation %d was superseded by %d", ErrFenced, c.g.name, c.number, c.gen, e.Gen)

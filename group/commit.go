@@ -33,7 +33,16 @@ func (v *commitEntry) revert() {
 // commit stores the finished records of the streams, in one replacement of the offsets file.
 // A stream ends with an error if it was fenced or its log was replaced. A partition that
 // cannot be read does not keep the others from being committed.
-func (m *Member) commit(streams []*stream) error {
+func (m *Member) commit(streams []*stream) error { return m.commitWith(m.committer.Replace, streams) }
+
+// commitQuickly is like commit, but appends to the journal. It is for a commit that delivery or
+// a caller waits for.
+func (m *Member) commitQuickly(streams []*stream) error {
+	m.journaling.Store(true)
+	return m.commitWith(m.committer.Append, streams)
+}
+
+func (m *Member) commitWith(save saver, streams []*stream) error {
 	if m.g.opts.NoCommit {
 		return nil
 	}
@@ -60,7 +69,7 @@ func (m *Member) commit(streams []*stream) error {
 				all[i].revert()
 			}
 		}
-		err = errors.Join(err, flushErr, m.writeCommit(all))
+		err = errors.Join(err, flushErr, m.writeCommit(save, all))
 	}
 	m.commitMu.Unlock()
 	for _, v := range all {
@@ -95,8 +104,8 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 }
 
 // writeCommit stores the entries. Its error applies to all of them.
-func (m *Member) writeCommit(all []commitEntry) error {
-	err := m.g.updateOffsets(func(f *offsets.File) error {
+func (m *Member) writeCommit(save saver, all []commitEntry) error {
+	err := m.updateClaims(save, func(f offsets.Entries) error {
 		for i := range all {
 			if err := all[i].put(f); err != nil {
 				all[i].lost = err
@@ -119,7 +128,7 @@ func (m *Member) writeCommit(all []commitEntry) error {
 }
 
 // put changes the entry of one claim, or returns [ErrFenced].
-func (v *commitEntry) put(f *offsets.File) error {
+func (v *commitEntry) put(f offsets.Entries) error {
 	c := v.s.claim
 	e, err := c.entry(f)
 	if err != nil {
@@ -167,7 +176,7 @@ func (m *Member) updateEntry(c *claim, change func(*offsets.Entry)) error {
 		change(&m.unsaved)
 		return nil
 	}
-	return m.g.updateOffsets(func(f *offsets.File) error {
+	return m.updateClaims(m.committer.Replace, func(f offsets.Entries) error {
 		e, err := c.entry(f)
 		if err == nil {
 			change(&e)

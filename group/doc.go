@@ -19,6 +19,7 @@
 //
 //	orders/offsets.json                committed offsets of all groups
 //	orders/offsets.json.lock           locked while offsets.json is updated
+//	orders/offsets.json.journal        commits that offsets.json does not have yet
 //	orders/groups/billing/0/           locked by the holder of partition 0
 //	orders/groups/billing/0/holder     member ID of that holder
 //	orders/groups/billing/members/ID   locked while the member is alive
@@ -50,6 +51,8 @@
 // member lost the partition, because the lock directory was removed or the group
 // was reset, the commit fails with [ErrFenced] and leaves its offset unchanged.
 // One atomic file replacement commits all of a member's partitions.
+// [Member.CommitSync] appends to a journal instead, with one sync for all
+// partitions and concurrent calls. offsets.json follows within a second.
 //
 // # Delivery
 //
@@ -107,7 +110,7 @@
 //     second dead letter for it supersedes the first.
 //   - A redriven record was acked but not marked as settled. It is delivered
 //     once more.
-//   - A commit renamed the file, and power failed before the directory sync.
-//     Delivery begins at the old or the new offset.
+//   - A commit renamed the file or wrote to the journal, and power failed before
+//     the sync. Delivery begins at the old or the new offset.
 //   - A commit completed. Delivery begins at the new offset.
 package group

@@ -1,5 +1,7 @@
 package group
 
+import "example.com/jlq/internal/base/private"
+
 // fastPath reports whether the next record can take the fast path: the previous
 // message was acked and is the only one in flight, and the stream has no other
 // work. This holds for nearly every record of a consumer that acks in order.
@@ -37,4 +39,28 @@ func (s *stream) fastNext() (*Message, deferred, error) {
 	m.state.Store(current)
 	s.w.replace(rec.Offset, int64(len(rec.Data)))
 	return m, nil, nil
+}
+
+type memberKey = private.Key[*privateMember]
+
+// privateMember has the method that the consume command needs to print stored lines.
+type privateMember Member
+
+// Bind implements [private.Of].
+func (*privateMember) Bind(m *Member) *privateMember { return (*privateMember)(m) }
+
+// Lines returns the data of the message that was just delivered. If nothing else is in flight, it
+// adds the next records that are in memory, each after a newline. They finish with msg, which must
+// be acked or left unanswered. Only the goroutine of the iteration may call Lines.
+func (m *privateMember) Lines(msg *Message) []byte {
+	s := msg.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cur != msg || msg.session != s.session || msg.extra != nil || msg.copied || !s.w.single() || s.unacked != 1 || !s.idle() {
+		return msg.Data
+	}
+	lines, n := private.Of(s.cursor.r).Extend(int(min(uint64(m.quota), s.until-s.w.next)))
+	m.quota -= n
+	s.w.extend(uint64(n))
+	return lines
 }

@@ -7,7 +7,7 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 )
 
-// Marking a partition as held rewrites the offsets file, so all partitions with
+// Marking a partition as held costs a sync, so all partitions with
 // pending records are marked in one write. If the consumer then crashes, a
 // record that was never delivered is charged an attempt. To keep that from
 // dead-lettering it, a claim is marked early only if it has no such attempt yet
@@ -40,7 +40,12 @@ func (m *Member) markHeld(c *claim) error {
 		// Also write the marks that would be needed next. A fenced claim among those is skipped,
 		// and reports the error on its own next delivery.
 		others := m.aboutToDeliver(c)
-		err := m.g.updateOffsets(func(f *offsets.File) error {
+		// For a member that commits only periodically, the journal would add a replacement.
+		save := m.committer.Replace
+		if m.journaling.Load() {
+			save = m.committer.Append
+		}
+		err := m.updateClaims(save, func(f offsets.Entries) error {
 			if err := c.mark(f); err != nil {
 				return err
 			}
@@ -60,7 +65,7 @@ func (m *Member) markHeld(c *claim) error {
 	return nil
 }
 
-func (c *claim) mark(f *offsets.File) error {
+func (c *claim) mark(f offsets.Entries) error {
 	e, err := c.entry(f)
 	if err != nil {
 		return err

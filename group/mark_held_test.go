@@ -39,8 +39,8 @@ func TestMarkedTogether(t *testing.T) {
 	require.Equal(t, 24, got)
 	require.Equal(t, before+1, renames.Load(), "eight marks, one replacement")
 	require.NoError(t, m.CommitSync())
-	require.Equal(t, before+2, renames.Load())
 	require.NoError(t, m.Close())
+	require.Equal(t, before+2, renames.Load())
 	for _, e := range entriesOf(t, g) {
 		require.False(t, e.Held, "nobody died")
 		require.Equal(t, uint64(3), e.Next)

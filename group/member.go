@@ -21,6 +21,8 @@ import (
 // A background goroutine rebalances partitions and commits offsets. Call
 // [Member.Close] to stop it.
 type Member struct {
+	memberKey //lint:ignore U1000 private.Of uses it
+
 	g    *Group
 	info atomic.Pointer[MemberInfo] // nil with Options.NoCommit
 
@@ -31,11 +33,17 @@ type Member struct {
 	claimRequest  chan struct{} // a plain file was released and should be claimed again
 	iterating     atomic.Bool   // an iteration or Puller is active
 	wake          chan struct{} // wakes the delivery loop
+	quota         int           // records that the iteration may still deliver from its partition in a row
 	closeOnce     sync.Once
 	closeErr      error
 
-	commitMu sync.Mutex    // serializes commits; taken before mu
-	unsaved  offsets.Entry // with Options.NoCommit, where to continue in a plain file; guarded by commitMu
+	roundTurn chan struct{}               // has an element during a round of CommitSync; taken before commitMu
+	nextRound atomic.Pointer[commitRound] // the round that has not begun, or nil
+
+	journaling atomic.Bool // commitQuickly was called
+	committer  *offsets.Committer
+	commitMu   sync.Mutex    // serializes commits; taken before mu
+	unsaved    offsets.Entry // with Options.NoCommit, where to continue in a plain file; guarded by commitMu
 
 	mu      sync.Mutex
 	streams map[int]*stream // held partitions, by number
@@ -75,6 +83,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 	m := &Member{
 		g: g, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
+		roundTurn: make(chan struct{}, 1), committer: offsets.NewCommitter(g.src.place, g.name, g.opts.Mode, g.opts.Logger),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.publish()
@@ -156,14 +165,31 @@ func (m *Member) Partitions() []int {
 func (m *Member) Commit() { notify(m.commitRequest) }
 
 // CommitSync commits the finished records, including redriven ones, and returns once
-// the commit is durable.
+// the commit is durable. Concurrent calls share one commit, and its error.
 func (m *Member) CommitSync() error {
-	streams := *m.list.Load()
-	err := m.commit(streams)
-	for i := 0; i < len(streams) && err == nil; i++ {
-		err = streams[i].saveRedrive()
+	round := &commitRound{done: make(chan struct{})}
+	for !m.nextRound.CompareAndSwap(nil, round) {
+		if other := m.nextRound.Load(); other != nil {
+			<-other.done
+			return other.err
+		}
 	}
-	return err
+	defer close(round.done)
+	m.roundTurn <- struct{}{}
+	defer func() { <-m.roundTurn }()
+	m.nextRound.Store(nil) // the acks of a later call may come too late for this commit
+	streams := *m.list.Load()
+	round.err = m.commitQuickly(streams)
+	for i := 0; i < len(streams) && round.err == nil; i++ {
+		round.err = streams[i].saveRedrive()
+	}
+	return round.err
+}
+
+// commitRound is one commit for all calls of CommitSync that arrive before it begins.
+type commitRound struct {
+	done chan struct{}
+	err  error // valid once done is closed
 }
 
 // Close stops delivery, waits up to Options.DrainTimeout for messages in flight,
@@ -172,7 +198,7 @@ func (m *Member) Close() error {
 	m.closeOnce.Do(func() {
 		m.cancel(errMemberClosed)
 		<-m.done
-		m.closeErr = errors.Join(m.releasePartitions(m.Partitions()), m.g.syncBackup(), m.releaseAll())
+		m.closeErr = errors.Join(m.releasePartitions(m.Partitions()), m.settleOffsets(), m.releaseAll())
 	})
 	return m.closeErr
 }

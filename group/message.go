@@ -3,7 +3,7 @@ package group
 import (
 	"bytes"
 	"context"
-	"fmt"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -134,7 +134,7 @@ func (m *Message) Partition() int { return m.stream.claim.number }
 func (m *Message) Context() context.Context { return m.ctx }
 
 // String returns the record's ID, such as orders-0@42.
-func (m *Message) String() string { return fmt.Sprintf("%s@%d", m.stream.claim.key, m.Offset) }
+func (m *Message) String() string { return m.stream.claim.key + "@" + strconv.FormatUint(m.Offset, 10) }
 
 // extra holds the fields that few messages need.
 type extra struct {

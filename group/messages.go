@@ -86,7 +86,6 @@ type loop struct {
 	noWait    bool // return ErrNone instead of waiting
 
 	s      *stream // the stream being served
-	quota  int     // messages that it may still deliver in a row
 	i      int     // its index in Member.list, modulo the length
 	seen   map[*stream]bool
 	tails  []reader.Place // ends of the logs to wait on
@@ -100,13 +99,13 @@ func (p *loop) next() (*Message, error) {
 		if p.ctx.Err() != nil {
 			return nil, context.Cause(p.ctx)
 		}
-		if p.quota > 0 && !p.ordered { // ordered partitions take turns after each batch
-			p.quota--
+		if p.s != nil && p.m.quota > 0 && !p.ordered { // ordered partitions take turns after each batch
+			p.m.quota--
 			msg, err := p.s.pull()
 			if msg != nil {
 				return msg, nil
 			}
-			p.quota = 0
+			p.m.quota = 0
 			if isConsumerError(err) {
 				return nil, err
 			}
@@ -153,7 +152,7 @@ func (p *loop) round() (*Message, error) {
 		}
 		switch {
 		case msg != nil:
-			p.s, p.quota = s, roundRobinBatch-1
+			p.s, p.m.quota = s, roundRobinBatch-1
 			return msg, nil
 		case isConsumerError(err):
 			return nil, err

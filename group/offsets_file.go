@@ -31,19 +31,41 @@ func (g *Group) updateOffsets(change func(*offsets.File) error) error {
 		return refused
 	})
 	g.logFallback(fallback)
+	return g.saveError(err, refused)
+}
+
+// saver is [offsets.Committer.Append] or [offsets.Committer.Replace].
+type saver func(change func(offsets.Entries) error) error
+
+// updateClaims is like updateOffsets, for the entries that the member has claimed.
+func (m *Member) updateClaims(save saver, change func(offsets.Entries) error) error {
+	var refused error
+	err := save(func(f offsets.Entries) error {
+		refused = change(f)
+		return refused
+	})
+	return m.g.saveError(err, refused)
+}
+
+// saveError describes the error of an update. refused is the error of its change.
+func (g *Group) saveError(err, refused error) error {
 	if err == nil || refused != nil || errors.Is(err, offsets.ErrDamaged) {
 		return err
 	}
 	return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
 }
 
-// syncBackup makes the backup equal to the offsets file, so that no commit is lost if the
-// file is damaged while the group is idle.
-func (g *Group) syncBackup() error {
+// settleOffsets moves the journal into the offsets file. It then makes the backup equal to that
+// file, so that no commit is lost if the file is damaged while the group is idle.
+func (m *Member) settleOffsets() error {
+	g := m.g
 	if g.opts.NoCommit {
 		return nil
 	}
-	err := offsets.Settle(g.src.place)
+	err := m.committer.Close()
+	if err == nil {
+		err = offsets.Settle(g.src.place)
+	}
 	if ifExists(err) == nil || errors.Is(err, offsets.ErrDamaged) { // the topic may have been deleted
 		return nil
 	}

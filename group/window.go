@@ -102,6 +102,12 @@ func (w *window) replace(offset uint64, size int64) {
 	w.next, w.bytes = offset+1, size
 }
 
+// extend makes the next n records finish together with the only record.
+func (w *window) extend(n uint64) {
+	w.slots[w.head].extra += n
+	w.next += n
+}
+
 // admits reports whether another record of this size may be in flight. A record above the
 // size limit is admitted alone.
 func (w *window) admits(size int64, records int, bytes int64) bool {

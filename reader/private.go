@@ -16,6 +16,7 @@ type (
 	privateOptions Options
 
 	logKey     = private.Key[*privateLog]
+	readerKey  = private.Key[*privateReader]
 	optionsKey = private.Key[*privateOptions]
 )
 
@@ -121,3 +122,20 @@ func (l *Log) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error 
 //
 // Deprecated: It exists for jlq's own packages, which no longer use it.
 func (l *Log) RecordLimit() int64 { return private.Of(l).RecordLimit() }
+
+type privateReader Reader
+
+// Bind implements [private.Of].
+func (*privateReader) Bind(r *Reader) *privateReader { return (*privateReader)(r) }
+
+// Extend follows a successful Next, and does no I/O. It passes over up to limit records that are
+// already in memory, and returns their number. lines holds the record of Next and those records,
+// with newlines between them. It is valid until the next read.
+func (r *privateReader) Extend(limit int) (lines []byte, n int) {
+	b := &r.block
+	n = min(limit, b.n-r.i)
+	lines = b.buf[b.positions[r.i-1]-b.at : b.positions[r.i+n]-1-b.at]
+	r.i += n
+	r.next += uint64(n) * r.step
+	return lines, n
+}

@@ -17,6 +17,8 @@ import (
 // Close: its resources are released when the log is closed or the Reader is garbage
 // collected.
 type Reader struct {
+	readerKey //lint:ignore U1000 private.Of uses it
+
 	log *Log
 	buffers
 	block block

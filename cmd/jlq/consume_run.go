@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/cmd/jlq/internal/shell"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/render"
@@ -160,6 +161,7 @@ func (c *consumeCommand) print(ctx context.Context) error {
 	}
 	var rec query.Record
 	origin := query.Origin{Name: c.sourceName()}
+	raw := c.runner == nil && c.limit < 0 && c.printer.Layout.Raw()
 	for msg, err := range c.messages(ctx) {
 		if err != nil {
 			return err
@@ -167,8 +169,13 @@ func (c *consumeCommand) print(ctx context.Context) error {
 		if c.idle != nil {
 			c.idle.Start()
 		}
-		rec = query.Record{Data: msg.Data, Position: msg.Position, Origin: origin, ID: topic.ID{Topic: place.Topic, Partition: msg.Partition(), Offset: msg.Offset}}
-		switch err = c.printer.PrintJQ(ctx, c.runner, &rec); {
+		if raw {
+			err = c.out.WriteLine(private.Of(c.member).Lines(msg), "\n")
+		} else {
+			rec = query.Record{Data: msg.Data, Position: msg.Position, Origin: origin, ID: topic.ID{Topic: place.Topic, Partition: msg.Partition(), Offset: msg.Offset}}
+			err = c.printer.PrintJQ(ctx, c.runner, &rec)
+		}
+		switch {
 		case err == nil:
 			msg.Ack()
 		case recordFailed(err):
