@@ -134,7 +134,8 @@ func (q *Queue[T]) Sync() error {
 		return closedError(q.p.Path())
 	}
 	var err error
-	if !q.opts.ConsumeOnly {
+	// With SyncAlways the values are durable already, and only an audit log has work left.
+	if log := &q.opts.Log; !q.opts.ConsumeOnly && (log.Sync != partition.SyncAlways || log.SigningKey != nil) {
 		err = q.p.Sync()
 	}
 	if m := q.joined(); m != nil {
