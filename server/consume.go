@@ -1,12 +1,16 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
+	"encoding/base64"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
+	"sync"
 	"time"
 
 	"example.com/jlq/group"
@@ -14,42 +18,25 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/reader"
 )
-
-// delivery is a leased message.
-type delivery struct {
-	Receipt   string          `json:"receipt"`
-	ID        string          `json:"id"`
-	Partition int             `json:"partition"`
-	Offset    uint64          `json:"offset"`
-	Attempts  int             `json:"attempts"`
-	Record    json.RawMessage `json:"record,omitempty"`
-	RecordB64 []byte          `json:"record_b64,omitzero"`
-}
-
-// fetched is the response to a fetch.
-type fetched struct {
-	Messages []delivery `json:"messages"`
-	Warnings []string   `json:"warnings,omitempty"`
-}
 
 // counted is the response to a change of messages or dead letters.
 type counted struct {
 	Count int `json:"count"`
 }
 
-// openGroup checks the parameters and returns the group of the request and its consumer.
-func (c *call) openGroup(opts group.Options) (*group.Group, *consumer, error) {
+// openConsumer checks the parameters and returns the log and the consumer of the request.
+func (c *call) openConsumer() (*openLog, *consumer, error) {
 	l, err := c.openLog()
 	if err != nil {
 		return nil, nil, err
 	}
-	g, err := group.Open(l.loc.Path(), c.req.PathValue("group"), &opts)
-	if err != nil {
-		return nil, nil, err
+	if err := offsets.CheckName(c.req.PathValue("group")); err != nil {
+		return nil, nil, fmt.Errorf("group: %w", err)
 	}
-	return g, c.consumer(l), nil
+	return l, c.consumer(l), nil
 }
 
 func (s *Server) fetch(c *call) error {
@@ -62,10 +49,7 @@ func (s *Server) fetch(c *call) error {
 	if c.reject("start", err); start.Partition != nil {
 		c.reject("start", errors.New("a new group starts in all partitions; use seek with create=true for one partition"))
 	}
-	g, con, err := c.openGroup(group.Options{
-		Start: to, Member: memberName(ordered), Logger: s.opts.Logger,
-		MaxAttempts: s.opts.MaxAttempts, RetryDelay: s.opts.RetryDelay, RetryMax: max(s.opts.RetryDelay, 30*time.Second),
-	})
+	l, con, err := c.openConsumer()
 	if err != nil {
 		return err
 	}
@@ -73,7 +57,10 @@ func (s *Server) fetch(c *call) error {
 		return err
 	}
 	c.endAtShutdown()
-	m, err := con.join(c.ctx, g, ordered)
+	m, err := con.join(c.ctx, l.loc.Path(), c.req.PathValue("group"), ordered, &group.Options{
+		Start: to, Member: memberName(ordered), Logger: s.opts.Logger,
+		MaxAttempts: s.opts.MaxAttempts, RetryDelay: s.opts.RetryDelay, RetryMax: max(s.opts.RetryDelay, 30*time.Second),
+	})
 	if err != nil {
 		c.turnedAway = hasType[*apiError](err)
 		return err
@@ -87,29 +74,62 @@ func (s *Server) fetch(c *call) error {
 	if err != nil && len(leases) == 0 {
 		return err
 	}
-	reply, receipts := fetched{Messages: []delivery{}}, []string{}
-	for _, l := range leases {
-		message := l.message
-		d := delivery{Receipt: l.receipt, ID: message.String(), Partition: message.Partition(), Offset: message.Offset, Attempts: message.Attempts}
-		if data := orEmpty(message.Data); jsonl.CheckStrict(data, len(data)) == nil {
-			d.Record = data
-		} else {
-			d.RecordB64 = data
-		}
-		reply.Messages, receipts = append(reply.Messages, d), append(receipts, l.receipt)
+	buf := replyBuffers.Get().(*[]byte)
+	defer replyBuffers.Put(buf)
+	if *buf, err = appendFetched((*buf)[:0], leases, err); err == nil {
+		// With its length known, the response needs no last chunk after the flush.
+		c.Header().Set("Content-Length", strconv.Itoa(len(*buf)))
+		c.Header().Set("Content-Type", "application/json")
+		_, err = c.Write(*buf)
 	}
-	if err != nil {
-		reply.Warnings = []string{err.Error()}
-	}
-	if err = c.reply(reply); err == nil {
-		err = cmp.Or(c.flush(), c.req.Context().Err())
+	if err == nil {
+		// After the flush, a client that has the whole response may disconnect.
+		err = cmp.Or(c.req.Context().Err(), c.flush())
 	}
 	if err != nil { // the client has not received the messages
+		var receipts []string
+		for _, l := range leases {
+			receipts = append(receipts, l.receipt)
+		}
 		for _, l := range m.take(receipts, false) {
 			l.message.Release()
 		}
 	}
 	return err
+}
+
+var replyBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// appendFetched appends the response to a fetch. encoding/json would check each record again,
+// which takes longer than the rest of the request. Receipts and IDs need no escapes.
+func appendFetched(dst []byte, leases []lease, warning error) ([]byte, error) {
+	dst = append(dst, `{"messages":[`...)
+	for i, l := range leases {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		message := l.message
+		dst = append(append(dst, `{"receipt":"`...), l.receipt...)
+		dst = append(append(dst, `","id":"`...), message.String()...)
+		dst = strconv.AppendInt(append(dst, `","partition":`...), int64(message.Partition()), 10)
+		dst = strconv.AppendUint(append(dst, `,"offset":`...), message.Offset, 10)
+		dst = strconv.AppendInt(append(dst, `,"attempts":`...), int64(message.Attempts), 10)
+		if data := message.Data; jsonl.CheckStrict(data, len(data)) == nil {
+			dst = jsonl.AppendCompact(append(dst, `,"record":`...), data)
+		} else {
+			dst = append(base64.StdEncoding.AppendEncode(append(dst, `,"record_b64":"`...), data), '"')
+		}
+		dst = append(dst, '}')
+	}
+	dst = append(dst, ']')
+	if warning != nil {
+		text, err := encodeJSON([]string{warning.Error()})
+		if err != nil {
+			return dst, err
+		}
+		dst = append(append(dst, `,"warnings":`...), bytes.TrimSpace(text)...)
+	}
+	return append(dst, "}\n"...), nil
 }
 
 // fetch leases up to limit messages. It waits only for the first. The result is valid even
@@ -185,7 +205,7 @@ func (s *Server) renew(c *call) error {
 
 // answer decodes body, and calls apply, which returns the receipts that were still valid.
 func (c *call) answer(body any, receipts *[]string, apply func(*membership) (map[string]bool, error)) error {
-	_, con, err := c.openGroup(group.Options{})
+	_, con, err := c.openConsumer()
 	if err != nil {
 		return err
 	}

@@ -125,7 +125,7 @@ func memberName(ordered bool) string {
 
 // join returns the membership, and joins the group if there is none. It returns an *apiError if
 // this or another server has joined in the other mode.
-func (con *consumer) join(ctx context.Context, g *group.Group, ordered bool) (*membership, error) {
+func (con *consumer) join(ctx context.Context, path, name string, ordered bool, opts *group.Options) (*membership, error) {
 	con.mu.RLock()
 	m := con.membership
 	con.mu.RUnlock()
@@ -133,7 +133,7 @@ func (con *consumer) join(ctx context.Context, g *group.Group, ordered bool) (*m
 		return m, nil
 	}
 	mixed := failure(http.StatusConflict, "group %s is being fetched with ordered=%t; pass the same, use another group, "+
-		"or stop the other clients and try again %v after their last lease", g.Name(), !ordered, idleAfter)
+		"or stop the other clients and try again %v after their last lease", name, !ordered, idleAfter)
 	if m != nil {
 		return nil, mixed
 	}
@@ -141,6 +141,10 @@ func (con *consumer) join(ctx context.Context, g *group.Group, ordered bool) (*m
 	defer con.mu.Unlock()
 	if m := con.membership; m != nil && m.ordered == ordered {
 		return m, nil
+	}
+	g, err := group.Open(path, name, opts)
+	if err != nil {
+		return nil, err
 	}
 	members, err := g.Members()
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -19,6 +20,23 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/inspect"
 )
+
+// delivery is a leased message.
+type delivery struct {
+	Receipt   string          `json:"receipt"`
+	ID        string          `json:"id"`
+	Partition int             `json:"partition"`
+	Offset    uint64          `json:"offset"`
+	Attempts  int             `json:"attempts"`
+	Record    json.RawMessage `json:"record,omitempty"`
+	RecordB64 []byte          `json:"record_b64,omitzero"`
+}
+
+// fetched is the response to a fetch.
+type fetched struct {
+	Messages []delivery `json:"messages"`
+	Warnings []string   `json:"warnings,omitempty"`
+}
 
 func (f *fixture) fetch(path string) []delivery {
 	f.Helper()
@@ -264,4 +282,22 @@ func TestFetchAcrossRotation(t *testing.T) {
 			require.JSONEq(t, `{"messages":[]}`, string(body))
 		}
 	}
+}
+
+// The response to a fetch is written by hand, and must be what encoding/json makes of it.
+func TestFetchedEncoding(t *testing.T) {
+	f := start(t)
+	lines := "{ \"a\" : \"<b> \\\" \u2028\" }\r\nnot JSON\n\n\"\xff\"\n"
+	require.NoError(t, os.WriteFile(filepath.Join(f.dir, "odd.jsonl"), []byte("{}\n"+lines), 0o600))
+	reply := f.post("odd.jsonl/groups/g/fetch", "")
+	decoded := decode[fetched](t, reply)
+	require.Len(t, decoded.Messages, 5)
+	require.Equal(t, "not JSON", string(decoded.Messages[2].RecordB64))
+	want, err := encodeJSON(decoded)
+	require.NoError(t, err)
+	require.Equal(t, strings.TrimSpace(string(want)), strings.TrimSpace(reply))
+
+	got, err := appendFetched(nil, nil, errors.New(`a "warning"`))
+	require.NoError(t, err)
+	require.Equal(t, `{"messages":[],"warnings":["a \"warning\""]}`+"\n", string(got))
 }
