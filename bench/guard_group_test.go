@@ -16,7 +16,8 @@ import (
 func groupGuards() []guard {
 	return []guard{
 		{"consume and ack 100 records", 6, 0.2, 100, consuming},
-		{"mark and commit one record", 630, 38.9, 50, committing},
+		{"mark and commit one record", 82, 14.7, 50, committing},
+		{"enqueue, dequeue and ack, each durable", 85, 20, 50, queueingDurably},
 		{"enqueue, SyncOS", 0, 1, 500, enqueueing},
 		{"dequeue and ack", 2, 0.01, 2000, dequeueing},
 		{"enqueue, dequeue and ack, SyncOS", 2, 1, 500, queueing},
@@ -93,6 +94,17 @@ func queueing(t *testing.T, dir string, fs *countingFS) func() error {
 	return func() error {
 		_, err := q.Enqueue(record)
 		return firstError(err, dequeued(q))
+	}
+}
+
+func queueingDurably(t *testing.T, dir string, fs *countingFS) func() error {
+	q, err := queue.Open(dir, &queue.Options[[]byte]{Codec: rawCodec{}, Log: partition.Options{FS: fs}})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, q.Close()) })
+	record := JSON(1).Record(0)
+	return func() error {
+		_, err := q.Enqueue(record)
+		return firstError(firstError(err, dequeued(q)), q.Sync())
 	}
 }
 
