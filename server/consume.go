@@ -76,15 +76,15 @@ func (s *Server) fetch(c *call) error {
 	}
 	buf := replyBuffers.Get().(*[]byte)
 	defer replyBuffers.Put(buf)
-	if *buf, err = appendFetched((*buf)[:0], leases, err); err == nil {
+	*buf, err = appendFetched((*buf)[:0], leases, err)
+	// Only now does a disconnect mean a loss. Later, the client may have the whole response.
+	if err = cmp.Or(err, c.req.Context().Err()); err == nil {
 		// With its length known, the response needs no last chunk after the flush.
 		c.Header().Set("Content-Length", strconv.Itoa(len(*buf)))
 		c.Header().Set("Content-Type", "application/json")
-		_, err = c.Write(*buf)
-	}
-	if err == nil {
-		// After the flush, a client that has the whole response may disconnect.
-		err = cmp.Or(c.req.Context().Err(), c.flush())
+		if _, err = c.Write(*buf); err == nil {
+			err = c.flush()
+		}
 	}
 	if err != nil { // the client has not received the messages
 		var receipts []string
