@@ -62,8 +62,8 @@ func TestSharedAppendDoesNotGrow(t *testing.T) {
 
 // requestLimits are the system calls on files that a request may make. They may fall, but not rise.
 var requestLimits = map[string]int{
-	"partition get": 11, "partition page": 32, "partition append": 32,
-	"topic get": 16, "topic page": 53, "topic append": 44,
+	"partition get": 11, "partition page": 32, "partition append": 32, "partition fetch": 13, "partition ack": 17,
+	"topic get": 16, "topic page": 53, "topic append": 44, "topic fetch": 12, "topic ack": 16,
 }
 
 // The system calls of a request do not depend on the number of segments, groups and dead letters.
@@ -79,7 +79,7 @@ func TestRequestsDoNotGrow(t *testing.T) {
 		for _, log := range []string{partitionDir, topicDir} {
 			g, err := group.Open(log, "g", &group.Options{CreateOnReset: true})
 			require.NoError(t, err)
-			_, err = g.Reset(t.Context(), group.ToStart())
+			_, err = g.Reset(t.Context(), group.ToOffset(299)) // earlier, each fetch would open another segment
 			require.NoError(t, err)
 			for i := range n {
 				require.NoError(t, os.MkdirAll(filepath.Join(log, "groups", fmt.Sprint("other", i)), 0o700))
