@@ -97,10 +97,6 @@ var tasks = []task{
 			quantile_disc(amount, [0.5, 0.95, 0.99]) FROM records GROUP BY 1, 2) ORDER BY 1, 3 DESC, 2`),
 		jlqCommand("jlq", countOutput, "count", "--by", "level", "--every", "1m", "--stats", "amount", "$partition"),
 	}},
-	{"groups", []command{
-		duckDB(exactOutput, "trace: 'VARCHAR'", "SELECT trace, count(*) FROM records GROUP BY 1 ORDER BY 2 DESC, 1"),
-		jlqCommand("jlq", exactOutput, "count", "--by", "trace", "$partition"),
-	}},
 	{"level", []command{simdjson("level"), jlqCommand("jlq", exactOutput, "cat", "--level", "error", "$partition")}},
 	{"jq", []command{
 		simdjson("project"),
@@ -133,6 +129,15 @@ func BenchmarkQuery(b *testing.B) {
 			d.run(b, tasks...)
 		})
 	}
+}
+
+// BenchmarkManyGroups counts by a field that is unique. It is not one of the tasks, because a count
+// holds at most a million groups, and its memory grows with them.
+func BenchmarkManyGroups(b *testing.B) {
+	newDataset(newFixtures(b), shapes[0], *queryRecords).run(b, task{"groups", []command{
+		duckDB(exactOutput, "trace: 'VARCHAR'", "SELECT trace, count(*) FROM records GROUP BY 1 ORDER BY 2 DESC, 1"),
+		jlqCommand("jlq", exactOutput, "count", "--by", "trace", "$partition"),
+	}})
 }
 
 // BenchmarkLargeLookup finds one ID among ten times as many standard records.

@@ -51,8 +51,13 @@ func kernel() string {
 // peerVersions lists the peers of the table. It warns about missing programs, whose rows are then skipped.
 func peerVersions(ctx context.Context, root string) (peers []string) {
 	number := regexp.MustCompile(`\d+(\.\d+)+`)
-	for _, p := range [][2]string{{"DuckDB CLI", "duckdb"}, {"ripgrep", "rg"}} {
-		out, err := exec.CommandContext(ctx, p[1], "--version").Output()
+	for _, p := range [][]string{
+		{"DuckDB CLI", "duckdb", "--version"},
+		{"ripgrep", "rg", "--version"},
+		{"Valkey", "valkey-server", "--version"},
+		{"simdjson", "pkg-config", "--modversion", "simdjson"},
+	} {
+		out, err := exec.CommandContext(ctx, p[1], p[2:]...).Output()
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "results: omitting %s: %v\n", p[0], err)
 			continue

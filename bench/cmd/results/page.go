@@ -43,12 +43,12 @@ func (p page) markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `# Benchmark results
 
-Each ratio is jlq's time divided by the peer's, so **below 1 is faster**. Audit logs, the server and clusters have [separate runs](#separate-runs).
+Each ratio is jlq's time divided by the peer's, so **below 1 is faster**. Audit logs, clusters and other workloads have [separate runs](#separate-runs).
 
 ![The ratios of the table below, on a logarithmic scale](%s)
 
 Ranges cover all rounds (%d). The last three columns give the ratio for other shapes of record.
-Times in milliseconds are whole commands; the others are library calls, per record.
+Milliseconds are for a whole command or request, microseconds are median latencies, and nanoseconds are per record.
 
 | Work | Against | jlq | Ratio (range) | Target | Flat | Nested | Long |
 |---|---|--:|--:|--:|--:|--:|--:|
@@ -74,17 +74,20 @@ Times in milliseconds are whole commands; the others are library calls, per reco
 		p.writeResources(&b, strings.ToUpper(shape[:1])+shape[1:], "Query/"+shape)
 	}
 	p.writeResources(&b, "Standard, ten times as many", "LargeMemory/"+shapes[0])
+	p.writeResources(&b, "Standard, counted in a million groups", "ManyGroups")
 
 	m := p.machine
 	fmt.Fprintf(&b, `
-Peak memory is the highest of all the queries and the index build. Its target is 100 MB. The last row is a single run.
+Peak memory is the highest of all the queries and the index build. Its target is 100 MB, plus the groups of a count.
+The larger log is measured once.
 
 ## Method
 
 * Commands read %s standard records of 255 bytes from the page cache, or half as many bytes of flat (110 bytes), nested (480) or long (2,000) records.
-* jlq reads a partition, which was validated on append. The plain-file filter validates every line. `+"`grep -Ff`"+` also reads the plain file.
-* DuckDB and ripgrep read the plain file. DuckDB is given only the columns that it needs. Answers are compared before timing.
+* jlq reads a partition, which was validated on append. The plain-file filter validates every line. Against ripgrep, `+"`grep`"+` also reads the plain file.
+* DuckDB, ripgrep and the simdjson program read the plain file. DuckDB is given only the columns that it needs. Answers are compared before timing.
 * Ratios are taken within a round; the table shows their median.
+* Valkey syncs before each reply, as jlq does. Requests for one record come from 32 connections on loopback.
 * A batch has 100 records. Appends without fsync check only the framing unless marked as validated.
 
 The [full method](README.md) explains where the peers' work differs.
@@ -123,7 +126,7 @@ func withUnit(s series, unit string) string {
 	if len(s) == 0 {
 		return ""
 	}
-	return number(s.median()) + map[string]string{perRun: " ms", perRecord: " ns", percent: "%", "MB": " MB"}[unit]
+	return number(s.median()) + map[string]string{perRun: " ms", perRecord: " ns", latency: " µs", percent: "%", "MB": " MB"}[unit]
 }
 
 // withRange formats the median, minimum and maximum: "0.52 (0.48–0.61)".

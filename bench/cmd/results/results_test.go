@@ -116,8 +116,8 @@ func TestChart(t *testing.T) {
 		bars[p.Class] = p.D
 	}
 	// The axis runs from 1/4 to 4, so 1 is in its middle.
-	require.Equal(t, "M580.0 60H370.0v16H580.0z", bars["win"])
-	require.Equal(t, "M580.0 84H718.8v16H580.0z", bars["loss"])
+	require.Equal(t, "M580.0 84H370.0v16H580.0z", bars["win"])
+	require.Equal(t, "M580.0 60H718.8v16H580.0z", bars["loss"])
 }
 
 // A benchmark that no step selects would show as "not run" only after a full run.

@@ -13,6 +13,7 @@ import (
 const (
 	perRecord = "ns/rec"
 	perRun    = "ms/run"
+	latency   = "p50-µs"
 	memory    = "MiB"
 	percent   = "%size"
 )
