@@ -35,9 +35,9 @@ func (v *commitEntry) revert() {
 // cannot be read does not keep the others from being committed.
 func (m *Member) commit(streams []*stream) error { return m.commitWith(m.committer.Replace, streams) }
 
-// commitQuickly is like commit, but appends to the journal. It is for a commit that delivery or
+// commitToJournal is like commit, but appends to the journal. It is for a commit that delivery or
 // a caller waits for.
-func (m *Member) commitQuickly(streams []*stream) error {
+func (m *Member) commitToJournal(streams []*stream) error {
 	m.journaling.Store(true)
 	return m.commitWith(m.committer.Append, streams)
 }

@@ -40,7 +40,7 @@ type Member struct {
 	roundTurn chan struct{}               // has an element during a round of CommitSync; taken before commitMu
 	nextRound atomic.Pointer[commitRound] // the round that has not begun, or nil
 
-	journaling atomic.Bool // commitQuickly was called
+	journaling atomic.Bool // commitToJournal was called
 	committer  *offsets.Committer
 	commitMu   sync.Mutex    // serializes commits; taken before mu
 	unsaved    offsets.Entry // with Options.NoCommit, where to continue in a plain file; guarded by commitMu
@@ -167,7 +167,7 @@ func (m *Member) Commit() { notify(m.commitRequest) }
 // CommitSync commits the finished records, including redriven ones, and returns once
 // the commit is durable. Concurrent calls share one commit, and its error.
 func (m *Member) CommitSync() error {
-	round := &commitRound{done: make(chan struct{})}
+	round := &commitRound{done: make(chan struct{}), err: errCommitPanicked}
 	for !m.nextRound.CompareAndSwap(nil, round) {
 		if other := m.nextRound.Load(); other != nil {
 			<-other.done
@@ -179,12 +179,15 @@ func (m *Member) CommitSync() error {
 	defer func() { <-m.roundTurn }()
 	m.nextRound.Store(nil) // the acks of a later call may come too late for this commit
 	streams := *m.list.Load()
-	round.err = m.commitQuickly(streams)
+	round.err = m.commitToJournal(streams)
 	for i := 0; i < len(streams) && round.err == nil; i++ {
 		round.err = streams[i].saveRedrive()
 	}
 	return round.err
 }
+
+// errCommitPanicked is what the other callers of a round get if Options.BeforeCommit panics.
+var errCommitPanicked = errors.New("a concurrent commit panicked; nothing was committed")
 
 // commitRound is one commit for all calls of CommitSync that arrive before it begins.
 type commitRound struct {

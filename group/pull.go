@@ -212,7 +212,7 @@ func (s *stream) commitToCursor() (*Message, error) {
 	s.w.pass(s.cursor.record.Offset) // all earlier records are finished or filtered out
 	at := s.cursor.record.Offset
 	s.mu.Unlock()
-	if err := s.m.commitQuickly([]*stream{s}); err != nil {
+	if err := s.m.commitToJournal([]*stream{s}); err != nil {
 		return nil, err
 	}
 	s.mu.Lock()

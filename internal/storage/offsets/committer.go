@@ -134,7 +134,7 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	if s.fallback != nil {
 		return errReplace
 	}
-	c.keepDropped(&s.file)
+	c.forgetStored(&s.file)
 	c.stored, c.open.version = s.file.Groups[c.group], versionOf(s.data, info.ModTime)
 	if c.fold == nil {
 		c.fold = time.AfterFunc(foldAfter, c.foldInBackground)
@@ -149,9 +149,9 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	return fsys.SyncDir(c.place.Dir.Path())
 }
 
-// keepDropped forgets the pending entries, except those that f still has in their earlier
+// forgetStored forgets the pending entries, except those that f still has in their earlier
 // state. Release 0.2.0 leaves them so, because it rewrites the file without reading the journal.
-func (c *Committer) keepDropped(f *File) {
+func (c *Committer) forgetStored(f *File) {
 	maps.DeleteFunc(c.pending, func(key string, _ Entry) bool {
 		now, ok := f.Lookup(c.group, key)
 		return !ok || !reflect.DeepEqual(now, c.stored[key])
@@ -169,7 +169,7 @@ func (c *Committer) replaceLocked(change func(Entries) error) error {
 		return err
 	}
 	fallback, err := Update(c.place, c.perm, func(f *File) error {
-		c.keepDropped(f)
+		c.forgetStored(f)
 		for key, e := range c.pending {
 			f.Set(c.group, key, e)
 		}

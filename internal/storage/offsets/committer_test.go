@@ -433,3 +433,23 @@ func FuzzJournal(f *testing.F) {
 		require.NoError(t, err)
 	})
 }
+
+// A file system may persist the removal of the journal without the rename that came before it.
+func TestRetriedFoldSyncsBeforeItRemoves(t *testing.T) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+		failing := vfstest.NewFault(mem, func(op vfstest.Op) error {
+			if op.Kind == vfstest.OpSyncDir {
+				return syscall.EIO
+			}
+			return nil
+		})
+		for range 2 {
+			_, err := Update(on(failing, p), 0, func(*File) error { return nil })
+			require.ErrorIs(t, err, syscall.EIO)
+			_, err = mem.Lstat(p.Journal())
+			require.NoError(t, err)
+		}
+		require.NoError(t, c.Close())
+		requireFolded(t, mem, p, 3)
+	})
+}

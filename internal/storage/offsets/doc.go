@@ -67,6 +67,7 @@
 //	the line is synced                    each entry is old or new; a torn line is ignored
 //	Update has synced the directory       the old version with its journal, or the new version
 //	the removal of the journal is synced  the new version, for which the journal is stale
+//	a retry has synced the directory      as before the retry, which removes the journal only then
 //
 // After any error of the journal, the member replaces offsets.json before it appends again.
 //

@@ -44,12 +44,15 @@ func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 		// .prev is the only usable version until this returns, so it is not replaced.
 		err = vfs.ReplaceFile(fsys, p.File, data, perm)
 	case bytes.Equal(data, s.data):
-		// The version stays, so its journal would stay valid.
+		// Its writer may have been killed, or have failed, before the sync. Until then, a power
+		// loss can bring back the version that needs the journal.
+		if err := fsys.SyncDir(p.Dir.Path()); err != nil || !s.journal.exists {
+			return err
+		}
 		if err := s.journal.remove(fsys, p); err != nil {
 			return err
 		}
-		// Its writer may have been killed, or have failed, before the sync.
-		return fsys.SyncDir(p.Dir.Path())
+		return fsys.SyncDir(p.Dir.Path()) // the version stays, so a journal that came back would be valid
 	default:
 		err = vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
 	}
