@@ -22,7 +22,7 @@ func BenchmarkAppendFile(b *testing.B) {
 			})
 		})
 		b.Run(s.name+"/jlq", func(b *testing.B) {
-			runAppendFile(b, d, f.jlq(b), func(dir string) []string { return []string{"append", "--quiet", dir, d.file(b)} })
+			runAppendFile(b, d, f.jlq(b), func(dir string) []string { return []string{"append", dir, d.file(b)} })
 		})
 	}
 }

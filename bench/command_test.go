@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -149,13 +150,15 @@ func runMeasured(tb testing.TB, command string, args []string) (took time.Durati
 // the most memory that it had.
 func childRun(string, int) error {
 	cmd := exec.Command(os.Args[1], os.Args[2:]...)
-	cmd.Stderr = os.Stderr
+	var messages bytes.Buffer // they would break the benchmark's line of output
+	cmd.Stderr = &messages
 	start := time.Now()
 	err := cmd.Run()
 	took := time.Since(start)
-	if err == nil {
-		_, err = fmt.Println(took.Nanoseconds(), peakMemory(cmd.ProcessState))
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, &messages)
 	}
+	_, err = fmt.Println(took.Nanoseconds(), peakMemory(cmd.ProcessState))
 	return err
 }
 

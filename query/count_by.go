@@ -233,10 +233,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	// Percentiles need a sort in each group, and many groups need many reads of scattered memory.
 	const parts = 64
 	size := groups.Len()/parts + 1
-	starts := func(yield func(int) bool) {
-		for start := 0; start < groups.Len() && yield(start); start += size {
-		}
-	}
+	starts := inorder.Starts(groups.Len(), size)
 	estimates, worst := 0, 0.0
 	for standardErrors := range inorder.EachN(ctx, scan.Workers, starts, func(_ context.Context, start int, standardErrors *[]float64) {
 		*standardErrors = g.describe(counts.Groups, table, groups, start, min(start+size, groups.Len()))

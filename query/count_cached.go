@@ -77,6 +77,7 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	if index == nil || index.OtherTimeField || len(files) == 0 || err != nil {
 		return nil // the scan reports err
 	}
+	log.ReleaseStale() // a stamp describes the file at a path, so that is the one to read
 	selection := digest(r.histogram.selection, in.path, in.name)
 	var last cacheable
 	for _, b := range index.Blocks {
@@ -100,20 +101,20 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	return blocks
 }
 
-// settleTime is how long two changes of a file can have the same time. Tests lower it.
-var settleTime = 2 * time.Second
+// settleTime is how old a change must be for a later one to have another time. Tests lower it.
+var settleTime = vfs.TimestampTick
 
 // stampOf returns a value that changes with any file of a segment, or zero if there is none.
 func stampOf(file segment.Pair) tally.Digest {
-	var versions []vfs.Version
+	var versions []any
 	for _, path := range []string{file.Records, file.Compressed(), file.Index, file.Checksums()} {
-		v, err := vfs.VersionOf(path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) || time.Since(time.Unix(0, v.Changed)) < settleTime {
+		info, err := vfs.OS.Stat(path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) || time.Since(info.ChangeTime) < settleTime {
 			return tally.Digest{}
 		}
-		versions = append(versions, v)
+		versions = append(versions, info.Dev, info.Ino, info.Size, info.ChangeTime.UnixNano())
 	}
-	return digest(versions)
+	return digest(versions...)
 }
 
 // cachedTask is the result of [input.countBlock].

@@ -148,7 +148,7 @@ func (l *lease) set(seg *openSegment) {
 // readable, but its disk space is not freed until it is closed.
 const sweepInterval = time.Minute
 
-// sweeper runs releaseStale periodically.
+// sweeper runs releaseIdle and releaseStale periodically.
 type sweeper struct {
 	mu    sync.Mutex // held during a sweep, so that Close waits for it
 	timer *time.Timer
@@ -167,6 +167,7 @@ func (s *sweeper) start(l *fileSource) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if !l.ended.Load() {
+			l.releaseIdle()
 			l.releaseStale()
 			s.timer.Reset(sweepInterval)
 		}
@@ -181,21 +182,24 @@ func (s *sweeper) stop() {
 	}
 }
 
-// releaseStale drops the cached files of sealed segments that were converted or removed.
-// A Reader that is within such a file keeps it until it moves on. It also drops the mappings
-// of such files, and those that were not read since the last sweep and have no open files.
+// releaseIdle drops the mappings that have no open files, and were not read since its last call.
+func (l *fileSource) releaseIdle() {
+	for _, s := range l.layout.Load().slots {
+		if m := s.mapping.Load(); m != nil && !m.used.Swap(false) && s.seg.Load() == nil {
+			s.mapping.CompareAndSwap(m, nil)
+		}
+	}
+}
+
+// releaseStale drops the mappings of files that were replaced, converted or removed, and closes
+// such files of sealed segments. A Reader that is within one keeps it until it moves on.
 func (l *fileSource) releaseStale() {
 	for _, s := range l.layout.Load().slots {
-		m := s.mapping.Load()
-		if m == nil {
-			continue
-		}
-		if m.used.Swap(false) || s.seg.Load() != nil {
-			if fresh, err := l.store.Fresh(m.files); fresh && err == nil {
-				continue
+		if m := s.mapping.Load(); m != nil {
+			if fresh, err := l.store.Fresh(m.files); !fresh || err != nil {
+				s.mapping.CompareAndSwap(m, nil)
 			}
 		}
-		s.mapping.CompareAndSwap(m, nil)
 	}
 	for _, seg := range openFiles.appendSegments(nil, l.fileSet) {
 		if seg.slot == l.layout.Load().last() {

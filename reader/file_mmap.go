@@ -153,6 +153,7 @@ func (l *fileSource) remap(seg *openSegment) {
 	liveMappings.Add(1)
 	runtime.AddCleanup(m, func(n *atomic.Int64) { n.Add(-1) }, &liveMappings)
 	s.mapping.Store(m)
+	l.sweeper.start(l.root)
 }
 
 // bytes returns the size of both mapped files.

@@ -12,7 +12,7 @@ import (
 )
 
 // Get returns a copy of the record at offset. A record that another process has trimmed
-// may still be returned for up to a minute.
+// may still be returned while its segment is open or mapped.
 func (l *Log) Get(offset uint64) ([]byte, error) {
 	scratch := scratches.Get().(*[]byte)
 	defer scratches.Put(scratch)

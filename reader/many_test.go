@@ -86,10 +86,11 @@ func TestMappingsOutlastOpenFiles(t *testing.T) {
 	require.Equal(t, before.Disk, log.Stats().Disk)
 
 	files := log.source.files()
+	files.releaseIdle()
 	files.releaseStale()
 	require.Equal(t, segments, log.Stats().Mappings, "all were read since the last sweep")
 	openFiles.evictIdle()
-	files.releaseStale()
+	files.releaseIdle()
 	require.Zero(t, log.Stats().Mappings)
 	getAll(t, log, segments)
 }

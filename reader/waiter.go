@@ -64,9 +64,12 @@ func (p *privateWaiter) WaitFile(ctx context.Context, path string, limit time.Du
 	w := (*Waiter)(p)
 	w.init()
 	t := plainTarget(path)
-	if s, tried := w.subs[t]; !tried || s != nil && s.stale.Load() {
+	if s := w.subs[t]; s == nil && time.Now().After(w.retry) || s != nil && s.stale.Load() {
 		s.cancel()
-		w.subs[t], _ = w.watchPath(t)
+		var err error
+		if w.subs[t], err = w.watchPath(t); err != nil {
+			w.retry = time.Now().Add(watchedPoll)
+		}
 		return nil // the file may have grown before the watch began
 	}
 	return w.sleep(ctx, nil, limit)

@@ -109,7 +109,7 @@ func (w *Writer) afterWrite(records int) error {
 	// After an idle moment there is nothing to wait for. SyncBuffered waits anyway, because its
 	// callers chose appends without system calls.
 	pending := len(w.live.Pending())
-	alone := pending == records && w.opts.Sync != SyncBuffered && w.bursts.Begins()
+	alone := pending == records && w.opts.Sync != SyncBuffered && w.bursts.Due()
 	if alone || pending >= maxPending || w.publishDue.Load() {
 		w.publish()
 	} else {

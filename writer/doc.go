@@ -22,7 +22,7 @@
 //
 // With SyncInterval and SyncOS, step 5 follows step 1, and steps 3 and 4 follow
 // within 2 ms. An append in a burst then costs one system call. The first append
-// after an idle moment takes all steps at once.
+// after an idle moment runs steps 3 and 4 before step 5.
 //
 // The index is derived from the records and is never synced before them. Every 64
 // MiB, a background sync makes the records, the index and partition.json durable.

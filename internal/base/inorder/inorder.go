@@ -76,3 +76,11 @@ func EachN[T, R any](ctx context.Context, workers int, items iter.Seq[T], work f
 		}
 	}
 }
+
+// Starts yields the first index of each batch of size among n items.
+func Starts(n, size int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for start := 0; start < n && yield(start); start += size {
+		}
+	}
+}

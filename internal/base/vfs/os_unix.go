@@ -178,6 +178,8 @@ func infoOf(st *unix.Stat_t) Info {
 		Links:   uint64(st.Nlink),
 		UID:     int(st.Uid),
 		GID:     int(st.Gid),
+
+		ChangeTime: time.Unix(st.Ctim.Unix()),
 	}
 }
 

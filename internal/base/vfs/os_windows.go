@@ -197,6 +197,8 @@ func (f *osFile) Stat() (Info, error) {
 		Dev:     uint64(id.VolumeSerialNumber),
 		Ino:     uint64(id.FileIndexHigh)<<32 | uint64(id.FileIndexLow),
 		Links:   uint64(id.NumberOfLinks),
+
+		ChangeTime: fi.ModTime(),
 	}, nil
 }
 

@@ -99,7 +99,14 @@ type Info struct {
 	Links   uint64 // number of hard links; 1 if unknown
 
 	UID, GID int // owner and group; 0 on file systems without them
+
+	// ChangeTime is like ModTime, but cannot be set back. On Windows it equals ModTime.
+	ChangeTime time.Time
 }
+
+// TimestampTick bounds the granularity of file times. A file that changed more recently than
+// this can change again without getting a new time.
+const TimestampTick = 2 * time.Second
 
 // Same reports whether i and j describe the same file.
 func (i Info) Same(j Info) bool { return i.Dev == j.Dev && i.Ino == j.Ino }

@@ -9,7 +9,8 @@ import (
 
 // scanAhead returns a replacement for s.next that prepares the next batch while the caller stores
 // one. Batches are still stored one at a time, so a failure stops all later ones. The caller
-// may use the fields of s only after an error, and must cancel ctx and call stop at the end.
+// may read split.SkippedBOM after the first batch, and the other fields of s only after an error.
+// It must cancel ctx and call stop at the end.
 //
 // It suits only input that never pauses. In a pipe, it would end a batch before the records that
 // arrive during an fsync could join it.

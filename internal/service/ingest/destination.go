@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -211,8 +212,7 @@ func (d *Destination) settingsFile() (file store.Info, ok bool) {
 	if err != nil {
 		return store.Info{}, errors.Is(err, fs.ErrNotExist)
 	}
-	const clockTick = 2 * time.Second // edits this close together can get the same time
-	return file, time.Since(file.ModTime) > clockTick
+	return file, time.Since(file.ModTime) > vfs.TimestampTick
 }
 
 // needsReopen reports whether a new writer might succeed. A key is missing if the log became

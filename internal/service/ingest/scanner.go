@@ -113,8 +113,9 @@ func newScanner(ctx context.Context, r io.Reader, split jsonl.Splitter, limit in
 	return s
 }
 
-// next returns at least one item. The items are valid until the next call. At the
-// end the error is io.EOF. After any other error, buf[pos:] is an incomplete record.
+// next returns at least one item. The items are valid until the next call, or one call
+// longer after readsFile. At the end the error is io.EOF. After any other error, buf[pos:] is
+// an incomplete record.
 func (s *scanner) next(ctx context.Context) ([]item, error) {
 	if p := s.previous; p != nil {
 		s.items, p.items = p.items, s.items

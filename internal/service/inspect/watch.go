@@ -190,10 +190,6 @@ type sampler interface {
 	sample(now time.Time) (rows []Growth, replaced bool, err error)
 }
 
-// timestampTick bounds the granularity of file times. A directory that changed more
-// recently than this can change again without getting a new modification time.
-const timestampTick = 2 * time.Second
-
 // fileSampler returns a row for each segment that grew. Only the last segment can grow, so
 // no other is remembered.
 type fileSampler struct {
@@ -290,7 +286,7 @@ func (l *fileSampler) list(now time.Time) (replaced bool, err error) {
 		if l.cached && !replaced && dir.ModTime.Equal(l.dir.ModTime) {
 			return false, nil
 		}
-		l.dir, l.cached = dir, now.Sub(dir.ModTime) > timestampTick
+		l.dir, l.cached = dir, now.Sub(dir.ModTime) > vfs.TimestampTick
 	}
 	l.pairs, err = l.store.Pairs()
 	return replaced, err

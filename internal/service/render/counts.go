@@ -37,10 +37,7 @@ func CountsTSV(w io.Writer, c *query.Counts) error {
 // writeGroups writes a line for each group. It calls appendLine concurrently.
 func writeGroups(w io.Writer, c *query.Counts, appendLine func(dst []byte, i int) []byte) error {
 	const batch = 2048
-	starts := func(yield func(int) bool) {
-		for start := 0; start < len(c.Groups) && yield(start); start += batch {
-		}
-	}
+	starts := inorder.Starts(len(c.Groups), batch)
 	for lines := range inorder.EachN(context.Background(), 0, starts, func(_ context.Context, start int, lines *[]byte) {
 		text, groups := (*lines)[:0], c.Groups[start:min(start+batch, len(c.Groups))]
 		// The values are scattered in memory. In a short loop, the waits for them overlap.

@@ -123,7 +123,7 @@ func (o *Output) write(p []byte, end string) error {
 // that write goes out at once. Those that follow it, such as the rest of its batch, go out together
 // as soon as the timer can run. Only then does the output wait for more.
 func (o *Output) flushSoon() error {
-	if o.bursts.Begins() {
+	if o.bursts.Due() {
 		o.delay = 0
 		return o.buf.Flush()
 	}
