@@ -8,12 +8,15 @@ import (
 
 // The lines of a plain file are found in order, but most of a scan's time goes to the kernel's
 // copy. So each [Piece] reads and counts a chunk of fixed size by itself. It then waits for the
-// chunk before it, from which it takes its first offset and the start of its first line.
+// chunk before it, from which it learns its first offset and where its first line starts.
 //
 // Chunks handle only ordinary lines. At anything else they stop, and the cursor reads on from the
 // last whole line. It thus reports every error, oversized record and rewrite.
 
-const chunkBytes = blockBytes
+const (
+	chunkBytes = blockBytes
+	usualLine  = 4 << 10 // a chunk is read with at least this many of the bytes before it
+)
 
 // chunkBuffer has room for a chunk and, before it, for the unfinished line of the previous one.
 type chunkBuffer [overlapBytes + 2*chunkBytes + cacheLine]byte
@@ -25,6 +28,7 @@ type relay struct {
 	cursor  *plainCursor
 	seen    []byte // the cursor's overlap, and the bytes that were read after it
 	stopped atomic.Bool
+	guess   atomic.Int64 // how long seen is likely to be at most
 }
 
 // yieldChunks yields pieces from the end of the block, and leaves the cursor after their last
@@ -64,18 +68,30 @@ func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	r := c.cursor
 	start := overlapBytes + chunkBytes + int(at%cacheLine)
-	overlapped, chunk := buf[start-overlapBytes:start+chunkBytes], buf[start:start+chunkBytes]
-	n, err := r.lease.seg.readAt(overlapped, at-overlapBytes)
-	count := bytes.Count(chunk, newline)
+	var count, behind int
+	var whole bool
+	load := func(before int) {
+		text := buf[start-before : start+chunkBytes]
+		n, err := r.lease.seg.readAt(text, at-int64(before))
+		count, behind, whole = bytes.Count(text[before:], newline), before, err == nil && n == len(text)
+	}
+	load(int(min(c.guess.Load()+usualLine, chunkBytes, at)))
 
 	previous()
-	intact := err == nil && n == len(overlapped) && bytes.HasSuffix(c.seen, overlapped[:overlapBytes])
-	if c.stopped.Load() || !intact || count == 0 || count > r.lineLimit() {
+	if c.stopped.Load() {
+		return Lines{}
+	}
+	// One read must cover the first line and the overlap before it. Otherwise a rewrite of the
+	// file could join the start of an old line to the end of a new one.
+	if len(c.seen) > behind {
+		load(len(c.seen))
+	}
+	c.guess.Store(2 * int64(len(c.seen)))
+	text := buf[start-len(c.seen) : start+chunkBytes]
+	if !whole || !bytes.HasPrefix(text, c.seen) || count == 0 || count > r.lineLimit() {
 		c.stopped.Store(true)
 		return Lines{}
 	}
-	text := buf[start-len(c.seen) : start+chunkBytes]
-	copy(text, c.seen)
 	end := bytes.LastIndexByte(text, '\n') + 1
 	lines := Lines{First: r.next, Count: count, Data: text[overlapBytes:end]}
 	c.seen = append(c.seen[:0], text[end-overlapBytes:]...)

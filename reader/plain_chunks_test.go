@@ -107,10 +107,18 @@ func TestChunksReadForThemselves(t *testing.T) {
 }
 
 func TestChunksOfChangedFile(t *testing.T) {
-	data := wide(2000, 1000)
-	for name, now := range map[string][]byte{"cut": data[:len(data)/2], "rewritten": bytes.ToUpper(data)} {
+	short, long := wide(2000, 1000), wide(100, 5*usualLine)
+	ends := strings.NewReplacer(`{"n"`, `{"m"`, `x"}`, `y"}`)
+	renamed := func(data []byte) []byte { return []byte(ends.Replace(string(data))) }
+	for name, c := range map[string]struct{ data, now []byte }{
+		"cut":       {short, short[:len(short)/2]},
+		"rewritten": {short, bytes.ToUpper(short)},
+		// The bytes just before the end of a chunk stay the same.
+		"ends of lines":      {short, renamed(short)},
+		"ends of long lines": {long, renamed(long)},
+	} {
 		t.Run(name, func(t *testing.T) {
-			d := osDisk(t)
+			d, data, now := osDisk(t), c.data, c.now
 			d.write(t, "app.jsonl", data)
 			var got []byte
 			var last error
