@@ -234,7 +234,7 @@ func TestStaleJournal(t *testing.T) {
 			rewrite(t, fsys, p, func(f *File) { f.Set("g", "0", Entry{Next: 0}) })
 		}, 0},
 		"restored with the same bytes": {func(t *testing.T, fsys vfs.FS, p Place) {
-			time.Sleep(time.Millisecond)
+			time.Sleep(time.Second)
 			rewrite(t, fsys, p, func(*File) {})
 		}, 2},
 		"deleted": {func(t *testing.T, fsys vfs.FS, p Place) { require.NoError(t, fsys.Remove(p.File)) }, 1},
@@ -314,18 +314,28 @@ func TestReadBesideFold(t *testing.T) {
 }
 
 func TestHoldsAreDurable(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, _ *Committer) {
-		require.Error(t, advance(committer(vfstest.NewFault(mem, func(op vfstest.Op) error {
-			if op.Kind == vfstest.OpSync {
-				return vfstest.ErrCrashed
+	for _, diskFull := range []bool{false, true} {
+		journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, _ *Committer) {
+			require.Error(t, advance(committer(vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if op.Kind == vfstest.OpSync {
+					return vfstest.ErrCrashed
+				}
+				return nil
+			}), p, "g"), 4))
+			holds, _, err := Holds(on(vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if op.Kind == vfstest.OpWrite && diskFull {
+					return syscall.ENOSPC
+				}
+				return nil
+			}), p), 0)
+			require.NoError(t, err)
+			require.Equal(t, []Hold{{"g", 4}}, holds)
+			if !diskFull {
+				requireFolded(t, mem, p, 4)
 			}
-			return nil
-		}), p, "g"), 4))
-		holds, _, err := Holds(p, 0)
-		require.NoError(t, err)
-		require.Equal(t, []Hold{{"g", 4}}, holds)
-		require.EqualValues(t, 4, visible(t, mem.Crash(vfstest.CrashConfig{}), p))
-	})
+			require.EqualValues(t, 4, visible(t, mem.Crash(vfstest.CrashConfig{}), p))
+		})
+	}
 }
 
 func TestJournalIsBounded(t *testing.T) {
@@ -384,6 +394,7 @@ func TestGoldenJournal(t *testing.T) {
 	j := goldenJournal(t)
 	want := Entry{Next: 89057, Check: "215ddd5567ca2590", Gen: 7, Progress: Progress{Acked: [][2]uint64{{89058, 89060}}, Check: "9f86d081884c7d65"}}
 	require.Equal(t, want, replayed(t, j).Groups["billing"]["orders-0"])
+	require.Equal(t, versionOf(golden(t), j.modified), versionOf(golden(t), j.modified.Add(time.Millisecond)), "tar keeps only seconds")
 	line, err := versionOf(golden(t), j.modified).appendLine(nil, "billing", "orders-0", want)
 	require.NoError(t, err)
 	require.Equal(t, string(slices.Collect(bytes.Lines(j.lines))[1]), string(line))
@@ -401,7 +412,7 @@ func TestReplayProperty(t *testing.T) {
 			case 0:
 				want = next
 			case 1:
-				v = versionOf(golden(t), j.modified.Add(1))
+				v = versionOf(golden(t), j.modified.Add(time.Second))
 			case 2:
 				e.Gen++
 			}

@@ -38,14 +38,30 @@ func Holds(p Place, partition int) (holds []Hold, release func() error, err erro
 	if err != nil {
 		return nil, release, err
 	}
-	// A trim must not rely on a commit that a power loss could undo.
-	if err = syncJournal(p.Dir.FS(), p); err == nil {
+	if err = settleJournal(p); err == nil {
 		holds, err = Peek(p, partition)
 	}
 	if err != nil {
 		return nil, release, errors.Join(err, lock.Close())
 	}
 	return holds, lock.Close, nil
+}
+
+// settleJournal keeps a trim from relying on a commit that could be undone: by a power loss, or
+// by a reader that ignores the journal. The caller holds the lock.
+func settleJournal(p Place) error {
+	fsys := p.inherit()
+	if _, err := fsys.Lstat(p.Journal()); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	s, err := load(fsys, p)
+	if err != nil || s.fallback != nil || s.data == nil { // only an update may replace a damaged or missing file
+		return err
+	}
+	if err = save(fsys, p, &s, 0); vfs.IsDiskFull(err) { // which must not stop the trim that frees it
+		return syncJournal(fsys, p)
+	}
+	return err
 }
 
 // lastPeek is the offsets file that Peek parsed last. The partitions of a topic share

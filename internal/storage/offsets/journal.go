@@ -26,11 +26,12 @@ const (
 )
 
 // version identifies the offsets.json that a line of the journal extends. The time tells it
-// from a file with the same bytes that was restored or written again.
+// from a file with the same bytes that was restored or written again. It is in seconds, because
+// tar keeps no more.
 type version string
 
 func versionOf(data []byte, modified time.Time) version {
-	return version(fmt.Sprintf("%s %d ", Check(data), modified.UnixNano()))
+	return version(fmt.Sprintf("%s %d ", Check(data), modified.Unix()))
 }
 
 // sum returns the sum of a line, given the text before its sumField.
