@@ -202,12 +202,17 @@ func (l *fileSource) releaseStale() {
 		}
 	}
 	for _, seg := range openFiles.appendSegments(nil, l.fileSet) {
-		if seg.slot == l.layout.Load().last() {
-			continue
-		}
-		// After an error the file stays open, and the next sweep tries again.
-		if fresh, err := l.store.Fresh(seg.Handle); err == nil && !fresh && seg.slot.seg.CompareAndSwap(seg, nil) {
-			seg.release()
-		}
+		l.releaseIfStale(seg)
+	}
+}
+
+// releaseIfStale closes a sealed segment whose files are no longer at their paths.
+func (l *fileSource) releaseIfStale(seg *openSegment) {
+	if seg.slot == l.layout.Load().last() {
+		return
+	}
+	// After an error the file stays open, and the next sweep tries again.
+	if fresh, err := l.store.Fresh(seg.Handle); err == nil && !fresh && seg.slot.seg.CompareAndSwap(seg, nil) {
+		seg.release()
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"math/bits"
 	"runtime"
 	"sync/atomic"
+	"time"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
@@ -28,6 +29,7 @@ type mapping struct {
 	count    uint64
 	limit    int64 // longest record
 	reads    *mappedCount
+	trusted  atomic.Bool     // the files were at their paths less than recheckAfter ago
 	used     atomic.Bool     // read since the last sweep
 	files    *segment.Handle // identifies the mapped files; may be closed
 }
@@ -36,6 +38,9 @@ const (
 	missesBeforeMap = 16
 	missesPerOpen   = 4 // opening a segment costs as much as several reads
 	bytesPerMiss    = 1 << 20
+
+	// recheckAfter is how long point reads may miss that a mapped file was replaced or removed.
+	recheckAfter = time.Second
 
 	// maxMappings limits the mapped segments of the process. Each takes two of the 65,530
 	// mappings that Linux allows by default, and the Go runtime aborts if it gets none.
@@ -55,19 +60,37 @@ func (m *mapping) of(seg *openSegment) bool {
 
 // mapped reads record k from the mapping. If the record is not mapped or fails validation, ok is
 // false, and the caller reads the files.
-func (s *slot) mapped(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
+func (l *fileSource) mapped(s *slot, dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 	m := s.mapping.Load()
-	if m == nil || k >= m.count {
+	if m == nil || k >= m.count || !m.trusted.Load() && !l.recheck(s, m) {
 		return nil, false
-	}
-	if !m.used.Load() {
-		m.used.Store(true)
 	}
 	data, ok = m.get(dst, k, noNUL)
 	if ok {
 		m.reads.count(k, len(data))
 	}
 	return data, ok
+}
+
+// recheck reports whether the files of m are still at their paths. Otherwise it releases them.
+func (l *fileSource) recheck(s *slot, m *mapping) bool {
+	if fresh, err := l.store.Fresh(m.files); fresh && err == nil {
+		m.trust()
+		return true
+	}
+	s.mapping.CompareAndSwap(m, nil)
+	if seg := s.seg.Load(); seg != nil {
+		l.releaseIfStale(seg)
+	}
+	return false
+}
+
+// trust starts a timer, so that a read need not ask for the time.
+func (m *mapping) trust() {
+	m.used.Store(true)
+	if !m.trusted.Swap(true) {
+		time.AfterFunc(recheckAfter, func() { m.trusted.Store(false) })
+	}
 }
 
 // get reads record k. Another program may change or truncate the mapped files, so get validates
@@ -152,6 +175,7 @@ func (l *fileSource) remap(seg *openSegment) {
 	}
 	liveMappings.Add(1)
 	runtime.AddCleanup(m, func(n *atomic.Int64) { n.Add(-1) }, &liveMappings)
+	m.trust()
 	s.mapping.Store(m)
 	l.sweeper.start(l.root)
 }

@@ -11,8 +11,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// Get returns a copy of the record at offset. A record that another process has trimmed
-// may still be returned while its segment is open or mapped.
+// Get returns a copy of the record at offset. If another process has trimmed or replaced
+// its segment, the old record may still be returned while that segment is open, or for a second.
 func (l *Log) Get(offset uint64) ([]byte, error) {
 	scratch := scratches.Get().(*[]byte)
 	defer scratches.Put(scratch)
@@ -39,7 +39,7 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 		return l.getUnmapped(dst[:0], offset)
 	}
 	if s, _ := segments.layout.Load().find(offset); s != nil {
-		if data, ok := s.mapped(dst[:0], offset-s.Base, l.opts.RejectNUL); ok {
+		if data, ok := segments.mapped(s, dst[:0], offset-s.Base, l.opts.RejectNUL); ok {
 			return data, l.alive()
 		}
 	}

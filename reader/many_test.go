@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -100,17 +102,20 @@ func TestMappingOfAReplacedSegment(t *testing.T) {
 	for name, notice := range map[string]func(*testing.T, *Log){
 		"sweep": func(_ *testing.T, log *Log) { log.source.files().releaseStale() },
 		"scan":  func(t *testing.T, log *Log) { collect(t, log.Records(0)) },
+		"time":  func(*testing.T, *Log) { time.Sleep(recheckAfter + 1) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			d, log, _ := mappedSegments(t)
-			openFiles.evictIdle()
-			pair := segment.PairAt("", 3)
-			d.rename(t, pair.Records, text(edited))
-			d.rename(t, pair.Index, entries(text(edited)))
-			notice(t, log)
-			data, err := log.Get(3)
-			require.NoError(t, err)
-			require.Equal(t, edited, string(data))
+			synctest.Test(t, func(t *testing.T) {
+				d, log, _ := mappedSegments(t)
+				openFiles.evictIdle()
+				pair := segment.PairAt("", 3)
+				d.rename(t, pair.Records, text(edited))
+				d.rename(t, pair.Index, entries(text(edited)))
+				notice(t, log)
+				data, err := log.Get(3)
+				require.NoError(t, err)
+				require.Equal(t, edited, string(data))
+			})
 		})
 	}
 }
