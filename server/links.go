@@ -32,8 +32,12 @@ func refuseLinks(loc store.Location) (files int, err error) {
 }
 
 // fenceLog makes all operations on the files of a log refuse links. The log need not exist.
-func (r *root) fenceLog(name string) error {
-	return cmp.Or(r.fence.Add(r.dir.Path(), name), r.fence.Add(r.dir.Path(), filename.IndexOf(name)))
+func (r *root) fenceLog(name string, isDir bool) error {
+	dir := r.dir.Path()
+	if isDir {
+		return r.fence.Add(dir, name)
+	}
+	return cmp.Or(r.fence.Add(dir, name), r.fence.Add(dir, name+"."), r.fence.Add(dir, filename.IndexOf(name)), r.fence.Add(dir, filename.IndexOf(name)+"."))
 }
 
 // fenceSet is fenceLog for each file of a set.
@@ -41,7 +45,7 @@ func (r *root) fenceSet(set *fileSet) error {
 	for _, f := range set.files {
 		name, err := filepath.Rel(r.dir.Path(), f.path)
 		if err == nil {
-			err = r.fenceLog(name)
+			err = r.fenceLog(name, false)
 		}
 		if err != nil {
 			return err

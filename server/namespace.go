@@ -133,7 +133,7 @@ func (n *fileNames) checkNew(name string, unfinished bool) error {
 	if _, err := refuseLinks(loc); err != nil {
 		return err
 	}
-	return n.fenceLog(name)
+	return n.fenceLog(name, true)
 }
 
 func (n *fileNames) pin(l *openLog, info fs.FileInfo) (_ pin, err error) {
@@ -142,7 +142,7 @@ func (n *fileNames) pin(l *openLog, info fs.FileInfo) (_ pin, err error) {
 		if err := p.search(info); err != nil {
 			return nil, err
 		}
-		if err := n.fenceLog(l.local); err != nil {
+		if err := n.fenceLog(l.local, info.IsDir()); err != nil {
 			return nil, err
 		}
 	}

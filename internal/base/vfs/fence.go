@@ -32,14 +32,14 @@ var fences struct {
 	all []*Fence
 }
 
-// Add includes the relative path name within dir, and the names that continue it with a dot,
-// such as app.jsonl.index. It need not exist. Links in dir itself are still followed.
+// Add includes the relative path name within dir. A name that ends in a dot stands for all that
+// start with it. The path need not exist. Links in dir itself are still followed.
 func (f *Fence) Add(dir, name string) error {
-	path := filepath.Join(dir, name)
-	abs, err := filepath.Abs(path) // some callers convert their paths
+	abs, err := filepath.Abs(dir) // some callers convert their paths
 	if err != nil {
 		return err
 	}
+	path, abs := filepath.Join(dir, name), filepath.Join(abs, name)
 	fences.Lock()
 	defer fences.Unlock()
 	if f.paths == nil {
@@ -62,7 +62,7 @@ func fenced(name string) (start int, ok bool) {
 	defer fences.RUnlock()
 	for _, f := range fences.all {
 		for end := 1; end <= len(name); end++ {
-			if end < len(name) && name[end] != '.' && !os.IsPathSeparator(name[end]) {
+			if end < len(name) && name[end-1] != '.' && !os.IsPathSeparator(name[end]) {
 				continue
 			}
 			if start, ok = f.paths[name[:end]]; ok {

@@ -18,6 +18,7 @@ func fencedDir(t *testing.T) (dir string, fence *vfs.Fence) {
 		t.Skip(err)
 	}
 	require.NoError(t, fence.Add(dir, "log"))
+	require.NoError(t, fence.Add(dir, "log."))
 	t.Cleanup(fence.Close)
 	return dir, fence
 }
@@ -98,4 +99,7 @@ func TestFenceOfRelativePath(t *testing.T) {
 		_, err := vfs.OS.List(name)
 		require.ErrorIs(t, err, vfs.ErrLink, name)
 	}
+	require.NoError(t, os.Symlink(t.TempDir(), "app.d"))
+	_, err = vfs.OS.List("app.d")
+	require.NoError(t, err, "a neighbor is outside the fence")
 }
