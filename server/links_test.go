@@ -48,8 +48,16 @@ func contentOf(t *testing.T, root string) map[string]string {
 	return files
 }
 
-// rarely keeps the monitor from finding a link before the request does.
-func rarely(o *Options) { o.Every = time.Hour }
+// startQuiet is start, but the monitor has made its only measurement, so it cannot find a link before a request does.
+func startQuiet(t *testing.T) *fixture {
+	f := start(t, func(o *Options) { o.Every = time.Hour })
+	require.Eventually(t, func() bool {
+		f.history.mu.Lock()
+		defer f.history.mu.Unlock()
+		return len(f.history.growth) > 0
+	}, time.Hour, time.Millisecond)
+	return f
+}
 
 func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
 	const segment = "00000000000000000000"
@@ -71,7 +79,7 @@ func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
 		{"orders/1/" + segment + ".jsonl", "POST orders/records?partition=1"},
 	} {
 		t.Run(c.link+" "+c.request, func(t *testing.T) {
-			f := start(t, rarely)
+			f := startQuiet(t)
 			f.enlarge("app")
 			f.enlarge("orders")
 			require.NoError(t, partition.WriteConfig(f.path("app"), nil, partition.Config{MaxBytes: 1 << 30}))
@@ -100,7 +108,7 @@ func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
 }
 
 func TestLogWithUnusedLinkIsRefused(t *testing.T) {
-	f := start(t, rarely)
+	f := startQuiet(t)
 	f.enlarge("orders")
 	f.get("orders/records")
 	f.write("orders/1/unused", "")
@@ -111,7 +119,7 @@ func TestLogWithUnusedLinkIsRefused(t *testing.T) {
 }
 
 func TestLogSwappedForLinkIsGone(t *testing.T) {
-	f := start(t, rarely)
+	f := startQuiet(t)
 	for _, log := range []string{"app", "orders", "plain.jsonl"} {
 		f.post(log+"/records", "1")
 		target := f.moveOut(log)
@@ -123,7 +131,7 @@ func TestLogSwappedForLinkIsGone(t *testing.T) {
 }
 
 func TestAppendFollowsTheName(t *testing.T) {
-	f := start(t, rarely)
+	f := startQuiet(t)
 	f.enlarge("app")
 	f.post("app/records", "1")
 
@@ -143,10 +151,11 @@ func TestAppendFollowsTheName(t *testing.T) {
 
 // A program that embeds the server keeps its own links.
 func TestFenceEndsWithServer(t *testing.T) {
-	f := start(t, rarely)
-	f.moveOut("orders/1")
-	f.expect(http.StatusForbidden, "GET orders/records", "")
-	appendLines(t, f.path("orders/1"), nil, "1\n") // the server has never used this log
+	f := startQuiet(t)
+	require.NoError(t, topic.Create(f.path("unused"), 2, nil))
+	f.moveOut("unused/1")
+	f.expect(http.StatusForbidden, "GET unused/records", "")
+	appendLines(t, f.path("unused/1"), nil, "1\n") // the server has never used this log
 
 	f.get("app/records")
 	f.moveOut("app")
