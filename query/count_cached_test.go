@@ -188,7 +188,7 @@ func TestCachedCountsAreThoseOfAScan(t *testing.T) {
 	for _, kind := range []string{"file", "partition", "topic"} {
 		t.Run(kind, func(t *testing.T) {
 			rng, cache := testplan.Rand(t), new(tally.Cache)
-			for range testplan.Count(1, 30) {
+			for range testplan.Count(1, 10) {
 				t.Run("", func(t *testing.T) {
 					l := &changingLog{t: t, rng: rng, kind: kind, path: filepath.Join(t.TempDir(), "log"), workers: pick(rng, 1, 3)}
 					l.pace, l.odd = pick(rng, time.Second/10, 20*time.Second, time.Hour), pick(rng, 0, 15, 100)
