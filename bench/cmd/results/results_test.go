@@ -77,6 +77,8 @@ BenchmarkQuery/standard/filter/jlq-2 1 100 ms/run 30 MiB
 BenchmarkQuery/standard/index-2 1 1500 ms/run 20 MiB 2.5 %size
 BenchmarkQuery/long/filter/duckdb-2 1 100 ms/run
 BenchmarkQuery/long/filter/jlq-2 1 150 ms/run
+BenchmarkLargeMemory/standard/filter/jlq-2 1 1000 ms/run 30 MiB
+BenchmarkLargeMemory/standard/stats/jlq-2 1 3000 ms/run 200 MiB
 `
 
 func TestMarkdown(t *testing.T) {
@@ -87,6 +89,8 @@ func TestMarkdown(t *testing.T) {
 		"| Scan | `read(2)` | 25.0 ns | 2.50 (2.50–2.50) | 1.25, **missed** | | | |",
 		"| Single append | Prometheus wlog | | not run | 1 | | | |",
 		"| Standard | 1,500 ms | 2.50% | 41.9 MB |",
+		"| Standard, ten times as many | | | 31.5 MB |",
+		"| The same, with `--every --stats` | | | 210 MB |",
 	} {
 		require.Contains(t, text, row+"\n")
 	}
