@@ -16,6 +16,10 @@ import (
 // offsets.json within a second.
 const foldAfter = 900 * time.Millisecond
 
+// maxBaseAge is the age of the oldest offsets.json that gets a journal. An older one may be in a backup,
+// and a copy that is restored with its time could not be told from the file that the journal extends.
+const maxBaseAge = time.Second
+
 // errReplace reports a commit that the journal cannot take.
 var errReplace = errors.New("the offsets file must be replaced")
 
@@ -127,6 +131,9 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 		return err
 	}
 	c.open = &openJournal{base: base, baseInfo: info}
+	if time.Since(info.ModTime) > maxBaseAge {
+		return errReplace
+	}
 	s, err := load(fsys, c.place)
 	if err != nil {
 		return err

@@ -252,6 +252,26 @@ func TestStaleJournal(t *testing.T) {
 	}
 }
 
+// A backup that is restored with its times over a crashed log meets the journal of later commits.
+func TestJournalDoesNotExtendABackup(t *testing.T) {
+	var lines []byte
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+		time.Sleep(time.Minute)
+		require.NoError(t, advance(c, 4))
+		require.NoError(t, advance(c, 5))
+		crashed := mem.Crash(vfstest.CrashConfig{})
+		require.EqualValues(t, 5, visible(t, crashed, p))
+		var err error
+		lines, err = vfs.ReadFile(crashed, p.Journal(), maxJournalBytes)
+		require.NoError(t, err)
+	})
+	journaled(t, func(t *testing.T, backup *vfstest.Mem, p Place, _ *Committer) { // the same bytes and times
+		time.Sleep(time.Minute)
+		require.NoError(t, vfs.ReplaceFile(backup, p.Journal(), lines, 0o600))
+		require.EqualValues(t, 3, visible(t, backup, p))
+	})
+}
+
 // An update that leads back to the bytes of offsets.json must end the journal too.
 func TestUpdateUndoesTheJournal(t *testing.T) {
 	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, _ *Committer) {
