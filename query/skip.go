@@ -200,6 +200,7 @@ func (in *input) skipBlocks() {
 	}
 	if byTime {
 		in.skipByTime(parts)
+		keepInherited(parts)
 	}
 	if r.merged {
 		keepMergeKeys(parts, r.Reverse)

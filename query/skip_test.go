@@ -191,6 +191,19 @@ func TestSearchIndexChangesNoResult(t *testing.T) {
 	}
 }
 
+// A record without a timestamp takes that of its predecessor, even if that one's block lacks the word.
+func TestSearchIndexKeepsInheritedTime(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "log")
+	early, late := strings.Repeat(`{"ts":1767225600,"v":"ok"}`+"\n", 3), strings.Repeat(`{"ts":1767225699}`+"\n", 40)
+	undated := strings.Repeat(`{"v":"-"}`+"\n", 90) + `{"v":"ok"}` + "\n"
+	require.NoError(t, os.WriteFile(path, []byte(early+strings.Repeat(`{"ts":1767225600}`+"\n", 40)+late+undated+late), 0o600))
+	indexTiny(t, path)
+	for _, scan := range []bool{false, true} {
+		q := &Query{Filter: must(CompileFilter(`.v == "ok"`, noon)), Times: reader.TimeRange{Until: time.Unix(1767225650, 0), Scan: scan}}
+		require.EqualValues(t, 3, must(open(t, path).Count(t.Context(), q)), "scan: %v", scan)
+	}
+}
+
 // The index does not record whether a block ends with a timestamp.
 func TestSearchIndexKeepsReverseMergeOrder(t *testing.T) {
 	var members []*Source

@@ -110,7 +110,6 @@ func (in *input) between() ([]reader.Span, error) {
 }
 
 // skipByTime marks the blocks of a sequential input that have no record in Query.Times.
-// It keeps every block from which a record that is read inherits its timestamp.
 func (in *input) skipByTime(parts []part) {
 	times := &in.run.Times
 	if times.Scan && slices.ContainsFunc(parts, func(p part) bool { return p.block != nil && p.block.Flags&skipindex.Dated == 0 }) {
@@ -139,10 +138,14 @@ func (in *input) skipByTime(parts []part) {
 			parts[i].skip = false
 		}
 	}
+	in.timedByIndex = true
+}
+
+// keepInherited keeps every block from which a record that is read inherits its timestamp.
+func keepInherited(parts []part) {
 	for i := len(parts) - 1; i > 0; i-- {
 		if p := parts[i]; !p.skip && (p.block == nil || p.block.Flags&skipindex.Inherits != 0) {
 			parts[i-1].skip = false
 		}
 	}
-	in.timedByIndex = true
 }
