@@ -177,6 +177,13 @@ func (p *Partition) loadSigner(meta *segment.Meta) error {
 		if !extends {
 			return fmt.Errorf("%s: %w: the log was rolled back or replaced while it was open", dir, ErrAuditMismatch)
 		}
+		// The other writer may have been killed before it synced the checkpoint's name. A power loss
+		// would then bring back a clean close, with this writer's records after it.
+		if !c.Closed {
+			if err := fsys.SyncDir(dir); err != nil {
+				return err
+			}
+		}
 	}
 	s.signer, s.err = signer, nil
 	return nil

@@ -269,3 +269,38 @@ func TestCrashAuditBeforeMark(t *testing.T) {
 		require.NotErrorIs(t, err, ErrAuditMismatch)
 	}
 }
+
+// One shared writer withdraws the clean close, but stops before it has synced that. The records
+// of the other must not appear after a clean close when the power fails.
+func TestCrashAuditAfterWithdrawnClose(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newSignedLog(t)
+		mem, opts := l.fs.(*vfstest.Mem), Options{SigningKey: l.key, Shared: true}
+		l.fill(opts, 1)
+		var renamed atomic.Bool
+		failing := func(fails func(vfstest.Op) bool) *Partition {
+			l.fs = vfstest.NewFault(mem, func(op vfstest.Op) error {
+				if renamed.Load() && fails(op) {
+					return syscall.EIO
+				}
+				renamed.CompareAndSwap(false, filepath.Base(op.To) == filename.Checkpoint)
+				return nil
+			})
+			return l.open(opts)
+		}
+		first := failing(func(op vfstest.Op) bool { return op.Kind == vfstest.OpSyncDir })
+		defer first.Close()
+		second := failing(func(op vfstest.Op) bool { return op.Kind == vfstest.OpRename }) // it stores, but cannot sign
+		defer second.Close()
+		_, err := first.Append([]byte("1"))
+		require.ErrorIs(t, err, syscall.EIO)
+		_, err = second.Append([]byte("2"))
+		require.ErrorIs(t, errors.Join(err, second.Sync()), syscall.EIO)
+		require.Contains(t, l.read("00000000000000000000.jsonl"), "\n2\n")
+		for seed := range uint64(16) {
+			c, err := merkle.ReadCheckpoint(mem.Crash(vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed}), signedDir)
+			require.NoError(t, err)
+			require.False(t, c.Closed, "seed %d", seed)
+		}
+	})
+}
