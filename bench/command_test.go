@@ -208,10 +208,11 @@ func TestCommandMemory(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		t.Skip("builds jlq and writes 120 MB")
 	}
-	t.Setenv("GOGC", "") // the limits are for the default setting
 	const n = 1_000_000
 	jlq, dir := buildJLQ(t), t.TempDir()
 	require.NoError(t, shortLog(dir, n))
+	// With a collector, the peak would depend on when it gets a processor.
+	t.Setenv("GOGC", "off")
 	// Most of the peak is pages of the program, and how many the kernel maps depends on the page
 	// cache. So the limit is relative to the same command on a small log, and below the index's size.
 	const few = 1000

@@ -2,6 +2,7 @@ package ingest
 
 import (
 	"context"
+	"slices"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/store"
@@ -27,7 +28,7 @@ func (a *Appender) scanAhead(ctx context.Context, s *scanner) (next func(context
 		for {
 			items, err := s.next(ctx)
 			if validate {
-				records = a.markValid(items, records[:0])
+				records = a.markValid(items, slices.Grow(records[:0], len(items)))
 			}
 			select {
 			case batches <- batch{items, err}:

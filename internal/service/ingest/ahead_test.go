@@ -50,7 +50,6 @@ func TestFileBatches(t *testing.T) {
 		var previous []item
 		for batches := 0; ; batches++ {
 			items, err := s.next(t.Context())
-			size := len(got)
 			for _, it := range previous {
 				got = append(append(got, it.data...), '\n')
 			}
@@ -59,7 +58,7 @@ func TestFileBatches(t *testing.T) {
 				break
 			}
 			require.NoError(t, err)
-			require.True(t, len(previous) <= fileBatchItems || len(got)-size < batchBytes+100, "%d items", len(previous))
+			require.LessOrEqual(t, len(items), batchItems)
 			previous = items
 		}
 		require.True(t, text == string(got))

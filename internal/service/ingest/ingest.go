@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"sync/atomic"
 
 	"example.com/jlq/internal/record/compress"
@@ -250,7 +251,8 @@ func (a *Appender) store(name string, items []item) error {
 // write appends items as one batch.
 func (a *Appender) write(items []item) (stored int, err error) {
 	b := &a.batch
-	b.Records, b.Keys, b.Routing, b.NoIDs = b.Records[:0], nil, a.Routing, a.Ack == nil && !a.WrapText
+	b.Records = slices.Grow(b.Records[:0], len(items))
+	b.Keys, b.Routing, b.NoIDs = nil, a.Routing, a.Ack == nil && !a.WrapText
 	if a.Result.Stored > 0 {
 		b.Expect = nil
 	}

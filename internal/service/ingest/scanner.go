@@ -16,14 +16,14 @@ const (
 	batchBytes = 1 << 20 // input that arrives without a pause is stored in batches of about this size
 	readAhead  = 4       // blocks
 	blockBytes = batchBytes / readAhead
+	// batchItems ends a batch early, because short records take more memory as items than as text.
+	batchItems = 32 << 10
 
 	// A large file is stored in larger batches, because each costs an fsync. With the block that
 	// completes it, such a batch still fits in the 4 MiB buffer that a writer keeps.
 	fileBatchBytes = 4<<20 - 2*blockBytes
 	// fileBatches is the least number of batches in a file whose batches are larger than batchBytes.
 	fileBatches = 16
-	// fileBatchItems ends such a batch early, because short records take more memory as items.
-	fileBatchItems = 16 << 10
 )
 
 var newline = []byte{'\n'}
@@ -124,9 +124,12 @@ func (s *scanner) next(ctx context.Context) ([]item, error) {
 		if s.err == nil && len(s.buf)-s.pos < batchBytes {
 			s.fill(ctx) // what a full batch has left must not get an fsync of its own
 		}
+		if s.items == nil { // growing in steps would leave four times as much garbage
+			s.items = make([]item, 0, min(bytes.Count(s.buf, newline)+1, batchItems))
+		}
 	}
 	s.items, s.compacted = s.items[:0], s.compacted[:0]
-	for size := 0; s.previous == nil || size < batchBytes || len(s.items) < fileBatchItems; {
+	for len(s.items) < batchItems {
 		data := s.buf[s.pos:]
 		start, end, ok := s.split.Next(data, s.err == io.EOF)
 		if start > 0 {
@@ -136,7 +139,6 @@ func (s *scanner) next(ctx context.Context) ([]item, error) {
 		switch pending := len(data) - start; {
 		case ok:
 			s.add(data[start:end], false)
-			size += end
 		case s.err == nil && pending > 0 && (s.oversized || pending > s.limit):
 			s.split.Discard()
 			s.add(data[start:], true)
