@@ -43,7 +43,7 @@ func (s *stream) fastNext() (*Message, deferred, error) {
 
 type memberKey = private.Key[*privateMember]
 
-// privateMember has the method that the consume command needs to print stored lines.
+// privateMember has the methods that only the consume command and the server need.
 type privateMember Member
 
 // Bind implements [private.Of].

@@ -62,6 +62,7 @@ func (s *stream) next() (m *Message, work deferred, err error) {
 		return nil, nil, errRetryLater
 	}
 	s.errs.resume = time.Time{} // a time in the past would make the loop spin; see due
+	s.errs.streak.last = nil
 	if m, work = s.nextRedelivery(); m != nil || work != nil {
 		return m, work, nil
 	}
@@ -260,7 +261,8 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if m.session == s.session {
-				retry := s.scheduleRetry(m, time.Now().Add(s.backoff().delay(s.errs.streak.count+1)), m.Attempts)
+				// The error suspends the whole partition, and m comes first when that ends.
+				retry := s.scheduleRetry(m, time.Now(), m.Attempts)
 				retry.extra = m.extraWith(func(x *extra) { x.unprepared, x.rejected = true, rejected })
 			}
 			return nil, err

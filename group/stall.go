@@ -22,6 +22,7 @@ const stallAfter = claimBackoff
 type streak struct {
 	count   int
 	since   time.Time // of the first failure after the last transient one
+	last    error     // the last error, until the partition is tried again
 	stalled error     // the last error, once it is considered permanent
 }
 
@@ -30,7 +31,7 @@ func (k *streak) add(err error) {
 		store.ErrUnavailable, os.ErrDeadlineExceeded, context.DeadlineExceeded, vfs.ErrLocked, ErrFenced,
 		syscall.ENOSPC, syscall.EDQUOT,
 	}
-	k.count++
+	k.count, k.last = k.count+1, err
 	switch {
 	case slices.ContainsFunc(transient, func(kind error) bool { return errors.Is(err, kind) }):
 		k.since, k.stalled = time.Time{}, nil
@@ -48,6 +49,16 @@ func (k *streak) add(err error) {
 // [Member.Messages] yields such an error only once, and the member keeps retrying. A
 // service can poll Stalled and exit, so that the failure is noticed.
 func (m *Member) Stalled() error {
+	return m.firstFailure(func(k streak) error { return k.stalled })
+}
+
+// Failing is like [Member.Stalled], but returns any error whose retry is still to come.
+func (m *privateMember) Failing() error {
+	return (*Member)(m).firstFailure(func(k streak) error { return k.last })
+}
+
+// firstFailure returns the first error that pick finds in the streaks of all partitions.
+func (m *Member) firstFailure(pick func(streak) error) error {
 	var first error
 	note := func(number int, err error) {
 		if _, named := errors.AsType[*PartitionError](err); err != nil && !named {
@@ -57,12 +68,12 @@ func (m *Member) Stalled() error {
 	}
 	m.mu.Lock()
 	for _, n := range slices.Sorted(maps.Keys(m.failed)) {
-		note(n, m.failed[n].stalled)
+		note(n, pick(m.failed[n].streak))
 	}
 	m.mu.Unlock()
 	for _, s := range *m.list.Load() {
 		s.mu.Lock()
-		note(s.claim.number, cmp.Or(s.errs.streak.stalled, s.errs.deadStreak.stalled))
+		note(s.claim.number, cmp.Or(pick(s.errs.streak), pick(s.errs.deadStreak)))
 		s.mu.Unlock()
 	}
 	return first

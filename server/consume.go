@@ -68,6 +68,9 @@ func (s *Server) fetch(c *call) error {
 	leases, err := m.fetch(c.ctx, limit, wait, leaseFor)
 	// A failed partition reports its error only once, and would then look empty.
 	err = cmp.Or(err, m.member.Stalled())
+	if err == nil && len(leases) == 0 {
+		err = private.Of(m.member).Failing()
+	}
 	if err != nil && !hasType[*group.PartitionError](err) { // the member cannot continue
 		return errors.Join(err, con.leaveIf(m))
 	}

@@ -35,6 +35,14 @@ func (f *fixture) enlarge(log string) {
 	}
 }
 
+// awaitFold waits until no commit is left that would replace offsets.json in the background.
+func (f *fixture) awaitFold(log string) {
+	require.Eventually(f, func() bool {
+		_, err := os.Lstat(f.path(log + "/offsets.json.journal"))
+		return os.IsNotExist(err)
+	}, time.Hour, time.Millisecond)
+}
+
 func contentOf(t *testing.T, root string) map[string]string {
 	files := map[string]string{}
 	require.NoError(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
@@ -90,6 +98,7 @@ func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
 			var reply fetched
 			require.NoError(t, json.Unmarshal([]byte(f.post("app/groups/g/fetch?limit=1", "")), &reply))
 			f.post("app/groups/g/nack", fmt.Sprintf(`{"dead":true,"receipts":[%q]}`, reply.Messages[0].Receipt))
+			f.awaitFold("app")
 
 			target := f.moveOut(c.link)
 			before := contentOf(t, target)
@@ -105,6 +114,19 @@ func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
 			f.post(log+"/records", "2")
 		})
 	}
+}
+
+// A client takes an empty response for a drained queue.
+func TestFailingFetchIsNeverEmpty(t *testing.T) {
+	f := startQuiet(t)
+	f.enlarge("app")
+	f.post("app/groups/g/ack", receipts(f.fetch("app/groups/g/fetch?limit=1"), ""))
+	f.awaitFold("app")
+	target := f.moveOut("app/offsets.json")
+	for range 3 {
+		f.expect(http.StatusForbidden, "POST app/groups/g/fetch?wait=0s", "")
+	}
+	require.NoError(t, os.Rename(target, f.path("app/offsets.json")))
 }
 
 func TestLogWithUnusedLinkIsRefused(t *testing.T) {
