@@ -98,6 +98,26 @@ func (j journalFile) replay(data []byte, f *File) {
 	}
 }
 
+// ahead reports whether a line is further than its entry in f, to which the journal was applied.
+// Such a line was ignored, because it extends another offsets.json.
+func (j journalFile) ahead(f *File) bool {
+	seen := map[string]bool{}
+	for _, line := range slices.Backward(slices.Collect(bytes.Lines(j.lines))) {
+		name, _, _ := bytes.Cut(line, []byte(entryField))
+		if seen[string(name)] || !bytes.HasSuffix(line, []byte(lineEnd)) {
+			continue
+		}
+		seen[string(name)] = true
+		group, key, e, err := decodeLine(line)
+		if old, ok := f.Lookup(group, key); err == nil && ok && old.Gen == e.Gen && old.Next < e.Next {
+			return true
+		}
+	}
+	return false
+}
+
+var errStaleJournal = errors.New("the offsets file was edited, restored or copied without its time, so the last commits are ignored")
+
 func decodeLine(line []byte) (group, key string, e Entry, err error) {
 	err = decodeAll(line, func(d decoder) error {
 		return d.object(func(name string) (err error) {

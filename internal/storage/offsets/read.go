@@ -8,7 +8,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Fallback reports that offsets.json was unusable and its previous version was
+// Fallback reports that offsets.json or its journal was unusable, and the previous version was
 // read instead. Records committed since that version are delivered again.
 type Fallback struct {
 	File string // the unusable file

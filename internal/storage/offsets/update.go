@@ -24,10 +24,13 @@ func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error)
 	if err != nil {
 		return nil, err
 	}
-	if err := change(&s.file); err != nil {
-		return s.fallback, err
+	if fallback = s.fallback; fallback == nil && s.journal.ahead(&s.file) {
+		fallback = &Fallback{File: p.Journal(), Prev: p.File, Err: errStaleJournal}
 	}
-	return s.fallback, save(fsys, p, &s, perm)
+	if err := change(&s.file); err != nil {
+		return fallback, err
+	}
+	return fallback, save(fsys, p, &s, perm)
 }
 
 // save stores the new version, after it has quarantined an unusable one. It ends the journal.
