@@ -101,9 +101,7 @@ func TestRequestsDoNotGrow(t *testing.T) {
 			require.Positive(t, large, request)
 			const firstSegment = 8 // each refresh of a reader also checks the first segment, if that is not the last
 			require.LessOrEqual(t, large, small+firstSegment, "%s %s", kind, request)
-			if limit, ok := requestLimits[kind+" "+request]; ok {
-				require.LessOrEqual(t, large, limit, "%s %s", kind, request)
-			}
+			require.LessOrEqual(t, large, requestLimits[kind+" "+request], "%s %s", kind, request)
 		}
 	}
 }
@@ -132,7 +130,7 @@ func leastCalls(trace string) map[string]int {
 
 // childTracedRequests serves dir, and repeats each kind of request for each log.
 func childTracedRequests(dir string, _ int) error {
-	const token, rounds = "a-token-for-tracing", 5
+	const token, rounds, maxPasses = "a-token-for-tracing", 5, 40
 	runtime.LockOSThread()
 	s, err := server.New(dir, &server.Options{Token: token, Write: true, Every: time.Hour})
 	if err != nil {
@@ -147,7 +145,9 @@ func childTracedRequests(dir string, _ int) error {
 		}
 		return w.Body.Bytes()
 	}
-	for _, log := range []string{"partition-small", "partition-large", "topic-small", "topic-large"} {
+	logs := []string{"partition-small", "partition-large", "topic-small", "topic-large"}
+	for i := 0; i < len(logs); i++ {
+		log, begun := logs[i], time.Now()
 		for range rounds {
 			send(log, "append", http.MethodPost, "/records", "1")
 		}
@@ -165,6 +165,10 @@ func childTracedRequests(dir string, _ int) error {
 				return errors.Join(errors.New("fetched no message"), err, decodeErr, s.Close())
 			}
 			send(log, "ack", http.MethodPost, "/groups/g/ack", fmt.Sprintf(`{"receipts":[%q]}`, reply.Messages[0].Receipt))
+		}
+		// The server does some work once a second. On a stalled machine, every round may have included it.
+		if time.Since(begun) > time.Second && len(logs) < maxPasses {
+			logs = append(logs, log)
 		}
 	}
 	return errors.Join(err, s.Close())

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
@@ -140,10 +141,14 @@ func TestUnknownRoutes(t *testing.T) {
 func TestOnlyLogsAreServed(t *testing.T) {
 	outside := t.TempDir()
 	f := start(t, func(o *Options) { o.Secrets = []string{filepath.Join(outside, "secret")} })
+	changed := time.Now().Add(-time.Hour)
 	link := func(target, name string) {
 		if err := os.Symlink(target, f.path(name)); err != nil {
 			t.Skip(err)
 		}
+		// The link may have come within the same tick of the file system's clock as the last change.
+		changed = changed.Add(time.Minute)
+		require.NoError(t, os.Chtimes(filepath.Dir(f.path(name)), changed, changed))
 	}
 	require.NoError(t, os.WriteFile(filepath.Join(outside, "secret"), []byte(`{"secret":1}`), 0o600))
 	require.NoError(t, os.Link(filepath.Join(outside, "secret"), f.path("hard.jsonl")))
