@@ -40,7 +40,7 @@ func (m *Member) markHeld(c *claim) error {
 		// Also write the marks that would be needed next. A fenced claim among those is skipped,
 		// and reports the error on its own next delivery.
 		others := m.aboutToDeliver(c)
-		// For a member that commits only periodically, the journal would add a replacement.
+		// Unless the member already uses the journal, folding it would cost an extra replacement.
 		save := m.committer.Replace
 		if m.journaling.Load() {
 			save = m.committer.Append

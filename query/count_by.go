@@ -230,7 +230,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	if table.Expanded {
 		counts.Elements = table.Total
 	}
-	// Percentiles need a sort in each group, and many groups need many reads of scattered memory.
+	// Percentiles and many groups are slow to describe, so this runs in parallel.
 	const parts = 64
 	size := groups.Len()/parts + 1
 	starts := inorder.Starts(groups.Len(), size)

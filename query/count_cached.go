@@ -104,7 +104,8 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 // settleTime is how old a change must be for a later one to have another time. Tests lower it.
 var settleTime = vfs.TimestampTick
 
-// stampOf returns a value that changes with any file of a segment, or zero if there is none.
+// stampOf returns a value that changes with any file of a segment, or zero if a file cannot be
+// examined or has changed too recently.
 func stampOf(file segment.Pair) tally.Digest {
 	var versions []any
 	for _, path := range []string{file.Records, file.Compressed(), file.Index, file.Checksums()} {
@@ -173,7 +174,7 @@ func cutSpans(spans []reader.Span, offset uint64) (before, after []reader.Span) 
 	return before, spans
 }
 
-// countBlock fills out from the cache, and first the cache if necessary. It runs concurrently.
+// countBlock sets out to the counts of b, and caches them if necessary. It runs concurrently.
 func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 	r := in.run
 	out.reset(in)

@@ -14,8 +14,8 @@ import (
 )
 
 // A mapping speeds up point reads and repeated scans. It needs no descriptor, so it belongs
-// to the slot and outlasts the open files. A point read therefore costs the same among any
-// number of segments.
+// to the slot and outlasts the open files. A point read therefore reopens no file, even among
+// thousands of segments.
 //
 // A segment is mapped after enough reads without a mapping, because two system calls are
 // cheaper than two mappings for a single lookup. A mapping ends where the file ended, so a growing

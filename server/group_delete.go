@@ -13,7 +13,7 @@ import (
 // the server's own membership: a client's next fetch would create the group again, and receive
 // every record a second time.
 func (s *Server) deleteGroup(c *call) error {
-	l, err := c.openLog() // openGroup would count as a use, and prolong the membership
+	l, err := c.openLog() // openConsumer would count as a use, and prolong the membership
 	if err != nil {
 		return err
 	}

@@ -105,7 +105,7 @@ func (t *dfa) find(block []byte, at int) (pos int, ok bool) {
 			t.read += i - at
 			return -1, true
 		case full:
-			i = bytes.LastIndexByte(block[at:i], '\n') + 1 + at
+			i = rare.LineStart(block, at, i)
 			if i == restarted || t.read+i-at < minBytesPerState*len(t.states) {
 				t.disabled = true
 				return 0, false

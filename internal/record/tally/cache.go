@@ -43,7 +43,7 @@ func TickFor(span time.Duration) time.Duration {
 // ticks copies the groups and the findings.
 func (t *Table) ticks() *Ticks {
 	ticks := &Ticks{length: t.clock.Every, cells: make([]cell, len(t.groups)), findings: t.Findings}
-	ticks.findings.Samples = nil // they serve to suggest a field, and level() is none
+	ticks.findings.Samples = nil // they correct a misspelled field, and level() is not a field
 	ticks.findings.seenField = slices.Clone(t.seenField)
 	for i, g := range t.groups {
 		value := g.key[len(g.bucket()):]

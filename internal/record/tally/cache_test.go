@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCacheIsBounded(t *testing.T) {
+func TestCountCacheIsBounded(t *testing.T) {
 	const fit = 64
 	var c Cache
 	for i := range uint64(10 * fit) {

@@ -181,7 +181,7 @@ func (d *Destination) use(f func(target) error) (err error) {
 type recentConfig struct {
 	partition.Config
 	read time.Time
-	file store.Info // of a local log, just before; zero if it has no settings
+	file store.Info // the local settings file before it was read; zero if there is none
 }
 
 // settings returns the stored settings. From a cluster it reads them at most once a second, so
