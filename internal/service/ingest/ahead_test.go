@@ -116,3 +116,9 @@ func TestFileStopsAtFailure(t *testing.T) {
 		require.True(t, stored == strings.Join(lines[:acked], ""))
 	})
 }
+
+func TestTrailingBlankLinesSpanBatches(t *testing.T) {
+	stored, err := appendFile(t, &Appender{}, vfstest.NewFault(vfstest.NewMem(), nil), []string{"1\n", strings.Repeat("\n", 4*batchItems)})
+	require.NoError(t, err)
+	require.Equal(t, "1\n", stored)
+}

@@ -60,7 +60,7 @@ func Lines(data []byte) [][]byte {
 func isBlank(line []byte) bool { return len(bytes.TrimLeft(line, " \t\r")) == 0 }
 
 // maxBlankBytes bounds the blank lines that are held back. More of them are invalid records.
-const maxBlankBytes = 64 << 10
+const maxBlankBytes = batchBytes
 
 // blankLines holds back invalid blank lines until a record follows them, because they
 // are not an error at the end of an input.
