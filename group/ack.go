@@ -65,7 +65,7 @@ func (s *stream) writeDead(m *Message, reason error) {
 			// The record stays in flight and is not delivered again. Only the write is retried.
 			s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
 			s.errs.deadStreak.add(err)
-			retry := s.scheduleRetry(m, time.Now().Add(s.backoff().delay(s.errs.deadStreak.count)), m.Attempts)
+			retry := s.scheduleRetry(m, time.Now().Add(s.failureDelay(s.errs.deadStreak)), m.Attempts)
 			retry.extra = m.extraWith(func(x *extra) { x.deadReason = reason })
 		}
 	}

@@ -54,7 +54,7 @@ func TestFailingLastsUntilDelivery(t *testing.T) {
 				return syscall.ENOSPC
 			}
 			return nil
-		}), "app.log", Options{}))
+		}), "app.log", Options{RetryDelay: time.Hour, RetryMax: time.Hour}))
 		p, err := m.Puller()
 		require.NoError(t, err)
 		msg, err := p.Next(t.Context())
@@ -72,7 +72,8 @@ func TestFailingLastsUntilDelivery(t *testing.T) {
 		require.NoError(t, m.Stalled())
 
 		full.Store(false)
-		msg, err = p.Next(t.Context())
+		time.Sleep(claimBackoff)
+		msg, err = p.TryNext()
 		require.NoError(t, err)
 		require.EqualValues(t, 1, msg.Offset)
 		require.NoError(t, private.Of(m).Failing())

@@ -29,6 +29,12 @@ func (e *errorState) idle() bool { return e.streak.count == 0 && len(e.unreporte
 // reset ends a series of failures.
 func (e *errorState) reset() { e.streak, e.resume, e.reported = streak{}, time.Time{}, "" }
 
+// failureDelay returns the wait before a failed read or write is repeated. A long RetryDelay
+// is meant for the consumer's own failures, and must not prolong an outage of the disk.
+func (s *stream) failureDelay(k streak) time.Duration {
+	return min(s.backoff().delay(k.count), claimBackoff)
+}
+
 // lockAndFail is like fail for a caller that does not hold s.mu.
 func (s *stream) lockAndFail(err error) error {
 	s.mu.Lock()
@@ -41,7 +47,7 @@ func (s *stream) lockAndFail(err error) error {
 func (s *stream) fail(err error) error {
 	s.m.rotating.Store(false)
 	s.errs.streak.add(err)
-	s.errs.resume = time.Now().Add(s.backoff().delay(s.errs.streak.count))
+	s.errs.resume = time.Now().Add(s.failureDelay(s.errs.streak))
 	if s.errs.reported == err.Error() {
 		return errRetryLater
 	}
