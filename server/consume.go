@@ -148,9 +148,15 @@ func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.D
 	case <-ctx.Done():
 		return nil, nil
 	}
-	message, err := m.puller.TryNext()
-	if err == group.ErrNone && wait > 0 {
-		message, err = m.puller.Next(ctx)
+	var message *group.Message
+	var err error
+	for {
+		if message, err = m.puller.TryNext(); err == group.ErrNone && wait > 0 {
+			message, err = m.puller.Next(ctx)
+		}
+		if !errors.Is(err, group.ErrHidden) { // which is reported once, and concerns no other partition
+			break
+		}
 	}
 	var batch []*group.Message
 	for size := 0; err == nil; message, err = private.Of(m.puller).TryMore() {

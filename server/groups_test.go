@@ -301,3 +301,21 @@ func TestFetchedEncoding(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, `{"messages":[],"warnings":["a \"warning\""]}`+"\n", string(got))
 }
+
+func TestHidingAPartitionFailsNoFetch(t *testing.T) {
+	f := start(t)
+	const fetch = "orders/groups/g/fetch?wait=0s&start=end"
+	require.Empty(t, f.fetch(fetch))
+	f.post("orders/partitions/1/hide", "")
+	for holds := true; holds; time.Sleep(10 * time.Millisecond) {
+		holds = false
+		f.consumers.mu.Lock()
+		for _, con := range f.consumers.byKey {
+			con.mu.RLock()
+			holds = con.membership != nil && slices.Contains(con.membership.member.Partitions(), 1)
+			con.mu.RUnlock()
+		}
+		f.consumers.mu.Unlock()
+		require.Empty(t, f.fetch(fetch))
+	}
+}
