@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -98,10 +100,10 @@ func (j journalFile) replay(data []byte, f *File) {
 	}
 }
 
-// ahead reports whether a line is further than its entry in f, to which the journal was applied.
-// Such a line was ignored, because it extends another offsets.json.
-func (j journalFile) ahead(f *File) bool {
-	seen := map[string]bool{}
+// ignored returns a warning if a line is further than its entry in f, to which the journal was
+// applied. Such a line extends another offsets.json.
+func (j journalFile) ignored(p Place, f *File) *Fallback {
+	seen, groups := map[string]bool{}, map[string]bool{}
 	for _, line := range slices.Backward(slices.Collect(bytes.Lines(j.lines))) {
 		name, _, _ := bytes.Cut(line, []byte(entryField))
 		if seen[string(name)] || !bytes.HasSuffix(line, []byte(lineEnd)) {
@@ -110,13 +112,16 @@ func (j journalFile) ahead(f *File) bool {
 		seen[string(name)] = true
 		group, key, e, err := decodeLine(line)
 		if old, ok := f.Lookup(group, key); err == nil && ok && old.Gen == e.Gen && old.Next < e.Next {
-			return true
+			groups[group] = true
 		}
 	}
-	return false
+	if len(groups) == 0 {
+		return nil
+	}
+	return &Fallback{File: p.Journal(), Prev: p.File, Err: fmt.Errorf(
+		"ignored the last commits of %s, because the offsets file was edited, restored or copied without its time",
+		strings.Join(slices.Sorted(maps.Keys(groups)), ", "))}
 }
-
-var errStaleJournal = errors.New("the offsets file was edited, restored or copied without its time, so the last commits are ignored")
 
 func decodeLine(line []byte) (group, key string, e Entry, err error) {
 	err = decodeAll(line, func(d decoder) error {

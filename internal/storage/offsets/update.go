@@ -24,8 +24,8 @@ func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error)
 	if err != nil {
 		return nil, err
 	}
-	if fallback = s.fallback; fallback == nil && s.journal.ahead(&s.file) {
-		fallback = &Fallback{File: p.Journal(), Prev: p.File, Err: errStaleJournal}
+	if fallback = s.fallback; fallback == nil {
+		fallback = s.journal.ignored(p, &s.file)
 	}
 	if err := change(&s.file); err != nil {
 		return fallback, err
