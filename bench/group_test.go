@@ -48,8 +48,9 @@ func anew(dir string, scan func(jlqStore) (Tally, error)) func() (Tally, error) 
 func benchmarkConsume(b *testing.B, path string, set *Set, name string, opts *group.Options) {
 	b.Helper()
 	var m Meter
-	for i := 0; b.Loop(); i++ {
-		g, err := group.Open(path, fmt.Sprintf("%s-%d", name, i), opts)
+	for b.Loop() {
+		// With -count, the log already has the groups of earlier runs.
+		g, err := group.Open(path, fmt.Sprintf("%s-%d", name, time.Now().UnixNano()), opts)
 		must(b, err)
 		var member *group.Member
 		m.Beside("setup-ms", func() { member, err = g.Join(b.Context()) })
