@@ -23,9 +23,9 @@ const (
 
 // jobs are what a child does with an open log and n records.
 var jobs = map[string]func(dir string, n int) error{
-	"append-close": childAppend(partition.SyncOS, BatchSize, (*partition.Partition).Close),
+	"append-close": childAppend(partition.SyncOS, BatchSize, closeAndReport),
 	"append-kill":  childAppend(partition.SyncOS, BatchSize, killSelf),
-	"append-one":   childAppend(partition.SyncOS, 1, (*partition.Partition).Close),
+	"append-one":   childAppend(partition.SyncOS, 1, closeAndReport),
 	"sync-one":     childAppend(partition.SyncAlways, 1, (*partition.Partition).Close),
 	"scan":         childScan,
 	"get":          childGet,
@@ -69,6 +69,12 @@ func childAppend(sync partition.SyncMode, size int, end func(*partition.Partitio
 		}
 		return end(p)
 	}
+}
+
+// closeAndReport closes a log, and prints how often it wrote the index.
+func closeAndReport(p *partition.Partition) error {
+	_, err := fmt.Print(p.Writer().Stats().IndexEntries.Count)
+	return errors.Join(err, p.Close())
 }
 
 // killSelf ends the process as a kill from outside does: nothing is flushed,

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,10 +21,9 @@ const traced = "read,pread64,readv,preadv,write,pwrite64,writev,pwritev,fsync,fd
 
 // System calls for each record may fall, but not rise. What is counted is the
 // difference of two runs, so that opening and closing do not matter. Under
-// SyncOS a writer writes the index every 2 ms, for however few records, which
-// is more often on a busy machine, so the limits of append-one and append-close
-// grow with the time. That of sync-one leaves room for the write by which Go's
-// runtime wakes its poller now and then, and grows with the time too: saving
+// SyncOS, the number of publications depends on the machine's speed, so their calls
+// are left out; guard_append_test.go limits them on a fake clock. The limits of
+// appends also grow with the time: Go's runtime writes to wake its poller, and saving
 // checksums takes up to 20 calls every 100 ms.
 func TestSystemCalls(t *testing.T) {
 	testplan.Slow(t)
@@ -84,11 +84,15 @@ func countCalls(t *testing.T, strace, job string, n int) (calls int, took time.D
 	out := filepath.Join(t.TempDir(), "calls")
 	cmd.Path, cmd.Args = strace, append([]string{strace, "-f", "--seccomp-bpf", "-c", "-o", out, "-e", "trace=" + traced}, cmd.Args...)
 	begun := time.Now()
-	require.NoError(t, cmd.Run())
+	report, err := cmd.Output()
+	require.NoError(t, err)
 	took = time.Since(begun)
+	publications, err := strconv.Atoi(cmp.Or(string(report), "0"))
+	require.NoError(t, err)
+	const perPublication = 3 // two checks of the files, and the write of the index
 	table, err := os.ReadFile(out)
 	require.NoError(t, err)
-	return totalCalls(t, string(table)), took
+	return totalCalls(t, string(table)) - perPublication*publications, took
 }
 
 // totalCalls reads the last line of strace's table: "100.00 0.02 4 4372 6 total".
