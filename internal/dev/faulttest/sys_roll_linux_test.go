@@ -253,8 +253,8 @@ func requireOneReplaced(t *testing.T, path string, s *source) {
 	require.NoError(t, r.Close())
 }
 
-// TestCopiedWhileRolling copies a log that rolls. A copy of which partition.json
-// was taken first opens, and holds the first records of the log, unless it has
+// TestCopiedWhileRolling copies a log that rolls. A copy that takes partition.json first and
+// the rest by name opens, and holds the first records of the log, unless it has
 // the index of a segment that was being made and not its records: that is away.
 // One that was taken in any order is read as far as it agrees with itself, and
 // refused or appended to; never does it hold a record that is not the log's.
@@ -290,12 +290,16 @@ func copied(t *testing.T, path string) (a *account, copies []string) {
 		time.Sleep(time.Duration(20+rng.IntN(60)) * time.Millisecond)
 		to := filepath.Join(filepath.Dir(path), strconv.Itoa(i))
 		require.NoError(t, os.Mkdir(to, 0o700))
+		from := []string{path + "/."} // in the order of the inodes, which other programs influence
 		if i%2 == 0 {
 			copyFile(t, filepath.Join(path, "partition.json"), filepath.Join(to, "partition.json"))
+			var err error
+			from, err = filepath.Glob(filepath.Join(path, "*")) // each index before its records
+			require.NoError(t, err)
 		}
 		// -n: what is there already stays as it is. What is gone when it comes
 		// to it, or has another inode then, it says and goes on.
-		out, err := exec.Command("cp", "-rn", path+"/.", to).CombinedOutput()
+		out, err := exec.Command("cp", append([]string{"-rn", "-t", to}, from...)...).CombinedOutput()
 		if err != nil {
 			require.Regexp(t, "No such file|was replaced while being copied", string(out))
 		}
