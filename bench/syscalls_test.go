@@ -37,8 +37,8 @@ func TestSystemCalls(t *testing.T) {
 		limit     float64       // calls for each further record
 		clock     time.Duration // background work may add one call in this time
 	}{
-		{"append-one", 2000, 6000, 1.4, time.Millisecond},
-		{"append-close", 20_000, 100_000, 0.02, 2 * time.Millisecond},
+		{"append-one", 2000, 6000, 1.1, time.Millisecond},
+		{"append-close", 20_000, 100_000, 0.012, 2 * time.Millisecond},
 		{"sync-one", 100, 300, 6.05, 5 * time.Millisecond},
 		{"scan", 10_000, 100_000, 0.0015, 0},
 		{"get", 1000, 20_000, 0.001, 0},
