@@ -205,6 +205,7 @@ func (m *Member) releasePartitions(numbers []int) error {
 	for _, s := range streams {
 		s.abort() // unfinished messages are returned, and count as no crash
 	}
+	m.rotating.Store(false) // the next holder finishes the rotation
 	err := m.commit(streams)
 	for _, s := range streams {
 		m.g.opts.Logger.Info("released a partition", "group", m.g.name, "partition", s.claim.number, "committed", s.claim.committed)

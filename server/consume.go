@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/reader"
@@ -66,6 +67,15 @@ func (s *Server) fetch(c *call) error {
 		return err
 	}
 	leases, err := m.fetch(c.ctx, limit, wait, leaseFor)
+	// A client takes an empty response for the end of the log, so a fetch outlasts a rotation, unless
+	// that waits for acks. One attempt follows the last check, because the rotation may just have ended.
+	for again := l.kind == inspect.KindFile; again && len(leases) == 0 && cmp.Or(err, c.ctx.Err(), m.life.Err()) == nil; {
+		var pause time.Duration
+		if again = m.member.Rotating() && !m.leased(); again {
+			pause = leaseCheck
+		}
+		leases, err = m.fetch(c.ctx, limit, pause, leaseFor)
+	}
 	// A failed partition reports its error only once, and would then look empty.
 	err = cmp.Or(err, m.member.Stalled())
 	if err == nil && len(leases) == 0 {

@@ -120,3 +120,10 @@ func (m *membership) expire() (leased bool) {
 	}
 	return leased
 }
+
+// leased reports whether a client holds a message.
+func (m *membership) leased() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.leases) > 0
+}

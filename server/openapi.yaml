@@ -360,7 +360,7 @@ paths:
         becomes a dead letter. A retry is alone in its response. Each partition has at most 1,024 unfinished messages. The first fetch creates the group.
       parameters:
         - {name: limit, in: query, description: The maximum number of messages to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
-        - {name: wait, in: query, description: "How long to wait for the first message, up to `5m`.", schema: {type: string, default: 20s}}
+        - {name: wait, in: query, description: "How long to wait for the first message, up to `5m`. The rotation of a plain file can add up to 30 seconds.", schema: {type: string, default: 20s}}
         - {name: lease, in: query, description: "How long the client has to answer, up to `12h`.", schema: {type: string, default: 30s}}
         - name: ordered
           in: query
