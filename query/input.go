@@ -77,7 +77,7 @@ func (r *run) openInputs() error {
 // openViews applies the context and policy of the query to a log.
 func (in *input) openViews(log *reader.Log) {
 	r := in.run
-	opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil || r.prints, Missed: in.warn}
+	opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil || r.JQ != nil || r.prints, Missed: in.warn}
 	if r.OnBad == Skip {
 		opts.Skip = in.skipDamage
 	} else if r.OnBad == Report && r.parses() {

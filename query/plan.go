@@ -175,7 +175,7 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case r.Positions || r.merged || in.scattered():
 	case r.histogram != nil && r.bulk:
 		return "blocks in parallel, unless their counts are cached", in.scan(in.cachedTasks)
-	case r.matches() || r.bulk && (r.format != nil || r.newPartial != nil):
+	case r.matches() || r.JQ != nil && !short || r.bulk && (r.format != nil || r.newPartial != nil):
 		return "blocks in parallel", in.scan(in.parallel(in.readSpans(), 0))
 	case r.bulk && r.OnBad != Skip:
 		return "whole blocks, without splitting them", in.copyBlocks

@@ -128,7 +128,7 @@ func damageCases() (cases []damageCase) {
 //	~  its output describes the files, so only the verdict is compared
 var damageReads = []string{
 	"cat LOG", "cat -r LOG", "cat LOG --order partition", "cat LOG --offsets", "cat LOG -F log", "cat LOG -F csv",
-	"cat LOG --step 20", "cat LOG --step 3", "cat LOG --jq .id", "cat LOG --on-bad skip", "cat -r LOG --on-bad skip",
+	"cat LOG --step 20", "cat LOG --step 3", "=cat LOG --jq .id", "=cat LOG --jq .id|ascii_upcase", "cat LOG --on-bad skip", "cat -r LOG --on-bad skip",
 	"cat LOG -o #700:", "cat LOG -o #800:850", "cat LOG -o #-10", "cat LOG -o #-10 -n 2", "cat LOG -o #5:-5", "!cat LOG -o #10:20",
 	"cat LOG --since T100", "cat LOG --since T455", "cat LOG --since T755", "cat LOG --since T850", "cat LOG --until T455", "cat LOG --until T850",
 	"cat LOG --since T452 --until T458", "cat LOG --since T850 --scan", "cat -r LOG --since T850", "cat LOG -o @T455", "cat LOG -o @T850",
