@@ -56,16 +56,23 @@ func (s Sorted) At(i int) *Group { return s.groups[s.order[i].group] }
 // Range yields the groups [from, to) and their numbers. It reads ahead, as prefetch does.
 func (s Sorted) Range(from, to int) iter.Seq2[int, *Group] {
 	return func(yield func(int, *Group) bool) {
-		for i := from; i < to; i++ {
-			if (i-from)%batchSize == 0 {
-				var fetched byte
-				for j := i; j < min(i+batchSize, to); j++ {
-					fetched += s.At(j).key[0] + byte(s.At(j).Count) // a group may span two cache lines
-				}
-				runtime.KeepAlive(fetched)
+		var space [batchSize]*Group
+		for start := from; start < to; start += batchSize {
+			batch, fetched := space[:min(batchSize, to-start)], 0
+			for i := range batch {
+				batch[i] = s.At(start + i)
 			}
-			if !yield(i, s.At(i)) {
-				return
+			for _, g := range batch {
+				fetched += int(g.Count) + len(g.key) // a group may span two cache lines, and so may its key
+			}
+			for _, g := range batch {
+				fetched += int(g.key[0] + g.key[len(g.key)-1])
+			}
+			runtime.KeepAlive(fetched)
+			for i, g := range batch {
+				if !yield(start+i, g) {
+					return
+				}
 			}
 		}
 	}
