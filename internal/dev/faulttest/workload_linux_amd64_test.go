@@ -94,7 +94,7 @@ func (r *traced) wantEnd(f *fault, mode string, s *source) error {
 	case r.status.Signaled():
 		return fmt.Errorf("it died of %v", r.status.Signal())
 	case r.status.ExitStatus() == 0 && f.at.matters(mode) && !r.putOff(f) && !f.optional():
-		return errors.New("nobody noticed")
+		return fmt.Errorf("nobody noticed; stderr is %q", r.stderr)
 	case r.status.ExitStatus() == 0:
 		return r.wantSuccess(s) // nothing depended on it
 	}
@@ -106,6 +106,7 @@ func (r *traced) wantEnd(f *fault, mode string, s *source) error {
 func (r *traced) putOff(f *fault) bool {
 	told := strings.Contains(r.stderr, "appends continue in the current one") || strings.Contains(r.stderr, "will retry") ||
 		strings.Contains(r.stderr, "cannot sign the stored records") ||
+		f.errno == unix.ENOSPC && strings.Contains(r.stderr, "cannot sign the clean close") ||
 		f.errno == unix.ENOSPC && strings.Contains(r.stderr, "the durable watermark was not updated") ||
 		strings.HasSuffix(f.at.file, ".crc") && strings.Contains(r.stderr, "cannot save checksums")
 	return told && strings.Contains(r.stderr, f.errno.Error())
