@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -325,6 +326,8 @@ func TestSealedWithoutIndex(t *testing.T) {
 			for i := range 4 {
 				appendOne(t, p, 8+i)
 			}
+			require.NoError(t, p.Close())
+			require.NoError(t, os.Remove(filepath.Join(s.dir, "partition.json"))) // it would also reveal the next segment
 			require.NoError(t, s.move(s.dir, s.cold, 5, ".index"))
 			n, err := c.ask(r)
 			if n < c.want {
@@ -338,7 +341,6 @@ func TestSealedWithoutIndex(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, c.want, n)
 			require.NoError(t, r.Close())
-			require.NoError(t, p.Close())
 		})
 	}
 }
