@@ -3,6 +3,7 @@ package group
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"errors"
 	"slices"
 	"sync"
@@ -179,6 +180,32 @@ func TestRotationDuringTheWait(t *testing.T) {
 		require.ErrorContains(t, err, "rotated more than once")
 		require.Equal(t, []string{a.written[0], a.written[2]}, got)
 		require.True(t, rotating)
+		require.False(t, m.Rotating())
+		require.NoError(t, m.Close())
+	})
+}
+
+// A fetch over HTTP waits while the member is rotating, so a stale state would delay every fetch.
+func TestReleaseEndsTheWaitForARotation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newApp(t, vfstest.NewMem(), 1)
+		m := join(t, open(t, a.fs, "app.log", Options{}))
+		_, err := consumeAll(t, m, false)
+		require.NoError(t, err)
+		a.write("app.log", 1)
+		a.rotate("create")
+		a.write("app.log", 1)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		for msg, err := range m.Messages(ctx) {
+			if ctx.Err() == nil {
+				require.NoError(t, err)
+				msg.Ack()
+			}
+		}
+		synctest.Wait()
+		require.True(t, m.Rotating())
+		require.NoError(t, m.releasePartitions(m.Partitions()))
 		require.False(t, m.Rotating())
 		require.NoError(t, m.Close())
 	})

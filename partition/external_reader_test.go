@@ -314,34 +314,38 @@ func TestSealedWithoutIndex(t *testing.T) {
 		{"range", 5, func(r *Partition) (int, error) { return count(r.Records(7)) }},
 		{"backward", 12, func(r *Partition) (int, error) { return count(r.Backward(math.MaxUint64)) }},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			base := t.TempDir()
-			s := &shelf{filepath.Join(base, "p"), base}
-			p := mustOpen(t, s.dir, &Options{SegmentRecords: 5})
-			for i := range 8 {
-				appendOne(t, p, i)
-			}
-			r, err := OpenReader(s.dir, nil)
-			require.NoError(t, err)
-			for i := range 4 {
-				appendOne(t, p, 8+i)
-			}
-			require.NoError(t, p.Close())
-			require.NoError(t, os.Remove(filepath.Join(s.dir, "partition.json"))) // it would also reveal the next segment
-			require.NoError(t, s.move(s.dir, s.cold, 5, ".index"))
-			n, err := c.ask(r)
-			if n < c.want {
-				require.ErrorIs(t, err, ErrIndexMismatch)
-				require.ErrorContains(t, err, "5.index")
-			} else {
+		for _, meta := range []bool{true, false} { // partition.json also reveals the next segment
+			t.Run(fmt.Sprintf("%s/meta=%t", c.name, meta), func(t *testing.T) {
+				base := t.TempDir()
+				s := &shelf{filepath.Join(base, "p"), base}
+				p := mustOpen(t, s.dir, &Options{SegmentRecords: 5})
+				for i := range 8 {
+					appendOne(t, p, i)
+				}
+				r, err := OpenReader(s.dir, nil)
 				require.NoError(t, err)
-			}
-			require.NoError(t, s.move(s.cold, s.dir, 5, ".index"))
-			n, err = c.ask(r)
-			require.NoError(t, err)
-			require.Equal(t, c.want, n)
-			require.NoError(t, r.Close())
-		})
+				for i := range 4 {
+					appendOne(t, p, 8+i)
+				}
+				require.NoError(t, p.Close())
+				if !meta {
+					require.NoError(t, os.Remove(filepath.Join(s.dir, "partition.json")))
+				}
+				require.NoError(t, s.move(s.dir, s.cold, 5, ".index"))
+				n, err := c.ask(r)
+				if n < c.want {
+					require.ErrorIs(t, err, ErrIndexMismatch)
+					require.ErrorContains(t, err, "5.index")
+				} else {
+					require.NoError(t, err)
+				}
+				require.NoError(t, s.move(s.cold, s.dir, 5, ".index"))
+				n, err = c.ask(r)
+				require.NoError(t, err)
+				require.Equal(t, c.want, n)
+				require.NoError(t, r.Close())
+			})
+		}
 	}
 }
 
