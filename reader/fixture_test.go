@@ -115,7 +115,12 @@ func (d disk) open(t testing.TB, name string, opts Options) *Log {
 
 // text joins records to lines.
 func text(records ...string) []byte {
+	size := len(records)
+	for _, r := range records {
+		size += len(r)
+	}
 	var b bytes.Buffer
+	b.Grow(size) // growing by steps is slow under the race detector
 	for _, r := range records {
 		b.WriteString(r)
 		b.WriteByte('\n')

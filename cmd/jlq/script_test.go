@@ -66,8 +66,10 @@ func TestScripts(t *testing.T) {
 	}
 	inputs, err := filepath.Abs(filepath.Join("..", "..", "testdata", "inputs"))
 	require.NoError(t, err)
-	testscript.Run(t, testscript.Params{
+	deadline, _ := t.Deadline()
+	testscript.RunT(scriptT{t}, testscript.Params{
 		Files:               files,
+		Deadline:            deadline,
 		RequireExplicitExec: true,
 		RequireUniqueNames:  true,
 		Setup: func(env *testscript.Env) error {
@@ -82,6 +84,16 @@ func TestScripts(t *testing.T) {
 			"code": codeOf, "repeat": repeat, "start": start, "finish": finish, "await": await, "eventually": eventually, "nobody": asNobody,
 		},
 	})
+}
+
+// scriptT logs the output of passing commands only with -v. Otherwise go test -json would
+// also get all of it, which is nearly a million lines.
+type scriptT struct{ *testing.T }
+
+func (scriptT) Verbose() bool { return flag.Lookup("test.v").Value.String() == "true" }
+
+func (t scriptT) Run(name string, f func(testscript.T)) {
+	t.T.Run(name, func(t *testing.T) { f(scriptT{t}) })
 }
 
 func scripts(t *testing.T) []string {
