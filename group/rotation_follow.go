@@ -15,6 +15,7 @@ type tailState struct {
 	size     int64     // its size before the last read
 	prevName string    // path of the previous file
 	checked  time.Time // when that file was last checked for growth
+	leaving  bool      // it has had its last check
 }
 
 // atEnd handles the end of the claim's log. If a plain file was rotated, its records must be
@@ -69,6 +70,12 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	if !next.Settled || len(s.retry.queue) > 0 {
 		return nil, errEnd
 	}
+	if !s.tail.leaving { // the next entry no longer identifies the previous file
+		work, err := s.checkLateWrites()
+		if s.tail.leaving = err == nil; work != nil || err != nil {
+			return work, err
+		}
+	}
 	return func() (*Message, error) { return nil, s.m.rotate(s, next) }, nil
 }
 
@@ -100,20 +107,33 @@ func (s *stream) checkLateWrites() (work deferred, _ error) {
 	if err != nil && !errors.Is(err, rotation.ErrMoved) {
 		return nil, s.fail(err)
 	}
-	if s.tail.prevName = name; name == "" && err == nil {
-		s.tail.checked = time.Now().Add(time.Hour) // it was compressed or removed
-	}
-	if size <= left.Size {
+	updated := left
+	updated.Size = size
+	if s.tail.prevName = name; name == "" && err == nil { // it was compressed or removed, and cannot grow
+		s.tail.checked, updated = time.Now().Add(time.Hour), offsets.LeftFile{}
+		err := rotation.Retry(func() (err error) {
+			name, size, err = rotation.CompressedSize(g.src.fs, g.src.place.Path, left.Mark)
+			return err
+		})
+		if err != nil { // a damaged archive must not stop the group
+			g.opts.Logger.Warn("cannot check the previous file for late records", "path", c.path, "group", g.name, "error", err)
+		}
+		if name == "" {
+			return nil, nil
+		}
+	} else if size <= left.Size {
 		return nil, nil
 	}
-	s.tail.checked = time.Now().Add(time.Minute) // the writer may continue
-	s.errs.unreported = append(s.errs.unreported, &PartitionError{Err: fmt.Errorf(
-		"%s: missed records that were written to %s after group %s had moved to the next file; read them with 'jlq cat -o %d: %[2]s'",
-		c.path, name, g.name, left.Next)})
+	if size > left.Size {
+		s.tail.checked = time.Now().Add(time.Minute) // the writer may continue
+		s.errs.unreported = append(s.errs.unreported, &PartitionError{Err: fmt.Errorf(
+			"%s: missed records that were written to %s after group %s had moved to the next file; read them with 'jlq cat -o %d: %[2]s'",
+			c.path, name, g.name, left.Next)})
+	}
 	return func() (*Message, error) {
 		s.m.commitMu.Lock()
 		defer s.m.commitMu.Unlock()
-		c.fileState.Left.Size = size
+		c.fileState.Left = updated
 		return nil, s.m.updateEntry(c, c.identify)
 	}, nil
 }

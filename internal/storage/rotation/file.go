@@ -129,7 +129,8 @@ func (f *File) verify() (switched bool, err error) {
 		}
 	}
 	f.mark.Modified = info.ModTime.UnixNano()
-	if n := len(wholeLines(head)); n > f.mark.HeadBytes || n > 0 && f.mark.Empty {
+	// A deleted file keeps its head, because its compressed copy lacks any later line.
+	if n := len(wholeLines(head)); n > f.mark.HeadBytes && info.Links > 0 || n > 0 && f.mark.Empty {
 		f.mark.setHead(head)
 		f.mark.Empty = false
 	}

@@ -5,12 +5,15 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/compress"
 )
 
 // MaxHeadBytes limits the part of a file that identifies it.
@@ -240,6 +243,30 @@ func Size(fsys vfs.FS, path string, m Mark, hint string) (name string, size int6
 		return "", 0, err
 	}
 	return s.Path, s.Info.Size, nil
+}
+
+// CompressedSize returns the path and the decompressed size of the marked file, if that was
+// compressed. It has to read the whole file. It returns "" if there is none, or if its time shows
+// that it has not changed since it was marked.
+func CompressedSize(fsys vfs.FS, path string, m Mark) (name string, size int64, err error) {
+	set, err := Siblings(fsys, path)
+	if err != nil || m.Empty {
+		return "", 0, err
+	}
+	i, err := m.index(fsys, path, set)
+	if err != nil || i < 0 || !set[i].Compressed || set[i].Info.ModTime.UnixNano() <= m.Modified {
+		return "", 0, err
+	}
+	s := set[i]
+	file, err := s.open(fsys)
+	if err != nil {
+		return "", 0, err
+	}
+	defer file.Close() // read-only
+	if size, err = io.Copy(io.Discard, compress.NewReader(io.NewSectionReader(file, 0, s.Info.Size))); err != nil {
+		return "", 0, fmt.Errorf("%s: %w", s.Path, err)
+	}
+	return s.Path, size, nil
 }
 
 // MarkOf returns the mark of a file of the log at path.
