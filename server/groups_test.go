@@ -285,6 +285,22 @@ func TestFetchAcrossRotation(t *testing.T) {
 	}
 }
 
+// An empty response would tell the client that it has drained the log.
+func TestShutdownDuringRotation(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("an open file cannot be renamed")
+	}
+	f := start(t)
+	f.write("plain.jsonl", "1\n")
+	require.Len(t, f.fetch("plain.jsonl/groups/g/fetch?lease=1h"), 1) // the lease keeps the group in the old file
+	require.NoError(t, os.Rename(f.path("plain.jsonl"), f.path("plain.jsonl.1")))
+	f.write("plain.jsonl", "2\n")
+	polled := f.async("POST plain.jsonl/groups/g/fetch?wait=5m", nil)
+	f.await(f.joined().member.Rotating)
+	require.NoError(t, f.Server.Close())
+	require.Equal(t, `503 {"error":"the server is shutting down"}`, polled())
+}
+
 // The response to a fetch is written by hand, and must be what encoding/json makes of it.
 func TestFetchedEncoding(t *testing.T) {
 	f := start(t)
