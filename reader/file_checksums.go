@@ -22,29 +22,33 @@ func (r *fileCursor) checksumsAhead() (blocks checksum.Blocks, n uint64) {
 		return nil, 0
 	}
 	n = r.next - seg.Base
+	return r.log.checksumsFrom(seg, n), n
+}
+
+// checksumsFrom returns checksum blocks, starting with the first that ends after record n of seg.
+func (l *Log) checksumsFrom(seg *openSegment, n uint64) checksum.Blocks {
 	page := seg.checksums.Load()
 	if page == nil || n < page.from || n >= page.to {
 		page = &checksumPage{from: n, to: seg.count.Load()}
-		f, err := checksum.Open(r.log.opts.FS, seg.Checksums())
+		f, err := checksum.Open(l.opts.FS, seg.Checksums())
 		if err == nil {
 			page.blocks, err = f.Page(n)
 			err = errors.Join(err, f.Close())
 		}
 		if err != nil {
-			r.log.logger.Warn("cannot read the checksums; reading without them", "path", seg.Records, "error", err)
+			l.logger.Warn("cannot read the checksums; reading without them", "path", seg.Records, "error", err)
 		}
 		if last := len(page.blocks) - 1; last >= 0 && page.blocks[last].Next > n {
 			page.from, page.to = min(n, page.blocks[0].First), page.blocks[last].Next
 		}
 		seg.checksums.Store(page)
 	}
-	return page.blocks[sort.Search(len(page.blocks), func(i int) bool { return page.blocks[i].Next > n }):], n
+	return page.blocks[sort.Search(len(page.blocks), func(i int) bool { return page.blocks[i].Next > n }):]
 }
 
-// alignToChecksums shortens a read of count records so that it ends with a checksum
-// block, if one ends within it. A block that is split cannot be checked.
-func (r *fileCursor) alignToChecksums(count int) int {
-	blocks, n := r.checksumsAhead()
+// alignToChecksums shortens a read of count records from record n so that it ends with one of
+// blocks, if one ends within it. A block that is split cannot be checked.
+func alignToChecksums(blocks checksum.Blocks, n uint64, count int) int {
 	aligned := count
 	for _, b := range blocks {
 		if b.Next <= n || b.Next-n > uint64(count) {

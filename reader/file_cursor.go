@@ -99,7 +99,8 @@ func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
 	if final {
 		positions = seg.firstFrame(increasingPrefix(positions))
 	}
-	positions = positions[:r.alignToChecksums(fit(positions, size))+1]
+	blocks, first := r.checksumsAhead()
+	positions = positions[:alignToChecksums(blocks, first, fit(positions, size))+1]
 	if seg.Frames != nil {
 		r.readAhead(seg, positions)
 	}

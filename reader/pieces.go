@@ -42,6 +42,9 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 		gaps := &gapGuard{firstRead: UnknownOffset}
 		for at := from; at < last; {
 			end := segments.pieceEnd(at, last)
+			if l.opts.Checksums && end < last {
+				end = segments.alignPiece(at, end)
+			}
 			if !yield(segments.piece(at, end, gaps)) {
 				return
 			}
@@ -71,6 +74,21 @@ func (l *segmentSource) pieceEnd(from, to uint64) uint64 {
 		}
 	}
 	return from + n
+}
+
+// alignPiece moves the end of the piece [from, to) back to the end of a checksum block.
+func (l *segmentSource) alignPiece(from, to uint64) uint64 {
+	s, end := l.layout.Load().find(from)
+	if s == nil || to == end {
+		return to
+	}
+	seg, err := l.acquire(s)
+	if err != nil {
+		return to // the read reports it
+	}
+	defer seg.release()
+	n := from - seg.Base
+	return from + uint64(alignToChecksums(l.checksumsFrom(seg, n), n, int(to-from)))
 }
 
 // gapGuard ensures that the pieces that a trim silently removes from a scan form a
