@@ -141,7 +141,12 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 			}
 		}
 	}
-	return inorder.EachN(in.ctx, r.Workers, pieces, func(ctx context.Context, p piece, t *task) {
+	workers := r.Workers
+	if r.JQ != nil && !r.bulk && !r.matches() {
+		// The workers only copy records, and what they hold counts against the program's memory limit.
+		workers = min(workers, 2)
+	}
+	return inorder.EachN(in.ctx, workers, pieces, func(ctx context.Context, p piece, t *task) {
 		t.reset(in)
 		t.first = p.first
 		for lines, err := range p.blocks {
