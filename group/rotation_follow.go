@@ -15,7 +15,7 @@ type tailState struct {
 	size     int64     // its size before the last read
 	prevName string    // path of the previous file
 	checked  time.Time // when that file was last checked for growth
-	leaving  bool      // it has had its last check
+	leaving  bool      // the check before the move to the next file is done
 }
 
 // atEnd handles the end of the claim's log. If a plain file was rotated, its records must be
@@ -70,7 +70,7 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	if !next.Settled || len(s.retry.queue) > 0 {
 		return nil, errEnd
 	}
-	if !s.tail.leaving { // the next entry no longer identifies the previous file
+	if !s.tail.leaving { // the next offsets entry no longer identifies the previous file
 		work, err := s.checkLateWrites()
 		if s.tail.leaving = err == nil; work != nil || err != nil {
 			return work, err
@@ -94,48 +94,6 @@ func (s *source) checkLink() error {
 		return ifExists(err)
 	}
 	return fmt.Errorf("%s: the link now leads to %s, which has its own offsets; start the consumer again to continue there", s.loc, now.Path)
-}
-
-// checkLateWrites reports records that were appended to the previous file after the group left it.
-func (s *stream) checkLateWrites() (work deferred, _ error) {
-	c, g := s.claim, s.m.g
-	left := c.fileState.Left
-	if left.Head == "" {
-		return nil, nil
-	}
-	name, size, err := rotation.Size(g.src.fs, g.src.place.Path, left.Mark, s.tail.prevName)
-	if err != nil && !errors.Is(err, rotation.ErrMoved) {
-		return nil, s.fail(err)
-	}
-	updated := left
-	updated.Size = size
-	if s.tail.prevName = name; name == "" && err == nil { // it was compressed or removed, and cannot grow
-		s.tail.checked, updated = time.Now().Add(time.Hour), offsets.LeftFile{}
-		err := rotation.Retry(func() (err error) {
-			name, size, err = rotation.CompressedSize(g.src.fs, g.src.place.Path, left.Mark)
-			return err
-		})
-		if err != nil { // a damaged archive must not stop the group
-			g.opts.Logger.Warn("cannot check the previous file for late records", "path", c.path, "group", g.name, "error", err)
-		}
-		if name == "" {
-			return nil, nil
-		}
-	} else if size <= left.Size {
-		return nil, nil
-	}
-	if size > left.Size {
-		s.tail.checked = time.Now().Add(time.Minute) // the writer may continue
-		s.errs.unreported = append(s.errs.unreported, &PartitionError{Err: fmt.Errorf(
-			"%s: missed records that were written to %s after group %s had moved to the next file; read them with 'jlq cat -o %d: %[2]s'",
-			c.path, name, g.name, left.Next)})
-	}
-	return func() (*Message, error) {
-		s.m.commitMu.Lock()
-		defer s.m.commitMu.Unlock()
-		c.fileState.Left = updated
-		return nil, s.m.updateEntry(c, c.identify)
-	}, nil
 }
 
 // rotate moves the group from a finished file to the start of the next one.

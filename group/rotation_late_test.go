@@ -83,3 +83,23 @@ func TestLateWriteIsReportedBeforeTheNextRotation(t *testing.T) {
 		require.NoError(t, m.Close())
 	})
 }
+
+func TestSharedHeaderIsNoLateWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newApp(t, vfstest.NewMem(), 1)
+		g := open(t, a.fs, "app.log", Options{})
+		header := a.text("app.log")
+		for range 2 {
+			_, err := consumeOnce(t, g)
+			require.NoError(t, err)
+			a.rotate("create")
+			cut(t, a.fs, "app.log", header)
+			a.write("app.log", 1)
+		}
+		require.NoError(t, a.fs.Remove("app.log.2"))
+		a.compress("app.log.1")
+		got, err := consumeOnce(t, g)
+		require.NoError(t, err)
+		require.Equal(t, []string{a.written[0], a.written[2]}, got)
+	})
+}

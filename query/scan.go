@@ -143,7 +143,7 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	}
 	workers := r.Workers
 	if r.JQ != nil && !r.bulk && !r.matches() {
-		// The workers only copy records, and what they hold counts against the program's memory limit.
+		// The workers only copy records, and what they hold counts against the jq program's memory limit.
 		workers = min(workers, 2)
 	}
 	return inorder.EachN(in.ctx, workers, pieces, func(ctx context.Context, p piece, t *task) {

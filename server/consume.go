@@ -77,7 +77,7 @@ func (s *Server) fetch(c *call) error {
 		leases, err = m.fetch(c.ctx, limit, pause, leaseFor)
 	}
 	if len(leases) == 0 && err == nil && s.life.Err() != nil && m.member.Rotating() {
-		return errShutdown
+		return errShutdown // the new file has unread records
 	}
 	// A failed partition reports its error only once, and would then look empty.
 	err = cmp.Or(err, m.member.Stalled())

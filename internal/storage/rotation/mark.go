@@ -245,9 +245,8 @@ func Size(fsys vfs.FS, path string, m Mark, hint string) (name string, size int6
 	return s.Path, s.Info.Size, nil
 }
 
-// CompressedSize returns the path and the decompressed size of the marked file, if that was
-// compressed. It has to read the whole file. It returns "" if there is none, or if its time shows
-// that it has not changed since it was marked.
+// CompressedSize reads the compressed copy of the marked file, and returns its path and decompressed
+// size. The path is "" if there is no such copy, or if the copy is no newer than the mark.
 func CompressedSize(fsys vfs.FS, path string, m Mark) (name string, size int64, err error) {
 	set, err := Siblings(fsys, path)
 	if err != nil || m.Empty {
