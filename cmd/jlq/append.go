@@ -140,7 +140,8 @@ func (a *app) appendCmd() *cobra.Command {
 		Use:   "append LOG [FILE…|-]",
 		Short: "append JSON lines to a log",
 		Long:  appendLong,
-		Example: `  app | jlq append --ack orders
+		Example: `  echo '{"total":12}' | jlq append orders
+  app | jlq append --ack orders
   app 2>&1 | jlq append --wrap-text orders
   jlq append --on-bad bad.lines orders old.jsonl.gz more.jsonl
   jlq append --compact app.jsonl pretty.json

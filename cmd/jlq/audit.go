@@ -206,7 +206,8 @@ That key also verifies earlier checkpoints. Earlier proofs still need the old pu
 
 Stop the writers of LOG first, and restart them with the new key. If rotate is interrupted, run
 it again with the same keys before you append. A retired key cannot become the key again.`,
-		Example: `  jlq audit rotate ledger --signing-key shop.key --new-key next.key > handover.checkpoint
+		Example: `  jlq audit rotate ledger --signing-key shop.key --new-key next.key \
+    > handover.checkpoint
   JLQ_SIGNING_KEY=shop.key jlq audit rotate ledger --new-key next.key`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {

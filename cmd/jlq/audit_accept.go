@@ -15,7 +15,7 @@ func (a *app) auditAcceptCmd() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "accept LOG",
-		Short: "accept changes that were not signed (dry run unless --execute is given)",
+		Short: "accept unsigned changes (dry run unless --execute is given)",
 		Long: `accept lists the changes that fail 'jlq verify --strict' because the key holder did not
 authorize them: adopted and unsigned records, trims, and deleted or hidden partitions. With
 --execute, it signs the listed changes into the log's history, and they no longer fail.

@@ -41,12 +41,13 @@ cat reads the logs twice, and first copies a pipe or compressed file to $TMPDIR.
 the values need more than 256 MiB.
 
 ` + logsHelp,
-		Example: `  jlq cat -o 100:200 orders
+		Example: `  jlq cat orders
+  jlq cat -o 100:200 orders
   jlq cat -r -n 5 -F pretty app.jsonl
   jlq cat -o @-3h:now orders | jq .level
-  jlq cat -o orders-0@42: orders
   jlq cat --sort latency_ms:desc -n 10 app.jsonl
   jlq cat --level error --related trace_id app.jsonl
+  jlq cat -o orders-0@42: orders
   jlq cat --order time --since -1d app.jsonl*
   kubectl logs -f pod | jlq cat -F log
   jlq cat -F csv --fields ts,level,user.id app.jsonl

@@ -73,7 +73,7 @@ func TestExamples(t *testing.T) {
 		out, code := runExample(bash, t.TempDir(), worlds[kind], exampleWorld, kind)
 		require.Zero(t, code, "%s: %s", kind, out)
 	}
-	for _, cmd := range help.Commands(newApp(nil, nil, nil).root()) {
+	for _, cmd := range help.Commands(newApp(nil, nil, nil).root())[1:] { // TestFirstSteps runs those of the root
 		t.Run(strings.ReplaceAll(cmd.CommandPath(), " ", "-"), func(t *testing.T) {
 			t.Parallel()
 			for line := range strings.SplitSeq(strings.ReplaceAll(cmd.Example, "\\\n", " "), "\n") {

@@ -73,6 +73,10 @@ func (a *app) grepCmd() *cobra.Command {
 }
 
 func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
+	// -h means --no-filename, but without a pattern it can only be a request for help.
+	if slices.Equal(c.args, []string{"grep", "-h"}) {
+		return pflag.ErrHelp
+	}
 	for _, f := range otherGrepFlags {
 		if f.hint != "" && cmd.Flags().Changed(f.long) {
 			return &usageError{fmt.Errorf("grep: -%s is not supported", cmp.Or(f.short, "-"+f.long)), f.hint}

@@ -39,7 +39,8 @@ func (a *app) groupWatchCmd() *cobra.Command {
 		Use:   "watch LOG GROUP",
 		Short: "raise an alarm when a group falls behind",
 		Long:  groupWatchLong,
-		Example: `  jlq group watch --max-lag 10000 --max-age 5m --exec 'mail -s "billing: $JLQ_STATE" ops' orders billing
+		Example: `  jlq group watch --max-lag 10000 --max-age 5m \
+    --exec 'mail -s "billing: $JLQ_STATE" ops' orders billing
   jlq group watch -n 1 --max-lag 1000 orders billing || echo behind`,
 		Args: wantArgs(2, 2, "a LOG and a GROUP"),
 		RunE: func(cmd *cobra.Command, args []string) error {

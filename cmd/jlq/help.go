@@ -2,6 +2,8 @@ package main
 
 import (
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -13,15 +15,18 @@ func (a *app) helpCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND…|TOPIC]",
 		Short: "show help for a command or a help topic",
-		Long: `help describes a command and its flags, or one of these topics: input, loggers, offsets,
-time, formats, jq, cluster, exit-codes and environment. Without an argument, it lists the
-commands. For a summary of a command with its examples and flags, use -h after the command.`,
+		Long: `help describes a command and its flags, or a help topic. Without an argument, it lists the
+commands and topics. 'jlq help global' says what each topic covers. For a summary of a command
+with its examples and common flags, use -h after the command.`,
 		Example: `  jlq help append
   jlq help offsets`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			about, rest, err := cmd.Root().Find(args)
 			if err == nil && len(rest) == 0 {
 				return about.Help()
+			}
+			if slices.Equal(args, []string{help.Global}) {
+				return a.page(help.Text(cmd.Root(), a.helpWidth()))
 			}
 			for _, topic := range help.Topics() {
 				if len(args) == 1 && topic.Name == args[0] {
@@ -34,6 +39,19 @@ commands. For a summary of a command with its examples and flags, use -h after t
 			return unknownCommand(about, rest)
 		},
 	}
+}
+
+// helpText returns the form of help that a command line asks for. args is empty
+// for 'jlq help COMMAND'.
+func helpText(cmd *cobra.Command, args []string, width int) string {
+	isLong := func(arg string) bool { return arg == "--help" || strings.HasPrefix(arg, "--help=") }
+	switch {
+	case !cmd.HasParent():
+		return help.Overview(cmd, width)
+	case len(args) == 0 || slices.ContainsFunc(args, isLong):
+		return help.Text(cmd, width)
+	}
+	return help.Summary(cmd, width)
 }
 
 func (a *app) helpWidth() int {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,16 +12,19 @@ import (
 	"example.com/jlq/internal/service/ui"
 )
 
+// rootExample is meant to be run in order.
+const rootExample = `  echo '{"hello":"world"}' | jlq append demo    # append to the log "demo"
+  jlq get demo 0                                # print record 0
+  jlq tail -f demo                              # print records as they arrive
+  jlq index app.jsonl && jlq get app.jsonl -1   # index a file of your own
+  jlq filter app.jsonl 'level() >= "error"'     # print the matching records`
+
 // firstSteps is printed when jlq is run without arguments.
 const firstSteps = `jlq stores logs as JSON lines that any tool can read. Five things to try:
 
-  echo '{"hello":"world"}' | jlq append demo    append a record to the log "demo"
-  jlq get demo 0                                print record 0
-  jlq tail -f demo                              print new records as they arrive
-  jlq index app.jsonl && jlq get app.jsonl -1   get random access to a JSON-lines file
-  jlq filter app.jsonl 'level() >= "error"'     print the matching records
+` + rootExample + `
 
-Run 'jlq help' to list the commands, or 'jlq help COMMAND' for details.
+Run 'jlq help' to list the commands, or 'jlq COMMAND -h' for a summary of one.
 `
 
 const rootLong = `jlq appends to, queries, follows and verifies logs. A log is stored as plain JSON lines, with
@@ -70,6 +72,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 		Use:           "jlq",
 		Short:         "store, query and follow JSON-lines logs",
 		Long:          rootLong,
+		Example:       rootExample,
 		Args:          unknownCommand,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -97,8 +100,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.AddCommand(commands...)
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		brief := slices.Contains(args, "-h")
-		_ = a.page(help.Text(cmd, a.helpWidth(), brief)) // closing stdout returns the error
+		_ = a.page(helpText(cmd, args, a.helpWidth())) // closing stdout returns the error
 	})
 	for _, cmd := range help.Commands(root) {
 		if cmd.Flags().Lookup("input") != nil { // the command can read a pipe

@@ -48,7 +48,8 @@ func (a *app) seekCmd() *cobra.Command {
 		Short:      "find the first record at or after a time",
 		Long:       seekLong,
 		Example: `  jlq seek orders @-3h
-  jlq cat -o $(jlq seek --zone Europe/Berlin app.jsonl "@2026-01-02 09:00:17:00") app.jsonl
+  jlq cat -o $(jlq seek --zone Europe/Berlin app.jsonl \
+    "@2026-01-02 09:00:17:00") app.jsonl
   jlq seek --check --time-field event.created app.jsonl`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if c.check {

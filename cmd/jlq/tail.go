@@ -52,7 +52,8 @@ Follow only the current file of a rotated set: each rotation replaces the others
 		Example: `  jlq tail -n 3 orders
   jlq tail -f app.jsonl
   jlq tail --order time app.jsonl*
-  jlq tail -f --retry --idle-timeout 1m --where 'level() == "error"' -B 5 app.jsonl
+  jlq tail -f --retry --idle-timeout 1m \
+    --where 'level() == "error"' -B 5 app.jsonl
   jlq tail -f -o 184467 orders | consumer`,
 		Args: a.wantLogs,
 		RunE: c.run,

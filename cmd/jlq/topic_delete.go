@@ -28,7 +28,7 @@ func (a *app) topicDeleteCmd() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "delete TOPIC [PARTITION…]",
-		Short: "delete partitions or a topic (dry run unless --execute is given)",
+		Short: "delete partitions or a topic (dry run without --execute)",
 		Long:  topicDeleteLong,
 		Example: `  jlq topic delete orders 2
   jlq topic delete --execute orders 2

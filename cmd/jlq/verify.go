@@ -81,7 +81,8 @@ saved has at most 1,000 entries, and saved_omitted counts any others.
 ` + strictLong,
 		Example: `  jlq verify orders
   jlq verify --json app.jsonl | jq -r .reason | sort | uniq -c
-  jlq verify ledger --strict --public-key shop.key.pub --checkpoint saved.checkpoint`,
+  jlq verify ledger --strict --public-key shop.key.pub \
+    --checkpoint saved.checkpoint`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := cmp.Or(c.refuseSmall(c.app, cmd), c.checkStrictFlags(cmd)); err != nil {

@@ -7,7 +7,6 @@
 package help
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -27,8 +26,7 @@ var (
 	commandCategories = []category{
 		{"Reading", "get cat head tail filter grep view seek sample count stat"},
 		{"Writing", "append import mirror roll topic"},
-		{"Consumer groups", "consume group dead"},
-		{"Console and HTTP API", "serve"},
+		{"Consuming and serving", "consume group dead serve"},
 		{"Maintenance", "index config compress trim delete"},
 		{"Integrity", "verify repair audit"},
 		{"Other", ""},
@@ -107,46 +105,6 @@ func Subcommands(cmd *cobra.Command) []*cobra.Command {
 	return slices.DeleteFunc(slices.Clone(cmd.Commands()), func(sub *cobra.Command) bool { return !sub.IsAvailableCommand() })
 }
 
-// Text returns the help of a command, wrapped to width. With brief, the description
-// is cut to its first paragraph.
-func Text(cmd *cobra.Command, width int, brief bool) string {
-	var b strings.Builder
-	description := strings.TrimSpace(cmd.Long)
-	if brief {
-		description, _, _ = strings.Cut(description, "\n\n")
-	}
-	fmt.Fprintf(&b, "%s\nUsage:\n  %s\n", Wrap(description, width), usageLine(cmd))
-	if cmd.Example != "" {
-		fmt.Fprintf(&b, "\nExamples:\n%s\n", cmd.Example)
-	}
-	for _, s := range categorize("Commands", Subcommands(cmd), commandCategories, (*cobra.Command).Name) {
-		fmt.Fprintf(&b, "\n%s:\n", s.title)
-		for _, sub := range s.items {
-			fmt.Fprintf(&b, "  %-17s %s\n", sub.Name(), sub.Short)
-		}
-	}
-	if !cmd.HasParent() {
-		b.WriteString("\nHelp topics:\n")
-		for _, topic := range Topics() {
-			fmt.Fprintf(&b, "  help %-12s %s\n", topic.Name, topic.Summary)
-		}
-	}
-	for _, s := range flagSections(cmd) {
-		var set pflag.FlagSet
-		for _, f := range s.items {
-			set.AddFlag(f)
-		}
-		fmt.Fprintf(&b, "\n%s:\n%s", s.title, set.FlagUsagesWrapped(width))
-	}
-	switch {
-	case !cmd.HasParent():
-		b.WriteString("\nRun 'jlq help COMMAND' for details, or 'jlq COMMAND -h' for a summary.\n")
-	case brief:
-		fmt.Fprintf(&b, "\nRun '%s --help' for details.\n", cmd.CommandPath())
-	}
-	return b.String()
-}
-
 func usageLine(cmd *cobra.Command) string {
 	if !cmd.HasParent() {
 		return "jlq COMMAND [flags]"
@@ -200,6 +158,13 @@ func describeFlag(f *pflag.Flag) (names, value, usage string) {
 		names = "-" + f.Shorthand + ", " + names
 	}
 	value, usage = pflag.UnquoteUsage(f)
+	// A long list of values would push the descriptions of its neighbors off the line.
+	const maxList = 24
+	if values := strings.Split(value, "|"); len(value) > maxList && len(values) > 1 {
+		last := len(values) - 1
+		value = "KIND"
+		usage += "; KIND is " + strings.Join(values[:last], ", ") + " or " + values[last]
+	}
 	if !slices.Contains([]string{"", "false", "[]", "0", "0s"}, f.DefValue) && !strings.Contains(usage, "(default") {
 		usage += " (default " + f.DefValue + ")"
 	}

@@ -44,7 +44,9 @@ func Man(cmd *cobra.Command, source, date string) string {
 		fmt.Fprintf(&b, ".SH SEE ALSO\n.BR %s (1)\n", roff(PageName(cmd.Parent())))
 	} else {
 		for _, topic := range Topics() {
-			fmt.Fprintf(&b, ".SH %s\n%s", roff(strings.ToUpper(topic.Name)), roffText(topic.Text))
+			if topic.Name != Global {
+				fmt.Fprintf(&b, ".SH %s\n%s", roff(strings.ToUpper(topic.Name)), roffText(topic.Text))
+			}
 		}
 	}
 	return b.String()

@@ -72,7 +72,11 @@ func Markdown(root *cobra.Command) string {
 		}
 	}
 	for _, topic := range Topics() {
-		fmt.Fprintf(&b, "\n## jlq help %s\n%s", topic.Name, markdownText(topic.Text))
+		text := markdownText(topic.Text)
+		if topic.Name == Global {
+			text = "\nThis topic shows the description and flags of [jlq](#jlq) itself.\n"
+		}
+		fmt.Fprintf(&b, "\n## jlq help %s\n%s", topic.Name, text)
 	}
 	return b.String()
 }

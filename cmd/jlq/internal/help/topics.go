@@ -3,7 +3,12 @@ package help
 import _ "embed"
 
 // Topic is a help page on a subject that several commands share.
+// The topic [Global] has no Text of its own.
 type Topic struct{ Name, Summary, Text string }
+
+// Global is the name of the topic that shows the description and flags of the root
+// command. The manual and the reference have those in the root's own section.
+const Global = "global"
 
 var (
 	//go:embed topics/input.txt
@@ -32,6 +37,7 @@ var (
 // described in the help of the filter command.
 func Topics() []Topic {
 	return []Topic{
+		{Global, "logs, sizes, and the flags that every command accepts", ""},
 		{"input", "pipes, compression, framing and several logs", input},
 		{"loggers", "how time, level and message are detected", loggers},
 		{"offsets", "offsets, ranges and record IDs", offsets},
