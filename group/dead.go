@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -127,17 +128,17 @@ func (l *Letter) line(limit int) ([]byte, error) {
 	// Marshal would remove the record's whitespace, which a redrive must deliver.
 	envelope := *l
 	envelope.Record = nil
-	line, err := jsonl.Marshal(&envelope)
+	line, err := codec.Marshal(&envelope)
 	if err == nil && l.Record != nil {
 		line = slices.Concat(line[:len(line)-1], []byte(`,"record":`), l.Record, []byte("}"))
 	}
 	if err == nil && l.Record != nil && jsonl.CheckStrict(line, -1) != nil {
 		l.RecordB64, l.Record = l.Record, nil
-		line, err = jsonl.Marshal(l)
+		line, err = codec.Marshal(l)
 	}
 	if err == nil && len(line) > limit {
 		l.Record, l.RecordB64, l.Left = nil, nil, true
-		line, err = jsonl.Marshal(l)
+		line, err = codec.Marshal(l)
 	}
 	return line, err
 }
@@ -207,7 +208,7 @@ func (d *deadLetters) get(number uint64) (l Letter, err error) {
 	}
 	data, err := p.Get(number)
 	if err == nil {
-		err = jsonl.Unmarshal(data, &l)
+		err = codec.Unmarshal(data, &l)
 	}
 	return l, err
 }

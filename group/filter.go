@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 )
@@ -35,7 +36,7 @@ func tagged(data []byte, field string, tags []string) bool {
 		return slices.Contains(tags, tagOf(raw))
 	}
 	var list []any
-	if jsonl.Unmarshal(raw, &list) != nil {
+	if codec.Unmarshal(raw, &list) != nil {
 		return false
 	}
 	return slices.ContainsFunc(list, func(v any) bool {
@@ -53,7 +54,7 @@ func tagOf(raw []byte) string {
 		return string(raw[1 : len(raw)-1])
 	}
 	var text string
-	if jsonl.Unmarshal(raw, &text) != nil {
+	if codec.Unmarshal(raw, &text) != nil {
 		return strconv.Quote(string(raw)) // matches no tag
 	}
 	return text

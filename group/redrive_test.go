@@ -16,7 +16,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
-	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/codec"
 )
 
 func TestRangesModel(t *testing.T) {
@@ -285,6 +285,6 @@ func TestDeadLetterKeepsTheWhitespaceOfItsRecord(t *testing.T) {
 	line, err := (&Letter{Group: "g", Record: []byte(record)}).line(maxLetter)
 	require.NoError(t, err)
 	var stored Letter
-	require.NoError(t, jsonl.Unmarshal(line, &stored))
+	require.NoError(t, codec.Unmarshal(line, &stored))
 	require.Equal(t, Letter{Group: "g", Record: []byte(record)}, stored)
 }

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -147,7 +147,7 @@ func (p *privatePartition) AppendRuns(ctx context.Context, expect *uint64, data 
 
 // AppendValue encodes v as one line of JSON and stores it.
 func (p *Partition) AppendValue(v any) (offset uint64, err error) {
-	data, err := jsonl.Marshal(v)
+	data, err := codec.Marshal(v)
 	if err != nil {
 		return 0, err
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -33,12 +34,12 @@ func JSON[T any]() Codec[T] { return jsonCodec[T]{} }
 type jsonCodec[T any] struct{}
 
 func (jsonCodec[T]) AppendRecord(dst []byte, v T) ([]byte, error) {
-	record, err := jsonl.Marshal(v)
+	record, err := codec.Marshal(v)
 	return append(dst, record...), err
 }
 
 func (jsonCodec[T]) Decode(record []byte) (v T, err error) {
-	err = jsonl.Unmarshal(record, &v)
+	err = codec.Unmarshal(record, &v)
 	return v, err
 }
 
@@ -57,7 +58,7 @@ func (textCodec) AppendRecord(dst []byte, v string) ([]byte, error) {
 	if !utf8.ValidString(v) {
 		return dst, ErrNotUTF8
 	}
-	quoted, err := jsonl.Marshal(v)
+	quoted, err := codec.Marshal(v)
 	if err != nil {
 		return dst, err
 	}
@@ -69,7 +70,7 @@ func (textCodec) Decode(record []byte) (string, error) {
 	var envelope struct {
 		Text *string `json:"text"`
 	}
-	if err := jsonl.Unmarshal(record, &envelope); err != nil {
+	if err := codec.Unmarshal(record, &envelope); err != nil {
 		return "", err
 	}
 	if envelope.Text == nil {
@@ -136,7 +137,7 @@ func anyBytes(record []byte) ([]byte, error) {
 		return nil, nil
 	}
 	var text *string
-	if err := jsonl.Unmarshal(raw, &text); err != nil {
+	if err := codec.Unmarshal(raw, &text); err != nil {
 		return nil, fmt.Errorf(`member "base64": %w`, err)
 	}
 	data, err := strictBase64.DecodeString(*text)

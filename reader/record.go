@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 
+	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -46,5 +47,5 @@ func (r Record) Decode(v any) error {
 	if r.Position == 0 || r.Position < 0 && r.Offset == 0 {
 		data = bytes.TrimPrefix(data, bom)
 	}
-	return jsonl.Unmarshal(data, v)
+	return codec.Unmarshal(data, v)
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 
+	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 )
@@ -47,7 +48,7 @@ func (t *Topic) appendTo(i int, record []byte) (offset uint64, err error) {
 // AppendValue encodes v as one line of JSON and stores it as [Topic.Append]
 // does.
 func (t *Topic) AppendValue(key []byte, v any) (ID, error) {
-	data, err := jsonl.Marshal(v)
+	data, err := codec.Marshal(v)
 	if err != nil {
 		return ID{}, err
 	}
@@ -129,7 +130,7 @@ func FieldKey(record []byte, field string) (key []byte, ok bool) {
 		return raw, true
 	}
 	var text string
-	if jsonl.Unmarshal(raw, &text) != nil {
+	if codec.Unmarshal(raw, &text) != nil {
 		return nil, false
 	}
 	return append([]byte{}, text...), true

@@ -61,7 +61,7 @@ var denied = map[string][]string{
 
 // owners lists the only packages, besides bench, that may import each library.
 var owners = map[string][]string{
-	"github.com/bytedance/sonic":    {"internal/record/jsonl"},
+	"github.com/bytedance/sonic":    {"internal/record/codec"},
 	"golang.org/x/exp/mmap":         {"internal/base/vfs"},
 	"github.com/fsnotify/fsnotify":  {"reader"},
 	"github.com/spf13/cobra":        {"cmd/jlq", "cmd/jlq/internal/help", "cmd/jlq/internal/complete"},

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -66,7 +67,7 @@ func (e *expr) jqProgram() string {
 }
 
 func mustMarshal(v any) []byte {
-	b, err := jsonl.Marshal(v)
+	b, err := codec.Marshal(v)
 	if err != nil {
 		panic(err)
 	}
@@ -104,7 +105,7 @@ func jqSelects(t *testing.T, filters []*Filter, lines [][]byte) [][]bool {
 	var selected [][]bool
 	for line := range bytes.Lines(out) {
 		var one []bool
-		require.NoError(t, jsonl.Unmarshal(line, &one))
+		require.NoError(t, codec.Unmarshal(line, &one))
 		selected = append(selected, one)
 	}
 	require.Len(t, selected, len(lines))

@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 )
 
 // sonicValid is sonic.Valid where sonic compiles, for comparison.
@@ -68,32 +66,6 @@ func BenchmarkLook(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				f()
-			}
-		})
-	}
-}
-
-// BenchmarkMarshal compares Marshal with its encoder and record check alone.
-func BenchmarkMarshal(b *testing.B) {
-	var generic map[string]any
-	var typed struct {
-		TS, Level, Service, Message, Pad string
-		Items                            []int
-	}
-	for name, v := range map[string]any{"map": &generic, "struct": &typed} {
-		require.NoError(b, Unmarshal([]byte(benchRecords[0].rec), v))
-		b.Run(name+"/Marshal", func(b *testing.B) {
-			for b.Loop() {
-				if _, err := Marshal(v); err != nil {
-					b.Fatal(err)
-				}
-			}
-		})
-		b.Run(name+"/encoder", func(b *testing.B) {
-			for b.Loop() {
-				if rec, err := encode(v); err != nil || CheckStrict(rec, -1) != nil {
-					b.Fatal(err)
-				}
 			}
 		})
 	}

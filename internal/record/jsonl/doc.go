@@ -17,10 +17,9 @@
 // of any size, and they are stored unchanged. It rejects invalid UTF-8, UTF-16
 // and nesting deeper than [MaxDepth].
 //
-// Functions that accept or produce records ([CheckStrict], [Compact], [Indent],
-// [Marshal]) reject a byte order mark. Functions that only read records
-// ([Complete], [Field], [Time], [Unmarshal]) skip it, because files from other
-// programs may begin with one.
+// Functions that accept or produce records ([CheckStrict], [Compact], [Indent])
+// reject a byte order mark. Functions that only read records ([Complete], [Field],
+// [Time]) skip it, because files from other programs may begin with one.
 //
 // # Scanning
 //
@@ -38,7 +37,7 @@
 // The scanners do not recurse, and validation normally allocates only when it
 // fails. All functions are safe for concurrent use, and none retains its arguments.
 //
-// This is the only package that imports sonic. It uses sonic to encode and
-// decode, but not to validate, because sonic accepts some invalid input and takes
-// longer than the vector scanner.
+// Package codec encodes and decodes Go values with sonic. This package does not
+// validate with sonic, which accepts some invalid input and takes longer than the
+// vector scanner.
 package jsonl

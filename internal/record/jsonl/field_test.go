@@ -99,7 +99,7 @@ func checkField(t require.TestingT, d []byte, name string) {
 		require.Equal(t, len(raw), cap(raw))
 	}
 	var want map[string]json.RawMessage
-	if checkText(d) != nil || json.Unmarshal(d, &want) != nil {
+	if CheckText(d) != nil || json.Unmarshal(d, &want) != nil {
 		return
 	}
 	value, there := want[name]

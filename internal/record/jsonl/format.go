@@ -9,7 +9,7 @@ import (
 // space between its tokens. Tokens are copied unchanged and in order. The output passes
 // [CheckStrict] apart from its size. On error, dst is unchanged. It must not overlap src.
 func Compact(dst, src []byte) ([]byte, error) {
-	if err := checkText(src); err != nil {
+	if err := CheckText(src); err != nil {
 		return dst, err
 	}
 	return AppendCompact(slices.Grow(dst, len(src)), src), nil
@@ -38,7 +38,7 @@ const maxIndented = 8 * DefaultMaxBytes
 // indent per level. The last line has no newline. It returns [ErrTooLarge] if a deeply
 // nested src would grow too much.
 func Indent(dst, src []byte, indent string) ([]byte, error) {
-	if err := checkText(src); err != nil {
+	if err := CheckText(src); err != nil {
 		return dst, err
 	}
 	return AppendIndented(dst, src, indent)
@@ -107,8 +107,8 @@ func (p *printer) newline() {
 	}
 }
 
-// checkText is CheckStrict without its limits on size and newlines.
-func checkText(src []byte) error {
+// CheckText is [CheckStrict] without its limits on size and newlines.
+func CheckText(src []byte) error {
 	if pos, reason := scan(src, true); reason != "" {
 		return syntaxError(src, pos, reason)
 	}

@@ -89,7 +89,7 @@ func TestIndentIsBounded(t *testing.T) {
 func checkFormat(t require.TestingT, d []byte) {
 	compact, err := Compact(nil, d)
 	indented, err2 := Indent(nil, d, "  ")
-	if checkText(d) != nil {
+	if CheckText(d) != nil {
 		require.Error(t, err)
 		require.Error(t, err2)
 		return

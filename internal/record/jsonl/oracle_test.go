@@ -137,7 +137,7 @@ func TestCheckStrictProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d := []byte(jsonText(3).Draw(t, "text"))
 		checkAgainstOracle(t, d)
-		require.NoError(t, checkText(d))
+		require.NoError(t, CheckText(d))
 		for range rapid.IntRange(1, 3).Draw(t, "edits") {
 			d = edit(t, d)
 			checkAgainstOracle(t, d)

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
@@ -184,7 +185,7 @@ func (s *source) scan(ctx context.Context, pass string, each func([]item) error)
 			switch {
 			case it.err != nil || !s.Wrap:
 			case utf8.Valid(it.data):
-				it.data, it.err = jsonl.Marshal(string(it.data))
+				it.data, it.err = codec.Marshal(string(it.data))
 			default:
 				it.err = ErrNotUTF8
 			}

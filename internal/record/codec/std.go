@@ -1,6 +1,6 @@
 //go:build (!amd64 && !arm64) || jlq_nosonic
 
-package jsonl
+package codec
 
 // sonic does not compile for 32-bit machines, and prints a warning at startup on
 // other architectures without native code. The jlq_nosonic tag selects

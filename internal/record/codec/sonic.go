@@ -1,6 +1,6 @@
 //go:build (amd64 || arm64) && !jlq_nosonic
 
-package jsonl
+package codec
 
 import (
 	"errors"

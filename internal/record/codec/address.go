@@ -1,14 +1,16 @@
-package jsonl
+package codec
 
 import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // maxWalk stops the walk of a cyclic value. One level of JSON can take several
 // steps: an interface, a pointer, a struct and embedded structs.
-const maxWalk = 8 * MaxDepth
+const maxWalk = 8 * jsonl.MaxDepth
 
 // unchanged is the result for a value that can be encoded as it is.
 var unchanged reflect.Value
@@ -38,7 +40,7 @@ func addressMembers(v reflect.Value, depth int) (out reflect.Value, err error) {
 		return unchanged, nil
 	}
 	if depth++; depth > maxWalk {
-		return unchanged, fmt.Errorf("%w, or cyclic", ErrDepth)
+		return unchanged, fmt.Errorf("%w, or cyclic", jsonl.ErrDepth)
 	}
 	var n int
 	var member func(reflect.Value, int) reflect.Value
