@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/otlp"
 	"example.com/jlq/reader"
 )
 
@@ -77,6 +78,7 @@ func (d *decoder) decode(raw io.Reader) error {
 		return errors.New("the stream has already been read; use Source.Spool to query it more than once")
 	}
 	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe(), Origins: true, MaxBytes: s.opts.MaxRecordBytes}
+	opts.Batches = new(otlp.Reader)
 	if d.follow {
 		// Detection could hold back records until the file grows.
 		opts.Kind, opts.Detected = s.format.Kind, s.opts.Framing == ""

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/otlp"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
@@ -181,7 +182,7 @@ func (w *envelopeWatch) examine(lines []byte) {
 		return
 	}
 	for line := range bytes.Lines(lines) {
-		switch kind, reason := frame.Examine(line, w.uses); {
+		switch kind, reason := frame.Examine(line, w.uses, otlp.IsBatch); {
 		case kind == frame.Auto:
 			if !w.found.Load() && w.patience.Add(-1) <= 0 {
 				return

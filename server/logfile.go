@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/otlp"
 )
 
 // logFile is what the start of a file shows about it.
@@ -104,7 +105,7 @@ func (f *logFile) judge(file io.Reader, named bool) {
 			f.began = cmp.Or(f.began, at)
 		}
 		entry := jsonl.Detect(line)
-		envelope, _ := frame.Examine(line, nil)
+		envelope, _ := frame.Examine(line, nil, otlp.IsBatch)
 		isMessage := entry.Message != nil && (hasTime || entry.Level != 0)
 		secret := hasSecretKey(line)
 		loneSecret = objects == 1 && secret && entry.Level == 0

@@ -31,7 +31,7 @@ func TestOTLPStoresWhatTheCommandPrints(t *testing.T) {
 	f := start(t)
 	batch := otlpLogs("web", `{"timeUnixNano":"1772438400000000000","severityNumber":17,"body":{"stringValue":"{\"user\":\"ann\"}"}},`+
 		`{"timeUnixNano":"1772438401000000000","body":{"stringValue":"a`+"\xff"+`"}}`)
-	printed, err := io.ReadAll(frame.NewReader(strings.NewReader(batch), frame.Options{Kind: frame.OTLP}))
+	printed, err := io.ReadAll(frame.NewReader(strings.NewReader(batch), frame.Options{Kind: frame.OTLP, Batches: new(otlp.Reader)}))
 	require.NoError(t, err)
 	asJSON, asProtobuf := f.export(http.StatusOK, "/v1/logs", batch)
 	require.Equal(t, "{}", asJSON)

@@ -36,6 +36,7 @@ import (
 
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/otlp"
 	"example.com/jlq/server"
 )
 
@@ -273,7 +274,7 @@ func TestOTLPEncodingsGiveTheSameLines(t *testing.T) {
 		}
 		log := fmt.Sprint("json", i)
 		s.call(http.StatusOK, http.MethodPost, "/ingest/"+log+"/v1/logs", "application/json", body)
-		printed, err := io.ReadAll(frame.NewReader(bytes.NewReader(body), frame.Options{Kind: frame.OTLP}))
+		printed, err := io.ReadAll(frame.NewReader(bytes.NewReader(body), frame.Options{Kind: frame.OTLP, Batches: new(otlp.Reader)}))
 		require.NoError(t, err)
 		require.Equal(t, want, s.records(log, ""))
 		require.Equal(t, want, string(printed))

@@ -1,7 +1,10 @@
 package archtest
 
 import (
+	"os"
 	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,4 +25,56 @@ func TestOnlyBucketLinksS3(t *testing.T) {
 	require.NotRegexp(t, s3, linked("partition", "mirror", "query", "server", "cluster"))
 	require.Regexp(t, s3, linked("bucket"))
 	require.NotRegexp(t, `(?m)minio-go/v7$`, linked("cmd/jlq"), "the whole library slows the start of every command")
+}
+
+// linkedModules lists the modules that a program gets by importing one package, on every system.
+// Every user of that package pays for an addition in downloads, build time and code to audit.
+var linkedModules = map[string][]string{
+	"index": {
+		"golang.org/x/sys",
+	},
+	"partition": {
+		"github.com/SaveTheRbtz/zstd-seekable-format-go/pkg",
+		"github.com/bytedance/gopkg",
+		"github.com/bytedance/sonic",
+		"github.com/bytedance/sonic/loader",
+		"github.com/cespare/xxhash/v2",
+		"github.com/cloudwego/base64x",
+		"github.com/fsnotify/fsnotify",
+		"github.com/klauspost/compress",
+		"github.com/klauspost/cpuid/v2",
+		"github.com/twitchyliquid64/golang-asm",
+		"github.com/ulikunitz/xz",
+		"golang.org/x/arch",
+		"golang.org/x/mod",
+		"golang.org/x/sync",
+		"golang.org/x/sys",
+	},
+}
+
+// systemModules lists what each system adds to linkedModules. Windows does not map files with x/exp.
+var systemModules = map[string][]string{
+	"linux":   {"golang.org/x/exp"},
+	"darwin":  {"golang.org/x/exp"},
+	"windows": nil,
+}
+
+// TestLinkedModules lists the modules for amd64, where sonic needs the most.
+func TestLinkedModules(t *testing.T) {
+	const dependency = "{{with .Module}}{{if not .Main}}{{.Path}}{{end}}{{end}}"
+	for pkg, common := range linkedModules {
+		for system, own := range systemModules {
+			t.Run(pkg+"/"+system, func(t *testing.T) {
+				var stderr strings.Builder
+				cmd := exec.Command("go", "list", "-tags=", "-deps", "-f", dependency, module+"/"+pkg)
+				cmd.Env = append(os.Environ(), "GOOS="+system, "GOARCH=amd64")
+				cmd.Stderr = &stderr
+				out, err := cmd.Output()
+				require.NoError(t, err, stderr.String())
+				got := strings.Fields(string(out))
+				slices.Sort(got)
+				require.ElementsMatch(t, slices.Concat(common, own), slices.Compact(got))
+			})
+		}
+	}
 }

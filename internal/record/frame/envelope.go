@@ -7,11 +7,18 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/record/otlp"
 )
 
 // minEnvelopeBytes is the lowest limit on an envelope, which may hold many small records.
 var minEnvelopeBytes = jsonl.DefaultMaxBytes
+
+// Batches decodes the lines of the kind OTLP. Package otlp implements it.
+type Batches interface {
+	// Begin starts on line, and reports whether it is a batch of logs. If not, Next yields nothing.
+	Begin(line []byte) bool
+	// Next returns the next record of the batch, or nil. It is valid until the next call.
+	Next() ([]byte, jsonl.Origin)
+}
 
 // envelopes converts lines of the kinds Docker, Journald, OTLP and Logfmt to the records
 // that they hold. It omits blank lines, and copies those that are not envelopes.
@@ -25,11 +32,11 @@ type envelopes struct {
 	line       []byte     // so far
 	text       []byte     // scratch space
 	unfinished []*message // oldest first
-	batch      otlp.Reader
+	batches    Batches    // for OTLP
 }
 
 func newEnvelopes(kind Kind, opts Options, mark marker, found *Format) *envelopes {
-	e := &envelopes{kind: kind, mark: mark, addTime: opts.AddTime, limit: max(opts.MaxBytes, minEnvelopeBytes), found: found}
+	e := &envelopes{kind: kind, mark: mark, addTime: opts.AddTime, limit: max(opts.MaxBytes, minEnvelopeBytes), found: found, batches: opts.Batches}
 	if opts.MaxBytes < 0 {
 		e.limit = math.MaxInt
 	}
@@ -38,9 +45,11 @@ func newEnvelopes(kind Kind, opts Options, mark marker, found *Format) *envelope
 
 func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err error) {
 	// A batch is written in steps, because each of its records repeats the resource.
-	if line, origin := e.batch.Next(); line != nil {
-		e.mark(dst, origin)
-		return append(append(dst, line...), '\n'), 0, nil
+	if e.kind == OTLP {
+		if line, origin := e.batches.Next(); line != nil {
+			e.mark(dst, origin)
+			return append(append(dst, line...), '\n'), 0, nil
+		}
 	}
 	line, _, ended := bytes.Cut(data, newline)
 	if e.kind == Logfmt && len(e.line) == 0 {
@@ -73,11 +82,10 @@ func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 		dst, err = e.join(dst, &m)
 		return dst, n, err
 	case e.kind == OTLP:
-		if e.batch.ReadJSON(entry) && !e.batch.Foreign {
+		if e.batches.Begin(entry) {
 			dst, _, err = e.convert(dst, nil, false) // for the first record, because the input may have ended
 			return dst, n, err
 		}
-		e.batch = otlp.Reader{}
 		e.found.Opaque++
 	default:
 		if m, ok := parseMessage(e.kind, entry, e.text[:0]); ok {

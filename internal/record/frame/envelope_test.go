@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/otlp"
 )
 
 const eight = `"2026-03-02T08:00:00Z"`
@@ -129,7 +130,7 @@ func TestEnvelopeOrigins(t *testing.T) {
 		OTLP:     batch(`{"timeUnixNano":"1772438400000000000"}`),
 		Logfmt:   "web  | 2026-03-02T08:00:00Z {}\n",
 	} {
-		r := NewReader(strings.NewReader(entry+entry), Options{Kind: kind, Origins: true, AddTime: true})
+		r := newReader(strings.NewReader(entry+entry), Options{Kind: kind, Origins: true, AddTime: true})
 		got, err := io.ReadAll(r)
 		require.NoError(t, err)
 		require.Equal(t, []Mark{{0, origin}, {int64(len(got) / 2), origin}}, r.Marks(nil, 0), kind)
@@ -172,7 +173,7 @@ func TestLiveEnvelopes(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			src, w := io.Pipe()
 			defer w.Close()
-			r, buf := NewReader(src, Options{Kind: kind}), make([]byte, 100)
+			r, buf := newReader(src, Options{Kind: kind}), make([]byte, 100)
 			for range 2 {
 				go io.WriteString(w, entry)
 				n, err := r.Read(buf)
@@ -217,7 +218,7 @@ func FuzzEnvelopes(f *testing.F) {
 		f.Add(c.in)
 	}
 	f.Fuzz(func(t *testing.T, in string) {
-		Examine([]byte(in), map[Kind]Use{Docker: ^Use(0), Journald: UseTime})
+		Examine([]byte(in), map[Kind]Use{Docker: ^Use(0), Journald: UseTime}, otlp.IsBatch)
 		ListKey([]byte(in), false)
 		for _, kind := range []Kind{Docker, Journald, OTLP, Logfmt, Array} {
 			got, _, err := read(t, in, Options{Kind: kind, AddTime: true}, 3)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/internal/record/otlp"
 )
 
 // Use is a set of things that a query takes from the records.
@@ -24,8 +23,9 @@ const (
 )
 
 // Examine returns the kind of envelope that line is, or Auto. reason, if not empty, says why one of
-// the uses for that kind gets another result if the line is read as that kind.
-func Examine(line []byte, uses map[Kind]Use) (kind Kind, reason string) {
+// the uses for that kind gets another result if the line is read as that kind. isBatch reports
+// whether [Batches] would accept a line.
+func Examine(line []byte, uses map[Kind]Use, isBatch func([]byte) bool) (kind Kind, reason string) {
 	// Text searches come first, because every line of a log in an envelope is examined.
 	switch line = bytes.Trim(jsonl.SkipBOM(line), blanks+"\n"); {
 	case !hasPrefix(line, "{"):
@@ -37,7 +37,7 @@ func Examine(line []byte, uses map[Kind]Use) (kind Kind, reason string) {
 		if bytes.Count(line, []byte(`"logRecords"`)) == 1 && soleLogRecord(line) {
 			// A search by time may never see the larger batches.
 			return OTLP, uses[OTLP].reason(UseTime|UseFields|UseSource, batch)
-		} else if r := new(otlp.Reader); r.ReadJSON(line) && !r.Foreign {
+		} else if isBatch(line) {
 			return OTLP, uses[OTLP].reason(^Use(0), batch)
 		}
 	case bytes.Contains(line[:min(len(line), 8)], []byte(`"log"`)) && bytes.Contains(line, []byte(`"stream"`)):

@@ -3,8 +3,10 @@
 //
 // [Detect] examines a file and [Reader] converts a stream. Both use the same detector,
 // which looks at no more than the first MiB. Valid JSON lines always pass through
-// unchanged. The package recognizes compressed data but imports no decompressor, so
-// that storage packages can use it.
+// unchanged.
+//
+// Storage packages use Detect, so this package imports no decompressor and no protobuf.
+// A caller that converts input decompresses it first, and supplies the decoder of [Batches].
 package frame
 
 import (

@@ -19,6 +19,7 @@ import (
 
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/otlp"
 )
 
 const (
@@ -91,11 +92,17 @@ type chunked struct {
 
 func (c chunked) Read(p []byte) (int, error) { return c.Reader.Read(p[:min(len(p), c.size)]) }
 
+// newReader returns a Reader that can read every kind.
+func newReader(r io.Reader, opts Options) *Reader {
+	opts.Batches = new(otlp.Reader)
+	return NewReader(r, opts)
+}
+
 // read converts in, and checks that Detect and reads of the given size agree. The fake
 // clock keeps the grace period from ending on a busy machine.
 func read(t *testing.T, in string, opts Options, size int) (out string, f Format, err error) {
 	synctest.Test(t, func(t *testing.T) {
-		whole, pieces := NewReader(strings.NewReader(in), opts), NewReader(chunked{strings.NewReader(in), size}, opts)
+		whole, pieces := newReader(strings.NewReader(in), opts), newReader(chunked{strings.NewReader(in), size}, opts)
 		var text []byte
 		text, err = io.ReadAll(whole)
 		out, f = string(text), whole.Format()

@@ -26,6 +26,8 @@ type Options struct {
 	Origins      bool // the caller takes [Reader.Marks] after each Read
 	AddTime      bool // a record without a time gets its envelope's as a member
 	MaxBytes     int  // of an envelope, if above jsonl.DefaultMaxBytes; negative means no limit
+
+	Batches Batches // required if Kind is OTLP; one Reader owns it
 }
 
 // Mark is the origin of one line of the output.

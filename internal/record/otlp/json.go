@@ -33,6 +33,19 @@ func (r *Reader) ReadJSON(in []byte) bool {
 	return r.Err == nil
 }
 
+// Begin is like [Reader.ReadJSON], but also refuses a Foreign batch, because its records would be
+// lost. It resets r after a refusal, so that r can go on to the next line of a file.
+func (r *Reader) Begin(line []byte) bool {
+	if r.ReadJSON(line) && !r.Foreign {
+		return true
+	}
+	*r = Reader{}
+	return false
+}
+
+// IsBatch reports whether [Reader.Begin] accepts line.
+func IsBatch(line []byte) bool { return new(Reader).Begin(line) }
+
 // converter converts valid JSON to protobuf. It stops at the first fault.
 type converter struct {
 	*Reader

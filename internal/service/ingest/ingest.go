@@ -23,6 +23,7 @@ import (
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/otlp"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -124,6 +125,7 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 		kind = frame.Lines
 	}
 	framing := frame.Options{Kind: kind, Stored: size >= 0, Text: a.WrapText, AddTime: true, Origins: true, MaxBytes: opts.MaxRecordBytes}
+	framing.Batches = new(otlp.Reader)
 	in := &decoder{r: frame.NewReader(compress.NewReader(counted), framing)}
 	in.format.Store(new(frame.Format))
 	blanks := blankLines{validate: opts.Validate}
