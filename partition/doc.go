@@ -1,14 +1,37 @@
 // Package partition implements an append-only log that is stored as JSON lines.
 // Each record has an offset, which counts from 0 and never changes.
 //
+// Most programs need only five calls:
+//
+//   - [Open] opens a log for appending and reading, and creates it if necessary.
+//   - [Partition.Append] stores one JSON value and returns its offset. By default,
+//     the record is durable when it returns.
+//   - [Partition.Get] returns the record at an offset, without a scan.
+//   - [Partition.Records] iterates from an offset to the end of the log.
+//   - [Partition.Follow] does the same, and then waits for new records.
+//
+// Without the error checks, they look like this:
+//
 //	p, err := partition.Open("orders", nil)
-//	...
 //	defer p.Close()
+//
 //	offset, err := p.Append([]byte(`{"id":17,"total":42}`))
-//	...
+//	data, err := p.Get(offset)
+//
 //	for rec, err := range p.Records(partition.Earliest) {
-//		...
+//		fmt.Println(rec.Offset, string(rec.Data))
 //	}
+//	for rec, err := range p.Follow(ctx, offset+1) { // until ctx is done
+//		fmt.Println(rec.Offset, string(rec.Data))
+//	}
+//
+// In these loops, rec.Data is valid only until the next iteration; see [Record].
+// [Partition.AppendValue] stores a Go value, and [Partition.AppendBatch] stores many
+// records with one fsync. A process that only reads calls [OpenReader] instead of
+// Open, and so leaves the lock to the writer.
+//
+// The rest of the package limits the size of a log ([Retention], [Compress]), stores
+// its settings ([UpdateConfig]) and repairs it ([Repair]).
 //
 // # Files
 //
@@ -61,6 +84,33 @@
 // lost records with blank lines, so that later records keep their offsets. It
 // saves the damaged bytes in quarantine files named BASE.torn-POSITION.
 //
+// # Go values
+//
+// [Partition.AppendValue] and [reader.Record.Decode] follow the rules of
+// encoding/json, with these differences:
+//
+//   - The characters <, > and & are not escaped.
+//   - Marshalers with pointer receivers are called even if you pass a value, so
+//     struct{ N big.Int } is stored as {"N":7}. Where that is impossible, as in a
+//     struct field of type map[string]big.Int, encoding fails. Use
+//     map[string]*big.Int there.
+//   - Invalid UTF-8 in a json.RawMessage or from MarshalJSON is an error. In a Go
+//     string it becomes U+FFFD as usual.
+//
+// On amd64 and arm64, the codec is [sonic]. Decoding falls back to the slower
+// encoding/json if the destination is not a zero value or contains a map with
+// non-string keys. sonic is known to differ from encoding/json in these cases:
+//
+//   - It does not escape U+2028, and writes a backspace as \u0008 instead of \b.
+//   - If the values of a repeated key decode into maps, it merges the maps instead
+//     of keeping the last.
+//   - It rounds a float32 twice, which in rare cases changes the last bit.
+//   - It encodes an empty map with bool keys instead of returning an error.
+//   - After a type mismatch or invalid UTF-8, custom marshal methods may be called
+//     twice.
+//
+// Build with -tags jlq_nosonic to use encoding/json everywhere.
+//
 // # Statistics
 //
 // [Partition.Stats] reports this process's use of the log:
@@ -78,4 +128,6 @@
 // Read.Segments covers the segments that this process has read. Each costs about
 // 60 bytes of memory, plus 1 KiB once it has been mapped. Written.Segments covers
 // the last 65 segments that it has written.
+//
+// [sonic]: https://github.com/bytedance/sonic
 package partition

@@ -145,7 +145,8 @@ func (p *privatePartition) AppendRuns(ctx context.Context, expect *uint64, data 
 	return err
 }
 
-// AppendValue encodes v as one line of JSON and stores it.
+// AppendValue encodes v as one line of JSON and stores it. The section "Go values" of
+// the package overview lists the differences from encoding/json.
 func (p *Partition) AppendValue(v any) (offset uint64, err error) {
 	data, err := codec.Marshal(v)
 	if err != nil {
