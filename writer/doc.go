@@ -1,8 +1,10 @@
 // Package writer validates records, groups them into batches and makes them
-// durable. Most programs use it through package partition.
+// durable. It is the write side of package partition, and cannot be used without
+// it: a [Writer] needs a log that is locked and recovered, and only
+// [example.com/jlq/partition.Open] provides that.
 //
-// A [Writer] needs a log that is locked and recovered. To create one, open a
-// partition:
+// A partition has the same append methods, so most programs never import this
+// package. Code that should only append can take the Writer of a local partition:
 //
 //	p, err := partition.Open("orders", nil)
 //	...
@@ -20,14 +22,22 @@
 //	4  append the index entries    publishes the batch to all processes
 //	5  acknowledge
 //
-// With SyncInterval and SyncOS, step 5 follows step 1, and steps 3 and 4 follow
-// within 2 ms. An append in a burst then costs one system call. The first append
-// after an idle moment runs steps 3 and 4 before step 5.
+// Callers run step 0 in parallel. Under SyncAlways, the appends that arrive during
+// steps 1 to 4 form the next batch and share its fdatasync, and the records file is
+// also checked before step 2. After a crash before step 4, recovery finds the lines
+// by scanning. If step 4 fails partway, the records that have entries stay, and the
+// rest are truncated and reported as not stored.
+//
+// SyncInterval and SyncOS skip step 2. Step 5 follows step 1, and steps 3 and 4
+// follow within 2 ms, so an append in a burst costs one system call. A failed step 4
+// is retried. The first append after an idle moment runs steps 3 and 4 before step 5.
+// SyncBuffered also defers step 1. The writer of a shared log defers no step, because
+// it gives up the lock after each batch, and so it cannot use SyncBuffered.
 //
 // The index is derived from the records and is never synced before them. Every 64
 // MiB, a background sync makes the records, the index and partition.json durable.
 // Appends block once 256 MiB are unsynced, which bounds the data that recovery
-// must scan.
+// must scan. They also block when SyncInterval falls two intervals behind.
 //
 // # Rolling
 //
