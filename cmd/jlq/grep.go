@@ -73,9 +73,11 @@ func (a *app) grepCmd() *cobra.Command {
 }
 
 func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
-	// -h means --no-filename, but without a pattern it can only be a request for help.
+	// -h means --no-filename, but without a pattern it is probably a request for help.
+	// It still fails, because a script whose pattern was empty would take success for a match.
 	if slices.Equal(c.args, []string{"grep", "-h"}) {
-		return pflag.ErrHelp
+		cmd.HelpFunc()(cmd, c.args)
+		return silent(exitUsage)
 	}
 	for _, f := range otherGrepFlags {
 		if f.hint != "" && cmd.Flags().Changed(f.long) {

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -38,7 +39,11 @@ func TestOnlyAuxiliaryCommandsAreUncategorized(t *testing.T) {
 func printedHelp(t *testing.T, args ...string) string {
 	t.Helper()
 	var stdout, stderr strings.Builder
-	require.Equal(t, exitOK, run(args, strings.NewReader(""), &stdout, &stderr), stderr.String())
+	want := exitOK
+	if slices.Equal(args, []string{"grep", "-h"}) {
+		want = exitUsage // 0 would mean a match
+	}
+	require.Equal(t, want, run(args, strings.NewReader(""), &stdout, &stderr), stderr.String())
 	require.Empty(t, stderr.String())
 	return stdout.String()
 }
