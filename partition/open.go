@@ -54,7 +54,7 @@ func Open(path string, opts *Options) (*Partition, error) {
 	if o.SigningKey != nil {
 		p.signing = &signing{key: o.SigningKey, losses: lossWatch{p: p}}
 	}
-	if err := p.open(path); err != nil {
+	if err := p.open(p.loc.Path()); err != nil {
 		return nil, errors.Join(err, p.locks.Release())
 	}
 	p.logRecovery(&p.recovery)

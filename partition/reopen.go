@@ -1,11 +1,9 @@
 package partition
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -33,7 +31,8 @@ func (o *privateOptions) Reopen(dir string) (*Partition, error) {
 func (o *privateOptions) Inherit(dir string) (Options, error) {
 	opts := Options(*o)
 	opts.Override = AllSettings
-	meta, known, err := segment.ReadMeta(cmp.Or(o.FS, vfs.OS), dir)
+	loc := store.Resolve(o.FS, dir)
+	meta, known, err := segment.ReadMeta(loc.FS(), loc.Path())
 	if err != nil || !known {
 		return opts, err
 	}

@@ -57,7 +57,7 @@ func Open(path string, opts *Options) (*Log, error) {
 	if !loc.Can(store.Segments) {
 		return openBackend(new(shared).init(loc, path, nil, filled))
 	}
-	place, err := segment.Locate(filled.FS, path)
+	place, err := segment.Locate(filled.FS, loc.Path())
 	if err != nil {
 		return nil, err
 	}

@@ -94,12 +94,12 @@ func (c *classifier) whyHarmless() string {
 // PartitionOf returns the partition directory that path is or belongs to, which is what
 // verify and repair take. It returns "" for a plain file.
 func PartitionOf(path string) (string, error) {
-	switch place, err := segment.Locate(vfs.OS, path); {
+	switch place, err := segment.Locate(vfs.OS, vfs.LocalPath(path)); {
 	case err != nil:
 		return "", err
 	case !place.Bare:
 		return path, nil
-	case segment.OwnedByPartition(vfs.OS, path):
+	case segment.OwnedByPartition(vfs.OS, place.Path):
 		return filepath.Dir(path), nil
 	}
 	return "", nil

@@ -25,6 +25,23 @@ func SplitURL(path string) (address, name string, ok bool) {
 	return scheme + "://" + hosts, strings.Trim(name, "/"), true
 }
 
+// LocalPath returns a spelling of a local path that still names local files after a name is
+// joined to it. That is the path itself, except for one such as ./s3:/x: filepath.Join would
+// drop its "./" and leave a URL, so it is made absolute.
+func LocalPath(path string) string {
+	if !strings.Contains(path, ":") {
+		return path
+	}
+	if _, _, ok := SplitURL(filepath.Join(path, "name")); !ok {
+		return path
+	}
+	absolute, err := filepath.Abs(path)
+	if err != nil {
+		return path // without a working directory, using the path fails too
+	}
+	return absolute
+}
+
 // Redact removes the user, password or token from a URL. It returns any other path as it is.
 func Redact(path string) string {
 	if _, _, ok := SplitURL(path); !ok {

@@ -47,7 +47,7 @@ func IsURL(path string) bool {
 // Local returns the location of a path that is known to be in fsys, such as the target of
 // a symbolic link. A nil fsys means the operating system's.
 func Local(fsys vfs.FS, path string) Location {
-	return Location{backend: local{cmp.Or(fsys, vfs.OS)}, name: path}
+	return Location{backend: local{cmp.Or(fsys, vfs.OS)}, name: vfs.LocalPath(path)}
 }
 
 // At returns the location of a name in b, which need not be mounted. address is its URL.
@@ -81,7 +81,7 @@ func (l Location) Name() string { return l.name }
 // Join returns the location of a name beneath l.
 func (l Location) Join(elem ...string) Location {
 	if l.address == "" {
-		l.name = filepath.Join(l.name, filepath.Join(elem...))
+		l.name = vfs.LocalPath(filepath.Join(l.name, filepath.Join(elem...)))
 	} else {
 		l.name = strings.Trim(path.Join("/", l.name, path.Join(elem...)), "/")
 	}

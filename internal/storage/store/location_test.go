@@ -2,6 +2,7 @@ package store
 
 import (
 	"path/filepath"
+	"runtime"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,6 +20,16 @@ func TestURLsSurviveFilepath(t *testing.T) {
 		require.True(t, Resolve(nil, path).Can(Segments), path)
 		require.Equal(t, filepath.Join(path, "0"), Resolve(nil, path).Join("0").Path())
 	}
+}
+
+func TestLocalPathsDoNotBecomeURLs(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("a name cannot contain a colon")
+	}
+	for _, loc := range []Location{Resolve(nil, "./s3:/x"), Resolve(nil, "a/../nats:/x"), Resolve(nil, "tls:"), Resolve(nil, ".").Join("s3:")} {
+		require.False(t, IsURL(filepath.Join(loc.Path(), "0")), loc)
+	}
+	require.Equal(t, "./a:/x", Resolve(nil, "./a:/x").Path(), "other paths keep their spelling")
 }
 
 func TestMessagesOmitCredentials(t *testing.T) {
