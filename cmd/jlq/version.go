@@ -17,7 +17,7 @@ func (a *app) versionCmd() *cobra.Command {
 		Use:   "version",
 		Short: "print the version",
 		Long: `version prints the version, source revision, Go version and platform of this build. A release
-has a version such as v0.2.0. The version of any other build ends in -dev.`,
+has a version such as v0.3.0. The version of any other build ends in -dev.`,
 		Example: `  jlq version
   jlq version | cut -d' ' -f2`,
 		Args: wantArgs(0, 0, "no arguments"),
@@ -29,7 +29,7 @@ has a version such as v0.2.0. The version of any other build ends in -dev.`,
 }
 
 // development is the version of a build that is not a release. It sorts after the latest release.
-const development = "v0.2.1-dev"
+const development = "v0.3.1-dev"
 
 // release is the tag of a release build. The linker sets it: -X main.release=v1.2.0.
 var release string

@@ -31,6 +31,9 @@ var fullComparison = append([]string{
 	"count --by level --every 5m --stats amount log",
 	"count --by service,msg --top 3 log",
 	"cat --level warn log input",
+	"count --by service --distinct order --share .amount>100 log",
+	"head -n 5 --sort amount log",
+	"cat --level fatal --related trace_id log",
 }, commands(allOptions)...)
 
 // commands returns what runs on each fixture, in order. Arguments are separated by spaces.

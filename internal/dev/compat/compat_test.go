@@ -39,7 +39,7 @@ var (
 
 const (
 	root   = "../../.."
-	latest = "9e84d87" // the newest release, 0.2.0
+	latest = "a05cdbe9" // the newest release, 0.3.0
 
 	beforeClusters = "9dfcf1d" // the only release that has no clusters
 )
