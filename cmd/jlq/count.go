@@ -116,16 +116,6 @@ count. For a topic it prints a record ID for each partition, including hidden on
 func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 	g := &c.groups.Grouping
 	g.Zone = zoneOf(cmd).Location
-	// These variables belong to 'group reset --by', 'group watch --every' and 'sample --share'.
-	if slices.Contains(c.fromEnv, envPrefix+"BY") {
-		g.By = nil
-	}
-	if slices.Contains(c.fromEnv, envPrefix+"EVERY") {
-		g.Every = 0
-	}
-	if slices.Contains(c.fromEnv, envPrefix+"SHARE") {
-		c.groups.share = whereFlag{}
-	}
 	divided := g.By != nil || g.Every > 0
 	grouped := divided || g.Stats != "" || g.Distinct != "" || c.groups.share.Given()
 	if !grouped && slices.Contains(c.fromEnv, envPrefix+"JSON") {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	_ "embed"
 	"errors"
 	"fmt"
 	"slices"
@@ -27,28 +28,56 @@ var commandLineOnly = []string{
 // execVariables are passed to the command of --exec and set no flag.
 var execVariables = []string{"JLQ_LOG", "JLQ_OFFSET", "JLQ_PARTITION", "JLQ_ATTEMPTS", "JLQ_STATE", "JLQ_LAG", "JLQ_AGE", "JLQ_RUN"}
 
+// sharedVariables lists the flags that also read JLQ_FLAG, one line for each command.
+//
+//go:embed shared_variables.txt
+var sharedVariables string
+
+// readVariablesIf makes a flag ignore its variables unless applies returns true. It is for a
+// flag that only some invocations accept, because a variable may be meant for the others.
+// applies runs after the other flags are set, and before args are validated.
+func (a *app) readVariablesIf(flag *pflag.Flag, applies func(args []string) bool) {
+	a.variablesApply[flag] = applies
+}
+
 // fromEnvironment sets the flags that are not on the command line from their variables.
-func (a *app) fromEnvironment(cmd *cobra.Command, getenv func(string) string) (err error) {
+func (a *app) fromEnvironment(cmd *cobra.Command, args []string, getenv func(string) string) error {
+	var plain, conditional []*pflag.Flag
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		for _, name := range variableNames(cmd, f.Name) {
+		if a.variablesApply[f] == nil {
+			plain = append(plain, f)
+		} else {
+			conditional = append(conditional, f)
+		}
+	})
+	for _, f := range append(plain, conditional...) {
+		for _, name := range a.applicableVariables(cmd, f, args) {
 			value := getenv(name)
-			if value == "" || f.Changed || err != nil {
+			if value == "" || f.Changed {
 				continue
 			}
 			if invalid := cmd.Flags().Set(f.Name, value); invalid != nil {
-				err = &usageError{
+				return &usageError{
 					fmt.Errorf("%s: %s=%s: invalid value for --%s: %w", cmd.Name(), name, value, f.Name, errors.Unwrap(invalid)),
 					"run 'jlq help environment' for details",
 				}
-				return
 			}
 			a.fromEnv = append(a.fromEnv, name)
 		}
-	})
-	return err
+	}
+	return nil
 }
 
-// variableNames returns a flag's variables by precedence: JLQ_APPEND_SYNC, JLQ_SYNC.
+// applicableVariables returns the variables that may set f in this invocation.
+func (a *app) applicableVariables(cmd *cobra.Command, f *pflag.Flag, args []string) []string {
+	if applies := a.variablesApply[f]; applies != nil && !applies(args) {
+		return nil
+	}
+	return variableNames(cmd, f.Name)
+}
+
+// variableNames returns a flag's variables by precedence: JLQ_APPEND_SYNC, and JLQ_SYNC
+// if the flag is in [sharedVariables].
 func variableNames(cmd *cobra.Command, flag string) []string {
 	if slices.Contains(commandLineOnly, flag) {
 		return nil
@@ -57,12 +86,25 @@ func variableNames(cmd *cobra.Command, flag string) []string {
 	if cmd.Name() == "config" && flag != "json" && flag != "mode" || cmd.Name() == "import" && slices.Contains(settingNames(), flag) {
 		return nil
 	}
-	// Authorizing a trim is deliberate, and trim has always ignored the writer's variable.
+	// Authorizing a trim is deliberate, so no variable can do it.
 	if cmd.Name() == "trim" && flag == "signing-key" {
 		return nil
 	}
 	path := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())
-	return []string{variableName(path + " " + flag), variableName(flag)}
+	names := []string{variableName(path + " " + flag)}
+	if hasSharedVariable(cmd, flag) {
+		names = append(names, variableName(flag))
+	}
+	return names
+}
+
+func hasSharedVariable(cmd *cobra.Command, flag string) bool {
+	if cmd.Root().PersistentFlags().Lookup(flag) != nil {
+		cmd = cmd.Root()
+	}
+	_, rest, _ := strings.Cut(sharedVariables, "\n"+cmd.CommandPath()+": ")
+	flags, _, _ := strings.Cut(rest, "\n")
+	return slices.Contains(strings.Fields(flags), flag)
 }
 
 func variableName(words string) string {

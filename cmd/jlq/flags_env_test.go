@@ -2,10 +2,16 @@ package main
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/cmd/jlq/internal/help"
 )
 
 func TestFromEnvironment(t *testing.T) {
@@ -24,7 +30,7 @@ func TestFromEnvironment(t *testing.T) {
 		cmd, _, err := a.root().Find([]string{"append"})
 		require.NoError(t, err)
 		require.NoError(t, cmd.ParseFlags(test.args))
-		require.NoError(t, a.fromEnvironment(cmd, getenv(test.environ...)))
+		require.NoError(t, a.fromEnvironment(cmd, nil, getenv(test.environ...)))
 		require.Equal(t, test.sync, cmd.Flags().Lookup("sync").Value.String(), test.environ)
 		require.Equal(t, test.taken, a.fromEnv)
 	}
@@ -35,9 +41,51 @@ func TestFromEnvironmentNever(t *testing.T) {
 	a := newApp(nil, &bytes.Buffer{}, &bytes.Buffer{})
 	cmd, _, err := a.root().Find([]string{"trim"})
 	require.NoError(t, err)
-	require.NoError(t, a.fromEnvironment(cmd, getenv("JLQ_EXECUTE=true", "JLQ_TRIM_EXECUTE=true", "JLQ_FORCE=true", "JLQ_BEFORE=end", "JLQ_HELP=true", "JLQ_OFFSET=7", "JLQ_PARTITION=1")))
+	require.NoError(t, a.fromEnvironment(cmd, nil, getenv("JLQ_EXECUTE=true", "JLQ_TRIM_EXECUTE=true", "JLQ_FORCE=true", "JLQ_BEFORE=end", "JLQ_HELP=true", "JLQ_OFFSET=7", "JLQ_PARTITION=1")))
 	require.Empty(t, a.fromEnv)
 	require.False(t, cmd.Flags().Changed("execute"))
+}
+
+func TestNewFlagReadsOnlyItsCommandsVariable(t *testing.T) {
+	a := newApp(nil, &bytes.Buffer{}, &bytes.Buffer{})
+	old, added := a.getCmd(), &cobra.Command{Use: "browse"}
+	a.rootWith(old, added)
+	for _, cmd := range []*cobra.Command{old, added} {
+		sync := cmd.Flags().String("sync", "", "")
+		require.NoError(t, a.fromEnvironment(cmd, nil, getenv("JLQ_SYNC=meant for append")))
+		require.Empty(t, *sync)
+		require.NoError(t, a.fromEnvironment(cmd, nil, getenv("JLQ_GET_SYNC=own", "JLQ_BROWSE_SYNC=own")))
+		require.Equal(t, "own", *sync)
+	}
+	require.Contains(t, variableNames(added, "creds"), "JLQ_CREDS", "a global flag is not new")
+}
+
+func TestSharedVariablesAreThoseOfTheRelease(t *testing.T) {
+	digest := sha256.New()
+	for _, cmd := range help.Commands(newApp(nil, &bytes.Buffer{}, &bytes.Buffer{}).root()) {
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			if len(variableNames(cmd, f.Name)) > 1 {
+				fmt.Fprintf(digest, "%s --%s\n", cmd.CommandPath(), f.Name)
+			}
+		})
+	}
+	require.Equal(t, "f2dff74c9aed7335", fmt.Sprintf("%.8x", digest.Sum(nil)),
+		"the flags that read JLQ_FLAG are released: none may lose it, and a new flag reads only JLQ_COMMAND_FLAG")
+}
+
+// A new command's JLQ_SEARCH_INDEX, for its --index, would take the variable of --search-index.
+func TestVariableBelongsToOneFlagName(t *testing.T) {
+	flagOf := map[string]string{}
+	for _, cmd := range help.Commands(newApp(nil, &bytes.Buffer{}, &bytes.Buffer{}).root()) {
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			for _, name := range variableNames(cmd, f.Name) {
+				if other, taken := flagOf[name]; taken {
+					require.Equal(t, other, f.Name, "%s would set two different flags", name)
+				}
+				flagOf[name] = f.Name
+			}
+		})
+	}
 }
 
 func TestVariableName(t *testing.T) {

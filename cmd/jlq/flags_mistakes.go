@@ -53,7 +53,7 @@ func (a *app) checkEmpty(cmd *cobra.Command, args []string) error {
 		}
 		var empty string
 		if !f.Changed {
-			for _, variable := range variableNames(cmd, name) {
+			for _, variable := range a.applicableVariables(cmd, f, args) {
 				if _, set := os.LookupEnv(variable); set {
 					empty = variable
 				}

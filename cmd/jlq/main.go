@@ -103,12 +103,14 @@ type app struct {
 	shutdown shutdown
 	cluster  clusterFlags
 	buckets  bucketFlags
-	fromEnv  []string // the environment variables that set flags
+
+	fromEnv        []string                                 // the environment variables that set flags
+	variablesApply map[*pflag.Flag]func(args []string) bool // see readVariablesIf
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 	console := ui.New(stdout, stderr)
-	return &app{stdin: stdin, out: console.Out, ui: console}
+	return &app{stdin: stdin, out: console.Out, ui: console, variablesApply: map[*pflag.Flag]func([]string) bool{}}
 }
 
 // report prints a message to stderr.

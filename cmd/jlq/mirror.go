@@ -65,6 +65,8 @@ func (a *app) mirrorCmd() *cobra.Command {
 	var opts mirror.Options
 	var check bool
 	maxLag := ageFlag(mirror.DefaultMaxLag)
+	// Only a follower that uploads to a bucket waits for more records.
+	waits := func(args []string) bool { return opts.Follow && len(args) == 2 && isBucketURL(args[1]) }
 	cmd := &cobra.Command{
 		Use:        "mirror FROM TO",
 		SuggestFor: []string{"backup", "restore", "replicate"},
@@ -77,14 +79,17 @@ func (a *app) mirrorCmd() *cobra.Command {
 		Args: wantArgs(2, 2, "FROM and TO"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			opts.MaxLag = time.Duration(maxLag)
-			toBucket := store.Resolve(nil, args[1]).Can(store.Archival)
-			// A variable may be meant for other mirrors.
-			lagGiven := cmd.Flags().Changed("max-lag") &&
-				!slices.ContainsFunc(variableNames(cmd, "max-lag"), func(name string) bool { return slices.Contains(a.fromEnv, name) })
+			if check && slices.Contains(a.fromEnv, variableName("check")) {
+				// The variable may be meant for index or seek. A follower cannot use it.
+				check = !opts.Follow
+				if check {
+					a.report("JLQ_CHECK is set, so mirror only compares the logs and copies nothing; to copy, add --check=false")
+				}
+			}
 			switch {
-			case a.buckets.objectLock > 0 && !toBucket:
+			case a.buckets.objectLock > 0 && !isBucketURL(args[1]):
 				return badUsage(cmd, "--object-lock needs a TO of the form s3://BUCKET/PREFIX")
-			case lagGiven && !(toBucket && opts.Follow):
+			case cmd.Flags().Changed("max-lag") && !waits(args):
 				return badUsage(cmd, "--max-lag needs --follow and a TO of the form s3://BUCKET/PREFIX; other copies do not wait")
 			case !check:
 				return a.mirror(cmd.Context(), args[0], args[1], opts)
@@ -99,6 +104,7 @@ func (a *app) mirrorCmd() *cobra.Command {
 	cmd.Flags().BoolVar(&opts.All, "all", false, "copy every log of a directory, cluster or prefix")
 	cmd.Flags().BoolVar(&check, "check", false, "compare the logs completely, and change nothing")
 	cmd.Flags().Var(&maxLag, "max-lag", "with -f, upload each record to object storage within this time")
+	a.readVariablesIf(cmd.Flags().Lookup("max-lag"), waits)
 	cmd.Flags().Var(&a.buckets.objectLock, "object-lock", "make each new object undeletable for this long, such as 2555d")
 	cmd.Flags().BoolVar(&opts.AllowNetwork, "allow-network", false, networkUsage)
 	return cmd

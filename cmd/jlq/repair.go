@@ -122,6 +122,7 @@ func (a *app) repairCmd() *cobra.Command {
 	cmd.Flags().BoolVar(&c.how.AddChecksums, "add-checksums", false, "compute checksums for the records of a partition that have none")
 	cmd.Flags().BoolVar(&c.how.Rewind, "rewind", false, "return the copy of a live audit log to an earlier checkpoint if it ends before its own")
 	cmd.Flags().StringArrayVar(&c.checkpoints, "checkpoint", nil, "let --rewind use the checkpoints in `FILE` (repeatable)")
+	a.readVariablesIf(cmd.Flags().Lookup("checkpoint"), func([]string) bool { return c.how.Rewind })
 	cmd.Flags().BoolVar(&c.json, "json", false, "print one JSON object per line")
 	return cmd
 }

@@ -109,7 +109,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 		// The variables must apply before the arguments are validated.
 		check := cmd.Args
 		cmd.Args = func(cmd *cobra.Command, args []string) error {
-			if err := a.fromEnvironment(cmd, os.Getenv); err != nil || check == nil {
+			if err := a.fromEnvironment(cmd, args, os.Getenv); err != nil || check == nil {
 				return err
 			}
 			return check(cmd, args)
