@@ -11,7 +11,7 @@ if [ -n "${JLQ:-}" ]; then
 	mkdir "$work/bin"
 	cp "$JLQ" "$work/bin/jlq"
 else
-	echo "building jlq …"
+	echo "Building jlq. The first build downloads and compiles its dependencies, which takes a few minutes."
 	go build -o "$work/bin/jlq" ./cmd/jlq
 fi
 cp testdata/sample/shop.jsonl "$work/"
