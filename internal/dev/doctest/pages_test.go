@@ -1,7 +1,7 @@
 // Package doctest checks the documentation against the product. It runs the
 // examples, follows the links and looks up the tests that the pages name.
 //
-// To refresh the output of the console examples and the README's picture:
+// To refresh the output of the console examples and the tour's picture:
 //
 //	go test ./internal/dev/doctest -update
 package doctest
@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -65,18 +66,31 @@ func run(t *testing.T, dir, name string, args ...string) string {
 }
 
 func TestReadmeIsShort(t *testing.T) {
-	require.LessOrEqual(t, strings.Count(read(t, "README.md"), "\n"), 150, "move details to a page under docs/")
+	readme := read(t, "README.md")
+	require.LessOrEqual(t, strings.Count(readme, "\n"), 150, "move details to a page under docs/")
+	require.LessOrEqual(t, len(strings.Fields(readme)), 900, "move details to a page under docs/")
+}
+
+// reference lists the pages under docs/ that are for looking things up. The others are guides.
+var reference = []string{"architecture.md", "commands.md", "format.md", "guarantees.md", "http-api.md"}
+
+func TestGuidesAreShort(t *testing.T) {
+	for _, page := range pages(t) {
+		if name, ok := strings.CutPrefix(page, "docs/"); ok && !slices.Contains(reference, name) {
+			require.Less(t, len(strings.Fields(read(t, page))), 2000, "%s is a guide; move rare cases to the reference", page)
+		}
+	}
 }
 
 func TestReadmeRepeatsResults(t *testing.T) {
 	_, section, _ := strings.Cut(read(t, "README.md"), "\n## Performance\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	cells := regexp.MustCompile(`(?m)\| ([\d.;* ]+) \|$`).FindAllStringSubmatch(section, -1)
-	require.NotEmpty(t, cells)
+	rows := regexp.MustCompile(`(?m)^\|[^|]+\| ([\d.,]+ \S+) \|[^|]+\| \**([\d.]+)\** \|$`).FindAllStringSubmatch(section, -1)
+	require.NotEmpty(t, rows)
+	require.Len(t, rows, strings.Count(section, "\n|")-2, "each row needs one time and one ratio")
 	results := read(t, "bench/RESULTS.md")
-	for _, cell := range cells {
-		for _, ratio := range regexp.MustCompile(`[\d.]+`).FindAllString(cell[1], -1) {
-			require.True(t, strings.Contains(results, "| "+ratio+" "), "the README's ratio %s is not in bench/RESULTS.md", ratio)
-		}
+	for _, row := range rows {
+		figures := "| " + row[1] + " | " + row[2] + " "
+		require.True(t, strings.Contains(results, figures), "no row of bench/RESULTS.md has the README's figures %s", figures)
 	}
 }

@@ -1,4 +1,4 @@
-// Picture draws docs/jlq.svg, the terminal session in the README.
+// Picture draws docs/jlq.svg, the terminal session in docs/tour.md.
 //
 //	go run ./internal/dev/tools/picture
 //
