@@ -85,9 +85,10 @@ func recordError(path string, e *query.RecordError) error {
 // noLog explains an error from opening the log at path.
 func noLog(path string, err error) error {
 	var similar string
-	if e, ok := errors.AsType[*fs.PathError](err); ok && e.Path == path && errors.Is(err, fs.ErrNotExist) {
+	loc := store.Resolve(nil, path)
+	if e, ok := errors.AsType[*fs.PathError](err); ok && (e.Path == path || e.Path == loc.Path()) && errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%s: no such log: %w", path, e.Err)
-		if loc := store.Resolve(nil, path); loc.Can(store.Archival) {
+		if loc.Can(store.Archival) {
 			return &usageError{err, prefixHint(loc)}
 		}
 		similar = help.NearestLog(path)

@@ -186,7 +186,7 @@ func (f *rationedFile) reopen() (File, error) {
 	}
 	dir := filepath.Dir(f.Name())
 	if target, err := filepath.EvalSymlinks(f.Name()); err == nil {
-		dir = filepath.Dir(target)
+		dir = filepath.Dir(LocalPath(target))
 	}
 	names, err := r.List(dir)
 	if Exhausted(err) { // after other errors, the file counts as gone

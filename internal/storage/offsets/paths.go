@@ -216,7 +216,8 @@ func followLink(fsys vfs.FS, path string) (string, error) {
 	if err != nil || info.Mode&fs.ModeSymlink == 0 {
 		return path, err
 	}
-	return filepath.EvalSymlinks(path)
+	target, err := filepath.EvalSymlinks(path)
+	return vfs.LocalPath(target), err
 }
 
 // partitionOf locates log if it has the form DIR/NUMBER and DIR is a topic.

@@ -52,7 +52,7 @@ func list(fsys vfs.FS, path string) (all []Sibling, err error) {
 	paths := []string{path}
 	if info, err := fsys.Lstat(path); err == nil && info.Mode&fs.ModeSymlink != 0 {
 		if target, err := filepath.EvalSymlinks(path); err == nil {
-			paths = append(paths, target)
+			paths = append(paths, vfs.LocalPath(target))
 		}
 	}
 	for _, path := range paths {
