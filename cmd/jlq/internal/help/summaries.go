@@ -201,7 +201,7 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 			{"search", "act on the search index instead of the offset index"},
 		}},
 		"jlq man": {flags: []commonFlag{{"dir", "write all pages to DIR instead of printing one"}}},
-		"jlq mirror": {"FROM and TO are paths, nats://HOST:PORT/NAME or s3://BUCKET/PREFIX. Run the same\ncommand again to update the copy, or swap the two to restore a lost log.", []commonFlag{
+		"jlq mirror": {"FROM and TO are paths, nats://HOST:PORT/NAME or s3://BUCKET/PREFIX. Run the same\ncommand again to update the copy. To restore it, mirror it to a new directory.", []commonFlag{
 			{"follow", "keep copying new records"},
 			{"groups", "also copy consumer groups, dead letters and settings"},
 			{"check", "compare the logs completely, and change nothing"},
