@@ -93,9 +93,10 @@ func TestFirstSteps(t *testing.T) {
 	}
 	bin, dir := exampleBin(t), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "app.jsonl"), []byte(`{"level":"error"}`+"\n"), 0o600))
-	for _, m := range regexp.MustCompile(`(?m)^  (.+?)   `).FindAllStringSubmatch(firstSteps, -1) {
-		out, code := runExample(bash, bin, dir, m[1])
-		require.Contains(t, []int{0, 124}, code, "%s: %s", m[1], out)
+	for line := range strings.SplitSeq(rootExample, "\n") {
+		command, _, _ := strings.Cut(line, " # ")
+		out, code := runExample(bash, bin, dir, command)
+		require.Contains(t, []int{0, 124}, code, "%s: %s", command, out)
 	}
 }
 

@@ -68,6 +68,13 @@ func (a *app) fromEnvironment(cmd *cobra.Command, args []string, getenv func(str
 	return nil
 }
 
+// onCommandLine reports whether an argument set the flag, and not a variable. Only then is
+// a flag that has no effect a mistake.
+func (a *app) onCommandLine(cmd *cobra.Command, flag string) bool {
+	used := func(name string) bool { return slices.Contains(a.fromEnv, name) }
+	return cmd.Flags().Changed(flag) && !slices.ContainsFunc(variableNames(cmd, flag), used)
+}
+
 // applicableVariables returns the variables that may set f in this invocation.
 func (a *app) applicableVariables(cmd *cobra.Command, f *pflag.Flag, args []string) []string {
 	if applies := a.variablesApply[f]; applies != nil && !applies(args) {
@@ -98,6 +105,8 @@ func variableNames(cmd *cobra.Command, flag string) []string {
 	return names
 }
 
+// hasSharedVariable reports whether [sharedVariables] lists the flag. A global flag is listed
+// under the root.
 func hasSharedVariable(cmd *cobra.Command, flag string) bool {
 	if cmd.Root().PersistentFlags().Lookup(flag) != nil {
 		cmd = cmd.Root()

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -65,9 +64,7 @@ func (c *indexCommand) run(cmd *cobra.Command, path string) error {
 		return usagef("index: --check and --drop cannot be used together")
 	}
 	for _, flag := range []string{"time-field", "time-layout", "verify"} {
-		// A variable such as JLQ_TIME_FIELD is meant for every command that can use it.
-		fromEnv := slices.ContainsFunc(variableNames(cmd, flag), func(name string) bool { return slices.Contains(c.fromEnv, name) })
-		if cmd.Flags().Changed(flag) && !fromEnv && (!c.search || c.check || c.drop) {
+		if c.onCommandLine(cmd, flag) && (!c.search || c.check || c.drop) {
 			return usagef("index: --%s requires --search, and cannot be used with --check or --drop", flag)
 		}
 	}

@@ -81,8 +81,9 @@ func (a *app) mirrorCmd() *cobra.Command {
 			opts.MaxLag = time.Duration(maxLag)
 			if check && slices.Contains(a.fromEnv, variableName("check")) {
 				// The variable may be meant for index or seek. A follower cannot use it.
-				check = !opts.Follow
-				if check {
+				if opts.Follow {
+					check = false
+				} else {
 					a.report("JLQ_CHECK is set, so mirror only compares the logs and copies nothing; to copy, add --check=false")
 				}
 			}

@@ -39,7 +39,7 @@ or @T1:T2 (see 'jlq help offsets').
 
 Sizes in flags are in bytes, or have the suffix K, M, G or T (powers of 1,024). Sizes in output
 use kB, MB and GB (powers of 1,000). Data goes to stdout and messages go to stderr. Most flags
-can also be set in the environment, such as JLQ_COLOR for --color (see 'jlq help environment').
+can also be set in the environment, as with JLQ_CAT_COLOR (see 'jlq help environment').
 
 Exit codes: 0 success, 1 not found, 2 usage or I/O error, 3 invalid expression, 4 invalid or
 corrupt records, 5 index mismatch, 6 locked or timed out (see 'jlq help exit-codes').`

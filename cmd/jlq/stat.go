@@ -111,9 +111,7 @@ func (c *statCommand) run(cmd *cobra.Command, args []string) error {
 		return usagef("stat: --fields cannot be combined with --watch or --segments")
 	}
 	for _, name := range []string{"level", "offset", "on-bad", "scan", "since", "slack", "time-field", "time-layout", "until", "where", "zone"} {
-		// A value from the environment is meant for other commands.
-		global := slices.Contains(c.fromEnv, variableName(name))
-		if !c.fields && cmd.Flags().Changed(name) && !global {
+		if !c.fields && c.onCommandLine(cmd, name) {
 			return &usageError{fmt.Errorf("stat: --%s requires --fields", name), "use 'jlq count' to count the records of a range"}
 		}
 	}

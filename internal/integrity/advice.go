@@ -100,7 +100,7 @@ func PartitionOf(path string) (string, error) {
 	case !place.Bare:
 		return path, nil
 	case segment.OwnedByPartition(vfs.OS, place.Path):
-		return filepath.Dir(path), nil
+		return filepath.Dir(place.Path), nil
 	}
 	return "", nil
 }

@@ -42,7 +42,7 @@ func summaries() map[string]summary {
 		partition  = commonFlag{"partition", "apply only to partition N of a topic"}
 		signingKey = commonFlag{"signing-key", "sign with the secret key in FILE (required)"}
 		letters    = []commonFlag{{"group", "name the consumer group (required)"}, {"all", "select all pending dead letters"}, partition}
-		from       = commonFlag{"from", "choose the clients (default both)"}
+		from       = commonFlag{"from", "the side to change (default both)"}
 	)
 	return map[string]summary{
 		"jlq append": {"LOG is a directory, which is created if necessary, or a JSON-lines file.\nWithout a FILE, append reads stdin.", []commonFlag{

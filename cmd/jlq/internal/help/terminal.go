@@ -15,7 +15,7 @@ const shortWidth = 80
 
 const overviewEnd = `
 Run 'jlq COMMAND -h' for a summary, or 'jlq COMMAND --help' for everything.
-'jlq help global' has the flags of every command and describes the help topics.
+'jlq help global' describes the global flags and the help topics.
 'jlq help exit-codes' has the exit codes: 0 is success, and 1 is not found.
 `
 

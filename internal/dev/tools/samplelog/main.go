@@ -1,4 +1,4 @@
-// Samplelog writes the sample log of the README: ninety minutes of a small web
+// Samplelog writes the sample log of the manual: ninety minutes of a small web
 // shop, 3,000 records of five services, with an incident in the middle.
 //
 //	go run ./internal/dev/tools/samplelog >testdata/sample/shop.jsonl
