@@ -2,18 +2,14 @@ package partition
 
 import (
 	"encoding/json"
-	"flag"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
-	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -36,14 +32,7 @@ func TestOpenAnything(t *testing.T) {
 }
 
 // checkOnFalseClock is rapid's Check in a bubble, where waiting costs nothing.
-// There it is always the same time, of which rapid makes its seed, so it gets
-// one from outside.
 func checkOnFalseClock(t *testing.T, property func(*rapid.T)) {
-	seed := flag.Lookup("rapid.seed")
-	if seed.Value.String() == "0" {
-		require.NoError(t, seed.Value.Set(fmt.Sprint(testplan.Seed(t))))
-		defer func() { require.NoError(t, seed.Value.Set(seed.DefValue)) }()
-	}
 	synctest.Test(t, func(t *testing.T) { rapid.Check(noDeadline{t}, property) })
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	_ "example.com/jlq/internal/dev/testplan" // seeds rapid
 )
 
 // TestMemIsLikeOS does the same random operations on both.

@@ -8,10 +8,14 @@
 //
 // .ci/run full derives the seed from the commit. A test that fails after using
 // the seed logs the settings that reproduce it.
+//
+// Importing the package also gives the seed to pgregory.net/rapid.
 package testplan
 
 import (
+	"cmp"
 	"flag"
+	"fmt"
 	"hash/crc32"
 	"math/rand/v2"
 	"os"
@@ -48,18 +52,23 @@ func Count[T any](quick, full T) T {
 	return quick
 }
 
+func parseSeed() (uint64, error) {
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("TESTPLAN_SEED"), "1"), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("TESTPLAN_SEED must be an unsigned integer: %w", err)
+	}
+	return seed, nil
+}
+
 // seeded holds the running tests that have called Seed, so that each logs once.
 var seeded sync.Map
 
 // Seed returns the seed of this run and logs it if t fails.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
-	seed := uint64(1)
-	if text := os.Getenv("TESTPLAN_SEED"); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatalf("TESTPLAN_SEED must be an unsigned integer: %v", err)
-		}
+	seed, err := parseSeed()
+	if err != nil {
+		t.Fatal(err)
 	}
 	if _, again := seeded.LoadOrStore(t, nil); !again {
 		t.Cleanup(func() {

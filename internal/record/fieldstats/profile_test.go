@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
 
+	_ "example.com/jlq/internal/dev/testplan" // seeds rapid
 	"example.com/jlq/internal/record/jsonl"
 )
 

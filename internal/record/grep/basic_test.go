@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"pgregory.net/rapid"
+
+	_ "example.com/jlq/internal/dev/testplan" // seeds rapid
 )
 
 func TestFromGNU(t *testing.T) {
