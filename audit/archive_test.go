@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/mirror"
 	"example.com/jlq/partition"
@@ -104,6 +105,7 @@ func TestArchiveEqualsItsSource(t *testing.T) {
 }
 
 func TestArchiveDamageIsAFinding(t *testing.T) {
+	testplan.Slow(t)
 	a := newArchived(t, true)
 	for _, key := range a.Keys("") {
 		data := a.Data(key)
@@ -132,6 +134,7 @@ func TestArchiveDamageIsAFinding(t *testing.T) {
 
 // Each request in turn starts an outage, or fails alone.
 func TestArchiveOutageIsNoFinding(t *testing.T) {
+	testplan.Slow(t)
 	a := newArchived(t, true)
 	for i, operation := range a.operations() {
 		a.Hook(nil)

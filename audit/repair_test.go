@@ -82,6 +82,7 @@ func TestRepairDerivedFiles(t *testing.T) {
 }
 
 func TestRepairLargeTree(t *testing.T) {
+	testplan.Slow(t)
 	const n = 1<<16 + 1000
 	l := newLedger(t, 0)
 	l.opts.SegmentRecords = 0
@@ -109,6 +110,7 @@ func TestRepairAfterInitOfTrimmedLog(t *testing.T) {
 }
 
 func TestRepairConcealsNothing(t *testing.T) {
+	testplan.Slow(t)
 	junk, last := []byte("XXXX"), ledgerPair(900)
 	for name, tamper := range map[string]func(*ledger){
 		"edit":              func(l *ledger) { l.edit(300, "400", "4", 0) },
@@ -334,6 +336,7 @@ func TestStalePlainFileOutlivesUnsyncedCopy(t *testing.T) {
 // Damage can leave partition.json valid but wrong. Repair must not then report success
 // for a log that still fails.
 func TestRepairFlippedMeta(t *testing.T) {
+	testplan.Slow(t)
 	l := newLedger(t, 1000)
 	l.compress()
 	l.trim(300)

@@ -72,6 +72,7 @@ func TestVerifyNamesEveryChange(t *testing.T) {
 }
 
 func TestVerifyLocatesRandomChanges(t *testing.T) {
+	testplan.Slow(t)
 	r := testplan.Rand(t)
 	for range testplan.Count(10, 300) {
 		l := newLedger(t, 1500)
@@ -107,6 +108,7 @@ func TestVerifyAlignsEqualRecords(t *testing.T) {
 }
 
 func TestVerifyBoundsChanges(t *testing.T) {
+	testplan.Slow(t)
 	const n = alignWindow + 5000
 	l := newLedger(t, 0)
 	l.opts.SegmentRecords = 0

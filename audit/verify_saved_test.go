@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/partition"
 )
@@ -23,6 +24,7 @@ func (l *ledger) plain() []byte {
 }
 
 func TestManySavedCheckpoints(t *testing.T) {
+	testplan.Slow(t)
 	l := newLedger(t, 300)
 	l.save()
 	l.append(300, 1000)

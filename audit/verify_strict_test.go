@@ -16,6 +16,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -348,6 +349,7 @@ func TestRunningWriterSeesAnEditedStart(t *testing.T) {
 }
 
 func TestPolicyReleasesNoMissingRecords(t *testing.T) {
+	testplan.Slow(t)
 	for name, end := range map[string]func(l *ledger, moveBack func()){
 		"moved back": func(l *ledger, moveBack func()) {
 			moveBack()
@@ -414,6 +416,7 @@ func TestPolicyReleasesNoMissingRecords(t *testing.T) {
 }
 
 func TestPartialLineAfterACleanClose(t *testing.T) {
+	testplan.Slow(t)
 	for _, tail := range []string{`{"forged":1}`, `{"for`, "\x00\x00", " "} {
 		eachWriter(t, 2, func(l *ledger) {
 			var crash func()

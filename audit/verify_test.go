@@ -166,6 +166,7 @@ func (l *ledger) fails(kind string, affected, verified Range) {
 }
 
 func TestVerifyNamesTheFirstAffectedRecord(t *testing.T) {
+	testplan.Slow(t)
 	junk := []byte("12345678")
 	tiles, meta, middle, last := ledgerFile("audit.tiles1"), ledgerFile(filename.Partition), ledgerPair(300), ledgerPair(900)
 	for name, c := range map[string]struct {
@@ -284,6 +285,7 @@ func TestVerifyAtTileBoundaries(t *testing.T) {
 }
 
 func TestVerifyLargeTree(t *testing.T) {
+	testplan.Slow(t)
 	const n = 1<<16 + 1000
 	l := newLedger(t, 0)
 	l.opts.SegmentRecords = 0
@@ -333,6 +335,7 @@ func TestVerifyHashesLinesOverTheLimit(t *testing.T) {
 
 // Each file operation in turn fails, or is preceded by a change to the log.
 func TestVerifyRaisesNoFalseAlarm(t *testing.T) {
+	testplan.Slow(t)
 	changes := []func(*ledger){
 		(*ledger).compress,
 		func(l *ledger) { l.append(320, 620) },

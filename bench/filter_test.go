@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -75,6 +76,7 @@ func runFilter(b *testing.B, set *Set, want int, count func() (int, error)) {
 // Who is measured must find the same, and what is not JSON where it is looked
 // for.
 func TestFiltersAgree(t *testing.T) {
+	testplan.Slow(t)
 	set := JSON(5000)
 	for _, f := range filters {
 		dir := t.TempDir()

@@ -6,12 +6,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/query"
 )
 
 // A count allocates for batches of groups, from the scan to the output, and not for each group.
 func TestManyGroupsAllocateLittle(t *testing.T) {
+	testplan.Slow(t)
 	const records = 20_000
 	dir := t.TempDir()
 	guardedLog(t, dir, records)

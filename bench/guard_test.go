@@ -40,10 +40,7 @@ func TestGuard(t *testing.T) {
 		t.Skip("the race detector allocates, and makes slow what is done by the clock")
 	}
 	for _, guards := range [][]guard{appendGuards(), readGuards(), jqGuards(), openGuards(), groupGuards()} {
-		if testplan.Quick() {
-			guards = testplan.Sample(t, guards, 3)
-		}
-		for _, g := range guards {
+		for _, g := range testplan.Few(t, guards, 1) {
 			t.Run(g.name, func(t *testing.T) { synctest.Test(t, g.check) })
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
@@ -51,6 +52,7 @@ func TestConcurrentCommitsShareOneSync(t *testing.T) {
 
 // A fetch and its ack cost the same file operations however many segments, groups and dead letters the log has.
 func TestCommitCostIsConstant(t *testing.T) {
+	testplan.Slow(t)
 	cost := func(n int) (ops []string) {
 		synctest.Test(t, func(t *testing.T) {
 			mem := vfstest.NewMem()

@@ -59,6 +59,7 @@ func answerAll(t *testing.T, fsys vfs.FS, keep bool, acked map[uint64]bool) erro
 // record is dealt with or a dead letter in the end, and the commit is never
 // beyond one that is neither.
 func TestNoCrashOfAConsumerLosesARecord(t *testing.T) {
+	testplan.Slow(t)
 	for _, kind := range []string{"killed", "power"} {
 		t.Run(kind, func(t *testing.T) {
 			rng := testplan.Rand(t)

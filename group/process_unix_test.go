@@ -147,6 +147,7 @@ func counts(children []*child, word string) map[string]int {
 // Members that are killed at any moment lose no record: what they had acked and
 // not committed comes again, and nothing else does.
 func TestKillMembers(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	path := t.TempDir() + "/orders"
 	const records = 4 * 60
@@ -250,6 +251,7 @@ func TestTwoProcessesOnePartition(t *testing.T) {
 
 // 2, 4 and then 1 member over 8 partitions that are appended to all the time.
 func TestRebalanceWhileAppending(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	path := t.TempDir() + "/orders"
 	newTopicAt(t, vfs.OS, path, 8, 0)

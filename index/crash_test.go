@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // memLog returns a file system with records and, where idx is not nil, an
@@ -66,6 +67,7 @@ func crashes(seed int) func(yield func(vfstest.CrashConfig) bool) {
 // Power fails before each operation. A new index is there whole or not at all;
 // what is left of an extension is found out and completed by the next run.
 func TestCrash(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
@@ -106,6 +108,7 @@ func TestCrash(t *testing.T) {
 
 // The process is killed before each operation; what it wrote stays.
 func TestKill(t *testing.T) {
+	testplan.Slow(t)
 	records := strings.Repeat("\n{}\n", 20_000)
 	want := reference(records)
 	for _, before := range [][]byte{nil, entries(0, 2), want[:5000*EntrySize+3]} {

@@ -16,6 +16,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // during returns options under which act runs once, when the second block of
@@ -248,6 +249,7 @@ func TestReadErrors(t *testing.T) {
 
 // Whatever fails, the error comes back, and the index fits or is what it was.
 func TestAnyOperationFails(t *testing.T) {
+	testplan.Slow(t)
 	eachWay(t, func(t *testing.T, l logFile, before []byte) {
 		after := reference(manyBlocks)
 		for n := 1; ; n++ {

@@ -21,6 +21,7 @@ import (
 	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -66,6 +67,7 @@ func requireArchived(t *testing.T, from string, b *archivetest.Bucket, key *audi
 }
 
 func TestArchiveResume(t *testing.T) {
+	testplan.Slow(t)
 	from, _ := paths(t)
 	b, url := archivetest.New(t)
 	opts := &partition.Options{SegmentRecords: 100}
@@ -93,6 +95,7 @@ func TestArchiveResume(t *testing.T) {
 }
 
 func TestArchiveOfAuditTopic(t *testing.T) {
+	testplan.Slow(t)
 	from, restored := paths(t)
 	b, url := archivetest.New(t)
 	to := url + "/years/2026.orders"
@@ -137,6 +140,7 @@ var errKilled = errors.New("killed")
 
 // The mirror is killed before and after each write, also twice in a row, and the source grows in between.
 func TestArchiveCrash(t *testing.T) {
+	testplan.Slow(t)
 	key := newKey(t)
 	for name, key := range map[string]*audit.SigningKey{"plain": nil, "audit": key} {
 		t.Run(name, func(t *testing.T) {
@@ -215,6 +219,7 @@ func TestArchiveLostReplies(t *testing.T) {
 }
 
 func TestArchiveRacingMirrors(t *testing.T) {
+	testplan.Slow(t)
 	for _, key := range []*audit.SigningKey{nil, newKey(t)} {
 		from, _ := paths(t)
 		add(t, from, &partition.Options{SigningKey: key}, 600, 0)
@@ -375,6 +380,7 @@ func TestArchiveKeepsDeletedPartition(t *testing.T) {
 }
 
 func TestArchiveOfRacingTopics(t *testing.T) {
+	testplan.Slow(t)
 	var topics [2]string
 	for n := range topics {
 		topics[n], _ = paths(t)

@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -194,6 +195,7 @@ func TestWhollyTrimmed(t *testing.T) {
 const oddLines = "\xef\xbb\xbf{}\r\n\n   \n\xff\xfe not JSON\n\n"
 
 func TestAnyBytes(t *testing.T) {
+	testplan.Slow(t)
 	from, to := paths(t)
 	from += ".jsonl"
 	text := oddLines + strings.Repeat("x", jsonl.DefaultMaxBytes+5) + "\n{}"

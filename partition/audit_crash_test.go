@@ -151,6 +151,7 @@ func someAuditCases[T any](t *testing.T, cases []T, n int) []T {
 
 // TestCrashAudit kills the writer or cuts the power before every change.
 func TestCrashAudit(t *testing.T) {
+	testplan.Slow(t)
 	eachAuditScenario(t, func(t *testing.T, base *auditRun, ops []vfstest.Op) {
 		for _, at := range testplan.Sample(t, crashPoints(ops), 5) {
 			base.fork(t, fmt.Sprint("crash before change ", at), func(r *auditRun) {
@@ -163,6 +164,7 @@ func TestCrashAudit(t *testing.T) {
 
 // TestCrashAuditTwice also crashes the writer that takes over after a crash.
 func TestCrashAuditTwice(t *testing.T) {
+	testplan.Slow(t)
 	eachAuditScenario(t, func(t *testing.T, base *auditRun, ops []vfstest.Op) {
 		for _, first := range someAuditCases(t, crashPoints(ops), 2) {
 			// crash returns the number of changes that the second writer attempted.
@@ -189,6 +191,7 @@ func TestCrashAuditTwice(t *testing.T) {
 
 // TestFaultAudit fails an operation, lets the writer continue, and then cuts the power.
 func TestFaultAudit(t *testing.T) {
+	testplan.Slow(t)
 	eachAuditScenario(t, func(t *testing.T, base *auditRun, ops []vfstest.Op) {
 		var cases []*faulty
 		for _, op := range ops {

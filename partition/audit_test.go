@@ -21,6 +21,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/merkle"
 )
 
@@ -198,6 +199,7 @@ func TestAuditAdoptsAfterKeylessTrim(t *testing.T) {
 }
 
 func TestAuditSurvivesTrims(t *testing.T) {
+	testplan.Slow(t)
 	l := newSignedLog(t)
 	trim := func(before uint64) {
 		p := l.open(Options{})
@@ -220,6 +222,7 @@ func TestAuditSurvivesTrims(t *testing.T) {
 }
 
 func TestAuditConcurrentWriters(t *testing.T) {
+	testplan.Slow(t)
 	for _, shared := range []bool{false, true} {
 		l := newSignedLog(t)
 		opts := Options{SigningKey: l.key, Shared: shared, LockWait: -1, SegmentRecords: 50, Retention: Retention{MaxRecords: 100}}

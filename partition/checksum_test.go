@@ -85,6 +85,7 @@ func requireChanged(t *testing.T, fsys vfs.FS, n uint64) {
 }
 
 func TestOnlyRepairAcceptsAnEdit(t *testing.T) {
+	testplan.Slow(t)
 	for _, mode := range syncModes {
 		for _, n := range []int{0, 1000, 1999} {
 			opts := &Options{FS: vfstest.NewMem(), Sync: mode}
@@ -146,6 +147,7 @@ func TestRebuiltIndexHidesNoEdit(t *testing.T) {
 }
 
 func TestCrashCausesNoChecksumMismatch(t *testing.T) {
+	testplan.Slow(t)
 	for _, mode := range testplan.Sample(t, syncModes, 1) {
 		synctest.Test(t, func(t *testing.T) {
 			for step, crashed := 1, true; crashed; step++ {

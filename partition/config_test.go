@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/settings"
 )
 
@@ -78,6 +79,7 @@ func TestConfigConcurrentUpdates(t *testing.T) {
 
 // A power loss at any step leaves the old or the new settings, and a usable log.
 func TestConfigCrash(t *testing.T) {
+	testplan.Slow(t)
 	for _, old := range []Config{{}, {SegmentRecords: 7}} {
 		for data := range vfstest.DataSubset + 1 {
 			for names := range vfstest.NamesSubset + 1 {

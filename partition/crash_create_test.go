@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestNewLogKilledTwice: a process that makes a log is killed, and so is the
@@ -15,6 +16,7 @@ import (
 // the names, that of the log's own directory not excepted, while all of them
 // are there to see: what the third acknowledges survives a power loss.
 func TestNewLogKilledTwice(t *testing.T) {
+	testplan.Slow(t)
 	for _, log := range []crashLog{dirLog, bareLog} {
 		for first := 1; ; first++ {
 			made := vfstest.NewMem()

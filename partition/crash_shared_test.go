@@ -176,6 +176,7 @@ var sharedLosses = []vfstest.CrashConfig{
 }
 
 func TestCrashShared(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: each operation dies before each change")
 	}

@@ -439,6 +439,7 @@ func names(work []crashOp) string {
 var syncModes = []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered}
 
 func TestCrashMatrix(t *testing.T) {
+	testplan.Slow(t)
 	length := testplan.Count(2, 3)
 	eachFirstOp(t, func(t *testing.T, m *matrix, first crashOp) {
 		m.workloads(t, nil, 0)
@@ -449,6 +450,7 @@ func TestCrashMatrix(t *testing.T) {
 // TestCrashInRecovery crashes within recovery, and within the recovery from
 // that.
 func TestCrashInRecovery(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}

@@ -154,6 +154,7 @@ func (s *shelf) move(from, to string, base uint64, exts ...string) error {
 // in another process follow it, read ranges and look records up. Each gets what
 // is there, or an error that names what is not, and nothing is opened anew.
 func TestColdStorageBesideAll(t *testing.T) {
+	testplan.Slow(t)
 	for _, exts := range concurrentCases(t, [][]string{{".jsonl", ".index"}, {".jsonl"}, {".index"}}) {
 		t.Run(strings.Join(exts, ""), func(t *testing.T) { coldStorage(t, exts) })
 	}

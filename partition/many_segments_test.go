@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -42,6 +43,7 @@ func writeNew(t testing.TB, fsys vfs.FS, name string, data []byte) {
 // TestOpenManySegments counts what opening does to files: it reads the
 // directory once and looks at the last segments, however many there are.
 func TestOpenManySegments(t *testing.T) {
+	testplan.Slow(t)
 	mem := vfstest.NewMem()
 	const n = 10_000
 	manySegments(t, mem, "p", n)

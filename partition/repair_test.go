@@ -241,6 +241,7 @@ func TestRepairUnchecked(t *testing.T) {
 // TestRepairLargeRecords: a partition.json that was lost does not make damage
 // of records that were larger than usual.
 func TestRepairLargeRecords(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
@@ -450,6 +451,7 @@ func TestRepairBare(t *testing.T) {
 // records, are filled with as many blank lines, and are saved without taking
 // room.
 func TestRepairHole(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("writes 100 MB")
 	}

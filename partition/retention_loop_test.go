@@ -525,6 +525,7 @@ func TestCloseWaitsForTrim(t *testing.T) {
 // TestTrimBesideBackward: what is dropped between finding records in memory and
 // taking them ends a range that goes backwards, and nothing else.
 func TestTrimBesideBackward(t *testing.T) {
+	testplan.Slow(t)
 	p := mustOpen(t, "p", &Options{FS: vfstest.NewMem(), Sync: SyncOS})
 	var done atomic.Bool
 	var readers sync.WaitGroup

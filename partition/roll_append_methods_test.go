@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // appendWays are all the ways to append line(from) to line(to-1).
@@ -94,6 +95,7 @@ func TestRollEveryWay(t *testing.T) {
 // TestRollAgeEveryWay: by whichever way the first record of a segment comes,
 // its age begins there.
 func TestRollAgeEveryWay(t *testing.T) {
+	testplan.Slow(t)
 	for name, way := range appendWays {
 		for _, mode := range syncModes {
 			t.Run(fmt.Sprint(name, " ", mode), func(t *testing.T) {
@@ -121,6 +123,7 @@ func TestRollAgeEveryWay(t *testing.T) {
 // memory of the tail is written at once, behind what waits there, and what
 // comes after it waits again. Readers in the process see all of it in order.
 func TestTailOfLargeRecords(t *testing.T) {
+	testplan.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		p := mustOpen(t, "p", &Options{FS: mem, Sync: SyncBuffered, TailCache: 1})

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // sentRecord is a record that knows its number within what one goroutine sends.
@@ -159,6 +161,7 @@ func (c *crowd) readAt(at, next uint64) error {
 // TestRollBesideReaders: writers, followers and readers at random see one log
 // without a seam, whatever rolls.
 func TestRollBesideReaders(t *testing.T) {
+	testplan.Slow(t)
 	for _, mode := range concurrentCases(t, syncModes) {
 		for _, limit := range concurrentCases(t, []Options{
 			{SegmentRecords: 7},

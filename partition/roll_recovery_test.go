@@ -40,6 +40,7 @@ func rollingLog(t *testing.T, made map[string]string) *vfstest.Mem {
 // of its changes, with each way to lose names and bytes. The next one comes to
 // the same end.
 func TestRollBrokenOffCrash(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
@@ -100,6 +101,7 @@ func crashedRoll(t *testing.T, mem *vfstest.Mem, at int) (crashed bool) {
 // nobody has synced them yet: readers would take that segment for one that was
 // moved away, and so would the next writer.
 func TestRollBrokenOffNames(t *testing.T) {
+	testplan.Slow(t)
 	mem := rollingLog(t, map[string]string{
 		"00000000000000000003.index": "\x00\x00\x00\x00\x00\x00\x00\x00", "00000000000000000003.jsonl": "",
 	})

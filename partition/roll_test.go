@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -105,6 +106,7 @@ func TestRollByHand(t *testing.T) {
 }
 
 func TestRollsListLinearly(t *testing.T) {
+	testplan.Slow(t)
 	const rolls = 1000
 	segments, listed := 0, 0
 	p := mustOpen(t, "p", &Options{SegmentRecords: 1, FS: vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {

@@ -6,12 +6,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestSharedSyncsBesideTurns: what syncs in the background looks at the writer
 // while a turn of another goroutine takes in what others appended. It is the
 // race detector that tells.
 func TestSharedSyncsBesideTurns(t *testing.T) {
+	testplan.Slow(t)
 	opts := &Options{Shared: true, Sync: SyncInterval, Interval: 100 * time.Microsecond}
 	dir := t.TempDir()
 	logs := []*Partition{mustOpen(t, dir, opts), mustOpen(t, dir, opts)}

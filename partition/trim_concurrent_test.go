@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // meanwhileAt runs use with a log that is read, as by another process, and calls
@@ -80,6 +81,7 @@ func TestOpenBesideTrim(t *testing.T) {
 // operations, more often than a reader begins anew where nothing moves on. It
 // goes on, or says that it was overtaken.
 func TestOvertaken(t *testing.T) {
+	testplan.Slow(t)
 	for name, use := range map[string]func(*Partition) error{
 		"bounds": func(p *Partition) error { _, _, err := p.Log().Bounds(t.Context()); return err },
 		"get":    func(p *Partition) error { _, err := p.Get(24); return err },

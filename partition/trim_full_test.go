@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -183,6 +184,7 @@ func TestTrimMakesNoRoomForSync(t *testing.T) {
 // TestTrimMakesRoomCrash loses power at every step of a trim that has to make
 // room: all records are there that are not trimmed, and a trim goes through.
 func TestTrimMakesRoomCrash(t *testing.T) {
+	testplan.Slow(t)
 	whole := vfstest.NewFault(openedFiles(t), fullDisk(2, 0, syscall.ENOSPC))
 	require.NoError(t, trimTo20(t, whole))
 	starts := map[uint64]int{}

@@ -29,6 +29,7 @@ func bigFile(t testing.TB, size int) string {
 // TestVerifyStops: leaving the loop, by whatever way, ends every goroutine
 // before the statement behind it runs.
 func TestVerifyStops(t *testing.T) {
+	testplan.Slow(t)
 	p, err := OpenReader(bigFile(t, 8<<20), nil)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, p.Close()) }()
@@ -70,6 +71,7 @@ func TestVerifyStops(t *testing.T) {
 // TestVerifyStopsInALine: a line that is as long as the file does not keep
 // its reader either.
 func TestVerifyStopsInALine(t *testing.T) {
+	testplan.Slow(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each worker has a block in hand
 	mem := vfstest.NewMem()
 	require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", make([]byte, 64<<20), 0o600))

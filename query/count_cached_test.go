@@ -184,6 +184,7 @@ func settleQuickly(t *testing.T) {
 }
 
 func TestCachedCountsAreThoseOfAScan(t *testing.T) {
+	testplan.Slow(t)
 	settleQuickly(t)
 	for _, kind := range []string{"file", "partition", "topic"} {
 		t.Run(kind, func(t *testing.T) {
@@ -223,6 +224,7 @@ func TestCachedCountsAreThoseOfAScan(t *testing.T) {
 }
 
 func TestCachedCountsSpareTheRecords(t *testing.T) {
+	testplan.Slow(t)
 	settleQuickly(t)
 	for _, kind := range []string{"file", "partition", "topic"} {
 		l := &changingLog{t: t, rng: rand.New(rand.NewPCG(1, 1)), kind: kind, path: filepath.Join(t.TempDir(), "log"), pace: time.Second}

@@ -16,6 +16,7 @@ import (
 
 // A writer that syncs, rolls, trims and compresses must never look like a loss.
 func TestNoLossOnLiveLog(t *testing.T) {
+	testplan.Slow(t)
 	for _, mode := range []partition.SyncMode{partition.SyncAlways, partition.SyncOS, partition.SyncBuffered} {
 		t.Run(fmt.Sprint(mode), func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "log")

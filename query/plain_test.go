@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 )
@@ -64,6 +65,7 @@ func TestRotationDuringQuery(t *testing.T) {
 }
 
 func TestWideMerge(t *testing.T) {
+	testplan.Slow(t)
 	const logs = 3 * maxReadAhead
 	var sources []*Source
 	var want []string

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -140,6 +141,7 @@ func TestDamageBeforeTheRangeIsNotReported(t *testing.T) {
 }
 
 func TestLastHoldsBoundedMemory(t *testing.T) {
+	testplan.Slow(t)
 	const records = 8000 // 32 MB
 	s := open(t, writeFile(t, strings.Repeat(`"`+strings.Repeat("x", 4000)+"\"\n", records)))
 	liveHeap := func() int64 {

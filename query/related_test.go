@@ -20,7 +20,7 @@ import (
 func TestRelatedIsASemiJoin(t *testing.T) {
 	rng := testplan.Rand(t)
 	padded := must(CompileGrep([]string{"xx"}, nil))
-	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+gzip"} {
+	for _, kind := range testplan.Few(t, []string{"file", "gzip", "partition", "topic", "file+gzip"}, 1) {
 		f := newFixture(t, rng, kind, 150, true)
 		for range testplan.Count(5, 20) {
 			q := Query{Order: pick(rng, ByTime, ByPartition), Workers: 1 + rng.IntN(4), Positions: rng.IntN(6) == 0, Reverse: rng.IntN(4) == 0}
@@ -115,6 +115,7 @@ func TestRelatedReportsBadLinesOnce(t *testing.T) {
 }
 
 func TestRelatedUsesTheSearchIndex(t *testing.T) {
+	testplan.Slow(t)
 	rng := testplan.Rand(t)
 	for _, kind := range []string{"file", "partition", "topic"} {
 		s, skipping := searchSource(t, rng, kind, 5), false

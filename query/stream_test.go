@@ -212,6 +212,7 @@ func TestTruncatedArchive(t *testing.T) {
 }
 
 func TestTrailingBlankLines(t *testing.T) {
+	testplan.Slow(t)
 	// The large file is read by position, without counting its lines.
 	for _, padding := range []int{0, 9 << 20} {
 		text := "{\"n\":99,\"pad\":\"" + strings.Repeat("x", padding) + "\"}\n{\"n\":1}\n\n \r\n"

@@ -92,6 +92,7 @@ func modelRange(seconds []int, since, until int) (offsets []uint64, notice strin
 
 // Every way to read a log of any order gives the records and the notice of the model.
 func TestTimeRangeModel(t *testing.T) {
+	testplan.Slow(t)
 	setFor(t, &timesearch.ZoneBytes, 100)
 	rng := testplan.Rand(t)
 	for range testplan.Count(25, 80) {

@@ -87,6 +87,7 @@ func consume(path string) {
 // Fault: a timeout that falls on the moment of a read throws away what was
 // read, or a part of a value, after which the next one is broken too.
 func TestFaultTimeoutThatEatsData(t *testing.T) {
+	testplan.Slow(t)
 	q := texts(t, newPath(t))
 	const n = 400
 	large := strings.Repeat("x", 100_000)
@@ -163,6 +164,7 @@ func TestFaultBrokenValuesStopTheQueue(t *testing.T) {
 // Fault: every step of going over to the next file leaves, when the process or
 // the power fails there, a queue that hangs or loses a file.
 func TestFaultCrashAroundARoll(t *testing.T) {
+	testplan.Slow(t)
 	losses := []vfstest.CrashConfig{
 		{Data: vfstest.DataLost, Names: vfstest.NamesLost},
 		{Data: vfstest.DataKept, Names: vfstest.NamesKept},

@@ -30,6 +30,7 @@ func skipping(t *testing.T, d disk, name string, opts Options, back bool) (got [
 // TestBackwardTooLarge leaves out records that are larger than they may be: the
 // others come with their offsets, each once, and the ones left out are named.
 func TestBackwardTooLarge(t *testing.T) {
+	testplan.Slow(t)
 	for _, c := range []struct {
 		name  string
 		limit int

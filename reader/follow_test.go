@@ -406,6 +406,7 @@ func TestFollowIndexGone(t *testing.T) {
 
 // A follower must neither wait for ever nor apply its offset to other records.
 func TestFollowEndsWithItsLog(t *testing.T) {
+	testplan.Slow(t)
 	for name, harm := range map[string]func(*testing.T, disk){
 		"moved": func(t *testing.T, d disk) { require.NoError(t, d.fs.Rename(d.dir, "/old")) },
 		"replaced": func(t *testing.T, d disk) {

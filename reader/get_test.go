@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -199,6 +200,7 @@ func TestGetAllocations(t *testing.T) {
 // TestScanAllocations reads sequences with a number of allocations that does
 // not depend on their length.
 func TestScanAllocations(t *testing.T) {
+	testplan.Slow(t)
 	if invariants {
 		t.Skip("memory is not used again in this build")
 	}

@@ -95,6 +95,7 @@ func requireKept(t *testing.T, want, got []kept) {
 // TestHoleInTheMiddle reads past what a power loss left in the middle of the
 // records: one error with all its bounds, in every direction.
 func TestHoleInTheMiddle(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -120,7 +121,7 @@ func (w *fakeWriter) publish() {
 // TestLiveWays reads a log of which parts are published, written and
 // buffered.
 func TestLiveWays(t *testing.T) {
-	for _, c := range []struct {
+	cases := []struct {
 		name                         string
 		published, written, buffered int
 	}{
@@ -130,7 +131,8 @@ func TestLiveWays(t *testing.T) {
 		{"all", 5000, 3000, 9000},
 		{"tail larger than a block", 10, 5000, 5000},
 		{"one each", 1, 1, 1},
-	} {
+	}
+	for _, c := range testplan.Few(t, cases, 2) {
 		t.Run(c.name, func(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				hundreds(t, d, 0)
@@ -181,6 +183,7 @@ func TestLiveNext(t *testing.T) {
 
 // TestLiveConcurrent reads in several ways what a writer is adding.
 func TestLiveConcurrent(t *testing.T) {
+	testplan.Slow(t)
 	for _, memory := range []int{0, 10_000, segment.DefaultTail} {
 		t.Run(fmt.Sprint(memory), func(t *testing.T) { liveConcurrent(t, memory) })
 	}
@@ -208,6 +211,7 @@ func liveConcurrent(t *testing.T, memory int) {
 // TestGetBesideAppends asks for records that are being added, in this process
 // and from outside. Each is there, or the error says that the log ends before it.
 func TestGetBesideAppends(t *testing.T) {
+	testplan.Slow(t)
 	for _, ahead := range []uint64{0, 1} {
 		d := osDisk(t)
 		w := newFakeWriter(t, d, 0, 1)

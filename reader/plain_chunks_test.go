@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // transcript describes the lines of blocks and their errors, regardless of where blocks end.
@@ -67,6 +69,7 @@ func wide(n, size int) (data []byte) {
 }
 
 func TestChunksAgreeWithBlocks(t *testing.T) {
+	testplan.Slow(t)
 	ordinary := wide(1000, 1000)
 	for name, middle := range map[string][]byte{
 		"ordinary":  nil,
@@ -107,6 +110,7 @@ func TestChunksReadForThemselves(t *testing.T) {
 }
 
 func TestChunksOfChangedFile(t *testing.T) {
+	testplan.Slow(t)
 	short, long := wide(2000, 1000), wide(100, 5*usualLine)
 	ends := strings.NewReplacer(`{"n"`, `{"m"`, `x"}`, `y"}`)
 	renamed := func(data []byte) []byte { return []byte(ends.Replace(string(data))) }

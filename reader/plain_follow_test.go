@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // steps drives the follower of app.jsonl, which reads nothing between the calls.
@@ -56,6 +58,7 @@ func gzipOf(t *testing.T, data []byte) []byte {
 
 // The reader is blocked in the first file while the log is rotated three times.
 func TestFollowRotations(t *testing.T) {
+	testplan.Slow(t)
 	names := map[string]func(int) string{
 		"numbered": func(i int) string { return fmt.Sprint("app.jsonl.", 3-i) },
 		"upward":   func(i int) string { return fmt.Sprint("app.", i+1, ".jsonl") },

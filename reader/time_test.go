@@ -44,7 +44,7 @@ func TestOffsetAt(t *testing.T) {
 	// Blocks of 1,025 records in reverse: none is more than 1,024 places
 	// from where it belongs.
 	reversed := func(i int) (int, bool) { return 1024 - 2*(i%1025), true }
-	for _, c := range []struct {
+	cases := []struct {
 		name string
 		n    int
 		f    func(i int) (int, bool)
@@ -59,7 +59,8 @@ func TestOffsetAt(t *testing.T) {
 		{"one in 700 has a time", 8000, func(i int) (int, bool) { return 0, i%700 == 3 }},
 		{"none in the middle", 9000, func(i int) (int, bool) { return 0, i < 1000 || i > 8000 }},
 		{"none at the ends", 9000, func(i int) (int, bool) { return 0, i > 3000 && i < 6000 }},
-	} {
+	}
+	for _, c := range testplan.Few(t, cases, 2) {
 		for _, name := range []string{"", "app.jsonl"} {
 			t.Run(c.name+" "+name, func(t *testing.T) {
 				records, times := stampedRecords(c.n, c.f)
@@ -98,6 +99,7 @@ func firstAt(times []time.Time, at time.Time) uint64 {
 
 // TestOffsetAtProbes reads a small part of a large log.
 func TestOffsetAtProbes(t *testing.T) {
+	testplan.Slow(t)
 	records, _ := stampedRecords(200_000, func(int) (int, bool) { return 0, true })
 	d := osDisk(t)
 	d.pair(t, 0, text(records...))
@@ -151,6 +153,7 @@ func TestOffsetAtErrors(t *testing.T) {
 // TestOffsetAtDamage finds times behind a hole where damage is skipped, and
 // tells nobody; where it is not, the damage is the error.
 func TestOffsetAtDamage(t *testing.T) {
+	testplan.Slow(t)
 	records, times := stampedRecords(5000, func(int) (int, bool) { return 0, true })
 	recs := text(records...)
 	from, to := len(text(records[:1000]...)), len(text(records[:4000]...))
@@ -191,6 +194,7 @@ func stampedSegments(t testing.TB, d disk, n int, bases ...int) {
 // counts what it reads: one record for each probe, and those before what the
 // probes found, over all segments together.
 func TestOffsetAtSegments(t *testing.T) {
+	testplan.Slow(t)
 	const n, each = 100_000, 1000
 	d := osDisk(t)
 	stampedSegments(t, d, n, multiples(each, n/each)...)

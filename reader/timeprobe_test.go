@@ -65,6 +65,7 @@ func requireModel(t *testing.T, log *Log, records []string, times []time.Time, r
 // A small log is searched exactly in any order. So is a large one whose slack is just
 // sufficient. Neither reports a scan.
 func TestTimeSearchModel(t *testing.T) {
+	testplan.Slow(t)
 	rng := testplan.Rand(t)
 	d := osDisk(t)
 	for range testplan.Count(100, 1000) {
@@ -97,6 +98,7 @@ func TestTimeSearchModel(t *testing.T) {
 }
 
 func TestProbeFindsDisorder(t *testing.T) {
+	testplan.Slow(t)
 	const n, slack = 12_000, 20
 	rng := testplan.Rand(t)
 	check := func(name string, at int, records []string, times []time.Time) {
@@ -141,6 +143,7 @@ func TestProbeFindsDisorder(t *testing.T) {
 
 // Wherever a boundary lies among the repeated times, the result is exact.
 func TestProbeFindsClockResets(t *testing.T) {
+	testplan.Slow(t)
 	const n, slack = 30_000, 50
 	rng := testplan.Rand(t)
 	for range testplan.Count(2, 30) {

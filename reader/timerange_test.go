@@ -45,7 +45,7 @@ func TestBetween(t *testing.T) {
 		t.Skip("short: the work of one goroutine")
 	}
 	rng := rand.New(rand.NewPCG(3, 4))
-	for _, c := range []struct {
+	cases := []struct {
 		name      string
 		n         int
 		slack     uint64
@@ -62,7 +62,8 @@ func TestBetween(t *testing.T) {
 		{"late ones, by time", 8000, 0, 2900 * time.Second, func(i int) (int, bool) { return -(i % 17 / 16) * 2900, true }},
 		{"some without", 6000, 50, 0, func(i int) (int, bool) { return rng.IntN(50), i%10 > 2 }},
 		{"none at the ends", 9000, 0, time.Minute, func(i int) (int, bool) { return 0, i > 3000 && i < 6000 }},
-	} {
+	}
+	for _, c := range testplan.Few(t, cases, 2) {
 		t.Run(c.name, func(t *testing.T) {
 			records, times := stampedRecords(c.n, c.f)
 			d := osDisk(t)
@@ -122,6 +123,7 @@ func requireLines(t *testing.T, log *Log, records []string, want []uint64, parts
 
 // Logs in order, of lines of any length, with stretches of any length without times.
 func TestBetweenRandom(t *testing.T) {
+	testplan.Slow(t)
 	rng := rand.New(rand.NewPCG(7, 8))
 	for round := range 6 {
 		var records []string
@@ -205,6 +207,7 @@ func TestBetweenPositionsLines(t *testing.T) {
 
 // In a log whose times ascend there is one span, and little is read to find it.
 func TestBetweenCost(t *testing.T) {
+	testplan.Slow(t)
 	records, _ := stampedRecords(200_000, func(int) (int, bool) { return 0, true })
 	d := osDisk(t)
 	d.pair(t, 0, text(records...))

@@ -14,7 +14,7 @@ func TestWays(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
-	for _, f := range fixtures() {
+	for _, f := range testplan.Few(t, fixtures(), 6) {
 		t.Run(f.name, func(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				name := f.build(t, d)
@@ -59,7 +59,7 @@ func checkRecords(t testing.TB, f *fixture, way string, got []kept) {
 
 // TestWaysBounds asks every fixture for its bounds.
 func TestWaysBounds(t *testing.T) {
-	for _, f := range fixtures() {
+	for _, f := range testplan.Few(t, fixtures(), 6) {
 		t.Run(f.name, func(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				log := d.open(t, f.build(t, d), Options{})
@@ -79,7 +79,7 @@ func TestWaysBounds(t *testing.T) {
 
 // TestWaysWhole reads without a last line that has no newline.
 func TestWaysWhole(t *testing.T) {
-	for _, f := range fixtures() {
+	for _, f := range testplan.Few(t, fixtures(), 6) {
 		if !f.open {
 			continue
 		}
@@ -103,7 +103,7 @@ func TestWaysWhole(t *testing.T) {
 
 // TestWaysRetain reads into memory that is never used again.
 func TestWaysRetain(t *testing.T) {
-	for _, f := range fixtures() {
+	for _, f := range testplan.Few(t, fixtures(), 6) {
 		t.Run(f.name, func(t *testing.T) {
 			d := osDisk(t)
 			log := d.open(t, f.build(t, d), Options{Retain: true})
@@ -124,7 +124,7 @@ func TestWaysRetain(t *testing.T) {
 
 // TestRangeClamps asks for ranges that are not wholly there.
 func TestRangeClamps(t *testing.T) {
-	for _, f := range fixtures() {
+	for _, f := range testplan.Few(t, fixtures(), 6) {
 		t.Run(f.name, func(t *testing.T) {
 			d := osDisk(t)
 			log := d.open(t, f.build(t, d), Options{})
@@ -167,7 +167,7 @@ func TestRangeClamps(t *testing.T) {
 
 // TestNotThere asks for offsets that are not there.
 func TestNotThere(t *testing.T) {
-	for _, f := range fixtures() {
+	for _, f := range testplan.Few(t, fixtures(), 6) {
 		t.Run(f.name, func(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				log := d.open(t, f.build(t, d), Options{})

@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -61,6 +62,7 @@ func TestAppendSkipsBadLines(t *testing.T) {
 }
 
 func TestAppendWrapsText(t *testing.T) {
+	testplan.Slow(t)
 	f := start(t)
 	require.JSONEq(t, `{"first":0,"count":4,"wrapped":3}`, f.post("text/records?wrap_text=true", "{\"n\":1}\npanic: \"oops\"\r\n\n\xff"))
 	require.Equal(t, `{"n":1}`+"\n", f.get("text/records?offset=0:1"))

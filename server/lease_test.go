@@ -202,6 +202,7 @@ func TestModesDoNotMix(t *testing.T) {
 // which partitions are being processed. A client updates it before each request that gives a
 // message up, so the checks hold for any timing.
 func TestLeaseModel(t *testing.T) {
+	testplan.Slow(t)
 	for _, ordered := range []bool{false, true} {
 		t.Run(fmt.Sprint("ordered=", ordered), func(t *testing.T) {
 			f := start(t, func(o *Options) { o.MaxAttempts, o.RetryDelay = -1, time.Microsecond })

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 func TestBodyLimit(t *testing.T) {
@@ -42,6 +44,7 @@ func TestBodyLimit(t *testing.T) {
 var large = strings.Repeat(`"`+strings.Repeat("x", 1<<20)+"\"\n", 40)
 
 func TestStalledClientsHoldOnlyTheirOwnSlots(t *testing.T) {
+	testplan.Slow(t)
 	f := start(t, func(o *Options) { o.MaxQueries, o.MaxWaiting = 1, 1 })
 	f.write("large.jsonl", large)
 	download, tail := f.send("GET large.jsonl/records", nil), f.follow("large.jsonl/records?offset=0")

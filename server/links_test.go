@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -69,7 +70,7 @@ func startQuiet(t *testing.T) *fixture {
 
 func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
 	const segment = "00000000000000000000"
-	for _, c := range []struct{ link, request string }{
+	cases := []struct{ link, request string }{
 		{"app/" + segment + ".jsonl", "POST app/records"},
 		{"app/" + segment + ".jsonl", "GET app/records"},
 		{"app/" + segment + ".index", "POST app/records"},
@@ -85,7 +86,8 @@ func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
 		{"orders/1", "POST orders/records?partition=1"},
 		{"orders/1", "GET orders/records"},
 		{"orders/1/" + segment + ".jsonl", "POST orders/records?partition=1"},
-	} {
+	}
+	for _, c := range testplan.Few(t, cases, 2) {
 		t.Run(c.link+" "+c.request, func(t *testing.T) {
 			f := startQuiet(t)
 			f.enlarge("app")

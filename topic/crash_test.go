@@ -80,6 +80,7 @@ func losses() (out []vfstest.CrashConfig) {
 // it was or as it should become, or none; every partition that it names opens;
 // and the change can be made again.
 func TestCrashMatrix(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
@@ -173,6 +174,7 @@ func requireOpens(t *testing.T, name string, opts *Options, m Meta, what string)
 // space or because the disk has become read-only, returns the system's
 // error, and is made when it is called again.
 func TestFailures(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}

@@ -44,6 +44,7 @@ func standalone(t testing.TB) *vfstest.Mem {
 // After a power loss at any step, the log is whole or refuses writers, or nothing is left that a
 // new log would inherit. Repeating the deletion needs no Force.
 func TestDeleteLogInterrupted(t *testing.T) {
+	testplan.Slow(t)
 	base, what := standalone(t), Deletion{Log: true}
 	whole := vfstest.NewFault(again(base), nil)
 	require.NoError(t, second(Delete("orders", what, inMemory(whole))))

@@ -64,6 +64,7 @@ var workloads = map[string][]op{
 var losses = []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage, vfstest.DataSubset}
 
 func TestCrashMatrix(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}
@@ -166,6 +167,7 @@ func requireSurvived(t *testing.T, fsys vfs.FS, atLeast, atMost int, what string
 // TestCrashRandom is the matrix with random workloads, crash points and
 // losses. The seed is in the failure.
 func TestCrashRandom(t *testing.T) {
+	testplan.Slow(t)
 	ops := []op{appendOne, appendThree, appendTen, doSync}
 	for _, seed := range testplan.Indexes(t, 600, 100) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 1))

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -252,6 +253,7 @@ func TestFailedFlush(t *testing.T) {
 // TestSyncBacklog: what is unsynced starts a background sync, and appends
 // wait for it when it is too much, so that recovery never looks further back.
 func TestSyncBacklog(t *testing.T) {
+	testplan.Slow(t)
 	t.Chdir(t.TempDir())
 	release, s := make(chan struct{}), &switched{}
 	w, _ := mustOpen(t, vfstest.NewFault(vfs.OS, s.hook), Options{Sync: SyncOS, Validate: Frame})

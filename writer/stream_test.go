@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -203,6 +204,7 @@ func TestReadFromPause(t *testing.T) {
 // TestReadFromFullDisk: the error says how many lines are stored, and the rest
 // of the stream is not read to its end.
 func TestReadFromFullDisk(t *testing.T) {
+	testplan.Slow(t)
 	mem, s := vfstest.NewMem(), &switched{}
 	w, _ := mustOpen(t, vfstest.NewFault(mem, s.hook), Options{Sync: SyncOS})
 	writes := 0
@@ -251,6 +253,7 @@ func (panics) Read([]byte) (int, error) { panic("boom") }
 
 // TestReadFromMemory: a stream of any length takes the memory of two buffers.
 func TestReadFromMemory(t *testing.T) {
+	testplan.Slow(t)
 	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
 	in := strings.Join(lines(0, 100_000), "\n")

@@ -15,6 +15,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -102,6 +103,7 @@ func TestAppendAt(t *testing.T) {
 // TestLargeCall: a call of more than one batch keeps its records together,
 // whoever else appends.
 func TestLargeCall(t *testing.T) {
+	testplan.Slow(t)
 	each(t, func(t *testing.T, sync SyncMode) {
 		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: sync, MaxRecordBytes: 1 << 20})

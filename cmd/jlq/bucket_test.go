@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/bucket"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/logsink"
@@ -45,6 +46,7 @@ func archivedLogs(t *testing.T) *archivetest.Bucket {
 }
 
 func TestArchivedLogs(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	b := archivedLogs(t)
 	fresh := func(name string) string { return b.Mount(t) + "/Y.2026" + name }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -28,6 +29,7 @@ func stdoutOf(t *testing.T, command string) string {
 // On every access path, --vimgrep selects the same records as the command without
 // it, and each location holds the printed text.
 func TestLocationsPointAtTheRecords(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: reads the sample log many times")
 	}

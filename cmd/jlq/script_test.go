@@ -60,10 +60,7 @@ func TestMain(m *testing.M) {
 // scripts that start background processes run.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	files := scripts(t)
-	if testplan.Quick() {
-		files = testplan.Sample(t, files, 25)
-	}
+	files := testplan.Few(t, scripts(t), 10)
 	inputs, err := filepath.Abs(filepath.Join("..", "..", "testdata", "inputs"))
 	require.NoError(t, err)
 	deadline, _ := t.Deadline()

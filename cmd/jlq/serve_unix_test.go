@@ -77,6 +77,7 @@ func (s *served) post(path, body string, reply any) error {
 }
 
 func TestServeKilledUnderLoad(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	const clients, batch = 8, 5
 	dir, rng := t.TempDir(), testplan.Rand(t)

@@ -160,6 +160,7 @@ func TestLongLines(t *testing.T) {
 }
 
 func TestTransfers(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	b, url := archivetest.New(t)
 	const small, next = 1100, 40_000 // two levels of pages, and then two large objects
@@ -203,6 +204,7 @@ func TestTransfers(t *testing.T) {
 }
 
 func TestDamagedObjects(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	const next = 6400
 	changes := map[string]func([]byte) []byte{
@@ -290,6 +292,7 @@ func TestUnlistedObjects(t *testing.T) {
 
 // Whichever request fails, the result is that failure or the right records.
 func TestOutageIsNeitherDamageNorTheEnd(t *testing.T) {
+	testplan.Slow(t)
 	t.Parallel()
 	b, url := archivetest.New(t)
 	fill(t, url+"/log", steps(0, 340, 10)...)

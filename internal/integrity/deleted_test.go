@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
@@ -58,6 +59,7 @@ func diagnoses(t *testing.T, dir string) (verify []string, stat []error) {
 }
 
 func TestDeletedLineHasOneDiagnosis(t *testing.T) {
+	testplan.Slow(t)
 	varied := func(i int) int { return 900 + i }
 	growing := func(i int) int { return 1024 + i/250 }
 	const truncated = "the file has 1 record fewer than the index: it lacks record 299"

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
@@ -166,6 +167,7 @@ func lineEnds(text string) (ends []int64) {
 // what may be read, and so many problems that they do not fit into one
 // batch.
 func TestVerifyLargeLikeOracle(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}

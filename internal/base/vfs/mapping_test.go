@@ -16,6 +16,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // mapped writes a file of some pages and maps it.
@@ -126,6 +128,7 @@ func TestMapErrors(t *testing.T) {
 // TestMappingUnderReplacement maps a name that denotes one file after the
 // other: what Info says is what is mapped.
 func TestMappingUnderReplacement(t *testing.T) {
+	testplan.Slow(t)
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	const files = 1000
@@ -165,6 +168,7 @@ func TestMappingUnderReplacement(t *testing.T) {
 // TestMappingIsNotUnmappedUnderARead reads while the garbage collector looks
 // for mappings that nobody refers to.
 func TestMappingIsNotUnmappedUnderARead(t *testing.T) {
+	testplan.Slow(t)
 	content := pages(64)
 	name := filepath.Join(t.TempDir(), "f")
 	require.NoError(t, os.WriteFile(name, content, 0o600))

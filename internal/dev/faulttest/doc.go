@@ -21,6 +21,7 @@
 //
 // # Running
 //
+// A plain go test skips the tests that build jlq or kill in a loop; -run . includes them.
 // A test that needs root or a missing tool is skipped; with CI=true it fails.
 // Package testplan selects the sample and the seed. The system call matrix has
 // about 31,000 cases, so even TESTPLAN_FULL=1 takes a sample of about 2,000.

@@ -65,6 +65,7 @@ const groupPartitions = 3
 // Each record is finished, none is committed before, and what was committed
 // does not come again.
 func TestKillConsumers(t *testing.T) {
+	testplan.Slow(t)
 	kinds := []string{"member", "exec", "parallel exec", "pipe"}
 	for _, kind := range testplan.Sample(t, kinds, 1) {
 		if kind != "member" {

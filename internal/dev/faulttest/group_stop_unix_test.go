@@ -50,6 +50,7 @@ func TestStoppedConsumer(t *testing.T) {
 // TestTopicRemovedUnderConsumers removes a topic by hand under consumers: they
 // end by themselves, say why, and nothing of it comes back.
 func TestTopicRemovedUnderConsumers(t *testing.T) {
+	testplan.Slow(t)
 	w := beginWork(t, "exec")
 	w.start(t)
 	one := exec.Command(jlq(t), "consume", "-f", "-g", "other", w.path)

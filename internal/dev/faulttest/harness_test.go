@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 var noContext = context.Background()
@@ -28,9 +30,10 @@ var built struct {
 	err  error
 }
 
-// jlq returns the path of the program.
+// jlq returns the path of the program. A quick run skips the test instead of building it.
 func jlq(t testing.TB) string {
 	t.Helper()
+	testplan.Slow(t)
 	built.once.Do(func() {
 		if built.dir, built.err = os.MkdirTemp("", "jlq-fault"); built.err != nil {
 			return

@@ -159,6 +159,7 @@ func step(offset int, line string, want []string) (int, error) {
 // TestKillLoop kills a process that appends again and again, while another one
 // reads. What was acknowledged is there, and what was read stays.
 func TestKillLoop(t *testing.T) {
+	testplan.Slow(t)
 	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os", "buffered"}, 1) {
 		for _, name := range []string{"p", "f.jsonl", rolled} {
 			t.Run(mode+" "+name, func(t *testing.T) {
@@ -198,6 +199,7 @@ func begun(t testing.TB, path string) *account {
 // TestKillLoopNotices is the negative control: of a writer that acknowledges
 // before it appends, the loop finds that records are lost.
 func TestKillLoopNotices(t *testing.T) {
+	testplan.Slow(t)
 	path := filepath.Join(t.TempDir(), "p")
 	a := begun(t, path)
 	for round := range 100 {

@@ -1,5 +1,6 @@
 // Package testplan decides how much of an expensive test runs, and with which
-// seed. A plain go test runs a sample; .ci/run runs nearly everything.
+// seed. A plain go test runs ordinary behavior and a sample of the rest; .ci/run
+// runs nearly everything.
 //
 // Two environment variables control it:
 //
@@ -36,7 +37,8 @@ func Quick() bool {
 	return os.Getenv("TESTPLAN_FULL") != "1" && flag.Lookup("test.run").Value.String() == ""
 }
 
-// Slow skips, in a [Quick] run, an expensive test that has no cases to sample.
+// Slow skips the test in a [Quick] run. It is for crash and fault matrices, large inputs,
+// checks of the repository and tests that build a program. .ci/run runs them all.
 func Slow(t testing.TB) {
 	t.Helper()
 	if Quick() {
@@ -106,4 +108,14 @@ func Sample[T any](t testing.TB, cases []T, n int) []T {
 		picked = append(picked, cases[i])
 	}
 	return picked
+}
+
+// Few is like [Sample] in a [Quick] run, and otherwise returns all cases. Unlike the n of
+// Sample and the quick value of [Count], its n never limits what .ci/run tests.
+func Few[T any](t testing.TB, cases []T, n int) []T {
+	t.Helper()
+	if Quick() {
+		return Sample(t, cases, n)
+	}
+	return cases
 }

@@ -1,6 +1,7 @@
 package testplan
 
 import (
+	"flag"
 	"strings"
 	"testing"
 
@@ -30,4 +31,25 @@ func TestFullRunsEverythingUnlessShort(t *testing.T) {
 	}
 	require.Len(t, Sample(t, letters, 5), want)
 	require.Equal(t, want, Count(5, len(letters)))
+}
+
+// .ci/run either sets TESTPLAN_FULL or passes -run, so neither may leave anything out.
+func TestOnlyAQuickRunLeavesOut(t *testing.T) {
+	run := flag.Lookup("test.run").Value
+	before := run.String()
+	t.Cleanup(func() { require.NoError(t, run.Set(before)) })
+	for _, c := range []struct {
+		full, run string
+		quick     bool
+		cases     int
+	}{
+		{"", "", true, 5},
+		{"1", "", false, len(letters)},
+		{"", ".", false, len(letters)},
+	} {
+		t.Setenv("TESTPLAN_FULL", c.full)
+		require.NoError(t, run.Set(c.run))
+		require.Equal(t, c.quick, Quick(), "%+v", c)
+		require.Len(t, Few(t, letters, 5), c.cases, "%+v", c)
+	}
 }

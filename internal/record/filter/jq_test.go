@@ -143,6 +143,7 @@ func compareWithJQ(t *testing.T, exprs []string, lines [][]byte) (selected int) 
 
 // The table of the package comment, and every pair of some values.
 func TestJQOrder(t *testing.T) {
+	testplan.Slow(t)
 	needJQ(t)
 	values := []string{`null`, `false`, `true`, `0`, `-1`, `1.5`, `1e3`, `""`, `"a"`, `"b"`, `"\u0061b"`, `"é"`, `"😀"`, `"\uffee"`, `[]`, `[1]`, `[1,"a"]`, `[null,2]`, `{}`, `{"a":1}`, `{"b":0}`, `{"a":0,"b":1}`, `{"b":1,"a":0}`, `{"a":1,"a":0,"b":1}`}
 	lines := [][]byte{[]byte(`{}`), []byte(`17`), []byte(`"x"`), []byte(`[]`), []byte(`null`)}
@@ -163,6 +164,7 @@ func TestJQOrder(t *testing.T) {
 // TestJQRandom: random filters of random records, but for what jq rounds or does
 // not know.
 func TestJQRandom(t *testing.T) {
+	testplan.Slow(t)
 	if testing.Short() {
 		t.Skip("short: the work of one goroutine")
 	}

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // checked is a Matcher and an oracle, which always uses package regexp.
@@ -317,6 +319,7 @@ func TestCommonText(t *testing.T) {
 // TestManyStates: an expression that needs more states than there is room for is
 // still answered.
 func TestManyStates(t *testing.T) {
+	testplan.Slow(t)
 	src := rand.New(rand.NewPCG(1, 1))
 	var block []byte
 	for range 100 {

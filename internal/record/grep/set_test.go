@@ -9,11 +9,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestLiteralSetAgrees compares literal sets with package regexp. The alphabets are
 // small, so that patterns are prefixes of each other and overlap in the text.
 func TestLiteralSetAgrees(t *testing.T) {
+	testplan.Slow(t)
 	alphabets := [][]string{
 		{"a", "b"},
 		{"0", "1", "-", " ", "\x00"},

@@ -187,6 +187,7 @@ func (g generator) program(depth int) string {
 }
 
 func TestDirectAgreesWithGojq(t *testing.T) {
+	testplan.Slow(t)
 	g := generator{testplan.Rand(t)}
 	const records = 10
 	programs, direct := testplan.Count(1000, 100_000), 0

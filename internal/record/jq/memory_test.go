@@ -39,6 +39,7 @@ func TestMemoryLimit(t *testing.T) {
 }
 
 func TestMemoryLimitAllows(t *testing.T) {
+	testplan.Slow(t)
 	for name, c := range map[string]struct{ text, record, want string }{
 		"garbage":      {`reduce range(500) as $i (0; . + ("x" * 1e5 | utf8bytelength))`, `1`, "50000000"},
 		"large record": {`map([.]) | length`, "[" + strings.Repeat("123,", 200_000) + "1]", "200001"},

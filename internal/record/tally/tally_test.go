@@ -75,6 +75,7 @@ func summarize(t *testing.T, numbers []string, size int) *Summary {
 }
 
 func TestStatsAgainstExactArithmetic(t *testing.T) {
+	testplan.Slow(t)
 	r := testplan.Rand(t)
 	exact := func(n json.Number) *big.Rat {
 		v, ok := new(big.Rat).SetString(string(n))
@@ -121,6 +122,7 @@ func TestStatsAgainstExactArithmetic(t *testing.T) {
 }
 
 func TestManyGroups(t *testing.T) {
+	testplan.Slow(t)
 	const n = maxPending + 100
 	opts := &Options{By: []string{".[0]"}, Stats: ".[1]", MaxGroups: n, MaxBytes: 1 << 30, Abort: func(err error) { t.Fatal(err) }}
 	total, part := New(opts), New(opts)
@@ -139,6 +141,7 @@ func TestManyGroups(t *testing.T) {
 }
 
 func TestStatsAtTheLimitsOfFloat64(t *testing.T) {
+	testplan.Slow(t)
 	const largest = "1.7976931348623157e308"
 	require.Equal(t, &Summary{10000, "1.7976931348623157e312", largest, largest, largest, largest, largest, largest},
 		summarize(t, slices.Repeat([]string{largest}, 10000), 5000))

@@ -5,10 +5,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
 
 func TestBlankLinesWaitForARecord(t *testing.T) {
+	testplan.Slow(t)
 	line := func(n int, text string) item {
 		raw := []byte(text + "\n")
 		return item{data: raw[:len(text)], raw: raw, line: n}

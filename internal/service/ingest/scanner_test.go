@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -108,6 +109,7 @@ func TestScannerBOM(t *testing.T) {
 
 // A record that is too large is reported once and returned in fragments.
 func TestScannerHuge(t *testing.T) {
+	testplan.Slow(t)
 	huge := strings.Repeat("y", 3<<20)
 	for _, text := range []string{"a\n" + huge + "\nb\n", "a\n" + huge, huge + "\n"} {
 		in := newScanner(t.Context(), strings.NewReader(text), jsonl.Splitter{}, 1000)

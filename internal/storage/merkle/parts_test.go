@@ -12,11 +12,13 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/store"
 )
 
 // TestParts compares the stored hashes with those of tlog, and pins their names and content.
 func TestParts(t *testing.T) {
+	testplan.Slow(t)
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("/log", 0o700))
 	parts, f := Parts{store.Local(mem, "/log"), 7}, &Frontier{next: 7}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestSettle: afterwards a damaged file costs no commit at all.
@@ -39,6 +40,7 @@ func TestSettle(t *testing.T) {
 
 // TestSettleCrash: both versions are whole at any time.
 func TestSettleCrash(t *testing.T) {
+	testplan.Slow(t)
 	for n, last := 1, false; !last; n++ {
 		mem := vfstest.NewMem()
 		p := lone(t, mem)

@@ -107,6 +107,7 @@ func TestJournalIsFolded(t *testing.T) {
 
 // Whenever the power fails, no commit that returned is lost, and the next member continues.
 func TestJournalCrash(t *testing.T) {
+	testplan.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		for n, last := 1, false; !last; n++ {
 			mem := vfstest.NewMem()

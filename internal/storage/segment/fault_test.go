@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestRecoverFaults fails each operation of a recovery once, with each error a
@@ -20,6 +21,7 @@ import (
 // are all there, in place or set aside. The next recovery ends as one without
 // the fault does.
 func TestRecoverFaults(t *testing.T) {
+	testplan.Slow(t)
 	for name, s := range map[string]state{
 		"torn, behind, partial": {recs: three + three + "torn", idx: []uint64{0, 8, 16}, tail: "\x00", meta: weak(8)},
 		"torn under always":     {recs: three + "torn", idx: []uint64{0, 8}, meta: always(8)},

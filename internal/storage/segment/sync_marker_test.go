@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // longBare are the records of a bare file of several pages.
@@ -133,6 +134,7 @@ func setLabel(t *testing.T, fsys vfs.FS, pair Pair, text string) {
 // package index looks of its own accord: one batch of a weak mode may have any
 // number of entries, none of them synced.
 func TestBareIndexHole(t *testing.T) {
+	testplan.Slow(t)
 	n := 600_000
 	fsys, pair := vfstest.NewMem(), BarePair("f.jsonl")
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(strings.Repeat("1\n", n)), 0o600))

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestZeroEntriesClaimNothing: zeros at the end of an index are what a power
@@ -49,6 +50,7 @@ func TestZeroEntriesClaimNothing(t *testing.T) {
 // entries before them, and zeros among those above the synced position, do not
 // make recovery count the lines from the beginning.
 func TestZeroTailCost(t *testing.T) {
+	testplan.Slow(t)
 	const n, synced = 120_000, 119_900
 	entries := make([]uint64, n+1)
 	for i := range entries {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // root is that of the module, from here.
@@ -19,6 +21,7 @@ const root = "../../../.."
 // names tests that there are. It is found out here, and not by the mutant that
 // is in no sample.
 func TestList(t *testing.T) {
+	testplan.Slow(t)
 	list, err := List()
 	require.NoError(t, err)
 	require.NotEmpty(t, list)

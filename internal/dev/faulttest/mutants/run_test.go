@@ -128,6 +128,7 @@ func TestRunStops(t *testing.T) {
 
 // TestRootUnchanged: mutants are put into copies only.
 func TestRootUnchanged(t *testing.T) {
+	testplan.Slow(t)
 	dir := fakeModule(t)
 	m := Mutant{Name: "m", Package: "p", Kills: []Test{{"./p", "^TestDouble$"}}, Edits: []Edit{{"\tn *= 2\n", ""}}}
 	r := Runner{Root: dir, Report: func(Result) {

@@ -17,6 +17,7 @@ func needVolumes(t testing.TB, kind string) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can mount file systems")
 	}
+	testplan.Slow(t)
 	needCommand(t, "losetup", "mount")
 	needCommand(t, "mkfs."+kind, map[string]string{"ext4": "e2fsprogs", "xfs": "xfsprogs"}[kind])
 	needDevice(t, "/dev/loop-control")
