@@ -302,7 +302,8 @@ func TestFollowFramedFile(t *testing.T) {
 	require.ErrorIs(t, err, enough)
 	require.Equal(t, []string{`{"n":1}`, `{"n":2}`, `{"n":300000}`, `{"n":400000000}`}, got)
 	require.Len(t, warnings, 1)
-	require.ErrorContains(t, warnings[0], "no rotated copy")
+	// The follower may look between the truncation and the write, when the file is still empty.
+	require.Regexp(t, `the file was truncated( or rewritten, and there is no rotated copy)?; any records that had not been read are lost`, warnings[0].Error())
 }
 
 func TestStreamedFileEndsAtItsInitialSize(t *testing.T) {
