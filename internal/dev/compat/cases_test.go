@@ -33,7 +33,7 @@ var fullComparison = append([]string{
 	"cat --level warn log input",
 	"count --by service --distinct order --share .amount>100 log",
 	"head -n 5 --sort amount log",
-	"cat --level fatal --related trace_id log",
+	"cat --where .amount>300 --related trace_id log",
 }, commands(allOptions)...)
 
 // commands returns what runs on each fixture, in order. Arguments are separated by spaces.
