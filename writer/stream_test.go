@@ -313,15 +313,17 @@ func BenchmarkCheck(b *testing.B) {
 	}
 }
 
-// TestAppendAllocations: a record takes no memory of its own, whoever checks
-// it. What the writer's goroutines allocate meanwhile is left room for.
+// TestAppendAllocations checks that an append in a burst allocates nothing. The clock is
+// fake, because the writer checks its files every 2 ms, and that check allocates.
 func TestAppendAllocations(t *testing.T) {
 	t.Chdir(t.TempDir())
-	w, _ := mustOpen(t, vfs.OS, Options{Sync: SyncOS})
-	record, batch := []byte(`{"n":1}`), recs(0, 100)
-	require.Less(t, testing.AllocsPerRun(1000, func() { w.Append(record) }), 0.5)
-	require.Less(t, testing.AllocsPerRun(1000, func() { w.AppendBatch(batch) }), 0.5)
-	require.NoError(t, w.Close())
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := mustOpen(t, vfs.OS, Options{Sync: SyncOS})
+		record, batch := []byte(`{"n":1}`), recs(0, 100)
+		require.Less(t, testing.AllocsPerRun(1000, func() { w.Append(record) }), 0.5)
+		require.Less(t, testing.AllocsPerRun(1000, func() { w.AppendBatch(batch) }), 0.5)
+		require.NoError(t, w.Close())
+	})
 }
 
 // TestReadFromStopsAtFailure: what was read behind a batch that could not be
