@@ -21,7 +21,6 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
-	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -155,7 +154,7 @@ func TestChecksumsAndRecordsOutOfStep(t *testing.T) {
 			}
 			restore := rot(t, from, 3)
 			_, err := Copy(t.Context(), from, to, nil)
-			require.ErrorIs(t, err, integrity.ErrChecksum)
+			require.ErrorIs(t, err, partition.ErrChecksum)
 			restore()
 			mustCopy(t, from, to)
 		})
@@ -189,7 +188,7 @@ func TestChecksumBeingOverwritten(t *testing.T) {
 		return nil
 	})
 	_, err := Copy(t.Context(), from, to, &Options{fs: fsys})
-	require.ErrorIs(t, err, integrity.ErrChecksum)
+	require.ErrorIs(t, err, partition.ErrChecksum)
 }
 
 func TestDamagedPartitionOfTopic(t *testing.T) {
@@ -201,10 +200,10 @@ func TestDamagedPartitionOfTopic(t *testing.T) {
 	}
 	restore := rot(t, topic.PartitionPath(from, 0), 3)
 	r, err := Copy(t.Context(), from, to, nil)
-	require.ErrorIs(t, err, integrity.ErrChecksum)
+	require.ErrorIs(t, err, partition.ErrChecksum)
 	require.EqualValues(t, 5*(maxCopying+1), r.Records)
 	_, err = Copy(t.Context(), from, to, &Options{Follow: true})
-	require.ErrorIs(t, err, integrity.ErrChecksum)
+	require.ErrorIs(t, err, partition.ErrChecksum)
 	restore()
 	mustCopy(t, from, to)
 }

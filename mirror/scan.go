@@ -11,7 +11,6 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
@@ -142,7 +141,7 @@ func (s *scanner) checked(pair segment.Pair, sum checksum.Block, end uint64) boo
 	if c.err == nil && !sum.Matches(s.buf) {
 		path, _, _, _ := s.log.Locate(c.first) // it names the compressed file, if there is one
 		c.err = &segment.CorruptError{
-			Path: cmp.Or(path, pair.Records), Offset: c.first, Records: sum.Next - sum.First, Position: sum.Start, End: sum.End, Err: integrity.ErrChecksum,
+			Path: cmp.Or(path, pair.Records), Offset: c.first, Records: sum.Next - sum.First, Position: sum.Start, End: sum.End, Err: segment.ErrChecksum,
 		}
 	}
 	if c.next < end {

@@ -26,6 +26,10 @@ var (
 	ErrNewline = jsonl.ErrNewline
 	// ErrIndexMismatch means that an index does not match its records file.
 	ErrIndexMismatch = segment.ErrIndexMismatch
+
+	// ErrChecksum reports records that do not match their checksum. A [*CorruptError] or a
+	// [reader.Notice] wraps it and gives their offsets.
+	ErrChecksum = segment.ErrChecksum
 	// ErrReplaced means that another program replaced a file that is being written.
 	ErrReplaced = segment.ErrReplaced
 	// ErrForeignWrite means that another program wrote to a file that is being written.

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/reader"
@@ -154,9 +155,16 @@ type Options struct {
 	// iteration with an error.
 	Skip func(Damage) error
 
+	// OnMismatch is the policy for records that do not match their checksum. By default,
+	// reads return them with a warning.
+	OnMismatch reader.MismatchPolicy
+
+	// Notify receives the notices of reads in place of Logger, as in [reader.Options].
+	Notify func(*reader.Notice)
+
 	// Logger receives events that no call reports, such as a recovery or a follower
 	// restarting on a replaced file. nil disables logging, except as described at
-	// Retention.
+	// Retention and in [reader.Options].
 	Logger *slog.Logger
 
 	// Progress, if not nil, is called with byte counts while Open builds a missing
@@ -190,7 +198,7 @@ func (o *Options) withDefaults() Options {
 		c.FS = vfs.OS
 	}
 	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
+		c.Logger = notice.NoLogger
 	}
 	return c
 }
@@ -209,7 +217,7 @@ func (o *Options) writer() writer.Options {
 
 func (o *Options) reader() *reader.Options {
 	return &reader.Options{
-		MaxRecordBytes: o.MaxRecordBytes, Retain: o.Retain, Poll: o.Poll,
+		MaxRecordBytes: o.MaxRecordBytes, Retain: o.Retain, Poll: o.Poll, OnMismatch: o.OnMismatch, Notify: o.Notify,
 		Skip: o.Skip, RejectNUL: o.Skip != nil, Logger: o.Logger, FS: o.FS,
 	}
 }

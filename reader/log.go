@@ -1,11 +1,13 @@
 package reader
 
 import (
+	"cmp"
 	"context"
 	"io/fs"
 	"log/slog"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/internal/storage/timesearch"
@@ -35,6 +37,7 @@ type shared struct {
 	path   string        // as passed to Open
 	live   *segment.Live // nil: the writer, if any, is another process
 	logger *slog.Logger
+	logged notice.Collector // the notices that logger has received
 	stats  counters
 
 	ordered    atomic.Pointer[timesearch.Checked]  // saved by the last search by time
@@ -116,9 +119,13 @@ func (l *Log) Bounds(ctx context.Context) (start, next uint64, err error) {
 // change at once.
 func (l *Log) Refresh() error { return l.source.refresh() }
 
-// ViewOptions holds the settings that can differ between views of one log. A
-// field replaces any [Options] field of the same name, even if it is zero.
+// ViewOptions holds the settings that can differ between views of one log.
 type ViewOptions struct {
+	// These replace the [Options] of the same names, unless they are zero.
+	OnMismatch MismatchPolicy
+	Notify     func(*Notice)
+
+	// These replace the Options of the same names, even if they are zero.
 	Skip      func(Damage) error
 	SkipLarge func(Damage) error
 	RejectNUL bool
@@ -152,5 +159,9 @@ func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
 	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, pin: l.pin, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
 	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
 	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
+	v.opts.OnMismatch = cmp.Or(opts.OnMismatch, l.opts.OnMismatch)
+	if opts.Notify != nil {
+		v.opts.Notify = opts.Notify
+	}
 	return l.source.view(v)
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -30,6 +31,23 @@ const (
 // ErrClosed is matched by the errors of reads after [Log.Close].
 var ErrClosed = fs.ErrClosed
 
+// MismatchPolicy says what a read does with records that differ from what was written.
+// A checksum covers a block of about 64 KiB, so the policy applies to all records of the block.
+type MismatchPolicy uint8
+
+const (
+	// MismatchDefault means MismatchWarn for a log, and MismatchFail for a consumer.
+	// A view keeps the policy of its log.
+	MismatchDefault MismatchPolicy = iota
+	// MismatchWarn returns the records after a [Notice].
+	MismatchWarn
+	// MismatchFail treats the records as damaged. The error is a partition.CorruptError
+	// that matches partition.ErrChecksum.
+	MismatchFail
+	// MismatchIgnore compares no checksums.
+	MismatchIgnore
+)
+
 // Options configures a [Log]. A nil pointer selects the defaults. [Open] copies the
 // options.
 type Options struct {
@@ -48,6 +66,13 @@ type Options struct {
 	// WholeLines ignores an unterminated last line of a plain file, even if it is
 	// complete JSON. Follow always does so.
 	WholeLines bool
+
+	// OnMismatch is the policy for records of a partition that do not match their checksum.
+	OnMismatch MismatchPolicy
+
+	// Notify receives each [Notice] in place of Logger, before the records that it concerns
+	// are returned. Every read that meets the problem calls it, perhaps concurrently.
+	Notify func(*Notice)
 
 	// RejectNUL treats a record of a partition that contains a NUL byte as damaged.
 	// Writers never store NUL, but a crash or disk failure can. The check adds about 10%
@@ -79,7 +104,8 @@ type Options struct {
 	Poll time.Duration
 
 	// Logger receives events that the reader handles itself, such as a replaced file, an
-	// ignored index, or a log that is not in time order. Nil discards them.
+	// ignored index, or a log that is not in time order. Nil discards them, except that
+	// a warning of records that may be wrong goes to [slog.Default].
 	Logger *slog.Logger
 
 	// Name replaces the path of a temporary copy in the messages of searches by time.
@@ -97,8 +123,6 @@ type Options struct {
 	origins     jsonl.Origins // nil unless the file is a decoded copy of a stream
 }
 
-var discard = slog.New(slog.DiscardHandler)
-
 // filled returns a copy of o with its defaults; o may be nil.
 func (o *Options) filled() Options {
 	var f Options
@@ -106,7 +130,7 @@ func (o *Options) filled() Options {
 		f = *o
 	}
 	f.Poll, f.FS = cmp.Or(max(f.Poll, 0), defaultPoll), cmp.Or(f.FS, vfs.OS)
-	f.Logger = cmp.Or(f.Logger, discard)
+	f.Logger = cmp.Or(f.Logger, notice.NoLogger)
 	return f
 }
 

@@ -20,9 +20,6 @@ type Totals struct {
 	Bytes, Unchecksummed int64
 }
 
-// ErrChecksum reports records that do not match their checksum.
-var ErrChecksum = errors.New("checksum mismatch: this range was changed after it was written")
-
 // errStopped ends a check whose caller wants no more findings.
 var errStopped = errors.New("stopped")
 
@@ -277,7 +274,7 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	}
 	for _, b := range c.changedRanges(reported) {
 		v.report(Problem{Kind: kindChecksum, Path: h.Path(), Offset: h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
-			Reason: ErrChecksum.Error() + "; restore the file from a copy, or accept the change with 'jlq repair " + v.Place.Path + "'"})
+			Reason: segment.ErrChecksum.Error() + "; restore the file from a copy, or accept the change with 'jlq repair " + v.Place.Path + "'"})
 	}
 	return nil
 }

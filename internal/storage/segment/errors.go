@@ -14,6 +14,9 @@ var (
 	// [*CorruptError] wraps it and gives the location.
 	ErrIndexMismatch = errors.New("index does not match the records")
 
+	// ErrChecksum reports records that do not match their checksum.
+	ErrChecksum = errors.New("checksum mismatch: this range was changed after it was written")
+
 	// ErrNewerFormat reports files that a later version of jlq wrote.
 	ErrNewerFormat = errors.New("written in a newer format than this version of jlq supports")
 
