@@ -47,14 +47,7 @@ func runCold(b *testing.B, set *Set, dir string, offsets []uint64, open func() (
 	b.Helper()
 	var m Meter
 	for b.Loop() {
-		runtime.GC() // unmaps what the readers before had mapped, and so held in the cache
-		for _, path := range []string{RecordsPath(dir), IndexPath(dir)} {
-			if err := dropCache(path); errors.Is(err, errors.ErrUnsupported) {
-				b.Skip("this system cannot be told to forget a file")
-			} else {
-				require.NoError(b, err)
-			}
-		}
+		evict(b, dir)
 		get, end, err := open()
 		require.NoError(b, err)
 		var got int64
@@ -64,6 +57,34 @@ func runCold(b *testing.B, set *Set, dir string, offsets []uint64, open func() (
 		require.NoError(b, end())
 	}
 	m.Report(b)
+}
+
+// BenchmarkScanCold opens a log that is not in the page cache, and reads it in order.
+func BenchmarkScanCold(b *testing.B) {
+	set := JSON(ManyRecords)
+	dir := fixture(b, set) // not shared, because other benchmarks expect their log in the cache
+	run := func(b *testing.B, scan func() (Tally, error)) {
+		var m Meter
+		for b.Loop() {
+			evict(b, dir)
+			measureScan(b, &m, set, scan)
+		}
+		m.Report(b)
+	}
+	b.Run("lines", func(b *testing.B) { run(b, func() (Tally, error) { return splitLines(dir) }) })
+	b.Run("jlq", func(b *testing.B) { run(b, anew(dir, jlqStore.tally)) })
+}
+
+// evict takes a log of one segment out of the page cache.
+func evict(b *testing.B, dir string) {
+	runtime.GC() // unmaps what earlier readers had mapped, and so held in the cache
+	for _, ext := range segmentFiles {
+		err := dropCache(segmentPath(dir, 0, ext))
+		if errors.Is(err, errors.ErrUnsupported) {
+			b.Skip("this system cannot be told to forget a file")
+		}
+		require.NoError(b, err)
+	}
 }
 
 func sizeOf(set *Set, offsets []uint64) (sum int64) {

@@ -1,6 +1,8 @@
 package bench
 
 import (
+	"bytes"
+	"errors"
 	"io"
 	"os"
 )
@@ -66,6 +68,33 @@ func Reads(path string) (total int64, err error) {
 			return total, err
 		}
 	}
+}
+
+// splitLines reads the records file in dir in large blocks, and finds the lines with
+// bytes.IndexByte. Unlike CheckLines, it makes no indirect call for each.
+func splitLines(dir string) (t Tally, err error) {
+	f, err := os.Open(RecordsPath(dir))
+	if err != nil {
+		return t, err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	block := make([]byte, 2*readBlock)
+	for rest := 0; rest <= readBlock; {
+		n, err := f.Read(block[rest : rest+readBlock])
+		if err == io.EOF {
+			return t, nil
+		}
+		if err != nil {
+			return t, err
+		}
+		left := block[:rest+n]
+		for i := bytes.IndexByte(left, '\n'); i >= 0; i = bytes.IndexByte(left, '\n') {
+			t.Add(left[:i])
+			left = left[i+1:]
+		}
+		rest = copy(block, left)
+	}
+	return t, errLongLine
 }
 
 // Serial is Mapped with reads that wait for each other: each takes the last

@@ -41,13 +41,18 @@ func RunScan(b *testing.B, set *Set, scan func() (Tally, error)) {
 	b.Helper()
 	var m Meter
 	for b.Loop() {
-		var t Tally
-		var err error
-		m.Measure(set.Len(), func() { t, err = scan() })
-		must(b, err)
-		must(b, t.Check(set))
+		measureScan(b, &m, set, scan)
 	}
 	m.Report(b)
+}
+
+func measureScan(b *testing.B, m *Meter, set *Set, scan func() (Tally, error)) {
+	b.Helper()
+	var t Tally
+	var err error
+	m.Measure(set.Len(), func() { t, err = scan() })
+	must(b, err)
+	must(b, t.Check(set))
 }
 
 // Getter copies the record with that offset into dst, if it is large enough,

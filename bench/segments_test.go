@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/partition"
 )
 
@@ -70,8 +71,7 @@ func BenchmarkRandomSegments(b *testing.B) {
 		b.Run(fmt.Sprint("segments=", n), func(b *testing.B) {
 			b.Run("pread", func(b *testing.B) { RunRandom(b, set, offsets, onePread(b, set, f.log(b, set))) })
 			b.Run("jlq", func(b *testing.B) {
-				dir := f.get(b, fmt.Sprint("segments-", n), func(dir string) { manySegments(b, dir, set, n) })
-				get := openReader(b, dir).GetInto
+				get := openReader(b, f.segments(b, set, n)).GetInto
 				var first Meter
 				first.Measure(len(offsets), func() {
 					_, err := sumOf(offsets, get)
@@ -106,13 +106,24 @@ func manySegments(t testing.TB, dir string, set *Set, n int) {
 	require.NoError(t, os.MkdirAll(dir, 0o700))
 	for i := range int64(n) {
 		from, to := int(i*int64(set.Len())/int64(n)), int((i+1)*int64(set.Len())/int64(n))
-		entries, position := make([]byte, 8), 0
+		entries, position := make([]byte, 8), int64(0)
+		var ends []int64
 		for _, record := range set.Batch(from, to) {
-			position += len(record) + 1
+			position += int64(len(record)) + 1
 			entries = binary.BigEndian.AppendUint64(entries, uint64(position))
+			ends = append(ends, position)
 		}
-		base := filepath.Join(dir, fmt.Sprintf("%020d", from))
-		require.NoError(t, os.WriteFile(base+".jsonl", set.Lines(from, to), 0o600))
-		require.NoError(t, os.WriteFile(base+".index", entries, 0o600))
+		var sums checksum.Blocks
+		sums.Add(0, set.Lines(from, to), ends, true)
+		require.NoError(t, os.WriteFile(segmentPath(dir, from, ".jsonl"), set.Lines(from, to), 0o600))
+		require.NoError(t, os.WriteFile(segmentPath(dir, from, ".index"), entries, 0o600))
+		require.NoError(t, os.WriteFile(segmentPath(dir, from, ".crc"), sums.Encode(), 0o600))
 	}
+}
+
+// segmentFiles are the extensions of the files that a read needs.
+var segmentFiles = []string{".jsonl", ".index", ".crc"}
+
+func segmentPath(dir string, base int, ext string) string {
+	return filepath.Join(dir, fmt.Sprintf("%020d%s", base, ext))
 }

@@ -2,7 +2,6 @@ package bench
 
 import (
 	"os"
-	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -23,17 +22,7 @@ func BenchmarkStart(b *testing.B) {
 			buildRelease(b, path, ".", path+".go")
 		}), nil, nil)
 	})
-	b.Run("baseline", func(b *testing.B) {
-		runJLQ(b, f.get(b, "baseline.exe", func(path string) {
-			if exec.Command("git", "cat-file", "-e", startBaseline).Run() != nil {
-				b.Skip("the git history lacks " + startBaseline)
-			}
-			source := b.TempDir()
-			mustRun(b, "git", "-C", "..", "archive", "-o", path+".tar", startBaseline)
-			mustRun(b, "tar", "-xf", path+".tar", "-C", source)
-			buildRelease(b, path, source, "./cmd/jlq")
-		}), get, nil)
-	})
+	b.Run("baseline", func(b *testing.B) { runJLQ(b, f.release(b, startBaseline), get, nil) })
 	b.Run("jlq", func(b *testing.B) { runJLQ(b, f.jlq(b), get, nil) })
 	b.Run("jlq-version", func(b *testing.B) { runJLQ(b, f.jlq(b), []string{"version"}, nil) })
 	b.Run("jlq-nosonic", func(b *testing.B) {

@@ -22,7 +22,7 @@ type machine struct {
 func describe(ctx context.Context, root, dir string) machine {
 	return machine{
 		cpu: cpuName(), cores: runtime.NumCPU(), kernel: kernel(), fileSystem: fileSystemOf(dir),
-		build: buildVersion(ctx, root), peers: peerVersions(ctx, root),
+		build: buildVersion(ctx, root),
 	}
 }
 

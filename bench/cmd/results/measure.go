@@ -37,17 +37,21 @@ func measure(ctx context.Context, root string, c config) (all *samples, err erro
 	if _, err := execute("build bench", ownDir, "go", "test", "-c", "-o", ownBinary); err != nil {
 		return nil, err
 	}
-	if c.peers {
+	if c.peers && !c.reads {
 		if _, err := execute("build bench/peers", peersDir, "go", "test", "-c", "-o", peersBinary); err != nil {
 			return nil, fmt.Errorf("%w(-peers=false omits them)", err)
 		}
 	}
 
+	once, eachRound := memoryStep, roundSteps
+	if c.reads {
+		once, eachRound = heapStep, readSteps
+	}
 	all = newSamples(c.rounds)
 	for n := range c.rounds {
-		steps := roundSteps
+		steps := eachRound
 		if n == 0 {
-			steps = append([]step{memoryStep}, roundSteps...)
+			steps = append([]step{once}, eachRound...)
 		}
 		for _, s := range steps {
 			dir, binary, args := peersDir, peersBinary, []string{"-test.run=^$", "-test.bench=^Benchmark" + s.bench, "-test.benchtime=" + s.benchtime}

@@ -104,6 +104,16 @@ func TestPageKeepsSeparateRuns(t *testing.T) {
 	require.Equal(t, 1, strings.Count(text, "\n## Machine\n"))
 }
 
+func TestReadsReplaceOnlyTheirSection(t *testing.T) {
+	const before, after = "# Results\n\n## Separate runs\n", "\n### Cluster\n\nText.\n\n### Server\n"
+	p := page{samples: parsed(t, adapt(output+"BenchmarkScan/lines-2 5 20 ns/rec\nBenchmarkReaderHeap/n=1000000/jlq-2 1 12 KiB\n"))}
+	text := p.withReads(before + after)
+	require.True(t, strings.HasPrefix(text, before+readsHeading) && strings.HasSuffix(text, after), text)
+	require.Contains(t, text, "| 25.0 ns | 1.25 (1.25–1.25) | 1.15, **missed** |\n")
+	require.Contains(t, text, "| 1,000,000 | 12.0 KiB | |\n")
+	require.Equal(t, text, p.withReads(page{samples: parsed(t)}.withReads(text)))
+}
+
 func TestChart(t *testing.T) {
 	var svg struct {
 		Text []string `xml:"text"`
@@ -126,9 +136,14 @@ func TestChart(t *testing.T) {
 
 // A benchmark that no step selects would show as "not run" only after a full run.
 func TestStepsSelectEveryComparison(t *testing.T) {
+	requireSelected(t, roundSteps, comparisons)
+	requireSelected(t, readSteps, readComparisons)
+}
+
+func requireSelected(t *testing.T, steps []step, comparisons []comparison) {
 	selected := func(name string) bool {
 		parts := strings.Split(name, "/")
-		return slices.ContainsFunc(roundSteps, func(s step) bool {
+		return slices.ContainsFunc(steps, func(s step) bool {
 			for i, pattern := range strings.Split("^"+s.bench, "/") {
 				if i >= len(parts) || !regexp.MustCompile(pattern).MatchString(parts[i]) {
 					return false

@@ -15,6 +15,7 @@ const (
 	perRun    = "ms/run"
 	latency   = "p50-µs"
 	memory    = "MiB"
+	heap      = "KiB"
 	percent   = "%size"
 )
 
