@@ -2,16 +2,15 @@ package mirror
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
+	"slices"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -57,143 +56,53 @@ func (log *openLog) damaged(err error) error {
 	return fmt.Errorf("%w; restore the file, or accept the change with 'jlq repair %s', and run the mirror again", err, path)
 }
 
-// scan yields chunks that cover the records [from, end) of log, and compares the records
-// with their checksums if they have any. It continues after an error. The lines are valid
-// until the next iteration. end must not exceed the result of an earlier log.Bounds.
+// scan yields chunks that cover the records [from, end) of log. It continues after an error.
+// The lines are valid until the next iteration. end must not exceed the result of an earlier log.Bounds.
 func (j *job) scan(ctx context.Context, log *openLog, from, end uint64) iter.Seq[chunk] {
 	return func(yield func(chunk) bool) {
-		view := *log
-		view.Log = log.View(ctx, reader.ViewOptions{})
-		s := &scanner{job: j, ctx: ctx, log: &view, next: from, yield: yield}
-		if log.segmented {
-			pairs := private.Of(log.Log).Files()
-			for i, pair := range pairs {
-				until := end
-				if i+1 < len(pairs) {
-					until = min(end, pairs[i+1].Base)
+		// A comparison needs the lines of a changed block too, so they come with their error.
+		var untrusted error
+		view := log.View(ctx, reader.ViewOptions{OnMismatch: reader.MismatchWarn, Notify: func(n *reader.Notice) {
+			if n.Code == notice.ChecksumMismatch || n.Code == notice.ChecksumsUnreadable {
+				untrusted = n.Err
+			}
+		}})
+		for next := from; next < end; {
+			var failure error
+			for block, err := range view.Blocks(next, end) {
+				failure = err
+				if err != nil || block.First != next {
+					break
 				}
-				if s.next < until && !s.segment(pair, until) {
+				next += uint64(block.Count)
+				if !yield(chunk{first: block.First, next: next, lines: block.Data, err: untrusted}) {
 					return
 				}
+				untrusted = nil
 			}
-		}
-		s.unchecked(end)
-	}
-}
-
-// scanner is one iteration of scan. Its methods return false if the caller has left the loop.
-type scanner struct {
-	*job
-	ctx   context.Context
-	log   *openLog
-	next  uint64 // the first record that was not yielded
-	yield func(chunk) bool
-	buf   []byte
-}
-
-func (s *scanner) emit(c chunk) bool {
-	s.next = c.next
-	return s.yield(c)
-}
-
-// segment yields the records of one segment below end.
-func (s *scanner) segment(pair segment.Pair, end uint64) bool {
-	sums, err := checksum.Open(s.fs, pair.Checksums())
-	if err != nil {
-		return s.emit(chunk{first: s.next, next: end, err: err})
-	}
-	defer sums.Close() // it was only read
-	for sum, err := range sums.From(s.next - min(s.next, pair.Base)) {
-		if err != nil {
-			return s.emit(chunk{first: s.next, next: end, err: err})
-		}
-		if !s.unchecked(min(end, pair.Base+sum.First)) {
-			return false
-		}
-		if s.next == end {
-			break
-		}
-		if s.next < pair.Base+sum.Next && !s.checked(pair, sum, min(end, pair.Base+sum.Next)) {
-			return false
-		}
-	}
-	return s.unchecked(end)
-}
-
-// checked yields the records of one checksum block below end. It reads and checks all of
-// the block, even if only a part is wanted.
-func (s *scanner) checked(pair segment.Pair, sum checksum.Block, end uint64) bool {
-	c := chunk{first: pair.Base + sum.First, next: pair.Base + sum.First}
-	s.buf = s.buf[:0]
-	for block, err := range s.log.Blocks(c.first, pair.Base+sum.Next) {
-		if err != nil || block.First != c.next || int64(len(s.buf)) > sum.Len() {
-			c.err = err
-			break
-		}
-		s.buf, c.next = append(s.buf, block.Data...), c.next+uint64(block.Count)
-	}
-	if c.err == nil && c.next < end && int64(len(s.buf)) <= sum.Len() {
-		c.err = s.log.omitted(s.ctx, s.next)
-	}
-	if c.err == nil && c.next < pair.Base+sum.Next && int64(len(s.buf)) < sum.Len() {
-		c.err = s.appendUnpublished(pair, sum)
-	}
-	if c.err == nil && !sum.Matches(s.buf) {
-		path, _, _, _ := s.log.Locate(c.first) // it names the compressed file, if there is one
-		c.err = &segment.CorruptError{
-			Path: cmp.Or(path, pair.Records), Offset: c.first, Records: sum.Next - sum.First, Position: sum.Start, End: sum.End, Err: segment.ErrChecksum,
-		}
-	}
-	if c.next < end {
-		return s.emit(chunk{first: s.next, next: end, err: cmp.Or(c.err, changed(s.log, s.next))})
-	}
-	c.lines, c.next = s.buf, pair.Base+sum.Next
-	c.cut(s.next)
-	return s.emit(chunk{first: s.next, next: end, lines: c.cut(end), err: c.err})
-}
-
-// appendUnpublished completes s.buf, which holds the start of a block, from the records
-// file. A power loss can keep a checksum and lose the index entries of its last records.
-func (s *scanner) appendUnpublished(pair segment.Pair, sum checksum.Block) error {
-	h, err := private.Of(s.log.Log).Place().Segments(s.fs).Open(pair)
-	if err != nil {
-		return err
-	}
-	have, buf := int64(len(s.buf)), bytes.NewBuffer(s.buf)
-	_, err = buf.ReadFrom(io.NewSectionReader(h.Rec, sum.Start+have, sum.Len()-have))
-	s.buf = buf.Bytes()
-	return errors.Join(err, h.Close())
-}
-
-// unchecked yields the records below end, which have no checksum.
-func (s *scanner) unchecked(end uint64) bool {
-	for s.next < end {
-		var failure error
-		for block, err := range s.log.Blocks(s.next, end) {
-			if failure = err; err != nil || block.First != s.next {
-				break
+			if next == end {
+				return
 			}
-			if !s.emit(chunk{first: s.next, next: s.next + uint64(block.Count), lines: block.Data}) {
-				return false
+			if failure == nil {
+				failure = log.omitted(ctx, next)
 			}
-		}
-		if s.next == end {
-			break
-		}
-		if failure == nil {
-			failure = s.log.omitted(s.ctx, s.next)
-		}
-		resume := end
-		if e, ok := errors.AsType[*segment.CorruptError](failure); ok && e.Offset < end && e.Offset+e.Records > s.next && e.Records > 0 {
-			resume = min(end, e.Offset+e.Records)
-		} else if e, ok := errors.AsType[*segment.RangeError](failure); ok && e.Start > s.next {
-			resume = min(end, e.Start)
-		}
-		if !s.emit(chunk{first: s.next, next: resume, err: failure}) {
-			return false
+			resume := end
+			if e, ok := errors.AsType[*segment.CorruptError](failure); ok && e.Offset < end && e.Offset+e.Records > next && e.Records > 0 {
+				resume = min(end, e.Offset+e.Records)
+			} else if e, ok := errors.AsType[*segment.RangeError](failure); ok && e.Start > next {
+				resume = min(end, e.Start)
+			} else if errors.As(failure, new(*segment.SegmentAwayError)) {
+				pairs := private.Of(view).Files()
+				if i := slices.IndexFunc(pairs, func(p segment.Pair) bool { return p.Base > next }); i >= 0 {
+					resume = min(end, pairs[i].Base)
+				}
+			}
+			if !yield(chunk{first: next, next: resume, err: failure}) {
+				return
+			}
+			next = resume
 		}
 	}
-	return true
 }
 
 // omitted returns the reason why the reader omitted records from offset on.

@@ -265,7 +265,7 @@ func (p *Partition) countIsSigned(dir string, m merkle.Member) bool {
 // hashStored reads the records that signer lacks, up to offset next, and adds them.
 func (p *Partition) hashStored(ctx context.Context, signer *merkle.Signer, pairs []segment.Pair, next uint64) (err error) {
 	meta := p.meta.current()
-	log, err := reader.Open(p.place.Path, &reader.Options{FS: p.opts.FS, MaxRecordBytes: p.lineLimit(&meta)})
+	log, err := reader.Open(p.place.Path, &reader.Options{FS: p.opts.FS, MaxRecordBytes: p.lineLimit(&meta), Logger: p.opts.Logger})
 	if err != nil {
 		return err
 	}

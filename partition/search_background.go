@@ -90,7 +90,7 @@ func (p *Partition) updateSearch(ctx context.Context, workers int) (interrupted 
 	}
 	// p.log is closed before the last round, so each round has its own reader.
 	var report skipindex.Report
-	log, err := reader.Open(p.place.Path, &reader.Options{FS: p.opts.FS})
+	log, err := reader.Open(p.place.Path, &reader.Options{FS: p.opts.FS, Logger: p.opts.Logger})
 	if err == nil {
 		report, err = skipindex.Update(ctx, log, &skipindex.Options{
 			TimeField: skipindex.TimeField(p.opts.FS, log), WholeBlocks: true, Workers: workers, FS: p.opts.FS,

@@ -237,16 +237,12 @@ func (in *input) withWholeChecksums(b cacheable) (reader.Span, error) {
 	if in.source.plain {
 		return b.Span, nil
 	}
-	f, err := checksum.Open(vfs.OS, b.file.Checksums())
-	if err != nil {
-		return reader.Span{}, err
-	}
-	page, err := f.Page(b.From - b.file.Base)
+	page, err := checksum.ReadPage(vfs.OS, b.file.Checksums(), b.From-b.file.Base)
 	wide := b.Span
 	for _, c := range page {
 		if from, to := b.file.Base+c.First, b.file.Base+c.Next; from < b.To && to > b.From {
 			wide = reader.Span{From: min(wide.From, from), To: max(wide.To, to)}
 		}
 	}
-	return wide, errors.Join(err, f.Close())
+	return wide, err
 }

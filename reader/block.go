@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/record/rare"
+	"example.com/jlq/internal/storage/checksum"
 )
 
 // block is a run of whole lines that was read at once. Line i is the bytes from positions[i] up
@@ -17,6 +18,12 @@ type block struct {
 	at           int64   // positions[0]-1, or positions[0] if that is 0 or the lines come from memory
 	noNUL        bool    // a line with a NUL byte does not pass validation
 	unterminated bool    // the last line has no newline, so its end position is one past the bytes
+
+	// What is known of the lines.
+	verified bool // they match their checksums
+	json     bool // and passed strict validation when they were written
+	changed  bool // they do not match their checksum
+	nulFree  bool // they have no NUL byte
 }
 
 // data returns line i without its newline.
@@ -50,10 +57,9 @@ func (b *block) valid() bool {
 		prev = end
 	}
 	body := b.buf[b.positions[0]-b.at : prev]
-	if b.noNUL {
-		return rare.CountEither(body, '\n', 0) == b.n
-	}
-	return bytes.Count(body, newline) == b.n
+	// The checksums state the number of lines, and JSON has no NUL, so they replace the search.
+	b.nulFree = b.json || rare.CountEither(body, '\n', 0) == b.n
+	return b.nulFree || !b.noNUL && bytes.Count(body, newline) == b.n
 }
 
 // startsLine reports whether line i starts the file or follows a newline. With noNUL, it may
@@ -154,6 +160,9 @@ func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
 func roomFor(n int) int {
 	if n >= blockBytes {
 		return max(n, blockBytes+overlapBytes)
+	}
+	if n >= checksum.BlockBytes && n < checksum.BlockBytes*9/8 {
+		return checksum.BlockBytes * 9 / 8 // a wide merge holds one checksum block of each log
 	}
 	return 1 << bits.Len(uint(n))
 }

@@ -15,12 +15,12 @@ type Lines struct {
 	Large *Damage // the oversized record, or nil
 
 	// Valid reports that every line is known to be valid JSON: the lines were
-	// validated when they were stored and still match their checksum. It is set only
-	// with Options.Checksums. If it is false, the lines may or may not be valid.
+	// validated when they were stored and still match their checksum.
+	// If it is false, the lines may or may not be valid.
 	Valid bool
 
-	// Changed reports that the lines were validated when they were stored, but no longer
-	// match their checksum. It is set only with Options.Checksums.
+	// Changed reports that the lines belong to a block that does not match its checksum;
+	// see [MismatchPolicy].
 	Changed bool
 }
 
@@ -30,7 +30,6 @@ func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 	return func(yield func(Lines, error) bool) {
 		r := l.borrowRange(from, true)
 		defer r.recycle()
-		r.checksums = l.opts.Checksums
 		r.blocks(r.bound(to), yield)
 	}
 }
@@ -46,10 +45,8 @@ func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 		})
 	}
 	for err == nil {
-		for r.i < r.block.n {
-			if !yield(r.cursor.takeLines(), nil) {
-				return
-			}
+		if r.i < r.block.n && !yield(r.takeBlock(), nil) {
+			return
 		}
 		if err = r.fill(); err != nil {
 			err = r.skipOrFail(err)
@@ -65,7 +62,7 @@ var errStopped = errors.New("iteration stopped")
 
 // takeBlock returns the rest of the block and advances past it.
 func (r *Reader) takeBlock() Lines {
-	b := Lines{First: r.next, Count: r.block.n - r.i, Data: r.block.lines(r.i)}
+	b := Lines{First: r.next, Count: r.block.n - r.i, Data: r.block.lines(r.i), Valid: r.block.json, Changed: r.block.changed}
 	r.next += r.step * uint64(b.Count)
 	r.i = r.block.n
 	return b

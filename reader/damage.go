@@ -1,8 +1,10 @@
 package reader
 
 import (
+	"bytes"
 	"errors"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -33,6 +35,24 @@ func (r *Reader) markDamaged(err error) error {
 		r.bad = badRange{set: true, records: 1}
 	}
 	return err
+}
+
+// warnOfNUL reports the records with a NUL byte that the policy has let into the block, which
+// starts at offset.
+func (r *Reader) warnOfNUL(offset uint64) {
+	b := &r.block
+	if b.nulFree || b.changed || r.onMismatch == MismatchIgnore || r.log.opts.rejectsNUL() {
+		return
+	}
+	lines := b.lines(0)
+	first := bytes.IndexByte(lines, 0)
+	if first < 0 {
+		return
+	}
+	from := offset + uint64(bytes.Count(lines[:first], newline))
+	to := offset + uint64(bytes.Count(lines[:bytes.LastIndexByte(lines, 0)], newline)) + 1
+	err := &segment.CorruptError{Path: r.log.loc.String(), Offset: from, Records: to - from, Position: -1, Err: jsonl.ErrNUL}
+	r.log.notify(Notice{Code: notice.NULByte, From: from, To: to, AffectsResult: true, Err: err})
 }
 
 // Skip moves past the damaged or oversized records that caused the last error of

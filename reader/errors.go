@@ -38,6 +38,10 @@ func (l *Log) errFilesChanging() error {
 	return l.loc.Error("read", errors.New("the log's files keep changing during the read; try again"))
 }
 
+func (l *Log) errReplaced() error {
+	return &fs.PathError{Op: "read", Path: l.path, Err: fmt.Errorf("%w; open the log again to read the new one", segment.ErrReplaced)}
+}
+
 // rangeError returns a RangeError with the current bounds, or the error of loading them.
 func (l *Log) rangeError(offset uint64) error {
 	start, next, err := l.Bounds(l.ctx)
@@ -81,9 +85,18 @@ func isIOError(err error) bool {
 	return system
 }
 
+// onlyIOError returns err if it is an I/O error, and otherwise nil.
+func onlyIOError(err error) error {
+	if isIOError(err) {
+		return err
+	}
+	return nil
+}
+
 // mayBeStale reports whether err may come from files that were replaced.
 func mayBeStale(err error) bool {
-	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, fs.ErrClosed) || errors.Is(err, vfs.ErrGone) || segment.Undecodable(err) != nil
+	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, segment.ErrChecksum) ||
+		errors.Is(err, fs.ErrClosed) || errors.Is(err, vfs.ErrGone) || segment.Undecodable(err) != nil
 }
 
 // ignoreEOF treats the end of a file, which may have been truncated, as no error.

@@ -28,7 +28,7 @@ func manyLogs(t *testing.T, count, n int, inject func(vfstest.Op) error) ([]*Log
 		dir := fmt.Sprintf("/log%d", i)
 		require.NoError(t, mem.Mkdir(dir, 0o700))
 		d := disk{mem, dir}
-		d.pair(t, 0, text(numbered(0, n)...))
+		d.checkedPair(t, 0, text(numbered(0, n)...))
 		d.write(t, filename.Partition, meta(0, 0))
 		log, err := Open(dir, &Options{FS: fsys})
 		require.NoError(t, err)

@@ -1,11 +1,6 @@
 package reader
 
-import (
-	"slices"
-
-	"example.com/jlq/index"
-	"example.com/jlq/internal/storage/segment"
-)
+import "slices"
 
 // The store makes a compressed segment read like a plain one. The code here only avoids
 // needless decoding, and confines damage to the records of its frame.
@@ -52,33 +47,4 @@ func (s *openSegment) lastFrame(positions []int64) []int64 {
 		}
 	}
 	return positions
-}
-
-// lostFrame makes the records of a damaged frame skippable, as far as the read covers them.
-func (r *fileCursor) lostFrame(e segment.CorruptError, backward bool) error {
-	from, to := r.next, max(r.next+1, min(e.Offset+e.Records, r.limit, r.segEnd))
-	if backward {
-		from, to = min(r.next-1, max(e.Offset, r.files.layout.Load().start)), r.next
-	}
-	e.Offset, e.Records = from, to-from
-	r.bad = badRange{set: true, records: e.Records}
-	return &e
-}
-
-// compressedPiece halves n until that many records from offset from fit in a [Piece]. It
-// uses only the index. ok is false if the segment is plain.
-func (l *segmentSource) compressedPiece(s *slot, from, n uint64) (records uint64, ok bool) {
-	seg, err := l.acquire(s)
-	if err != nil {
-		return n, false
-	}
-	defer seg.release()
-	for ; n > 1 && seg.IsCompressed && seg.Idx != nil; n /= 2 {
-		start, err := index.Entry(seg.Idx, from-s.Base)
-		end, err2 := index.Entry(seg.Idx, from-s.Base+n)
-		if err != nil || err2 != nil || end-start <= pieceBytes {
-			break
-		}
-	}
-	return n, seg.IsCompressed
 }

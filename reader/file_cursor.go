@@ -23,6 +23,8 @@ type fileCursor struct {
 	indexed   uint64 // the number of its records that the index is known to cover
 	window    window
 	scannedTo int64 // end of the previous block of a compressed segment
+	gap       gap   // in the current segment
+	suspect   bool  // the size of that segment disagrees with its index
 }
 
 func (r *fileCursor) init(l *fileSource, cursor blockCursor, pool *sync.Pool, pooled bool) {
@@ -47,6 +49,7 @@ func (r *fileCursor) current() *openSegment { return r.lease.seg }
 // reference.
 func (r *fileCursor) hold(seg *openSegment, end uint64) {
 	r.lease.set(seg)
+	r.gap, r.suspect = gap{}, false
 	r.segEnd, r.indexed = end, min(seg.count.Load(), end-seg.Base)
 }
 
@@ -80,15 +83,22 @@ func (r *fileCursor) mayBeSaving(err error) bool {
 // to its valid prefix, if it has one.
 func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
 	seg, n := r.lease.seg, min(n, r.limit-r.next)
-	size := int64(blockBytes)
-	if r.following || r.log.opts.smallBlocks {
-		n, size = min(n, followEntries), followBytes
+	k, verified := r.next-seg.Base, r.remembered()
+	c, known := unchecked, !final && verified.has(k)
+	if !known {
+		c = r.coverageAt(k, final)
 	}
+	entries, size := uint64(blockEntries), int64(blockBytes)
+	if r.following || r.log.opts.smallBlocks {
+		entries, size = followEntries, followBytes
+	}
+	unitRecords, unitSize := c.unit(k)
+	n, size = min(n, max(entries, unitRecords)), max(size, unitSize)
 	var positions []int64
 	if live {
 		positions, err = r.livePositions(r.next, n)
 	} else {
-		positions, err = r.window.ahead(seg, r.next-seg.Base, n)
+		positions, err = r.window.ahead(seg, k, n)
 	}
 	if err != nil {
 		return r.markDamaged(r.indexError(seg, r.next, err))
@@ -99,17 +109,28 @@ func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
 	if final {
 		positions = seg.firstFrame(increasingPrefix(positions))
 	}
-	blocks, first := r.checksumsAhead()
-	positions = positions[:alignToChecksums(blocks, first, fit(positions, size))+1]
+	to := k + uint64(fit(positions, size))
+	c = c.ahead(k, to)
+	positions = positions[:min(to, c.to)-k+1]
 	if seg.Frames != nil {
 		r.readAhead(seg, positions)
 	}
-	return r.readBlock(positions, r.next, final)
+	if err := r.readBlock(positions, c, final); err != nil {
+		return err
+	}
+	if err := r.verify(c, r.next, final); err != nil {
+		r.block.n = 0
+		return err
+	}
+	if !known {
+		r.remember(verified, c)
+	}
+	return nil
 }
 
 // livePositions returns the positions of records that the writer has not published.
 func (r *fileCursor) livePositions(offset, n uint64) ([]int64, error) {
-	positions := r.positionBuffer(int(min(n, blockEntries)) + 1)
+	positions := r.positionBuffer(int(n) + 1)
 	got, ok := r.log.live.Positions(offset, positions)
 	if !ok {
 		return nil, nil // they were published just now; the next attempt reads the index
@@ -151,10 +172,10 @@ func fit(positions []int64, size int64) int {
 	return max(1, sort.Search(n, func(i int) bool { return positions[i+1]-positions[0] > size }))
 }
 
-// readBlock reads the records between positions. offset is that of the first.
-func (r *fileCursor) readBlock(positions []int64, offset uint64, final bool) error {
-	seg := r.lease.seg
-	r.block = block{positions: positions, noNUL: r.log.opts.RejectNUL}
+// readBlock reads the records between positions, the first of which is r.next.
+func (r *fileCursor) readBlock(positions []int64, c coverage, final bool) error {
+	seg, offset := r.lease.seg, r.next
+	r.block = block{positions: positions, noNUL: r.log.opts.rejectsNUL()}
 	if offset == seg.Base && positions[0] != 0 {
 		return r.markDamaged(r.indexError(seg, offset, mismatch("the first entry is %d, not 0", positions[0])))
 	}
@@ -169,7 +190,9 @@ func (r *fileCursor) readBlock(positions []int64, offset uint64, final bool) err
 		return err
 	}
 	r.block.n = n
+	r.block.verifyWhole(c, offset-seg.Base)
 	if !r.block.valid() {
+		r.block.verified, r.block.json = false, false // the index may put intact lines at the wrong offsets
 		if r.block.n = r.block.validPrefix(); !final || r.block.n == 0 {
 			return r.mismatchAt(seg, offset, 0)
 		}
@@ -200,12 +223,16 @@ func (r *fileCursor) mismatchAt(seg *openSegment, offset uint64, i int) error {
 
 // loadIndexedBack is loadIndexed for the records before r.next.
 func (r *fileCursor) loadIndexedBack(n uint64, live, final bool) (err error) {
-	seg, n := r.lease.seg, min(n, blockEntries)
+	seg := r.lease.seg
+	k := r.next - seg.Base
+	c := r.coverageAt(k-1, final)
+	unitRecords, _ := c.unit(k - 1)
+	n = min(n, max(blockEntries, unitRecords))
 	var positions []int64
 	if live {
 		positions, err = r.livePositions(r.next-n, n)
 	} else {
-		positions, err = r.window.behind(seg, r.next-seg.Base, n)
+		positions, err = r.window.behind(seg, k, n)
 	}
 	if err != nil {
 		return r.markDamaged(r.indexError(seg, r.next-1, err))
@@ -216,7 +243,17 @@ func (r *fileCursor) loadIndexedBack(n uint64, live, final bool) (err error) {
 	if final {
 		positions = seg.lastFrame(increasingSuffix(positions))
 	}
-	return r.readBlockBack(seg, positions[fitBack(positions):], final)
+	positions = positions[fitBack(positions):]
+	from := k - uint64(len(positions)-1)
+	c = c.behind(from, k)
+	if err := r.readBlockBack(seg, positions[max(from, c.from)-from:], c, final); err != nil {
+		return err
+	}
+	if err := r.verify(c, r.next-uint64(r.block.n), final); err != nil {
+		r.block.n = 0
+		return err
+	}
+	return nil
 }
 
 // increasingSuffix returns the last increasing run of positions, but at least one record.
@@ -235,7 +272,7 @@ func fitBack(positions []int64) int {
 }
 
 // readBlockBack reads the records between positions, the last of which is r.next-1.
-func (r *fileCursor) readBlockBack(seg *openSegment, positions []int64, final bool) error {
+func (r *fileCursor) readBlockBack(seg *openSegment, positions []int64, c coverage, final bool) error {
 	n := len(positions) - 1
 	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
 		positions, n = positions[n-1:], 1
@@ -243,12 +280,14 @@ func (r *fileCursor) readBlockBack(seg *openSegment, positions []int64, final bo
 			return err
 		}
 	}
-	r.block = block{positions: positions, noNUL: r.log.opts.RejectNUL}
+	r.block = block{positions: positions, noNUL: r.log.opts.rejectsNUL()}
 	if err := r.readBytes(seg, positions[0], positions[n]); err != nil {
 		return err
 	}
 	r.block.n = n
+	r.block.verifyWhole(c, r.next-seg.Base-uint64(n))
 	if !r.block.valid() {
+		r.block.verified, r.block.json = false, false // as in readBlock
 		first := r.block.validSuffix()
 		if !final || first == n {
 			return r.mismatchAt(seg, r.next-1, n-1)
@@ -348,7 +387,7 @@ func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
 			return held, nil
 		}
 	}
-	if err := w.read(seg, k, min(n, blockEntries)); err != nil && len(w.positions) < 2 {
+	if err := w.read(seg, k, n); err != nil && len(w.positions) < 2 {
 		return nil, err
 	}
 	return w.positions, nil // the records before a bad entry come first
@@ -366,7 +405,6 @@ func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
 			return held, nil
 		}
 	}
-	n = min(n, blockEntries)
 	err := w.read(seg, k-n, n)
 	for ; err != nil && n > 1; err = w.read(seg, k-n, n) {
 		n /= 2 // the records after a bad entry come first

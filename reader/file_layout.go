@@ -2,6 +2,7 @@ package reader
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"math"
@@ -10,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -190,7 +192,8 @@ func (l *fileSource) metaChanged(ly *layout) bool {
 func (l *fileSource) readMeta() (meta segment.Meta, known bool, err error) {
 	meta, known, err = segment.ReadMeta(l.opts.FS, l.path)
 	if bad, ok := errors.AsType[*segment.CorruptError](err); ok {
-		l.warnMeta.Do(func() { l.logger.Warn("partition.json is damaged; reading without it", "error", bad) })
+		// Without the file, trimmed records can reappear and a loss at the end goes unnoticed.
+		l.notify(Notice{Code: notice.MetadataDamaged, AffectsResult: true, Err: fmt.Errorf("%s: partition.json is damaged; reading without it: %w", l.loc, bad.Err)})
 		return segment.Meta{}, false, nil
 	}
 	if synced := meta.Synced; known {

@@ -29,8 +29,9 @@ type mapping struct {
 	count    uint64
 	limit    int64 // longest record
 	reads    *mappedCount
-	trusted  atomic.Bool     // the files were at their paths less than recheckAfter ago
-	used     atomic.Bool     // read since the last sweep
+	trusted  atomic.Bool // the files were at their paths less than recheckAfter ago
+	used     atomic.Bool // read since the last sweep
+	verified atomic.Pointer[verifiedSet]
 	files    *segment.Handle // identifies the mapped files; may be closed
 }
 
@@ -39,7 +40,7 @@ const (
 	missesPerOpen   = 4 // opening a segment costs as much as several reads
 	bytesPerMiss    = 1 << 20
 
-	// recheckAfter is how long point reads may miss that a mapped file was replaced or removed.
+	// recheckAfter is how long point reads may miss that a mapped file was changed, replaced or removed.
 	recheckAfter = time.Second
 
 	// maxMappings limits the mapped segments of the process. Each takes two of the 65,530
@@ -58,14 +59,18 @@ func (m *mapping) of(seg *openSegment) bool {
 	return m.files == seg.Handle || m.files.RecInfo.Same(seg.RecInfo) && seg.Idx != nil && m.files.IdxInfo.Same(seg.IdxInfo)
 }
 
-// mapped reads record k from the mapping. If the record is not mapped or fails validation, ok is
-// false, and the caller reads the files.
-func (l *fileSource) mapped(s *slot, dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
+// mapped reads record k from the mapping. If the record is not mapped, is not known to match its
+// checksum or fails validation, ok is false, and the caller reads the files.
+func (l *fileSource) mapped(s *slot, dst []byte, k uint64) (data []byte, ok bool) {
 	m := s.mapping.Load()
-	if m == nil || k >= m.count || !m.trusted.Load() && !l.recheck(s, m) {
+	if m == nil || !m.trusted.Load() && !l.recheck(s, m) || k >= m.count {
 		return nil, false
 	}
-	data, ok = m.get(dst, k, noNUL)
+	checks := l.opts.OnMismatch != MismatchIgnore
+	if checks && !m.verified.Load().has(k) {
+		return nil, false
+	}
+	data, ok = m.get(dst, k, checks || l.opts.RejectNUL)
 	if ok {
 		m.reads.count(k, len(data))
 	}
@@ -74,7 +79,10 @@ func (l *fileSource) mapped(s *slot, dst []byte, k uint64, noNUL bool) (data []b
 
 // recheck reports whether the files of m are still at their paths. Otherwise it releases them.
 func (l *fileSource) recheck(s *slot, m *mapping) bool {
-	if fresh, err := l.store.Fresh(m.files); fresh && err == nil {
+	rec, _, recErr := l.store.StatStored(s.Pair)
+	idx, idxErr := l.store.StatIndex(s.Pair)
+	if recErr == nil && idxErr == nil && rec.Same(m.files.RecInfo) && idx.Same(m.files.IdxInfo) {
+		m.verified.Store(m.verified.Load().renewed(rec, idx))
 		m.trust()
 		return true
 	}
@@ -132,17 +140,26 @@ func (m *mapping) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok b
 	return dst, start == 0 || m.rec.At(int64(start)-1) == '\n'
 }
 
-// countMiss counts a point read without a mapping, and maps the segment after enough of them.
-func (l *fileSource) countMiss(seg *openSegment) {
-	if !l.mayMap(seg) {
+// countMiss counts a point read of record k from the files, and maps the segment after enough of them.
+func (l *fileSource) countMiss(seg *openSegment, k uint64) {
+	if !seg.useIndex || l.foreign {
 		return
 	}
 	due := int64(missesBeforeMap)
 	if m := seg.slot.mapping.Load(); m != nil {
+		if k < m.count {
+			return // it was mapped, but had to be checked
+		}
 		due += m.bytes() / bytesPerMiss
 	}
-	if seg.slot.misses.Add(1) >= due {
+	if seg.slot.misses.Add(1) < due {
+		return
+	}
+	if l.mayMap(seg) {
 		l.remap(seg)
+	}
+	if seg.slot.mapping.Load() == nil && seg.verified.Load() == nil {
+		seg.renewVerified()
 	}
 }
 
@@ -173,6 +190,11 @@ func (l *fileSource) remap(seg *openSegment) {
 		idx: idx, rec: rec, count: index.Count(idx.Len()), files: seg.Handle,
 		limit: l.recordLimit(), reads: loadOrNew(&seg.counts.mapped),
 	}
+	var verified *verifiedSet
+	if old := s.mapping.Load(); old != nil {
+		verified = old.verified.Load()
+	}
+	m.verified.Store(verified.renewed(rec.Info(), idx.Info()))
 	liveMappings.Add(1)
 	runtime.AddCleanup(m, func(n *atomic.Int64) { n.Add(-1) }, &liveMappings)
 	m.trust()

@@ -2,6 +2,7 @@ package reader
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -14,15 +15,15 @@ import (
 // widenDamage extends an error about one record to the whole run of unreadable records in
 // the direction of reading.
 func (r *fileCursor) widenDamage(err error, backward bool) error {
-	if e := segment.Undecodable(err); e != nil {
-		return r.lostFrame(*e, backward)
+	if e := cmp.Or(segment.Undecodable(err), changedBlock(err)); e != nil {
+		return r.lostUnit(*e, backward)
 	}
 	e, ok := errors.AsType[*segment.CorruptError](err)
 	seg, ly := r.lease.seg, r.files.layout.Load()
 	if !ok || !r.bad.set || r.bad.boundary || e.Records > 0 || seg.Idx == nil {
 		return err
 	}
-	s, err := r.files.newResync(r.ctx, seg, ly.limit, r.log.opts.RejectNUL)
+	s, err := r.files.newResync(r.ctx, seg, ly.limit, r.log.opts.rejectsNUL())
 	if err != nil {
 		return err
 	}
@@ -53,6 +54,18 @@ func (r *fileCursor) widenDamage(err error, backward bool) error {
 		wide.Err = jsonl.ErrNUL // the records are damaged, not the index
 	}
 	return &wide
+}
+
+// lostUnit makes the records of a damaged frame or checksum block skippable, as far as the read
+// covers them.
+func (r *fileCursor) lostUnit(e segment.CorruptError, backward bool) error {
+	from, to := r.next, max(r.next+1, min(e.Offset+e.Records, r.limit, r.lease.seg.Base+r.indexed))
+	if backward {
+		from, to = min(r.next-1, max(e.Offset, r.files.layout.Load().start)), r.next
+	}
+	e.Offset, e.Records = from, to-from
+	r.bad = badRange{set: true, records: e.Records}
+	return &e
 }
 
 // damagedRun is the records [from, to) of a segment that fail validation, and their

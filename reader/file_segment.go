@@ -3,12 +3,15 @@ package reader
 import (
 	"container/list"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"math"
 	"sync/atomic"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -18,17 +21,17 @@ type openSegment struct {
 	slot   *slot
 	counts *segmentCounts // shared with the slot
 
-	useIndex     bool          // the index exists and may be used
-	bare         bool          // a plain file, whose index is used entirely or not at all
-	count        atomic.Uint64 // records in the index at the last recount
-	checkedCount atomic.Uint64 // last count whose final entry was found to increase
-	indexedTo    atomic.Int64  // the value of that entry
-	validCount   atomic.Uint64 // last count whose final entry was found to end a line
-	matchedSize  atomic.Int64  // last size at which a plain file still matched its index
-	countChecked atomic.Bool   // count was compared with the base of the next segment
-	checksums    atomic.Pointer[checksumPage]
-	scanned      atomic.Int64 // bytes scanned without a mapping
-	lines        lineTable    // for plain files
+	useIndex     bool                            // the index exists and may be used
+	bare         bool                            // a plain file, whose index is used entirely or not at all
+	count        atomic.Uint64                   // records in the index at the last recount
+	checkedCount atomic.Uint64                   // last count whose final entry was found to increase
+	indexedTo    atomic.Int64                    // the value of that entry
+	validCount   atomic.Uint64                   // last count whose final entry was found to end a line
+	matchedSize  atomic.Int64                    // last size at which a plain file still matched its index
+	checksums    atomic.Pointer[checksum.Blocks] // the page that was read last
+	verified     atomic.Pointer[verifiedSet]     // only if it cannot be mapped
+	scanned      atomic.Int64                    // bytes scanned without a mapping
+	lines        lineTable                       // for plain files
 
 	// The state of the file cache.
 	used           atomic.Bool  // read since the last eviction pass
@@ -45,7 +48,7 @@ func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 		// the error recurs.
 		denied := err
 		if h, err = l.store.Open(segment.Pair{Records: s.Records}); err == nil {
-			l.logger.Warn("index cannot be read; reading the file without it", "path", s.Index, "error", denied)
+			l.notify(Notice{Code: notice.IndexIgnored, Err: fmt.Errorf("%s: index cannot be read; reading the file without it: %w", s.Index, denied)})
 		}
 	}
 	if err != nil {
@@ -99,7 +102,7 @@ func (l *fileSource) validateIndex(seg *openSegment, n uint64) (uint64, error) {
 	if err != nil || ok {
 		return n, err
 	}
-	l.logger.Warn("index does not match the file; reading the file without it", "path", seg.Index, "reason", reason)
+	l.notify(Notice{Code: notice.IndexIgnored, Err: fmt.Errorf("%s: index does not match the file; reading the file without it: %s", seg.Index, reason)})
 	seg.useIndex = false
 	seg.count.Store(0)
 	return 0, nil

@@ -33,7 +33,7 @@ type fileSet struct {
 	layout   atomic.Pointer[layout]
 	open     list.List // of *openSegment; guarded by openFiles.mu
 	sweeper  sweeper
-	warnMeta sync.Once
+	dir      vfs.Info                     // the partition directory when the log was opened
 	metaPath string                       // "" in the writer's process
 	metaSeen atomic.Pointer[vfs.Info]     // the partition.json that was last found to agree with the layout
 	synced   atomic.Pointer[segment.Mark] // the durable watermark that was read last; may be newer than the layout
@@ -53,6 +53,12 @@ func openFileSource(loc store.Location, place segment.Place, live *segment.Live,
 		set.store.FS = vfs.Rationed(opts.FS)
 		set.metaPath = filepath.Join(place.Path, filename.Partition)
 	}
+	if !place.Bare {
+		var err error
+		if set.dir, err = opts.FS.Stat(place.Path); err != nil {
+			return nil, err
+		}
+	}
 	var source blockSource = &all.segments
 	if set.foreign {
 		source = &all.plain
@@ -69,7 +75,7 @@ func openFileSource(loc store.Location, place segment.Place, live *segment.Live,
 func (l *fileSource) init(base Log, set *fileSet, source blockSource) *Log {
 	l.Log, l.fileSet, l.source = base, set, source
 	if set.bare {
-		l.opts.RejectNUL, l.opts.Checksums = false, false // they apply only to partitions
+		l.opts.RejectNUL, l.opts.OnMismatch = false, MismatchIgnore // they apply only to partitions
 	}
 	return &l.Log
 }

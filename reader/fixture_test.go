@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -101,6 +102,16 @@ func (d disk) pair(t testing.TB, base uint64, data []byte) {
 	p := segment.PairAt("", base)
 	d.write(t, p.Records, data)
 	d.write(t, p.Index, entries(data))
+}
+
+// checkedPair is like pair, and adds checksums.
+func (d disk) checkedPair(t testing.TB, base uint64, data []byte) checksum.Blocks {
+	t.Helper()
+	d.pair(t, base, data)
+	sums, err := segment.ComputeChecksums(bytes.NewReader(data), int64(len(data)), len(data))
+	require.NoError(t, err)
+	d.write(t, segment.PairAt("", base).Checksums(), sums.Encode())
+	return sums
 }
 
 func (d disk) open(t testing.TB, name string, opts Options) *Log {

@@ -13,6 +13,10 @@ import (
 
 // Get returns a copy of the record at offset. If another process has trimmed or replaced
 // its segment, the old record may still be returned while that segment is open, or for a second.
+//
+// Get compares the record's block with its checksum. After about 16 calls for one segment, it
+// remembers the result, and can miss a later edit for a second. In a segment that is being
+// appended to, that grows by a second for each 64 MiB, up to a minute.
 func (l *Log) Get(offset uint64) ([]byte, error) {
 	scratch := scratches.Get().(*[]byte)
 	defer scratches.Put(scratch)
@@ -36,30 +40,35 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	// This is the one path that runs per record, so it avoids a call through the interface.
 	segments, ok := l.source.(*segmentSource)
 	if !ok {
-		return l.getUnmapped(dst[:0], offset)
+		return l.getUnmapped(dst[:0], offset, false)
+	}
+	if l.isView && !segments.hasRead.Load() {
+		segments.hasRead.Store(true)
+		return l.getUnmapped(dst[:0], offset, false)
 	}
 	if s, _ := segments.layout.Load().find(offset); s != nil {
-		if data, ok := segments.mapped(s, dst[:0], offset-s.Base, l.opts.RejectNUL); ok {
+		if data, ok := segments.mapped(s, dst[:0], offset-s.Base); ok {
 			return data, l.alive()
 		}
 	}
 	if data, ok := segments.recent(dst[:0], offset); ok {
 		return data, nil
 	}
-	return l.getUnmapped(dst[:0], offset)
+	return l.getUnmapped(dst[:0], offset, l.opts.OnMismatch != MismatchIgnore)
 }
 
 // getUnmapped reads the record at offset through a Reader.
-func (l *Log) getUnmapped(dst []byte, offset uint64) ([]byte, error) {
+func (l *Log) getUnmapped(dst []byte, offset uint64, remembers bool) ([]byte, error) {
 	l.stats.gets.Add(1)
 	r := l.borrow()
 	defer r.recycle()
+	r.remembers = remembers
 	if err := r.loadOne(offset); err != nil {
 		return dst, err
 	}
 	dst = append(dst, r.block.data(0)...)
 	if seg := r.cursor.current(); seg != nil {
-		l.source.files().countMiss(seg)
+		l.source.files().countMiss(seg, offset-seg.Base)
 	}
 	return dst, nil
 }
@@ -88,7 +97,7 @@ func (r *Reader) loadOne(offset uint64) error {
 
 // Locate returns the file that holds the record at offset, its byte position there,
 // and its length without the newline. In a compressed segment, the position counts
-// decompressed bytes.
+// decompressed bytes. Locate compares no checksum, so it also finds a changed record.
 func (l *Log) Locate(offset uint64) (path string, position int64, length int, err error) {
 	if err := l.loc.Need("locate", store.Positions); err != nil {
 		return "", 0, 0, err
@@ -101,6 +110,7 @@ func (l *Log) Locate(offset uint64) (path string, position int64, length int, er
 	}
 	r := l.borrow()
 	defer r.recycle()
+	r.onMismatch = MismatchIgnore
 	if err := r.loadOne(offset); err != nil {
 		return "", 0, 0, err
 	}

@@ -23,7 +23,7 @@ func TestFewSegmentsOpen(t *testing.T) {
 	d := disk{mem, "/log"}
 	const n = 2000
 	for base := range n {
-		d.pair(t, uint64(base), text(numbered(base, 1)...))
+		d.checkedPair(t, uint64(base), text(numbered(base, 1)...))
 	}
 	d.write(t, filename.Partition, meta(0, n-1))
 	counted := vfstest.NewFault(mem, nil)

@@ -21,7 +21,8 @@ const (
 	blockEntries = 4 << 10
 
 	// A follower keeps its buffers while it waits, and a server has hundreds of followers, so
-	// they read less at once. followBytes leaves room for alignment in a buffer of 32 KiB.
+	// they read less at once, or one checksum block.
+	// followBytes leaves room for alignment in a buffer of 32 KiB.
 	followBytes   = 31 << 10
 	followEntries = 255
 
@@ -33,6 +34,7 @@ var ErrClosed = fs.ErrClosed
 
 // MismatchPolicy says what a read does with records that differ from what was written.
 // A checksum covers a block of about 64 KiB, so the policy applies to all records of the block.
+// It also applies to a record with a NUL byte, which no writer stores.
 type MismatchPolicy uint8
 
 const (
@@ -42,7 +44,8 @@ const (
 	// MismatchWarn returns the records after a [Notice].
 	MismatchWarn
 	// MismatchFail treats the records as damaged. The error is a partition.CorruptError
-	// that matches partition.ErrChecksum.
+	// that matches partition.ErrChecksum. Options.Skip omits the block, unless some of its
+	// records are unreadable. It then omits only those, and the others follow a Notice.
 	MismatchFail
 	// MismatchIgnore compares no checksums.
 	MismatchIgnore
@@ -74,14 +77,14 @@ type Options struct {
 	// are returned. Every read that meets the problem calls it, perhaps concurrently.
 	Notify func(*Notice)
 
-	// RejectNUL treats a record of a partition that contains a NUL byte as damaged.
-	// Writers never store NUL, but a crash or disk failure can. The check adds about 10%
-	// to a scan. NUL bytes that replace a newline are detected without it. Plain files
-	// are not affected.
+	// RejectNUL treats a record of a partition that contains a NUL byte as damaged, as
+	// [MismatchFail] does, whatever the policy. Writers never store NUL, but a crash or disk
+	// failure can. Plain files are not affected.
 	RejectNUL bool
 
-	// Checksums makes Blocks and Pieces compare the lines of a partition with their
-	// checksums and set [Lines].Valid and Changed. A mismatch is not an error.
+	// Checksums has no effect.
+	//
+	// Deprecated: Every read compares checksums; see OnMismatch.
 	Checksums bool
 
 	// Skip is called for each run of damaged or oversized records that a sequence, a
@@ -133,6 +136,8 @@ func (o *Options) filled() Options {
 	f.Logger = cmp.Or(f.Logger, notice.NoLogger)
 	return f
 }
+
+func (o *Options) rejectsNUL() bool { return o.RejectNUL || o.OnMismatch == MismatchFail }
 
 // limit returns the maximum record size. batch is the writer's batch size limit in
 // bytes, or 0 if unknown.

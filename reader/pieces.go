@@ -4,6 +4,8 @@ import (
 	"context"
 	"iter"
 	"sync"
+
+	"example.com/jlq/index"
 )
 
 const (
@@ -42,9 +44,6 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 		gaps := &gapGuard{firstRead: UnknownOffset}
 		for at := from; at < last; {
 			end := segments.pieceEnd(at, last)
-			if l.opts.Checksums && end < last {
-				end = segments.alignPiece(at, end)
-			}
 			if !yield(segments.piece(at, end, gaps)) {
 				return
 			}
@@ -60,35 +59,37 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 // one segment to avoid opening another. Errors are left for the read to report.
 func (l *segmentSource) pieceEnd(from, to uint64) uint64 {
 	n := min(pieceRecords, to-from)
-	if s, end := l.layout.Load().find(from); s != nil {
-		n = min(n, end-from)
-		if n, ok := l.compressedPiece(s, from, n); ok {
-			return from + n
-		}
+	s, segEnd := l.layout.Load().find(from)
+	if s == nil {
+		return from + n
 	}
-	for ; n > 1; n /= 2 {
-		path, first, _, err := l.Locate(from)
-		last, position, length, err2 := l.Locate(from + n - 1)
-		if err != nil || err2 != nil || path == last && position+int64(length)-first <= pieceBytes {
+	to = min(to, segEnd)
+	n = min(n, to-from)
+	seg, err := l.acquire(s)
+	if err != nil {
+		return from + n
+	}
+	r := l.borrow().cursor.(*segmentCursor)
+	defer r.recycle()
+	r.hold(seg, segEnd)
+	k := from - seg.Base
+	for ; n > 1 && seg.Idx != nil; n /= 2 {
+		start, err := index.Entry(seg.Idx, k)
+		if err != nil {
+			break
+		}
+		// The writer in this process may not have published the last entry yet.
+		if end, err := index.Entry(seg.Idx, k+n); err == nil && end-start <= pieceBytes {
 			break
 		}
 	}
+	if from+n < to {
+		// Two pieces that share a checksum block would each read all of it.
+		if c := r.coverageAt(k+n, false).ahead(k+n, k+n); len(c.sums) > 0 && c.from > k {
+			return seg.Base + c.from
+		}
+	}
 	return from + n
-}
-
-// alignPiece moves the end of the piece [from, to) back to the end of a checksum block.
-func (l *segmentSource) alignPiece(from, to uint64) uint64 {
-	s, end := l.layout.Load().find(from)
-	if s == nil || to == end {
-		return to
-	}
-	seg, err := l.acquire(s)
-	if err != nil {
-		return to // the read reports it
-	}
-	defer seg.release()
-	n := from - seg.Base
-	return from + uint64(alignToChecksums(l.checksumsFrom(seg, n), n, int(to-from)))
 }
 
 // gapGuard ensures that the pieces that a trim silently removes from a scan form a
@@ -146,7 +147,6 @@ func (l *Log) serialPieces(from, to uint64) iter.Seq[Piece] {
 	return func(yield func(Piece) bool) {
 		r := l.borrowRange(from, true)
 		defer r.recycle()
-		r.checksums = l.opts.Checksums
 		r.pieces(r.bound(to), yield)
 	}
 }

@@ -235,6 +235,7 @@ func (r *Reader) fillBack() error {
 	if err == nil {
 		r.i = r.block.n
 		r.countBlock()
+		r.warnOfNUL(r.next - uint64(r.block.n))
 	}
 	return err
 }

@@ -35,16 +35,17 @@ type Reader struct {
 	clamp   bool   // an offset past the end is an empty range
 	lostEnd error  // follows the last record, if the log is truncated before to
 
-	floating bool     // nothing was read yet, and a trim moves the start forward
-	tail     *uint64  // the argument of Tail, until the first read
-	bad      badRange // the records that caused the last error
-	skip     func(Damage) error
-	retries  int // left for a save in progress; see fill
-	ctx      context.Context
+	floating   bool     // nothing was read yet, and a trim moves the start forward
+	tail       *uint64  // the argument of Tail, until the first read
+	bad        badRange // the records that caused the last error
+	skip       func(Damage) error
+	onMismatch MismatchPolicy
+	retries    int // left for a save in progress; see fill
+	ctx        context.Context
 
 	// The purpose of the read, to which a cursor may adapt.
-	checksums bool // it sets Lines.Valid
 	single    bool // it reads one record, and may be asked for its file
+	remembers bool // it relies on the checks of earlier point reads, and adds its own
 	following bool // it belongs to a follower; see followBytes
 	ranging   bool // it scans a range, which may be scanned again
 }
@@ -54,7 +55,7 @@ func (l *Log) borrow() *Reader { return l.source.newReader(true) }
 
 // init prepares the Reader that cursor embeds, and keeps its buffers.
 func (r *Reader) init(l *Log, cursor blockCursor, pool *sync.Pool) {
-	*r = Reader{log: l, cursor: cursor, pool: pool, buffers: r.buffers, step: 1, limit: math.MaxUint64, skip: l.opts.skip(), ctx: l.ctx}
+	*r = Reader{log: l, cursor: cursor, pool: pool, buffers: r.buffers, step: 1, limit: math.MaxUint64, skip: l.opts.skip(), onMismatch: l.opts.OnMismatch, ctx: l.ctx}
 }
 
 // recycle returns a borrowed Reader to its pool.
@@ -212,6 +213,9 @@ func (r *Reader) fill() error {
 		if err == io.EOF {
 			// A damaged log uses up the retries once, not at every damaged record.
 			r.retries = saveRetries
+			if r.following && cap(r.buf) > 2*followBytes {
+				r.buf, r.block = nil, block{} // it was needed only to catch up
+			}
 		}
 		if err == nil || err == io.EOF || r.retries == 0 || !r.cursor.mayBeSaving(err) {
 			return err
@@ -239,6 +243,7 @@ func (r *Reader) fillOnce() error {
 	err := r.cursor.forward()
 	if err == nil {
 		r.countBlock()
+		r.warnOfNUL(r.next)
 	}
 	return err
 }

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"math"
 	"sync"
+
+	"example.com/jlq/internal/storage/segment"
 )
 
 // segmentCursor is the cursor of a segmentSource.
@@ -62,7 +64,7 @@ func (r *segmentCursor) forward() error {
 		if err == nil {
 			err = r.atSegmentEnd()
 		} else if !final && mayBeStale(err) {
-			final, err = true, r.reopen(r.next)
+			final, err = true, r.reopen(r.next, err)
 		} else {
 			err = r.widenDamage(err, false)
 		}
@@ -148,7 +150,7 @@ func (r *segmentCursor) backward() error {
 			return nil
 		}
 		if !final && mayBeStale(err) {
-			final, err = true, r.reopen(r.next-1)
+			final, err = true, r.reopen(r.next-1, err)
 		} else if err != nil {
 			err = r.widenDamage(err, true)
 		}
@@ -194,7 +196,7 @@ func (r *segmentCursor) enterAt(offset uint64) error {
 		return r.openFailed(slot, offset, err)
 	}
 	r.hold(seg, end)
-	return r.warnOfCount(seg)
+	return r.checkSealed(seg)
 }
 
 // openFailed handles a segment that could not be opened. If its file does not exist, the layout
@@ -231,8 +233,8 @@ func (r *segmentCursor) markMissing(base, offset, end uint64) {
 }
 
 // reopen refreshes the layout and reopens the segment of offset if its files were
-// replaced.
-func (r *segmentCursor) reopen(offset uint64) error {
+// replaced. cause is the error of the read, if it failed.
+func (r *segmentCursor) reopen(offset uint64, cause error) error {
 	r.dropCaches()
 	if _, err := r.files.reload(nil); err != nil {
 		return err
@@ -241,6 +243,12 @@ func (r *segmentCursor) reopen(offset uint64) error {
 	fresh, err := r.files.store.Fresh(seg.Handle)
 	if err != nil || fresh {
 		return err
+	}
+	if cause == segment.ErrChecksum {
+		// The checksums at the path may be another log's, and the read must not continue in that.
+		if dir, err := r.log.opts.FS.Stat(r.log.path); err != nil || !dir.Same(r.files.dir) {
+			return cmp.Or(err, r.log.errReplaced())
+		}
 	}
 	if seg.slot.seg.Load() == seg {
 		if err := r.files.replace(seg); err != nil {

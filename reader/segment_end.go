@@ -3,10 +3,8 @@ package reader
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
-	"log/slog"
 	"math"
 	"time"
 
@@ -64,7 +62,7 @@ func (r *segmentCursor) gap(seg *openSegment) error {
 		return err // the missing data was restored, or the check failed
 	}
 	if fresh, err := r.files.store.Fresh(seg.Handle); err != nil || !fresh {
-		return errors.Join(err, r.reopen(r.next))
+		return errors.Join(err, r.reopen(r.next, nil))
 	}
 	n, err := seg.recount()
 	if err != nil {
@@ -153,55 +151,6 @@ func (r *segmentCursor) atEnd() error {
 	return err
 }
 
-// warnOfCount warns, once per open sealed segment, if its record count disagrees
-// with the base of the next segment. A point read would not notice that. Valid
-// records are still read.
-func (r *segmentCursor) warnOfCount(seg *openSegment) error {
-	if r.segEnd == math.MaxUint64 || seg.countChecked.Load() {
-		return nil
-	}
-	n, err := seg.recount()
-	if err != nil {
-		return err
-	}
-	want := r.segEnd - seg.Base
-	if n != want {
-		// A deferred roll may have left its empty files.
-		if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
-			return err
-		}
-	}
-	if seg.countChecked.Swap(true) {
-		return nil
-	}
-	if n == want {
-		return r.warnOfSize(seg, n)
-	}
-	if n < want && isMissingSegment(r.gapError(seg, n, seg.Base+n)) {
-		return nil // the index is complete, but a later segment is missing
-	}
-	r.log.logger.Warn("index record count does not match the segment file names; reading only records that pass validation",
-		"path", seg.Index, "reason", fmt.Sprintf("the index has %s, but the next segment starts after %s", segment.Plural(n, "record"), segment.Plural(want, "record")))
-	return nil
-}
-
-// warnOfSize warns if a sealed segment of n records does not end where its index says.
-// After an edit, the entries of some records can match other lines by chance.
-func (r *segmentCursor) warnOfSize(seg *openSegment, n uint64) error {
-	if n == 0 || !r.log.logger.Enabled(r.ctx, slog.LevelWarn) {
-		return nil
-	}
-	size, err := seg.size()
-	if err != nil {
-		return err
-	}
-	// An unreadable entry is reported by the read that needs it.
-	if end, err := index.Entry(seg.Idx, n); err == nil && end != size {
-		r.log.logger.Warn("file size does not match the index; offsets may refer to the wrong lines until the segment is repaired", "path", seg.Records)
-	}
-	return nil
-}
-
 // directory is the partition directory in which a Reader has waited for new records.
 type directory struct {
 	info    vfs.Info
@@ -226,7 +175,7 @@ func (r *segmentCursor) checkFiles(changed bool) error {
 		return err
 	}
 	if !d.checked.IsZero() && !info.Same(d.info) {
-		return &fs.PathError{Op: "read", Path: l.path, Err: fmt.Errorf("%w; open the log again to read the new one", segment.ErrReplaced)}
+		return l.errReplaced()
 	}
 	if seg := r.lease.seg; !changed && !d.checked.IsZero() {
 		if _, _, err := l.store.StatStored(seg.Pair); !errors.Is(err, fs.ErrNotExist) {

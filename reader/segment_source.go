@@ -4,10 +4,17 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"sync/atomic"
 )
 
 // segmentSource reads a log through its indexes: a partition, or any log that this process writes.
-type segmentSource struct{ fileSource }
+type segmentSource struct {
+	fileSource
+
+	// The first point read of a view relies on no earlier check, so that a request for one
+	// record notices an edit at once.
+	hasRead atomic.Bool
+}
 
 func (l *segmentSource) view(base Log) *Log {
 	v := new(segmentSource)

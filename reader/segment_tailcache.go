@@ -94,7 +94,7 @@ func (r *segmentCursor) copyRecent(h segment.Held, from, to uint64) {
 	positions := r.positionBuffer(int(to-from) + 1)
 	buf := r.bytes(size, position, r.log.opts.Retain)
 	h.Copy(buf, positions, from)
-	r.block = block{n: int(to - from), positions: positions, buf: buf, at: position}
+	r.block = block{n: int(to - from), positions: positions, buf: buf, at: position, nulFree: true}
 	if seg := r.lease.seg; seg != nil && seg.Base != h.Base() {
 		r.releaseSegment() // the lines belong to another segment
 	}

@@ -51,8 +51,6 @@ type blockCursor interface {
 	backward() error
 	// mayBeSaving reports whether an editor's save could have caused an error of forward.
 	mayBeSaving(err error) bool
-	// takeLines returns the next lines of the block and advances past them.
-	takeLines() Lines
 	// current returns the open segment that the cursor is in, or nil.
 	current() *openSegment
 

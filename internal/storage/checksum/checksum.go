@@ -57,7 +57,10 @@ type Block struct {
 func (b Block) Len() int64 { return b.End - b.Start }
 
 // Matches reports whether data has the block's checksum.
-func (b Block) Matches(data []byte) bool { return crc32.Checksum(data, castagnoli) == b.CRC }
+func (b Block) Matches(data []byte) bool { return Update(0, data) == b.CRC }
+
+// Update returns the checksum of some bytes followed by data. crc is that of the former, or 0.
+func Update(crc uint32, data []byte) uint32 { return crc32.Update(crc, castagnoli, data) }
 
 // accepts reports whether next can become a part of b.
 func (b Block) accepts(next Block) bool {
@@ -80,7 +83,7 @@ func (bs *Blocks) Add(first uint64, lines []byte, ends []int64, json bool) {
 		b := &(*bs)[len(*bs)-1]
 		last, _ := slices.BinarySearch(ends[:len(ends)-1], b.Start+BlockBytes)
 		b.Next, b.End = first+uint64(last)+1, ends[last]
-		b.CRC = crc32.Update(b.CRC, castagnoli, lines[:b.End-start])
+		b.CRC = Update(b.CRC, lines[:b.End-start])
 		first, lines, ends = b.Next, lines[b.End-start:], ends[last+1:]
 	}
 }
@@ -141,6 +144,7 @@ func (bs Blocks) Encode() []byte {
 func decode(data []byte) (blocks Blocks) {
 	const limit = math.MaxInt64 / 4 // sums of positions must not overflow
 	be := binary.BigEndian
+	blocks = make(Blocks, 0, len(data)/entrySize)
 	for ; len(data) >= entrySize; data = data[entrySize:] {
 		first, start, length := be.Uint64(data), be.Uint64(data[8:]), be.Uint32(data[16:])
 		kind, records := data[20], be.Uint32(data[20:])&(1<<24-1)

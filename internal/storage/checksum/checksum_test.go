@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"math/rand/v2"
+	"sort"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -59,21 +60,25 @@ func TestDamagedEntryIsIgnored(t *testing.T) {
 	require.Empty(t, decode(make([]byte, entrySize)))
 }
 
-func TestPage(t *testing.T) {
+func TestReadPage(t *testing.T) {
+	const entries = 5 * pageEntries
 	var blocks Blocks
-	for i := range int64(5 * pageEntries) {
+	for i := range int64(entries) {
 		blocks = append(blocks, Block{First: uint64(2 * i), Next: uint64(2*i + 2), Start: 4 * i, End: 4*i + 4})
 	}
-	mem := vfstest.NewMem()
-	require.NoError(t, vfs.ReplaceFile(mem, "crc", blocks.Encode(), 0o600))
-	f, err := Open(mem, "crc")
-	require.NoError(t, err)
-	for n := 2*len(blocks) - 1; n >= 0; n -= 159 {
-		page, err := f.Page(uint64(n))
-		require.NoError(t, err)
-		require.Contains(t, page, blocks[n/2])
+	for _, damaged := range [][2]int{{0, 0}, {0, 100}, {entries/2 - 1, entries / 2}, {50, 250}, {entries - 2, entries}} {
+		data := blocks.Encode()
+		clear(data[damaged[0]*entrySize : damaged[1]*entrySize])
+		intact, mem := decode(data), vfstest.NewMem()
+		require.NoError(t, vfs.ReplaceFile(mem, "crc", data, 0o600))
+		for n := range uint64(2*entries + 2) {
+			page, err := ReadPage(mem, "crc", n)
+			require.NoError(t, err)
+			require.LessOrEqual(t, len(page), pageEntries+1)
+			after := sort.Search(len(intact), func(i int) bool { return intact[i].Next > n })
+			require.Subset(t, page, intact[max(after-1, 0):min(after+1, len(intact))])
+		}
 	}
-	require.NoError(t, f.Close())
 }
 
 func FuzzChecker(f *testing.F) {
@@ -92,25 +97,4 @@ func FuzzChecker(f *testing.F) {
 		require.Subset(t, blocks, c.Changed)
 		require.NoError(t, c.Close())
 	})
-}
-
-func TestFromPassesDamagedEntries(t *testing.T) {
-	const n = 4 * pageEntries
-	var blocks Blocks
-	for i := range int64(n) {
-		blocks = append(blocks, Block{First: uint64(i), Next: uint64(i + 1), Start: 2 * i, End: 2*i + 2})
-	}
-	data := blocks.Encode()
-	data[n/2*entrySize] ^= 1 // the first entry that the search reads
-	mem := vfstest.NewMem()
-	require.NoError(t, vfs.ReplaceFile(mem, "/crc", data, 0o600))
-	f, err := Open(mem, "/crc")
-	require.NoError(t, err)
-	defer f.Close()
-	var got Blocks
-	for b, err := range f.From(n - 3) {
-		require.NoError(t, err)
-		got = append(got, b)
-	}
-	require.Equal(t, blocks[n-3:], got)
 }

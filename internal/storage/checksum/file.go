@@ -4,14 +4,14 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"iter"
 	"os"
+	"slices"
 
 	"example.com/jlq/internal/base/vfs"
 )
 
-// pageEntries is the number of entries read at once. They cover about 64 MiB.
-const pageEntries = 1024
+// pageEntries is the number of entries read at once. They cover about 4 MiB.
+const pageEntries = 64
 
 // File is an open checksum file. It is not safe for concurrent use, and must be closed.
 type File struct {
@@ -100,46 +100,34 @@ func (f *File) Append(last Block, blocks Blocks) error {
 	return err
 }
 
-// Page returns a bounded number of consecutive blocks, which include the first
-// one that ends after record n. In a damaged file the search can miss that block.
-func (f *File) Page(n uint64) (Blocks, error) {
-	i, err := f.search(n)
+// ReadPage returns a few consecutive blocks of the checksum file at path. They include the last
+// one that ends by record n and the first that ends after it, as far as those exist.
+func ReadPage(fsys vfs.FS, path string, n uint64) (page Blocks, err error) {
+	f, err := Open(fsys, path)
 	if err != nil {
 		return nil, err
 	}
-	return f.read(i, pageEntries)
-}
-
-// From yields the blocks that end after record n. Unlike [File.Page], it misses none
-// because of a damaged entry, or because a writer is overwriting the last one.
-func (f *File) From(n uint64) iter.Seq2[Block, error] {
-	return func(yield func(Block, error) bool) {
-		i, err := f.search(n)
-		for ; err == nil && i < f.entries; i += pageEntries {
-			var blocks Blocks
-			// A read that overlaps a write can return a mix of the old and the new entry.
-			for range 3 {
-				if blocks, err = f.read(i, pageEntries); err != nil || int64(len(blocks)) == min(pageEntries, f.entries-i) {
-					break
-				}
-			}
-			for _, b := range blocks {
-				if b.Next > n && !yield(b, nil) {
-					return
-				}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	i, err := f.search(n)
+	// A damaged entry makes the search stop too early, so more than one read may be needed.
+	for ; err == nil && i < f.entries && (len(page) == 0 || page[len(page)-1].Next <= n); i += pageEntries {
+		var blocks Blocks
+		// A read that overlaps a write can return a mix of the old and the new entry.
+		for range 3 {
+			if blocks, err = f.read(i, pageEntries); err != nil || int64(len(blocks)) == min(pageEntries, f.entries-i) {
+				break
 			}
 		}
-		if err != nil {
-			yield(Block{}, err)
-		}
+		page = slices.Insert(blocks, 0, page[max(len(page)-1, 0):]...)
 	}
+	return page, err
 }
 
-// search returns the number of an entry at or before the first that ends after record n.
+// search returns the number of an entry that ends by record n and is near it, or else 0.
 func (f *File) search(n uint64) (int64, error) {
 	low, high := int64(0), f.entries
-	for high-low > pageEntries/2 {
-		mid := low + (high-low)/2
+	// Followers look for the end, so the first probe is there.
+	for mid := high - 2; high-low > pageEntries/2; mid = low + (high-low)/2 {
 		blocks, err := f.read(mid, 1)
 		if err != nil {
 			return 0, err

@@ -223,7 +223,8 @@ func withLog(ctx context.Context, path string, read func(*reader.Log)) {
 	if ctx.Err() != nil {
 		return
 	}
-	if log, err := reader.Open(path, &reader.Options{MaxRecordBytes: maxRecordBytes}); err == nil {
+	// A warning would be printed into the command line that is being typed.
+	if log, err := reader.Open(path, &reader.Options{MaxRecordBytes: maxRecordBytes, Notify: func(*reader.Notice) {}}); err == nil {
 		defer log.Close()
 		read(log.View(ctx, reader.ViewOptions{}))
 	}

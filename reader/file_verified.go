@@ -1,0 +1,158 @@
+package reader
+
+import (
+	"math/bits"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/checksum"
+)
+
+// A scan checks every block that it reads. A point read would check 64 KiB for one record, so a
+// segment that gets many of them remembers which records have passed.
+
+// verifiedSet is a cache of the records of a segment that need no check. It divides them into
+// ranges of less than a checksum block, and keeps one verified span of each range in a cell.
+// It is safe for concurrent use, and a nil set is empty.
+type verifiedSet struct {
+	cells []atomic.Uint64 // the first record of a span, shifted left by spanBits, plus its length
+	shift uint            // a range has 1<<shift records
+
+	// The files at the time when the set was empty.
+	created  time.Time
+	rec, idx vfs.Info
+
+	confirmed atomic.Int64 // the age of the set when the files were last examined
+}
+
+const (
+	spanBits = 17 // for the length of a range, which is at most checksum.BlockBytes
+
+	// maxCells limits the cells of the process to 32 MiB, which is enough for 64 GiB of records.
+	// Beyond that, ranges share cells, and point reads check more often.
+	maxCells = 4 << 20
+
+	// forgetAfter limits how long a set can miss a change that no file time shows, as on a failing disk.
+	forgetAfter = time.Minute
+
+	// recheckBytes is how much of a growing file is checked again in each period of recheckAfter.
+	// That takes about 3% of a processor.
+	recheckBytes = 64 << 20
+)
+
+// liveCells counts the cells that the garbage collector has not yet freed.
+var liveCells atomic.Int64
+
+// newVerifiedSet returns an empty set for the files that rec and idx describe.
+func newVerifiedSet(rec, idx vfs.Info) *verifiedSet {
+	records := max(index.Count(idx.Size), 1)
+	perBlock := checksum.BlockBytes / max(uint64(rec.Size)/records, 1)
+	v := &verifiedSet{shift: uint(bits.Len64(perBlock / 2)), created: time.Now(), rec: rec, idx: idx}
+	n := int64(1) << bits.Len64(records>>v.shift)
+	for n > 1 && liveCells.Load()+n > maxCells {
+		n /= 2
+	}
+	v.cells = make([]atomic.Uint64, n)
+	liveCells.Add(n)
+	runtime.AddCleanup(v, func(n int64) { liveCells.Add(-n) }, n)
+	return v
+}
+
+func (v *verifiedSet) cell(k uint64) *atomic.Uint64 {
+	return &v.cells[k>>v.shift&uint64(len(v.cells)-1)]
+}
+
+// has reports whether record k is in the set.
+func (v *verifiedSet) has(k uint64) bool {
+	if v == nil {
+		return false
+	}
+	span := v.cell(k).Load()
+	return k-span>>spanBits < span&(1<<spanBits-1)
+}
+
+// add adds the records [from, to). It may displace others.
+func (v *verifiedSet) add(from, to uint64) {
+	for from < min(to, 1<<(64-spanBits)) {
+		end := min(to, (from>>v.shift+1)<<v.shift)
+		old := v.cell(from).Load()
+		oldFrom := old >> spanBits
+		oldTo := oldFrom + old&(1<<spanBits-1)
+		first, next := from, end
+		if oldFrom>>v.shift == from>>v.shift && oldFrom <= end && from <= oldTo {
+			first, next = min(from, oldFrom), max(end, oldTo)
+		}
+		v.cell(from).Store(first<<spanBits | (next - first))
+		from = end
+	}
+}
+
+// renewed returns v if it still applies to the files that rec and idx describe, and otherwise an empty set.
+func (v *verifiedSet) renewed(rec, idx vfs.Info) *verifiedSet {
+	if v == nil || !rec.Same(v.rec) || !idx.Same(v.idx) {
+		return newVerifiedSet(rec, idx)
+	}
+	unchanged := func(then, now vfs.Info) bool {
+		return now.Size == then.Size && now.ChangeTime.Equal(then.ChangeTime) && v.created.Sub(then.ChangeTime) >= vfs.TimestampTick
+	}
+	var lifetime time.Duration
+	switch {
+	case unchanged(v.rec, rec) && unchanged(v.idx, idx):
+		lifetime = forgetAfter
+	case rec.Size > v.rec.Size && idx.Size > v.idx.Size:
+		// Appends hide an edit from the file's times.
+		lifetime = min(forgetAfter, recheckAfter*time.Duration(rec.Size/recheckBytes))
+	}
+	if age := time.Since(v.created); age < lifetime {
+		v.confirmed.Store(int64(age))
+		return v
+	}
+	return newVerifiedSet(rec, idx)
+}
+
+// remembered returns the set that a point read uses, or nil. The read gets the set first, so that
+// it cannot add what it saw before the files changed.
+func (r *fileCursor) remembered() *verifiedSet {
+	seg := r.lease.seg
+	if !r.remembers {
+		return nil
+	}
+	if m := seg.slot.mapping.Load(); m != nil && m.of(seg) {
+		return m.verified.Load()
+	}
+	v := seg.verified.Load()
+	if v != nil && time.Since(v.created) > time.Duration(v.confirmed.Load())+recheckAfter {
+		return seg.renewVerified()
+	}
+	return v
+}
+
+// renewVerified starts or renews the set of a segment that cannot be mapped.
+func (s *openSegment) renewVerified() (v *verifiedSet) {
+	rec, recErr := s.Rec.Stat()
+	idx, idxErr := s.Idx.Stat()
+	if recErr == nil && idxErr == nil { // otherwise every read is checked
+		v = s.verified.Load().renewed(rec, idx)
+	}
+	s.verified.Store(v)
+	return v
+}
+
+// remember adds the records of c to v, if a point read has shown them to be intact.
+func (r *fileCursor) remember(v *verifiedSet, c coverage) {
+	if v == nil || r.suspect {
+		return
+	}
+	if len(c.sums) == 0 {
+		v.add(c.from, min(c.to, r.indexed))
+		return
+	}
+	// The check has confirmed the index up to the record. An entry that is missing or
+	// repeated after it would also move the end of the block.
+	if end, err := index.Entry(r.lease.seg.Idx, c.to); r.block.verified && err == nil && end == c.sums[0].End {
+		v.add(c.from, c.to)
+	}
+}

@@ -1,0 +1,84 @@
+package reader
+
+import (
+	"fmt"
+	"math"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// A sealed segment has as many records as the base of the next one implies, and ends where its
+// index does. Those sizes reveal a loss or an edit without reading any record.
+
+// measure returns the number of records in the index, and whether the records file ends with the last.
+func (s *openSegment) measure() (records uint64, fits bool, err error) {
+	if records, err = s.recount(); err != nil || records == 0 {
+		return 0, true, err
+	}
+	end, err := index.Entry(s.Idx, records)
+	if err != nil {
+		return records, true, onlyIOError(err) // the read that needs the entry reports it
+	}
+	size, err := s.size()
+	return records, end == size, err
+}
+
+// checkSealed warns if the cursor has entered a sealed segment with the wrong sizes. A read of
+// some records may not notice that, because after an edit their entries can match other lines.
+func (r *segmentCursor) checkSealed(seg *openSegment) error {
+	if r.segEnd == math.MaxUint64 || r.remembered().has(r.next-seg.Base) {
+		return nil
+	}
+	want := r.segEnd - seg.Base
+	n, fits, err := seg.measure()
+	if err != nil || n == want && fits {
+		return err
+	}
+	// A deferred roll may have left its empty files.
+	if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
+		return err
+	}
+	// A repair may have replaced the files.
+	if err := r.reopen(seg.Base, nil); err != nil || r.lease.seg == nil {
+		return err
+	}
+	if n < want && isMissingSegment(r.gapError(seg, n, seg.Base+n)) {
+		return nil // the index is complete, but a later segment is missing
+	}
+	err = fmt.Errorf("%s: file size does not match the index; offsets may refer to the wrong lines until the segment is repaired", seg.Records)
+	if n != want {
+		err = fmt.Errorf("%s: index record count does not match the segment file names; reading only records that pass validation: the index has %s, but the next segment starts after %s",
+			seg.Index, segment.Plural(n, "record"), segment.Plural(want, "record"))
+	}
+	r.suspect = true
+	r.log.notify(Notice{Code: notice.IndexMismatch, From: seg.Base, To: r.segEnd, AffectsResult: true, Err: err})
+	return nil
+}
+
+// Complete reports whether the sealed segments that hold the offsets [from, to) exist and have
+// the right sizes. It reads no records. If it returns false, a read of the range gives the reason.
+func (l *privateLog) Complete(from, to uint64) bool {
+	segments, ok := l.source.(*segmentSource)
+	if !ok {
+		return true
+	}
+	for ly := segments.layout.Load(); from < to; {
+		s, end := ly.find(from)
+		if s == nil || end == math.MaxUint64 {
+			return s != nil
+		}
+		// The cache of open files would hide a deletion, and thousands of segments would flush it.
+		h, err := segments.store.Open(s.Pair)
+		if err != nil {
+			return false
+		}
+		n, fits, err := (&openSegment{Handle: h, useIndex: h.Idx != nil, counts: new(segmentCounts)}).measure()
+		if h.Close() != nil || err != nil || n != end-s.Base || !fits || segments.alive() != nil {
+			return false
+		}
+		from = end
+	}
+	return true
+}
