@@ -113,7 +113,7 @@ type Flags uint8
 // The flags of a block.
 const (
 	Invalid  Flags = 1 << iota // a line is not valid JSON
-	Opaque                     // a line has a NUL byte or is very long, so the block must be read
+	Opaque                     // a line is damaged or very long, so the block must be read
 	Timed                      // a line has a timestamp
 	Inherits                   // the first line has no timestamp
 	Dated                      // every line has a real timestamp; release 9e84d87 never sets this flag or the next

@@ -63,7 +63,7 @@ func (r *Report) add(s *opened) {
 // writer, a trim and a conversion, and it waits for another Update. A segment that fails
 // does not stop the others. If ctx ends, Update keeps the blocks that are done.
 func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error) {
-	u := &updater{Options: *cmp.Or(opts, &Options{}), ctx: ctx}
+	u := &updater{Options: *cmp.Or(opts, &Options{}), ctx: ctx, log: log}
 	u.FS, u.BlockBytes = cmp.Or(u.FS, vfs.OS), cmp.Or(u.BlockBytes, BlockBytes)
 	if u.Workers <= 0 {
 		u.Workers = min(runtime.GOMAXPROCS(0), 4) // each one holds up to about 20 MiB
@@ -123,6 +123,7 @@ func TimeField(fsys vfs.FS, log *reader.Log) string {
 type updater struct {
 	Options
 	ctx         context.Context
+	log         *reader.Log
 	report      Report
 	done, total int64 // bytes of the finished files, and of all
 }
@@ -212,6 +213,19 @@ func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
 	return s.verify(u.ctx, u.Verify)
 }
 
+// intact reports whether the records [from, to) match their checksums. If they do not, their words
+// and times are not those that were written, so a query must read and report them.
+func (u *updater) intact(from, to uint64) bool {
+	// A cancellation must not be stored as damage.
+	log := u.log.View(context.WithoutCancel(u.ctx), reader.ViewOptions{OnMismatch: reader.MismatchWarn, SkipLarge: func(reader.Damage) error { return nil }})
+	for lines, err := range log.Blocks(from, to) {
+		if err != nil || lines.Changed {
+			return false
+		}
+	}
+	return true
+}
+
 // extend appends the blocks after the last one in s.
 func (u *updater) extend(r *recordsFile, s *opened) error {
 	const commitBlocks = 256 // the most work that a crash loses
@@ -257,6 +271,8 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 			// Offsets are counted here by newlines, but queries take them from the offset index.
 			if at, err := index.Entry(s.records.Idx, c.To-r.Base); err != nil || at != c.End || c.To > r.next {
 				c.err = fmt.Errorf("the records after offset %d do not match their offset index; run 'jlq verify'", c.From)
+			} else if !u.intact(c.From, c.To) {
+				c.Flags |= Opaque
 			}
 		}
 		if c.err != nil {
