@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
@@ -20,8 +21,8 @@ type claim struct {
 	g       *Group
 	number  int
 	key     string
-	path    string // for messages
-	log     *reader.Log
+	path    string      // for messages
+	log     *reader.Log // compares no checksums; see Group.forDelivery
 	ownLog  bool
 	lock    store.Lock // nil with Options.NoCommit
 	expires bool       // caches lock.Expires, which saves a call per record
@@ -153,6 +154,11 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 		c.backlog = reader.Span{From: e.Next, To: next}
 	}
 	lost, err := c.validateOffset(e, start, next)
+	if errors.Is(err, ErrLogTruncated) && e.Next <= next && c.file == nil && c.g.src.loc.Can(store.Segments) {
+		// Only the operator can tell an edit of the last consumed record from another history.
+		return nil, fmt.Errorf("%w; if that record was only edited, restore the file, or run 'jlq repair %s' and reset the group to offset %d",
+			err, human.ShellQuote(c.path), e.Next)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // Letter is the stored form of a dead letter: a record that the group failed to
@@ -199,14 +200,19 @@ func (d *deadLetters) recover() error {
 	return ifExists(err)
 }
 
-func (d *deadLetters) get(number uint64) (l Letter, err error) {
+// get reads a dead letter through a view of their log.
+func (d *deadLetters) get(number uint64, view func(*reader.Log) *reader.Log) (l Letter, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p, err := d.open()
 	if err != nil {
 		return l, err
 	}
-	data, err := p.Get(number)
+	data, err := view(p.Log()).Get(number)
+	if errors.Is(err, partition.ErrChecksum) {
+		d.p = nil // a repair needs the writer's lock
+		return l, errors.Join(withRemedy(err, d.dir.String()), p.Close())
+	}
 	if err == nil {
 		err = codec.Unmarshal(data, &l)
 	}

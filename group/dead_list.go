@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // DeadLetter is a pending dead letter: one that has been neither redriven
@@ -26,6 +27,9 @@ type DeadLetter struct {
 // DeadLetters yields the pending dead letters, by partition and then oldest
 // first. If a crash left several dead letters for one record, it yields only the
 // last. The iterator takes no lock and can be reused.
+//
+// A dead letter that does not match its checksum is yielded after a notice, so that it
+// can be inspected and dropped. [reader.MismatchIgnore] omits the notice.
 func (g *Group) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 	return func(yield func(DeadLetter, error) bool) {
 		numbers, err := g.deadNumbers()
@@ -66,7 +70,11 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	if err != nil {
 		return false, err
 	}
-	p, err := partition.OpenReader(d.dir.Path(), &partition.Options{MaxRecordBytes: maxLetter, FS: g.opts.FS, Logger: g.opts.Logger})
+	opts := partition.Options{MaxRecordBytes: maxLetter, Notify: g.warn, FS: g.opts.FS, Logger: g.opts.Logger}
+	if g.opts.OnMismatch == reader.MismatchIgnore {
+		opts.OnMismatch = reader.MismatchIgnore
+	}
+	p, err := partition.OpenReader(d.dir.Path(), &opts)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) {
 		return true, nil // the writer crashed before the first dead letter
 	}
@@ -74,7 +82,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		return false, err
 	}
 	defer func() { err = errors.Join(err, p.Close()) }()
-	last, err := lastLetters(ctx, p)
+	last, err := lastLetters(ctx, unchecked(p.Log()))
 	if err != nil {
 		return false, err
 	}
@@ -104,9 +112,9 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 type origin struct{ Rotation, Offset uint64 }
 
 // lastLetters maps each record to the number of its last dead letter.
-func lastLetters(ctx context.Context, p *partition.Partition) (map[origin]uint64, error) {
+func lastLetters(ctx context.Context, log *reader.Log) (map[origin]uint64, error) {
 	last := map[origin]uint64{}
-	for rec, err := range p.Records(partition.Earliest) {
+	for rec, err := range log.Records(partition.Earliest) {
 		if err == nil {
 			err = context.Cause(ctx)
 		}

@@ -329,6 +329,8 @@ func TestDamageIsToldAndSkippedOnRequest(t *testing.T) {
 		t.Run(fmt.Sprint(skip), func(t *testing.T) {
 			bubble(t, 10, Options{SkipDamage: skip}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
 				spoil(t, mem, "log/00000000000000000000.jsonl", 8*4+7) // the newline of record 4
+				// With a checksum, the whole block would count as damaged.
+				require.NoError(t, mem.Remove("log/00000000000000000000.crc"))
 				m := join(t, g)
 				var got []uint64
 				var errs []error

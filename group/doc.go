@@ -73,6 +73,13 @@
 // it happens. A dead letter is settled once it is acked or a new dead letter for
 // its record is durable.
 //
+// # Changed records
+//
+// Delivery compares each block of records with its checksum. At a mismatch the
+// partition fails, and is retried until the file is restored or repaired; see
+// Options.OnMismatch. A retry delivers the bytes of the first attempt. Commits,
+// resets and lag compare no checksums.
+//
 // # Restarts
 //
 // The committed offset is that of the first unfinished record. A commit also

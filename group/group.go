@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -17,6 +18,8 @@ type Group struct {
 	opts  Options
 	src   source
 	files int // the process's open-file limit, or 0 if unknown
+
+	warned notice.Collector // the notices that the logger has received
 }
 
 // Open returns a handle for the named group of the topic, partition directory or
@@ -46,7 +49,7 @@ func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) 
 	if err != nil {
 		return nil, err
 	}
-	g.src.shared = p.Log()
+	g.src.shared = unchecked(p.Log())
 	return g, nil
 }
 

@@ -145,6 +145,8 @@ type extra struct {
 	deadReason error  // if set, dead-letter the message instead of delivering it
 	unprepared bool   // not yet prepared for its first delivery
 	rejected   error  // why an unprepared message must be dead-lettered, or nil
+
+	notice *reader.Notice // why the record of a redriven message may be wrong, or nil
 }
 
 // extraWith returns a modified copy of m.extra, for the message that replaces m.

@@ -2,6 +2,7 @@ package group
 
 import (
 	"cmp"
+	"errors"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -9,7 +10,10 @@ import (
 	"runtime"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // Options configures a group. A nil *Options selects the defaults. [Open] copies
@@ -100,6 +104,17 @@ type Options struct {
 	// waits until it is repaired.
 	SkipDamage bool
 
+	// OnMismatch is the policy for records that do not match their checksum, including
+	// redriven dead letters. By default they count as damaged: no record of their block
+	// is delivered, and the error matches [partition.ErrChecksum]. [reader.MismatchWarn]
+	// delivers them after a notice. The policy of a partition given to [OpenOn] does not apply.
+	OnMismatch reader.MismatchPolicy
+
+	// Notify receives, in place of Logger, the notices about records that are delivered
+	// or listed as dead letters. It may be called concurrently, and repeatedly for one
+	// problem. It must not call methods of a member or a message.
+	Notify func(*reader.Notice)
+
 	// Workers is the number of messages that [Member.Handle] processes concurrently.
 	// The default is 1, or GOMAXPROCS if Parallel is set. Parallel allows messages
 	// of the same partition to be processed concurrently and out of order. The
@@ -123,7 +138,8 @@ type Options struct {
 	Poll time.Duration
 
 	// Logger receives background events, such as rebalances and recovery from a
-	// damaged offsets file. Nil disables logging.
+	// damaged offsets file. Nil disables logging, except that a checksum mismatch
+	// goes to [slog.Default].
 	Logger *slog.Logger
 
 	// FS replaces the operating system's file system.
@@ -143,13 +159,22 @@ func (o *Options) withDefaults() Options {
 	out.MaxInFlightBytes = cmp.Or(max(out.MaxInFlightBytes, 0), 64<<20)
 	out.TagField = cmp.Or(out.TagField, "tag")
 	out.Member = cmp.Or(out.Member, filepath.Base(os.Args[0]))
-	out.Logger = cmp.Or(out.Logger, slog.New(slog.DiscardHandler))
+	out.Logger = cmp.Or(out.Logger, notice.NoLogger)
+	out.OnMismatch = cmp.Or(out.OnMismatch, reader.MismatchFail)
 	if out.Workers <= 0 && out.Parallel {
 		out.Workers = runtime.GOMAXPROCS(0)
 	}
 	out.Workers = max(out.Workers, 1)
 	if logger := out.Logger; out.OnError == nil {
-		out.OnError = func(err error) { logger.Error("cannot consume a partition", "error", err) }
+		out.OnError = func(err error) { logFailure(logger, err) }
 	}
 	return out
+}
+
+// logFailure is the default of Options.OnError.
+func logFailure(logger *slog.Logger, err error) {
+	if logger == notice.NoLogger && errors.Is(err, partition.ErrChecksum) {
+		logger = slog.Default() // otherwise an edit would stop Handle without a word
+	}
+	logger.Error("cannot consume a partition", "error", err)
 }

@@ -172,6 +172,9 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 			s.cursor.unread(rec)
 			return nil, work, err
 		}
+		if s.errs.streak.count > 0 { // even if the filter skips the record
+			s.errs.reset()
+		}
 		if !s.filters {
 			return s.deliver(rec, nil)
 		}
@@ -242,9 +245,6 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 			rejected = crashCountError(s.retry.crashes)
 		}
 	}
-	if s.errs.streak.count > 0 {
-		s.errs.reset()
-	}
 	if rejected == nil && s.opts.Decode == nil && s.claim.held.Load() {
 		s.cur = m
 		return m, nil, nil
@@ -314,5 +314,5 @@ func (s *stream) readFailed(err error) (work deferred, _ error) {
 		}
 	}
 	s.cursor.seek(s.cursor.r.Offset())
-	return nil, s.fail(err)
+	return nil, s.fail(withRemedy(err, s.claim.path))
 }

@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // redrive is a stream's state for redriving dead letters.
@@ -132,12 +133,26 @@ func (s *stream) redeliver(number uint64) (*Message, error) {
 // left. It saves the attempt first, so that a record that crashes its consumer
 // is not retried forever.
 func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
-	letter, err := s.dead.get(number)
+	x := &extra{letter: number + 1}
+	view := func(log *reader.Log) *reader.Log {
+		return s.m.g.forDelivery(log, func(n *reader.Notice) { x.notice = n })
+	}
+	letter, err := s.dead.get(number, view)
 	if gone, ok := errors.AsType[*partition.RangeError](err); ok && number < gone.Start {
 		return nil, s.dead.updateRedrive(func(m *redriveState) { m.settle(number) }) // an operator has trimmed it
 	}
 	if err != nil {
 		return nil, err
+	}
+	data := letter.Data()
+	var unread error
+	if letter.Left && letter.Rotation != s.claim.fileState.Rotations {
+		unread = errors.New("the record was too large to store, and its file has been rotated")
+	} else if letter.Left {
+		data, unread = view(s.claim.log).Get(letter.Offset)
+	}
+	if errors.Is(unread, partition.ErrChecksum) { // waiting for a repair costs no attempt
+		return nil, withRemedy(unread, s.claim.path)
 	}
 	tried, limit := 0, s.opts.MaxAttempts
 	err = s.dead.updateRedrive(func(m *redriveState) {
@@ -151,18 +166,14 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 	if err != nil || limit > 0 && tried > limit {
 		return nil, err
 	}
-	m := &Message{Attempts: letter.Attempts + tried, session: now, extra: &extra{letter: number + 1, rotation: letter.Rotation}, copied: true}
-	m.Offset, m.Data = letter.Offset, letter.Data()
+	if unread != nil {
+		return nil, unread
+	}
+	x.rotation = letter.Rotation
 	if limit > 0 {
-		m.extra.limit = letter.Attempts + limit
+		x.limit = letter.Attempts + limit
 	}
-	if letter.Left && letter.Rotation != s.claim.fileState.Rotations {
-		err = errors.New("the record was too large to store, and its file has been rotated")
-	} else if letter.Left {
-		m.Data, err = s.claim.log.Get(letter.Offset)
-	}
-	if err != nil {
-		return nil, err
-	}
+	m := &Message{Attempts: letter.Attempts + tried, session: now, extra: x, copied: true}
+	m.Offset, m.Data = letter.Offset, data
 	return m, nil
 }

@@ -72,7 +72,7 @@ func (s *source) key(number int) string { return s.place.Key(number) }
 
 // open opens a partition for reading. own reports whether the caller must close it. A last
 // line without a newline is not a record here: it may still grow, and its rest would never
-// be delivered.
+// be delivered. The log compares no checksums; see Group.forDelivery.
 func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err error) {
 	if s.shared != nil {
 		return s.shared, false, nil
@@ -93,5 +93,8 @@ func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err er
 }
 
 func (o *Options) forReader(fsys vfs.FS) *reader.Options {
-	return &reader.Options{WholeLines: true, MaxRecordBytes: o.MaxRecordBytes, Poll: o.Poll, Logger: o.Logger, FS: fsys}
+	return &reader.Options{
+		WholeLines: true, OnMismatch: reader.MismatchIgnore,
+		MaxRecordBytes: o.MaxRecordBytes, Poll: o.Poll, Logger: o.Logger, FS: fsys,
+	}
 }

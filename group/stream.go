@@ -46,7 +46,8 @@ type stream struct {
 	redrive redrive
 	errs    errorState
 
-	tail tailState
+	tail    tailState
+	notices []*reader.Notice // see keepNotice
 
 	stuckAt uint64    // the frontier when InFlight was last called
 	stuck   time.Time // when stuckAt was first observed
@@ -59,10 +60,11 @@ func newStream(m *Member, c *claim) *stream {
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
 		filters: m.g.opts.Where != nil || len(m.g.opts.Tags) > 0,
 		changed: make(chan struct{}, 1), w: newWindow(c.next), until: noEnd,
-		cursor: cursor{r: c.log.Reader(c.next), acked: c.progress.Acked},
+		cursor: cursor{acked: c.progress.Acked},
 		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts, committed: c.committed},
 		tail:   tailState{size: -1}, jitter: rand.Float64(),
 	}
+	s.cursor.r = m.g.forDelivery(c.log, s.keepNotice).Reader(c.next)
 	for _, n := range c.progress.Nacks {
 		s.retry.nacks[n[0]] = int(n[1])
 	}

@@ -1,0 +1,73 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+)
+
+// forDelivery returns the view of a log through which records reach the consumer. It applies
+// Options.OnMismatch. suspect also receives each notice of records that may be wrong.
+func (g *Group) forDelivery(log *reader.Log, suspect func(*reader.Notice)) *reader.Log {
+	return log.View(context.Background(), reader.ViewOptions{
+		OnMismatch: g.opts.OnMismatch,
+		Notify: func(n *reader.Notice) {
+			if n.AffectsResult {
+				suspect(n)
+			}
+			g.warn(n)
+		},
+	})
+}
+
+// unchecked returns a view for reads that deliver nothing. It compares no checksums.
+func unchecked(log *reader.Log) *reader.Log {
+	return log.View(context.Background(), reader.ViewOptions{OnMismatch: reader.MismatchIgnore})
+}
+
+// warn passes a notice to Options.Notify, or else to the logger.
+func (g *Group) warn(n *reader.Notice) {
+	if g.opts.Notify != nil {
+		g.opts.Notify(n)
+	} else {
+		g.warned.Warn(g.opts.Logger, n)
+	}
+}
+
+// withRemedy adds what to do to a checksum mismatch in the log at path.
+func withRemedy(err error, path string) error {
+	if !errors.Is(err, partition.ErrChecksum) {
+		return err
+	}
+	return fmt.Errorf("%w; restore the file from a copy, or accept the change with 'jlq repair %s'", err, human.ShellQuote(path))
+}
+
+// keepNotice keeps a notice of the cursor until its records are finished. The read that
+// calls it holds s.mu.
+func (s *stream) keepNotice(n *reader.Notice) {
+	s.notices = slices.DeleteFunc(s.notices, func(old *reader.Notice) bool {
+		return old.To <= s.w.frontier() || n.From <= old.From && old.To <= n.To
+	})
+	s.notices = append(s.notices, n)
+}
+
+// Notice returns the reason why the record of an unfinished message may be wrong, or nil.
+func (*privatePuller) Notice(msg *Message) *reader.Notice {
+	if _, redriven := msg.redriven(); redriven {
+		return msg.extra.notice
+	}
+	s := msg.stream
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.notices {
+		if n.From <= msg.Offset && msg.Offset < n.To {
+			return n
+		}
+	}
+	return nil
+}
