@@ -35,7 +35,8 @@ type Options[T any] struct {
 
 	// Delivery configures retries, in-flight limits and the commit interval. Workers,
 	// Parallel and OnError apply to [Queue.Handle]. Decode and AutoAck are ignored. FS,
-	// Logger and Mode default to those of Log.
+	// Logger, Notify and Mode default to those of Log. OnMismatch does not: unless it is
+	// set here, values that do not match their checksum are not dequeued.
 	Delivery group.Options
 
 	// DropConsumed removes segments once the group has consumed them. By default the
@@ -62,6 +63,9 @@ func (o *Options[T]) withDefaults() (out Options[T], err error) {
 	out.Delivery.Decode, out.Delivery.AutoAck = nil, false
 	if out.Delivery.FS == nil {
 		out.Delivery.FS = out.Log.FS
+	}
+	if out.Delivery.Notify == nil {
+		out.Delivery.Notify = out.Log.Notify
 	}
 	out.Delivery.Logger = cmp.Or(out.Delivery.Logger, out.Log.Logger)
 	out.Delivery.Mode = cmp.Or(out.Delivery.Mode, out.Log.Mode)
