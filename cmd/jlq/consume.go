@@ -20,6 +20,7 @@ import (
 	groupfiles "example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
+	"example.com/jlq/reader"
 )
 
 const consumeLong = `consume prints the records that a consumer group has not consumed, and commits the
@@ -35,6 +36,10 @@ records in flight, commits, and exits with code 130 or 143.
 If a plain file is rotated, the group finishes the old file and continues at offset 0 of the
 next. If the old file is gone, or a partition cannot be read, consume reports it and exits with
 an error: without -f after the other partitions, and with -f after a few seconds.
+
+If a block of records does not match its checksum, consume delivers none of them, commits
+nothing past them, and exits with code 4. Restore the file, or accept an intended edit with
+'jlq repair'. With --on-mismatch warn, consume reports the block and delivers its records.
 
 The consumers of a group share the partitions of a topic. Each partition has one consumer
 at a time. If other consumers hold all partitions, consume waits. With --no-wait, or
@@ -85,6 +90,7 @@ type consumeCommand struct {
 	follow, exitAtEnd    bool
 	exec                 string
 	parallel             int
+	onMismatch           choice
 
 	command *shell.Runner   // nil without --exec
 	printer *render.Printer // nil with --exec
@@ -98,7 +104,7 @@ type consumeCommand struct {
 }
 
 func (a *app) consumeCmd() *cobra.Command {
-	c := &consumeCommand{app: a, limit: -1, opts: group.Options{TagField: "tag"}}
+	c := &consumeCommand{app: a, limit: -1, onMismatch: newChoice("fail", "warn"), opts: group.Options{TagField: "tag"}}
 	cmd := &cobra.Command{
 		Use:   "consume LOG -g GROUP",
 		Short: "read records as a member of a consumer group",
@@ -139,6 +145,7 @@ func (a *app) consumeCmd() *cobra.Command {
 	f.BoolVar(&c.opts.NoWait, "no-wait", false, "exit with code 6 if other consumers hold all partitions")
 	f.BoolVar(&c.opts.NoCommit, "no-commit", false, "neither commit nor claim partitions, so the next run gets the same records; works on read-only logs")
 	f.VarPF((*ageFlag)(&c.opts.CommitEvery), "commit-every", "", "interval between commits (default 1s); consume also commits on exit").DefValue = ""
+	f.Var(&c.onMismatch, "on-mismatch", "stop before records that do not match their checksum, or warn and deliver them")
 	c.read.add(cmd)
 	c.where.add(cmd)
 	f.StringArrayVar(&c.opts.Tags, "tag", nil, "consume only records whose --tag-field is `VALUE`; repeat for several values")
@@ -242,6 +249,9 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	}
 	if c.exec != "" {
 		c.opts.DrainTimeout = math.MaxInt64 // the next consumer must not start on a record that is still being handled
+	}
+	if c.onMismatch.value == "warn" {
+		c.opts.OnMismatch = reader.MismatchWarn
 	}
 	c.follow = c.follow && !c.exitAtEnd
 	c.opts.MaxRecordBytes = int(c.read.max)

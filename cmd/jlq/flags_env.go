@@ -21,8 +21,8 @@ const envPrefix = "JLQ_"
 // move data, remove a protection, or apply to a single invocation.
 var commandLineOnly = []string{
 	"help", "version", "all", "allow-http", "allow-network", "before", "discover", "distinct", "drop", "exec", "execute", "expect-offset",
-	"file", "force", "input", "level", "new-key", "object-lock", "offset", "partition", "partitions", "plain", "regexp", "related", "renumber",
-	"search", "sort", "witness-key", "write",
+	"file", "force", "input", "level", "new-key", "object-lock", "offset", "on-mismatch", "partition", "partitions", "plain", "regexp",
+	"related", "renumber", "search", "sort", "witness-key", "write",
 }
 
 // execVariables are passed to the command of --exec and set no flag.
