@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/words"
 	"example.com/jlq/internal/storage/timesearch"
@@ -239,7 +240,7 @@ func (r *run) countAll(emit func(*row) error) error {
 					n += uint64(max(part.Count, 1))
 				}
 			}
-		case in.byteRanges != nil:
+		case in.byteRanges != nil || !in.complete(): // the read reports what is missing
 			if err := in.copyBlocks(emit); err != nil {
 				return err
 			}
@@ -251,6 +252,12 @@ func (r *run) countAll(emit func(*row) error) error {
 		return emit(&row{count: n})
 	}
 	return nil
+}
+
+// complete reports whether the spans have all their records, as far as the sizes of the files show.
+func (in *input) complete() bool {
+	n := len(in.spans)
+	return n == 0 || private.Of(in.log).Complete(in.spans[0].From, in.spans[n-1].To)
 }
 
 // all adapts s to an iterator, which stores the error of s in *err.
