@@ -2,11 +2,14 @@ package partition
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -173,6 +176,12 @@ func TestCrashCausesNoChecksumMismatch(t *testing.T) {
 							}
 							return records
 						}})
+						if log, err := reader.Open("p", &reader.Options{FS: after, OnMismatch: reader.MismatchFail}); err == nil {
+							for _, err := range log.Records(0) {
+								require.NotErrorIs(t, err, ErrChecksum, "before recovery: %v, step %d", mode, step)
+							}
+							require.NoError(t, log.Close())
+						}
 						p := mustOpen(t, "p", &Options{FS: after})
 						appendPayments(t, p, 100, 101)
 						require.NoError(t, p.Close())
@@ -200,6 +209,57 @@ func TestSharedWritersChecksumEverything(t *testing.T) {
 	require.Zero(t, requireClean(t, opts.FS, "p"))
 	changeAmount(t, opts.FS, 150, "928.80")
 	requireChanged(t, opts.FS, 150)
+}
+
+// Readers run beside writers that overwrite the last checksum, roll, compress and trim.
+func TestLiveLogCausesNoChecksumMismatch(t *testing.T) {
+	testplan.Slow(t)
+	for _, shared := range []bool{false, true} {
+		dir := filepath.Join(t.TempDir(), "log")
+		opts := &Options{Sync: SyncOS, Shared: shared, SegmentRecords: 2500, Notify: func(n *reader.Notice) { t.Error(n) }}
+		writers := []*Partition{mustOpen(t, dir, opts)}
+		if shared {
+			writers = append(writers, mustOpen(t, dir, opts))
+		}
+		outside, err := OpenReader(dir, opts)
+		require.NoError(t, err)
+		ctx, stop := context.WithCancel(t.Context())
+		check := func(_ Record, err error) bool {
+			if err != nil && ctx.Err() == nil && !errors.As(err, new(*RangeError)) {
+				t.Error(err)
+			}
+			return true
+		}
+		var readers sync.WaitGroup
+		for _, p := range []*Partition{outside, writers[0]} {
+			readers.Go(func() { p.Follow(ctx, reader.Earliest)(check) })
+			readers.Go(func() {
+				for ctx.Err() == nil {
+					p.Records(reader.Earliest)(check)
+					p.Backward(reader.UnknownOffset)(check)
+					for offset, next := p.Bounds(); offset < next; offset += 97 {
+						_, err := p.Get(offset)
+						check(Record{}, err)
+					}
+				}
+			})
+		}
+		for i := range 60 {
+			w := writers[i%len(writers)]
+			appendPayments(t, w, 200*i, 200*i+200)
+			require.NoError(t, w.Sync())
+			if i%15 == 14 {
+				_, err := Compress(ctx, dir, nil, CompressOptions{})
+				require.NoError(t, err)
+				require.NoError(t, w.Trim(uint64(100*i)))
+			}
+		}
+		stop()
+		readers.Wait()
+		for _, p := range append(writers, outside) {
+			require.NoError(t, p.Close())
+		}
+	}
 }
 
 func TestMissingChecksums(t *testing.T) {

@@ -126,8 +126,9 @@ func TestZstdFramesAreDecodedOnce(t *testing.T) {
 		})}))
 		return int(reads.Load()) - 2 // the footer and the seek table
 	}
-	for _, offset := range []uint64{0, 1999, 2000, 2001, 19999} {
-		require.Equal(t, 1, count(func(log *reader.Log) {
+	// A point read needs the frames that its checksum block overlaps.
+	for offset, frames := range map[uint64]int{0: 2, 2000: 2, 18431: 2, 18432: 1, 19999: 1} {
+		require.Equal(t, frames, count(func(log *reader.Log) {
 			data, err := log.Get(offset)
 			require.NoError(t, err)
 			require.Equal(t, zstdRecord(offset), data)

@@ -22,9 +22,10 @@ type fileCursor struct {
 	segEnd    uint64 // the offset at which it ends; MaxUint64 for the last one
 	indexed   uint64 // the number of its records that the index is known to cover
 	window    window
-	scannedTo int64 // end of the previous block of a compressed segment
-	gap       gap   // in the current segment
-	suspect   bool  // the size of that segment disagrees with its index
+	neighbors window // for remember
+	scannedTo int64  // end of the previous block of a compressed segment
+	gap       gap    // in the current segment
+	suspect   bool   // the size of that segment disagrees with its index
 }
 
 func (r *fileCursor) init(l *fileSource, cursor blockCursor, pool *sync.Pool, pooled bool) {
@@ -55,7 +56,7 @@ func (r *fileCursor) hold(seg *openSegment, end uint64) {
 
 func (r *fileCursor) releaseSegment() {
 	r.lease.set(nil)
-	r.window.seg = nil
+	r.window.seg, r.neighbors.seg = nil, nil
 }
 
 func (r *fileCursor) seek() {
@@ -69,6 +70,7 @@ func (r *fileCursor) dropCaches() {
 	r.log.stats.retries.Add(1)
 	r.window.seg = nil
 	r.lease.seg.slot.mapping.Store(nil)
+	r.lease.seg.verified.Store(nil)
 }
 
 func (r *fileCursor) mayBeSaving(err error) bool {

@@ -150,9 +150,13 @@ func (r *fileCursor) remember(v *verifiedSet, c coverage) {
 		v.add(c.from, min(c.to, r.indexed))
 		return
 	}
-	// The check has confirmed the index up to the record. An entry that is missing or
-	// repeated after it would also move the end of the block.
-	if end, err := index.Entry(r.lease.seg.Idx, c.to); r.block.verified && err == nil && end == c.sums[0].End {
+	// The check has confirmed the index entries of only one record. If one of the others were
+	// missing or repeated, later entries would describe whole lines, but the wrong ones.
+	if !r.block.verified || r.neighbors.read(r.lease.seg, c.from, c.to-c.from) != nil {
+		return
+	}
+	positions := increasingPrefix(r.neighbors.positions)
+	if n := len(positions) - 1; uint64(n) == c.to-c.from && positions[0] == c.sums[0].Start && positions[n] == c.sums[0].End {
 		v.add(c.from, c.to)
 	}
 }

@@ -132,7 +132,7 @@ func (m *model) get(route string) string {
 // checkLibrary reads a partition with package reader, in order and by offset.
 func (m *model) checkLibrary(partition int) {
 	m.Helper()
-	log, err := reader.Open(m.dir(partition), nil)
+	log, err := reader.Open(m.dir(partition), &reader.Options{OnMismatch: reader.MismatchFail})
 	require.NoError(m, err)
 	defer log.Close()
 	p := m.parts[partition]

@@ -1,0 +1,292 @@
+package reader
+
+import (
+	"bytes"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
+)
+
+var firstPair = segment.PairAt("", 0)
+
+// heard collects notices.
+type heard struct {
+	mu  sync.Mutex
+	all []string
+}
+
+func (h *heard) add(n *Notice) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.all = append(h.all, fmt.Sprint(n.Code, " ", n.From, n.To))
+}
+
+// take returns the distinct notices since its last call.
+func (h *heard) take() []string {
+	all := slices.Compact(slices.Sorted(slices.Values(h.all)))
+	h.all = nil
+	return all
+}
+
+func mismatchOf(from, to uint64) []string {
+	return []string{fmt.Sprint(notice.ChecksumMismatch, " ", from, to)}
+}
+
+// flipped returns records with one bit of record k changed.
+func flipped(records []string, k uint64) []string {
+	data := []byte(records[k])
+	data[len(data)/2] ^= 1
+	return slices.Replace(slices.Clone(records), int(k), int(k)+1, string(data))
+}
+
+func TestEveryWayChecks(t *testing.T) {
+	long := func(n int) string { return `"` + strings.Repeat("y", n) + `"` }
+	for name, records := range map[string][]string{
+		"usual":    numbered(0, 9000),
+		"tiny":     slices.Repeat([]string{"1234567"}, 20_000),
+		"large":    {"1", long(3 * blockBytes), "2", "3", long(blockBytes - 10), long(70_000), "4"},
+		"not JSON": slices.Repeat([]string{strings.Repeat("text ", 100)}, 700),
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := osDisk(t)
+			sums := d.checkedPair(t, 0, text(records...))
+			for _, w := range testplan.Few(t, ways(), 4) {
+				var h heard
+				log := d.open(t, "", Options{Notify: h.add})
+				f := &fixture{want: records}
+				checkRecords(t, f, w.name, w.read(t, log, f))
+				require.Empty(t, h.take(), w.name)
+			}
+			for _, sum := range testplan.Few(t, sums, 2) {
+				f := &fixture{want: flipped(records, (sum.First+sum.Next)/2)}
+				d.write(t, firstPair.Records, text(f.want...))
+				for _, w := range testplan.Few(t, ways(), 4) {
+					var h heard
+					log := d.open(t, "", Options{Notify: h.add})
+					checkRecords(t, f, w.name, w.read(t, log, f))
+					require.Equal(t, mismatchOf(sum.First, sum.Next), h.take(), w.name)
+				}
+			}
+		})
+	}
+}
+
+func TestMismatchPolicies(t *testing.T) {
+	d, records := osDisk(t), numbered(0, 9000)
+	sum := d.checkedPair(t, 0, text(records...))[2]
+	d.write(t, firstPair.Records, text(flipped(records, sum.First+5)...))
+	var h heard
+	log := d.open(t, "", Options{OnMismatch: MismatchFail, Notify: h.add})
+
+	require.Len(t, collect(t, log.Range(0, sum.First)), int(sum.First))
+	require.Len(t, collect(t, log.Records(sum.Next)), len(records)-int(sum.Next))
+	for range 2 * missesBeforeMap {
+		_, err := log.View(t.Context(), ViewOptions{}).Get(sum.Next - 1)
+		require.ErrorIs(t, err, segment.ErrChecksum)
+	}
+	_, _, _, err := log.Locate(sum.First + 5)
+	require.NoError(t, err, "an editor must find the record")
+
+	var skipped []Span
+	skipping := log.View(t.Context(), ViewOptions{Skip: func(d Damage) error {
+		skipped = append(skipped, Span{d.Offset, d.Offset + d.Records})
+		return nil
+	}})
+	intact := len(records) - int(sum.Next-sum.First)
+	require.Len(t, collect(t, skipping.Records(0)), intact)
+	require.Len(t, collect(t, skipping.Backward(UnknownOffset)), intact)
+	require.Equal(t, []Span{{sum.First, sum.Next}, {sum.First, sum.Next}}, skipped)
+
+	require.Len(t, collect(t, log.View(t.Context(), ViewOptions{OnMismatch: MismatchIgnore}).Records(0)), len(records))
+	require.Empty(t, h.take())
+
+	for lines, err := range log.View(t.Context(), ViewOptions{OnMismatch: MismatchWarn}).Blocks(7, UnknownOffset) {
+		require.NoError(t, err)
+		require.Equal(t, lines.First == sum.First, lines.Changed)
+		require.Equal(t, lines.First != sum.First, lines.Valid)
+	}
+}
+
+func TestMismatchReachesDefaultLogger(t *testing.T) {
+	var logged bytes.Buffer
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
+	d, records := osDisk(t), numbered(0, 10)
+	d.checkedPair(t, 0, text(records...))
+	d.write(t, firstPair.Records, text(flipped(records, 5)...))
+	log := d.open(t, "", Options{})
+	collect(t, log.Records(0))
+	collect(t, log.Records(0))
+	require.Equal(t, 1, strings.Count(logged.String(), "checksum mismatch"))
+}
+
+func TestSkipSalvagesTheNeighborsOfAHole(t *testing.T) {
+	d, records := osDisk(t), numbered(0, 10)
+	d.checkedPair(t, 0, text(records...))
+	records[4] = strings.Repeat("\x00", len(records[4]))
+	d.write(t, firstPair.Records, text(records...))
+	var h heard
+	log := d.open(t, "", Options{OnMismatch: MismatchFail, Notify: h.add})
+	_, err := log.Reader(0).Next()
+	require.ErrorIs(t, err, segment.ErrChecksum)
+	require.Len(t, collect(t, log.View(t.Context(), ViewOptions{Skip: func(Damage) error { return nil }}).Records(0)), 9)
+	require.Equal(t, mismatchOf(0, 10), h.take())
+}
+
+func TestNULWithoutChecksum(t *testing.T) {
+	d := osDisk(t)
+	d.pair(t, 0, text("1", "2\x002", "3"))
+	var h heard
+	log := d.open(t, "", Options{Notify: h.add})
+	warm(t, log, 0)
+	for _, w := range ways() {
+		w.read(t, log, &fixture{want: make([]string, 3)})
+		require.Equal(t, []string{"nul_byte 1 2"}, h.take(), w.name)
+	}
+	_, err := log.View(t.Context(), ViewOptions{OnMismatch: MismatchFail}).Get(1)
+	require.ErrorIs(t, err, jsonl.ErrNUL)
+}
+
+// Without one entry, the later ones describe whole lines, but the wrong ones.
+func TestShiftedIndex(t *testing.T) {
+	d, data := osDisk(t), text(numbered(0, 3000)...)
+	d.checkedPair(t, 0, data)
+	d.write(t, firstPair.Index, slices.Delete(entries(data), 50*index.EntrySize, 51*index.EntrySize))
+	log := d.open(t, "", Options{OnMismatch: MismatchFail})
+	warm(t, log, 10)
+	for _, offset := range []uint64{60, 2000} {
+		_, err := log.Get(offset)
+		require.ErrorIs(t, err, segment.ErrChecksum)
+	}
+}
+
+func TestLongerLineSpoilsOnlyItsBlock(t *testing.T) {
+	d, records := osDisk(t), numbered(0, 4000)
+	sum := d.checkedPair(t, 0, text(records...))[0]
+	records[3] += " "
+	d.pair(t, 0, text(records...))
+	var h heard
+	log := d.open(t, "", Options{Notify: h.add})
+	for _, w := range ways() {
+		w.read(t, log, &fixture{want: records})
+		require.Equal(t, mismatchOf(0, sum.Next), h.take(), w.name)
+	}
+}
+
+func TestOpenReaderFollowsRepairAndRestore(t *testing.T) {
+	records := numbered(0, 100)
+	edited := flipped(records, 5)
+	for name, mend := range map[string]func(d disk) []string{
+		"repair":  func(d disk) []string { d.checkedPair(t, 0, text(edited...)); return edited },
+		"restore": func(d disk) []string { d.rename(t, firstPair.Records, text(records...)); return records },
+	} {
+		d := osDisk(t)
+		d.checkedPair(t, 0, text(records...))
+		d.write(t, firstPair.Records, text(edited...))
+		r := d.open(t, "", Options{OnMismatch: MismatchFail}).Reader(0)
+		_, err := r.Next()
+		require.ErrorIs(t, err, segment.ErrChecksum)
+		want := mend(d)
+		checkRecords(t, &fixture{want: want}, name, collect(t, r.Records()))
+	}
+}
+
+func TestChecksumsOfAnotherLog(t *testing.T) {
+	d, records := osDisk(t), numbered(0, 10)
+	d.checkedPair(t, 0, text(records...))
+	log := d.open(t, "", Options{})
+	require.NoError(t, os.Rename(d.dir, d.dir+".old"))
+	require.NoError(t, os.Mkdir(d.dir, 0o700))
+	d.checkedPair(t, 0, text(flipped(records, 5)...))
+	_, err := log.Reader(0).Next()
+	require.ErrorIs(t, err, segment.ErrReplaced)
+}
+
+func TestChecksumsSavedAfterARead(t *testing.T) {
+	d, records := osDisk(t), numbered(0, 10)
+	d.pair(t, 0, text(records...))
+	var h heard
+	log := d.open(t, "", Options{Notify: h.add})
+	collect(t, log.Records(0))
+	d.checkedPair(t, 0, text(records...))
+	d.write(t, firstPair.Records, text(flipped(records, 5)...))
+	collect(t, log.Records(0))
+	require.Equal(t, mismatchOf(0, 10), h.take())
+}
+
+func TestChecksumsCopiedAfterTheRecords(t *testing.T) {
+	d, records := osDisk(t), numbered(0, 10)
+	d.checkedPair(t, 0, text(records...))
+	d.pair(t, 0, text(records[:7]...))
+	d.write(t, filename.Partition, meta(0, 0))
+	require.Len(t, collect(t, d.open(t, "", Options{OnMismatch: MismatchFail}).Records(0)), 7)
+}
+
+func TestUnreadableChecksums(t *testing.T) {
+	d := osDisk(t)
+	d.checkedPair(t, 0, text(numbered(0, 10)...))
+	d.fs = vfstest.NewFault(d.fs, func(op vfstest.Op) error {
+		if strings.HasSuffix(op.Path, filename.ChecksumsExt) {
+			return fs.ErrPermission
+		}
+		return nil
+	})
+	var h heard
+	require.Len(t, collect(t, d.open(t, "", Options{OnMismatch: MismatchFail, Notify: h.add}).Records(0)), 10)
+	require.Equal(t, []string{"checksums_unreadable 0 0"}, h.take())
+}
+
+// FuzzOverwrite overwrites a part of one file of a segment. No read may return another record
+// than was written, and damage to the checksums may fail none.
+func FuzzOverwrite(f *testing.F) {
+	records := numbered(0, 3000)
+	data := text(records...)
+	for file := range uint8(3) {
+		f.Add(file, uint32(40), []byte("9"), uint16(0))
+		f.Add(file, uint32(70_007), []byte("\n\x00"), uint16(1500))
+		f.Add(file, uint32(80), entries(data)[88:120], uint16(11))
+	}
+	f.Fuzz(func(t *testing.T, file uint8, at uint32, patch []byte, from uint16) {
+		d := disk{vfstest.NewMem(), "/log"}
+		require.NoError(t, d.fs.Mkdir(d.dir, 0o700))
+		sums := d.checkedPair(t, 0, data)
+		name := []string{firstPair.Records, firstPair.Index, firstPair.Checksums()}[file%3]
+		content := [][]byte{bytes.Clone(data), entries(data), sums.Encode()}[file%3]
+		copy(content[at%uint32(len(content)):], patch)
+		d.write(t, name, content)
+
+		log, start := d.open(t, "", Options{OnMismatch: MismatchFail}), uint64(int(from)%len(records))
+		check := func(rec Record, err error) bool {
+			if err == nil && string(rec.Data) != records[rec.Offset] {
+				t.Fatalf("offset %d has %q", rec.Offset, rec.Data)
+			}
+			if err != nil && name == firstPair.Checksums() {
+				t.Fatal(err)
+			}
+			return true
+		}
+		log.Records(start)(check)
+		log.Backward(start)(check)
+		for offset := uint64(len(records)); offset > 0; offset-- {
+			if offset%50 == 0 || offset-start < 5 {
+				got, err := log.Get(offset - 1)
+				check(Record{Offset: offset - 1, Data: got}, err)
+			}
+		}
+	})
+}
