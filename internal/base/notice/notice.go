@@ -1,22 +1,11 @@
 // Package notice describes the problems that do not stop a read, and removes their repeats.
+//
+// The code that finds a problem describes it in a [Notice]. The command, the server and [Log]
+// each pass their notices through a [Collector], and add the remedy for its code in their own terms.
 package notice
 
 import (
-	"log/slog"
-	"sync"
-)
-
-// Code identifies a kind of [Notice]. Released codes do not change.
-type Code string
-
-// The codes.
-const (
-	ChecksumMismatch    Code = "checksum_mismatch"
-	ChecksumsUnreadable Code = "checksums_unreadable"
-	NULByte             Code = "nul_byte"
-	IndexMismatch       Code = "index_mismatch"
-	IndexIgnored        Code = "index_ignored"
-	MetadataDamaged     Code = "metadata_damaged"
+	"fmt"
 )
 
 // Notice is a problem that does not stop a read. It must not be modified.
@@ -28,26 +17,27 @@ type Notice struct {
 	Err           error  // the description, which starts with the log or one of its files
 }
 
+// New returns a notice about no particular records. Its code determines AffectsResult.
+func New(code Code, log string, err error) *Notice {
+	return &Notice{Code: code, Log: log, AffectsResult: !code.harmless(), Err: err}
+}
+
+// Newf is like [New], and describes the problem as log, a colon and the formatted text.
+func Newf(code Code, log, layout string, args ...any) *Notice {
+	return New(code, log, fmt.Errorf("%s: %w", log, fmt.Errorf(layout, args...)))
+}
+
 // Error returns the description.
 func (n *Notice) Error() string { return n.Err.Error() }
 
 // Unwrap returns the cause.
 func (n *Notice) Unwrap() error { return n.Err }
 
-// NoLogger stands for a Logger option that is nil. It discards everything.
-var NoLogger = slog.New(slog.DiscardHandler)
-
-// Collector removes repeats. The zero value is ready for use, also concurrently.
-type Collector struct{ seen sync.Map }
-
-// Warn logs n unless it is a repeat. In place of [NoLogger], a notice that affects the
-// result goes to [slog.Default].
-func (c *Collector) Warn(logger *slog.Logger, n *Notice) {
-	if _, repeat := c.seen.LoadOrStore(Notice{Code: n.Code, Log: n.Log, From: n.From, To: n.To}, true); repeat {
-		return
-	}
-	if logger == NoLogger && n.AffectsResult {
-		logger = slog.Default()
-	}
-	logger.Warn(n.Error())
+// Preventable is the cause of a notice that a command can prevent in later reads.
+type Preventable struct {
+	Err     error
+	Command string // for a shell
 }
+
+// Error returns the description, without the command.
+func (p *Preventable) Error() string { return p.Err.Error() }

@@ -1,0 +1,49 @@
+package notice
+
+import (
+	"log/slog"
+)
+
+// NoLogger stands for a Logger option that is nil. It discards everything.
+var NoLogger = slog.New(slog.DiscardHandler)
+
+// Warn passes n to [Log] unless it is a repeat.
+func (c *Collector) Warn(logger *slog.Logger, n *Notice) {
+	if c.Add(n) {
+		Log(logger, n)
+	}
+}
+
+// Log writes n as a warning, with its code and the remedy for a Go program. In place of
+// [NoLogger], a notice of damaged or wrong records goes to [slog.Default].
+func Log(logger *slog.Logger, n *Notice) {
+	if logger == NoLogger && n.AffectsResult && IsDamage(n.Code) {
+		logger = slog.Default()
+	}
+	text := n.Error()
+	switch {
+	case IsDamage(n.Code):
+		text += "; run 'jlq verify' on the log for details or 'jlq repair' to preview a repair"
+	case n.Code == TimeOrderAssumed:
+		text += "; for an exact result, set TimeRange.Scan"
+	case n.Code == TimeUnordered:
+		text += "; to select each record by its own timestamp, use Log.Between or Query.Times"
+	}
+	logger.Warn(text, "code", logged{n})
+}
+
+// logged carries a notice through a logger. Other programs' handlers see only its code.
+type logged struct{ notice *Notice }
+
+// LogValue implements [slog.LogValuer].
+func (l logged) LogValue() slog.Value { return slog.StringValue(string(l.notice.Code)) }
+
+// Of returns the notice for which [Log] wrote r, or nil.
+func Of(r slog.Record) *Notice {
+	for attr := range r.Attrs {
+		if l, ok := attr.Value.Any().(logged); ok {
+			return l.notice
+		}
+	}
+	return nil
+}
