@@ -8,6 +8,7 @@ import (
 	"iter"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -25,8 +26,8 @@ import (
 // a copy and truncation, it finishes the copy. The last four old files stay open, and a
 // line that is appended to one is yielded with its offset in that file. A deleted file
 // is closed once it has not grown for 30 seconds. Follow also restarts at offset 0 if the
-// file is rewritten, and waits if it is removed. Options.Logger receives these events,
-// and a warning whenever records may have been missed.
+// file is rewritten, and waits if it is removed. Options.Logger receives these events.
+// Follow raises a [Notice] whenever records may have been missed.
 func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] {
 	return l.follow(ctx, l.borrow, func(r *Reader) error { r.startAt(from); return nil })
 }
@@ -168,8 +169,8 @@ func (f *follower) indexWithdrawn(err error) bool {
 	}
 	if f.missed.IsZero() {
 		f.missed = time.Now()
-		l.logger.Warn("index ends before the current offset; waiting for it to be rebuilt",
-			"path", l.path, "read", f.r.next, "index", next)
+		l.notify(*notice.Newf(notice.IndexAwaited, l.path,
+			"index ends before the current offset; waiting for it to be rebuilt (read %d, index %d)", f.r.next, next))
 	}
 	f.r.cursor.releaseSegment()
 	return true

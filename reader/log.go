@@ -40,6 +40,8 @@ type shared struct {
 	logged notice.Collector // the notices that logger has received
 	stats  counters
 
+	metaDamaged atomic.Bool // partition.json was found damaged; see privateLog.RecheckMeta
+
 	ordered    atomic.Pointer[timesearch.Checked]  // saved by the last search by time
 	surveyed   atomic.Pointer[timesearch.Surveyed] // likewise
 	smallBytes int64                               // the size up to which such a search checks every record
@@ -129,17 +131,21 @@ type ViewOptions struct {
 	Skip      func(Damage) error
 	SkipLarge func(Damage) error
 	RejectNUL bool
+
+	// Checksums has no effect.
+	//
+	// Deprecated: Every read compares checksums. Use OnMismatch.
 	Checksums bool
 
 	// Unordered is called when a search by time finds that a large log is not in time
 	// order, before it scans the log instead. The reason is a message for the user and
 	// starts with the log's path. If Unordered returns an error, the search stops and
-	// returns it. If Unordered is nil, the reason goes to Options.Logger as a warning.
+	// returns it. If Unordered is nil, the reason becomes a [Notice].
 	Unordered func(reason error) error
 
 	// Missed is called when a follower of a plain file may have missed records, because
 	// the file was rewritten or a rotated file is gone. The reason is like that of
-	// Unordered. If Missed is nil, it goes to Options.Logger as a warning.
+	// Unordered. If Missed is nil, it becomes a [Notice].
 	Missed func(reason error)
 
 	// LostEnd receives the error of [Log.CheckEnd], in place of its caller or of the sequence
@@ -158,7 +164,7 @@ type ViewOptions struct {
 func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
 	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, pin: l.pin, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
 	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
-	v.opts.RejectNUL, v.opts.Checksums = opts.RejectNUL, opts.Checksums
+	v.opts.RejectNUL = opts.RejectNUL
 	v.opts.OnMismatch = cmp.Or(opts.OnMismatch, l.opts.OnMismatch)
 	if opts.Notify != nil {
 		v.opts.Notify = opts.Notify

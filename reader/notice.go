@@ -1,17 +1,62 @@
 package reader
 
-import "example.com/jlq/internal/base/notice"
+import (
+	"cmp"
+
+	"example.com/jlq/internal/base/notice"
+)
 
 // Notice is a problem that does not stop a read, such as a checksum mismatch. Its fields are
 // a stable Code, the Log, the offsets From and To, AffectsResult, and the cause Err.
+// 'jlq help warnings' lists the codes.
 type Notice = notice.Notice
 
 // notify passes a notice about this log to Options.Notify, or else to the logger.
 func (l *Log) notify(n Notice) {
-	n.Log = l.loc.String()
+	n.Log = l.displayName()
+	if n.Code == notice.MetadataDamaged {
+		l.metaDamaged.Store(true)
+	}
 	if l.opts.Notify != nil {
 		l.opts.Notify(&n)
 	} else {
 		l.logged.Warn(l.logger, &n)
 	}
+}
+
+// displayName names the log in messages. A temporary copy has the name of its original.
+func (l *Log) displayName() string { return cmp.Or(l.opts.name, l.opts.Name, l.loc.String()) }
+
+// Notify reports a notice as if a read of l had raised it.
+func (l *privateLog) Notify(n *Notice) { (*Log)(l).notify(*n) }
+
+// WithNotices is like a [Log.View] that sets only OnMismatch and Notify, and keeps all else.
+func (l *privateLog) WithNotices(policy MismatchPolicy, notify func(*Notice)) *Log {
+	if policy == MismatchDefault && notify == nil {
+		return (*Log)(l)
+	}
+	v := *(*Log)(l)
+	v.isView = true
+	v.opts.OnMismatch = cmp.Or(policy, v.opts.OnMismatch)
+	if notify != nil {
+		v.opts.Notify = notify
+	}
+	return l.source.view(v)
+}
+
+// RecheckMeta raises the notice of a damaged partition.json again, unless the file was repaired.
+// An open log seldom reads that file, but each of its queries relies on it.
+func (l *privateLog) RecheckMeta() error {
+	if !l.metaDamaged.Load() {
+		return nil
+	}
+	_, intact, err := l.source.files().readMeta()
+	if !intact {
+		return err
+	}
+	if err := l.source.refresh(); err != nil {
+		return err
+	}
+	l.metaDamaged.Store(false)
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/segment"
@@ -246,7 +247,9 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 	}
 	switch {
 	case state.Copied && inPlace:
-		l.logger.Info("file was copied and truncated, which loses any lines written between the two steps; following it from the beginning", attrs...)
+		// No loss is known, so this is not for ViewOptions.Missed.
+		l.notify(*notice.Newf(notice.RecordsMissed, l.path,
+			"file was copied and truncated, which loses any lines written between the two steps; following it from the beginning"))
 	case !inPlace && !state.Rewritten:
 		l.logger.Info("file was replaced; following the new file from the beginning", attrs...)
 	}
@@ -273,6 +276,6 @@ func (l *Log) missed(reason error) {
 	if l.onMissed != nil {
 		l.onMissed(reason)
 	} else {
-		l.logger.Warn(reason.Error())
+		l.notify(*notice.New(notice.RecordsMissed, l.path, reason))
 	}
 }

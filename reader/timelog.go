@@ -57,8 +57,8 @@ func (l *Log) searchPositions(ctx context.Context, r *TimeRange) (*timesearch.Se
 
 func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	l := t.log
-	c.Log, c.Name = t, cmp.Or(l.opts.name, l.opts.Name, l.loc.String())
-	c.Logger, c.Checked, c.Unordered, c.Origins = l.logger, &l.ordered, l.unordered, l.opts.origins
+	c.Log, c.Name = t, l.displayName()
+	c.Notify, c.Checked, c.Unordered, c.Origins = private.Of(l).Notify, &l.ordered, l.unordered, l.opts.origins
 	c.Surveyed, c.Notes, c.Plain = &l.surveyed, cmp.Or(l.timeNotes, &timesearch.Notes{Zones: l.timeZones}), private.Of(l).Place().Bare
 	if c.File != nil {
 		c.Notes.Zones = nil // their keys are offsets

@@ -2,9 +2,11 @@ package reader
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
 )
@@ -63,7 +65,7 @@ type Span struct{ From, To uint64 }
 // the high watermark if there is none. field is interpreted as in [TimeRange].
 //
 // The search is that of a TimeRange with the default slack. If older records follow the
-// result, Options.Logger receives a warning; [Log.Between] excludes such records. It also receives
+// result, OffsetAt raises a [Notice]; [Log.Between] excludes such records. It also raises
 // one if the order was only sampled, or if records without a usable time could change the result.
 //
 // OffsetAt ignores records without a timestamp and, if Options.Skip is set, unreadable
@@ -105,10 +107,13 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 		return 0, err
 	}
 	if l.timeNotes == nil && s.Notes.Assumed {
-		l.logger.Warn(s.Name + ": time order was assumed, because the log is too large to check; for an exact result, add --scan")
+		s.Notify(notice.Newf(notice.TimeOrderAssumed, s.Name, "time order was assumed, because the log is too large to check"))
 	}
 	if l.timeNotes == nil && s.Notes.Doubt.Matters {
-		l.logger.Warn(s.Name + ": " + s.Notes.Doubt.Describe(r.Field))
+		s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "%s", s.Notes.Doubt.Describe(r.Field)))
+	}
+	if l.opts.Notify == nil && !l.logger.Enabled(ctx, slog.LevelWarn) {
+		return offset, nil // nobody would hear of older records
 	}
 	return offset, s.WarnOfOlder(offset)
 }
@@ -121,7 +126,7 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 // before the first timestamp count as older than any time.
 //
 // The errors are those of [Log.OffsetAt]. A scan also fails if the result would have more
-// than 4,194,304 spans, and warns Options.Logger of unreadable records that it omits.
+// than 4,194,304 spans, and raises a [Notice] of unreadable records that it omits.
 // Between calls [Log.CheckEnd] unless the last record of a sorted log is later than r.
 func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	start, next, err := l.Bounds(ctx)

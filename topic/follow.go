@@ -108,7 +108,7 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, o ReadOptions, 
 			if !known {
 				from = reader.Earliest
 			}
-			running.Go(func() { pump(own, i, p.Log(), from, o.Skip != nil, arrivals) })
+			running.Go(func() { pump(own, i, o.view(i, p.Log()), from, o.Skip != nil, arrivals) })
 		}
 		return nil
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/merge"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -60,6 +61,20 @@ type ReadOptions struct {
 	// called for each run of unreadable records, on the goroutine that iterates.
 	// Reading continues after the run unless Skip returns an error.
 	Skip func(partition int, d partition.Damage) error
+
+	// OnMismatch and Notify, if set, replace the partitions' own options for this read.
+	// Follow may call Notify from several goroutines at once.
+	OnMismatch reader.MismatchPolicy
+	Notify     func(partition int, n *reader.Notice)
+}
+
+// view applies OnMismatch and Notify to the log of partition i.
+func (o *ReadOptions) view(i int, log *reader.Log) *reader.Log {
+	var notify func(*reader.Notice)
+	if o.Notify != nil {
+		notify = func(n *reader.Notice) { o.Notify(i, n) }
+	}
+	return private.Of(log).WithNotices(o.OnMismatch, notify)
 }
 
 func (o *ReadOptions) orDefault() ReadOptions {
@@ -105,7 +120,7 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 		if err != nil {
 			return err
 		}
-		log, s := p.Log(), spans[i]
+		log, s := o.view(i, p.Log()), spans[i]
 		if o.Skip != nil {
 			log = skipping(log, func(d partition.Damage) error { return o.Skip(i, d) })
 		}

@@ -4,8 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"log/slog"
 	"time"
+
+	"example.com/jlq/internal/base/notice"
 )
 
 // This file searches by time without relying on the order of the records.
@@ -61,7 +62,7 @@ func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 			return err
 		}
 	default:
-		s.Logger.Warn(err.Error())
+		s.Notify(notice.New(notice.TimeScanned, s.Name, err))
 	}
 	return survey(false)
 }
@@ -128,18 +129,15 @@ func (s *Search) scan(firstOnly bool) error {
 		endSide = 0
 	}
 	if err = advance(s.End, endSide); err == nil && omitted.records > 0 {
-		s.Logger.Warn("the search by time assumes that unreadable records are outside the range",
-			"path", s.Name, "records", omitted.records, "reason", omitted.cause)
+		s.Notify(notice.Newf(notice.RecordsDamaged, s.Name,
+			"the search by time assumes that unreadable records are outside the range (records %d): %w", omitted.records, omitted.cause))
 	}
 	return err
 }
 
-// WarnOfOlder logs a warning if a record older than s.Since follows offset, because
+// WarnOfOlder raises a notice if a record older than s.Since follows offset, because
 // then no offset separates the older records from the newer ones.
 func (s *Search) WarnOfOlder(offset uint64) error {
-	if !s.Logger.Enabled(s.ctx, slog.LevelWarn) {
-		return nil
-	}
 	from, end := offset, s.End
 	if s.surveyed && len(s.found) > 0 {
 		from = s.found[0].To // the first older record, if there is one
@@ -148,9 +146,8 @@ func (s *Search) WarnOfOlder(offset uint64) error {
 	}
 	return s.walk(from, end, true, func(p probe) bool {
 		if p.timed && p.time.Before(s.Since) {
-			s.Logger.Warn(fmt.Sprintf("%s: the log is not in time order: offset %d is the first record at or after %s, but offset %d is older; "+
-				"to select each record by its own timestamp, use 'jlq cat' with --since or --until",
-				s.Name, offset, formatTime(s.Since), p.From))
+			s.Notify(notice.Newf(notice.TimeUnordered, s.Name,
+				"the log is not in time order: offset %d is the first record at or after %s, but offset %d is older", offset, formatTime(s.Since), p.From))
 			return false
 		}
 		return s.Scan || s.SlackTime <= 0 || !p.timed || p.time.Sub(s.Since) < s.SlackTime

@@ -13,11 +13,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"log/slog"
 	"math"
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -108,7 +108,7 @@ type Config struct {
 	File       File   // if set, keys are byte positions; otherwise they are offsets
 	Start, End uint64 // the keys of the log
 	Name       string // of the log, for messages
-	Logger     *slog.Logger
+	Notify     func(*notice.Notice)
 	Origins    jsonl.Origins             // may be nil
 	Checked    *atomic.Pointer[Checked]  // shared by the searches of one log
 	Surveyed   *atomic.Pointer[Surveyed] // likewise
@@ -117,7 +117,7 @@ type Config struct {
 	Damaged    bool                      // the log is known to be, so it is not surveyed
 
 	// Unordered is called before a large log is scanned because it is out of order. Its error
-	// ends the search. If it is nil, the reason is logged.
+	// ends the search. If it is nil, the reason goes to Notify.
 	Unordered func(reason error) error
 }
 
