@@ -13,6 +13,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
@@ -138,12 +139,12 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	if g.Share != nil {
 		scan.reads = append(scan.reads, g.Share.compiled.FirstKeys()...)
 	}
-	warnOf := func(path, layout string, args ...any) {
+	warnOf := func(code notice.Code, path, layout string, args ...any) {
 		if scan.Notify != nil {
-			scan.Notify(Event{Kind: Warning, Path: path, Err: fmt.Errorf("%s: %s", path, fmt.Sprintf(layout, args...))})
+			scan.Notify(warning(notice.Newf(code, path, layout, args...)))
 		}
 	}
-	warn := func(layout string, args ...any) { warnOf(s.path, layout, args...) }
+	warn := func(code notice.Code, layout string, args ...any) { warnOf(code, s.path, layout, args...) }
 	columns, err := g.columns(warn)
 	if err == nil && scan.Filter == nil {
 		scan.Filter, err = CompileFilter(anyValidRecord, time.Time{})
@@ -163,8 +164,8 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		if q != nil && (q.matches() || q.timed() || !q.wholeRange() || q.Take.kind != takeAll || q.Step > 1) {
 			scope = "among the selected records, "
 		}
-		opts.Share = g.Share.compiled.Watch(false, func(warning error) { warn("share: %s%v", scope, warning) })
-		opts.Share.WarnLog = func(member int, warning error) { warnOf(s.sources()[member].path, "share: %v", warning) }
+		opts.Share = g.Share.compiled.Watch(false, func(err error) { warn(filterCode(err), "share: %s%v", scope, err) })
+		opts.Share.WarnLog = func(member int, err error) { warnOf(notice.LevelUncertain, s.sources()[member].path, "share: %v", err) }
 	}
 	scan.histogram = newHistogram(&scan, opts)
 	table, stats, err := Aggregate(ctx, s, &scan, func() *tally.Table { return tally.New(opts) })
@@ -176,51 +177,51 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		if table.Untimed == counted {
 			return nil, fmt.Errorf("%s: %w: %s", s.path, reader.ErrNoTime, jsonl.ExplainNoTime(table.Timeless, scan.Times.Field))
 		}
-		warn("no time was found in %d of %d records; they are counted last, with the time null; %s", table.Untimed, counted, timesearch.Explain(table.Timeless, scan.Times.Field))
+		warn(notice.TimeUncertain, "no time was found in %d of %d records; they are counted last, with the time null; %s", table.Untimed, counted, timesearch.Explain(table.Timeless, scan.Times.Field))
 	}
 	if table.Rivaled > 0 && !scan.timed() { // a range has its own notice
-		warn("%s", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.Times.Field))
+		warn(notice.TimeUncertain, "%s", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.Times.Field))
 	}
 	for _, field := range table.Missing() {
 		if field == filter.LevelField && field != g.Stats {
-			warn("no counted record has a recognized level; name the field itself, or run 'jlq help loggers' for the known formats")
+			warn(notice.FieldAbsent, "no counted record has a recognized level; name the field itself, or run 'jlq help loggers' for the known formats")
 			continue
 		}
 		if field == filter.PatternField {
-			warn("no counted record has a recognized message; name the field itself, or run 'jlq help loggers' for the known formats")
+			warn(notice.FieldAbsent, "no counted record has a recognized message; name the field itself, or run 'jlq help loggers' for the known formats")
 			continue
 		}
 		advice := ""
 		if similar := filter.Suggest(field, table.Samples); similar != "" {
 			advice = human.DidYouMean(human.ShellQuote(similar))
 		}
-		warn("no counted record has the field %s%s", field, advice)
+		warn(notice.FieldAbsent, "no counted record has the field %s%s", field, advice)
 	}
 	if g.Distinct != "" && scan.Notify != nil && !slices.Contains(table.Missing(), g.Distinct) {
 		s.reportOtherNames(ctx, g.Distinct, scan.Notify) // unlike By, it has no group null to show it
 	}
 	if table.Whole && table.Empty > 0 {
-		warn(`some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)
+		warn(notice.ValuesOmitted, `some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)
 	}
 	if m := table.RivalLevels; m.Count > 0 {
-		warn("%s, as in --by level", describeRivalLevels(m.Count, stats.Matched, m.Example))
+		warn(notice.LevelUncertain, "%s, as in --by level", describeRivalLevels(m.Count, stats.Matched, m.Example))
 	}
 	if m := table.NotArrays; m.Count > 0 {
-		warn("the value before [] is not an array in %d of %d records (for example %s); the result omits those values", m.Count, stats.Matched, m.Example)
+		warn(notice.ValuesOmitted, "the value before [] is not an array in %d of %d records (for example %s); the result omits those values", m.Count, stats.Matched, m.Example)
 	}
 	if m := table.Ignored; m.Count > 0 {
 		among := fmt.Sprintf("%d records", stats.Matched)
 		if table.Expanded || strings.Contains(g.Stats, "[]") {
 			among = "the elements"
 		}
-		warn("%s is not a usable number in %d of %s (for example %s); the statistics omit those values", g.Stats, m.Count, among, m.Example)
+		warn(notice.ValuesOmitted, "%s is not a usable number in %d of %s (for example %s); the statistics omit those values", g.Stats, m.Count, among, m.Example)
 	}
 
 	groups, omitted := table.Finish(g.Top)
 	if g.Share != nil {
 		opts.Share.Finish(true)
 		if table.Expanded && strings.Contains(g.Share.compiled.String(), "[]") {
-			warn("share: the expression tests the whole record, so its [] stands for any element, not for the counted one")
+			warn(notice.FilterDoubtful, "share: the expression tests the whole record, so its [] stands for any element, not for the counted one")
 		}
 	}
 	counts := &Counts{
@@ -246,7 +247,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		return nil, context.Cause(ctx)
 	}
 	if estimates > 0 {
-		warn("distinct is an estimate in %d of %d groups, with a standard error of up to %.2g%%; for exact numbers, select records with at most %d values of %s in all groups together",
+		warn(notice.CountEstimated, "distinct is an estimate in %d of %d groups, with a standard error of up to %.2g%%; for exact numbers, select records with at most %d values of %s in all groups together",
 			estimates, groups.Len(), min(100*worst, 99), opts.Budget(), g.Distinct)
 	}
 	if groups.Len() == 0 && len(g.By) == 0 && g.Every == 0 {
@@ -284,7 +285,7 @@ func isTable(p partial) bool {
 	return ok
 }
 
-func (g *Grouping) columns(warn func(string, ...any)) ([]string, error) {
+func (g *Grouping) columns(warn func(notice.Code, string, ...any)) ([]string, error) {
 	var bucket, fields []string
 	if g.Every > 0 {
 		bucket = []string{"time"}
@@ -303,7 +304,7 @@ func (g *Grouping) columns(warn func(string, ...any)) ([]string, error) {
 		name := recordfmt.ColumnName(field)
 		if slices.Contains(bucket, name) || slices.Contains(results, name) || g.Distinct != "" && name == estimatedKey {
 			if name = "." + name; name != field {
-				warn("the field %s is shown as %s, because the result has a column of that name", field, name)
+				warn(notice.ColumnRenamed, "the field %s is shown as %s, because the result has a column of that name", field, name)
 			}
 		}
 		if slices.Contains(fields, name) {

@@ -1,7 +1,6 @@
 package query
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -10,6 +9,7 @@ import (
 	"io/fs"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/inorder"
@@ -18,7 +18,6 @@ import (
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/internal/skipindex"
-	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -208,41 +207,16 @@ func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 
 // readBlock passes the lines of b to visit, and reports whether they are intact.
 func (in *input) readBlock(ctx context.Context, b cacheable, visit func(reader.Lines)) bool {
-	wide, err := in.withWholeChecksums(b)
-	if err != nil {
-		return false
-	}
+	// A block with a notice is not cached, so that the scan of every query reports it.
+	var noticed atomic.Bool
+	opts := reader.ViewOptions{RejectNUL: true, OnMismatch: reader.MismatchFail, Notify: func(*reader.Notice) { noticed.Store(true) }}
 	castagnoli, sum := crc32.MakeTable(crc32.Castagnoli), uint32(0)
-	for lines, err := range in.log.View(ctx, reader.ViewOptions{RejectNUL: true, Checksums: true}).Blocks(wide.From, wide.To) {
-		if err != nil || lines.Changed || ctx.Err() != nil {
+	for lines, err := range in.log.View(ctx, opts).Blocks(b.From, b.To) {
+		if err != nil || ctx.Err() != nil {
 			return false
 		}
-		for ; lines.Count > 0 && lines.First < b.From; lines.First, lines.Count = lines.First+1, lines.Count-1 {
-			_, lines.Data, _ = bytes.Cut(lines.Data, newline)
-		}
-		for ; lines.Count > 0 && lines.First+uint64(lines.Count) > b.To; lines.Count-- {
-			lines.Data = lines.Data[:bytes.LastIndexByte(lines.Data[:len(lines.Data)-1], '\n')+1]
-		}
-		if lines.Count > 0 {
-			sum = crc32.Update(sum, castagnoli, lines.Data)
-			visit(lines)
-		}
+		sum = crc32.Update(sum, castagnoli, lines.Data)
+		visit(lines)
 	}
-	return sum == b.key.Sum
-}
-
-// withWholeChecksums extends b to the ends of the checksum blocks that it overlaps. A read cannot
-// verify part of one, so it would miss a change that an uninterrupted scan reports.
-func (in *input) withWholeChecksums(b cacheable) (reader.Span, error) {
-	if in.source.plain {
-		return b.Span, nil
-	}
-	page, err := checksum.ReadPage(vfs.OS, b.file.Checksums(), b.From-b.file.Base)
-	wide := b.Span
-	for _, c := range page {
-		if from, to := b.file.Base+c.First, b.file.Base+c.Next; from < b.To && to > b.From {
-			wide = reader.Span{From: min(wide.From, from), To: max(wide.To, to)}
-		}
-	}
-	return wide, err
+	return sum == b.key.Sum && !noticed.Load()
 }

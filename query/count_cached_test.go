@@ -269,7 +269,10 @@ func TestCachedCountsNoticeAnEdit(t *testing.T) {
 
 		s := open(t, l.path)
 		want, _ := countWith(t, s, Query{}, g, nil)
-		got, _ := countWith(t, s, Query{}, g, cache)
-		require.Equal(t, want, got)
+		for range 2 {
+			got, _ := countWith(t, s, Query{}, g, cache)
+			require.Equal(t, want, got)
+			require.Equal(t, kind == "partition", strings.Contains(fmt.Sprint(got), "checksum mismatch"))
+		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
@@ -42,7 +43,7 @@ type decoder struct {
 	readBytes int  // as in input
 	trimBlank bool // drop blank lines at the end
 	follow    bool // wait at the end of the file
-	warn      func(error)
+	warn      func(notice.Code, error)
 	rotating  *atomic.Int32 // of the run
 	next      chunk         // its marks are those that were not sent yet
 
@@ -63,7 +64,7 @@ func (d *decoder) run() {
 		for d.err == nil {
 			d.err = d.decode(file)
 			for _, text := range d.format.Warnings() {
-				d.warn(fmt.Errorf("%s: %s", d.source.path, text))
+				d.warn(notice.InputIncomplete, fmt.Errorf("%s: %s", d.source.path, text))
 			}
 		}
 	}
@@ -240,7 +241,7 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 	in.reportFraming(in.decoder.format)
 	r.envelopes[in.member].end(in.decoder.format)
 	if err := in.decoder.err; r.OnBad == Skip && errors.Is(err, ErrMalformed) {
-		in.warn(skippedRest(err))
+		in.warn(notice.InputIncomplete, skippedRest(err))
 	} else if err != nil {
 		yield(chunk{}, err)
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/frame"
@@ -110,8 +111,9 @@ func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 // probe examines a log that the query may answer without reading: by a search, or by counting.
 // It leaves errors to the query, which reports those that affect it.
 func (w *envelopeWatch) probe(in *input) {
-	// The view lacks the policy of the query, which would report damage twice.
-	log := in.log.View(in.ctx, reader.ViewOptions{SkipLarge: func(reader.Damage) error { return nil }})
+	opts := peekOptions()
+	opts.SkipLarge = func(reader.Damage) error { return nil }
+	log := in.log.View(in.ctx, opts)
 	if !in.source.plain {
 		if start, next, err := log.Bounds(in.ctx); err == nil && start < next {
 			if record, err := log.GetInto(nil, start); err == nil {
@@ -202,6 +204,7 @@ func (w *envelopeWatch) examine(lines []byte) {
 func (w *envelopeWatch) warn(kind frame.Kind, reason string) {
 	w.patience.Store(0)
 	if path := w.source.path; !w.warned.Swap(true) {
-		w.run.notify(Event{Kind: Warning, Path: path, Err: &frame.AmbiguousError{Path: path, Maybe: kind, Reason: reason, Stored: !w.source.plain}})
+		doubt := &frame.AmbiguousError{Path: path, Maybe: kind, Reason: reason, Stored: !w.source.plain}
+		w.run.notify(warning(notice.New(notice.InputAmbiguous, path, doubt)))
 	}
 }

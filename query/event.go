@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
@@ -37,7 +37,7 @@ func (e *RecordError) Error() string {
 // Unwrap returns the cause.
 func (e *RecordError) Unwrap() error { return e.Err }
 
-// Event reports progress, or a problem that does not stop the query.
+// Event reports progress, or a problem that does not stop the query; see [Event.Notice].
 type Event struct {
 	Kind    EventKind
 	Path    string   // the partition or file; empty for Scanned and Following
@@ -54,7 +54,7 @@ type EventKind uint8
 const (
 	Scanned   EventKind = iota // Bytes more were read
 	Following                  // the query has found its start and now follows the log
-	Warning                    // a problem that skips no particular record
+	Warning                    // a problem that skips no particular record; Err is a *reader.Notice
 	Trimmed                    // retention removed records before a following query read them
 	Damaged                    // records are corrupt or do not match the index
 	TooLarge                   // a record exceeds Options.MaxRecordBytes
@@ -78,7 +78,7 @@ func (r *run) notify(e Event) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case r.relation != nil && r.relation.repeats(e):
+	case r.repeats(e):
 		return
 	case e.Kind >= Damaged && e.Kind <= Invalid:
 		if r.quiet.Load() {
@@ -114,7 +114,14 @@ func (r *run) skipDamage(path string, id topic.ID, d reader.Damage) error {
 		d.End = d.Position
 	}
 	id.Offset = d.Offset
-	r.notify(Event{Kind: kind, Path: path, ID: id, Records: d.Records, Bytes: max(0, d.End-d.Position), Err: d.Err})
+	e := Event{Kind: kind, Path: path, ID: id, Records: d.Records, Bytes: max(0, d.End-d.Position), Err: d.Err}
+	if kind == Warning {
+		e.Err = notice.New(notice.IndexMismatch, path, d.Err)
+	}
+	r.notify(e)
+	if r.unheard && kind != TooLarge {
+		return r.source.notifyLog(e.Notice())
+	}
 	return nil
 }
 
@@ -157,40 +164,16 @@ func (r *run) recordError(rec *Record, err error) *RecordError {
 	return &RecordError{Path: r.pathOf(rec), ID: rec.ID, Err: err}
 }
 
-func (in *input) warn(err error) {
-	in.run.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: err})
-}
-
-func (r *run) warn(path, text string) {
-	r.notify(Event{Kind: Warning, Path: path, Err: fmt.Errorf("%s: %s", path, text)})
-}
-
-// cappedWarnings gives a warning of one kind to the first few logs of a query.
-type cappedWarnings struct{ logs int }
-
-// allows counts a log, and reports whether it gets its own warning.
-func (c *cappedWarnings) allows() bool {
-	c.logs++
-	return c.logs <= human.MaxNamedLogs
-}
-
-// sumUp warns of the other logs. layout has one %s for their number.
-func (c *cappedWarnings) sumUp(r *run, layout string) {
-	if more := c.logs - human.MaxNamedLogs; more > 0 {
-		r.warn(r.source.path, fmt.Sprintf(layout, human.Count(more, "more log")))
-	}
-}
-
 // reportFraming warns if the detected format may not be the one that the caller expects.
 func (in *input) reportFraming(f frame.Format) {
 	for _, text := range f.Warnings() {
-		in.run.warn(in.path, text)
+		in.run.warn(notice.InputIncomplete, in.path, text)
 	}
 	switch opts := in.source.opts; {
 	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
-		in.warn(&frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
+		in.warn(notice.InputAmbiguous, &frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
 	case (f.Kind == frame.Prefixed || f.Kind == frame.CRI || in.source.origins != nil) && in.run.Grep != nil && opts.Framing == "":
-		in.run.warn(in.path, "line prefixes were removed before the search; to select a service, use source() in a filter, or run a plain text search first and pipe its output")
+		in.run.warn(notice.InputAmbiguous, in.path, "line prefixes were removed before the search; to select a service, use source() in a filter, or run a plain text search first and pipe its output")
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 )
 
@@ -39,7 +40,7 @@ func (s *Source) reportOtherNames(ctx context.Context, field string, notify func
 			continue
 		}
 		var lacking fieldSamples
-		_, err = log.Run(ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
+		_, err = log.Run(ctx, peekQuery(sampleRecords), func(rec *Record) error {
 			if found, err := v.fields.Find(rec.Data, false); err == nil && found[0] == nil {
 				lacking.add(rec.Data)
 			}
@@ -53,8 +54,8 @@ func (s *Source) reportOtherNames(ctx context.Context, field string, notify func
 		}
 	}
 	if others > 0 {
-		notify(Event{Kind: Warning, Path: s.path, Err: fmt.Errorf("%s: %s seems to have another name in %s (%s), so it counts as missing there; rename it with --jq and pipe the records in",
-			s.path, field, human.Count(others, "log"), example)})
+		notify(warning(notice.Newf(notice.FieldAbsent, s.path, "%s seems to have another name in %s (%s), so it counts as missing there; rename it with --jq and pipe the records in",
+			field, human.Count(others, "log"), example)))
 	}
 }
 

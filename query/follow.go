@@ -157,12 +157,17 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 	s := r.source.sources()[member]
 	name := s.topic.Meta().Name
 	id := func(i int) topic.ID { return topic.ID{Topic: name, Partition: i} }
-	live := s.topic.Follow(r.ctx, from, &topic.ReadOptions{
+	opts := &topic.ReadOptions{
+		OnMismatch:  r.mismatchPolicy(),
 		ByPartition: r.Order == ByPartition,
 		TimeField:   r.Times.Field,
 		Skip:        func(i int, d reader.Damage) error { return r.skipDamage(s.pathOf(id(i)), id(i), d) },
 		Dropped:     func(i int, gone *partition.RangeError) { r.notifyTrimmed(s.pathOf(id(i)), id(i), gone) },
-	})
+	}
+	if !r.unheard {
+		opts.Notify = func(i int, n *reader.Notice) { r.noticesOf(s.pathOf(id(i)), id(i))(n) }
+	}
+	live := s.topic.Follow(r.ctx, from, opts)
 	return func(yield func(arrival, error) bool) {
 		live(func(rec topic.Record, err error) bool { return yield(arrival{rec, member, nil}, err) })
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
@@ -96,10 +97,10 @@ func (g *growingFile) moveTo(next *rotation.Successor) error {
 		return err
 	}
 	if logger := g.source.opts.Logger; logger != nil {
-		logger.Warn("file was replaced; following the new file from the beginning", "path", g.source.path)
+		logger.Info("file was replaced; following the new file from the beginning", "path", g.source.path)
 	}
 	if next.Missed != nil {
-		g.warn(next.Missed)
+		g.warn(notice.RecordsMissed, next.Missed)
 	}
 	g.closeLeft()
 	g.left, g.leftSize, g.file, g.read = g.file, g.read, file, 0
@@ -116,7 +117,7 @@ func (g *growingFile) checkLeft() error {
 	}
 	info, err := g.left.Stat()
 	if err == nil && info.Size > g.leftSize {
-		g.warn(fmt.Errorf("%s: missed the records that were written to the rotated file after its first %d bytes had been read", g.source.path, g.leftSize))
+		g.warn(notice.RecordsMissed, fmt.Errorf("%s: missed the records that were written to the rotated file after its first %d bytes had been read", g.source.path, g.leftSize))
 	}
 	if err != nil || info.Size > g.leftSize || info.Links == 0 {
 		g.closeLeft()

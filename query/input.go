@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/store"
@@ -42,8 +43,7 @@ type input struct {
 	window     *window  // set if the input is sequential
 	decoder    *decoder // set once a stream is being read
 	readBytes  int      // the size of the decoder's reads in a wide merge, or else 0
-	disordered bool     // a warning has reported that the log is not in time order
-	changed    bool     // a warning has reported a checksum mismatch
+	disordered bool     // the log was found not to be in time order
 	noTime     error    // the query selects by time, but no record has a timestamp
 
 	lost    atomic.Pointer[reader.Damage] // records of the range that are lost at the end of the log
@@ -70,6 +70,9 @@ func (r *run) openInputs() error {
 		}
 		in.reportFraming(in.source.format)
 		in.openViews(l.Log)
+		if err := private.Of(in.log).RecheckMeta(); err != nil {
+			return err
+		}
 	}
 	return err
 }
@@ -77,17 +80,16 @@ func (r *run) openInputs() error {
 // openViews applies the context and policy of the query to a log.
 func (in *input) openViews(log *reader.Log) {
 	r := in.run
-	opts := reader.ViewOptions{RejectNUL: true, Checksums: r.Filter != nil || r.JQ != nil || r.prints, Missed: in.warn}
+	opts := reader.ViewOptions{RejectNUL: true, OnMismatch: r.mismatchPolicy(), Notify: r.noticesOf(in.path, in.id)}
 	if r.OnBad == Skip {
 		opts.Skip = in.skipDamage
 	} else if r.OnBad == Report && r.parses() {
 		opts.SkipLarge = in.skipDamage
 	}
 	opts.Unordered = func(reason error) error { // before a search by time falls back to a scan
-		if !in.disordered {
-			in.warn(reason)
-		}
-		if in.disordered = true; in.run.canTestEachRecord() {
+		in.warn(notice.TimeScanned, reason)
+		in.disordered = true
+		if in.run.canTestEachRecord() {
 			return errSequential
 		}
 		return nil

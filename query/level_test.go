@@ -74,6 +74,6 @@ func TestLevelWarningsOfEachLog(t *testing.T) {
 		many = append(many, write(fmt.Sprint(i), ""))
 	}
 	got := run(Union(many...), Query{})
-	require.Len(t, got, 6)
-	require.Equal(t, "8 logs: 15 records", got[5])
+	require.Len(t, got, len(many))
+	require.Equal(t, "7: 5 records", got[7])
 }

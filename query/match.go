@@ -2,11 +2,11 @@ package query
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
@@ -120,10 +120,12 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 	if r.timed() || !r.wholeRange() {
 		scope = "in the selected range, "
 	}
-	watch := r.Filter.compiled.Watch(r.Follow || piped, func(warning error) {
-		r.notify(Event{Kind: Warning, Path: r.source.path, Err: fmt.Errorf("%s: %s%w", r.source.path, scope, warning)})
+	watch := r.Filter.compiled.Watch(r.Follow || piped, func(err error) {
+		r.notify(warning(notice.Newf(filterCode(err), r.source.path, "%s%w", scope, err)))
 	})
-	watch.WarnLog = func(member int, warning error) { r.warn(r.source.sources()[member].path, warning.Error()) }
+	watch.WarnLog = func(member int, err error) {
+		r.warn(notice.LevelUncertain, r.source.sources()[member].path, err.Error())
+	}
 	watch.Selects = func(line []byte) bool {
 		if r.quiet.Load() && !r.Follow || r.Grep != nil && !r.Grep.matcher.Selects(line) {
 			return false

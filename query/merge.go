@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/merge"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
@@ -143,9 +144,6 @@ func (in *input) shrinkBuffers(active int) {
 func (r *run) sortOldestFirst() {
 	const sampleRecords = 1000
 	begins, exact := map[*Source]time.Time{}, map[*Source]bool{}
-	var untimed, reversed cappedWarnings
-	defer untimed.sumUp(r, "the first records have no timestamp in %s")
-	defer reversed.sumUp(r, "the newest records come first in %s")
 	r.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
 	for member, s := range r.source.sources() {
 		if begins[s] = timesearch.Never; s.pipe() {
@@ -156,7 +154,7 @@ func (r *run) sortOldestFirst() {
 		trend := 0 // rising steps minus falling ones
 		first := true
 		var example []byte
-		stats, err := s.Run(r.ctx, &Query{Take: First(sampleRecords), OnBad: Skip}, func(rec *Record) error {
+		stats, err := s.Run(r.ctx, peekQuery(sampleRecords), func(rec *Record) error {
 			t, ok, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, r.Times.Field)
 			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok, rivaled), 0, rec.Data); ok && begins[s].Equal(timesearch.Never) {
 				begins[s], last, exact[s] = t, t, first
@@ -172,11 +170,9 @@ func (r *run) sortOldestFirst() {
 		switch {
 		case err != nil: // the query itself reports any error that affects it
 		case stats.Results > 0 && begins[s].Equal(timesearch.Never) && !r.timed():
-			if untimed.allows() {
-				r.warn(s.path, "the first records have no timestamp, so they are ordered before all others; "+timesearch.Explain(example, r.Times.Field))
-			}
-		case trend < 0 && reversed.allows():
-			r.warn(s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or use --sort 'time()'")
+			r.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; "+timesearch.Explain(example, r.Times.Field))
+		case trend < 0:
+			r.warn(notice.OrderDoubtful, s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or use --sort 'time()'")
 		}
 		r.mergeDoubts[member] = tally.Doubt()
 		r.mergeDoubts[member].Sampled = stats.Results == sampleRecords

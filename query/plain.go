@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
@@ -50,7 +51,7 @@ func (r *run) reportUnread() error {
 			return err
 		}
 		if size > 0 && in.includesEnd() {
-			in.warn(fmt.Errorf("%s: %w: %s, `%s`; to read it anyway, pipe the file to jlq", in.path, jsonl.ErrUnterminated, human.Count(size, "byte"), human.Excerpt(start)))
+			in.warn(notice.LineUnfinished, fmt.Errorf("%s: %w: %s, `%s`", in.path, jsonl.ErrUnterminated, human.Count(size, "byte"), human.Excerpt(start)))
 		}
 	}
 	return nil

@@ -96,7 +96,7 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 		return accessPath{"sample in one pass", needStart, r.reservoir, doesScan}
 	case r.samples():
 		return accessPath{"sample by offset", needOffsets, r.screen(r.draw), 0}
-	case bulk && r.countOnly && r.everyRecord():
+	case bulk && r.countOnly && r.everyRecord() && r.onMismatch != reader.MismatchFail:
 		return accessPath{"count the range", needEnd, r.countAll, 0}
 	case r.Step >= minStride && r.everyRecord() && r.seekable() && r.Context == nil && !r.timed() && r.inputs[0].indexed():
 		return accessPath{"read single records by offset", needOffsets, r.screen(r.inputs[0].stride(r.Step)), doesStep}
@@ -117,7 +117,7 @@ func (r *run) prepareKeys() {
 		r.sorter, r.Filter = r.newSorter(), cmp.Or(r.Filter, validRecords)
 	}
 	if r.Related != "" {
-		r.relation = &relation{values: map[string]struct{}{}, reported: map[string]bool{}}
+		r.relation = &relation{values: map[string]struct{}{}}
 		r.Filter = cmp.Or(r.Filter, validRecords)
 	}
 }

@@ -3,6 +3,7 @@ package query
 import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/tally"
+	"example.com/jlq/reader"
 )
 
 // The view that the other packages of this module reach with [private.Of].
@@ -22,3 +23,7 @@ func (q *privateQuery) SetCache(c *tally.Cache) { q.cache = c }
 
 // SetPartition sets the number in the record IDs and spans of s, which is a single file.
 func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
+
+// SetOnMismatch overrides what OnBad implies for checksum mismatches. With MismatchFail,
+// even a plain count reads the records.
+func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.onMismatch = policy }

@@ -168,12 +168,14 @@ type Query struct {
 	Explain bool
 
 	// Notify, if not nil, receives progress and problems. Calls do not overlap, but
-	// they can come from any goroutine and run ahead of the results.
+	// they can come from any goroutine and run ahead of the results. If it is nil, notices of
+	// damage go to the logger of the source, as Options.Logger describes.
 	Notify func(Event)
 
-	reads     []string     // see privateQuery.SetReads
-	cache     *tally.Cache // see privateQuery.SetCache
-	histogram *histogram   // set by CountBy if it can use cache
+	onMismatch reader.MismatchPolicy // see privateQuery.SetOnMismatch
+	reads      []string              // see privateQuery.SetReads
+	cache      *tally.Cache          // see privateQuery.SetCache
+	histogram  *histogram            // set by CountBy if it can use cache
 }
 
 // Order is a way to combine the partitions of a topic and the members of a [Union].
@@ -196,6 +198,9 @@ type Context struct{ Before, After uint64 }
 
 // BadPolicy is a way to handle records that cannot be read or parsed. Only a query
 // with Filter, Related, Sort or JQ parses records. Every skipped record is reported as an [Event].
+//
+// Skip and Fail treat a block that does not match its checksum as damaged. Under Report, the
+// OnMismatch option of the source decides, which by default returns the records after a [Warning].
 type BadPolicy uint8
 
 const (

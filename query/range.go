@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
@@ -283,14 +284,14 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	var noTime error
 	r.ctx, r.source = ctx, s
 	for _, in := range inputs {
-		bounds := &input{run: r, source: s}
+		bounds := &input{run: r, source: s, path: in.Path, id: in.ID}
 		bounds.ctx = ctx
-		bounds.setLog(in.Log)
+		bounds.setLog(private.Of(in.Log).WithNotices(reader.MismatchDefault, r.noticesOf(in.Path, in.ID)))
 		r.inputs = append(r.inputs, bounds)
 		span, err := bounds.span(r.Range)
 		if errors.Is(err, reader.ErrNoTime) {
 			noTime, bounds.noTime = err, err
-			r.notify(Event{Kind: Warning, Path: in.Path, ID: in.ID, Err: fmt.Errorf("%w; skipping its records", err)})
+			bounds.warn(notice.TimeUncertain, fmt.Errorf("%w; skipping its records", err))
 			span, err = Range{From: Bound{Kind: AtEnd}}.Resolve(ctx, in.Log, r.Times)
 		} else {
 			timed = timed || span.To > 0

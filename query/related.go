@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
@@ -24,8 +25,6 @@ type relation struct {
 	need      *words.Need         // what a record with one of the values has
 	collected bool                // the first pass has ended
 	serial    *valueReader        // for records that no worker scans
-
-	reported map[string]bool // events that the other pass must not repeat; guarded by run.mu
 }
 
 // valueReader reads the field of Query.Related. It is not safe for concurrent use.
@@ -96,6 +95,7 @@ func (r *run) relate() (err error) {
 	}
 	first := newRun(&q)
 	first.ends = r.ends
+	first.unheard = r.unheard
 
 	var needs []*words.Need
 	var lacking fieldSamples
@@ -140,7 +140,7 @@ func (r *run) relate() (err error) {
 		} else if _, err := filter.ParsePath(path); err == nil && (path == r.Related || !strings.Contains(r.Related, ".")) { // a.b can also be a key
 			advice = "; to see them, replace --related by --where " + human.ShellQuote(path+` in [null, ""]`)
 		}
-		r.warn(r.source.path, fmt.Sprintf("left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice))
+		r.warn(notice.ValuesOmitted, r.source.path, fmt.Sprintf("left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice))
 	}
 	if len(rel.values) > 0 && r.Notify != nil {
 		r.source.reportOtherNames(r.ctx, r.Related, r.notify)
@@ -170,24 +170,6 @@ func (r *run) resolveToEnds(n need) error {
 		}
 	}
 	return nil
-}
-
-// repeats reports whether the other pass has reported an event. The first pass meets every
-// invalid line, but the search index can hide damage from it.
-func (rel *relation) repeats(e Event) bool {
-	const maxReported = 10_000
-	switch e.Kind {
-	case TooLarge, Blank, Invalid:
-		return rel.collected
-	case Warning, Damaged, Missing:
-		text := fmt.Sprint(e.Path, e.ID, e.Err)
-		if rel.reported[text] {
-			return true
-		} else if len(rel.reported) < maxReported {
-			rel.reported[text] = true
-		}
-	}
-	return false
 }
 
 // name describes the stage for Query.Explain.

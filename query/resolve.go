@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -75,8 +76,6 @@ func (r *run) reportUntimed() error {
 	timed := func(in *input) bool {
 		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
 	}
-	var untimed cappedWarnings
-	defer untimed.sumUp(r, "no record has a timestamp in %s")
 	for _, in := range r.inputs {
 		if in.noTime == nil {
 			continue
@@ -90,9 +89,7 @@ func (r *run) reportUntimed() error {
 		} else if in.source.topic != nil {
 			outcome = "skipping this partition"
 		}
-		if untimed.allows() {
-			in.warn(fmt.Errorf("%w; %s", in.noTime, outcome))
-		}
+		in.warn(notice.TimeUncertain, fmt.Errorf("%w; %s", in.noTime, outcome))
 	}
 	return nil
 }
@@ -109,7 +106,7 @@ func (in *input) fileSize() int64 {
 // follows reports any error that affects it.
 func (in *input) lastLine() (reader.Record, bool) {
 	if in.source.plain {
-		for rec, err := range in.log.View(in.ctx, reader.ViewOptions{}).Tail(1).Records() {
+		for rec, err := range in.log.View(in.ctx, peekOptions()).Tail(1).Records() {
 			rec.Data = bytes.Clone(rec.Data)
 			return rec, err == nil
 		}
@@ -122,7 +119,7 @@ func (in *input) trimBlankLines() error {
 	if last, ok := in.lastLine(); !ok || !isBlank(last.Data) {
 		return nil
 	}
-	log := in.log.View(in.ctx, reader.ViewOptions{})
+	log := in.log.View(in.ctx, peekOptions())
 	var rest records
 	if in.byteRanges != nil {
 		rest = log.BackwardAt(reader.Stretch{To: in.fileSize()})
@@ -183,7 +180,9 @@ func (in *input) resolve(n need) (err error) {
 	// If the bounds cannot be loaded, the read reports the cause.
 	if from.Kind == AtOffset && to.Kind == AtOffset && from.N < to.N && !in.source.plain && in.loadBounds() == nil && to.N <= in.start {
 		gone := &partition.RangeError{Offset: from.N, Start: in.start, Next: in.next}
-		in.warn(fmt.Errorf("%s: %w", in.path, gone))
+		lost := notice.Newf(notice.RecordsTrimmed, in.path, "%w", gone)
+		lost.From, lost.To = from.N, to.N
+		r.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: lost})
 	}
 	switch {
 	case r.timed():

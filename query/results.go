@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -156,7 +157,8 @@ type partial interface {
 // range, the position is not clamped: a record that does not exist is a
 // *partition.RangeError or [ErrTooFew]. For a topic, the range must name a partition.
 // Of the other fields of q, Get uses only OptionalOffsets, Positions, the search settings
-// of Times, NoSearchIndex, and Explain with Notify. If the record is damaged or too large, the result
+// of Times, NoSearchIndex, Explain, Notify and OnBad. It skips nothing: under [Skip], as under
+// [Fail], a checksum mismatch is an error. If the record is damaged or too large, the result
 // still has its ID.
 func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err error) {
 	q = cmp.Or(q, &Query{})
@@ -174,10 +176,10 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 		return rec, errSeveralLogs
 	}
 	if s.streamed && position.From.Kind != BeforeEnd {
-		r := newRun(&Query{Range: Range{From: position.From}, Times: reader.TimeRange{Field: q.Times.Field}, Take: First(1), Positions: true})
-		if r.Explain = q.Explain; r.Explain {
-			r.Notify = q.Notify
-		}
+		r := newRun(&Query{
+			Range: Range{From: position.From}, Times: reader.TimeRange{Field: q.Times.Field}, Take: First(1),
+			Positions: true, Explain: q.Explain, Notify: q.Notify,
+		})
 		stats, err := r.execute(ctx, s, func(row *row) error {
 			rec = row.Record
 			rec.Data = append(dst, rec.Data...)
@@ -193,14 +195,22 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 		q.Notify(Event{Kind: Explained, Path: s.path, Err: errors.New("plan: read one record")})
 	}
 	if s.streamed {
-		if s, err = s.Spool(ctx, nil); err != nil {
+		if s, err = s.Spool(ctx, q.Notify); err != nil {
 			return rec, err
 		}
 		defer func() { err = cmp.Or(err, s.Close()) }()
 	}
 	rec = Record{ID: s.log.ID, Position: -1, Origin: Origin{Name: s.names()[0]}}
 	rec.ID.Offset = reader.UnknownOffset
-	log, at := s.log.Log, position.From
+	var notify func(*reader.Notice)
+	if q.Notify != nil {
+		notify = newRun(q).noticesOf(s.path, s.log.ID)
+	}
+	log := private.Of(s.log.Log).WithNotices(q.mismatchPolicy(), notify)
+	if err := private.Of(log).RecheckMeta(); err != nil {
+		return rec, err
+	}
+	at := position.From
 	if s.plain {
 		log = log.View(ctx, reader.ViewOptions{}) // counting lines can take long
 	}

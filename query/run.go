@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/words"
@@ -86,6 +87,9 @@ type run struct {
 
 	prints bool // the run serves Source.Print
 
+	unheard bool // the caller has no Query.Notify
+	notices notice.Collector
+
 	quiet   atomic.Bool  // skipped records are reported by another pass over them
 	busy    atomic.Int32 // readers that are waiting for a backend, or to move to the next file; see [idle.Busy]
 	doubted sync.Map     // the members whose records without a time were reported
@@ -95,6 +99,7 @@ type run struct {
 
 func newRun(q *Query) *run {
 	r := &run{Query: *cmp.Or(q, &Query{})}
+	r.unheard = r.Notify == nil
 	r.words = sync.OnceValue(r.neededWords)
 	if r.Workers <= 0 {
 		r.Workers = runtime.GOMAXPROCS(0)

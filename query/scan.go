@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"fmt"
 	"iter"
 	"sync"
 	"time"
@@ -33,8 +32,6 @@ type task struct {
 	matches uint64
 	scanned int64 // bytes
 	err     error // follows the entries
-
-	changed reader.Span // the first block that does not match its checksum
 
 	// key is the latest timestamp so far, including those of records that do not
 	// match. Merging matches by it gives the same order as merging all records first.
@@ -76,10 +73,6 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 		for t := range tasks {
 			in.run.notify(Event{Kind: Scanned, Bytes: t.scanned})
 			in.run.observe(in.member, &t.notes)
-			if s := t.changed; s.To > 0 && !in.changed {
-				in.changed = true
-				in.warn(fmt.Errorf("%s: checksum mismatch in offsets %d to %d: a record changed after it was written, so the result may be wrong; run 'jlq verify %[1]s'", in.path, s.From, s.To-1))
-			}
 			out.partial = t.partial
 			start := 0
 			for i := range t.entries {
@@ -259,9 +252,6 @@ func (t *task) add(lines reader.Lines) {
 	t.scanned += int64(len(block))
 	if !t.notes.Complete { // cachedTasks reads such a block again if it may matter
 		r.envelopes[t.rec.Source].stored(block)
-	}
-	if lines.Changed && t.changed.To == 0 {
-		t.changed = reader.Span{From: lines.First, To: lines.First + uint64(lines.Count)}
 	}
 	if r.bulk && r.format != nil && t.format == nil {
 		t.format = r.format()

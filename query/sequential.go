@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
@@ -85,7 +86,7 @@ func (w *window) keeps(offset uint64, line []byte, marked *jsonl.Origin) bool {
 func (w *window) reached(b Bound, earlier bool, t time.Time) bool {
 	if b.Kind == AtTime && earlier && t.Before(b.Time) && !w.in.disordered {
 		w.in.disordered = true
-		w.in.warn(fmt.Errorf("%s: the log is not in time order; to select each record by its own timestamp, use --since or --until", w.in.path))
+		w.in.warn(notice.TimeUnordered, fmt.Errorf("%s: the log is not in time order", w.in.path))
 	}
 	return earlier || b.Kind == AtTime && !t.Before(b.Time)
 }

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
@@ -61,7 +62,7 @@ func (in *input) loadIndex() (err error) {
 		return err
 	}
 	if in.index.OldTimes && r.timed() && !r.Times.Scan {
-		in.warn(fmt.Errorf("%s: the time range does not use the search index, which an earlier release built; run 'jlq index --search %s' to rebuild it",
+		in.warn(notice.SearchIndexIgnored, fmt.Errorf("%s: the time range does not use the search index, which an earlier release built; run 'jlq index --search %s' to rebuild it",
 			in.path, human.ShellQuote(in.path)))
 	} else if in.index.OtherTimeField && r.timed() && !r.Times.Scan {
 		built := "without --time-field"
@@ -70,7 +71,7 @@ func (in *input) loadIndex() (err error) {
 		} else if _, layout := jsonl.CutLayout(r.Times.Field); layout != "" {
 			built += " and --time-layout"
 		}
-		in.warn(fmt.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or add --scan", in.path, built))
+		in.warn(notice.SearchIndexIgnored, fmt.Errorf("%s: the time range does not use the search index, which was built %s; run the query %[2]s, or add --scan", in.path, built))
 	}
 	if len(in.index.Ignored) == 0 {
 		return nil
@@ -83,7 +84,7 @@ func (in *input) loadIndex() (err error) {
 	if !private.Of(in.log).Location().Can(store.Segments) {
 		advice = fmt.Sprintf("run 'jlq verify %s'", in.path)
 	}
-	in.warn(fmt.Errorf("%s: ignoring this search index file%s: %w; %s", first.Path, others, first.Err, advice))
+	in.warn(notice.SearchIndexIgnored, fmt.Errorf("%s: ignoring this search index file%s: %w; %s", first.Path, others, first.Err, advice))
 	return nil
 }
 
@@ -94,7 +95,7 @@ func (in *input) endsEarly() bool {
 	if r.Take.kind != takeFirst && r.Take.kind != takeLast || r.Take.n > trialRecords || !r.wholeRange() || r.JQ != nil || r.sorter != nil || r.relation != nil {
 		return false
 	}
-	log := in.log.View(in.ctx, reader.ViewOptions{})
+	log := in.log.View(in.ctx, peekOptions())
 	trial := log.Records(reader.Earliest)
 	if r.Reverse || r.Take.kind == takeLast {
 		trial = log.Tail(trialRecords).Records()
@@ -233,7 +234,7 @@ func (in *input) sampleFields(parts []part) {
 	if f == nil || f.watch == nil || in.run.timed() || i < 0 {
 		return
 	}
-	log := in.log.View(in.ctx, reader.ViewOptions{})
+	log := in.log.View(in.ctx, peekOptions())
 	for rec, err := range log.Range(parts[i].From, min(parts[i].To, parts[i].From+sampleRecords)) {
 		if err == nil {
 			_, err = f.match(rec.Data, false, nil)

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 )
 
 // ErrMemoryLimit is wrapped by the error of a query whose Sort or Related needs more than
@@ -185,7 +186,7 @@ func (s *sorter) reportDoubts(samples [][]byte) {
 			all.merge(&profiles[i])
 		}
 		if text := all.doubt(key, s.run.Times.Field, samples); text != "" && len(samples) > 0 {
-			s.run.warn(s.run.source.path, text)
+			s.run.warn(notice.OrderDoubtful, s.run.source.path, text)
 		} else if _, field := key.reading(); field != "" && all.values > 0 && s.run.Notify != nil {
 			s.run.source.reportOtherNames(s.run.ctx, field, s.run.notify)
 		}

@@ -29,8 +29,14 @@ type Options struct {
 	// in [reader.Options].
 	Counting func(position, size int64)
 
-	// Logger receives notices, such as that a followed file was replaced. Nil is silent.
+	// Logger receives events such as that a followed file was replaced, and the reader's notices
+	// that no Query.Notify takes. Nil discards them, except that a warning of damaged or wrong
+	// records goes to [slog.Default].
 	Logger *slog.Logger
+
+	// OnMismatch is the policy for records that do not match their checksum, in queries whose
+	// OnBad is [Report]. By default, they are returned after a [Warning] event.
+	OnMismatch reader.MismatchPolicy
 
 	// Framing overrides detection for a file or stream. Partitions and topics ignore it.
 	Framing Framing
@@ -83,7 +89,7 @@ func Open(path string, opts *Options) (*Source, error) {
 	if isTopic, err := private.Of(&topic.Options{}).IsTopic(loc); err != nil {
 		return nil, err
 	} else if isTopic {
-		t, err := topic.OpenReader(path, &topic.Options{Partition: partition.Options{MaxRecordBytes: opts.MaxRecordBytes, Logger: opts.Logger}})
+		t, err := topic.OpenReader(path, &topic.Options{Partition: partition.Options{MaxRecordBytes: opts.MaxRecordBytes, Logger: opts.Logger, OnMismatch: opts.OnMismatch}})
 		if err != nil {
 			return nil, err
 		}
@@ -96,7 +102,7 @@ func Open(path string, opts *Options) (*Source, error) {
 			return FromReader(path, nil, opts) // opening blocks, so the query does it
 		}
 	}
-	log, err := reader.Open(path, &reader.Options{MaxRecordBytes: opts.MaxRecordBytes, Counting: opts.Counting, Logger: opts.Logger, RejectNUL: true})
+	log, err := reader.Open(path, &reader.Options{MaxRecordBytes: opts.MaxRecordBytes, Counting: opts.Counting, Logger: opts.Logger, OnMismatch: opts.OnMismatch, RejectNUL: true})
 	if err != nil {
 		return nil, err
 	}

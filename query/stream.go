@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
@@ -137,7 +138,7 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 		cleanup = append(cleanup, origins.close)
 		if err = from.decodeInto(ctx, notify, file, origins); policy == Skip && errors.Is(err, ErrMalformed) {
 			if notify != nil {
-				notify(Event{Kind: Warning, Path: from.path, Err: skippedRest(err)})
+				notify(warning(notice.New(notice.InputIncomplete, from.path, skippedRest(err))))
 			}
 			err = nil
 		}

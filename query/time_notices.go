@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/store"
@@ -41,28 +42,28 @@ func (r *run) reportTimes() {
 	}
 
 	if len(assumed) > 0 {
-		path, others, index := assumed[0].path, "", ""
+		path, others := assumed[0].path, ""
 		if len(assumed) > 1 {
 			others = " here and in " + human.Count(len(assumed)-1, "more log")
 		}
+		err := fmt.Errorf("%s: time order was assumed%s, because the log is too large to check", path, others)
 		if indexable && !r.NoSearchIndex {
+			command := "jlq index --search "
 			if r.Times.Field != "" {
-				index = jsonl.TimeFlags(r.Times.Field) + " "
+				command += jsonl.TimeFlags(r.Times.Field) + " "
 			}
-			index = fmt.Sprintf(", or run: jlq index --search %s%s", index, human.ShellQuote(path))
+			err = &notice.Preventable{Err: err, Command: command + human.ShellQuote(path)}
 		}
-		r.warn(path, fmt.Sprintf("time order was assumed%s, because the log is too large to check; for an exact result, add --scan%s", others, index))
+		r.notify(warning(notice.New(notice.TimeOrderAssumed, path, err)))
 	}
-	var doubtful cappedWarnings
 	for i, d := range doubts {
 		if !d.Matters && r.mergeDoubts != nil {
 			d = r.mergeDoubts[i]
 		}
-		if d.Matters && r.firstDoubt(i) && doubtful.allows() {
-			r.warn(r.source.sources()[i].path, d.Describe(r.Times.Field))
+		if d.Matters && r.firstDoubt(i) {
+			r.warn(notice.TimeUncertain, r.source.sources()[i].path, d.Describe(r.Times.Field))
 		}
 	}
-	doubtful.sumUp(r, "records without a usable time could change the result in %s")
 }
 
 // firstDoubt reports whether this is the first call for a member of the source.
@@ -74,6 +75,6 @@ func (r *run) firstDoubt(member int) bool {
 // warnOfUnusedTime warns at once of a record whose time cannot be used, in a log that may never end.
 func (r *run) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
 	if r.firstDoubt(member) {
-		r.warn(r.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(r.Times.Field))
+		r.warn(notice.TimeUncertain, r.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(r.Times.Field))
 	}
 }

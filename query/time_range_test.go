@@ -3,6 +3,7 @@ package query
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -13,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
@@ -31,7 +32,9 @@ func stampedLine(second int) []byte { return fmt.Appendf(nil, `{"ts":%d}`, at(se
 // timeWarnings runs q, and returns the offsets of its results and its warnings.
 func timeWarnings(t *testing.T, s *Source, q Query) (offsets []uint64, warnings []string) {
 	q.Notify = func(e Event) {
-		if e.Kind == Warning && !strings.Contains(e.Err.Error(), "not in time order") {
+		if cause, ok := errors.AsType[*notice.Preventable](e.Err); ok {
+			warnings = append(warnings, cause.Error()+": "+cause.Command)
+		} else if e.Kind == Warning && !strings.Contains(e.Err.Error(), "not in time order") {
 			warnings = append(warnings, e.Err.Error())
 		}
 	}
@@ -170,7 +173,7 @@ func TestAssumedOrder(t *testing.T) {
 	for _, q := range []Query{{Times: times}, {Range: position}, {Times: times, Take: Last(1)}} {
 		_, warnings := timeWarnings(t, s, q)
 		require.Len(t, warnings, 1)
-		require.Regexp(t, "log: time order was assumed.*--scan.*jlq index --search ", warnings[0])
+		require.Regexp(t, "log: time order was assumed.*jlq index --search ", warnings[0])
 		for _, q.Times = range []reader.TimeRange{{Since: q.Times.Since, Scan: true}, {Since: q.Times.Since, Slack: 5}} {
 			_, warnings = timeWarnings(t, s, q)
 			require.Empty(t, warnings)
@@ -219,25 +222,23 @@ func TestUnusableTimeInPipe(t *testing.T) {
 
 func TestUnusableTimeInManyLogs(t *testing.T) {
 	var logs []*Source
-	for range human.MaxNamedLogs + 2 {
+	for range 7 {
 		logs = append(logs, open(t, writeFile(t, string(bytes.Join(modelLines([]int{5, unreadableTime, 7}), newline))+"\n")))
 	}
 	for _, q := range []Query{{Times: reader.TimeRange{Since: at(1)}}, {Order: ByTime}, {Times: reader.TimeRange{Since: at(1)}, Order: ByTime}} {
 		_, warnings := timeWarnings(t, Union(logs...), q)
-		require.Len(t, warnings, human.MaxNamedLogs+1)
+		require.Len(t, warnings, len(logs))
 		require.Contains(t, warnings[0], "no usable time in 1 of 3 records")
-		require.Contains(t, warnings[human.MaxNamedLogs], "in 2 more")
 	}
 }
 
 func TestManyLogsWithoutTimes(t *testing.T) {
 	logs := []*Source{fileSource(t, `{"ts":1772438400}`+"\n")}
-	for range human.MaxNamedLogs + 3 {
+	for range 8 {
 		logs = append(logs, fileSource(t, "{}\n"))
 	}
 	for _, q := range []Query{{}, {Times: reader.TimeRange{Since: time.Unix(1, 0)}}} {
 		_, warnings := resultsOf(t, Union(logs...), q)
-		require.Equal(t, human.MaxNamedLogs, strings.Count(warnings, "--time-field"))
-		require.Contains(t, warnings, "in 3 more logs")
+		require.Equal(t, 8, strings.Count(warnings, "--time-field"))
 	}
 }

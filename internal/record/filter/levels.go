@@ -102,7 +102,7 @@ func (w *Watch) observeLevels(notes *Notes) {
 	for i, n := range notes.levels.counts {
 		t.counts[i] += n
 	}
-	if w.live && !t.warned && w.levelWarnings < human.MaxNamedLogs {
+	if w.live && !t.warned {
 		// How many records have arrived together is an accident, so the warning has no count.
 		problem := slices.IndexFunc(t.counts[:], func(n uint64) bool { return n > 0 })
 		w.warnLevels(notes.Log, "records with "+levelProblems[problem])
@@ -113,7 +113,6 @@ func (w *Watch) observeLevels(notes *Notes) {
 func (w *Watch) warnLevels(log int, records string) {
 	t := w.levels[log]
 	t.warned = true
-	w.levelWarnings++
 	if warning := errors.New(records + " could change the result" + t.advice); w.WarnLog != nil {
 		w.WarnLog(log, warning)
 	} else {
@@ -123,28 +122,18 @@ func (w *Watch) warnLevels(log int, records string) {
 
 // finishLevels gives the remaining warnings about levels.
 func (w *Watch) finishLevels() {
-	var logs, records uint64
 	for _, log := range slices.Sorted(maps.Keys(w.levels)) {
 		t := w.levels[log]
-		switch {
-		case t.warned:
-		case w.levelWarnings >= human.MaxNamedLogs:
-			logs++
-			for _, n := range t.counts {
-				records += n
-			}
-		default:
-			var parts []string
-			for i, n := range t.counts {
-				if n > 0 {
-					parts = append(parts, human.Count(n, "record")+" with "+levelProblems[i])
-				}
-			}
-			w.warnLevels(log, strings.Join(parts, " and "))
+		if t.warned {
+			continue
 		}
-	}
-	if logs > 0 {
-		w.warn(fmt.Errorf("%s with an uncertain level in %s could also change the result", human.Count(records, "record"), human.Count(logs, "more log")))
+		var parts []string
+		for i, n := range t.counts {
+			if n > 0 {
+				parts = append(parts, human.Count(n, "record")+" with "+levelProblems[i])
+			}
+		}
+		w.warnLevels(log, strings.Join(parts, " and "))
 	}
 }
 

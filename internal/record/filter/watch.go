@@ -41,14 +41,13 @@ type findings struct {
 	known   atomic.Pointer[facts]
 	sampled atomic.Bool
 
-	mu            sync.Mutex
-	samples       [][]byte // the first records, kept for suggestions while a field is absent
-	budget        sampleBudget
-	examples      [factCount]string   // the first value of each of valueDoubts
-	levels        map[int]*levelTally // by Notes.Log
-	levelWarnings int
-	warned        [factCount]bool
-	warnedAbsent  fieldSet
+	mu           sync.Mutex
+	samples      [][]byte // the first records, kept for suggestions while a field is absent
+	budget       sampleBudget
+	examples     [factCount]string   // the first value of each of valueDoubts
+	levels       map[int]*levelTally // by Notes.Log
+	warned       [factCount]bool
+	warnedAbsent fieldSet
 }
 
 // sampleBudget counts sample records and their bytes.
