@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/render"
@@ -38,7 +39,8 @@ are counted together.
 A file without an index is read completely. Every line of a plain file is a record, even a
 blank one. A last line without a newline counts if it is a complete JSON object or array.
 
---where reads the range and counts the matches (see 'jlq help filter').
+--where reads the range and counts the matches (see 'jlq help filter'). --on-bad also reads
+the range, and so finds damage that the index does not show.
 
 --by counts each combination of values, the most frequent first. Ties are ordered by value.
 Fields are named as for --fields, and a missing field is null. Values are compared exactly,
@@ -130,12 +132,15 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 		return usagef("count: --next cannot be combined with --by, --every, --stats, --distinct, --share or --json")
 	case c.next && (c.ranged() || c.where.Given()):
 		return usagef("count: --next cannot be combined with -o, --since, --until, --where or --level")
-	case !grouped && !c.where.Given() && cmd.Flags().Changed("on-bad"):
-		return usagef("count: --on-bad requires --where, --level, --by, --every, --stats, --distinct or --share")
+	case c.next && cmd.Flags().Changed("on-bad"):
+		return usagef("count: --next cannot be combined with --on-bad")
 	}
 	q, err := c.query(cmd)
 	if err != nil {
 		return err
+	}
+	if q.OnBad == query.Fail {
+		private.Of(q).SetOnMismatch(reader.MismatchFail) // the index alone would show no bad record
 	}
 	if c.groups.share.Given() {
 		if g.Share, err = c.groups.share.compile(cmd); err != nil {

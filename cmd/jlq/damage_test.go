@@ -214,8 +214,9 @@ func requestDamaged(t *testing.T, web http.Handler, path string) (r damageResult
 	req := httptest.NewRequestWithContext(context.Background(), http.MethodGet, "http://localhost/v1/logs/log"+path, nil)
 	req.Header.Set("Authorization", "Bearer "+damageToken)
 	web.ServeHTTP(w, req)
-	r.output, r.report = w.Body.String(), w.Header().Get("Jlq-Warning")
-	if _, warnings, found := strings.Cut(r.output, `"warnings":`); found {
+	r.output, r.report = w.Body.String(), strings.Join(w.Header().Values("Jlq-Warning"), "\n")
+	if result, warnings, found := strings.Cut(r.output, `,"warnings":`); found {
+		r.output = strings.ReplaceAll(result, `,"suspect":true`, "") + "}\n"
 		r.report = warnings
 	}
 	switch {

@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/service/render"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -62,7 +63,7 @@ func (s *source) explain(err error) error {
 		skippable = true
 	case missing != nil || corrupt && !skippable:
 		skippable = !errors.Is(err, reader.ErrTruncated)
-		hints = []string{fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", path)}
+		hints = []string{ui.RepairHint(path)}
 	}
 	if skippable && s.canSkip {
 		hints = slices.Insert(hints, 0, "use --on-bad skip to skip such records")

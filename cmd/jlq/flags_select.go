@@ -26,7 +26,7 @@ const offsetsHelp = "for example 100:200, -10 or @-1h (see 'jlq help offsets')"
 // readFlags are the flags of every command that reads records.
 type readFlags struct {
 	max   sizeFlag
-	onBad choice // registered by selectFlags
+	onBad choice // registered by addOnBad
 	input choice // registered by addInput
 
 	keepPrefixes bool // see query.Options
@@ -36,6 +36,22 @@ type readFlags struct {
 func (f *readFlags) addInput(cmd *cobra.Command) {
 	f.input = newChoice(frame.Kinds...)
 	cmd.Flags().Var(&f.input, "input", "how a file or stream separates its records (see 'jlq help input')")
+}
+
+func (f *readFlags) addOnBad(cmd *cobra.Command) {
+	f.onBad = newChoice("fail", "skip")
+	cmd.Flags().VarPF(&f.onBad, "on-bad", "", "fail at the first bad record, or skip bad records and blank lines (default: fail at damage, but warn of a checksum mismatch, and skip and report invalid JSON)").DefValue = ""
+}
+
+// badPolicy returns the policy that --on-bad selects.
+func (f *readFlags) badPolicy(cmd *cobra.Command) query.BadPolicy {
+	switch {
+	case f.onBad.value == "skip":
+		return query.Skip
+	case cmd.Flags().Changed("on-bad"):
+		return query.Fail
+	}
+	return query.Report
 }
 
 func (f *readFlags) add(cmd *cobra.Command) {
@@ -79,9 +95,9 @@ func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
 	f.addTimeSearch(cmd)
 	f.addInput(cmd)
 	f.offsets.add(cmd, rangeUsage+", "+offsetsHelp)
-	f.onBad = newChoice("fail", "skip")
+	f.addOnBad(cmd)
+	addFailOnWarning(cmd)
 	flags := cmd.Flags()
-	flags.VarPF(&f.onBad, "on-bad", "", "fail at the first bad record, or skip bad records and blank lines (default: fail at damage, but skip and report invalid JSON)").DefValue = ""
 	flags.Var(&f.since, "since", "select records at or after TIME (see 'jlq help time')")
 	flags.Var(&f.until, "until", "select records before TIME")
 	flags.BoolVar(&f.explain, "explain", false, "print the plan, and the blocks that the search index skips, on stderr")
@@ -100,11 +116,7 @@ func (f *selectFlags) times() reader.TimeRange {
 
 func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 	q = &query.Query{Range: f.offsets.Range, Times: f.times(), Explain: f.explain, NoSearchIndex: f.noSearchIndex}
-	if f.onBad.value == "skip" {
-		q.OnBad = query.Skip
-	} else if cmd.Flags().Changed("on-bad") {
-		q.OnBad = query.Fail
-	}
+	q.OnBad = f.badPolicy(cmd)
 	if q.Related = f.related; f.related != "" && !f.where.Given() && cmd.Name() != "grep" {
 		return nil, &usageError{fmt.Errorf("%s: --related requires --where or --level", cmd.Name()), "select the records to start from, as in: --level error --related " + human.ShellQuote(f.related)}
 	}

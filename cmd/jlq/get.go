@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -22,7 +23,8 @@ const getLong = `get prints the records at the given offsets, one per line, in t
 
 OFFSET is N, -N (the N-th record from the end), start, @TIME (the first record at or after
 TIME) or a range. If an offset does not exist, get reports it, prints the other records and
-exits with code 1. Ranges are clamped to the log.
+exits with code 1. Ranges are clamped to the log. A damaged record is reported in the same
+way, with code 4. With --on-bad fail, get stops there instead.
 
 For a topic, each OFFSET needs a partition, as in the record ID orders-0@42.
 
@@ -42,6 +44,8 @@ type getCommand struct {
 	showPlan  bool
 
 	times   reader.TimeRange
+	policy  query.BadPolicy
+	events  *render.Events // of the current request
 	printer *render.Printer
 	runner  *jq.Runner // nil without --jq
 	buf     []byte
@@ -67,6 +71,8 @@ func (a *app) getCmd() *cobra.Command {
 	a.stdinFirst(cmd)
 	c.readFlags.add(cmd)
 	c.addInput(cmd)
+	c.addOnBad(cmd)
+	addFailOnWarning(cmd)
 	c.format.add(cmd)
 	c.jq.add(cmd)
 	c.context.add(cmd, "record")
@@ -85,6 +91,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	defer cancel(nil)
 	zone := zoneOf(cmd)
 	c.times = timeSearchOf(cmd)
+	c.policy = c.badPolicy(cmd)
 	if c.runner, err = c.jqRunner(cmd, path, &c.jq, &c.format); err != nil {
 		return err
 	}
@@ -122,7 +129,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 		if err == nil && s.Topic() != nil {
 			return s.finish(ambiguousOffset(path, req.text))
 		}
-		if err == nil && (fromStdin || len(args) > 1 || c.context.largest() > 0) {
+		if err == nil && (fromStdin || len(args) > 1 || c.readsRange()) {
 			if err := c.spool(ctx, s); err != nil {
 				return s.finish(err)
 			}
@@ -161,32 +168,43 @@ func (c *getCommand) tolerate(err error) error {
 	if c.halted || code != exitMissing && code != exitInvalid && code != exitIndex {
 		return err
 	}
+	if c.policy == query.Fail && code != exitMissing {
+		return err
+	}
 	c.complain(err)
 	c.code = max(c.code, code)
 	return nil
 }
 
+// readsRange reports whether a single record is read again as a range, once its offset is
+// known. Only a range can have context or skip a record.
+func (c *getCommand) readsRange() bool { return c.context.largest() > 0 || c.policy == query.Skip }
+
 // get prints the records of one request.
 func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 	c.printer.Path = s.path
-	q := query.Query{Range: r, Times: c.times, Positions: c.printer.Layout.Positions(), OptionalOffsets: !r.Single || c.context.largest() <= 0}
+	q := query.Query{Range: r, Times: c.times, Positions: c.printer.Layout.Positions(), OptionalOffsets: !r.Single || !c.readsRange()}
 	q.Explain = c.showPlan
+	q.OnBad = c.policy
+	c.events = render.NewEvents(c.ui, s.path, nil, true)
+	defer c.events.Finish()
 	var trimmed error // the whole range lies before the first retained record
 	q.Notify = func(e query.Event) {
 		if hasType[*partition.RangeError](e.Err) {
 			trimmed = e.Err
-		} else if e.Kind == query.Warning {
-			render.Warn(c.ui, e.Err)
-		} else if e.Kind == query.Explained {
-			c.report("%s: %v", e.Path, e.Err)
+		} else {
+			c.events.Notify(e)
 		}
 	}
 	if r.Single {
 		rec, err := s.Get(ctx, &q, c.buf[:0])
-		if c.buf = rec.Data; err != nil {
+		c.buf = rec.Data
+		bad := hasType[*partition.CorruptError](err) || hasType[*partition.SegmentAwayError](err) || errors.Is(err, partition.ErrTooLarge)
+		skips := bad && c.policy == query.Skip && rec.ID.Offset != reader.UnknownOffset
+		if err != nil && !skips {
 			return err
 		}
-		if c.context.largest() <= 0 {
+		if !c.readsRange() {
 			return c.print(ctx, &rec)
 		}
 		size, at := c.context.size(), rec.ID.Offset
@@ -199,6 +217,10 @@ func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 
 func (c *getCommand) print(ctx context.Context, rec *query.Record) error {
 	switch err := c.printer.PrintJQ(ctx, c.runner, rec); {
+	case refused(err) && c.policy == query.Skip:
+		c.events.Notify(query.Event{Kind: query.Invalid, Path: c.printer.Path, ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1, Err: err})
+	case refused(err) && c.policy == query.Fail:
+		return &query.RecordError{Path: c.printer.Path, ID: rec.ID, Err: fmt.Errorf("not valid JSON: %w", err)}
 	case recordFailed(err) && c.runner == nil:
 		c.printer.Reject(rec, err)
 	case recordFailed(err):

@@ -31,6 +31,7 @@ import (
 
 	"example.com/jlq/cmd/jlq/internal/complete"
 	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/ui"
 )
 
@@ -69,7 +70,8 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	}
 	a.args = args
 	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
+	err = a.settleWarnings(cmd, err)
 	err = cmp.Or(err, a.cluster.close(), a.buckets.close())
 	if closed := a.out.Close(); closed != nil && !errors.Is(err, closed) {
 		// Incomplete output takes precedence over any other failure.
@@ -116,6 +118,12 @@ func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {
 // report prints a message to stderr.
 func (a *app) report(format string, args ...any) {
 	a.ui.Report("%s", redact(a.cluster.redact(fmt.Sprintf(format, args...))))
+}
+
+// warn reports a problem of a log that does not stop its read.
+func (a *app) warn(code notice.Code, log, format string, args ...any) {
+	text := log + ": " + fmt.Sprintf(format, args...)
+	a.ui.Warn(notice.New(code, log, errors.New(redact(a.cluster.redact(text)))))
 }
 
 // hint suggests an action, unless text is empty.

@@ -16,6 +16,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/render"
@@ -82,7 +83,7 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		if log.Topic() != nil {
 			meta := log.Topic().Meta()
 			for _, i := range meta.Hidden.Consumers {
-				a.report("%s: partition %d is hidden from consumers and not shown; read it with -o %s-%d@OFFSET", path, i, meta.Name, i)
+				a.warn(notice.PartitionHidden, path, "partition %d is hidden from consumers and not shown; read it with -o %s-%d@OFFSET", i, meta.Name, i)
 			}
 		}
 	}
@@ -95,7 +96,7 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 	if kind := frame.Kind(f.input.value); kind.Envelope() || kind == frame.Array {
 		if i := slices.IndexFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Place().Bare }); i >= 0 {
 			path := s.names[s.inputs[i].Source]
-			a.report("%s: ignoring --input, which does not apply to partitions and topics; use: jlq cat %s | jlq ... --input %s", path, human.ShellQuote(path), kind)
+			a.warn(notice.InputAmbiguous, path, "ignoring --input, which does not apply to partitions and topics; use: jlq cat %s | jlq ... --input %s", human.ShellQuote(path), kind)
 		}
 	}
 	for _, in := range s.inputs {
@@ -184,7 +185,7 @@ func (s *source) size() (n int64) {
 func (a *app) warnOfUnindexed(log *reader.Log) {
 	lines, size, err := log.Behind()
 	if _, system := errors.AsType[*fs.PathError](err); system && !errors.Is(err, fs.ErrNotExist) {
-		a.report("%s: cannot check that the index covers all records: %v", log.Path(), err)
+		a.warn(notice.LinesUnindexed, log.Path(), "cannot check that the index covers all records: %v", err)
 	}
 	if err != nil || lines == 0 || log.CheckEnd() != nil {
 		return
@@ -193,7 +194,7 @@ func (a *app) warnOfUnindexed(log *reader.Log) {
 	if size >= reader.BehindLimit {
 		extra = "at least " + extra
 	}
-	a.report("%s: not showing %s after the end of the index; the next append indexes the valid lines", log.Path(), extra)
+	a.warn(notice.LinesUnindexed, log.Path(), "not showing %s after the end of the index; the next append indexes the valid lines", extra)
 }
 
 const (

@@ -67,6 +67,7 @@ func (a *app) seekCmd() *cobra.Command {
 	a.stdinFirst(cmd)
 	c.addTimeSearch(cmd)
 	c.addInput(cmd)
+	addFailOnWarning(cmd)
 	cmd.Flags().BoolVar(&c.check, "check", false, "read all records and report those that are out of time order")
 	cmd.Flags().BoolVarP(&c.verbose, "verbose", "v", false, "print the parsed TIME and the timestamp of the record to stderr")
 	return cmd
@@ -88,13 +89,11 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 		return err
 	}
 	noTime := map[int]error{} // by partition, each of which needs an offset
-	said := map[string]bool{}
 	q := &query.Query{Times: c.times(), Notify: func(e query.Event) {
 		if errors.Is(e.Err, reader.ErrNoTime) {
-			noTime[e.ID.Partition] = errors.Unwrap(e.Err)
-		} else if !said[e.Err.Error()] {
-			said[e.Err.Error()] = true
-			c.report("%v", e.Err)
+			noTime[e.ID.Partition] = errors.Unwrap(e.Notice().Err)
+		} else if e.Kind == query.Warning {
+			c.ui.Warn(e.Notice())
 		}
 	}}
 	result := silent(exitMissing)

@@ -7,10 +7,6 @@ import (
 	"unicode/utf8"
 )
 
-// MaxNamedLogs is the most logs of a query that get a warning of one kind. One more
-// warning sums up the rest.
-const MaxNamedLogs = 5
-
 // Integer holds the types that [Count] accepts.
 type Integer interface {
 	~int | ~int32 | ~int64 | ~uint | ~uint32 | ~uint64

@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -31,15 +30,17 @@ type Events struct {
 	suggested      bool        // a hint has named --input
 	timer          *time.Timer // reports skipped early
 	skipped        []*skipped
-	repeats        map[string]int // the logs with each kind of warning, by the format of its summary
 }
 
 // NewEvents starts a progress bar for reading the log at path. size returns the bytes
 // to read, or -1; it is called only if the bar is shown. If the query prints results as
 // it goes, and not to a file, the bar ends at the first result, because both may reach
-// the same screen. The caller must call Finish.
+// the same screen. If size is nil, there is no bar. The caller must call Finish.
 func NewEvents(c *ui.Console, path string, size func() int64, streaming bool) *Events {
-	e := &Events{console: c, path: path, bar: c.Progress("read " + path), repeats: map[string]int{}}
+	e := &Events{console: c, path: path}
+	if size != nil {
+		e.bar = c.Progress("read " + path)
+	}
 	if e.bar != nil {
 		if e.total = size(); !streaming || !c.Out.IsFile() {
 			c.Out.BeforeWrite(e.bar.Finish)
@@ -71,19 +72,12 @@ func (e *Events) Notify(event query.Event) {
 		e.following = true
 		e.flush()
 	case query.Warning:
-		summary := ""
-		if doubt, ok := event.Err.(*frame.AmbiguousError); ok {
-			e.suggested, summary = true, "%s may need --input "+string(doubt.Maybe)
-		} else if errors.Is(event.Err, jsonl.ErrUnterminated) {
-			summary = "did not read the unfinished last line of %s"
+		if _, ok := errors.AsType[*frame.AmbiguousError](event.Err); ok {
+			e.suggested = true
 		}
-		if summary != "" {
-			e.repeats[summary]++
-		}
-		if e.repeats[summary] <= human.MaxNamedLogs {
-			Warn(e.console, event.Err)
-		}
+		e.console.Warn(event.Notice())
 	case query.Trimmed:
+		e.console.Notices.Add(event.Notice())
 		next := event.ID.Offset + event.Records
 		e.console.Report("%s: offsets %d to %d were trimmed before they were read; continuing at offset %d", event.Path, event.ID.Offset, next-1, next)
 	case query.Explained:
@@ -92,11 +86,13 @@ func (e *Events) Notify(event query.Event) {
 		e.console.Report("%s: %s: %v", event.Path, RecordName(event.ID), event.Err)
 	case query.JQFailed:
 		if e.failed++; e.failed <= maxReports {
+			e.console.Notices.Add(event.Notice())
 			e.console.Report("%s: %s: jq: %v", event.Path, RecordName(event.ID), event.Err)
 		}
 	default:
 		i := slices.IndexFunc(e.skipped, func(s *skipped) bool { return s.Kind == event.Kind && s.Path == event.Path })
 		if i < 0 {
+			e.console.Notices.Add(event.Notice()) // it stands for all records of the summary
 			i, e.skipped = len(e.skipped), append(e.skipped, &skipped{Event: event})
 		}
 		if e.skipped[i].add(event); e.following {
@@ -111,25 +107,12 @@ func (e *Events) Notify(event query.Event) {
 	}
 }
 
-// Warn prints the warning of a query, and the flag that addresses it.
-func Warn(c *ui.Console, warning error) {
-	c.Report("%v", warning)
-	if e, ok := errors.AsType[*frame.AmbiguousError](warning); ok && e.Reason == "" {
-		c.Hint(fmt.Sprintf("use --input %s to read the records in it, or --input lines to silence this warning", e.Maybe))
-	}
-}
-
 // Finish removes the progress bar and prints the summaries.
 func (e *Events) Finish() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.flush(); e.failed > maxReports {
 		e.console.Report("%s: jq failed on %s", e.path, ui.Records(e.failed))
-	}
-	for _, summary := range slices.Sorted(maps.Keys(e.repeats)) {
-		if more := e.repeats[summary] - human.MaxNamedLogs; more > 0 {
-			e.console.Report("%s: "+summary, e.path, ui.Count(more, "more log"))
-		}
 	}
 }
 
@@ -141,6 +124,9 @@ func (e *Events) flush() {
 			e.console.Report("%v", s.Err) // it has the byte position
 		}
 		e.console.Report("%s: %s", s.Path, s.summary())
+		if errors.Is(s.Err, partition.ErrChecksum) {
+			e.console.Hint("the cause is a checksum mismatch; " + ui.RepairHint(s.Path))
+		}
 		if kind := jsonl.SuggestInput(s.Err); kind != "" && !e.suggested && s.ID.Topic == "" {
 			e.console.Hint("--input " + kind + " may read such records (see 'jlq help input')")
 			e.suggested = true

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/fieldstats"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
@@ -206,14 +207,9 @@ func (p *Printer) ReportMissingFields() {
 		theirs := fork.Unmet()
 		unmet = slices.DeleteFunc(unmet, func(field string) bool { return !slices.Contains(theirs, field) })
 	}
-	const maxFields = 5
-	for i, field := range unmet {
-		if i == maxFields {
-			p.Console.Report("%s: more of the requested fields are missing", p.Path)
-			return
-		}
+	for _, field := range unmet {
 		if strings.Contains(field, "[]") {
-			p.Console.Report("%s: no printed record has the field %s; [] works only in filters and counts, so use [0] or --jq", p.Path, ui.Visible(field))
+			p.Console.Warn(notice.Newf(notice.FieldAbsent, p.Path, "no printed record has the field %s; [] works only in filters and counts, so use [0] or --jq", ui.Visible(field)))
 			continue
 		}
 		given, dotted := strings.CutPrefix(field, ".")
@@ -224,7 +220,7 @@ func (p *Printer) ReportMissingFields() {
 		if similar != "" && dotted {
 			similar = "." + similar
 		}
-		p.Console.Report("%s: no printed record has the field %s%s", p.Path, ui.Visible(field), human.DidYouMean(similar))
+		p.Console.Warn(notice.Newf(notice.FieldAbsent, p.Path, "no printed record has the field %s%s", ui.Visible(field), human.DidYouMean(similar)))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/recordfmt"
 )
 
@@ -21,8 +22,10 @@ type Console struct {
 	Out    *Output
 	Stderr io.Writer // for child processes; messages go through Report
 
-	bar    atomic.Pointer[Progress] // the active bar, or nil
-	warned sync.Map                 // log messages that were already printed
+	// Notices has every notice of the command, including those that only a summary shows.
+	Notices notice.Collector
+
+	bar atomic.Pointer[Progress] // the active bar, or nil
 
 	mu       sync.Mutex
 	deferred []byte // messages held until the pager exits

@@ -2,14 +2,18 @@ package ui
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
+
+	"example.com/jlq/internal/base/notice"
 )
 
 // Logger returns a logger that prints messages of at least the given level through
-// [Console.Report]. From [slog.LevelWarn] up, each distinct message is printed once.
+// [Console.Report]. From [slog.LevelWarn] up, each distinct line is printed once. Notices
+// join those of [Console.Warn], without its limit, because a server or consumer may never end.
 func (c *Console) Logger(level slog.Level) *slog.Logger {
 	return slog.New(&logHandler{console: c, least: level})
 }
@@ -28,16 +32,17 @@ func (h *logHandler) Enabled(_ context.Context, level slog.Level) bool {
 
 // Handle implements [slog.Handler].
 func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
+	if n := notice.Of(r); n != nil {
+		if h.console.Notices.Add(n) {
+			h.console.printNotice(n)
+		}
+		return nil
+	}
 	attrs := slices.Clip(h.attrs)
 	r.Attrs(func(attr slog.Attr) bool {
 		attrs = append(attrs, attr)
 		return true
 	})
-	if h.least >= slog.LevelWarn {
-		if _, again := h.console.warned.LoadOrStore(r.Message, true); again {
-			return nil
-		}
-	}
 	// The format is "path: message (details): reason".
 	where, why, details := "", "", []string(nil)
 	for _, attr := range attrs {
@@ -53,7 +58,10 @@ func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	if details != nil {
 		r.Message += " (" + strings.Join(details, ", ") + ")"
 	}
-	h.console.Report("%s", where+r.Message+why)
+	line := where + r.Message + why
+	if h.least < slog.LevelWarn || h.console.Notices.Add(&notice.Notice{Err: errors.New(line)}) {
+		h.console.Report("%s", line)
+	}
 	return nil
 }
 

@@ -27,6 +27,8 @@ var (
 	objectStorage string
 	//go:embed topics/jq.txt
 	jq string
+	//go:embed topics/warnings.txt
+	warnings string
 	//go:embed topics/exit-codes.txt
 	exitCodes string
 	//go:embed topics/environment.txt
@@ -46,6 +48,7 @@ func Topics() []Topic {
 		{"jq", "transforming records with --jq", jq},
 		{"cluster", "logs on a NATS JetStream cluster", cluster},
 		{"object-storage", "copies of logs in an S3 bucket", objectStorage},
+		{"warnings", "problems that do not stop a read, and their codes", warnings},
 		{"exit-codes", "the meaning of each exit code", exitCodes},
 		{"environment", "setting flags through environment variables", environment},
 	}
