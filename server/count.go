@@ -58,12 +58,13 @@ func (s *Server) count(c *call) error {
 		Columns  []string          `json:"columns,omitzero"`
 		Groups   []json.RawMessage `json:"groups,omitzero"`
 		Omitted  int               `json:"omitted,omitempty"`
-		*notes
-	}{notes: &q.notes}
+		notes
+	}{}
 	if g.By == nil && g.Every == 0 && g.Stats == "" && g.Distinct == "" && g.Share == nil {
 		if reply.Count, err = source.Count(c.ctx, &q.Query); err != nil {
 			return err
 		}
+		reply.notes = q.found.notes()
 		return c.reply(reply)
 	}
 	private.Of(&q.Query).SetCache(&s.counts)
@@ -76,6 +77,7 @@ func (s *Server) count(c *call) error {
 	for i := range counts.Groups {
 		reply.Groups = append(reply.Groups, counts.AppendJSON(nil, i))
 	}
+	reply.notes = q.found.notes()
 	return c.reply(reply)
 }
 
@@ -102,6 +104,10 @@ func (s *Server) fields(c *call) (err error) {
 		return err
 	}
 	report := render.NewFieldsReport(name, fields)
-	report.Invalid = q.notes.Skipped
-	return c.reply(report)
+	found := q.found.notes()
+	report.Invalid = found.Skipped
+	return c.reply(struct {
+		*render.FieldsReport
+		notes
+	}{report, found})
 }

@@ -86,7 +86,7 @@ func classify(err error) *apiError {
 	case errors.Is(err, reader.ErrNoTime), errors.Is(err, partition.ErrForeignFormat):
 		e.status = http.StatusUnprocessableEntity
 	case hasType[*partition.CorruptError](err), hasType[*partition.SegmentAwayError](err), errors.Is(err, partition.ErrIndexMismatch):
-		return with(http.StatusInternalServerError, "run 'jlq verify' on the log for details")
+		return with(http.StatusInternalServerError, repairHint)
 	case errors.Is(err, group.ErrNotRegistered), hasType[*topic.PartitionError](err), hasType[*partition.RangeError](err),
 		errors.Is(err, query.ErrTooFew), errors.Is(err, audit.ErrNotAudit), errors.Is(err, group.ErrHidden), errors.Is(err, fs.ErrNotExist):
 		e.status = http.StatusNotFound

@@ -12,8 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
@@ -28,7 +28,7 @@ type fileSet struct {
 	copied    bool   // queries need a temporary copy, because the log is not just the lines of one file
 	version   uint32 // changes with any file that is not expected to grow
 	partition int    // in cursors and record IDs; a rotation shifts the offsets, so it also changes this
-	warnings  []string
+	warnings  []query.Event
 	before    uint64 // the records before the last file, once they are copied
 }
 
@@ -39,7 +39,7 @@ func newFileSet(name, path string, files []*logFile) (*fileSet, error) {
 		if f.isLog || f.empty && f.path == path {
 			s.files = append(s.files, f)
 		} else if !f.empty {
-			s.warnings = append(s.warnings, filepath.Base(f.path)+" is left out, because it is not a JSON log or cannot be read")
+			s.warnings = append(s.warnings, warningEvent(notice.InputIncomplete, "%s is left out, because it is not a JSON log or cannot be read", filepath.Base(f.path)))
 		}
 	}
 	if !slices.ContainsFunc(s.files, func(f *logFile) bool { return f.isLog }) {
@@ -51,8 +51,10 @@ func newFileSet(name, path string, files []*logFile) (*fileSet, error) {
 		slices.SortStableFunc(rotated, func(a, b *logFile) int { return a.began.Compare(b.began) })
 	}
 	s.last = s.files[len(s.files)-1]
-	s.version = crc32.ChecksumIEEE([]byte(strings.Join(s.warnings, ""))) // so that an open log gets new warnings
-	var numbering uint32                                                 // changes with anything that shifts offsets
+	for _, e := range s.warnings { // so that an open log gets new warnings
+		s.version = crc32.Update(s.version, crc32.IEEETable, []byte(e.Err.Error()))
+	}
+	var numbering uint32 // changes with anything that shifts offsets
 	for i, f := range s.files {
 		if f == s.last && f.format.Compression == "" {
 			continue

@@ -87,7 +87,7 @@ paths:
         {$ref: "#/components/parameters/grep"}, {$ref: "#/components/parameters/fixed"}, {$ref: "#/components/parameters/ignore_case"},
         {$ref: "#/components/parameters/since"}, {$ref: "#/components/parameters/until"},
         {$ref: "#/components/parameters/time_field"}, {$ref: "#/components/parameters/time_layout"}, {$ref: "#/components/parameters/zone"}, {$ref: "#/components/parameters/scan"},
-        {$ref: "#/components/parameters/on_bad"}, {$ref: "#/components/parameters/truncate"},
+        {$ref: "#/components/parameters/on_bad"}, {$ref: "#/components/parameters/on_mismatch"}, {$ref: "#/components/parameters/truncate"},
         {name: logs, in: query, description: "A name, or a pattern such as `nginx/*`. `*` also matches slashes. The status is 404 if no log matches.", schema: {type: string}},
         {name: limit, in: query, description: The maximum number of records to return. A response also ends after 4 MiB., schema: {type: integer, minimum: 0, maximum: 10000, default: 100}}]
       responses:
@@ -103,8 +103,9 @@ paths:
                   searched: {type: integer, description: The logs that were read to their end.}
                   failed: {type: integer, description: The logs that could not be searched.}
                   warned: {type: integer, description: The searched logs that have warnings.}
+                  affected: {type: integer, description: The searched logs that have a notice with `affects_result`.}
                   logs: {type: array, description: "The logs with matches, by name. `untimed` counts the matches without a time.", items: {required: [name, count], properties: {name: {type: string}, count: {type: integer}, untimed: {type: integer}}}}
-                  problems: {type: array, description: The first 20 failed logs and the first 20 with warnings., items: {allOf: [{$ref: "#/components/schemas/Notes"}], required: [name], properties: {name: {type: string}, error: {type: string}}}}
+                  problems: {type: array, description: "The first 20 logs of each of `failed`, `warned` and `affected`.", items: {allOf: [{$ref: "#/components/schemas/Notes"}], required: [name], properties: {name: {type: string}, error: {type: string}}}}
                   records: {type: array, description: "Newest first, and then those without a time.", items: {allOf: [{$ref: "#/components/schemas/Entry"}], required: [log], properties: {log: {type: string}}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}:
@@ -135,8 +136,8 @@ paths:
 
         With `follow=true` or `Accept: text/event-stream`, the response is server-sent events. It starts at the end of
         the log unless `offset`, `since`, `cursor` or `Last-Event-ID` is set. Each record is an unnamed event. Its ID is the
-        record's offset, with a checksum in a plain file, or a cursor in a topic. The named events have JSON data: `ready` comes first, `warning` reports
-        skipped or trimmed records, `end` follows the last of `limit` records, and `error` ends the stream.
+        record's offset, with a checksum in a plain file, or a cursor in a topic. The named events have JSON data: `ready` comes first, `warning` has
+        a Notice in `notice` and its message in `warning`, `end` follows the last of `limit` records, and `error` ends the stream.
       parameters:
         - {$ref: "#/components/parameters/offset"}
         - {$ref: "#/components/parameters/where"}
@@ -152,6 +153,7 @@ paths:
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
+        - {$ref: "#/components/parameters/on_mismatch"}
         - {$ref: "#/components/parameters/input"}
         - {$ref: "#/components/parameters/order"}
         - {$ref: "#/components/parameters/reverse"}
@@ -164,7 +166,9 @@ paths:
         - {name: Last-Event-ID, in: header, description: Resume after this event. It replaces `cursor`., schema: {type: string}}
       responses:
         "200":
-          description: The records. The trailer `Jlq-Warning` repeats for each of the first warnings.
+          description: The records. For each notice, the trailer `Jlq-Notice` has its JSON, and the trailer `Jlq-Warning` has its quoted message.
+          headers:
+            Jlq-Notice: {description: "The same as the trailer, if the body has at most 32 KiB.", schema: {type: string}}
           content:
             application/x-ndjson: {}
             text/event-stream: {}
@@ -210,6 +214,7 @@ paths:
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
+        - {$ref: "#/components/parameters/on_mismatch"}
         - {$ref: "#/components/parameters/order"}
         - {$ref: "#/components/parameters/reverse"}
         - {$ref: "#/components/parameters/sort"}
@@ -252,6 +257,7 @@ paths:
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
+        - {$ref: "#/components/parameters/on_mismatch"}
         - {$ref: "#/components/parameters/input"}
         - {name: by, in: query, description: "Fields to group by, such as `level(),user.id`, `pattern()` or `items[].name`.", schema: {type: string}}
         - {name: every, in: query, description: "The length of time buckets, such as `5m` or `1d`.", schema: {type: string}}
@@ -297,10 +303,11 @@ paths:
         - {$ref: "#/components/parameters/zone"}
         - {$ref: "#/components/parameters/scan"}
         - {$ref: "#/components/parameters/on_bad"}
+        - {$ref: "#/components/parameters/on_mismatch"}
         - {$ref: "#/components/parameters/input"}
         - {name: limit, in: query, description: The number of records to examine., schema: {type: integer, minimum: 0, maximum: 100000, default: 2000}}
       responses:
-        "200": {description: The output of `jlq stat --fields --json`., content: {application/json: {schema: {type: object, required: [records, fields]}}}}
+        "200": {description: The output of `jlq stat --fields --json`., content: {application/json: {schema: {allOf: [{$ref: "#/components/schemas/Notes"}], type: object, required: [records, fields]}}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/groups/{group}:
     parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
@@ -610,6 +617,7 @@ components:
     zone: {name: zone, in: query, description: "The zone of times and buckets, such as `Europe/Berlin`.", schema: {type: string, default: UTC}}
     scan: {name: scan, in: query, description: "Find times by reading every record, which is exact in any order.", schema: {type: boolean}}
     on_bad: {name: on_bad, in: query, description: "Fail at a damaged record or one that a filter cannot parse, or skip it with a warning.", schema: {type: string, enum: [fail, skip], default: fail}}
+    on_mismatch: {name: on_mismatch, in: query, description: "`warn` returns records that do not match their checksum, with a notice. `fail` treats their block as damaged, so `on_bad` applies to it. The default is `fail` if the request has `on_bad`, and otherwise `warn`.", schema: {type: string, enum: [warn, fail]}}
     input: {name: input, in: query, description: "Read the records inside the lines of a file, as `--input` does. Offsets then count those records. It is an error for a partition or topic, and with `follow`.", schema: {type: string, enum: [auto, lines, array, docker, journald, otlp, logfmt], default: auto}}
     order: {name: order, in: query, description: How to combine the partitions of a topic., schema: {type: string, enum: [time, partition], default: time}}
     reverse: {name: reverse, in: query, description: Read the last record first., schema: {type: boolean}}
@@ -679,7 +687,23 @@ components:
       type: object
       properties:
         skipped: {type: integer, description: Records that `on_bad=skip` omitted.}
-        warnings: {type: array, items: {type: string}, description: The first 10 warnings.}
+        warnings: {type: array, items: {type: string}, description: The message of each notice.}
+        notices: {type: array, items: {$ref: "#/components/schemas/Notice"}, description: "Up to 10 of each code, and then one that counts the others."}
+    Notice:
+      type: object
+      description: A problem that did not stop the read.
+      required: [code, message, affects_result]
+      properties:
+        code: {type: string, description: "A stable name, such as `checksum_mismatch`. `jlq help warnings` lists the codes. Later versions may add some."}
+        message: {type: string, description: "The problem and its remedy, for people to read."}
+        affects_result: {type: boolean, description: The result may be wrong or incomplete.}
+        log: {type: string}
+        records:
+          type: object
+          description: The offsets that the notice is about. `to` is the first one after them.
+          required: [partition, from, to]
+          properties: {partition: {type: integer}, from: {type: integer}, to: {type: integer}}
+        omitted: {type: integer, description: The number of notices with this code that the response leaves out.}
     Stored:
       type: object
       required: [count]
@@ -729,6 +753,7 @@ components:
         checksum: {type: string, description: "The CRC-32 of the whole stored line, in hexadecimal. After a rotation, it distinguishes the record from another with the same ID."}
         data: {type: string, description: "The stored line as a string, so that numbers stay exact. Invalid UTF-8 becomes U+FFFD."}
         truncated: {type: boolean}
+        suspect: {type: boolean, description: "The record may be wrong, because its block does not match the checksum from when it was written."}
     Group:
       type: object
       required: [group, lag, age_seconds, dead_letters, active]

@@ -33,6 +33,7 @@ type entry struct {
 	Checksum  string    `json:"checksum"`
 	Data      string    `json:"data"`
 	Truncated bool      `json:"truncated,omitempty"`
+	Suspect   bool      `json:"suspect,omitempty"` // its block does not match its checksum
 }
 
 func (p *params) truncate() int { return int(p.number("truncate", math.MaxInt32, 0, math.MaxInt32)) }
@@ -118,7 +119,7 @@ func (s *Server) readPage(c *call) error {
 			wanted, named = max(wanted, from.N), true
 		}
 		if named && wanted < span.From && !q.Reverse && (from.Kind == query.AtStart || from.Kind == query.AtOffset) {
-			q.Notify(query.Event{Kind: query.Trimmed, Err: trimmedError(n, wanted, span.From)})
+			q.Notify(trimmedEvent(n, wanted, span.From))
 		}
 		// A partition that is not in the cursor was added later, so it counts as offset 0.
 		offset := min(max(at[n], span.From), span.To)
@@ -142,6 +143,7 @@ func (s *Server) readPage(c *call) error {
 			return errPageFull
 		}
 		e := newEntry(rec, q.Times.Field, truncate)
+		e.Suspect = q.found.suspect(rec.ID)
 		records = append(records, e)
 		if end[e.Partition] = e.Offset; !q.Reverse {
 			end[e.Partition]++
@@ -167,7 +169,7 @@ func (s *Server) readPage(c *call) error {
 		End     string  `json:"end"`
 		More    bool    `json:"more"`
 		notes
-	}{records, start.String(), end.String(), more, q.notes})
+	}{records, start.String(), end.String(), more, q.found.notes()})
 }
 
 // cursor is a position between records: an offset for each partition. Reading forward
@@ -206,11 +208,6 @@ func (c cursor) carried(l *openLog, spans map[int]reader.Span) (cursor, error) {
 		rest[n] = offset
 	}
 	return rest, nil
-}
-
-// trimmedError describes the records [from, to) of a partition, which retention has removed.
-func trimmedError(partition int, from, to uint64) error {
-	return fmt.Errorf("offsets %d to %d of partition %d were trimmed before they were read", from, to-1, partition)
 }
 
 func (c cursor) String() string {
@@ -252,7 +249,7 @@ func (s *Server) readRecords(c *call) error {
 		return err
 	}
 	c.Header().Set("Content-Type", "application/x-ndjson")
-	c.Header().Set("Trailer", "Jlq-Warning")
+	c.Header().Set("Trailer", "Jlq-Warning, Jlq-Notice")
 	if c.req.Method == http.MethodHead {
 		return nil
 	}
@@ -260,10 +257,19 @@ func (s *Server) readRecords(c *call) error {
 	// Blocks bypass the buffer. It saves the deadlines and the chunk of each single record.
 	out := bufio.NewWriterSize(c, 32<<10)
 	_, err = source.Copy(c.ctx, &q.Query, out)
+	// If the whole body is still in the buffer, these are also sent as headers, which more clients can read.
+	found := q.found.notes()
+	for _, n := range found.Notices {
+		value, err := n.header()
+		if err != nil {
+			return err
+		}
+		c.Header().Add("Jlq-Notice", value)
+	}
 	if err == nil || c.status != 0 { // otherwise the error can still have its status
 		err = cmp.Or(err, out.Flush())
 	}
-	for _, warning := range q.notes.Warnings {
+	for _, warning := range found.Warnings {
 		c.Header().Add("Jlq-Warning", strconv.QuoteToASCII(warning))
 	}
 	return err

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"path"
 	"runtime"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/inorder"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/store"
@@ -73,8 +73,9 @@ func (s *Server) search(c *call) error {
 			}
 		}
 	}
-	var count, skipped, total, failed, warned uint64
-	var absent, warnings []string
+	var count, skipped, total, failed, warned, affected uint64
+	var absent []string
+	var overall notes
 	logs, problems, all := []logResult{}, []logResult{}, none
 	for r := range inorder.EachN(c.ctx, min(runtime.GOMAXPROCS(0), maxOpen), slices.Values(names), work) {
 		if r.Name == "" {
@@ -88,7 +89,12 @@ func (s *Server) search(c *call) error {
 		} else if r.Warnings != nil {
 			warned++
 		}
-		if r.Error != "" && failed <= maxProblems || r.Warnings != nil && warned <= maxProblems {
+		// Logs with harmless notices must not crowd out the others.
+		doubtful := slices.ContainsFunc(r.Notices, func(n apiNotice) bool { return n.AffectsResult })
+		if doubtful {
+			affected++
+		}
+		if r.Error != "" && failed <= maxProblems || r.Warnings != nil && warned <= maxProblems || doubtful && affected <= maxProblems {
 			problems = append(problems, logResult{Name: r.Name, Error: r.Error, notes: r.notes})
 		}
 		if r.Count > 0 {
@@ -108,11 +114,11 @@ func (s *Server) search(c *call) error {
 	} else if total == 0 && pattern != "*" {
 		return failure(http.StatusNotFound, "no log has a name that matches %q; * stands for any text", pattern)
 	} else if len(absent) > 0 {
-		warnings = []string{"no record in the searched logs and times has the field " + strings.Join(absent, " or ")}
+		overall.add(newAPINotice("", warningEvent(notice.FieldAbsent, "no record in the searched logs and times has the field %s", strings.Join(absent, " or "))))
 	}
 	return c.reply(map[string]any{
-		"count": count, "skipped": skipped, "searched": total - failed, "failed": failed, "warned": warned,
-		"logs": logs, "problems": problems, "warnings": orEmpty(warnings), "records": orEmpty(all.cut()),
+		"count": count, "skipped": skipped, "searched": total - failed, "failed": failed, "warned": warned, "affected": affected,
+		"logs": logs, "problems": problems, "warnings": orEmpty(overall.Warnings), "notices": orEmpty(overall.Notices), "records": orEmpty(all.cut()),
 	})
 }
 
@@ -124,26 +130,35 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 	}
 	defer s.catalog.release(l)
 	r.Name, q.Order = name, query.ByPartition
+	var found findings
+	found.begin(l)
 	q.Notify = func(e query.Event) {
-		if absent, ok := errors.AsType[*filter.AbsentError](e.Err); ok {
-			r.lacks, e.Err = absent.Fields, absent.Matched
+		absent, ok := errors.AsType[*filter.AbsentError](e.Err)
+		if !ok {
+			found.add(e)
+			return
 		}
-		r.add(e)
+		r.lacks = absent.Fields
+		if absent.Matched != nil {
+			found.add(warningEvent(notice.FilterDoubtful, "%w", absent.Matched))
+		}
 	}
-	r.Warnings = slices.Clone(l.set.warnings)
-	var doubts []string
+	var rival query.Event // about the first record with two times
 	_, err = l.source.Run(ctx, &q, func(rec *query.Record) error {
 		at, timed, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, q.Times.Field)
 		r.Count++
 		if !timed {
 			r.Untimed++
-		} else if rivaled && doubts == nil {
-			doubts = []string{fmt.Sprintf("times disagree, so the order may be wrong; at %v, %s", rec.ID, jsonl.ExplainRival(rec.Data, q.Times.Field))}
+		} else if rivaled && rival.Err == nil {
+			rival = warningEvent(notice.TimeUncertain, "times disagree, so the order may be wrong; at %v, %s", rec.ID, jsonl.ExplainRival(rec.Data, q.Times.Field))
 		}
-		r.newest.add(&hit{Log: name, at: at, rec: query.Record{ID: rec.ID, Origin: rec.Origin, Data: bytes.Clone(rec.Data)}})
+		r.newest.add(&hit{Log: name, at: at, suspect: found.suspect(rec.ID), rec: query.Record{ID: rec.ID, Origin: rec.Origin, Data: bytes.Clone(rec.Data)}})
 		return nil
 	})
-	r.Warnings = append(r.Warnings, doubts...)
+	if rival.Err != nil {
+		found.add(rival)
+	}
+	r.notes = found.notes()
 	// Without a warning of absent fields, the log may have them all, unless it has no record in the range.
 	hasRecords := r.Count > 0 || hasType[*query.RecordError](err)
 	if err == nil && !hasRecords && r.lacks == nil && q.Filter != nil {
@@ -160,8 +175,9 @@ func (s *Server) searchLog(ctx context.Context, name string, q query.Query, r *l
 type hit struct {
 	Log string `json:"log"`
 	entry
-	at  time.Time
-	rec query.Record
+	at      time.Time
+	rec     query.Record
+	suspect bool
 }
 
 // newest keeps the newest hits that fit in a response.
@@ -189,6 +205,7 @@ func (n *newest) cut() []*hit {
 		h := n.hits[kept]
 		if h.ID == "" {
 			h.entry, h.rec.Data = newEntry(&h.rec, n.timeField, n.truncate), nil
+			h.Suspect = h.suspect
 		}
 		size += len(h.Data) + len(h.Message)
 	}

@@ -64,7 +64,7 @@ func TestSearch(t *testing.T) {
 	require.Equal(t, 11, r.Count)
 	require.Equal(t, entry{ID: "0@9", Offset: 9, Time: time.Date(2026, 1, 2, 12, 9, 0, 0, time.UTC), Level: "error", Size: 51, Checksum: "7f082def", Data: `{"t`, Truncated: true}, r.Records[1].entry)
 	require.Equal(t, want[1:5], f.searchAll("grep=ERROR&ignore_case=true&since=2026-01-02T12:05:00Z&until=2026-01-02T12:10:00Z").ids())
-	require.JSONEq(t, `{"count":2,"skipped":0,"searched":1,"failed":0,"warned":0,"logs":[{"name":"quiet.jsonl","count":2}],"problems":[],"warnings":[],"records":[]}`,
+	require.JSONEq(t, `{"count":2,"skipped":0,"searched":1,"failed":0,"warned":0,"affected":0,"notices":[],"logs":[{"name":"quiet.jsonl","count":2}],"problems":[],"warnings":[],"records":[]}`,
 		f.expect(http.StatusOK, "GET /v1/search?logs=q*&limit=0", "", "Authorization", "Bearer "+readToken))
 
 	f.write("a[1].jsonl", records(0, 1))

@@ -3,19 +3,14 @@ package server
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"net/http"
-	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
-	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
-	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -25,40 +20,7 @@ import (
 type selection struct {
 	query.Query
 	now   time.Time // in the request's zone
-	notes notes
-}
-
-// notes collects the events of a query for its response.
-type notes struct {
-	Skipped  uint64   `json:"skipped,omitempty"`
-	Warnings []string `json:"warnings,omitempty"`
-}
-
-func (n *notes) add(e query.Event) {
-	const maxWarnings = 10
-	if e.Kind >= query.Damaged && e.Kind <= query.Invalid {
-		n.Skipped += e.Records
-	}
-	if e.Err != nil && len(n.Warnings) < maxWarnings && !slices.Contains(n.Warnings, eventText(e)) {
-		n.Warnings = append(n.Warnings, eventText(e))
-	}
-}
-
-// eventText describes an event that has an error.
-func eventText(e query.Event) string {
-	text := e.Err.Error()
-	if doubt, ok := errors.AsType[*frame.AmbiguousError](e.Err); ok {
-		advice := "pass input=%s to the count, fields or records route to read the records in it, or input=lines to silence this warning"
-		if doubt.Stored || doubt.Maybe == frame.Prefixed {
-			advice = "pipe the records into a jlq command with --input %s"
-		}
-		text = fmt.Sprintf("%s: %s; "+advice, doubt.Path, cmp.Or(doubt.Reason, "the records may be inside the lines"), doubt.Maybe)
-	}
-	if e.Kind == query.Warning || e.Kind == query.Trimmed || e.ID.Offset == reader.UnknownOffset {
-		dir, _ := filepath.Split(e.Path) // it means nothing to a client
-		return strings.TrimPrefix(text, dir)
-	}
-	return fmt.Sprintf("skipped %s at %v: %v", ui.Records(e.Records), e.ID, e.Err)
+	found findings
 }
 
 // timeSearch parses the parameters that determine how a time is read and found.
@@ -77,7 +39,7 @@ func (p *params) offsets(name string, now time.Time) query.Range {
 // selection parses the parameters that select records.
 func (p *params) selection() *selection {
 	q := &selection{}
-	q.Notify, p.selected = q.notes.add, q
+	q.Notify, p.selected = q.found.add, q
 	q.now, q.Times = p.timeSearch()
 	q.Range = p.offsets("offset", q.now)
 
@@ -110,6 +72,12 @@ func (p *params) selection() *selection {
 	})
 	if q.OnBad = query.Fail; p.choice("on_bad", "fail", "skip") == "skip" {
 		q.OnBad = query.Skip
+	}
+	switch {
+	case p.choice("on_mismatch", "warn", "fail") == "fail":
+		private.Of(&q.Query).SetOnMismatch(reader.MismatchFail)
+	case p.has("on_mismatch") || !p.has("on_bad"): // otherwise on_bad decides, as --on-bad does
+		private.Of(&q.Query).SetOnMismatch(reader.MismatchWarn)
 	}
 	return q
 }
@@ -146,7 +114,7 @@ func (c *call) openInput(r query.Range) (name string, _ *query.Source, _ error) 
 func (c *call) openRange(r query.Range) (*openLog, error) {
 	l, err := c.openLog()
 	if err == nil && c.selected != nil {
-		c.selected.notes.Warnings = slices.Clone(l.set.warnings)
+		c.selected.found.begin(l)
 	}
 	if err != nil || r.Partition == nil {
 		return l, err

@@ -5,13 +5,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -55,7 +55,7 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 		}
 		err = cmp.Or(err, f.read(0, s.copy))
 		if errors.Is(err, query.ErrMalformed) {
-			l.set.warnings = append(l.set.warnings, fmt.Sprintf("%s: %v; skipping the rest", filepath.Base(f.path), err))
+			l.set.warnings = append(l.set.warnings, warningEvent(notice.InputIncomplete, "%s: %v; skipping the rest", filepath.Base(f.path), err))
 			err = nil
 		} else if err != nil {
 			return err
@@ -68,7 +68,11 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 	if err == nil && l.source.Streamed() {
 		defer l.source.Close() // read-only
 		if err = s.reserve(s.bytes); err == nil {
-			l.source, err = l.source.Spool(c.life, nil)
+			l.source, err = l.source.Spool(c.life, func(e query.Event) {
+				if e.Kind == query.Warning { // no request decodes the copy again
+					l.set.warnings = append(l.set.warnings, e)
+				}
+			})
 		}
 	} else {
 		s.appendable = s.last.format.Plain()
@@ -102,7 +106,8 @@ func (s *spool) dropUnfinished() error {
 	if dropped == 0 || keep == 0 {
 		return nil
 	}
-	s.log.set.warnings = append(s.log.set.warnings, "did not read the last line of "+filepath.Base(s.last.path)+", because its record is unfinished")
+	s.log.set.warnings = append(s.log.set.warnings,
+		warningEvent(notice.LineUnfinished, "did not read the last line of %s, because its record is unfinished", filepath.Base(s.last.path)))
 	return cmp.Or(s.Truncate(s.bytes-dropped), s.reserve(-dropped))
 }
 

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -91,26 +92,35 @@ func (t *tail) run(limit uint64) error {
 
 	// The first ID lets a client resume even if it has received no record.
 	t.sendNamed("ready", t.firstID(l, at), map[string]string{"cursor": at.String()})
-	said := map[string]bool{} // the query repeats the search that found the start
 	t.Notify = func(e query.Event) {
-		if e.Kind == query.Scanned {
+		n := e.Notice()
+		switch {
+		case e.Kind == query.Scanned:
 			t.server.tailPace.wait(ctx, e.Bytes)
-		} else if e.Err != nil && !said[e.Err.Error()] {
-			t.sendNamed("warning", "", map[string]string{"warning": eventText(e)})
+		case n == nil:
+		case e.Kind != query.Warning || t.found.collector.Add(n): // the query repeats the search that found the start
+			t.found.markChanged(e)
+			t.sendNotice(newAPINotice(l.name, e))
 		}
 	}
-	for _, warning := range warnings {
-		t.Notify(query.Event{Kind: query.Warning, Err: warning})
-		said[warning.Error()] = true
+	for _, n := range t.found.notes().Notices {
+		if n.Code != notice.LineUnfinished { // the tail waits for that line
+			t.sendNotice(n)
+		}
+	}
+	for _, e := range warnings {
+		t.Notify(e)
 	}
 	emit := func(rec *query.Record) (err error) {
 		if l.kind == inspect.KindFile && rec.ID.Offset < at[0] {
-			t.Notify(query.Event{Kind: query.Warning, Err: errRotated})
+			t.Notify(warningEvent(notice.FileRotated, rotatedText))
 		}
 		at[rec.ID.Partition] = rec.ID.Offset + 1
 		data, id := rec.Data, eventID(l, rec, at)
 		if t.entries {
-			if data, err = encodeJSON(newEntry(rec, t.Times.Field, t.truncate)); err != nil {
+			e := newEntry(rec, t.Times.Field, t.truncate)
+			e.Suspect = t.found.suspect(rec.ID)
+			if data, err = encodeJSON(e); err != nil {
 				return err
 			}
 		}
@@ -144,6 +154,13 @@ func (t *tail) send(add func([]byte) []byte) {
 		default:
 		}
 	}
+}
+
+func (t *tail) sendNotice(n apiNotice) {
+	t.sendNamed("warning", "", struct {
+		Warning string    `json:"warning"`
+		Notice  apiNotice `json:"notice"`
+	}{n.Message, n})
 }
 
 func (t *tail) sendNamed(name, id string, v any) {
@@ -182,7 +199,7 @@ func appendEvent(dst []byte, name, id string, data []byte) []byte {
 	return append(dst, '\n')
 }
 
-var errRotated = errors.New("the file was rotated or rewritten; following it from the beginning")
+const rotatedText = "the file was rotated or rewritten; following it from the beginning"
 
 // eventID returns the ID of the event for rec. at is the position after rec. In a file, the ID
 // includes a checksum, because the same offset is another record after a rotation.
@@ -209,10 +226,10 @@ func (t *tail) firstID(l *openLog, at cursor) string {
 
 // start sets the first offset of each partition. The warnings describe records after the
 // client's position that no longer exist.
-func (t *tail) start(l *openLog) (at cursor, warnings []error, err error) {
+func (t *tail) start(l *openLog) (at cursor, warnings []query.Event, err error) {
 	lastID := t.req.Header.Get("Last-Event-ID")
 	from := query.Query{Range: query.Range{Partition: t.Range.Partition}, Times: t.Times}
-	from.Notify = func(e query.Event) { warnings = append(warnings, e.Err) }
+	from.Notify = func(e query.Event) { warnings = append(warnings, e) }
 	switch {
 	case lastID != "" || t.resume != nil:
 		t.Times.Since = time.Time{} // a relative time would skip the records since the disconnect
@@ -243,7 +260,7 @@ func (t *tail) start(l *openLog) (at cursor, warnings []error, err error) {
 	if offset, err := strconv.ParseUint(number, 10, 63); err == nil && l.kind != inspect.KindTopic && (!checked || l.kind == inspect.KindFile) {
 		if resumeAt(offset + 1); checked && t.firstID(l, t.resume) != lastID {
 			resumeAt(0)
-			warnings = append(warnings, fmt.Errorf("%w; any records that followed the last event in the old file are not sent", errRotated))
+			warnings = append(warnings, warningEvent(notice.RecordsMissed, "%s; any records that followed the last event in the old file are not sent", rotatedText))
 		}
 	} else if lastID != "" {
 		if t.resume, err = parseCursor(lastID); err != nil {
@@ -261,7 +278,7 @@ func (t *tail) start(l *openLog) (at cursor, warnings []error, err error) {
 		case offset > span.To:
 			return nil, nil, failure(http.StatusConflict, "cannot follow partition %d from offset %d, because it ends at %d; the log may have been replaced or truncated", n, offset, span.To)
 		case offset < span.From:
-			at[n], warnings = span.From, append(warnings, trimmedError(n, offset, span.From))
+			at[n], warnings = span.From, append(warnings, trimmedEvent(n, offset, span.From))
 		default:
 			at[n] = offset
 		}

@@ -20,6 +20,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/segment"
@@ -40,7 +41,8 @@ type Log struct {
 // It is safe for concurrent use. The caller must close it.
 type Manager struct {
 	logger  *slog.Logger
-	backoff time.Duration // the wait before the first retry
+	notices notice.Collector // of the reads of all rules
+	backoff time.Duration    // the wait before the first retry
 	queues  map[string]chan job
 	workers sync.WaitGroup
 	closing chan struct{}      // closed when Close starts
@@ -61,6 +63,7 @@ type Manager struct {
 // watch is a rule with the state of the logs or groups that it covers.
 type watch struct {
 	rule
+	notify   func(query.Event) // for its reads
 	alerts   map[groupID]entry
 	measured time.Time // when all logs last were; zero for a new rule
 	live     bool      // that was this Manager's previous measurement
@@ -103,7 +106,7 @@ func NewManager(c *Config, logger *slog.Logger) *Manager {
 		stateFile: c.stateFile,
 	}
 	for _, r := range c.rules {
-		m.rules = append(m.rules, watch{rule: r, alerts: map[groupID]entry{}})
+		m.rules = append(m.rules, watch{rule: r, notify: m.logNotice, alerts: map[groupID]entry{}})
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

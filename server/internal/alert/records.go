@@ -17,11 +17,14 @@ import (
 	"unicode"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
+	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
@@ -84,7 +87,8 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 		return nil
 	}
 	return l.Use(l.Name, func(path string, s *query.Source) (err error) {
-		q := query.Query{OnBad: query.Skip}
+		q := query.Query{OnBad: query.Skip, Notify: w.notify}
+		private.Of(&q).SetOnMismatch(reader.MismatchWarn)                 // one changed record must not hide the matches in its block
 		q.Filter, err = query.CompileFilter(cmp.Or(w.Where, "true"), now) // relative times move on
 		for first := true; err == nil && p.Behind && (first || time.Now().Before(deadline)); first = false {
 			was := *p
@@ -101,6 +105,14 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 		}
 		return err
 	})
+}
+
+// logNotice logs the damage and the losses that the read of a rule meets. A rule reads a few new
+// records at a time, so other notices, such as that they lack a field, would be constant noise.
+func (m *Manager) logNotice(e query.Event) {
+	if n := e.Notice(); n != nil && (notice.IsDamage(n.Code) || n.Code == notice.RecordTooLarge || n.Code == notice.RecordsTrimmed) {
+		m.notices.Warn(m.logger, n)
+	}
 }
 
 // readPartitions passes one step of new matches to each, or skips to the end.

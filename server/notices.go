@@ -1,0 +1,208 @@
+package server
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"unicode/utf16"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// shownNotices is how many notices of one kind a response lists. A live tail sends all.
+const shownNotices = 10
+
+// notes is the part of a response that describes the problems of its read.
+type notes struct {
+	Skipped  uint64      `json:"skipped,omitempty"`
+	Warnings []string    `json:"warnings,omitempty"` // the message of each notice
+	Notices  []apiNotice `json:"notices,omitempty"`
+}
+
+func (n *notes) add(a apiNotice) {
+	n.Notices = append(n.Notices, a)
+	n.Warnings = append(n.Warnings, a.Message)
+}
+
+// apiNotice is a notice as a client sees it.
+type apiNotice struct {
+	Code          notice.Code `json:"code"`
+	Message       string      `json:"message"`
+	AffectsResult bool        `json:"affects_result"`
+	Log           string      `json:"log,omitempty"`
+	Records       *recordSpan `json:"records,omitempty"`
+	Omitted       int         `json:"omitted,omitempty"` // it stands for this many notices that are not listed
+}
+
+// recordSpan is the offsets [From, To) of a partition.
+type recordSpan struct {
+	Partition int    `json:"partition"`
+	From      uint64 `json:"from"`
+	To        uint64 `json:"to"`
+}
+
+// findings collects the events of one request about one log. It is safe for concurrent use.
+type findings struct {
+	log       string // set by begin
+	collector notice.Collector
+
+	mu      sync.Mutex
+	listed  notes
+	changed []recordSpan // the blocks with a checksum mismatch, listed or not, in ascending order
+}
+
+// begin names the log, and adds what was found when it was opened. It precedes the queries.
+func (f *findings) begin(l *openLog) {
+	f.log = l.name
+	for _, e := range l.set.warnings {
+		f.add(e)
+	}
+}
+
+// add is the Query.Notify of a request that has one response.
+func (f *findings) add(e query.Event) {
+	n := e.Notice()
+	if n == nil {
+		return
+	}
+	f.markChanged(e)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if e.Kind >= query.Damaged && e.Kind <= query.Invalid {
+		f.listed.Skipped += e.Records
+	}
+	if f.collector.AddUpTo(n, shownNotices) {
+		f.listed.add(newAPINotice(f.log, e))
+	}
+}
+
+// notes returns the findings so far, with a notice for each kind of which some are left out.
+func (f *findings) notes() notes {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := notes{f.listed.Skipped, slices.Clone(f.listed.Warnings), slices.Clone(f.listed.Notices)}
+	for _, o := range f.collector.Omitted() {
+		all.add(apiNotice{Code: o.Code, Message: o.String(), AffectsResult: o.AffectsResult, Log: f.log, Omitted: o.Count})
+	}
+	return all
+}
+
+// markChanged remembers the records of e if they do not match their checksum.
+func (f *findings) markChanged(e query.Event) {
+	n, ok := e.Err.(*notice.Notice)
+	if !ok || n.Code != notice.ChecksumMismatch {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	i, found := slices.BinarySearchFunc(f.changed, topic.ID{Partition: e.ID.Partition, Offset: n.From}, recordSpan.compare)
+	if found {
+		f.changed[i].To = max(f.changed[i].To, n.To) // the last block of a log grows
+	} else {
+		f.changed = slices.Insert(f.changed, i, recordSpan{e.ID.Partition, n.From, n.To})
+	}
+}
+
+// suspect reports whether a record that the query has delivered is in a changed block.
+func (f *findings) suspect(id topic.ID) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	_, found := slices.BinarySearchFunc(f.changed, id, recordSpan.compare)
+	return found
+}
+
+// compare returns 0 if s holds a record, and otherwise their order.
+func (s recordSpan) compare(id topic.ID) int {
+	if s.Partition == id.Partition && s.From <= id.Offset && id.Offset < s.To {
+		return 0
+	}
+	return cmp.Or(cmp.Compare(s.Partition, id.Partition), cmp.Compare(s.From, id.Offset))
+}
+
+// warningEvent returns the event for a problem that the server has found itself.
+func warningEvent(code notice.Code, layout string, args ...any) query.Event {
+	return query.Event{Kind: query.Warning, Err: notice.New(code, "", fmt.Errorf(layout, args...))}
+}
+
+// trimmedEvent describes the records [from, to) of a partition, which retention has removed.
+func trimmedEvent(partition int, from, to uint64) query.Event {
+	err := fmt.Errorf("offsets %d to %d of partition %d were trimmed before they were read", from, to-1, partition)
+	return query.Event{Kind: query.Trimmed, Path: strconv.Itoa(partition), ID: topic.ID{Partition: partition, Offset: from}, Records: to - from, Err: err}
+}
+
+// newAPINotice converts an event that has a notice.
+func newAPINotice(log string, e query.Event) apiNotice {
+	n := e.Notice()
+	a := apiNotice{Code: n.Code, Message: eventText(e) + remedy(n.Code), AffectsResult: n.AffectsResult, Log: log}
+	if n.From < n.To {
+		a.Records = &recordSpan{e.ID.Partition, n.From, n.To}
+	}
+	return a
+}
+
+// asParameters respells the advice that is derived from the records, and so is part of a description.
+var asParameters = strings.NewReplacer(
+	"try --time-field ", "try time_field=", "use --time-field ", "pass time_field=", " --time-layout '", " time_layout='",
+	"use --sort ", "pass sort=", "as in --sort ", "as in sort=", "as in --by ", "as in by=", "or add --scan", "or pass scan=true",
+	"replace --related by --where ", "replace related by where=", "without --related", "without related",
+)
+
+// eventText describes an event that has an error.
+func eventText(e query.Event) string {
+	text := asParameters.Replace(e.Err.Error())
+	if doubt, ok := errors.AsType[*frame.AmbiguousError](e.Err); ok {
+		advice := "pass input=%s to the count, fields or records route to read the records in it, or input=lines to silence this warning"
+		if doubt.Stored || doubt.Maybe == frame.Prefixed {
+			advice = "pipe the records into a jlq command with --input %s"
+		}
+		text = fmt.Sprintf("%s: %s; "+advice, doubt.Path, cmp.Or(doubt.Reason, "the records may be inside the lines"), doubt.Maybe)
+	}
+	if dir, _ := filepath.Split(e.Path); len(dir) > 1 { // it means nothing to a client
+		text = strings.ReplaceAll(text, dir, "")
+	}
+	if e.Kind == query.Warning || e.Kind == query.Trimmed || e.ID.Offset == reader.UnknownOffset {
+		return text
+	}
+	return fmt.Sprintf("skipped %s at %v: %s", ui.Records(e.Records), e.ID, text)
+}
+
+const repairHint = "run 'jlq verify' on the log for details or 'jlq repair' to preview a repair"
+
+// remedy returns the end of a message, in terms of the parameters.
+func remedy(code notice.Code) string {
+	switch {
+	case notice.IsDamage(code):
+		return "; " + repairHint
+	case code == notice.TimeOrderAssumed:
+		return "; for an exact result, pass scan=true"
+	case code == notice.TimeUnordered:
+		return "; to select each record by its own timestamp, pass since or until"
+	}
+	return ""
+}
+
+// header returns a as JSON in printable ASCII, which is all that a header can carry.
+func (a apiNotice) header() (string, error) {
+	text, err := json.Marshal(a)
+	var ascii []byte
+	for _, unit := range utf16.Encode(bytes.Runes(text)) {
+		if unit <= '~' {
+			ascii = append(ascii, byte(unit))
+		} else {
+			ascii = fmt.Appendf(ascii, `\u%04x`, unit)
+		}
+	}
+	return string(ascii), err
+}
