@@ -1,7 +1,8 @@
 // The parts of the responses that the console reads. server/openapi.yaml is the contract.
 declare namespace API {
   type Access = { write: boolean; reason?: string };
-  type Notes = { skipped?: number; warnings?: string[] };
+  type Notice = { code: string; message: string; affects_result: boolean };
+  type Notes = { skipped?: number; warnings?: string[]; notices?: Notice[] };
   type Entry = {
     id: string;
     partition: number;
@@ -13,6 +14,7 @@ declare namespace API {
     checksum: string;
     data: string;
     truncated?: boolean;
+    suspect?: boolean;
   };
   type Page = Notes & { records: Entry[]; start: string; end: string; more: boolean };
   type Found = Notes & { name: string; count: number; untimed?: number; error?: string };

@@ -68,7 +68,8 @@ export async function call(path, options) {
 }
 
 /** @param {string} log @param {import("./route.js").Params} params @param {AbortSignal} signal @returns {Promise<API.Page>} */
-export const page = (log, params, signal) => call(["logs", log, "page"], { params: { on_bad: "skip", ...params }, signal });
+export const page = (log, params, signal) =>
+  call(["logs", log, "page"], { params: { on_bad: "skip", on_mismatch: "warn", ...params }, signal });
 
 /** Returns the ID of a record. @param {API.Log} log @param {number} partition @param {number} offset */
 export const recordID = (log, partition, offset) => `${log.topic ? `${log.topic}-` : ""}${partition}@${offset}`;

@@ -1,6 +1,6 @@
-// The explorer with logs that rotate or are out of order, and with many tabs.
+// The explorer with logs that rotate, are edited or are out of order, and with many tabs.
 import assert from "node:assert/strict";
-import { appendFileSync, renameSync, writeFileSync } from "node:fs";
+import { appendFileSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { browserTest, click, open, see, selected } from "./browser.js";
 import { numbered } from "./fixtures.js";
@@ -105,8 +105,8 @@ browserTest("a zoom shows the records of its bar, and an assumed order can be ch
   const ordered = Array.from({ length: 6000 }, (_, second) => line(second));
   writeFileSync(join(logs, "late.jsonl"), [...ordered.slice(0, 4000), line(45, "error"), ...ordered.slice(4000)].join(""));
   // This is how the server answers for a log of more than 256 MiB.
-  const warnings = ["late.jsonl: time order was assumed; for an exact result, add --scan"];
-  await page.route(/count\?(?!.*scan=).*since=/, (route) => route.fulfill({ json: { count: 0, groups: [], warnings } }));
+  const notices = [{ code: "time_order_assumed", message: "time order was assumed; for an exact result, pass scan=true" }];
+  await page.route(/count\?(?!.*scan=).*since=/, (route) => route.fulfill({ json: { count: 0, groups: [], notices } }));
   await open(page, ["logs", "late.jsonl"], { since: "2026-03-02T08:00:30Z" });
   await see(page, ".notes", "time order was assumed");
   await click(page, "check every record");
@@ -121,4 +121,24 @@ browserTest("a zoom shows the records of its bar, and an assumed order can be ch
   for (const key of ["ArrowRight", "Enter"]) await page.getByRole("application").press(key);
   await page.waitForURL(/scan=1/);
   await selected(page, 4000);
+});
+
+browserTest("the records of a changed block are shown and marked", async (page) => {
+  jlq(["append", "edited"], lines("paid", 3));
+  jlq(["roll", "edited"]);
+  jlq(["append", "edited"], lines("intact", 2));
+  const file = join(logs, "edited", "00000000000000000000.jsonl");
+  writeFileSync(file, readFileSync(file, "utf8").replace("paid-1", "paid-9"));
+  await open(page, ["logs", "edited"]);
+  await see(page, ".notes", /offsets 0 to 2 .*checksum mismatch/);
+  await selected(page, 4);
+  const marked = page.locator(".scroller .row", { hasText: "checksum mismatch" });
+  assert.deepEqual(await marked.locator(".message").allTextContents(), ["paid-0", "paid-9", "paid-2"]);
+  await page.getByRole("option", { name: "paid-9" }).click();
+  await see(page, ".detail .notice", "may be wrong");
+  await click(page, "Export");
+  await see(page, "dialog .notice", "checksum mismatch");
+
+  await open(page, ["search"], { logs: "edited", grep: "paid-9" });
+  await see(page, ".search .row", "checksum mismatch");
 });

@@ -6,7 +6,7 @@ import { leaves, parse } from "../json.js";
 import { downloadProof } from "../pages/audit.js";
 import { button, empty, notice, toast } from "../ui.js";
 import { isNamed, isReplaced, reference, withoutChecksum } from "./identity.js";
-import { cells, filterButton, fitColumns, levelLabel, showValue, valueActions } from "./record.js";
+import { cells, filterButton, fitColumns, levelLabel, showValue, suspectText, valueActions } from "./record.js";
 import { rowBytes } from "./window.js";
 
 const contextRecords = 5;
@@ -81,6 +81,7 @@ export async function recordDetail(log, id, signal, on) {
       log.audit && button("Download proof", () => downloadProof(log, entry.id)),
       button("Show without filters", () => on.reveal(reference(entry))),
     ),
+    entry.suspect && notice(`${suspectText} Run jlq verify for details, or jlq repair to preview a repair.`, "bad"),
     h("h3", {}, "Fields"),
     fieldList(entry, on.filter, on),
     h("h3", {}, "Stored line"),

@@ -19,6 +19,8 @@ import { RecordWindow } from "./window.js";
 
 /** @typedef {import("./query.js").View} View */
 
+const maxWarnings = 10;
+
 /** The parameters that replace the records in their stored order, all unset. */
 const inOrder = { sort: "", patterns: "" };
 
@@ -71,24 +73,34 @@ export function explorer(log, signal) {
   };
 
   const notes = h("div", "notes");
-  const warnings = new Set(/** @type {string[]} */ ([]));
+  /** The messages of the current query, by their code. @type {Map<string, Set<string>>} */
+  const warnings = new Map();
   let skipped = 0;
   /** @param {API.Notes} more */
   function addNotes(more) {
     // Requests overlap to an unknown degree, so the largest count is a lower bound.
     skipped = Math.max(skipped, more.skipped ?? 0);
-    for (const warning of more.warnings ?? []) if (warnings.size < 10) warnings.add(warning);
-    const lines = [...(skipped ? [`Skipped at least ${plural(skipped, "invalid or damaged record")}.`] : []), ...warnings];
+    // Each code has its own limit, so that many invalid lines cannot hide a checksum mismatch.
+    for (const { code, message } of more.notices ?? []) {
+      const shown = warnings.get(code) ?? new Set();
+      if (!shown.has(message)) shown.add(shown.size < maxWarnings ? message : `More warnings of the kind ${code} are not shown.`);
+      warnings.set(code, shown);
+    }
+    const messages = [...warnings.values()].flatMap((shown) => [...shown]);
+    const lines = [...(skipped ? [`Skipped at least ${plural(skipped, "invalid or damaged record")}.`] : []), ...messages];
     const scan = button("check every record", () => go({ scan: "1" }));
     const items = lines.map((line) =>
       h(
         "li",
         {},
-        line.split("add --scan").map((part, i) => [i > 0 && scan, part]),
+        line.split("pass scan=true").map((part, i) => [i > 0 && scan, part]),
       ),
     );
     patch(notes, items.length > 0 && h("ul", { class: "notice warn", role: "status", tabindex: 0 }, items));
   }
+
+  /** Shows a warning of the console itself. @param {string} message */
+  const warn = (message) => addNotes({ notices: [{ code: "console", message, affects_result: false }] });
 
   /** When the list last started again. @type {number[]} */
   let restarts = [];
@@ -106,7 +118,7 @@ export function explorer(log, signal) {
     const effect = log.files
       ? "Its record IDs have changed, so the list starts again."
       : "The list shows only its new records, so the last of the old ones may have been missed.";
-    addNotes({ warnings: [`${log.name} was rotated or replaced. ${effect}`] });
+    warn(`${log.name} was rotated or replaced. ${effect}`);
   }
 
   const pastEnd = notice("No matching record is that late, so the list shows the end. A time without a date means today.");
@@ -189,7 +201,7 @@ export function explorer(log, signal) {
     skipped = 0;
     addNotes({});
     guard = guardLog(log.name, replaced);
-    highlight(panes, view, signal, (why) => addNotes({ warnings: [why] }));
+    highlight(panes, view, signal, warn);
     extent = measure(log, query, signal);
     extent.then(
       (extent) => Promise.all([chart.load(query, extent, signal), fields.load(query, signal)]),

@@ -18,7 +18,7 @@ export function exportRecords(log, query, sort) {
   load(body, signal, async () => {
     // A browser cannot read the trailers in which the stream reports skipped records, so a count is the check.
     /** @type {API.Notes & {count: number}} */
-    const { count, skipped } = await call(["logs", log.name, "count"], { params: query, signal });
+    const { count, skipped, notices = [] } = await call(["logs", log.name, "count"], { params: query, signal });
     const progress = body.appendChild(h("progress", { max: count, "aria-label": "Exported records" }));
     const reader = (await request(["logs", log.name, "records"], { params: { ...query, sort }, signal })).body?.getReader();
     const cut = () => Promise.reject(new Error("The download was cut off, so nothing was saved."));
@@ -45,6 +45,7 @@ export function exportRecords(log, query, sort) {
     }
     saveFile(file, `${name}-export.jsonl`);
     const omitted = skipped ? notice(`Skipped ${plural(skipped, "invalid or damaged record")}.`, "warn") : null;
-    return [notice(`Exported ${plural(lines, "record")} (${bytes(size)}) as JSON lines.`, "good"), omitted];
+    const doubts = notices.filter((n) => n.affects_result).map((n) => notice(n.message, "warn"));
+    return [notice(`Exported ${plural(lines, "record")} (${bytes(size)}) as JSON lines.`, "good"), omitted, doubts];
   });
 }

@@ -181,8 +181,8 @@ export function histogram(log, signal, on) {
       counted = query;
       draw(groups, times);
       // The server warns when level() finds nothing, but the user has not asked for levels.
-      const warnings = result.warnings?.filter((warning) => !warning.includes("no counted record has a recognized level"));
-      on.notes({ skipped: result.skipped, warnings });
+      const notices = result.notices?.filter(({ message }) => !message.includes("no counted record has a recognized level"));
+      on.notes({ skipped: result.skipped, notices });
       const untimed = result.count - sum(groups, (group) => group.count);
       const why = times.length ? `${number(untimed)} without a time` : `no timestamps in the first or last ${endRecords} records`;
       fill(summary, h("strong", {}, plural(result.count, "record")), untimed > 0 && h("span", "muted", why));

@@ -30,6 +30,7 @@ export const selection = ({ where, grep, regex, match_case, level, since, until,
   scan,
   zone: zoneParam({ since, until, where, at, zone }),
   on_bad: "skip",
+  on_mismatch: "warn", // The list marks such records instead of hiding them.
   ...(grep && { grep, fixed: !regex, ignore_case: !match_case }),
   ...(related && (where || level || grep) && { related }), // Without a condition, every record is a match.
 });

@@ -83,6 +83,7 @@ export function cells(entry, columns = [], limit = 200) {
     const cut = values.length > maxMembers || (entry.truncated && entry.data.endsWith(values.at(-1)?.text ?? ""));
     return h("span", "cell", shown, cut && h("span", { class: "muted", title: "Open the record to see all of it" }, "…"));
   });
+  const suspect = entry.suspect && h("span", { class: "badge bad", title: suspectText }, "checksum mismatch");
   const problem = !value && !entry.truncated && h("span", "badge warn", entry.data.trim() ? "not JSON" : "blank");
   /** @type {import("../dom.js").Child} */
   let content = [problem, entry.data.slice(0, maxText), entry.data.length > maxText && "…"];
@@ -100,9 +101,11 @@ export function cells(entry, columns = [], limit = 200) {
     h("span", "id", shortID(entry)),
     h("time", {}, entry.time && time(entry.time, true)),
     levelLabel(entry.level),
-    h("span", "cells", fields, h("span", "content", content)),
+    h("span", "cells", fields, h("span", "content", suspect, content)),
   ];
 }
+
+export const suspectText = "This record may be wrong, because its block was changed after it was written.";
 
 /** Sizes the columns of a list of rows for its entries. @param {HTMLElement} list @param {API.Entry[]} entries */
 export function fitColumns(list, entries) {

@@ -24,7 +24,7 @@ export async function follow(log, query, records, signal, on) {
   const read = async (position) => {
     const result = await on.guard(() => page(log, { ...params, ...position }, signal), signal);
     // An unfinished line is read once its writer has finished it.
-    on.notes({ ...result, warnings: result.warnings?.filter((warning) => !warning.includes("did not read the last line")) });
+    on.notes({ ...result, notices: result.notices?.filter(({ code }) => code !== "line_unfinished") });
     return result;
   };
   while (!signal.aborted) {
