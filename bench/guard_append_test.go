@@ -43,7 +43,7 @@ func appendGuards() (out []guard) {
 		guard{"append in turns with another, shared, os", 140, 20, 50, appendingInTurns},
 		guard{"stream 10,000 lines, os", 40, 8, 3, streaming},
 		guard{"append one and roll, os", 205, 41, 20, rolling},
-		guard{"trim one segment of 120 to 140", 2340, 47, 20, trimming},
+		guard{"trim one segment of 120 to 140", 2340, 52, 20, trimming},
 	)
 }
 

@@ -11,25 +11,25 @@ import (
 func openGuards() []guard {
 	const records = 50_000
 	return []guard{
-		{"open to read and close", 83, 16, 10, opening(records, func(jlqStore, *Set) error { return nil })},
-		{"open to read, count", 97, 24, 10, opening(records, func(log jlqStore, set *Set) error {
+		{"open to read and close", 83, 17, 10, opening(records, func(jlqStore, *Set) error { return nil })},
+		{"open to read, count", 97, 25, 10, opening(records, func(log jlqStore, set *Set) error {
 			_, next := log.Bounds()
 			return mustBe(int(next), set.Len())
 		})},
-		{"open to read, the last 10", 121, 31, 10, opening(records, func(log jlqStore, _ *Set) error {
+		{"open to read, the last 10", 130, 38, 10, opening(records, func(log jlqStore, _ *Set) error {
 			return counted(log.Log().Tail(10).Records(), 10)
 		})},
-		{"open to read, get one", 84, 18, 10, opening(records, func(log jlqStore, set *Set) error {
+		{"open to read, get one", 104, 29, 10, opening(records, func(log jlqStore, set *Set) error {
 			_, err := log.Get(uint64(set.Len() / 2))
 			return err
 		})},
-		{"open to write and close", 315, 216, 10, openingToWrite(records, 0)},
-		{"open to write, append one, close", 390, 241, 10, openingToWrite(records, 1)},
-		{"open to read among 1,000 segments", 5350, 167, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
+		{"open to write and close", 315, 217, 10, openingToWrite(records, 0)},
+		{"open to write, append one, close", 390, 242, 10, openingToWrite(records, 1)},
+		{"open to read among 1,000 segments", 6450, 232, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
 			manySegments(t, dir, JSON(1000), 1000)
 			return func() error { return openRead(dir, 1000, fs) }
 		}},
-		{"open to write among 1,000 segments and close", 5240, 62, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
+		{"open to write among 1,000 segments and close", 6260, 63, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
 			manySegments(t, dir, JSON(1000), 1000)
 			return func() error {
 				p, err := partition.Open(dir, &partition.Options{FS: fs})

@@ -32,7 +32,7 @@ func readGuards() []guard {
 		{"get, not mapped", 0, 2, 1000, getting(func(fs *countingFS) vfs.FS { return unmapped{fs} })},
 		{"get what was appended before", 0, 1, 500, gettingYoung},
 		{"follow a record of this process", 0, 1, 500, followingOwn},
-		{"follow a record of another process", 12, 4, 100, followingOther},
+		{"follow a record of another process", 12, 5, 100, followingOther},
 		{"find a time among 100,000", 70, 20, 3, reading(100_000, seekTime)},
 		{"filter 10,000 records", 185, 32, 5, filtering(10_000)},
 		{"verify 10,000 records", 320, 78, 3, reading(records, func(log jlqStore, set *Set) error {

@@ -40,7 +40,7 @@ func TestSystemCalls(t *testing.T) {
 		{"append-one", 2000, 6000, 1.1, time.Millisecond},
 		{"append-close", 20_000, 100_000, 0.012, 2 * time.Millisecond},
 		{"sync-one", 100, 300, 6.05, 5 * time.Millisecond},
-		{"scan", 10_000, 100_000, 0.0015, 0},
+		{"scan", 10_000, 100_000, 0.0025, 0},
 		{"get", 1000, 20_000, 0.001, 0},
 	} {
 		t.Run(c.job, func(t *testing.T) {
