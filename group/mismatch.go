@@ -59,7 +59,12 @@ func (s *stream) keepNotice(n *reader.Notice) {
 // Notice returns the reason why the record of an unfinished message may be wrong, or nil.
 func (*privatePuller) Notice(msg *Message) *reader.Notice {
 	if _, redriven := msg.redriven(); redriven {
-		return msg.extra.notice
+		if msg.extra.notice == nil {
+			return nil
+		}
+		n := *msg.extra.notice
+		n.From, n.To = msg.Offset, msg.Offset+1 // not the offsets among the dead letters
+		return &n
 	}
 	s := msg.stream
 	s.mu.Lock()

@@ -14,13 +14,17 @@ import (
 	"time"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
 	"example.com/jlq/reader"
+	"example.com/jlq/topic"
 )
 
 // counted is the response to a change of messages or dead letters.
@@ -45,6 +49,10 @@ func (s *Server) fetch(c *call) error {
 	wait := c.duration("wait", 20*time.Second, 0, 5*time.Minute)
 	leaseFor := c.duration("lease", 30*time.Second, time.Millisecond, maxLease)
 	ordered := c.flag("ordered")
+	onMismatch := reader.MismatchFail
+	if c.choice("on_mismatch", "fail", "warn") == "warn" {
+		onMismatch = reader.MismatchWarn
+	}
 	start := c.offsets("start", time.Now().UTC())
 	to, err := grammar.GroupOffset(start, c.values.Get("start"), reader.TimeRange{})
 	if c.reject("start", err); start.Partition != nil {
@@ -59,7 +67,7 @@ func (s *Server) fetch(c *call) error {
 	}
 	c.endAtShutdown()
 	m, err := con.join(c.ctx, l.loc.Path(), c.req.PathValue("group"), ordered, &group.Options{
-		Start: to, Member: memberName(ordered), Logger: s.opts.Logger,
+		Start: to, Member: memberName(ordered), OnMismatch: onMismatch, Logger: s.opts.Logger,
 		MaxAttempts: s.opts.MaxAttempts, RetryDelay: s.opts.RetryDelay, RetryMax: max(s.opts.RetryDelay, 30*time.Second),
 	})
 	if err != nil {
@@ -92,7 +100,7 @@ func (s *Server) fetch(c *call) error {
 	}
 	buf := replyBuffers.Get().(*[]byte)
 	defer replyBuffers.Put(buf)
-	*buf, err = appendFetched((*buf)[:0], leases, err)
+	*buf, err = appendFetched((*buf)[:0], leases, m.notes(l.name, leases, err))
 	// Only now does a disconnect mean a loss. Later, the client may have the whole response.
 	if err = cmp.Or(err, c.req.Context().Err()); err == nil {
 		// With its length known, the response needs no last chunk after the flush.
@@ -118,7 +126,7 @@ var replyBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // appendFetched appends the response to a fetch. encoding/json would check each record again,
 // which takes longer than the rest of the request. Receipts and IDs need no escapes.
-func appendFetched(dst []byte, leases []lease, warning error) ([]byte, error) {
+func appendFetched(dst []byte, leases []lease, problems notes) ([]byte, error) {
 	dst = append(dst, `{"messages":[`...)
 	for i, l := range leases {
 		if i > 0 {
@@ -138,14 +146,36 @@ func appendFetched(dst []byte, leases []lease, warning error) ([]byte, error) {
 		dst = append(dst, '}')
 	}
 	dst = append(dst, ']')
-	if warning != nil {
-		text, err := encodeJSON([]string{warning.Error()})
-		if err != nil {
-			return dst, err
-		}
-		dst = append(append(dst, `,"warnings":`...), bytes.TrimSpace(text)...)
+	if len(problems.Notices) == 0 {
+		return append(dst, "}\n"...), nil
 	}
-	return append(dst, "}\n"...), nil
+	object, err := encodeJSON(problems)
+	if err != nil {
+		return dst, err
+	}
+	return fmt.Appendf(dst, ",%s\n", bytes.TrimSpace(object[1:])), nil // its closing brace ends the response
+}
+
+// notes describes the leased records that may be wrong, and the failure of a partition, if any.
+// A block is read once, but every response with one of its records has the notice.
+func (m *membership) notes(log string, leases []lease, failed error) notes {
+	found := findings{log: log}
+	for _, l := range leases {
+		if n := private.Of(m.puller).Notice(l.message); n != nil {
+			found.add(query.Event{Kind: query.Warning, Path: n.Log, ID: topic.ID{Partition: l.message.Partition()}, Err: n})
+		}
+	}
+	all := found.notes()
+	if failed != nil {
+		code := notice.InputIncomplete
+		if hasType[*partition.CorruptError](failed) {
+			code = notice.RecordsDamaged
+		} else if hasType[*group.LostError](failed) {
+			code = notice.RecordsTrimmed
+		}
+		all.add(apiNotice{Code: code, Message: failed.Error(), AffectsResult: true, Log: log})
+	}
+	return all
 }
 
 // fetch leases up to limit messages. It waits only for the first. The result is valid even

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/reader"
 )
 
 const (
@@ -44,12 +45,13 @@ type consumer struct {
 
 // membership is a group member and the messages that clients hold.
 type membership struct {
-	ordered bool // a partition is leased to one fetch at a time
-	member  *group.Member
-	puller  *group.Puller
-	turn    chan struct{} // has an element while a fetch uses puller
-	life    context.Context
-	end     context.CancelFunc
+	ordered    bool // a partition is leased to one fetch at a time
+	onMismatch reader.MismatchPolicy
+	member     *group.Member
+	puller     *group.Puller
+	turn       chan struct{} // has an element while a fetch uses puller
+	life       context.Context
+	end        context.CancelFunc
 
 	mu     sync.Mutex
 	prefix string // makes the receipts of other memberships invalid
@@ -124,23 +126,34 @@ func memberName(ordered bool) string {
 }
 
 // join returns the membership, and joins the group if there is none. It returns an *apiError if
-// this or another server has joined in the other mode.
+// this or another server has joined in the other mode, or if clients are using another
+// policy for mismatches.
 func (con *consumer) join(ctx context.Context, path, name string, ordered bool, opts *group.Options) (*membership, error) {
 	con.mu.RLock()
 	m := con.membership
 	con.mu.RUnlock()
-	if m != nil && m.ordered == ordered {
+	if m != nil && m.ordered == ordered && m.onMismatch == opts.OnMismatch {
 		return m, nil
 	}
 	mixed := failure(http.StatusConflict, "group %s is being fetched with ordered=%t; pass the same, use another group, "+
 		"or stop the other clients and try again %v after their last lease", name, !ordered, idleAfter)
-	if m != nil {
+	if m != nil && m.ordered != ordered {
 		return nil, mixed
 	}
 	con.mu.Lock()
 	defer con.mu.Unlock()
 	if m := con.membership; m != nil && m.ordered == ordered {
-		return m, nil
+		if m.onMismatch == opts.OnMismatch {
+			return m, nil
+		}
+		// A member keeps records that it has read under its policy, so another policy needs a new one.
+		if len(m.turn) > 0 || m.leased() {
+			return nil, failure(http.StatusConflict, "group %s is being fetched with another on_mismatch; "+
+				"pass the same, or try again when no client waits for or holds a message", name)
+		}
+		if err := con.leave(); err != nil {
+			return nil, err
+		}
 	}
 	g, err := group.Open(path, name, opts)
 	if err != nil {
@@ -157,7 +170,10 @@ func (con *consumer) join(ctx context.Context, path, name string, ordered bool, 
 	if err != nil {
 		return nil, err
 	}
-	m = &membership{ordered: ordered, member: member, turn: make(chan struct{}, 1), prefix: rand.Text()[:10] + "-", leases: map[string]lease{}}
+	m = &membership{
+		ordered: ordered, onMismatch: opts.OnMismatch, member: member,
+		turn: make(chan struct{}, 1), prefix: rand.Text()[:10] + "-", leases: map[string]lease{},
+	}
 	if m.puller, err = member.Puller(); err != nil {
 		return nil, errors.Join(err, member.Close())
 	}

@@ -10,13 +10,16 @@ import (
 	"strings"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
 )
 
 // openDead returns the group of the request. It rejects an unknown group, because an empty
-// list would hide a misspelled name.
-func (c *call) openDead() (*group.Group, error) {
+// list would hide a misspelled name. found, if not nil, receives the notices.
+func (c *call) openDead(found *findings) (*group.Group, error) {
 	l, err := c.openLog()
 	if err != nil {
 		return nil, err
@@ -25,18 +28,28 @@ func (c *call) openDead() (*group.Group, error) {
 	if err := inspect.CheckDeadLetterGroup(l.loc, name, nil); err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", l.name, err, name)
 	}
-	return group.Open(l.loc.Path(), name, &group.Options{Logger: c.server.opts.Logger})
+	opts := group.Options{Logger: c.server.opts.Logger}
+	if found != nil {
+		found.log = l.name
+		opts.Notify = func(n *reader.Notice) {
+			// The offsets count dead letters, so they must not appear as records of the log.
+			found.add(query.Event{Kind: query.Warning, Path: l.loc.Path(), Err: notice.New(n.Code, n.Log, n.Err)})
+		}
+	}
+	return group.Open(l.loc.Path(), name, &opts)
 }
 
 func (s *Server) listDead(c *call) error {
 	limit, skip := int(c.number("limit", 100, 0, 10_000)), c.number("skip", 0, 0, math.MaxInt64)
-	g, err := c.openDead()
+	var found findings
+	g, err := c.openDead(&found)
 	if err != nil {
 		return err
 	}
 	reply := struct {
 		Count uint64             `json:"count"`
 		Dead  []group.DeadLetter `json:"dead"`
+		notes
 	}{Dead: []group.DeadLetter{}}
 	size := 0
 	for letter, err := range g.DeadLetters(c.ctx) {
@@ -48,6 +61,7 @@ func (s *Server) listDead(c *call) error {
 			size += len(letter.Data()) + len(letter.Error)
 		}
 	}
+	reply.notes = found.notes()
 	return c.reply(reply)
 }
 
@@ -55,7 +69,7 @@ func (s *Server) redriveDead(c *call) error { return c.changeDead((*group.Group)
 func (s *Server) skipDead(c *call) error    { return c.changeDead((*group.Group).DropDead) }
 
 func (c *call) changeDead(apply func(*group.Group, context.Context, func(group.DeadLetter) bool) (int, error)) error {
-	g, err := c.openDead()
+	g, err := c.openDead(nil)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ type delivery struct {
 // fetched is the response to a fetch.
 type fetched struct {
 	Messages []delivery `json:"messages"`
-	Warnings []string   `json:"warnings,omitempty"`
+	notes
 }
 
 func (f *fixture) fetch(path string) []delivery {
@@ -313,10 +313,6 @@ func TestFetchedEncoding(t *testing.T) {
 	want, err := encodeJSON(decoded)
 	require.NoError(t, err)
 	require.Equal(t, strings.TrimSpace(string(want)), strings.TrimSpace(reply))
-
-	got, err := appendFetched(nil, nil, errors.New(`a "warning"`))
-	require.NoError(t, err)
-	require.Equal(t, `{"messages":[],"warnings":["a \"warning\""]}`+"\n", string(got))
 }
 
 func TestHidingAPartitionFailsNoFetch(t *testing.T) {

@@ -375,6 +375,12 @@ paths:
             Lease the messages of one partition, and deliver no more of it until they are finished. A retry comes first.
             The status is 409 while other clients fetch for the group in the other mode.
           schema: {type: boolean, default: false}
+        - name: on_mismatch
+          in: query
+          description: |
+            `fail` stops a partition before a block that does not match its checksum. `warn` delivers its records with a notice.
+            The status is 409 while a client that passed the other value waits for or holds a message of the group.
+          schema: {type: string, enum: [fail, warn], default: fail}
         - {name: start, in: query, description: "Where a new group starts: `start`, `end`, N, -N or @TIME.", schema: {type: string, default: start}}
       responses:
         "200":
@@ -382,7 +388,7 @@ paths:
           content:
             application/json:
               schema:
-                type: object
+                allOf: [{$ref: "#/components/schemas/Notes"}]
                 required: [messages]
                 properties:
                   messages:
@@ -398,7 +404,6 @@ paths:
                         attempts: {type: integer}
                         record: {nullable: true, description: "The record, if it is valid JSON."}
                         record_b64: {type: string, format: byte, description: The record otherwise.}
-                  warnings: {type: array, items: {type: string}, description: Problems in other partitions.}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/groups/{group}/ack:
     parameters: [{$ref: "#/components/parameters/log"}, {$ref: "#/components/parameters/group"}]
@@ -491,7 +496,7 @@ paths:
           content:
             application/json:
               schema:
-                type: object
+                allOf: [{$ref: "#/components/schemas/Notes"}]
                 required: [count, dead]
                 properties:
                   count: {type: integer, description: All pending dead letters.}
