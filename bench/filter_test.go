@@ -53,7 +53,7 @@ func BenchmarkFilter(b *testing.B) {
 
 func openLog(t testing.TB, path string) *reader.Log {
 	t.Helper()
-	log, err := reader.Open(path, &reader.Options{Checksums: true})
+	log, err := reader.Open(path, nil)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, log.Close()) })
 	return log

@@ -175,7 +175,7 @@ func filtering(records int) func(*testing.T, string, *countingFS) func() error {
 				want++
 			}
 		}
-		log, err := reader.Open(dir, &reader.Options{FS: fs, Checksums: true})
+		log, err := reader.Open(dir, &reader.Options{FS: fs})
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, log.Close()) })
 		f, err := query.CompileFilter(`.level == "error" && .amount >= 0`, time.Now())
