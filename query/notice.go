@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"strings"
+	"sync"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
@@ -84,6 +85,19 @@ func (r *run) noticesOf(path string, id topic.ID) func(*reader.Notice) {
 		return nil
 	}
 	return func(n *reader.Notice) { r.notify(Event{Kind: Warning, Path: path, ID: id, Err: n}) }
+}
+
+// pointNotices is noticesOf for [Source.Get], which would spend most of its time creating a run.
+func (s *Source) pointNotices(notify func(Event)) func(*reader.Notice) {
+	var mu sync.Mutex // a search by time has several workers
+	var notices notice.Collector
+	return func(n *reader.Notice) {
+		mu.Lock()
+		defer mu.Unlock()
+		if notices.Add(n) {
+			notify(Event{Kind: Warning, Path: s.path, ID: s.log.ID, Err: n})
+		}
+	}
 }
 
 // notifyLog passes a notice to the callback or logger of the log that it is about.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -85,4 +86,17 @@ func TestMismatchIsReportedOnce(t *testing.T) {
 			require.Empty(t, logged.String())
 		})
 	}
+}
+
+func TestGetWithNotifyRemembersItsChecks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // a remembered check expires
+		dir := filepath.Join(t.TempDir(), "log")
+		appendTo(t, dir, 0, numbered(1000)...)
+		s := open(t, dir)
+		for n := range uint64(1000) {
+			_, err := s.Get(t.Context(), &Query{Range: Range{From: Bound{Kind: AtOffset, N: n}}, Notify: func(Event) {}}, nil)
+			require.NoError(t, err)
+		}
+		require.Less(t, s.log.Log.Stats().Disk.Bytes, uint64(1<<20), "checking the block for each record reads 10 MB")
+	})
 }

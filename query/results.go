@@ -204,7 +204,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	rec.ID.Offset = reader.UnknownOffset
 	var notify func(*reader.Notice)
 	if q.Notify != nil {
-		notify = newRun(q).noticesOf(s.path, s.log.ID)
+		notify = s.pointNotices(q.Notify)
 	}
 	log := private.Of(s.log.Log).WithNotices(q.mismatchPolicy(), notify)
 	if err := private.Of(log).RecheckMeta(); err != nil {

@@ -6,9 +6,14 @@ import (
 	"example.com/jlq/internal/base/notice"
 )
 
-// Notice is a problem that does not stop a read, such as a checksum mismatch. Its fields are
-// a stable Code, the Log, the offsets From and To, AffectsResult, and the cause Err.
-// 'jlq help warnings' lists the codes.
+// Notice is a problem that does not stop a read, such as a checksum mismatch. Its fields are:
+//
+//	Code          Code   // a string that 'jlq help warnings' lists, such as "checksum_mismatch"
+//	Log           string // the path or URL of the partition or file
+//	From          uint64 // the first offset that it concerns
+//	To            uint64 // the offset after the last; equal to From if it concerns no particular records
+//	AffectsResult bool   // the result may be wrong or incomplete
+//	Err           error  // the description, which Unwrap returns
 type Notice = notice.Notice
 
 // notify passes a notice about this log to Options.Notify, or else to the logger.
@@ -41,7 +46,11 @@ func (l *privateLog) WithNotices(policy MismatchPolicy, notify func(*Notice)) *L
 	if notify != nil {
 		v.opts.Notify = notify
 	}
-	return l.source.view(v)
+	view := l.source.view(v)
+	if segments, ok := view.source.(*segmentSource); ok {
+		segments.hasRead.Store(true) // a view for each Get must still use the remembered checks
+	}
+	return view
 }
 
 // RecheckMeta raises the notice of a damaged partition.json again, unless the file was repaired.

@@ -45,7 +45,7 @@ type getCommand struct {
 
 	times   reader.TimeRange
 	policy  query.BadPolicy
-	events  *render.Events // of the current request
+	events  *render.Events
 	printer *render.Printer
 	runner  *jq.Runner // nil without --jq
 	buf     []byte
@@ -92,6 +92,7 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	zone := zoneOf(cmd)
 	c.times = timeSearchOf(cmd)
 	c.policy = c.badPolicy(cmd)
+	c.events = render.NewEvents(c.ui, path, nil, true)
 	if c.runner, err = c.jqRunner(cmd, path, &c.jq, &c.format); err != nil {
 		return err
 	}
@@ -186,8 +187,9 @@ func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 	q := query.Query{Range: r, Times: c.times, Positions: c.printer.Layout.Positions(), OptionalOffsets: !r.Single || !c.readsRange()}
 	q.Explain = c.showPlan
 	q.OnBad = c.policy
-	c.events = render.NewEvents(c.ui, s.path, nil, true)
-	defer c.events.Finish()
+	if c.policy == query.Skip {
+		defer c.events.Finish() // each request is answered at once
+	}
 	var trimmed error // the whole range lies before the first retained record
 	q.Notify = func(e query.Event) {
 		if hasType[*partition.RangeError](e.Err) {
@@ -197,7 +199,11 @@ func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 		}
 	}
 	if r.Single {
-		rec, err := s.Get(ctx, &q, c.buf[:0])
+		point := q
+		if !q.Explain && !s.Streamed() && r.From.Kind != query.AtTime {
+			point.Notify = nil // the logger gets the notices, which saves a view of the log for each record
+		}
+		rec, err := s.Get(ctx, &point, c.buf[:0])
 		c.buf = rec.Data
 		bad := hasType[*partition.CorruptError](err) || hasType[*partition.SegmentAwayError](err) || errors.Is(err, partition.ErrTooLarge)
 		skips := bad && c.policy == query.Skip && rec.ID.Offset != reader.UnknownOffset
