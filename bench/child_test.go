@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // The test binary runs itself with these in the environment to have a process
@@ -37,6 +38,8 @@ var jobs = map[string]func(dir string, n int) error{
 	"file-server":  childFileServer,
 	"post-server":  childPostServer,
 
+	"heap":            childHeap(reader.MismatchDefault),
+	"heap-unchecked":  childHeap(reader.MismatchIgnore),
 	"traced-requests": childTracedRequests,
 }
 

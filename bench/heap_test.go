@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
@@ -25,25 +26,38 @@ func BenchmarkReaderHeap(b *testing.B) {
 					require.NoError(b, os.Link(segmentPath(one, 0, ext), segmentPath(dir, base, ext)))
 				}
 			}
-			offsets := Shuffled(n, n/25) // about ten in each checksum block
-			b.Run("jlq-unchecked", func(b *testing.B) { runHeap(b, dir, offsets, reader.MismatchIgnore) })
-			b.Run("jlq", func(b *testing.B) { runHeap(b, dir, offsets, reader.MismatchDefault) })
+			b.Run("jlq-unchecked", func(b *testing.B) { runHeap(b, "heap-unchecked", dir, n) })
+			b.Run("jlq", func(b *testing.B) { runHeap(b, "heap", dir, n) })
 		})
 	}
 }
 
-func runHeap(b *testing.B, dir string, offsets []uint64, policy reader.MismatchPolicy) {
+// runHeap uses a new process each time, because what an earlier reader left would hide part of the heap.
+func runHeap(b *testing.B, job, dir string, n int) {
 	var m Meter
 	for b.Loop() {
-		before := liveHeap()
-		p, err := partition.OpenReader(dir, &partition.Options{OnMismatch: policy})
+		out, err := child(b, job, n, dir).Output()
 		require.NoError(b, err)
-		_, err = sumOf(offsets, p.GetInto)
+		var bytes float64
+		_, err = fmt.Sscan(string(out), &bytes)
 		require.NoError(b, err)
-		m.add("KiB", max(liveHeap()-before, 0)/(1<<10))
-		require.NoError(b, p.Close())
+		m.add("KiB", bytes/(1<<10))
 	}
 	m.Report(b)
+}
+
+// childHeap returns a job that reads at random among n records, and prints how much its heap grew.
+func childHeap(policy reader.MismatchPolicy) func(string, int) error {
+	return func(dir string, n int) error {
+		before := liveHeap()
+		p, err := partition.OpenReader(dir, &partition.Options{OnMismatch: policy})
+		if err != nil {
+			return err
+		}
+		_, err = sumOf(Shuffled(n, n/25), p.GetInto) // about ten in each checksum block
+		fmt.Println(liveHeap() - before)
+		return errors.Join(err, p.Close())
+	}
 }
 
 func liveHeap() float64 {
