@@ -19,6 +19,7 @@ import (
 
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 	"example.com/jlq/server"
 	"example.com/jlq/topic"
 )
@@ -49,8 +50,9 @@ type damageCase struct {
 	early      bool // the first records are affected, or the log has no bounds
 	topicOnly  bool
 
-	// unseen is damage that keeps every line boundary. Only checksums and parsing reveal it.
-	unseen bool
+	changed  bool // a record differs but looks intact, so a read may return it with a warning
+	shortens bool // records are gone, so a count must fail
+	harmless bool // every read must succeed without a warning
 }
 
 func segmentFile(dir string, base int, ext string) string {
@@ -80,12 +82,30 @@ func damageCases() (cases []damageCase) {
 			require.NoError(t, os.WriteFile(segmentFile(dir, base, ext), data, 0o600))
 		}
 	}
+	// splice replaces size bytes, and so moves the rest of the file.
+	splice := func(base int, ext string, position, size int, text string) change {
+		return func(t *testing.T, dir string) {
+			data, err := os.ReadFile(segmentFile(dir, base, ext))
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(segmentFile(dir, base, ext), slices.Replace(data, position, position+size, []byte(text)...), 0o600))
+		}
+	}
+	// compress refuses a segment that fails its checksums, so they are moved aside.
+	compress := func(t *testing.T, dir string) {
+		sums := segmentFile(dir, middleSegment, ".crc")
+		require.NoError(t, os.Rename(sums, sums+".aside"))
+		require.Zero(t, run([]string{"compress", dir}, nil, io.Discard, io.Discard))
+		require.NoError(t, os.Rename(sums+".aside", sums))
+	}
+	reindex := func(t *testing.T, dir string) {
+		require.Zero(t, run([]string{"index", "--search", dir}, nil, io.Discard, io.Discard))
+	}
 	both := func(a, b change) change { return func(t *testing.T, dir string) { a(t, dir); b(t, dir) } }
 
 	half, halfIndex, missing := segmentRecords/2*damageRecordBytes, (segmentRecords/2+1)*8, []int{exitUsage}
 	for name, base := range map[string]int{"sealed": middleSegment, "active": activeSegment} {
 		add := func(what string, apply change) {
-			cases = append(cases, damageCase{name: name + " " + what, apply: apply})
+			cases = append(cases, damageCase{name: name + " " + what, apply: apply, shortens: strings.HasPrefix(what, "records")})
 		}
 		add("records cut in a line", truncate(base, ".jsonl", half+7))
 		add("records cut between lines", truncate(base, ".jsonl", half))
@@ -101,17 +121,30 @@ func damageCases() (cases []damageCase) {
 		add("index ends in zeros", overwrite(base, ".index", halfIndex, strings.Repeat("\x00", halfIndex)))
 		add("hole", overwrite(base, ".jsonl", half-512, strings.Repeat("\x00", 1024)))
 		add("ends in a hole", overwrite(base, ".jsonl", half, strings.Repeat("\x00", half)))
-		cases = append(cases,
-			damageCase{name: name + " garbage", apply: overwrite(base, ".jsonl", half+16, "XXXXX"), unseen: true},
-			damageCase{name: name + " changed value", apply: overwrite(base, ".jsonl", half+damageRecordBytes-3, "9"), unseen: true})
+		for what, apply := range map[string]change{
+			"garbage":             overwrite(base, ".jsonl", half+16, "XXXXX"),
+			"changed value":       overwrite(base, ".jsonl", half+damageRecordBytes-3, "9"),
+			"changed time":        overwrite(base, ".jsonl", half+6*damageRecordBytes+12, "0"),
+			"changed and indexed": both(overwrite(base, ".jsonl", half+23, "x"), reindex),
+			"NUL byte":            overwrite(base, ".jsonl", half+23, "\x00"),
+			"NUL byte unchecked":  both(overwrite(base, ".jsonl", half+23, "\x00"), remove(base, ".crc")),
+			"line deleted":        splice(base, ".jsonl", half, damageRecordBytes, ""),
+			"line inserted":       splice(base, ".jsonl", half, 0, damageRecord(base+149, "r")),
+			"index entries moved": both(splice(base, ".index", 100*8, 8, ""), splice(base, ".index", 200*8, 0, "12345678")),
+		} {
+			cases = append(cases, damageCase{name: name + " " + what, apply: apply, changed: true})
+		}
 	}
 	all := []string{".jsonl", ".index", ".crc", ".search"}
 	cases = append(cases,
-		damageCase{name: "first segment missing", apply: remove(firstSegment, all...), codes: missing, early: true},
-		damageCase{name: "middle segment missing", apply: remove(middleSegment, all...), codes: missing},
-		damageCase{name: "middle records missing", apply: remove(middleSegment, ".jsonl"), codes: missing},
+		damageCase{name: "first segment missing", apply: remove(firstSegment, all...), shortens: true, codes: missing, early: true},
+		damageCase{name: "middle segment missing", apply: remove(middleSegment, all...), shortens: true, codes: missing},
+		damageCase{name: "middle records missing", apply: remove(middleSegment, ".jsonl"), shortens: true, codes: missing},
 		damageCase{name: "last segment missing", apply: remove(activeSegment, all...), codes: missing, early: true},
 		damageCase{name: "last records missing", apply: remove(activeSegment, ".jsonl"), codes: missing, early: true},
+		damageCase{name: "changed and compressed", apply: both(overwrite(middleSegment, ".jsonl", half+damageRecordBytes-3, "9"), compress), changed: true},
+		damageCase{name: "checksums damaged", harmless: true,
+			apply: both(remove(firstSegment, ".crc"), both(overwrite(middleSegment, ".crc", 25, "XX"), truncate(activeSegment, ".crc", 20)))},
 		damageCase{name: "bad frame", apply: overwrite(middleSegment, ".jsonl.zst", 200, "XXXXX"), compressed: true},
 		damageCase{name: "bad seek table", apply: overwrite(middleSegment, ".jsonl.zst", -6, "XXXXX"), compressed: true},
 		damageCase{name: "partition missing", apply: func(t *testing.T, dir string) { require.NoError(t, os.RemoveAll(dir)) },
@@ -120,15 +153,15 @@ func damageCases() (cases []damageCase) {
 	return cases
 }
 
-// damageReads lists commands and HTTP requests. In each, LOG is the log, OUT a new directory, #N
+// damageReads lists commands, HTTP requests and the reads of goReads. In each, LOG is the log, OUT a new directory, #N
 // the record N of the damaged partition, and TN that record's time. These prefixes mark it:
 //
 //	!  it needs only the first records, so it must succeed if they are intact
-//	=  it parses and checksums the records that it reads
+//	=  it is strict, so a warning does not excuse a wrong result
 //	~  its output describes the files, so only the verdict is compared
 var damageReads = []string{
 	"cat LOG", "cat -r LOG", "cat LOG --order partition", "cat LOG --offsets", "cat LOG -F log", "cat LOG -F csv",
-	"cat LOG --step 20", "cat LOG --step 3", "=cat LOG --jq .id", "=cat LOG --jq .id|ascii_upcase", "cat LOG --on-bad skip", "cat -r LOG --on-bad skip",
+	"cat LOG --step 20", "cat LOG --step 3", "cat LOG --jq .id", "cat LOG --jq .id|ascii_upcase", "cat LOG --on-bad skip", "cat -r LOG --on-bad skip",
 	"cat LOG -o #700:", "cat LOG -o #800:850", "cat LOG -o #-10", "cat LOG -o #-10 -n 2", "cat LOG -o #5:-5", "!cat LOG -o #10:20",
 	"cat LOG --since T100", "cat LOG --since T455", "cat LOG --since T755", "cat LOG --since T850", "cat LOG --until T455", "cat LOG --until T850",
 	"cat LOG --since T452 --until T458", "cat LOG --since T850 --scan", "cat -r LOG --since T850", "cat LOG -o @T455", "cat LOG -o @T850",
@@ -137,26 +170,31 @@ var damageReads = []string{
 	"!head LOG", "head -n 880 LOG", "!head LOG --where .amount==2",
 	"tail LOG", "tail -n 500 LOG", "tail LOG --where .amount==2", "tail LOG --on-bad skip", "tail LOG INTACT", "tail LOG --since T100",
 	"!get LOG #5", "get LOG #450", "get LOG #750", "get LOG #899", "get LOG #-1", "get LOG #740:760", "get LOG #749 -C 2", "get LOG @T850",
-	"=filter LOG .amount>0", "=filter LOG .amount>0 --on-bad fail", "=filter LOG .amount>0 --on-bad skip", "filter -r LOG .amount>0",
-	`filter LOG .id=="r450"`, `filter LOG .id=="r890"`, "=filter LOG .amount==2 -C 1", "!filter LOG .amount==2 -n 3",
+	"filter LOG .amount>0", "=filter LOG .amount>0 --on-bad fail", "filter LOG .amount>0 --on-bad skip", "filter -r LOG .amount>0",
+	`filter LOG .id=="r450"`, `filter LOG .id=="r890"`, "filter LOG .amount==2 -C 1", "!filter LOG .amount==2 -n 3",
 	"grep -w r450 LOG", "grep -w r890 LOG", "grep -c amount LOG", "grep -q r890 LOG", "grep -l r890 LOG", "grep -L r890 LOG", "grep -n -C 1 r890 LOG",
 	"grep r890 LOG --on-bad skip", "!grep -m 1 r005 LOG",
 	"count LOG", "count LOG --next", "count LOG -o #700:", "count LOG --since T455", "count LOG --since T850", "count LOG --until T455",
-	"=count LOG --where .amount>0", "=count LOG --where .amount>0 --on-bad skip", "=count LOG --by amount", "=count LOG --every 10m",
-	"=count LOG --stats amount", "count LOG INTACT",
+	"count LOG --where .amount>0", "count LOG --where .amount>0 --on-bad skip", "count LOG --by amount", "count LOG --every 10m",
+	"count LOG --stats amount", "count LOG INTACT",
 	"sample LOG -n 5 --seed 1", "sample LOG -n 400 --seed 1", "sample LOG -n 5 --seed 1 --shuffle", "sample LOG -p 0.1 --seed 1",
 	"sample LOG -n 5 --seed 1 --where .amount==2",
 	"seek LOG @T455", "seek LOG @T850", "seek LOG @T100:T850", "seek --check LOG",
 	"view --print LOG", "view --print LOG #890", "view --print LOG @T850",
 	"stat LOG --json", "~verify LOG",
-	"consume LOG -g g", "consume LOG -g g --where .amount==2",
-	"mirror LOG OUT",
+	"=consume LOG -g g", "=consume LOG -g g --where .amount==2",
+	"=mirror LOG OUT",
+	"=cat LOG --on-bad fail", "=cat -r LOG --on-bad fail", "=get LOG #450 --on-bad fail", "=tail -n 1800 LOG --on-bad fail",
+	"=cat LOG --fail-on-warning", "=get LOG #750 --fail-on-warning", "=grep -w r450 LOG --fail-on-warning",
+	"=count LOG --since T455 --fail-on-warning", "=count LOG --stats amount --on-bad skip --fail-on-warning",
+
+	"GO Records", "GO Backward", "GO Get", "GO Pieces", "=GO Records fail", "=GO Backward fail", "=GO Get fail", "=GO Pieces fail",
 
 	"GET ?", "GET /stat",
 	"GET /records", "GET /records?reverse=true", "GET /records?since=T850", "GET /records?offset=#800:", "GET /records?on_bad=skip",
-	"=GET /records?where=.amount>0", "GET /records?grep=r890", "!GET /records?limit=5",
+	"=GET /records?on_bad=fail", "GET /records?offset=#450:451", "GET /records?where=.amount>0", "GET /records?grep=r890", "!GET /records?limit=5",
 	"GET /page?limit=10000", "GET /page?reverse=true", "GET /page?cursor=@T850", "GET /page?offset=#800:", "!GET /page?limit=5",
-	"GET /count", "GET /count?since=T850", "=GET /count?where=.amount>0", "=GET /count?by=amount", "GET /count?by=amount&sample=0.5", "GET /fields",
+	"GET /count", "GET /count?since=T850", "GET /count?where=.amount>0", "GET /count?by=amount", "GET /count?by=amount&sample=0.5", "GET /fields",
 }
 
 // damageResult is the outcome of a read. The code of an HTTP request is 0 or its status.
@@ -183,6 +221,11 @@ func readDamaged(t *testing.T, read, dir, intact string, web http.Handler) (r da
 	switch args[0] {
 	case "GET":
 		return requestDamaged(t, web, args[1])
+	case "GO":
+		if id != "" {
+			log = topic.PartitionPath(log, 1)
+		}
+		return readDamagedInGo(t, log, goReads[args[1]], len(args) > 2)
 	case "consume":
 		args[3] = fmt.Sprint("g", len(args)) // a new group for each read
 	}
@@ -199,6 +242,55 @@ func readDamaged(t *testing.T, read, dir, intact string, web http.Handler) (r da
 		stdout.Reset()
 	}
 	r.output, r.report = strings.NewReplacer(dir, "", intact, "").Replace(stdout.String()), stderr.String()
+	return r
+}
+
+// goRead passes the records of a log to visit, until that returns false.
+type goRead func(log *reader.Log, visit func(reader.Record, error) bool)
+
+var goReads = map[string]goRead{
+	"Records": func(log *reader.Log, visit func(reader.Record, error) bool) { log.Records(0)(visit) },
+	"Backward": func(log *reader.Log, visit func(reader.Record, error) bool) {
+		log.Backward(reader.UnknownOffset)(visit)
+	},
+	"Get": func(log *reader.Log, visit func(reader.Record, error) bool) {
+		for offset := uint64(0); offset < 3*segmentRecords; offset += 6 { // enough to map each segment
+			if data, err := log.Get(offset); !visit(reader.Record{Data: data}, err) {
+				return
+			}
+		}
+	},
+	"Pieces": func(log *reader.Log, visit func(reader.Record, error) bool) {
+		for piece := range log.Pieces(context.Background(), 0, reader.UnknownOffset) {
+			for lines, err := range piece {
+				if !visit(reader.Record{Data: bytes.TrimSpace(lines.Data)}, err) {
+					return
+				}
+			}
+		}
+	},
+}
+
+func readDamagedInGo(t *testing.T, path string, read goRead, fail bool) (r damageResult) {
+	opts := &reader.Options{Notify: func(n *reader.Notice) { r.report += n.Error() }}
+	if fail {
+		opts.OnMismatch = reader.MismatchFail
+	}
+	log, err := reader.Open(path, opts)
+	if err != nil {
+		return damageResult{code: exitInvalid, report: err.Error()}
+	}
+	var output []byte
+	read(log, func(rec reader.Record, err error) bool {
+		if err != nil {
+			r.code, r.report = exitInvalid, err.Error()
+			return false
+		}
+		output = append(append(output, rec.Data...), '\n')
+		return true
+	})
+	require.NoError(t, log.Close())
+	r.output = string(output)
 	return r
 }
 
@@ -332,19 +424,36 @@ func TestDamage(t *testing.T) {
 func (c damageCase) judge(read string, got, want damageResult) string {
 	reported := slices.Contains(append([]int{exitInvalid, exitIndex, http.StatusInternalServerError, http.StatusUnprocessableEntity}, c.codes...), got.code)
 	skipped := strings.Contains(read, "skip") && got.code <= exitMissing && strings.Contains(got.report, "skip")
+	warned := c.changed && read[0] != '=' && (strings.Contains(got.report, "checksum mismatch") || strings.Contains(got.report, "NUL byte"))
+	same := got.code == want.code && got.output == want.output
 	switch {
-	case strings.Contains(read, "verify") && !reported:
+	case c.harmless && read[0] != '~' && (!same || want.report == "" && got.report != ""):
+		return "false alarm"
+	case strings.Contains(read, "verify") && !reported && !c.harmless:
 		return "verify finds no damage"
-	case c.unseen && read[0] == '=' && !reported && !strings.Contains(got.report, "checksum mismatch"):
-		return "no warning of the checksum mismatch"
-	case c.unseen, got.code == want.code && got.output == want.output:
+	case c.shortens && (read == "count LOG" || read == "GET /count") && !reported:
+		return "the count includes lost records"
+	case read[0] == '=' && !strings.Contains(read, "--fail-on-warning") && got.code < http.StatusOK && !hasLines(want.output, got.output):
+		return "a changed record was delivered"
+	case same:
 		return ""
 	case read[0] == '!' && !c.early:
 		return "the read does not depend on the damage"
-	case !reported && !skipped:
+	case !reported && !skipped && !warned:
 		return "wrong result"
 	}
 	return ""
+}
+
+// hasLines reports whether every line of part is a line of whole.
+func hasLines(whole, part string) bool {
+	known := slices.Sorted(strings.Lines(whole))
+	for line := range strings.Lines(part) {
+		if _, found := slices.BinarySearch(known, line); !found {
+			return false
+		}
+	}
+	return true
 }
 
 // A plain file belongs to another program, which may truncate it, as logrotate does. Its
