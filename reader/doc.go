@@ -28,9 +28,10 @@
 //
 // A reader reads only indexed bytes, because a writer may roll back data that it has
 // not published. Each block, whether read or memory-mapped, must have a newline
-// before every entry except the first of the file, and no other newlines. After a
-// mismatch the reader retries once, since another program may have replaced the
-// files. In the writer's process, recent records come from memory and need no
+// before every entry except the first of the file, and no other newlines. In a
+// partition it must also match its checksums, if it has any; see [MismatchPolicy].
+// After a mismatch the reader retries once, since another program may have replaced
+// the files. In the writer's process, recent records come from memory and need no
 // validation.
 //
 // A plain file may have no index, or one that covers only its beginning. The rest is
