@@ -126,8 +126,15 @@ func ReadPage(fsys vfs.FS, path string, n uint64) (page Blocks, err error) {
 // search returns the number of an entry that ends by record n and is near it, or else 0.
 func (f *File) search(n uint64) (int64, error) {
 	low, high := int64(0), f.entries
-	// Followers look for the end, so the first probe is there.
-	for mid := high - 2; high-low > pageEntries/2; mid = low + (high-low)/2 {
+	// Followers look for the end, so the first probe is there. It also shows how many records a
+	// block has on average, so the next two can usually enclose the entry.
+	last := high - 2
+	guesses := []int64{last}
+	for high-low > pageEntries/2 {
+		mid := low + (high-low)/2
+		if i := slices.IndexFunc(guesses, func(guess int64) bool { return low < guess && guess < high }); i >= 0 {
+			mid = guesses[i]
+		}
 		blocks, err := f.read(mid, 1)
 		if err != nil {
 			return 0, err
@@ -136,6 +143,10 @@ func (f *File) search(n uint64) (int64, error) {
 			low = mid
 		} else {
 			high = mid
+		}
+		if high == last && mid == last && len(blocks) > 0 {
+			guess := int64(float64(n) / float64(blocks[0].Next) * float64(last))
+			guesses = []int64{guess - pageEntries/4, guess + pageEntries/4}
 		}
 	}
 	return low, nil
