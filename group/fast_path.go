@@ -36,8 +36,8 @@ func (s *stream) fastNext() (*Message, deferred, error) {
 	}
 	m := s.cur
 	m.Record, m.Value, m.Attempts = rec, nil, 1
-	m.state.Store(current)
 	s.w.replace(rec.Offset, int64(len(rec.Data)))
+	s.startBurst(m)
 	return m, nil, nil
 }
 

@@ -42,7 +42,7 @@ type Message struct {
 
 // States of a Message. Only the change from current to acked happens without the
 // stream's lock, which makes Ack cheap. The stream notices it at the next fetch or
-// commit.
+// commit. A burst also changes acked to current, and uses the upper bits.
 const (
 	current  = iota // the most recently delivered message
 	kept            // an ack or nack must notify the stream
@@ -52,7 +52,8 @@ const (
 
 // Ack marks the record as processed.
 func (m *Message) Ack() {
-	if !m.state.CompareAndSwap(current, acked) {
+	state := m.state.Load()
+	if state&stateMask != current || !m.state.CompareAndSwap(state, state|acked) {
 		m.stream.ack(m)
 	}
 }

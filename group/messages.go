@@ -101,6 +101,9 @@ func (p *loop) next() (*Message, error) {
 		}
 		if p.s != nil && p.m.quota > 0 && !p.ordered { // ordered partitions take turns after each batch
 			p.m.quota--
+			if msg := p.s.burst.next(); msg != nil {
+				return msg, nil
+			}
 			msg, err := p.s.pull()
 			if msg != nil {
 				return msg, nil

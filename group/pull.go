@@ -50,6 +50,7 @@ func (s *stream) next() (m *Message, work deferred, err error) {
 	if s.fastPath() {
 		return s.fastNext()
 	}
+	s.burst = burst{} // it would keep an old buffer alive
 	s.retireCurrent()
 	switch {
 	case len(s.errs.unreported) > 0:

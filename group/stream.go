@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"example.com/jlq/internal/storage/store"
@@ -15,8 +14,8 @@ import (
 // due, and redriven dead letters. One goroutine at a time pulls, and any goroutine may
 // ack or nack.
 //
-// Its lock is held during reads, so a record costs one uncontended lock. It is never
-// held during writes.
+// Its lock is held while the log is read, and never during writes. A burst delivers records
+// from memory without it.
 type stream struct {
 	m       *Member
 	claim   *claim
@@ -24,8 +23,9 @@ type stream struct {
 	dead    *deadLetters
 	filters bool    // Options.Where or Options.Tags is set
 	jitter  float64 // see backoff
+	burst   burst
 
-	mu        sync.Mutex
+	mu        streamLock
 	changed   chan struct{} // wakes drain after an ack or nack
 	w         window
 	cur       *Message // the most recently delivered message
@@ -64,6 +64,7 @@ func newStream(m *Member, c *claim) *stream {
 		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts, committed: c.committed},
 		tail:   tailState{size: -1}, jitter: rand.Float64(),
 	}
+	s.mu.stream = s
 	s.cursor.r = m.g.forDelivery(c.log, s.keepNotice).Reader(c.next)
 	for _, n := range c.progress.Nacks {
 		s.retry.nacks[n[0]] = int(n[1])
