@@ -113,10 +113,13 @@ func (s *Source) notifyLog(n *reader.Notice) error {
 
 // mismatchPolicy returns the policy for the query's views. The zero value keeps that of the log.
 func (q *Query) mismatchPolicy() reader.MismatchPolicy {
-	if q.OnBad == Report {
-		return q.onMismatch
+	switch q.OnBad {
+	case Fail:
+		return cmp.Or(q.onMismatch, reader.MismatchFail)
+	case Skip:
+		return cmp.Or(q.onMismatch, reader.MismatchSalvage) // one hole must not cost a whole block
 	}
-	return cmp.Or(q.onMismatch, reader.MismatchFail)
+	return q.onMismatch
 }
 
 // peekOptions configures a side read whose records do not become results. It is silent, because

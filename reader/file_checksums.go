@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
+	"sort"
 	"time"
 
 	"example.com/jlq/index"
@@ -55,10 +55,11 @@ func (r *fileCursor) coverageAt(k uint64, final bool) coverage {
 			return r.gap.coverage
 		}
 	}
-	page, err := checksum.ReadPage(r.log.opts.FS, seg.Checksums(), k)
+	long := r.ranging && r.limit-r.next >= blockEntries && !final && !r.log.opts.smallBlocks
+	page, err := checksum.ReadPage(r.log.opts.FS, seg.Checksums(), k, long)
 	if vfs.Exhausted(err) {
 		openFiles.evictIdle()
-		page, err = checksum.ReadPage(r.log.opts.FS, seg.Checksums(), k)
+		page, err = checksum.ReadPage(r.log.opts.FS, seg.Checksums(), k, long)
 	}
 	if err != nil {
 		r.log.notify(Notice{Code: notice.ChecksumsUnreadable, Err: fmt.Errorf("%s: cannot read the checksums; reading without them: %w", seg.Path(), err)})
@@ -74,7 +75,7 @@ func (r *fileCursor) coverageAt(k uint64, final bool) coverage {
 	return c
 }
 
-// coverageIn returns the longest coverage in page that includes record k.
+// coverageIn returns the coverage of record k and of its neighbors in page.
 func coverageIn(page checksum.Blocks, k uint64) coverage {
 	all := coverage{sums: page}
 	first := all.find(k)
@@ -89,10 +90,12 @@ func coverageIn(page checksum.Blocks, k uint64) coverage {
 		return c
 	}
 	last := first
-	for first > 0 && page[first-1].Next == page[first].First {
+	const reach = 8 // more checksums than a block usually has
+	low, high := max(first-reach, 0), min(last+reach, len(page)-1)
+	for first > low && page[first-1].Next == page[first].First {
 		first--
 	}
-	for last+1 < len(page) && page[last].Next == page[last+1].First {
+	for last < high && page[last].Next == page[last+1].First {
 		last++
 	}
 	return all.only(first, last)
@@ -100,10 +103,7 @@ func coverageIn(page checksum.Blocks, k uint64) coverage {
 
 // find returns the index of the first checksum that ends after record k, or len(c.sums).
 func (c coverage) find(k uint64) int {
-	if i := slices.IndexFunc(c.sums, func(sum checksum.Block) bool { return sum.Next > k }); i >= 0 {
-		return i
-	}
-	return len(c.sums)
+	return sort.Search(len(c.sums), func(i int) bool { return c.sums[i].Next > k })
 }
 
 // only narrows c to its checksums first through last.
@@ -196,8 +196,7 @@ func (r *fileCursor) verify(c coverage, offset uint64, final bool) error {
 		Position: sum.Start, End: sum.End, Err: segment.ErrChecksum,
 	}
 	fails := r.onMismatch == MismatchFail
-	if fails && r.log.opts.Skip != nil {
-		// A caller that skips damage is salvaging records, and one hole must not cost it a whole block.
+	if r.onMismatch == MismatchSalvage {
 		damaged, err := r.hasDamagedRecord(sum)
 		if err != nil {
 			return err

@@ -135,7 +135,7 @@ func TestMismatchReachesDefaultLogger(t *testing.T) {
 	require.Equal(t, 1, strings.Count(logged.String(), "checksum mismatch"))
 }
 
-func TestSkipSalvagesTheNeighborsOfAHole(t *testing.T) {
+func TestSalvageReturnsTheNeighborsOfAHole(t *testing.T) {
 	d, records := osDisk(t), numbered(0, 10)
 	d.checkedPair(t, 0, text(records...))
 	records[4] = strings.Repeat("\x00", len(records[4]))
@@ -144,7 +144,9 @@ func TestSkipSalvagesTheNeighborsOfAHole(t *testing.T) {
 	log := d.open(t, "", Options{OnMismatch: MismatchFail, Notify: h.add})
 	_, err := log.Reader(0).Next()
 	require.ErrorIs(t, err, segment.ErrChecksum)
-	require.Len(t, collect(t, log.View(t.Context(), ViewOptions{Skip: func(Damage) error { return nil }}).Records(0)), 9)
+	skip := func(Damage) error { return nil }
+	require.Empty(t, collect(t, log.View(t.Context(), ViewOptions{Skip: skip}).Records(0)))
+	require.Len(t, collect(t, log.View(t.Context(), ViewOptions{Skip: skip, OnMismatch: MismatchSalvage}).Records(0)), 9)
 	require.Equal(t, mismatchOf(0, 10), h.take())
 }
 

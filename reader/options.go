@@ -44,11 +44,13 @@ const (
 	// MismatchWarn returns the records after a [Notice].
 	MismatchWarn
 	// MismatchFail treats the records as damaged. The error is a partition.CorruptError
-	// that matches partition.ErrChecksum. Options.Skip omits the block, unless some of its
-	// records are unreadable. It then omits only those, and the others follow a Notice.
+	// that matches partition.ErrChecksum. Options.Skip omits the block.
 	MismatchFail
 	// MismatchIgnore compares no checksums.
 	MismatchIgnore
+	// MismatchSalvage is MismatchFail, except in a block that also has unreadable records, as
+	// around a hole. Those explain the mismatch, so the others are returned after a Notice.
+	MismatchSalvage
 )
 
 // Options configures a [Log]. A nil pointer selects the defaults. [Open] copies the
@@ -137,7 +139,9 @@ func (o *Options) filled() Options {
 	return f
 }
 
-func (o *Options) rejectsNUL() bool { return o.RejectNUL || o.OnMismatch == MismatchFail }
+func (o *Options) rejectsNUL() bool {
+	return o.RejectNUL || o.OnMismatch == MismatchFail || o.OnMismatch == MismatchSalvage
+}
 
 // limit returns the maximum record size. batch is the writer's batch size limit in
 // bytes, or 0 if unknown.

@@ -69,7 +69,7 @@ func (l *segmentSource) pieceEnd(from, to uint64) uint64 {
 	if err != nil {
 		return from + n
 	}
-	r := l.borrow().cursor.(*segmentCursor)
+	r := l.borrowRange(from, true).cursor.(*segmentCursor)
 	defer r.recycle()
 	r.hold(seg, segEnd)
 	k := from - seg.Base

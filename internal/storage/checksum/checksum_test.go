@@ -72,7 +72,7 @@ func TestReadPage(t *testing.T) {
 		intact, mem := decode(data), vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "crc", data, 0o600))
 		for n := range uint64(2*entries + 2) {
-			page, err := ReadPage(mem, "crc", n)
+			page, err := ReadPage(mem, "crc", n, false)
 			require.NoError(t, err)
 			require.LessOrEqual(t, len(page), pageEntries+1)
 			after := sort.Search(len(intact), func(i int) bool { return intact[i].Next > n })

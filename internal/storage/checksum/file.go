@@ -101,20 +101,25 @@ func (f *File) Append(last Block, blocks Blocks) error {
 }
 
 // ReadPage returns a few consecutive blocks of the checksum file at path. They include the last
-// one that ends by record n and the first that ends after it, as far as those exist.
-func ReadPage(fsys vfs.FS, path string, n uint64) (page Blocks, err error) {
+// one that ends by record n and the first that ends after it, as far as those exist. With long,
+// more blocks follow, for a scan.
+func ReadPage(fsys vfs.FS, path string, n uint64, long bool) (page Blocks, err error) {
 	f, err := Open(fsys, path)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
+	size := int64(pageEntries)
+	if long {
+		size *= 8
+	}
 	i, err := f.search(n)
 	// A damaged entry makes the search stop too early, so more than one read may be needed.
-	for ; err == nil && i < f.entries && (len(page) == 0 || page[len(page)-1].Next <= n); i += pageEntries {
+	for ; err == nil && i < f.entries && (len(page) == 0 || page[len(page)-1].Next <= n); i += size {
 		var blocks Blocks
 		// A read that overlaps a write can return a mix of the old and the new entry.
 		for range 3 {
-			if blocks, err = f.read(i, pageEntries); err != nil || int64(len(blocks)) == min(pageEntries, f.entries-i) {
+			if blocks, err = f.read(i, size); err != nil || int64(len(blocks)) == min(size, f.entries-i) {
 				break
 			}
 		}
