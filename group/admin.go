@@ -147,11 +147,11 @@ func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) (
 			return nil, err
 		}
 		if !known {
-			if e.Next, err = g.opts.Start.resolve(ctx, c.log, 0); err != nil {
+			if e.Next, err = g.opts.Start.resolve(ctx, g.forSearch(c.log), 0); err != nil {
 				return nil, &PartitionError{Partition: c.number, Err: err}
 			}
 		}
-		next, err := to.resolve(ctx, c.log, e.Next)
+		next, err := to.resolve(ctx, g.forSearch(c.log), e.Next)
 		if err != nil {
 			return nil, &PartitionError{Partition: c.number, Err: err}
 		}

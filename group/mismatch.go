@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -27,7 +29,21 @@ func (g *Group) forDelivery(log *reader.Log, suspect func(*reader.Notice)) *read
 
 // unchecked returns a view for reads that deliver nothing. It compares no checksums.
 func unchecked(log *reader.Log) *reader.Log {
-	return log.View(context.Background(), reader.ViewOptions{OnMismatch: reader.MismatchIgnore})
+	return private.Of(log).WithNotices(reader.MismatchIgnore, nil)
+}
+
+// forSearch returns a view for finding an offset by time, which a changed timestamp can mislead.
+// It only warns, because a reset is one way past a changed block.
+func (g *Group) forSearch(log *reader.Log) *reader.Log {
+	if g.opts.OnMismatch == reader.MismatchIgnore {
+		return log
+	}
+	return private.Of(log).WithNotices(reader.MismatchWarn, g.warn)
+}
+
+// warnOfMissed reports records of the plain file at path that the group may never get.
+func (g *Group) warnOfMissed(path, reason string) {
+	g.warn(notice.Newf(notice.RecordsMissed, path, "%s (group %s)", reason, g.name))
 }
 
 // warn passes a notice to Options.Notify, or else to the logger.

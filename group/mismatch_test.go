@@ -27,7 +27,7 @@ func threeBlocks(t *testing.T, test func(*testing.T, *vfstest.Mem)) {
 		p, err := partition.Open("log", &partition.Options{FS: mem})
 		require.NoError(t, err)
 		for i := range 9 {
-			_, err := p.Append(fmt.Appendf(nil, `{"n":%d,"pad":%q}`, i, strings.Repeat("x", 25<<10)))
+			_, err := p.Append(fmt.Appendf(nil, `{"n":%d,"ts":%d,"pad":%q}`, i, 1767225600+i, strings.Repeat("x", 25<<10)))
 			require.NoError(t, err)
 		}
 		require.NoError(t, p.Close())
@@ -287,4 +287,15 @@ func TestDamageCoversItsBlock(t *testing.T) {
 			require.Equal(t, skip, err == nil, err)
 		})
 	}
+}
+
+func TestResetByTimeWarnsOfMismatch(t *testing.T) {
+	threeBlocks(t, func(t *testing.T, mem *vfstest.Mem) {
+		edit(t, mem, "log")
+		logged := captureDefaultLog(t)
+		moved, err := open(t, mem, "log", Options{CreateOnReset: true}).Reset(t.Context(), ToTime(time.Unix(1767225606, 0), ""))
+		require.NoError(t, err)
+		require.EqualValues(t, 6, moved[0].To)
+		require.Contains(t, logged.String(), "checksum mismatch")
+	})
 }

@@ -152,7 +152,7 @@ func (g *Group) startEntry(ctx context.Context, number int, to To, announced uin
 	if err := awaitTrim(ctx, log, announced); err != nil {
 		return e, err
 	}
-	if e.Next, err = to.resolve(ctx, log, 0); err != nil {
+	if e.Next, err = to.resolve(ctx, g.forSearch(log), 0); err != nil {
 		return e, err
 	}
 	if e.Check, err = checkBefore(log, e.Next); err != nil {

@@ -110,9 +110,9 @@ type Options struct {
 	// delivers them after a notice. The policy of a partition given to [OpenOn] does not apply.
 	OnMismatch reader.MismatchPolicy
 
-	// Notify receives, in place of Logger, the notices about records that are delivered
-	// or listed as dead letters. It may be called concurrently, and repeatedly for one
-	// problem. It must not call methods of a member or a message.
+	// Notify receives, in place of Logger, the notices about records that are delivered,
+	// missed, searched by time or listed as dead letters. It may be called concurrently, and
+	// repeatedly for one problem. It must not call methods of a member or a message.
 	Notify func(*reader.Notice)
 
 	// Workers is the number of messages that [Member.Handle] processes concurrently.

@@ -50,7 +50,7 @@ func (s *stream) checkCompressed(left offsets.LeftFile) deferred {
 	case name == "":
 		return nil
 	case size > left.Size && left.Next <= 1: // that line may be a header that all files share
-		g.opts.Logger.Warn("the previous file had one line, and this file starts with it; if they are the same file, its other lines were missed", "path", name, "group", g.name)
+		g.warnOfMissed(name, "the previous file had one line, and this file starts with it; if they are the same file, its other lines were missed")
 	case size > left.Size:
 		s.reportLate(name, left.Next)
 	}

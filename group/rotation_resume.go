@@ -61,14 +61,14 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 		return nil, c.resumeUnmarked(ctx, e, err)
 	case found:
 		if err == nil && e.Next == 1 && marked && !c.rotated && s.Info.Ino != e.File.Inode {
-			g.opts.Logger.Warn("the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed", "path", c.path, "group", g.name)
+			g.warnOfMissed(c.path, "the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed")
 		}
 	case e.File.Empty && e.Next == 0:
 		c.missed = fmt.Errorf("%s: the file was empty when group %s last read it, and has since been replaced; if a file with later records was deleted or moved away, they were missed", c.path, g.name)
 	case errors.Is(err, ErrLogTruncated):
 		return nil, c.resumeLater(ctx, e, err)
 	case err == nil && e.Next == 0:
-		g.opts.Logger.Warn("the file was replaced before the group committed any of its records; starting with the new file", "path", c.path, "group", g.name)
+		g.warnOfMissed(c.path, "the file was replaced before the group committed any of its records; starting with the new file")
 	}
 	return nil, err
 }
@@ -109,7 +109,7 @@ func (c *claim) guessMark(e offsets.Entry) (mark rotation.Mark, err error) {
 		return mark, err
 	}
 	if e.Next == 0 {
-		c.g.opts.Logger.Warn("the group's offset does not identify its file; reading only the rotated files that are newer than the offsets file", "path", c.path, "group", c.g.name)
+		c.g.warnOfMissed(c.path, "the group's offset does not identify its file; reading only the rotated files that are newer than the offsets file")
 	}
 	return rotation.EmptyAt(current, saved.ModTime), nil
 }

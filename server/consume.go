@@ -315,7 +315,8 @@ func (s *Server) seek(c *call) error {
 	if err != nil {
 		return err
 	}
-	g, err := group.Open(l.loc.Path(), c.req.PathValue("group"), &group.Options{CreateOnReset: create, Logger: s.opts.Logger})
+	var found findings
+	g, err := group.Open(l.loc.Path(), c.req.PathValue("group"), &group.Options{CreateOnReset: create, Logger: s.opts.Logger, Notify: found.ofGroup(l)})
 	if err != nil {
 		return err
 	}
@@ -336,5 +337,8 @@ func (s *Server) seek(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.reply(map[string][]group.Moved{"moved": orEmpty(moved)})
+	return c.reply(struct {
+		Moved []group.Moved `json:"moved"`
+		notes
+	}{orEmpty(moved), found.notes()})
 }

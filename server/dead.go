@@ -10,11 +10,8 @@ import (
 	"strings"
 
 	"example.com/jlq/group"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/ui"
-	"example.com/jlq/query"
-	"example.com/jlq/reader"
 )
 
 // openDead returns the group of the request. It rejects an unknown group, because an empty
@@ -30,11 +27,7 @@ func (c *call) openDead(found *findings) (*group.Group, error) {
 	}
 	opts := group.Options{Logger: c.server.opts.Logger}
 	if found != nil {
-		found.log = l.name
-		opts.Notify = func(n *reader.Notice) {
-			// The offsets count dead letters, so they must not appear as records of the log.
-			found.add(query.Event{Kind: query.Warning, Path: l.loc.Path(), Err: notice.New(n.Code, n.Log, n.Err)})
-		}
+		opts.Notify = found.ofGroup(l)
 	}
 	return group.Open(l.loc.Path(), name, &opts)
 }

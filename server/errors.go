@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"strings"
 	"syscall"
 
 	"example.com/jlq/audit"
@@ -86,7 +87,10 @@ func classify(err error) *apiError {
 	case errors.Is(err, reader.ErrNoTime), errors.Is(err, partition.ErrForeignFormat):
 		e.status = http.StatusUnprocessableEntity
 	case hasType[*partition.CorruptError](err), hasType[*partition.SegmentAwayError](err), errors.Is(err, partition.ErrIndexMismatch):
-		return with(http.StatusInternalServerError, repairHint)
+		if !strings.Contains(e.Message, "jlq repair") {
+			return with(http.StatusInternalServerError, repairHint)
+		}
+		e.status = http.StatusInternalServerError
 	case errors.Is(err, group.ErrNotRegistered), hasType[*topic.PartitionError](err), hasType[*partition.RangeError](err),
 		errors.Is(err, query.ErrTooFew), errors.Is(err, audit.ErrNotAudit), errors.Is(err, group.ErrHidden), errors.Is(err, fs.ErrNotExist):
 		e.status = http.StatusNotFound

@@ -88,6 +88,15 @@ func (f *findings) add(e query.Event) {
 	}
 }
 
+// ofGroup returns a group.Options.Notify for a request about l. It omits the offsets, which
+// belong to an unknown partition or count dead letters.
+func (f *findings) ofGroup(l *openLog) func(*reader.Notice) {
+	f.log = l.name
+	return func(n *reader.Notice) {
+		f.add(query.Event{Kind: query.Warning, Path: l.loc.Path(), Err: notice.New(n.Code, n.Log, n.Err)})
+	}
+}
+
 // notes returns the findings so far, with a notice for each kind of which some are left out.
 func (f *findings) notes() notes {
 	f.mu.Lock()

@@ -469,7 +469,7 @@ paths:
           content:
             application/json:
               schema:
-                type: object
+                allOf: [{$ref: "#/components/schemas/Notes"}]
                 required: [moved]
                 properties:
                   moved:

@@ -37,7 +37,8 @@ type Options struct {
 
 func (o *Options) open(loc store.Location) (*reader.Log, error) {
 	o = cmp.Or(o, &Options{})
-	return reader.Open(loc.Path(), &reader.Options{MaxRecordBytes: o.MaxRecordBytes, Logger: o.Logger, FS: loc.FS()})
+	logger := cmp.Or(o.Logger, slog.New(slog.DiscardHandler)) // with nil, each poll would log any damage again
+	return reader.Open(loc.Path(), &reader.Options{MaxRecordBytes: o.MaxRecordBytes, Logger: logger, FS: loc.FS()})
 }
 
 // gauge is a way of measuring logs.

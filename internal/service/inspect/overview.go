@@ -128,7 +128,7 @@ func BacklogOf(ctx context.Context, loc store.Location, name string, rows []Grou
 	for _, s := range Summarize(rows) {
 		b.Lag, b.AgeSeconds, b.Active = s.Lag, s.Age.Seconds(), s.Members > 0
 	}
-	g, err := group.Open(loc.Path(), name, nil)
+	g, err := group.Open(loc.Path(), name, &group.Options{OnMismatch: reader.MismatchIgnore}) // it only counts
 	if err != nil {
 		return b, err
 	}
