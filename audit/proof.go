@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
@@ -207,7 +208,8 @@ func proveOnce(ctx context.Context, src source, loc store.Location, offset uint6
 	if err != nil {
 		return nil, err
 	}
-	log, err := partition.OpenReader(dir, &partition.Options{FS: fsys})
+	// The proof checks the record itself, so a change to one of its neighbors does not matter.
+	log, err := partition.OpenReader(dir, &partition.Options{FS: fsys, OnMismatch: reader.MismatchIgnore})
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/offsets"
 )
 
@@ -152,8 +153,9 @@ func (g *Group) startEntry(ctx context.Context, number int, to To, announced uin
 	if err := awaitTrim(ctx, log, announced); err != nil {
 		return e, err
 	}
-	if e.Next, err = to.resolve(ctx, g.forSearch(log), 0); err != nil {
-		return e, err
+	// A changed timestamp must not make a new group start after records that it should get.
+	if e.Next, err = to.resolve(ctx, private.Of(log).WithNotices(g.opts.OnMismatch, g.warn), 0); err != nil {
+		return e, withRemedy(err, log.Path())
 	}
 	if e.Check, err = checkBefore(log, e.Next); err != nil {
 		return e, err

@@ -197,16 +197,17 @@ func (r *fileCursor) verify(c coverage, offset uint64, final bool) error {
 	}
 	fails := r.onMismatch == MismatchFail
 	if r.onMismatch == MismatchSalvage {
-		damaged, err := r.hasDamagedRecord(sum)
+		torn, err := r.isTorn(sum)
 		if err != nil {
 			return err
 		}
-		fails = !damaged
+		fails = !torn
 	}
 	if fails {
 		return changed
 	}
 	b.changed = true
+	r.log.mismatches.Add(1)
 	r.log.notify(Notice{Code: notice.ChecksumMismatch, From: changed.Offset, To: changed.Offset + changed.Records, AffectsResult: true, Err: changed})
 	return nil
 }
@@ -266,22 +267,18 @@ func (r *fileCursor) precedesRecords(sum checksum.Block) (bool, error) {
 	return err == nil && size < sum.End && seg.count.Load() < sum.Next, err
 }
 
-// hasDamagedRecord reports whether a record of sum has a NUL byte or disagrees with the index.
-func (r *fileCursor) hasDamagedRecord(sum checksum.Block) (bool, error) {
-	s, err := r.files.newResync(r.ctx, r.lease.seg, math.MaxInt64, true)
+// isTorn reports whether the block of sum has a hole, or is cut off within a line. Disks and
+// copies leave such damage, and it moves no line. An editor does not.
+func (r *fileCursor) isTorn(sum checksum.Block) (bool, error) {
+	s, err := r.files.newResync(r.ctx, r.lease.seg, 0, false)
 	if err != nil {
 		return false, err
 	}
-	for k := sum.First; k < min(sum.Next, r.indexed); k++ {
-		start, end, err := rawSpan(s.entries, k)
-		if err != nil {
-			return true, ignoreEOF(err)
-		}
-		if ok, err := s.isRecord(start, end); !ok || err != nil {
-			return true, err
-		}
+	if hole, err := s.contains(sum.Start, sum.End, 0); hole || err != nil || s.size >= uint64(sum.End) {
+		return hole, err
 	}
-	return r.indexed < sum.Next && s.size < uint64(sum.End), nil
+	whole, err := s.startsLine(s.size)
+	return !whole, err
 }
 
 // changedBlock returns err if it reports the records of a checksum block, and otherwise nil.

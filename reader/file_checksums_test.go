@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -148,6 +149,49 @@ func TestSalvageReturnsTheNeighborsOfAHole(t *testing.T) {
 	require.Empty(t, collect(t, log.View(t.Context(), ViewOptions{Skip: skip}).Records(0)))
 	require.Len(t, collect(t, log.View(t.Context(), ViewOptions{Skip: skip, OnMismatch: MismatchSalvage}).Records(0)), 9)
 	require.Equal(t, mismatchOf(0, 10), h.take())
+}
+
+func TestSalvageOmitsShiftedLines(t *testing.T) {
+	d := osDisk(t)
+	d.checkedPair(t, 0, text("0", "1", "2", "3"))
+	d.write(t, firstPair.Records, text("0", "2", "3"))
+	_, err := d.open(t, "", Options{OnMismatch: MismatchSalvage}).Get(1)
+	require.ErrorIs(t, err, segment.ErrChecksum)
+}
+
+func TestEverySearchByTimeMeetsAChange(t *testing.T) {
+	const epoch = 1767225600
+	var records []string
+	for i := range 2000 {
+		records = append(records, fmt.Sprintf(`{"ts":%d,"pad":"%500s"}`, epoch+i, ""))
+	}
+	d := osDisk(t)
+	sum := d.checkedPair(t, 0, text(records...))[1]
+	d.write(t, firstPair.Records, text(flipped(records, sum.First)...))
+	var h heard
+	log := d.open(t, "", Options{Notify: h.add})
+	for range 2 {
+		_, err := log.Between(t.Context(), &TimeRange{Since: time.Unix(epoch+1900, 0)})
+		require.NoError(t, err)
+		require.Equal(t, mismatchOf(sum.First, sum.Next), h.take())
+	}
+	_, err := log.TrimOffset(t.Context(), TimeRange{Since: time.Unix(epoch+int64(sum.Next), 0)})
+	require.ErrorIs(t, err, segment.ErrChecksum)
+}
+
+func TestOpenLogSeesASavedSegment(t *testing.T) {
+	d, records := osDisk(t), numbered(0, 10)
+	d.checkedPair(t, 0, text(records...))
+	d.checkedPair(t, 10, text("10"))
+	var h heard
+	log := d.open(t, "", Options{Notify: h.add})
+	collect(t, log.Records(0))
+	d.rename(t, firstPair.Records, text(flipped(records, 5)...))
+	collect(t, log.Records(0))
+	require.Equal(t, mismatchOf(0, 10), h.take())
+
+	d.open(t, firstPair.Records, Options{Notify: h.add})
+	require.Equal(t, []string{"checksums_unreadable 0 0"}, h.take(), "by its own name, a segment is a plain file")
 }
 
 func TestNULWithoutChecksum(t *testing.T) {

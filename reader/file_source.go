@@ -5,10 +5,12 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -67,6 +69,11 @@ func openFileSource(loc store.Location, place segment.Place, live *segment.Live,
 	l := set.root.init(all.shared.init(loc, place.Path, live, opts), set, source)
 	if err := set.root.probe(pairs); err != nil {
 		return nil, errors.Join(err, l.Close())
+	}
+	if set.foreign && filename.Classify(filepath.Base(place.Path)).Kind == filename.Records {
+		if _, err := opts.FS.Stat(strings.TrimSuffix(place.Path, filename.RecordsExt) + filename.ChecksumsExt); err == nil {
+			l.notify(*notice.Newf(notice.ChecksumsUnreadable, place.Path, "reading this segment as a plain file; to compare its checksums, name its directory"))
+		}
 	}
 	return l, nil
 }

@@ -44,6 +44,7 @@ type shared struct {
 
 	ordered    atomic.Pointer[timesearch.Checked]  // saved by the last search by time
 	surveyed   atomic.Pointer[timesearch.Surveyed] // likewise
+	mismatches atomic.Uint64                       // changed blocks that reads have returned
 	smallBytes int64                               // the size up to which such a search checks every record
 
 	// life is canceled by Close, which wakes followers and stops long scans.

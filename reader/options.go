@@ -48,8 +48,8 @@ const (
 	MismatchFail
 	// MismatchIgnore compares no checksums.
 	MismatchIgnore
-	// MismatchSalvage is MismatchFail, except in a block that also has unreadable records, as
-	// around a hole. Those explain the mismatch, so the others are returned after a Notice.
+	// MismatchSalvage is MismatchFail, except in a block that has NUL bytes or is cut off within
+	// a line. That explains the mismatch, so its other records are returned after a Notice.
 	MismatchSalvage
 )
 

@@ -22,7 +22,8 @@ func (s *openSegment) measure() (records uint64, fits bool, err error) {
 		return records, true, onlyIOError(err) // the read that needs the entry reports it
 	}
 	size, err := s.size()
-	return records, end == size, err
+	// Without its seek table, the size of a compressed file comes from the index.
+	return records, end == size && (!s.IsCompressed || s.Frames != nil), err
 }
 
 // checkSealed warns if the cursor has entered a sealed segment with the wrong sizes. A read of
@@ -30,6 +31,13 @@ func (s *openSegment) measure() (records uint64, fits bool, err error) {
 func (r *segmentCursor) checkSealed(seg *openSegment) error {
 	if r.segEnd == math.MaxUint64 || r.remembered().has(r.next-seg.Base) {
 		return nil
+	}
+	// An editor saves under a new inode, and the cache of open files would go on serving the old one.
+	if info, err := seg.Rec.Stat(); err == nil && info.Links == 0 {
+		if err := r.files.replace(seg); err != nil || seg.slot.seg.Load() != seg {
+			r.releaseSegment()
+			return err
+		}
 	}
 	want := r.segEnd - seg.Base
 	n, fits, err := seg.measure()
@@ -43,6 +51,9 @@ func (r *segmentCursor) checkSealed(seg *openSegment) error {
 	// A repair may have replaced the files.
 	if err := r.reopen(seg.Base, nil); err != nil || r.lease.seg == nil {
 		return err
+	}
+	if seg.IsCompressed && seg.Frames == nil {
+		return nil // every read fails
 	}
 	if n < want && isMissingSegment(r.gapError(seg, n, seg.Base+n)) {
 		return nil // the index is complete, but a later segment is missing

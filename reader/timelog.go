@@ -38,11 +38,13 @@ type timeLog struct {
 	ctx   context.Context
 	files *fileSource  // nil if the log has none
 	file  *openSegment // the plain file of a search by position
+
+	mismatches uint64 // of the log when the search began
 }
 
 // searchOffsets prepares a search of the offsets [start, next). r may be nil.
 func (l *Log) searchOffsets(ctx context.Context, r *TimeRange, start, next uint64) *timesearch.Search {
-	return (&timeLog{l, ctx, l.source.files(), nil}).search(r, timesearch.Config{Start: start, End: next})
+	return (&timeLog{log: l, ctx: ctx, files: l.source.files()}).search(r, timesearch.Config{Start: start, End: next})
 }
 
 // searchPositions prepares a search of a plain file by position. The caller closes its File.
@@ -51,12 +53,13 @@ func (l *Log) searchPositions(ctx context.Context, r *TimeRange) (*timesearch.Se
 	if err != nil {
 		return nil, err
 	}
-	t := &timeLog{l, ctx, files, seg}
+	t := &timeLog{log: l, ctx: ctx, files: files, file: seg}
 	return t.search(r, timesearch.Config{File: t, End: uint64(size)}), nil
 }
 
 func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	l := t.log
+	t.mismatches = l.mismatches.Load()
 	c.Log, c.Name = t, l.displayName()
 	c.Notify, c.Checked, c.Unordered, c.Origins = private.Of(l).Notify, &l.ordered, l.unordered, l.opts.origins
 	c.Surveyed, c.Notes, c.Plain = &l.surveyed, cmp.Or(l.timeNotes, &timesearch.Notes{Zones: l.timeZones}), private.Of(l).Place().Bare
@@ -134,6 +137,8 @@ func (l *privateLog) DamageBefore(ctx context.Context, offset uint64, rejectNUL 
 	}
 	return offset, nil
 }
+
+func (t *timeLog) Changed() bool { return t.log.mismatches.Load() != t.mismatches }
 
 func (t *timeLog) Small() (bool, error) { return t.log.source.isSmall() }
 

@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -85,8 +86,9 @@ func (l *Log) OffsetSince(ctx context.Context, r TimeRange) (uint64, error) {
 // TrimOffset is like [Log.OffsetSince], but always tests every readable record before the
 // result. Use it to delete by time: whatever the order of the log, none of those records
 // is at or after r.Since. Unlike r.Scan, it does not read the rest of a large sorted log.
+// Records that do not match their checksum count as damaged, unless OnMismatch is set.
 func (l *Log) TrimOffset(ctx context.Context, r TimeRange) (uint64, error) {
-	return l.offsetSince(ctx, r, true)
+	return (*privateLog)(l).WithNotices(cmp.Or(l.opts.OnMismatch, MismatchFail), nil).offsetSince(ctx, r, true)
 }
 
 func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64, error) {

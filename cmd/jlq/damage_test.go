@@ -146,6 +146,7 @@ func damageCases() (cases []damageCase) {
 		damageCase{name: "checksums damaged", harmless: true,
 			apply: both(remove(firstSegment, ".crc"), both(overwrite(middleSegment, ".crc", 25, "XX"), truncate(activeSegment, ".crc", 20)))},
 		damageCase{name: "bad frame", apply: overwrite(middleSegment, ".jsonl.zst", 200, "XXXXX"), compressed: true},
+		damageCase{name: "compressed file cut", apply: truncate(middleSegment, ".jsonl.zst", 200), compressed: true, shortens: true},
 		damageCase{name: "bad seek table", apply: overwrite(middleSegment, ".jsonl.zst", -6, "XXXXX"), compressed: true},
 		damageCase{name: "partition missing", apply: func(t *testing.T, dir string) { require.NoError(t, os.RemoveAll(dir)) },
 			codes: []int{exitUsage, http.StatusNotFound}, early: true, topicOnly: true})
@@ -396,7 +397,8 @@ func TestDamage(t *testing.T) {
 				}
 			}
 			for _, c := range testplan.Sample(t, damageCases(), 3) {
-				if c.topicOnly && !shape.isTopic {
+				// The reader finds a change, so a topic need not repeat each in both kinds of segment.
+				if c.topicOnly && !shape.isTopic || c.changed && shape.isTopic && (shape.searchIndex || strings.HasPrefix(c.name, "active")) {
 					continue
 				}
 				t.Run(c.name, func(t *testing.T) {

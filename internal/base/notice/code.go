@@ -5,52 +5,52 @@ type Code string
 
 // Stored records or their files are damaged.
 const (
-ChecksumMismatch Code = "checksum_mismatch"
-NULByte Code = "nul_byte"
-IndexMismatch Code = "index_mismatch"
-MetadataDamaged Code = "metadata_damaged"
-RecordsDamaged Code = "records_damaged"
-SegmentMissing Code = "segment_missing"
-ChecksumsUnreadable Code = "checksums_unreadable"
+	ChecksumMismatch    Code = "checksum_mismatch"
+	NULByte             Code = "nul_byte"
+	IndexMismatch       Code = "index_mismatch"
+	MetadataDamaged     Code = "metadata_damaged"
+	RecordsDamaged      Code = "records_damaged"
+	SegmentMissing      Code = "segment_missing"
+	ChecksumsUnreadable Code = "checksums_unreadable"
 )
 
 // The read has left something out.
 const (
-RecordInvalid Code = "record_invalid"
-RecordTooLarge Code = "record_too_large"
-JQFailed Code = "jq_failed"
-RecordsTrimmed Code = "records_trimmed"
-RecordsMissed Code = "records_missed"
-LinesUnindexed Code = "lines_unindexed"
-LineUnfinished Code = "line_unfinished"
-PartitionHidden Code = "partition_hidden"
-InputIncomplete Code = "input_incomplete"
-ValuesOmitted Code = "values_omitted"
-FieldsOmitted Code = "fields_omitted"
-BlankLine Code = "blank_line"
+	RecordInvalid   Code = "record_invalid"
+	RecordTooLarge  Code = "record_too_large"
+	JQFailed        Code = "jq_failed"
+	RecordsTrimmed  Code = "records_trimmed"
+	RecordsMissed   Code = "records_missed"
+	LinesUnindexed  Code = "lines_unindexed"
+	LineUnfinished  Code = "line_unfinished"
+	PartitionHidden Code = "partition_hidden"
+	InputIncomplete Code = "input_incomplete"
+	ValuesOmitted   Code = "values_omitted"
+	FieldsOmitted   Code = "fields_omitted"
+	BlankLine       Code = "blank_line"
 )
 
 // The result rests on a guess, or the query may not mean what was intended.
 const (
-InputAmbiguous Code = "input_ambiguous"
-TimeOrderAssumed Code = "time_order_assumed"
-TimeUnordered Code = "time_unordered"
-TimeUncertain Code = "time_uncertain"
-LevelUncertain Code = "level_uncertain"
-FieldAbsent Code = "field_absent"
-FilterDoubtful Code = "filter_doubtful"
-OrderDoubtful Code = "order_doubtful"
-CountEstimated Code = "count_estimated"
+	InputAmbiguous   Code = "input_ambiguous"
+	TimeOrderAssumed Code = "time_order_assumed"
+	TimeUnordered    Code = "time_unordered"
+	TimeUncertain    Code = "time_uncertain"
+	LevelUncertain   Code = "level_uncertain"
+	FieldAbsent      Code = "field_absent"
+	FilterDoubtful   Code = "filter_doubtful"
+	OrderDoubtful    Code = "order_doubtful"
+	CountEstimated   Code = "count_estimated"
 )
 
 // The read has found another way to the same result.
 const (
-IndexIgnored Code = "index_ignored"
-IndexAwaited Code = "index_awaited"
-SearchIndexIgnored Code = "search_index_ignored"
-TimeScanned Code = "time_scanned"
-FileRotated Code = "file_rotated"
-ColumnRenamed Code = "column_renamed"
+	IndexIgnored       Code = "index_ignored"
+	IndexAwaited       Code = "index_awaited"
+	SearchIndexIgnored Code = "search_index_ignored"
+	TimeScanned        Code = "time_scanned"
+	FileRotated        Code = "file_rotated"
+	ColumnRenamed      Code = "column_renamed"
 )
 
 // harmless reports whether the result is right and complete despite the problem.
@@ -71,7 +71,7 @@ func (c Code) recurs() bool {
 // IsDamage reports whether a code is about damage to a stored log.
 func IsDamage(c Code) bool {
 	switch c {
-	case ChecksumMismatch, NULByte, IndexMismatch, MetadataDamaged, RecordsDamaged, SegmentMissing, ChecksumsUnreadable:
+	case ChecksumMismatch, NULByte, IndexMismatch, MetadataDamaged, RecordsDamaged, SegmentMissing:
 		return true
 	}
 	return false

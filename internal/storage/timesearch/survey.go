@@ -135,7 +135,7 @@ func (s *Search) survey(keep int, save bool) error {
 		return err
 	}
 	cross(s.End, 1)
-	if len(next.zones) > len(zones) {
+	if len(next.zones) > len(zones) && !s.Log.Changed() { // later searches must meet a change too
 		var err error
 		if next.last, err = s.back(s.End, 1); err == nil {
 			next.sum, err = s.checksum(next.last)

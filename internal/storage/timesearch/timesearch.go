@@ -75,6 +75,8 @@ type Log interface {
 	Small() (bool, error)
 	// Version identifies the last file of the log. A check is reused only for the same version.
 	Version() (vfs.Info, error)
+	// Changed reports whether the search may have read records that fail their checksum.
+	Changed() bool
 	// ByPosition returns a search of the same log by byte position, if that is the faster way to
 	// sample it, and otherwise nil. The caller closes its File.
 	ByPosition(r Range) (*Search, error)
