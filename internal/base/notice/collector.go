@@ -1,9 +1,11 @@
 package notice
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"example.com/jlq/internal/base/human"
 )
@@ -11,12 +13,14 @@ import (
 // remembered is how many of the latest problems a [Collector] is sure to recognize.
 const remembered = 4096
 
+// repeatAfter is when a problem counts as new again. It may have been repaired and have recurred.
+const repeatAfter = 10 * time.Minute
+
 // Collector decides which notices to show. Its memory is bounded: it forgets the oldest problems,
-// so it may show one again, but never takes a new one for a repeat. The zero value is ready for
-// use, also concurrently.
+// so it may show one again. The zero value is ready for use, also concurrently.
 type Collector struct {
 	mu            sync.Mutex
-	recent, older map[problem]bool
+	recent, older map[problem]time.Time
 	kinds         []kind // in order of arrival
 }
 
@@ -66,15 +70,16 @@ func (c *Collector) remember(n *Notice) bool {
 	if n.From == n.To {
 		p.text = n.Error()
 	}
-	if c.recent[p] {
-		return true
+	shown := cmp.Or(c.recent[p], c.older[p])
+	known := !shown.IsZero() && time.Since(shown) < repeatAfter
+	if !known {
+		shown = time.Now()
 	}
-	known := c.older[p]
 	if c.recent == nil || len(c.recent) == remembered {
 		c.older = c.recent
-		c.recent = map[problem]bool{}
+		c.recent = map[problem]time.Time{}
 	}
-	c.recent[p] = true
+	c.recent[p] = shown
 	return known
 }
 

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -35,6 +37,16 @@ func TestFullCollectorHearsNewProblems(t *testing.T) {
 		require.False(t, c.Add(block("often", 0)))
 	}
 	require.LessOrEqual(t, len(c.recent)+len(c.older), 2*remembered)
+}
+
+func TestOldProblemIsShownAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c Collector
+		for _, isNew := range []bool{true, false, true} {
+			require.Equal(t, isNew, c.Add(block("a", 0)))
+			time.Sleep(repeatAfter / 2)
+		}
+	})
 }
 
 func TestLimitAppliesToEachKind(t *testing.T) {

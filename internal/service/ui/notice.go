@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
 )
@@ -46,5 +47,5 @@ func (c *Console) printNotice(n *notice.Notice) {
 
 // RepairHint names the commands for a damaged log.
 func RepairHint(log string) string {
-	return fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", log)
+	return fmt.Sprintf("run 'jlq verify %s' for details or 'jlq repair %[1]s' to preview a repair", human.ShellQuote(log))
 }
