@@ -9,8 +9,9 @@ import (
 // A burst continues the fast path without the stream's lock, which costs as much as reading a
 // record. It covers only records that the reader has in memory, so it cannot block or fail.
 //
-// The conditions of the fast path can change only under the lock, and taking the lock ends the
-// burst. Until then the window and the reader stay at its first record, and the upper bits of
+// Code that changes a condition of the fast path takes the lock before it relies on the change,
+// and taking the lock ends the burst.
+// Until then the window and the reader stay at its first record, and the upper bits of
 // Message.state count its records. One compare-and-swap thus finishes a record and puts the next
 // one in flight, or finds that the burst has ended. Code that holds the lock never sees the count.
 //

@@ -209,7 +209,7 @@ func (d *deadLetters) get(number uint64, view func(*reader.Log) *reader.Log) (l 
 		return l, err
 	}
 	data, err := view(p.Log()).Get(number)
-	if errors.Is(err, partition.ErrChecksum) {
+	if needsRepair(err) {
 		d.p = nil // a repair needs the writer's lock
 		return l, errors.Join(withRemedy(err, d.dir.String()), p.Close())
 	}

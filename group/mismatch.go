@@ -9,6 +9,7 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -55,9 +56,14 @@ func (g *Group) warn(n *reader.Notice) {
 	}
 }
 
-// withRemedy adds what to do to a checksum mismatch in the log at path.
+// needsRepair reports whether err is about records that differ from what was written.
+func needsRepair(err error) bool {
+	return errors.Is(err, partition.ErrChecksum) || errors.Is(err, jsonl.ErrNUL)
+}
+
+// withRemedy adds what to do to such an error of the log at path.
 func withRemedy(err error, path string) error {
-	if !errors.Is(err, partition.ErrChecksum) {
+	if !needsRepair(err) {
 		return err
 	}
 	return fmt.Errorf("%w; restore the file from a copy, or accept the change with 'jlq repair %s'", err, human.ShellQuote(path))

@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"errors"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -12,7 +11,6 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
 
@@ -173,7 +171,7 @@ func (o *Options) withDefaults() Options {
 
 // logFailure is the default of Options.OnError.
 func logFailure(logger *slog.Logger, err error) {
-	if logger == notice.NoLogger && errors.Is(err, partition.ErrChecksum) {
+	if logger == notice.NoLogger && needsRepair(err) {
 		logger = slog.Default() // otherwise an edit would stop Handle without a word
 	}
 	logger.Error("cannot consume a partition", "error", err)

@@ -151,7 +151,7 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 	} else if letter.Left {
 		data, unread = view(s.claim.log).Get(letter.Offset)
 	}
-	if errors.Is(unread, partition.ErrChecksum) { // waiting for a repair costs no attempt
+	if needsRepair(unread) { // waiting for a repair costs no attempt
 		return nil, withRemedy(unread, s.claim.path)
 	}
 	tried, limit := 0, s.opts.MaxAttempts

@@ -326,12 +326,12 @@ func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, en
 	}
 	// alone reads the records in [from, to) that only one of the logs holds.
 	alone := func(from, to uint64) error {
-		for k := range l.scan(ctx, l.source, max(from, start), min(to, end)) {
+		for k := range l.source.scan(ctx, max(from, start), min(to, end)) {
 			if err := inspect(l.source, k); err != nil {
 				return err
 			}
 		}
-		for k := range l.scan(ctx, dest, max(from, l.start), min(to, l.next)) {
+		for k := range dest.scan(ctx, max(from, l.start), min(to, l.next)) {
 			if err := inspect(dest, k); err != nil {
 				return err
 			}

@@ -108,7 +108,7 @@ func (l *link) differs(ctx context.Context, offset uint64) error {
 			return err
 		}
 		defer log.Close() // it was only read
-		for c := range l.scan(ctx, log, offset, offset+1) {
+		for c := range log.scan(ctx, offset, offset+1) {
 			if isDamage(c.err) {
 				return log.damaged(c.err)
 			}
@@ -173,10 +173,10 @@ func (l *link) compareLast(ctx context.Context) error {
 // have the same range.
 func (l *link) scanBoth(ctx context.Context, dest *openLog, from, end uint64) iter.Seq2[chunk, chunk] {
 	return func(yield func(source, dest chunk) bool) {
-		pull, stop := iter.Pull(l.scan(ctx, dest, from, end))
+		pull, stop := iter.Pull(dest.scan(ctx, from, end))
 		defer stop()
 		var b chunk
-		for a := range l.scan(ctx, l.source, from, end) {
+		for a := range l.source.scan(ctx, from, end) {
 			for a.first < a.next {
 				if b.first == b.next {
 					b, _ = pull() // both scans cover the whole range

@@ -202,7 +202,7 @@ func (j *job) hashRecords(ctx context.Context, e end, from, end uint64, parts *m
 	defer log.Close() // it was only read
 	var tree *merkle.Frontier
 	progress := j.meter(end - from)
-	for c := range j.scan(ctx, log, from, end) {
+	for c := range log.scan(ctx, from, end) {
 		if trimmed(c) {
 			continue
 		} else if c.err != nil {

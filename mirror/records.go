@@ -79,7 +79,7 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, mar
 		}
 	}
 	defer send()
-	for c := range l.scan(ctx, log, from, end) {
+	for c := range log.scan(ctx, from, end) {
 		if skip && trimmed(c) {
 			if from = c.next; b != nil {
 				b.first, b.lines, b.ends = from, b.lines[:0], b.ends[:0]

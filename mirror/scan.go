@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 	"slices"
 
@@ -58,13 +59,15 @@ func (log *openLog) damaged(err error) error {
 
 // scan yields chunks that cover the records [from, end) of log. It continues after an error.
 // The lines are valid until the next iteration. end must not exceed the result of an earlier log.Bounds.
-func (j *job) scan(ctx context.Context, log *openLog, from, end uint64) iter.Seq[chunk] {
+func (log *openLog) scan(ctx context.Context, from, end uint64) iter.Seq[chunk] {
 	return func(yield func(chunk) bool) {
 		// A comparison needs the lines of a changed block too, so they come with their error.
 		var untrusted error
 		view := log.View(ctx, reader.ViewOptions{OnMismatch: reader.MismatchWarn, Notify: func(n *reader.Notice) {
-			if n.Code == notice.ChecksumMismatch || n.Code == notice.ChecksumsUnreadable {
+			if n.Code == notice.ChecksumMismatch || n.Code == notice.ChecksumsUnreadable && errors.As(n, new(*fs.PathError)) {
 				untrusted = n.Err
+			} else {
+				private.Of(log.Log).Notify(n)
 			}
 		}})
 		for next := from; next < end; {
@@ -100,7 +103,7 @@ func (j *job) scan(ctx context.Context, log *openLog, from, end uint64) iter.Seq
 			if !yield(chunk{first: next, next: resume, err: failure}) {
 				return
 			}
-			next = resume
+			next, untrusted = resume, nil
 		}
 	}
 }

@@ -54,7 +54,6 @@ func digest(values ...any) tally.Digest { return sha256.Sum256(fmt.Appendf(nil, 
 type cacheable struct {
 	reader.Span
 	key   tally.Key
-	file  segment.Pair
 	stamp tally.Digest // see stampOf
 	tick  time.Duration
 }
@@ -78,7 +77,8 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	}
 	log.ReleaseStale() // a stamp describes the file at a path, so that is the one to read
 	selection := digest(r.histogram.selection, in.path, in.name)
-	var last cacheable
+	var stamped segment.Pair
+	var stamp tally.Digest
 	for _, b := range index.Blocks {
 		for len(spans) > 1 && spans[0].To <= b.From {
 			spans = spans[1:]
@@ -91,11 +91,11 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 		if !within || b.Flags&skipindex.Invalid != 0 || in.mustRead(b) || r.histogram.opts.Clock.Every%tick != 0 {
 			continue
 		}
-		if last.file != files[0] {
-			last.file, last.stamp = files[0], stampOf(files[0])
+		if stamped != files[0] {
+			stamped, stamp = files[0], stampOf(files[0])
 		}
 		key := tally.Key{Selection: selection, From: b.From, To: b.To, Bytes: b.End - b.Position, Sum: b.Sum()}
-		blocks = append(blocks, cacheable{reader.Span{From: b.From, To: b.To}, key, last.file, last.stamp, tick})
+		blocks = append(blocks, cacheable{reader.Span{From: b.From, To: b.To}, key, stamp, tick})
 	}
 	return blocks
 }

@@ -100,7 +100,7 @@ func (r *archiveCursor) failed(err error, offset, from, to uint64) error {
 
 // firstUnreadable returns the positions of the first line that is not readable, or zeros.
 func (r *archiveCursor) firstUnreadable(lines []byte) (start, end int) {
-	if int64(len(lines)) <= r.source.limit && (!r.log.opts.rejectsNUL() || bytes.IndexByte(lines, 0) < 0) {
+	if int64(len(lines)) <= r.source.limit && (!r.log.opts.RejectNUL || bytes.IndexByte(lines, 0) < 0) {
 		return 0, 0
 	}
 	for line := range bytes.Lines(lines) {

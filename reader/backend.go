@@ -229,7 +229,7 @@ func (r *backendCursor) read(from, to uint64, size int) ([][]byte, error) {
 
 // readable reports whether a message can be a line. Other programs can publish anything.
 func (r *backendCursor) readable(data []byte) bool {
-	return int64(len(data)) <= r.source.limit && bytes.IndexByte(data, '\n') < 0 && !(r.log.opts.rejectsNUL() && bytes.IndexByte(data, 0) >= 0)
+	return int64(len(data)) <= r.source.limit && bytes.IndexByte(data, '\n') < 0 && !(r.log.opts.RejectNUL && bytes.IndexByte(data, 0) >= 0)
 }
 
 // unreadable returns the error for a message that is not readable.

@@ -41,7 +41,7 @@ func (r *Reader) markDamaged(err error) error {
 // starts at offset.
 func (r *Reader) warnOfNUL(offset uint64) {
 	b := &r.block
-	if b.nulFree || b.changed || r.onMismatch == MismatchIgnore || r.log.opts.rejectsNUL() {
+	if b.nulFree || b.changed || r.onMismatch == MismatchIgnore || r.log.opts.RejectNUL {
 		return
 	}
 	lines := b.lines(0)

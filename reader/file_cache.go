@@ -22,8 +22,8 @@ const (
 var openFiles = fileCache{limit: cacheLimit(vfs.OpenLimit())}
 
 // cacheLimit returns the number of segments to keep open in a process that may open
-// the given number of files, or an unknown number if it is 0. At two files each, they
-// take a quarter of the limit and leave the rest to writers and locks.
+// the given number of files, or an unknown number if it is 0. At up to three files each, they
+// take under half of the limit and leave the rest to writers and locks.
 func cacheLimit(files int) int {
 	if files == 0 {
 		return 128
@@ -43,6 +43,9 @@ type fileCache struct {
 }
 
 func (c *fileCache) overLimit() bool { return c.count.Load() > int64(c.limit) }
+
+// hasSpare reports whether a segment may keep a third file open.
+func (c *fileCache) hasSpare() bool { return c.limit >= maxOpen && !c.overLimit() }
 
 // add installs a newly opened segment in its slot, replacing any other. The caller holds
 // the slot's lock, and on success a reference. On failure the segment is closed.

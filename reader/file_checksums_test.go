@@ -20,6 +20,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -194,6 +195,39 @@ func TestOpenLogSeesASavedSegment(t *testing.T) {
 	require.Equal(t, []string{"checksums_unreadable 0 0"}, h.take(), "by its own name, a segment is a plain file")
 }
 
+func TestScanChecksATrimmedSegment(t *testing.T) {
+	for _, n := range []uint64{6, 200} { // fewer and more checksums than are read at once
+		d, records := osDisk(t), slices.Repeat([]string{strings.Repeat("1", checksum.BlockBytes)}, int(n))
+		d.checkedPair(t, 0, text(records...))
+		d.checkedPair(t, n, text("1"))
+		d.write(t, firstPair.Records, text(flipped(records, n-1)...))
+		var h heard
+		r := d.open(t, "", Options{Notify: h.add}).Reader(0)
+		_, err := r.Next()
+		require.NoError(t, err)
+		d.write(t, filename.Partition, meta(n, n))
+		for _, name := range []string{firstPair.Checksums(), firstPair.Records, firstPair.Index} {
+			require.NoError(t, os.Remove(d.path(name)))
+		}
+		require.Len(t, collect(t, r.Records()), int(n))
+		require.Equal(t, mismatchOf(n-1, n), h.take())
+	}
+}
+
+func TestShiftedLinesWithoutChecksums(t *testing.T) {
+	d := osDisk(t)
+	d.pair(t, 0, text("0", "1", "2"))
+	d.pair(t, 3, text("3"))
+	d.write(t, firstPair.Records, text("1", "2"))
+	var h heard
+	r := d.open(t, "", Options{OnMismatch: MismatchFail, Notify: h.add}).Reader(0)
+	_, err := r.Next()
+	require.ErrorIs(t, err, segment.ErrIndexMismatch)
+	require.Equal(t, []string{"index_mismatch 0 3"}, h.take())
+	d.write(t, firstPair.Records, text("0", "1", "2"))
+	require.Len(t, collect(t, r.Records()), 4)
+}
+
 func TestNULWithoutChecksum(t *testing.T) {
 	d := osDisk(t)
 	d.pair(t, 0, text("1", "2\x002", "3"))
@@ -295,6 +329,17 @@ func TestUnreadableChecksums(t *testing.T) {
 	var h heard
 	require.Len(t, collect(t, d.open(t, "", Options{OnMismatch: MismatchFail, Notify: h.add}).Records(0)), 10)
 	require.Equal(t, []string{"checksums_unreadable 0 0"}, h.take())
+}
+
+func TestDamagedChecksums(t *testing.T) {
+	for fill, notices := range map[byte][]string{0: nil, 'x': {"checksums_unreadable 0 0"}} {
+		d := osDisk(t)
+		d.pair(t, 0, text(numbered(0, 10)...))
+		d.write(t, firstPair.Checksums(), bytes.Repeat([]byte{fill}, 70))
+		var h heard
+		require.Len(t, collect(t, d.open(t, "", Options{OnMismatch: MismatchFail, Notify: h.add}).Records(0)), 10)
+		require.Equal(t, notices, h.take())
+	}
 }
 
 // FuzzOverwrite overwrites a part of one file of a segment. No read may return another record

@@ -86,9 +86,11 @@ func (r *fileCursor) mayBeSaving(err error) bool {
 func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
 	seg, n := r.lease.seg, min(n, r.limit-r.next)
 	k, verified := r.next-seg.Base, r.remembered()
-	c, known := unchecked, !final && verified.has(k)
-	if !known {
-		c = r.coverageAt(k, final)
+	c := unchecked
+	if final || !verified.has(k) {
+		if c, err = r.coverageAt(k, final); err != nil {
+			return err
+		}
 	}
 	entries, size := uint64(blockEntries), int64(blockBytes)
 	if r.following || r.log.opts.smallBlocks {
@@ -124,9 +126,7 @@ func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
 		r.block.n = 0
 		return err
 	}
-	if !known {
-		r.remember(verified, c)
-	}
+	r.remember(verified, c)
 	return nil
 }
 
@@ -227,7 +227,10 @@ func (r *fileCursor) mismatchAt(seg *openSegment, offset uint64, i int) error {
 func (r *fileCursor) loadIndexedBack(n uint64, live, final bool) (err error) {
 	seg := r.lease.seg
 	k := r.next - seg.Base
-	c := r.coverageAt(k-1, final)
+	c, err := r.coverageAt(k-1, final)
+	if err != nil {
+		return err
+	}
 	unitRecords, _ := c.unit(k - 1)
 	n = min(n, max(blockEntries, unitRecords))
 	var positions []int64

@@ -59,9 +59,17 @@ func (r *fileCursor) widenDamage(err error, backward bool) error {
 // lostUnit makes the records of a damaged frame or checksum block skippable, as far as the read
 // covers them.
 func (r *fileCursor) lostUnit(e segment.CorruptError, backward bool) error {
-	from, to := r.next, max(r.next+1, min(e.Offset+e.Records, r.limit, r.lease.seg.Base+r.indexed))
+	seg := r.lease.seg
+	from, to := r.next, max(r.next+1, min(e.Offset+e.Records, r.limit, seg.Base+r.indexed))
 	if backward {
 		from, to = min(r.next-1, max(e.Offset, r.files.layout.Load().start)), r.next
+	}
+	if to-from < e.Records && seg.Idx != nil {
+		start, startErr := index.Entry(seg.Idx, from-seg.Base)
+		end, endErr := index.Entry(seg.Idx, to-seg.Base)
+		if startErr == nil && endErr == nil && e.Position <= start && end <= e.End {
+			e.Position, e.End = start, end
+		}
 	}
 	e.Offset, e.Records = from, to-from
 	r.bad = badRange{set: true, records: e.Records}

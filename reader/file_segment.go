@@ -29,9 +29,10 @@ type openSegment struct {
 	validCount   atomic.Uint64                   // last count whose final entry was found to end a line
 	matchedSize  atomic.Int64                    // last size at which a plain file still matched its index
 	checksums    atomic.Pointer[checksum.Blocks] // the page that was read last
-	verified     atomic.Pointer[verifiedSet]     // only if it cannot be mapped
-	scanned      atomic.Int64                    // bytes scanned without a mapping
-	lines        lineTable                       // for plain files
+	kept         keptChecksums
+	verified     atomic.Pointer[verifiedSet] // only if it cannot be mapped
+	scanned      atomic.Int64                // bytes scanned without a mapping
+	lines        lineTable                   // for plain files
 
 	// The state of the file cache.
 	used           atomic.Bool  // read since the last eviction pass
@@ -39,6 +40,9 @@ type openSegment struct {
 	owner          *fileSet     // nil once closed; guarded by openFiles.mu
 	inLog, inCache *list.Element
 }
+
+// Close closes the files.
+func (s *openSegment) Close() error { return errors.Join(s.Handle.Close(), s.kept.set(nil)) }
 
 // openSlot opens the files that are currently at the paths of s.
 func (l *fileSource) openSlot(s *slot) (*openSegment, error) {

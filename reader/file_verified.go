@@ -143,7 +143,7 @@ func (s *openSegment) renewVerified() (v *verifiedSet) {
 
 // remember adds the records of c to v, if a point read has shown them to be intact.
 func (r *fileCursor) remember(v *verifiedSet, c coverage) {
-	if v == nil || r.suspect {
+	if v == nil || c.unknown || r.suspect {
 		return
 	}
 	if len(c.sums) == 0 {

@@ -34,7 +34,7 @@ var ErrClosed = fs.ErrClosed
 
 // MismatchPolicy says what a read does with records that differ from what was written.
 // A checksum covers a block of about 64 KiB, so the policy applies to all records of the block.
-// It also applies to a record with a NUL byte, which no writer stores.
+// In local files, it also applies to a record with a NUL byte, which no writer stores.
 type MismatchPolicy uint8
 
 const (
@@ -43,8 +43,9 @@ const (
 	MismatchDefault MismatchPolicy = iota
 	// MismatchWarn returns the records after a [Notice].
 	MismatchWarn
-	// MismatchFail treats the records as damaged. The error is a partition.CorruptError
-	// that matches partition.ErrChecksum. Options.Skip omits the block.
+	// MismatchFail treats the records as damaged. The error is a partition.CorruptError.
+	// It matches partition.ErrChecksum, unless the record itself is unreadable. Options.Skip
+	// omits the block.
 	MismatchFail
 	// MismatchIgnore compares no checksums.
 	MismatchIgnore

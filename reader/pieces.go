@@ -85,7 +85,9 @@ func (l *segmentSource) pieceEnd(from, to uint64) uint64 {
 	}
 	if from+n < to {
 		// Two pieces that share a checksum block would each read all of it.
-		if c := r.coverageAt(k+n, false).ahead(k+n, k+n); len(c.sums) > 0 && c.from > k {
+		c, err := r.coverageAt(k+n, false)
+		c = c.ahead(k+n, k+n)
+		if err == nil && len(c.sums) > 0 && c.from > k {
 			return seg.Base + c.from
 		}
 	}

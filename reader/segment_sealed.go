@@ -1,11 +1,13 @@
 package reader
 
 import (
+	"errors"
 	"fmt"
 	"math"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -48,15 +50,15 @@ func (r *segmentCursor) checkSealed(seg *openSegment) error {
 	if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 		return err
 	}
+	if n < want && isMissingSegment(r.gapError(seg, n, seg.Base+n)) {
+		return nil // the index is complete, but a later segment is missing
+	}
 	// A repair may have replaced the files.
 	if err := r.reopen(seg.Base, nil); err != nil || r.lease.seg == nil {
 		return err
 	}
 	if seg.IsCompressed && seg.Frames == nil {
 		return nil // every read fails
-	}
-	if n < want && isMissingSegment(r.gapError(seg, n, seg.Base+n)) {
-		return nil // the index is complete, but a later segment is missing
 	}
 	err = fmt.Errorf("%s: file size does not match the index; offsets may refer to the wrong lines until the segment is repaired", seg.Records)
 	if n != want {
@@ -86,10 +88,22 @@ func (l *privateLog) Complete(from, to uint64) bool {
 			return false
 		}
 		n, fits, err := (&openSegment{Handle: h, useIndex: h.Idx != nil, counts: new(segmentCounts)}).measure()
-		if h.Close() != nil || err != nil || n != end-s.Base || !fits || segments.alive() != nil {
+		whole := err == nil && (fits && n == end-s.Base || n < end-s.Base && segments.endsWithChecksum(h, end-s.Base))
+		if h.Close() != nil || !whole || segments.alive() != nil {
 			return false
 		}
 		from = end
 	}
 	return true
+}
+
+// endsWithChecksum reports whether the last checksum shows that h has n records, although its
+// index is missing or short.
+func (l *segmentSource) endsWithChecksum(h *segment.Handle, n uint64) bool {
+	f, err := checksum.Open(l.opts.FS, h.Checksums())
+	if err != nil {
+		return false
+	}
+	last, err := f.Last()
+	return errors.Join(err, f.Close()) == nil && last.Next == n && last.End == h.RecInfo.Size
 }

@@ -26,7 +26,7 @@ type Stats struct {
 	ScanBytes uint64 `json:"scan_bytes"` // bytes read only to count lines
 
 	OpenSegments int   `json:"open_segments"` // segments currently open
-	OpenFiles    int   `json:"open_files"`    // their files: two each, or one without an index
+	OpenFiles    int   `json:"open_files"`    // their records files and indexes
 	Mappings     int   `json:"mappings"`      // segments currently mapped
 	MappedBytes  int64 `json:"mapped_bytes"`  // size of their mapped records and indexes
 

@@ -52,7 +52,7 @@ type damageCase struct {
 
 	changed  bool // a record differs but looks intact, so a read may return it with a warning
 	shortens bool // records are gone, so a count must fail
-	harmless bool // every read must succeed without a warning
+	harmless bool // every read must succeed, even with --fail-on-warning
 }
 
 func segmentFile(dir string, base int, ext string) string {
@@ -295,6 +295,8 @@ func readDamagedInGo(t *testing.T, path string, read goRead, fail bool) (r damag
 	return r
 }
 
+var noticeKeys = regexp.MustCompile(`,"warnings":\[.*?"notices":\[.*?\}\]`)
+
 func requestDamaged(t *testing.T, web http.Handler, path string) (r damageResult) {
 	w := httptest.NewRecorder()
 	defer func() {
@@ -429,10 +431,12 @@ func (c damageCase) judge(read string, got, want damageResult) string {
 	warned := c.changed && read[0] != '=' && (strings.Contains(got.report, "checksum mismatch") || strings.Contains(got.report, "NUL byte"))
 	same := got.code == want.code && got.output == want.output
 	switch {
-	case c.harmless && read[0] != '~' && (!same || want.report == "" && got.report != ""):
+	case c.harmless && read[0] != '~' && (!same || strings.Contains(got.report, "mismatch")):
 		return "false alarm"
 	case strings.Contains(read, "verify") && !reported && !c.harmless:
 		return "verify finds no damage"
+	case c.name == "sealed index missing" && read == "count LOG" && !same:
+		return "the count needs no index"
 	case c.shortens && (read == "count LOG" || read == "GET /count") && !reported:
 		return "the count includes lost records"
 	case read[0] == '=' && !strings.Contains(read, "--fail-on-warning") && got.code < http.StatusOK && !hasLines(want.output, got.output):

@@ -60,7 +60,7 @@ func TestDamagedEntryIsIgnored(t *testing.T) {
 	require.Empty(t, decode(make([]byte, entrySize)))
 }
 
-func TestReadPage(t *testing.T) {
+func TestPage(t *testing.T) {
 	const entries = 5 * pageEntries
 	var blocks Blocks
 	for i := range int64(entries) {
@@ -71,8 +71,11 @@ func TestReadPage(t *testing.T) {
 		clear(data[damaged[0]*entrySize : damaged[1]*entrySize])
 		intact, mem := decode(data), vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "crc", data, 0o600))
+		f, err := Open(mem, "crc")
+		require.NoError(t, err)
+		defer f.Close()
 		for n := range uint64(2*entries + 2) {
-			page, err := ReadPage(mem, "crc", n, false)
+			page, err := f.Page(n, false)
 			require.NoError(t, err)
 			require.LessOrEqual(t, len(page), pageEntries+1)
 			after := sort.Search(len(intact), func(i int) bool { return intact[i].Next > n })

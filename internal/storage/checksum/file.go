@@ -1,6 +1,7 @@
 package checksum
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"io/fs"
@@ -17,6 +18,10 @@ const pageEntries = 64
 type File struct {
 	f       vfs.File // nil if the file does not exist
 	entries int64
+
+	// Garbled reports that the entries that were read last include an invalid one. Entries
+	// of zeros do not count, because a crash can leave them.
+	Garbled bool
 }
 
 // Open opens a checksum file for reading. A missing file reads as an empty one.
@@ -25,7 +30,7 @@ func Open(fsys vfs.FS, path string) (*File, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return &File{}, nil
 	}
-	return &File{f, info.Size / entrySize}, err
+	return &File{f: f, entries: info.Size / entrySize}, err
 }
 
 // Create opens a checksum file for appending, and creates it with the default
@@ -39,7 +44,7 @@ func Create(fsys vfs.FS, path string) (*File, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &File{f, info.Size / entrySize}, nil
+	return &File{f: f, entries: info.Size / entrySize}, nil
 }
 
 // Close closes the file.
@@ -63,7 +68,14 @@ func (f *File) read(i, n int64) (Blocks, error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	return decode(buf[:got]), nil
+	blocks, written := decode(buf[:got]), 0
+	for entry := range slices.Chunk(buf[:got], entrySize) {
+		if !bytes.Equal(entry, zeros[:len(entry)]) {
+			written++
+		}
+	}
+	f.Garbled = len(blocks) < written
+	return blocks, nil
 }
 
 // Last returns the last valid block, or the zero Block if there is none.
@@ -100,15 +112,19 @@ func (f *File) Append(last Block, blocks Blocks) error {
 	return err
 }
 
-// ReadPage returns a few consecutive blocks of the checksum file at path. They include the last
-// one that ends by record n and the first that ends after it, as far as those exist. With long,
-// more blocks follow, for a scan.
-func ReadPage(fsys vfs.FS, path string, n uint64, long bool) (page Blocks, err error) {
-	f, err := Open(fsys, path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
+// Len returns the number of entries, valid or not.
+func (f *File) Len() int64 { return f.entries }
+
+// Refresh includes the entries that were appended since the file, which must exist, was opened.
+func (f *File) Refresh() error {
+	info, err := f.f.Stat()
+	f.entries = info.Size / entrySize
+	return err
+}
+
+// Page returns a few consecutive blocks. They include the last one that ends by record n and the
+// first that ends after it, as far as those exist. With long, more blocks follow, for a scan.
+func (f *File) Page(n uint64, long bool) (page Blocks, err error) {
 	size := int64(pageEntries)
 	if long {
 		size *= 8

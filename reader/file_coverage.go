@@ -1,0 +1,206 @@
+package reader
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"sort"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/checksum"
+)
+
+// This file finds the checksums for a read.
+
+// coverage is the checksums of the records [from, to), counted within a segment.
+type coverage struct {
+	from, to uint64
+	sums     checksum.Blocks // adjacent; empty if the records have no checksum
+	unknown  bool            // the checksums were not read
+}
+
+// unchecked is the coverage of a read that compares no checksums.
+var unchecked = coverage{to: math.MaxUint64, unknown: true}
+
+// gap is records that had no checksum when a cursor last looked.
+type gap struct {
+	coverage
+	seen time.Time
+}
+
+// coverageAt returns the coverage of record k of the current segment and of its neighbors. That
+// of a final attempt comes from the file, and has at most one checksum.
+func (r *fileCursor) coverageAt(k uint64, final bool) (coverage, error) {
+	seg := r.lease.seg
+	if r.onMismatch == MismatchIgnore {
+		return unchecked, nil
+	}
+	var cached coverage
+	if page := seg.checksums.Load(); page != nil {
+		cached = coverageIn(*page, k)
+	}
+	switch {
+	case final:
+	case len(cached.sums) > 0: // a stale checksum is harmless, because it counts only if the bytes match it
+		return cached, nil
+	case r.gap.from <= k && k < r.gap.to && time.Since(r.gap.seen) < recheckAfter:
+		return r.gap.coverage, nil
+	}
+	page, err := r.readPage(k, final)
+	switch {
+	case vfs.Exhausted(err):
+		return unchecked, err
+	case len(cached.sums) > 0 && (err != nil || len(page) == 0 && r.trimmed()):
+		page = cached.sums // nothing has refuted the mismatch
+	case err != nil:
+		r.log.notify(Notice{Code: notice.ChecksumsUnreadable, Err: fmt.Errorf("%s: cannot read the checksums; reading without them: %w", seg.Path(), err)})
+		return unchecked, nil
+	}
+	seg.checksums.Store(&page)
+	c := coverageIn(page, k)
+	if len(c.sums) == 0 {
+		// Records that are appended from now on may have a checksum when they are read.
+		r.gap = gap{coverage{from: c.from, to: min(c.to, r.indexed)}, time.Now()}
+	} else if final {
+		c = c.only(c.find(k), c.find(k))
+	}
+	return c, nil
+}
+
+// trimmed reports whether a trim is known to have removed the current segment.
+func (r *fileCursor) trimmed() bool { return r.lease.seg.Base < r.files.layout.Load().start }
+
+// readPage reads the checksums around record k. It opens their path each time, because a repair
+// replaces the file.
+func (r *fileCursor) readPage(k uint64, final bool) (checksum.Blocks, error) {
+	seg := r.lease.seg
+	f, err := checksum.Open(r.log.opts.FS, seg.Checksums())
+	if vfs.Exhausted(err) {
+		openFiles.evictIdle()
+		f, err = checksum.Open(r.log.opts.FS, seg.Checksums())
+	}
+	if err != nil {
+		return nil, err
+	}
+	scans := !r.single && !r.log.opts.smallBlocks
+	page, err := f.Page(k, scans && r.ranging && r.limit-r.next >= blockEntries && !final)
+	if f.Garbled && len(coverageIn(page, k).sums) == 0 {
+		r.log.notify(Notice{Code: notice.ChecksumsUnreadable, Err: fmt.Errorf("%s: the file is damaged; reading some records without their checksums", seg.Checksums())})
+	}
+	if f.Len() == 0 && (!final || r.trimmed()) {
+		page, err = seg.kept.page(k)
+	} else if scans && f.Len() > blockBytes/checksum.BlockBytes && openFiles.hasSpare() {
+		return page, errors.Join(err, seg.kept.set(f))
+	}
+	return page, errors.Join(err, f.Close())
+}
+
+// keptChecksums is the checksum file that a scan of a segment read last. A scan can finish an open
+// segment after a trim has deleted its files, so it needs this one open too.
+type keptChecksums struct {
+	mu     sync.Mutex
+	file   *checksum.File // nil if there is none
+	closed bool
+}
+
+// set takes over f, and closes the previous file. After a nil f, no file is kept again.
+func (c *keptChecksums) set(f *checksum.File) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.closed {
+		c.closed = f == nil
+		c.file, f = f, c.file
+	}
+	if f == nil {
+		return nil
+	}
+	return f.Close()
+}
+
+func (c *keptChecksums) page(k uint64) (checksum.Blocks, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.file == nil {
+		return nil, nil
+	}
+	if err := c.file.Refresh(); err != nil {
+		return nil, err
+	}
+	return c.file.Page(k, false)
+}
+
+// coverageIn returns the coverage of record k and of its neighbors in page.
+func coverageIn(page checksum.Blocks, k uint64) coverage {
+	all := coverage{sums: page}
+	first := all.find(k)
+	if first == len(page) || page[first].First > k {
+		c := coverage{to: math.MaxUint64}
+		if first > 0 {
+			c.from = page[first-1].Next
+		}
+		if first < len(page) {
+			c.to = page[first].First
+		}
+		return c
+	}
+	last := first
+	const reach = 8 // more checksums than a block usually has
+	low, high := max(first-reach, 0), min(last+reach, len(page)-1)
+	for first > low && page[first-1].Next == page[first].First {
+		first--
+	}
+	for last < high && page[last].Next == page[last+1].First {
+		last++
+	}
+	return all.only(first, last)
+}
+
+// find returns the index of the first checksum that ends after record k, or len(c.sums).
+func (c coverage) find(k uint64) int {
+	return sort.Search(len(c.sums), func(i int) bool { return c.sums[i].Next > k })
+}
+
+// only narrows c to its checksums first through last.
+func (c coverage) only(first, last int) coverage {
+	return coverage{from: c.sums[first].First, to: c.sums[last].Next, sums: c.sums[first : last+1]}
+}
+
+// unit returns the size of the checksum block of record k, or zeros. Reading less than that
+// saves nothing, because the check reads the rest.
+func (c coverage) unit(k uint64) (records uint64, size int64) {
+	if len(c.sums) == 0 {
+		return 0, 0
+	}
+	sum := c.sums[c.find(k)]
+	return min(sum.Next-sum.First, checksum.BlockBytes), min(sum.Len(), blockBytes)
+}
+
+// ahead narrows c to the checksums of one block that starts with record from, and ends by record to.
+func (c coverage) ahead(from, to uint64) coverage {
+	if len(c.sums) == 0 {
+		return c
+	}
+	first := c.find(from)
+	if c.sums[first].First < from {
+		return c.only(first, first)
+	}
+	return c.only(first, max(first, c.find(to)-1))
+}
+
+// behind is like ahead for a block that ends before record to, and starts at record from or later.
+func (c coverage) behind(from, to uint64) coverage {
+	if len(c.sums) == 0 {
+		return c
+	}
+	first, last := c.find(from), c.find(to-1)
+	if c.sums[last].Next > to {
+		return c.only(last, last)
+	}
+	if c.sums[first].First < from {
+		first++
+	}
+	return c.only(min(first, last), last)
+}
