@@ -20,7 +20,8 @@ func (g *Group) forDelivery(log *reader.Log, suspect func(*reader.Notice)) *read
 	return log.View(context.Background(), reader.ViewOptions{
 		OnMismatch: g.opts.OnMismatch,
 		Notify: func(n *reader.Notice) {
-			if n.AffectsResult {
+			// MismatchFail delivers no misplaced line, and the notice would outlast a repair.
+			if n.AffectsResult && (g.opts.OnMismatch != reader.MismatchFail || n.Code != notice.IndexMismatch) {
 				suspect(n)
 			}
 			g.warn(n)

@@ -41,7 +41,11 @@ func (r *fileCursor) verify(c coverage, offset uint64, final bool) error {
 	b, seg := &r.block, r.lease.seg
 	if len(c.sums) == 0 && r.suspect && r.onMismatch == MismatchFail {
 		// Nothing shows that these lines are still at their offsets, unless the file was restored.
-		if n, fits, err := seg.measure(); err != nil || fits && n == r.segEnd-seg.Base {
+		size, err := seg.size()
+		if err != nil {
+			return err
+		}
+		if n, fits, err := seg.measure(size); err != nil || fits && n == r.segEnd-seg.Base {
 			return err
 		}
 		return seg.corrupt(offset, b.positions[0], 0, mismatch("the segment has the wrong size, so lines may have moved"))
@@ -55,6 +59,10 @@ func (r *fileCursor) verify(c coverage, offset uint64, final bool) error {
 		matches, err := seg.matchesPart(sum, k, b)
 		if segment.Undecodable(err) != nil {
 			return nil // another frame is damaged, and these lines have passed the checksum of their own
+		}
+		if err == errMisplaced {
+			r.bad = badRange{set: true, records: uint64(b.n)}
+			return &segment.CorruptError{Path: seg.Path(), Offset: offset, Records: uint64(b.n), Position: b.positions[0], End: b.positions[b.n], Err: err}
 		}
 		if matches || err != nil {
 			b.verified, b.json = matches, matches && sum.JSON
@@ -89,7 +97,10 @@ func (r *fileCursor) verify(c coverage, offset uint64, final bool) error {
 	return nil
 }
 
-// matchesPart reports whether the lines of b are those that sum describes from record k on.
+var errMisplaced = mismatch("the index entries point to other lines")
+
+// matchesPart reports whether the lines of b are those that sum describes from record k on. It
+// returns errMisplaced if they are intact, but are other records of that block.
 func (s *openSegment) matchesPart(sum checksum.Block, k uint64, b *block) (bool, error) {
 	if matches, err := s.matchesAt(sum, sum.Start, k, b); matches || err != nil || s.Idx == nil {
 		return matches, err
@@ -130,7 +141,10 @@ func (s *openSegment) matchesAt(sum checksum.Block, start int64, k uint64, b *bl
 		crc = checksum.Update(crc, p)
 		at += int64(len(p))
 	}
-	return crc == sum.CRC && record == k, nil
+	if crc == sum.CRC && record != k {
+		return false, errMisplaced
+	}
+	return crc == sum.CRC, nil
 }
 
 // precedesRecords reports whether sum covers records of which no other file knows. A copy of a

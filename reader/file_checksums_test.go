@@ -251,7 +251,7 @@ func TestShiftedIndex(t *testing.T) {
 	warm(t, log, 10)
 	for _, offset := range []uint64{60, 2000} {
 		_, err := log.Get(offset)
-		require.ErrorIs(t, err, segment.ErrChecksum)
+		require.ErrorIs(t, err, segment.ErrIndexMismatch)
 	}
 }
 

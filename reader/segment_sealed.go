@@ -7,6 +7,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -14,8 +15,8 @@ import (
 // A sealed segment has as many records as the base of the next one implies, and ends where its
 // index does. Those sizes reveal a loss or an edit without reading any record.
 
-// measure returns the number of records in the index, and whether the records file ends with the last.
-func (s *openSegment) measure() (records uint64, fits bool, err error) {
+// measure returns the number of records in the index, and whether the last ends at size.
+func (s *openSegment) measure(size int64) (records uint64, fits bool, err error) {
 	if records, err = s.recount(); err != nil || records == 0 {
 		return 0, true, err
 	}
@@ -23,9 +24,8 @@ func (s *openSegment) measure() (records uint64, fits bool, err error) {
 	if err != nil {
 		return records, true, onlyIOError(err) // the read that needs the entry reports it
 	}
-	size, err := s.size()
 	// Without its seek table, the size of a compressed file comes from the index.
-	return records, end == size && (!s.IsCompressed || s.Frames != nil), err
+	return records, end == size && (!s.IsCompressed || s.Frames != nil), nil
 }
 
 // checkSealed warns if the cursor has entered a sealed segment with the wrong sizes. A read of
@@ -34,15 +34,21 @@ func (r *segmentCursor) checkSealed(seg *openSegment) error {
 	if r.segEnd == math.MaxUint64 || r.remembered().has(r.next-seg.Base) {
 		return nil
 	}
+	info, err := seg.Rec.Stat()
+	if errors.Is(err, vfs.ErrGone) {
+		return r.reopen(seg.Base, nil)
+	} else if err != nil {
+		return err
+	}
 	// An editor saves under a new inode, and the cache of open files would go on serving the old one.
-	if info, err := seg.Rec.Stat(); err == nil && info.Links == 0 {
+	if info.Links == 0 {
 		if err := r.files.replace(seg); err != nil || seg.slot.seg.Load() != seg {
 			r.releaseSegment()
 			return err
 		}
 	}
 	want := r.segEnd - seg.Base
-	n, fits, err := seg.measure()
+	n, fits, err := seg.measure(info.Size)
 	if err != nil || n == want && fits {
 		return err
 	}
@@ -87,7 +93,7 @@ func (l *privateLog) Complete(from, to uint64) bool {
 		if err != nil {
 			return false
 		}
-		n, fits, err := (&openSegment{Handle: h, useIndex: h.Idx != nil, counts: new(segmentCounts)}).measure()
+		n, fits, err := (&openSegment{Handle: h, useIndex: h.Idx != nil, counts: new(segmentCounts)}).measure(h.RecInfo.Size)
 		whole := err == nil && (fits && n == end-s.Base || n < end-s.Base && segments.endsWithChecksum(h, end-s.Base))
 		if h.Close() != nil || !whole || segments.alive() != nil {
 			return false

@@ -105,7 +105,8 @@ func TestProbeFindsDisorder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := osDisk(t)
 			d.write(t, "app.jsonl", text(records...))
-			log, notes := d.openNoting(t, "app.jsonl", Options{})
+			var notes strings.Builder // a logger would not get the repeats
+			log, _ := d.openNoting(t, "app.jsonl", Options{Notify: func(n *Notice) { notes.WriteString(n.Error()) }})
 			requireModel(t, log, records, times, TimeRange{Since: second(at), Slack: slack})
 			requireModel(t, log, records, times, TimeRange{Until: second(at), SlackTime: slack * time.Second})
 			require.Equal(t, 5, strings.Count(notes.String(), "scanning"))
