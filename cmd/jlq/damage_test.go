@@ -295,8 +295,6 @@ func readDamagedInGo(t *testing.T, path string, read goRead, fail bool) (r damag
 	return r
 }
 
-var noticeKeys = regexp.MustCompile(`,"warnings":\[.*?"notices":\[.*?\}\]`)
-
 func requestDamaged(t *testing.T, web http.Handler, path string) (r damageResult) {
 	w := httptest.NewRecorder()
 	defer func() {
