@@ -21,7 +21,7 @@ func TestScanComparesEveryChecksum(t *testing.T) {
 			_, err := p.ReadFrom(strings.NewReader(strings.Repeat(`"`+strings.Repeat("x", size)+"\"\n", n)))
 			require.NoError(t, err)
 			require.NoError(t, p.Close())
-			log, err := reader.Open(dir, &reader.Options{Checksums: true})
+			log, err := reader.Open(dir, nil)
 			require.NoError(t, err)
 			defer func() { require.NoError(t, log.Close()) }()
 			for name, pieces := range map[string][]reader.Piece{

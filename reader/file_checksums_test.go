@@ -57,6 +57,9 @@ func flipped(records []string, k uint64) []string {
 }
 
 func TestEveryWayChecks(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: the work of one goroutine")
+	}
 	long := func(n int) string { return `"` + strings.Repeat("y", n) + `"` }
 	for name, records := range map[string][]string{
 		"usual":    numbered(0, 9000),
