@@ -289,6 +289,22 @@ func TestOpenReaderFollowsRepairAndRestore(t *testing.T) {
 	}
 }
 
+func TestNoWarningAfterARestore(t *testing.T) {
+	d, records := osDisk(t), numbered(0, 100)
+	d.checkedPair(t, 0, text(records...))
+	d.checkedPair(t, 100, text("100"))
+	d.write(t, firstPair.Records, text(flipped(records, 5)...))
+	var h heard
+	log := d.open(t, "", Options{Notify: h.add})
+	collect(t, log.Backward(100))
+	require.Equal(t, mismatchOf(0, 100), h.take())
+
+	require.NoError(t, os.Rename(d.path(firstPair.Records), d.path("aside")))
+	d.write(t, firstPair.Records, text(records...))
+	require.Equal(t, records[5], collect(t, log.Backward(100))[94].data)
+	require.Empty(t, h.take())
+}
+
 func TestChecksumsOfAnotherLog(t *testing.T) {
 	d, records := osDisk(t), numbered(0, 10)
 	d.checkedPair(t, 0, text(records...))
