@@ -72,7 +72,7 @@ func BenchmarkScanCold(b *testing.B) {
 		m.Report(b)
 	}
 	b.Run("lines", func(b *testing.B) { run(b, func() (Tally, error) { return splitLines(dir) }) })
-	b.Run("jlq", func(b *testing.B) { run(b, anew(dir, jlqStore.tally)) })
+	b.Run("jlq", func(b *testing.B) { run(b, scanNewReader(dir, jlqStore.tally)) })
 }
 
 // evict takes a log of one segment out of the page cache.

@@ -20,8 +20,8 @@ func BenchmarkGroupConsume(b *testing.B) {
 	set := JSON(ManyRecords)
 	dir := b.TempDir()
 	must(b, Fixture(dir, set))
-	b.Run("scan", func(b *testing.B) { RunScan(b, set, anew(dir, jlqStore.tally)) })
-	b.Run("scan-next", func(b *testing.B) { RunScan(b, set, anew(dir, jlqStore.tallyNext)) })
+	b.Run("scan", func(b *testing.B) { RunScan(b, set, scanNewReader(dir, jlqStore.tally)) })
+	b.Run("scan-next", func(b *testing.B) { RunScan(b, set, scanNewReader(dir, jlqStore.tallyNext)) })
 	b.Run("jlq", func(b *testing.B) { benchmarkConsume(b, dir, set, "plain", &group.Options{CommitEvery: -1}) })
 	b.Run("jlq-autoack", func(b *testing.B) {
 		benchmarkConsume(b, dir, set, "autoack", &group.Options{CommitEvery: -1, AutoAck: true})
@@ -30,9 +30,9 @@ func BenchmarkGroupConsume(b *testing.B) {
 	b.Run("jlq-nothing-saved", func(b *testing.B) { benchmarkConsume(b, dir, set, "unsaved", &group.Options{NoCommit: true}) })
 }
 
-// anew scans a log that is opened for it, as a member opens it: one that is read
+// scanNewReader scans a log that is opened for it, as a member opens it: one that is read
 // again and again is mapped by and by, and then costs less.
-func anew(dir string, scan func(jlqStore) (Tally, error)) func() (Tally, error) {
+func scanNewReader(dir string, scan func(jlqStore) (Tally, error)) func() (Tally, error) {
 	return func() (Tally, error) {
 		p, err := partition.OpenReader(dir, nil)
 		if err != nil {

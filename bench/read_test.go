@@ -21,7 +21,7 @@ func BenchmarkScan(b *testing.B) {
 	b.Run("read", func(b *testing.B) { runReads(b, set, dir) })
 	b.Run("lines", func(b *testing.B) { RunScan(b, set, func() (Tally, error) { return splitLines(dir) }) })
 	b.Run("jlq", func(b *testing.B) { RunScan(b, set, openReader(b, dir).tally) })
-	b.Run("jlq-first", func(b *testing.B) { RunScan(b, set, anew(dir, jlqStore.tally)) })
+	b.Run("jlq-first", func(b *testing.B) { RunScan(b, set, scanNewReader(dir, jlqStore.tally)) })
 	b.Run("jlq-group", func(b *testing.B) {
 		own := b.TempDir() // for the files of the groups
 		require.NoError(b, linkFiles(dir, own))

@@ -77,8 +77,8 @@
 //
 // Delivery compares each block of records with its checksum. At a mismatch the
 // partition fails, and is retried until the file is restored or repaired; see
-// Options.OnMismatch. A retry delivers the bytes of the first attempt. Commits,
-// resets and lag compare no checksums.
+// Options.OnMismatch. A retry delivers the bytes of the first attempt. Commits and
+// lag compare no checksums, and a reset by time only warns.
 //
 // # Restarts
 //

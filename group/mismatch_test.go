@@ -272,7 +272,7 @@ func TestRedriveOfChangedRecord(t *testing.T) {
 	}
 }
 
-// Once a block is damaged, nothing vouches for its records that still look intact.
+// Once a block is damaged, even its records that look intact cannot be verified.
 func TestDamageCoversItsBlock(t *testing.T) {
 	for skip, want := range map[bool][]uint64{false: {0, 1, 2}, true: {0, 1, 2, 6, 7, 8}} {
 		threeBlocks(t, func(t *testing.T, mem *vfstest.Mem) {

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"math"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -210,12 +210,12 @@ func (in *input) readBlock(ctx context.Context, b cacheable, visit func(reader.L
 	// A block with a notice is not cached, so that the scan of every query reports it.
 	var noticed atomic.Bool
 	opts := reader.ViewOptions{RejectNUL: true, OnMismatch: reader.MismatchFail, Notify: func(*reader.Notice) { noticed.Store(true) }}
-	castagnoli, sum := crc32.MakeTable(crc32.Castagnoli), uint32(0)
+	var sum uint32
 	for lines, err := range in.log.View(ctx, opts).Blocks(b.From, b.To) {
 		if err != nil || ctx.Err() != nil {
 			return false
 		}
-		sum = crc32.Update(sum, castagnoli, lines.Data)
+		sum = checksum.Update(sum, lines.Data)
 		visit(lines)
 	}
 	return sum == b.key.Sum && !noticed.Load()

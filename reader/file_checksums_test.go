@@ -274,7 +274,7 @@ func TestLongerLineSpoilsOnlyItsBlock(t *testing.T) {
 func TestOpenReaderFollowsRepairAndRestore(t *testing.T) {
 	records := numbered(0, 100)
 	edited := flipped(records, 5)
-	for name, mend := range map[string]func(d disk) []string{
+	for name, fix := range map[string]func(d disk) []string{
 		"repair":  func(d disk) []string { d.checkedPair(t, 0, text(edited...)); return edited },
 		"restore": func(d disk) []string { d.rename(t, firstPair.Records, text(records...)); return records },
 	} {
@@ -284,7 +284,7 @@ func TestOpenReaderFollowsRepairAndRestore(t *testing.T) {
 		r := d.open(t, "", Options{OnMismatch: MismatchFail}).Reader(0)
 		_, err := r.Next()
 		require.ErrorIs(t, err, segment.ErrChecksum)
-		want := mend(d)
+		want := fix(d)
 		checkRecords(t, &fixture{want: want}, name, collect(t, r.Records()))
 	}
 }

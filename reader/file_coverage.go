@@ -46,8 +46,8 @@ func (r *fileCursor) coverageAt(k uint64, final bool) (coverage, error) {
 	case final:
 	case len(cached.sums) > 0: // a stale checksum is harmless, because it counts only if the bytes match it
 		return cached, nil
-	case r.gap.from <= k && k < r.gap.to && time.Since(r.gap.seen) < recheckAfter:
-		return r.gap.coverage, nil
+	case r.uncovered.from <= k && k < r.uncovered.to && time.Since(r.uncovered.seen) < recheckAfter:
+		return r.uncovered.coverage, nil
 	}
 	page, err := r.readPage(k, final)
 	switch {
@@ -63,7 +63,7 @@ func (r *fileCursor) coverageAt(k uint64, final bool) (coverage, error) {
 	c := coverageIn(page, k)
 	if len(c.sums) == 0 {
 		// Records that are appended from now on may have a checksum when they are read.
-		r.gap = gap{coverage{from: c.from, to: min(c.to, r.indexed)}, time.Now()}
+		r.uncovered = gap{coverage{from: c.from, to: min(c.to, r.indexed)}, time.Now()}
 	} else if final {
 		c = c.only(c.find(k), c.find(k))
 	}

@@ -24,7 +24,7 @@ type fileCursor struct {
 	window    window
 	neighbors window // for remember
 	scannedTo int64  // end of the previous block of a compressed segment
-	gap       gap    // in the current segment
+	uncovered gap    // in the current segment
 	suspect   bool   // the size of that segment disagrees with its index
 }
 
@@ -50,7 +50,7 @@ func (r *fileCursor) current() *openSegment { return r.lease.seg }
 // reference.
 func (r *fileCursor) hold(seg *openSegment, end uint64) {
 	r.lease.set(seg)
-	r.gap, r.suspect = gap{}, false
+	r.uncovered, r.suspect = gap{}, false
 	r.segEnd, r.indexed = end, min(seg.count.Load(), end-seg.Base)
 }
 

@@ -39,7 +39,7 @@ const (
 	forgetAfter = time.Minute
 
 	// recheckBytes is how much of a growing file is checked again in each period of recheckAfter.
-	// That takes about 3% of a processor.
+	// It keeps that work from growing with the file.
 	recheckBytes = 64 << 20
 )
 

@@ -175,7 +175,7 @@ func (a *app) newPrinter(path string, f *formatFlags, opts recordfmt.Options) (p
 	}
 	p = &render.Printer{Console: a.ui, Path: path}
 	opts.Format, opts.Fields, opts.RawCells = f.format, f.fields, f.rawCells
-	opts.Extra = func(text string) { a.ui.Warn(notice.Newf(notice.FieldsOmitted, p.Path, "%s", text)) }
+	opts.Extra = func(text string) { a.warn(notice.FieldsOmitted, p.Path, "%s", text) }
 	opts.Human = opts.Human && a.out.Terminal
 	opts.Visible = a.out.Terminal || f.color.value == "always"
 	if a.useColor(f.color.value) {

@@ -257,7 +257,7 @@ func (c *statCommand) showFields(cmd *cobra.Command, logs []string) error {
 		// The records before an invalid one are still worth reporting.
 		report := render.NewFieldsReport(s.path, fields)
 		if report.Unpathed > 0 {
-			c.ui.Warn(notice.Newf(notice.FieldsOmitted, s.path, "left out %s, because the fields are too many or their paths too long", ui.Count(report.Unpathed, "value")))
+			c.warn(notice.FieldsOmitted, s.path, "left out %s, because the fields are too many or their paths too long", ui.Count(report.Unpathed, "value"))
 		}
 		if report.Invalid = invalid; c.json {
 			return cmp.Or(c.out.WriteJSON(report), err)
