@@ -52,6 +52,12 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 	if err := p.syncDirEntry(meta); err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}
+	isNew := meta == nil && len(found) == 0
+	if isNew {
+		if err := p.identifyNew(); err != nil {
+			return nil, 0, RecoveryReport{}, err
+		}
+	}
 	a, next, report, err := segment.RecoverChain(p.opts.FS, p.place.Path, chain, opts)
 	if err != nil {
 		return nil, 0, RecoveryReport{}, err
@@ -76,6 +82,9 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 	// offset cannot revert. After a failure, the next trim tries again.
 	if report.Trimmed, err = p.removeDropped(); err != nil {
 		p.logTrim(&TrimPlan{}, err)
+	}
+	if !isNew {
+		p.identifyExisting()
 	}
 	return a, next, report, nil
 }

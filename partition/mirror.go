@@ -5,14 +5,16 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 )
 
 // mirrorOptions holds the arguments of OpenMirror.
 type mirrorOptions struct {
 	on    bool
-	first uint64 // the start offset of a new log
-	audit bool   // the source is an audit log
+	first uint64      // the start offset of a new log
+	id    position.ID // the ID of a new log; "" if the source has none
+	audit bool        // the source is an audit log
 }
 
 // OpenMirror opens a partition directory as the copy of another log. A new log starts at

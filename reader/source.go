@@ -3,6 +3,8 @@ package reader
 import (
 	"context"
 	"sync"
+
+	"example.com/jlq/internal/storage/position"
 )
 
 // blockSource is what a [Log] reads from. Open chooses one of three:
@@ -23,6 +25,8 @@ type blockSource interface {
 	bounds(ctx context.Context) (start, next uint64, err error)
 	// watermark is like bounds, but next may include records that cannot be read.
 	watermark() (start, next uint64, err error)
+	// id implements [privateLog.ID].
+	id(ctx context.Context) (position.ID, error)
 	// recordLimit returns the size in bytes of the largest record that may be read.
 	recordLimit() int64
 	// isSmall reports whether the log has at most smallBytes. It follows a call of bounds.

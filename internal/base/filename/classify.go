@@ -127,6 +127,8 @@ var table = []row{
 	{false, Partition, nil, PartitionMeta, OfPartition, Metadata, 0, reserved | beforePartition},
 	{false, Partition, isTemp, Other, OfPartition, Transient, 0, beforePartition},
 	{false, Partition + BadExt, isCopy, Other, OfPartition, Salvaged, 0, beforePartition},
+	{false, ID, nil, Other, OfPartition, Metadata, 0, reserved | beforePartition},
+	{false, ID, isTemp, Other, OfPartition, Transient, 0, beforePartition},
 	{false, DirLock, nil, Other, OfPartition, Transient, 0, beforePartition},
 
 	// A topic can be deleted again until topic.json is gone. Its locks outlive that file.

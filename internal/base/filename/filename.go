@@ -13,6 +13,7 @@ import (
 // Names of the files that describe a log or topic.
 const (
 	Partition = "partition.json"
+	ID        = Partition + ".id" // older releases can create a log beside a file with this prefix
 	Topic     = "topic.json"
 	TopicLock = Topic + LockExt   // is created before topic.json, and stays
 	Config    = "jlq-config.json" // users may keep their own config.json with a log

@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"time"
+
+	"example.com/jlq/internal/storage/position"
 )
 
 // Logs is implemented by a backend that lacks [Segments] and stores records in its own way.
@@ -69,14 +71,15 @@ type Log interface {
 
 // State describes a log.
 type State struct {
-	ID          string    // the same through every address and user; a new log of the same name has another
-	Start, Next uint64    // the log holds the offsets [Start, Next)
-	Bytes       int64     // what one replica stores, including the overhead of each record
-	LineBytes   int64     // in an [Archive], the size of the records with their newlines
-	Objects     int64     // in an [Archive], the number of objects that hold records
-	LastAppend  time.Time // zero if the log is empty
-	Stream      string    // the server's name for the log
-	Leader      string    // the server that accepts appends; "" for a single server
-	Replicas    int       // the configured number of copies
-	Current     int       // the copies that are online and up to date
+	LogID       position.ID // shared with the copies of the log; "" if none is stored
+	ID          string      // the same through every address and user; a new log of the same name has another
+	Start, Next uint64      // the log holds the offsets [Start, Next)
+	Bytes       int64       // what one replica stores, including the overhead of each record
+	LineBytes   int64       // in an [Archive], the size of the records with their newlines
+	Objects     int64       // in an [Archive], the number of objects that hold records
+	LastAppend  time.Time   // zero if the log is empty
+	Stream      string      // the server's name for the log
+	Leader      string      // the server that accepts appends; "" for a single server
+	Replicas    int         // the configured number of copies
+	Current     int         // the copies that are online and up to date
 }

@@ -1,0 +1,133 @@
+// Package position decides whether a saved place in a log may be continued.
+//
+// An offset means something only in one history. A [Position] therefore adds the log's [ID] and
+// a check of the record before the offset. Neither replaces the other. A restored copy has the same
+// ID and another future, and the record may be trimmed, or equal by chance.
+//
+// Every holder of a position asks [Position.Resume], usually through the Resume method of a reader.
+package position
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/storage/segment"
+)
+
+// Position is a place between two records of one partition or file. The zero value is the start
+// of any log.
+type Position struct {
+	Log    ID     // "" if unknown
+	Offset uint64 // of the record that is read next
+	Check  string // the [Check] of the record before Offset; "" if unknown
+}
+
+// CheckDigits is the length of a [Check].
+const CheckDigits = 16
+
+// Check returns the first hex digits of the SHA-256 of a record, without its newline.
+func Check(record []byte) string {
+	sum := sha256.Sum256(record)
+	return hex.EncodeToString(sum[:CheckDigits/2])
+}
+
+// Verdict says what has become of a position.
+type Verdict uint8
+
+const (
+	// Unknown means that nothing contradicts the position, and nothing confirms it. Reading continues there.
+	Unknown Verdict = iota
+	// Same means that the log still has the history that led to the position.
+	Same
+	// Trimmed means that records after the position were dropped. Reading continues at the start of the log.
+	Trimmed
+	// Truncated means that the log has lost or changed records before the position, as after a restore.
+	Truncated
+	// Replaced means that another log has taken the name.
+	Replaced
+)
+
+func (v Verdict) String() string {
+	return [...]string{"unknown", "same", "trimmed", "truncated", "replaced"}[v]
+}
+
+// State is what a log holds now.
+type State struct {
+	Log         ID     // "" if it has none
+	Start, Next uint64 // it holds the offsets [Start, Next)
+	Check       string // of its record before the position; "" if that is absent or unreadable
+}
+
+// Result is the answer of [Position.Resume].
+type Result struct {
+	Verdict Verdict
+	Saved   Position
+	Now     State
+}
+
+// Resume compares p with the state of a log.
+func (p Position) Resume(now State) Result {
+	identified := p.Log != "" && now.Log != ""
+	otherID := identified && p.Log != now.Log
+	checked := p.Check != "" && now.Check != ""
+	contradicted := p.Offset > now.Next || checked && p.Check != now.Check
+	damaged := p.Offset > now.Start && now.Check == ""
+
+	r := Result{Saved: p, Now: now}
+	switch {
+	case otherID && (contradicted || !now.Log.Provisional()):
+		r.Verdict = Replaced
+	case contradicted:
+		r.Verdict = Truncated
+	case p.Offset < now.Start:
+		r.Verdict = Trimmed
+	case checked, p.Offset == 0, identified && !otherID && !damaged:
+		r.Verdict = Same
+	}
+	return r
+}
+
+// Diverged reports whether the position belongs to another history, so that reading must not continue.
+func (r Result) Diverged() bool { return r.Verdict == Truncated || r.Verdict == Replaced }
+
+// At returns the position at which reading continues, with the log's current ID. After a trim or
+// in another history, that is the start of the log.
+func (r Result) At() Position {
+	if r.Verdict == Trimmed || r.Diverged() {
+		return Position{Log: r.Now.Log, Offset: r.Now.Start}
+	}
+	return Position{cmp.Or(r.Now.Log, r.Saved.Log), r.Saved.Offset, cmp.Or(r.Now.Check, r.Saved.Check)}
+}
+
+// Err returns an [*Error] for the log with this name if the position has diverged, and otherwise nil.
+func (r Result) Err(log string) error {
+	if !r.Diverged() {
+		return nil
+	}
+	return &Error{log, r}
+}
+
+// ErrDiverged is matched by every error that reports a position in another history.
+var ErrDiverged = errors.New("the position belongs to another history of the log")
+
+// Error states why a position cannot be continued. The holder adds the remedy.
+type Error struct {
+	Log string // the path or name
+	Result
+}
+
+func (e *Error) Error() string {
+	cause := fmt.Sprintf("the record at offset %d has changed; the log was restored from a backup, edited or replaced", e.Saved.Offset-1)
+	if e.Verdict == Replaced {
+		cause = fmt.Sprintf("the log was replaced; its ID is %s, not %s", e.Now.Log, e.Saved.Log)
+	} else if e.Saved.Offset > e.Now.Next {
+		cause = fmt.Sprintf("the log ends at %d; it was restored from a backup, truncated or replaced", e.Now.Next)
+	}
+	return fmt.Sprintf("%s: cannot continue at offset %d, because %s", e.Log, e.Saved.Offset, cause)
+}
+
+// Is matches [ErrDiverged], and [segment.ErrReplaced], after which callers open the log again.
+func (e *Error) Is(target error) bool { return target == ErrDiverged || target == segment.ErrReplaced }

@@ -1,0 +1,38 @@
+package partition
+
+import (
+	"cmp"
+	"fmt"
+
+	"example.com/jlq/internal/storage/position"
+)
+
+// A log gets its ID under the lock of its directory:
+//
+//	a crash before this step     leaves                        the next Open
+//	store the ID of a new log    no log, maybe an earlier ID   stores a new ID
+//	create its first segment     an ID and no log              stores a new ID
+//	store the ID of an old log   a log without an ID           stores a provisional ID
+//
+// No segment of a new log therefore lies beside the ID of a deleted one, which older releases leave behind.
+
+// identifyNew stores the ID of a log that has no files yet. A mirror continues the history of its source.
+func (p *Partition) identifyNew() error {
+	id := position.NewID()
+	if p.opts.mirror.on {
+		id = cmp.Or(p.opts.mirror.id, position.NewProvisionalID())
+	}
+	return position.WriteID(p.opts.FS, p.place.Path, id, p.opts.Mode.Perm())
+}
+
+// identifyExisting gives a recovered log an ID if it has none. A failure is only a warning,
+// because the log works without an ID, and a full disk must not prevent a trim.
+func (p *Partition) identifyExisting() {
+	id, err := position.ReadID(p.opts.FS, p.place.Path)
+	if id == "" && err == nil {
+		err = position.WriteID(p.opts.FS, p.place.Path, position.NewProvisionalID(), p.opts.Mode.Perm())
+	}
+	if err != nil {
+		p.warn(fmt.Sprintf("cannot give the log an ID: %v", err))
+	}
+}
