@@ -32,15 +32,17 @@ const (
 
 // The result rests on a guess, or the query may not mean what was intended.
 const (
-	InputAmbiguous   Code = "input_ambiguous"
-	TimeOrderAssumed Code = "time_order_assumed"
-	TimeUnordered    Code = "time_unordered"
-	TimeUncertain    Code = "time_uncertain"
-	LevelUncertain   Code = "level_uncertain"
-	FieldAbsent      Code = "field_absent"
-	FilterDoubtful   Code = "filter_doubtful"
-	OrderDoubtful    Code = "order_doubtful"
-	CountEstimated   Code = "count_estimated"
+	InputAmbiguous     Code = "input_ambiguous"
+	TimeOrderAssumed   Code = "time_order_assumed"
+	TimeUnordered      Code = "time_unordered"
+	TimeUncertain      Code = "time_uncertain"
+	LevelUncertain     Code = "level_uncertain"
+	FieldAbsent        Code = "field_absent"
+	FilterDoubtful     Code = "filter_doubtful"
+	OrderDoubtful      Code = "order_doubtful"
+	RangeBeyondEnd     Code = "range_beyond_end"
+	PositionUnverified Code = "position_unverified"
+	CountEstimated     Code = "count_estimated"
 )
 
 // The read has found another way to the same result.
