@@ -68,7 +68,7 @@ func (r *ration) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	}
 	r.kept.Add(-1)
 	if f.info, err = file.Stat(); err == nil && f.info.Mode.IsRegular() {
-		f.born = BirthTime(name, f.info.Ino)
+		f.stamp, f.born = f.info.Stamp(), BirthTime(name, f.info.Ino)
 		f.head, err = headSum(file, f.info.Size)
 	}
 	f.seat = &r.seats[r.turn.Add(1)%uint32(len(r.seats))]
@@ -84,9 +84,10 @@ type rationedFile struct {
 	seat   *seat
 
 	// A new file often gets the inode number of a removed one, so that is not enough.
-	info Info
-	born int64
-	head uint32
+	info  Info
+	stamp Stamp
+	born  int64
+	head  uint32
 }
 
 // headSum returns the checksum of the start of a file that had the given size.
@@ -213,7 +214,7 @@ func (f *rationedFile) openIfSame(name string) (File, error) {
 		return nil, err
 	}
 	same := info.Same(f.info)
-	if same && (info.Size != f.info.Size || !info.ModTime.Equal(f.info.ModTime)) {
+	if same && f.stamp.Compare(info.Stamp()) != Unchanged {
 		var head uint32
 		head, err = headSum(file, f.info.Size)
 		same = err == nil && head == f.head && BirthTime(name, info.Ino) == f.born

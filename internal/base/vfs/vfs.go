@@ -104,10 +104,6 @@ type Info struct {
 	ChangeTime time.Time
 }
 
-// TimestampTick bounds the granularity of file times. A file that changed more recently than
-// this can change again without getting a new time.
-const TimestampTick = 2 * time.Second
-
 // Same reports whether i and j describe the same file.
 func (i Info) Same(j Info) bool { return i.Dev == j.Dev && i.Ino == j.Ino }
 
