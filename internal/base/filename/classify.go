@@ -222,6 +222,24 @@ func Classify(name string) Name {
 	return n
 }
 
+// Beside describes a name that jlq may give to a file or directory beside a plain file, and returns
+// the name of that plain file. For any other name, it returns "".
+func Beside(name string) (plain string, n Name) {
+	for i := strings.LastIndexByte(name, '.'); i > 0; i = strings.LastIndexByte(name[:i], '.') {
+		if n = Classify(name[i+1:]); n.Owner == OfGroups && n.created() {
+			return name[:i], n
+		}
+		// The plain file's name stands where a segment has its base offset.
+		n = Classify(string(AppendBase(nil, 0)) + name[i:])
+		ofIndex := strings.HasPrefix(name[i:], IndexExt) || strings.HasPrefix(name[i:], SearchExt)
+		if n.Kind == Quarantine || ofIndex && n.created() {
+			n.HasBase = false
+			return name[:i], n
+		}
+	}
+	return "", Name{}
+}
+
 // IsSegment reports whether the file shows that a segment exists: it is its records or its index.
 func (n Name) IsSegment() bool { return n.Kind == Records || n.Kind == Compressed || n.Kind == Index }
 

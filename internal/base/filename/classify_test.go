@@ -126,3 +126,15 @@ func FuzzClassify(f *testing.F) {
 	}
 	f.Fuzz(checkName)
 }
+
+func TestBeside(t *testing.T) {
+	for _, ext := range strings.Fields(`.index .index.tmp .search .search.tmp-1 .torn-7 .unsaved-3-1 .groups .dead
+		.offsets.json .offsets.json.lock .offsets.json.prev .offsets.json.journal .offsets.json.tmp .offsets.json.bad-2`) {
+		plain, _ := Beside("app.jsonl" + ext)
+		require.Equal(t, "app.jsonl", plain, ext)
+	}
+	for _, name := range strings.Fields("app.jsonl app.jsonl.zst app.log.1 app.tmp app.index.log app.offsets.jsonl offsets.json .index") {
+		plain, _ := Beside(name)
+		require.Empty(t, plain, name)
+	}
+}
