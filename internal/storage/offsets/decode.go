@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
+
+	"example.com/jlq/internal/storage/position"
 )
 
 // maxFileBytes limits the size of the file, for reading and writing.
@@ -136,6 +137,10 @@ func (d decoder) entry() (e Entry, err error) {
 			e.Next, err = number[uint64](d, 0, MaxNext)
 		case "check":
 			e.Check, err = d.check()
+		case "log":
+			var id string
+			id, err = d.check()
+			e.Log = position.ID(id)
 		case "gen":
 			e.Gen, err = number[uint64](d, 0, 1<<64-1)
 		case "held":
@@ -222,11 +227,11 @@ func number[T int | uint64](d decoder, low, high uint64) (T, error) {
 	return T(n), nil
 }
 
-// check reads a result of [Check], or an empty string.
+// check reads a [position.Check], an ID, which has the same form, or an empty string.
 func (d decoder) check() (string, error) {
 	text, err := value[string](d)
-	if err == nil && text != "" && (len(text) != CheckDigits || strings.Trim(text, "0123456789abcdef") != "") {
-		err = fmt.Errorf("%.80q is not %d hex digits", text, CheckDigits)
+	if err == nil && text != "" && !position.ID(text).Valid() {
+		err = fmt.Errorf("%.80q is not %d hex digits", text, position.CheckDigits)
 	}
 	return text, err
 }

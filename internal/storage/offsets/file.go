@@ -1,10 +1,10 @@
 package offsets
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"math"
+
+	"example.com/jlq/internal/storage/position"
 )
 
 // Format is the version of the file that this package writes.
@@ -27,24 +27,25 @@ func emptyFile() File { return File{Format: Format, Groups: map[string]map[strin
 // Entry is a group's state in one partition.
 type Entry struct {
 	Next     uint64 `json:"next"`     // offset that is read next
-	Check    string `json:"check"`    // first 16 hex digits of the SHA-256 of record Next-1; "" if unknown
+	Check    string `json:"check"`    // the [position.Check] of record Next-1; "" if unknown
 	Gen      uint64 `json:"gen"`      // generation of the claim
 	Held     bool   `json:"held"`     // a member holds the claim, or died holding it
 	Attempts int    `json:"attempts"` // attempts at Next that ended in a crash
+
+	// Log is the ID of the log to which Next refers. Older releases drop it, which leaves Check.
+	Log position.ID `json:"log,omitempty"`
 
 	Progress Progress  `json:"progress,omitzero"`
 	File     PlainFile `json:"file,omitzero"`
 }
 
-// CheckDigits is the length of [Entry.Check].
-const CheckDigits = 16
-
-// Check returns the [Entry.Check] of a record. It detects a log that was
-// rewritten below the committed offset.
-func Check(record []byte) string {
-	sum := sha256.Sum256(record)
-	return hex.EncodeToString(sum[:CheckDigits/2])
+// Position returns the committed position.
+func (e Entry) Position() position.Position {
+	return position.Position{Log: e.Log, Offset: e.Next, Check: e.Check}
 }
+
+// Check is [position.Check].
+func Check(record []byte) string { return position.Check(record) }
 
 // Commit advances e to next for the claim with generation gen. check belongs to
 // the record before next. If it fails, with [ErrFenced] or [ErrBackwards], e is

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
 )
 
 // maxJournalBytes limits the journal, which every reader of the offsets reads whole.
@@ -33,11 +34,11 @@ const (
 type version string
 
 func versionOf(data []byte, modified time.Time) version {
-	return version(fmt.Sprintf("%s %d ", Check(data), modified.Unix()))
+	return version(fmt.Sprintf("%s %d ", position.Check(data), modified.Unix()))
 }
 
 // sum returns the sum of a line, given the text before its sumField.
-func (v version) sum(text []byte) string { return Check(append([]byte(v), text...)) }
+func (v version) sum(text []byte) string { return position.Check(append([]byte(v), text...)) }
 
 // appendLine appends the line that stores an entry.
 func (v version) appendLine(dst []byte, group, key string, e Entry) ([]byte, error) {

@@ -25,7 +25,7 @@ const (
 type Progress struct {
 	Acked [][2]uint64 `json:"acked,omitempty"` // finished ranges [from, to), ascending, with gaps between them
 	Nacks [][2]uint64 `json:"nacks,omitempty"` // offset and nack count of unfinished records, ascending
-	Check string      `json:"check"`           // the [Check] of record End()-1; "" if it was unreadable
+	Check string      `json:"check"`           // the check of record End()-1; "" if it was unreadable
 }
 
 // End returns the offset after the last record that p describes, or 0 if p is
