@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -23,6 +24,7 @@ import (
 type apiError struct {
 	status    int
 	Message   string   `json:"error"`
+	Reason    string   `json:"reason,omitempty"` // why a position cannot be continued
 	Parameter string   `json:"parameter,omitempty"`
 	Line      int      `json:"line,omitempty"`
 	Column    int      `json:"column,omitempty"`
@@ -52,6 +54,9 @@ func classify(err error) *apiError {
 	with := func(status int, hint string) *apiError {
 		e.status, e.Message = status, e.Message+"; "+hint
 		return e
+	}
+	if lost, ok := errors.AsType[*position.Error](err); ok {
+		e.Reason = lost.Verdict.String()
 	}
 	if conflict, ok := errors.AsType[*partition.ConflictError](err); ok {
 		e.Next = &conflict.Next
@@ -102,7 +107,7 @@ func classify(err error) *apiError {
 		return with(http.StatusConflict, "start the server with the log's --signing-key")
 	case hasType[*topic.RefusedError](err), errors.Is(err, topic.ErrNoPartition), errors.Is(err, audit.ErrUnsigned),
 		errors.Is(err, group.ErrLogTruncated), errors.Is(err, group.ErrNoRecord), errors.Is(err, ingest.ErrHidden), errors.Is(err, errNameTaken),
-		errors.Is(err, errTooManyLogs):
+		errors.Is(err, errTooManyLogs), errors.Is(err, position.ErrDiverged):
 		e.status = http.StatusConflict
 	case errors.Is(err, syscall.ENOSPC):
 		e.status = http.StatusInsufficientStorage

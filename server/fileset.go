@@ -15,11 +15,15 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/compress"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/query"
 	"example.com/jlq/topic"
 )
 
-var errShifted = failure(http.StatusConflict, "the log was rotated or replaced, which has changed its positions and record IDs; read it again")
+var errShifted = &apiError{
+	status: http.StatusConflict, Reason: position.Replaced.String(),
+	Message: "the log was rotated or replaced, which has changed its positions and record IDs; read it again",
+}
 
 // fileSet is the files of a log that the server only reads, oldest first.
 type fileSet struct {

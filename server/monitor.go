@@ -26,7 +26,7 @@ type history struct {
 type groupKey struct{ log, group string }
 
 type growth struct {
-	next      cursor
+	next      map[int]uint64 // by partition
 	perSecond float64
 }
 
@@ -105,7 +105,7 @@ func (h *history) add(now time.Time, all []logStatus) {
 	defer h.mu.Unlock()
 	growths, lags := map[string]growth{}, map[groupKey][]lagSample{}
 	for _, l := range all {
-		g := growth{next: cursor{}}
+		g := growth{next: map[int]uint64{}}
 		for _, p := range l.Partitions {
 			if before, known := h.growth[l.Name].next[p.Partition]; known && p.Next > before {
 				g.perSecond += float64(p.Next-before) / now.Sub(h.measured).Seconds()

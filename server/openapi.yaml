@@ -10,6 +10,9 @@ info:
     forward starts at each offset, and reading in reverse starts before it. A log outside a topic is partition 0.
     A rotated, compressed or framed log has a number from 1 to 9999 instead, which changes with each rotation.
 
+    A position is an opaque cursor that also identifies the history of the log. It is accepted wherever a cursor is.
+    If the log was replaced or restored since, the status is 409, and the error has a `reason`.
+
     Log shippers use their own protocols, which docs/ingest.md describes: `POST /v1/logs` (OTLP), `POST /loki/api/v1/push`,
     and `POST /_bulk` or `/INDEX/_bulk`. These store in the log `inbox`, or in NAME under the prefix `/ingest/NAME`.
   license: {name: Apache-2.0}
@@ -138,6 +141,7 @@ paths:
         the log unless `offset`, `since`, `cursor` or `Last-Event-ID` is set. Each record is an unnamed event. Its ID is the
         record's offset, with a checksum in a plain file, or a cursor in a topic. The named events have JSON data: `ready` comes first, `warning` has
         a Notice in `notice` and its message in `warning`, `end` follows the last of `limit` records, and `error` ends the stream.
+        Between events, a block with only an `id` has the position, which an EventSource sends back when it reconnects.
       parameters:
         - {$ref: "#/components/parameters/offset"}
         - {$ref: "#/components/parameters/where"}
@@ -161,6 +165,7 @@ paths:
         - {name: limit, in: query, description: The maximum number of records to return. The default is all., schema: {type: integer, minimum: 0}}
         - {name: follow, in: query, description: Wait for new records and send events., schema: {type: boolean}}
         - {name: cursor, in: query, description: Where to start following. It replaces `since` and the start of `offset`., schema: {type: string}}
+        - {name: positions, in: query, description: Make the ID of each event a position., schema: {type: boolean}}
         - {name: entries, in: query, description: Make the data of each event an Entry instead of the stored line., schema: {type: boolean}}
         - {$ref: "#/components/parameters/truncate"}
         - {name: Last-Event-ID, in: header, description: Resume after this event. It replaces `cursor`., schema: {type: string}}
@@ -230,11 +235,13 @@ paths:
                 allOf:
                   - {$ref: "#/components/schemas/Notes"}
                   - type: object
-                    required: [records, start, end, more]
+                    required: [records, start, end, start_position, end_position, more]
                     properties:
                       records: {type: array, items: {$ref: "#/components/schemas/Entry"}}
                       start: {type: string, description: The cursor at which reading started. It continues in the other direction.}
                       end: {type: string, description: The cursor of the next page.}
+                      start_position: {type: string, description: "`start` as a position."}
+                      end_position: {type: string, description: "`end` as a position. Pass it as the `cursor` of the next page."}
                       more: {type: boolean, description: The page ended before the end of the range. The next page can be empty.}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/count:
@@ -632,7 +639,7 @@ components:
       description: |
         Sort by these keys, such as `latency_ms:desc,user.id`. Ties keep their order, and missing values come last.
         `reverse` inverts the keys and the ties. The status is 422 if the records to return need more than 32 MiB.
-        A sorted page is the only one: its `start` and `end` are empty, and `cursor` is refused. So is `follow`.
+        A sorted page is the only one: its cursors and positions are empty, and `cursor` is refused. So is `follow`.
       schema: {type: string}
     related:
       name: related
@@ -680,6 +687,7 @@ components:
             required: [error]
             properties:
               error: {type: string, description: A message for people. Its wording can change.}
+              reason: {type: string, description: "Why a position cannot be continued: `replaced` or `truncated`."}
               parameter: {type: string, description: The invalid query parameter.}
               line: {type: integer, description: "The invalid line of the body, from 1."}
               column: {type: integer, description: "The invalid character of that line, `where` or `share`, from 1."}

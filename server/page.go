@@ -15,10 +15,11 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
-	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
 // entry is a record with its identity and what the console shows of it.
@@ -75,7 +76,7 @@ func (s *Server) readPage(c *call) error {
 	q := c.selection()
 	c.order(q)
 	limit, truncate := c.number("limit", 100, 0, 10_000), c.truncate()
-	var at cursor
+	var at position.Set
 	var atTime *query.Query
 	c.param("cursor", func(text string) (err error) {
 		if q.Sort != nil {
@@ -98,23 +99,27 @@ func (s *Server) readPage(c *call) error {
 		if err != nil {
 			return err
 		}
-		at = cursor{}
+		at = position.Set{}
 		for n, span := range spans {
-			at[n] = span.From
+			at[n] = position.Position{Offset: span.From}
 		}
 	}
 
 	if q.Spans, err = l.source.Spans(c.ctx, &q.Query); err != nil {
 		return err
 	}
-	start, err := at.carried(l, q.Spans)
+	start, err := l.carried(at, q.Spans)
 	if err != nil {
 		return err
 	}
 	finish := maps.Clone(start) // where a page that exhausts the range ends
+	doubtful := position.Set{}
 	for n, span := range q.Spans {
-		from := q.Range.From
-		wanted, named := at[n]
+		saved, named := at[n]
+		if isIssued(saved) || saved.Offset > span.To {
+			doubtful[n] = saved
+		}
+		from, wanted := q.Range.From, saved.Offset
 		if from.Kind == query.AtOffset {
 			wanted, named = max(wanted, from.N), true
 		}
@@ -122,14 +127,18 @@ func (s *Server) readPage(c *call) error {
 			q.Notify(trimmedEvent(n, wanted, span.From))
 		}
 		// A partition that is not in the cursor was added later, so it counts as offset 0.
-		offset := min(max(at[n], span.From), span.To)
+		offset := min(max(saved.Offset, span.From), span.To)
 		if at == nil && q.Reverse {
 			offset = span.To
 		}
-		if start[n] = offset; q.Reverse {
-			span.To, finish[n] = offset, span.From
+		start[n] = position.Position{Offset: offset}
+		if offset == saved.Offset {
+			start[n] = position.Position{Offset: offset, Check: saved.Check}
+		}
+		if q.Reverse {
+			span.To, finish[n] = offset, position.Position{Offset: span.From}
 		} else {
-			span.From, finish[n] = offset, span.To
+			span.From, finish[n] = offset, position.Position{Offset: span.To}
 		}
 		q.Spans[n] = span
 	}
@@ -145,81 +154,72 @@ func (s *Server) readPage(c *call) error {
 		e := newEntry(rec, q.Times.Field, truncate)
 		e.Suspect = q.found.suspect(rec.ID)
 		records = append(records, e)
-		if end[e.Partition] = e.Offset; !q.Reverse {
-			end[e.Partition]++
+		if q.Reverse {
+			end[e.Partition] = position.Position{Offset: e.Offset}
+		} else {
+			end[e.Partition] = position.Position{Offset: e.Offset + 1}
 		}
 		if size += len(e.Data) + len(e.Message); size >= maxReplyBytes {
 			return errPageFull
 		}
 		return nil
 	})
-	if err != nil && err != errPageFull {
-		return err
-	}
 	if err == nil && uint64(len(records)) < limit {
 		maps.Copy(end, finish)
 	}
-	more := !maps.Equal(end, finish)
+	more := offsetsOnly(end) != offsetsOnly(finish)
 	if q.Sort != nil { // a position in the log is no position in the sorted order
 		start, end, more = nil, nil, err == errPageFull
+	} else if err == nil || err == errPageFull {
+		addChecks(records, start, end)
+		err = l.identify(c.ctx, q.Spans, start, end)
+	}
+	// This comes last, so that it covers a replacement during the read. That can also be why the read failed.
+	if !errors.Is(err, store.ErrUnavailable) {
+		err = cmp.Or(c.confirm(l, doubtful), err)
+	}
+	if err != nil && err != errPageFull {
+		return err
 	}
 	return c.reply(struct {
-		Records []entry `json:"records"`
-		Start   string  `json:"start"`
-		End     string  `json:"end"`
-		More    bool    `json:"more"`
+		Records       []entry `json:"records"`
+		Start         string  `json:"start"`
+		End           string  `json:"end"`
+		StartPosition string  `json:"start_position"`
+		EndPosition   string  `json:"end_position"`
+		More          bool    `json:"more"`
 		notes
-	}{records, start.String(), end.String(), more, q.found.notes()})
+	}{records, offsetsOnly(start), offsetsOnly(end), start.String(), end.String(), more, q.found.notes()})
 }
 
-// cursor is a position between records: an offset for each partition. Reading forward
-// starts at the offset, and reading in reverse starts before it.
-type cursor map[int]uint64
-
-// parseCursor parses pairs such as 0:15,1:20.
-func parseCursor(text string) (cursor, error) {
-	c := cursor{}
-	for pair := range strings.SplitSeq(text, ",") {
-		left, right, _ := strings.Cut(pair, ":")
-		n, partitionErr := strconv.Atoi(left)
-		offset, offsetErr := strconv.ParseUint(right, 10, 63)
-		if _, repeated := c[n]; repeated || partitionErr != nil || offsetErr != nil || n < 0 || n >= topic.MaxPartitions {
-			return nil, errors.New("expected one PARTITION:OFFSET pair for each partition, such as 0:15,1:20")
+// addChecks completes the positions that follow a record of a page, which saves reading it again.
+func addChecks(records []entry, cursors ...position.Set) {
+	for _, at := range cursors {
+		for _, e := range records {
+			if p := at[e.Partition]; p.Offset == e.Offset+1 && !e.Truncated {
+				p.Check = position.Check([]byte(e.Data))
+				at[e.Partition] = p
+			}
 		}
-		c[n] = offset
 	}
-	return c, nil
 }
 
-// carried returns the entries of c for the partitions that a query omits because they are
-// hidden. A client needs them when the partitions are visible again. An entry for a partition
-// that the log never had is an error.
-func (c cursor) carried(l *openLog, spans map[int]reader.Span) (cursor, error) {
-	rest := cursor{}
-	for n, offset := range c {
-		if _, read := spans[n]; read {
-			continue
+// confirm fails if the cursor of a page belongs to another history. A bare offset beyond the end
+// is only a notice, because a client may use it to mean the end.
+func (c *call) confirm(l *openLog, at position.Set) error {
+	for _, n := range slices.Sorted(maps.Keys(at)) {
+		result, err := l.resume(c.ctx, n, at[n])
+		switch {
+		case err != nil:
+			return err
+		case result.Diverged() && isIssued(at[n]):
+			return diverged(result.Verdict, result.Err(l.partitionName(n)))
+		case result.Diverged():
+			c.selected.Notify(warningEvent(notice.RangeBeyondEnd, "the cursor is at offset %d, but %s ends at %d; it may have been truncated or replaced",
+				at[n].Offset, l.partitionName(n), result.Now.Next))
 		}
-		if l.set.copied {
-			return nil, errShifted
-		} else if t := l.source.Topic(); t == nil || n >= t.Meta().Partitions {
-			return nil, failure(http.StatusBadRequest, "the position belongs to another log; %s has no partition %d", l.name, n)
-		}
-		rest[n] = offset
 	}
-	return rest, nil
-}
-
-func (c cursor) String() string {
-	var text []byte
-	for i, n := range slices.Sorted(maps.Keys(c)) {
-		if i > 0 {
-			text = append(text, ',')
-		}
-		text = append(strconv.AppendInt(text, int64(n), 10), ':')
-		text = strconv.AppendUint(text, c[n], 10)
-	}
-	return string(text)
+	return nil
 }
 
 // readRecords streams the stored lines, or follows the log.
@@ -231,12 +231,15 @@ func (s *Server) readRecords(c *call) error {
 		q.Take = query.First(limit)
 	}
 	q.Follow = c.flag("follow") || strings.Contains(c.req.Header.Get("Accept"), "text/event-stream")
-	t := &tail{call: c, selection: q, resume: parsed(&c.params, "cursor", nil, parseCursor), entries: c.flag("entries"), truncate: c.truncate()}
+	t := &tail{
+		call: c, selection: q, cursor: parsed(&c.params, "cursor", nil, parseCursor),
+		entries: c.flag("entries"), positions: c.flag("positions"), truncate: c.truncate(),
+	}
 	if q.Follow {
 		c.param("input", func(string) error { return errors.New("the parameter cannot be combined with follow") })
 		return t.run(limit)
 	}
-	for _, name := range []string{"cursor", "entries", "truncate"} {
+	for _, name := range []string{"cursor", "entries", "positions", "truncate"} {
 		if c.has(name) {
 			c.reject(name, errors.New("the parameter requires follow=true; use the page route to read in pages"))
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -127,10 +128,12 @@ func trim(t *testing.T, path string, before uint64) {
 }
 
 type page struct {
-	Records    []entry
-	Start, End string
-	More       bool
-	Skipped    uint64
+	Records       []entry
+	Start, End    string
+	StartPosition string `json:"start_position"`
+	EndPosition   string `json:"end_position"`
+	More          bool
+	Skipped       uint64
 }
 
 func TestPagesCoverTheQuery(t *testing.T) {
@@ -233,9 +236,9 @@ func TestRealFiles(t *testing.T) {
 func FuzzCursor(f *testing.F) {
 	rng := testplan.Rand(f)
 	for range 50 {
-		c := cursor{}
+		c := position.Set{}
 		for range 1 + rng.IntN(5) {
-			c[rng.IntN(topic.MaxPartitions)] = rng.Uint64() >> (1 + rng.IntN(63))
+			c[rng.IntN(topic.MaxPartitions)] = position.Position{Offset: rng.Uint64() >> (1 + rng.IntN(63))}
 		}
 		parsed, err := parseCursor(c.String())
 		require.NoError(f, err)

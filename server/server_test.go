@@ -167,23 +167,36 @@ type events struct {
 	*fixture
 	*bufio.Reader
 	io.Closer
+	lastID string // as an EventSource keeps it
 }
 
 func (f *fixture) follow(path string, headers ...string) *events {
 	f.Helper()
 	resp := f.send("GET "+path, nil, append(headers, "Accept", "text/event-stream")...)
 	require.Equal(f, http.StatusOK, resp.StatusCode)
-	return &events{f, bufio.NewReader(resp.Body), resp.Body}
+	return &events{f, bufio.NewReader(resp.Body), resp.Body, ""}
 }
 
 // next returns the lines of the next event, or "" at the end of the stream.
-func (e *events) next() (event string) {
+func (e *events) next() string {
+	for {
+		if block := e.block(); block == "" || strings.Contains(block, "data: ") {
+			return block
+		}
+	}
+}
+
+// block is like next, but also returns a block without data.
+func (e *events) block() (event string) {
 	for {
 		line, err := e.ReadString('\n')
 		if err == io.EOF || line == "\n" && event != "" {
 			return event
 		}
 		require.NoError(e.T, err)
+		if id, ok := strings.CutPrefix(line, "id: "); ok {
+			e.lastID = strings.TrimSpace(id)
+		}
 		if line != ":\n" && line != "\n" {
 			event += line
 		}

@@ -8,12 +8,12 @@ import (
 	"hash/crc32"
 	"net/http"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
@@ -22,18 +22,23 @@ import (
 type tail struct {
 	*call
 	*selection
-	resume   cursor // nil on the first connection
-	entries  bool
-	truncate int
+	cursor    position.Set // nil if the request has none
+	entries   bool
+	positions bool // the ID of each event is a position
+	truncate  int
 
-	mu      sync.Mutex // guards pending and the response
+	mu      sync.Mutex // guards the rest and the response
 	pending []byte
+	at      tailPosition
+	delayed bool // overdue is running
+	overdue *time.Timer
 	wake    chan struct{}
 }
 
 const (
-	heartbeat    = 15 * time.Second // keeps proxies from closing an idle stream
-	pendingBytes = 16 << 10         // above this the query waits for the client
+	heartbeat     = 15 * time.Second       // keeps proxies from closing an idle stream
+	pendingBytes  = 16 << 10               // above this the query waits for the client
+	positionDelay = 250 * time.Millisecond // for a position that is too costly to end every write
 )
 
 func (t *tail) run(limit uint64) error {
@@ -67,13 +72,25 @@ func (t *tail) run(limit uint64) error {
 		return nil
 	}
 
-	// A second goroutine flushes, so that records that are already stored share a write.
 	ctx, cancel := context.WithCancelCause(t.ctx)
 	if l.kind != inspect.KindFile || l.set.copied && l.set.last.path != l.loc.Path() { // a tail follows the current file across rotations
 		defer context.AfterFunc(l.dropped, func() { cancel(failure(http.StatusConflict, "%s was deleted, replaced or made unreadable", l.name)) })()
 	}
-	var flusher sync.WaitGroup
 	t.wake = make(chan struct{}, 1)
+	t.overdue = time.NewTimer(positionDelay)
+	t.overdue.Stop()
+
+	// The first ID lets a client resume even if it has received no record.
+	t.at = newTailPosition(at)
+	id := t.readyID(l, at)
+	if t.positions {
+		id = t.at.text()
+	}
+	t.sendNamed("ready", id, map[string]string{"cursor": offsetsOnly(at)})
+	t.send(t.appendPosition)
+
+	// A second goroutine flushes, so that records that are already stored share a write.
+	var flusher sync.WaitGroup
 	flusher.Go(func() {
 		tick := time.NewTicker(heartbeat)
 		defer tick.Stop()
@@ -82,6 +99,8 @@ func (t *tail) run(limit uint64) error {
 			case <-ctx.Done():
 			case <-tick.C:
 				t.send(func(b []byte) []byte { return append(b, ":\n\n"...) })
+			case <-t.overdue.C:
+				t.send(t.appendPosition)
 			case <-t.wake:
 				if err := t.flushPending(); err != nil {
 					cancel(err)
@@ -90,8 +109,6 @@ func (t *tail) run(limit uint64) error {
 		}
 	})
 
-	// The first ID lets a client resume even if it has received no record.
-	t.sendNamed("ready", t.firstID(l, at), map[string]string{"cursor": at.String()})
 	t.Notify = func(e query.Event) {
 		n := e.Notice()
 		switch {
@@ -111,12 +128,18 @@ func (t *tail) run(limit uint64) error {
 	for _, e := range warnings {
 		t.Notify(e)
 	}
+	next := at[l.set.partition].Offset // in a file
 	emit := func(rec *query.Record) (err error) {
-		if l.kind == inspect.KindFile && rec.ID.Offset < at[0] {
+		if l.kind == inspect.KindFile && rec.ID.Offset < next {
 			t.Notify(warningEvent(notice.FileRotated, rotatedText))
 		}
-		at[rec.ID.Partition] = rec.ID.Offset + 1
-		data, id := rec.Data, eventID(l, rec, at)
+		next = rec.ID.Offset + 1
+		n, data := rec.ID.Partition, rec.Data
+		if _, known := at[n]; !known { // the partition is new
+			if err := l.identify(ctx, map[int]reader.Span{n: {}}, at); err != nil {
+				return err
+			}
+		}
 		if t.entries {
 			e := newEntry(rec, t.Times.Field, t.truncate)
 			e.Suspect = t.found.suspect(rec.ID)
@@ -124,7 +147,10 @@ func (t *tail) run(limit uint64) error {
 				return err
 			}
 		}
-		t.send(func(b []byte) []byte { return appendEvent(b, "", id, data) })
+		t.send(func(b []byte) []byte {
+			t.at.advance(n, at[n].Log, rec.ID.Offset, rec.Data)
+			return appendEvent(b, "", t.recordID(l, rec), data)
+		})
 		return context.Cause(ctx)
 	}
 	if l.set.copied {
@@ -134,6 +160,10 @@ func (t *tail) run(limit uint64) error {
 	}
 	cancel(nil)
 	flusher.Wait()
+	t.send(t.appendPosition) // a client stops reading at the last event
+	if lost, ok := errors.AsType[*position.Error](err); ok {
+		err = diverged(lost.Verdict, lost)
+	}
 	if err == nil {
 		t.sendNamed("end", "", struct{}{})
 	} else {
@@ -174,6 +204,12 @@ func (t *tail) sendNamed(name, id string, v any) {
 func (t *tail) flushPending() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if t.at.cheap() {
+		t.pending = t.appendPosition(t.pending)
+	} else if t.at.moved && !t.delayed {
+		t.delayed = true
+		t.overdue.Reset(positionDelay)
+	}
 	_, err := t.Write(t.pending)
 	if t.pending = t.pending[:0]; cap(t.pending) > 4*pendingBytes {
 		t.pending = nil // a large record must not stay in every tail
@@ -182,6 +218,16 @@ func (t *tail) flushPending() error {
 		return err
 	}
 	return t.flush()
+}
+
+// appendPosition appends a block with only an ID, unless the client has the position. An EventSource
+// dispatches no event for it, but sends it back when it reconnects. The caller holds t.mu.
+func (t *tail) appendPosition(dst []byte) []byte {
+	t.delayed = false
+	if !t.at.moved {
+		return dst
+	}
+	return append(append(append(dst, "id: "...), t.at.text()...), "\n\n"...)
 }
 
 // appendEvent appends one event. A carriage return ends a line of an event stream, so the
@@ -201,90 +247,20 @@ func appendEvent(dst []byte, name, id string, data []byte) []byte {
 
 const rotatedText = "the file was rotated or rewritten; following it from the beginning"
 
-// eventID returns the ID of the event for rec. at is the position after rec. In a file, the ID
-// includes a checksum, because the same offset is another record after a rotation.
-func eventID(l *openLog, rec *query.Record, at cursor) string {
-	switch l.kind {
-	case inspect.KindTopic:
-		return at.String()
-	case inspect.KindFile:
-		return fmt.Sprintf("%d-%08x", rec.ID.Offset, crc32.ChecksumIEEE(rec.Data))
+// recordID returns the ID of the event for rec, which t.at has just passed. The caller holds t.mu.
+func (t *tail) recordID(l *openLog, rec *query.Record) string {
+	switch {
+	case t.positions:
+		return t.at.text()
+	case l.kind == inspect.KindTopic:
+		return t.at.offsets()
+	case l.kind == inspect.KindFile:
+		return fileEventID(rec)
 	}
 	return strconv.FormatUint(rec.ID.Offset, 10)
 }
 
-// firstID returns an ID that resumes at a position.
-func (t *tail) firstID(l *openLog, at cursor) string {
-	if l.kind == inspect.KindFile && at[l.set.partition] > 0 {
-		before := &query.Query{Range: query.Range{From: query.Bound{Kind: query.AtOffset, N: at[l.set.partition] - 1}}}
-		if rec, err := l.source.Get(t.ctx, before, nil); err == nil { // the record may be damaged or gone
-			return eventID(l, &rec, at)
-		}
-	}
-	return at.String()
-}
-
-// start sets the first offset of each partition. The warnings describe records after the
-// client's position that no longer exist.
-func (t *tail) start(l *openLog) (at cursor, warnings []query.Event, err error) {
-	lastID := t.req.Header.Get("Last-Event-ID")
-	from := query.Query{Range: query.Range{Partition: t.Range.Partition}, Times: t.Times}
-	from.Notify = func(e query.Event) { warnings = append(warnings, e) }
-	switch {
-	case lastID != "" || t.resume != nil:
-		t.Times.Since = time.Time{} // a relative time would skip the records since the disconnect
-	case t.has("offset"):
-		from.Range = t.Range
-	case t.has("since"):
-		from.Range.From = query.Bound{Kind: query.AtTime, Time: t.Times.Since}
-	default:
-		from.Range.From.Kind = query.AtEnd
-	}
-	// New records may have timestamps.
-	if t.Spans, err = l.source.Spans(t.ctx, &from); err != nil && !errors.Is(err, reader.ErrNoTime) {
-		return nil, nil, err
-	}
-	t.Range = query.Range{Partition: t.Range.Partition} // a partition that is added later is read whole
-
-	// A single offset applies to the only partition.
-	resumeAt := func(offset uint64) {
-		t.resume = cursor{}
-		for n := range t.Spans {
-			t.resume[n] = offset
-		}
-	}
-	if start := from.Range.From; start.Kind == query.AtOffset {
-		resumeAt(start.N) // Spans would clamp it silently
-	}
-	number, _, checked := strings.Cut(lastID, "-")
-	if offset, err := strconv.ParseUint(number, 10, 63); err == nil && l.kind != inspect.KindTopic && (!checked || l.kind == inspect.KindFile) {
-		if resumeAt(offset + 1); checked && t.firstID(l, t.resume) != lastID {
-			resumeAt(0)
-			warnings = append(warnings, warningEvent(notice.RecordsMissed, "%s; any records that followed the last event in the old file are not sent", rotatedText))
-		}
-	} else if lastID != "" {
-		if t.resume, err = parseCursor(lastID); err != nil {
-			return nil, nil, failure(http.StatusBadRequest, "Last-Event-ID %q is not the ID of an event of %s", lastID, l.name)
-		}
-	}
-
-	if at, err = t.resume.carried(l, t.Spans); err != nil {
-		return nil, nil, err
-	}
-	for n, span := range t.Spans {
-		switch offset, ok := t.resume[n]; {
-		case !ok:
-			at[n] = span.From
-		case offset > span.To:
-			return nil, nil, failure(http.StatusConflict, "cannot follow partition %d from offset %d, because it ends at %d; the log may have been replaced or truncated", n, offset, span.To)
-		case offset < span.From:
-			at[n], warnings = span.From, append(warnings, trimmedEvent(n, offset, span.From))
-		default:
-			at[n] = offset
-		}
-	}
-	for n, offset := range at {
-		t.Spans[n] = reader.Span{From: offset}
-	}
-	return at, warnings, nil
+// fileEventID includes a checksum, because the same offset is another record after a rotation.
+func fileEventID(rec *query.Record) string {
+	return fmt.Sprintf("%d-%08x", rec.ID.Offset, crc32.ChecksumIEEE(rec.Data))
 }

@@ -1,0 +1,139 @@
+package server
+
+import (
+	"errors"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// finish reads a tail that has a limit, and returns the ID with which a client would resume it.
+func (e *events) finish() string {
+	for e.next() != "" {
+	}
+	return e.lastID
+}
+
+// refuses checks that no route continues at a position.
+func (f *fixture) refuses(log, at, reason string) {
+	f.Helper()
+	for _, body := range []string{
+		f.expect(http.StatusConflict, "GET "+log+"/page?cursor="+at, ""),
+		f.expect(http.StatusConflict, "GET "+log+"/page?reverse=true&cursor="+at, ""),
+		f.expect(http.StatusConflict, "GET "+log+"/records?follow=true&limit=1&cursor="+at, ""),
+		f.expect(http.StatusConflict, "GET "+log+"/records?follow=true&limit=1", "", "Last-Event-ID", at),
+	} {
+		require.Equal(f, reason, decode[apiError](f, body).Reason, body)
+		require.Contains(f, body, "discard the position")
+	}
+}
+
+// emptyDir removes the files of a directory, which keeps its inode.
+func emptyDir(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, entry.Name())))
+	}
+	return err
+}
+
+func TestPositionInAnotherHistory(t *testing.T) {
+	for _, c := range []struct{ log, removed, written string }{{"app", "app", "app"}, {"orders", "orders", "orders/1"}, {"orders", "orders/1", "orders/1"}} {
+		for how, remove := range map[string]func(string) error{"removed": os.RemoveAll, "emptied": emptyDir} {
+			for _, reason := range []string{"replaced", "truncated"} {
+				t.Run(c.removed+" "+how+" "+reason, func(t *testing.T) {
+					f, other := start(t), t.TempDir()
+					if reason == "truncated" {
+						require.NoError(t, os.CopyFS(other, os.DirFS(f.dir)))
+					} else {
+						require.NoError(t, topic.Create(filepath.Join(other, "orders"), 2, nil))
+					}
+					appendLines(t, filepath.Join(other, c.written), nil, records(20, 35))
+					appendLines(t, f.path(c.written), nil, records(10, 12))
+					at := decode[page](t, f.get(c.log+"/page")).EndPosition
+					held := f.fetch(c.log + "/groups/g/fetch?lease=1h&limit=100")
+
+					require.NoError(t, remove(f.path(c.removed)))
+					require.NoError(t, os.CopyFS(f.path(c.removed), os.DirFS(filepath.Join(other, c.removed))))
+					f.refuses(c.log, at, reason)
+					require.Contains(t, f.get(c.log+"/records?order=partition"), records(20, 35))
+
+					// The ack of an old record must not pass a new one.
+					if c.removed == c.log {
+						f.expect(http.StatusConflict, "POST "+c.log+"/groups/g/ack", receipts(held, ""))
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestRoutesAgreeOnPositions(t *testing.T) {
+	f := start(t, discovering)
+	f.write("crlf.jsonl", "\ufeff"+strings.ReplaceAll(records(0, 10), "\n", "\r\n"))
+	f.write("set.log.1", criLines(0, 4))
+	f.write("set.log", criLines(4, 10))
+	for _, log := range []string{"app", "orders", "crlf.jsonl", "set.log"} {
+		for _, limit := range []string{"1", "10"} {
+			first := decode[page](t, f.get(log+"/page?limit="+limit))
+			at := first.EndPosition
+			require.NotEqual(t, first.End, at)
+			require.Equal(t, at, decode[page](t, f.get(log+"/page?truncate=1&limit="+limit)).EndPosition, log)
+			require.Equal(t, at, decode[page](t, f.get(log+"/page?reverse=true&cursor="+first.End)).StartPosition, log)
+			require.Equal(t, f.get(log+"/page?cursor="+first.End), f.get(log+"/page?cursor="+at))
+			require.Equal(t, at, f.follow(log+"/records?entries=true&offset=start&limit="+limit).finish(), log)
+			require.Contains(t, f.get(log+"/records?follow=true&positions=true&offset=start&limit="+limit), "id: "+at+"\ndata: ")
+			require.Contains(t, f.follow(log+"/records", "Last-Event-ID", at).next(), `"cursor":"`+first.End+`"`)
+		}
+	}
+}
+
+func TestPositionOutsideTheLog(t *testing.T) {
+	f := start(t)
+	appendLines(t, f.path("short"), &partition.Options{SegmentRecords: 2}, records(0, 5))
+	at := decode[page](t, f.get("short/page?limit=1")).EndPosition
+	trim(t, f.path("short"), 4)
+	require.Contains(t, f.get("short/page?cursor="+at), `"records_trimmed"`)
+	require.Contains(t, f.get("short/records?follow=true&limit=1&cursor="+at), `"records_trimmed"`)
+
+	for query, notices := range map[string]int{"cursor=0:11": 1, "offset=11": 1, "cursor=0:10": 0, "cursor=0:8&offset=2:4": 0} {
+		require.Equal(t, notices, strings.Count(f.get("app/page?"+query), `"range_beyond_end"`), query)
+	}
+	f.refuses("app", decode[page](t, f.get("orders/page")).EndPosition, "replaced")
+}
+
+func TestPositionInRotatedFile(t *testing.T) {
+	f := start(t, discovering)
+	f.write("a.log", records(0, 2))
+	at := f.follow("a.log/records?offset=0&limit=1").finish()
+	require.NoError(t, os.Rename(f.path("a.log"), f.path("a.log.1")))
+	f.write("a.log", records(2, 4))
+	resumed := func() string {
+		return f.expect(http.StatusOK, "GET a.log/records?follow=true&limit=1", "", "Last-Event-ID", at)
+	}
+	require.Contains(t, resumed(), records(1, 2))
+	require.Contains(t, f.expect(http.StatusConflict, "GET a.log/page?cursor="+at, ""), `"reason":"replaced"`)
+
+	require.NoError(t, os.Remove(f.path("a.log.1")))
+	require.Regexp(t, `(?s)"records_missed".*"n":2`, resumed())
+	require.Contains(t, f.expect(http.StatusConflict, "GET a.log/page?cursor="+at, ""), `"reason":"truncated"`)
+}
+
+func TestIdleTailHasSentItsPosition(t *testing.T) {
+	f := start(t)
+	tail := f.follow("orders/records")
+	tail.next()
+	f.post("orders/partitions", "")
+	for _, size := range []int{1, 3 << 10, 2 * pendingBytes} {
+		f.post("orders/records?partition=2", `"`+strings.Repeat("x", size)+`"`)
+		tail.next()
+		require.Equal(t, "id: "+decode[page](t, f.get("orders/page")).EndPosition+"\n", tail.block())
+	}
+}
