@@ -36,7 +36,8 @@ func (g *Group) Reset(ctx context.Context, to To, partitions ...int) (moved []Mo
 
 // Commit marks every record before a position as consumed, for callers that read
 // without a [Member]. Unlike [Group.Reset], it never moves the group back, keeps
-// later acks, and always registers a new group, at Options.Start.
+// later acks, and always registers a new group, at Options.Start. It fails with a
+// [*TruncatedError] if the committed offset belongs to another history of a partition.
 func (g *Group) Commit(ctx context.Context, to To, partitions ...int) (moved []Moved, err error) {
 	return g.move(ctx, to, partitions, true)
 }
@@ -75,6 +76,15 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 		}
 		checks := make([]string, len(claims))
 		for i, c := range claims {
+			now, err := stateOf(ctx, c.log)
+			if err == nil && forwardOnly && !g.src.rotates() {
+				// Only a reset may carry an offset into another history.
+				_, err = c.adopt(before.Groups[g.name][c.key], now)
+			}
+			if err != nil {
+				return &PartitionError{Partition: c.number, Err: err}
+			}
+			c.id = now.Log
 			if forwardOnly {
 				moved[i].To = max(moved[i].To, moved[i].From)
 			}
@@ -90,7 +100,7 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 					return err
 				}
 				// The new generation keeps an earlier holder from undoing this.
-				next := offsets.Entry{Next: moved[i].To, Check: checks[i], Gen: e.Gen + 1, File: e.File}
+				next := offsets.Entry{Next: moved[i].To, Check: checks[i], Log: c.id, Gen: e.Gen + 1, File: e.File}
 				if forwardOnly {
 					next.Progress = e.Progress.From(next.Next)
 				} else if err := to.avoidTrim(&next, before.Trims[c.key], f.Trims[c.key]); err != nil {

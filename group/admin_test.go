@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
-	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 )
 
 // place is the group's committed offset in partition 0.
@@ -46,7 +46,7 @@ func TestReset(t *testing.T) {
 		require.Equal(t, before.Gen+1, after.Gen, "a reset fences")
 		check := ""
 		if c.want > 0 {
-			check = offsets.Check([]byte(`{"n":` + strconv.FormatUint(c.want-1, 10) + `}`))
+			check = position.Check([]byte(`{"n":` + strconv.FormatUint(c.want-1, 10) + `}`))
 		}
 		require.Equal(t, check, after.Check)
 	}

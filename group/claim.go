@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -27,6 +29,9 @@ type claim struct {
 	lock    store.Lock // nil with Options.NoCommit
 	expires bool       // caches lock.Expires, which saves a call per record
 	gen     uint64
+
+	id    position.ID       // of the log when it was claimed
+	began position.Position // where delivery began
 
 	// For a plain file, log reads only file, even after a rotation.
 	file        *rotation.File
@@ -53,6 +58,10 @@ type claim struct {
 	check     string
 	progress  offsets.Progress
 	marked    bool
+
+	// Member.commitMu also guards these.
+	confirmedAt uint64 // the committer's Loads when a commit last called confirm
+	left        bool   // see Member.leaveHistory
 
 	// held means that the offsets file has the Held mark, so records may be delivered.
 	// See Member.hold.
@@ -141,10 +150,11 @@ func (c *claim) registered(file offsets.File) (offsets.Entry, error) {
 
 // validate checks an entry against the log and sets where delivery resumes.
 func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, error) {
-	start, next, err := c.log.Bounds(ctx)
+	now, err := stateOf(ctx, c.log)
 	if err != nil {
 		return nil, err
 	}
+	start, next := now.Start, now.Next
 	if e.Next > next && c.inCopy() {
 		c.next = next
 		return nil, nil
@@ -153,38 +163,27 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 		e.Next = max(e.Next, start)
 		c.backlog = reader.Span{From: e.Next, To: next}
 	}
-	lost, err := c.validateOffset(e, start, next)
-	if errors.Is(err, ErrLogTruncated) && e.Next <= next && c.file == nil && c.g.src.loc.Can(store.Segments) {
+	lost, err := c.adopt(e, now)
+	if t, ok := errors.AsType[*TruncatedError](err); ok && !t.Replaced && e.Next <= next && c.file == nil && c.g.src.loc.Can(store.Segments) {
 		// Only the operator can tell an edit of the last consumed record from another history.
 		return nil, fmt.Errorf("%w; if that record was only edited, restore the file, or run 'jlq repair %s' and reset the group to offset %d",
 			err, human.ShellQuote(c.path), e.Next)
 	}
-	if err != nil {
-		return nil, err
-	}
-	return lost, c.restore(e.Progress, next)
+	return lost, err
 }
 
-// validateOffset checks the committed offset against a log that holds
-// [start, next).
-func (c *claim) validateOffset(e offsets.Entry, start, next uint64) (*LostError, error) {
-	truncated := c.truncated(e.Next, next)
-	if e.Next > next {
-		return nil, truncated
+// adopt takes the position and the progress of an entry, unless they belong to another history.
+func (c *claim) adopt(e offsets.Entry, now position.State) (*LostError, error) {
+	result, err := c.compare(e.Position(), now)
+	if err = cmp.Or(err, c.diverged(result)); err != nil {
+		return nil, err
 	}
-	c.next = e.Next
-	if e.Next < start {
-		c.next = start
-		return &LostError{Group: c.g.name, Path: c.path, Partition: c.number, From: e.Next, To: start}, nil
+	c.began = result.At()
+	c.id, c.next = c.began.Log, c.began.Offset
+	if err := c.restore(e, now); err != nil || result.Verdict != position.Trimmed {
+		return nil, err
 	}
-	if e.Check == "" || e.Next <= start {
-		return nil, nil
-	}
-	check, err := checkBefore(c.log, e.Next)
-	if err == nil && check != "" && check != e.Check {
-		err = truncated
-	}
-	return nil, err
+	return &LostError{Group: c.g.name, Path: c.path, Partition: c.number, From: e.Next, To: c.next}, nil
 }
 
 // takeGeneration increments the generation of the entry, whose offset was validated at next.
@@ -200,6 +199,7 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 		e = offsets.Entry{Gen: e.Gen}
 	}
 	e.Gen++
+	e.Log = c.id
 	e.Progress = c.progress // without what restore rejected
 	c.identify(&e)
 	c.suspect = e.Held || e.Attempts > 0
@@ -220,6 +220,9 @@ func (c *claim) entry(f offsets.Entries) (offsets.Entry, error) {
 	e, ok := f.Lookup(c.g.name, c.key)
 	if !ok || e.Gen != c.gen {
 		return e, fmt.Errorf("%w: group %s, partition %d: generation %d was superseded by %d", ErrFenced, c.g.name, c.number, c.gen, e.Gen)
+	}
+	if e.Log != "" && e.Log != c.id { // a new log counts its generations from the start
+		return e, fmt.Errorf("%w: group %s, partition %d: the offsets now belong to another log", ErrFenced, c.g.name, c.number)
 	}
 	return e, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 )
 
@@ -129,7 +130,7 @@ func TestTruncatedLogIsSaid(t *testing.T) {
 	fill(t, mem, "log", 10)
 	g := open(t, mem, "log", Options{})
 	require.NoError(t, join(t, g).Close())
-	record := func(n int) string { return offsets.Check([]byte(`{"n":` + string(rune('0'+n)) + `}`)) }
+	record := func(n int) string { return position.Check([]byte(`{"n":` + string(rune('0'+n)) + `}`)) }
 
 	change(t, g, func(e *offsets.Entry) { e.Next, e.Check = 10, record(9) })
 	_, _, err := taken(t, g)
@@ -179,8 +180,9 @@ func TestTrimmedBehindAGroup(t *testing.T) {
 	}
 	g := open(t, mem, "log", Options{})
 	require.NoError(t, join(t, g).Close())
-	change(t, g, func(e *offsets.Entry) { e.Next, e.Check = 8, "0123456789abcdef" })
+	change(t, g, func(e *offsets.Entry) { e.Next = 8 })
 	require.NoError(t, p.Trim(8))
+	change(t, g, func(e *offsets.Entry) { e.Check = "0123456789abcdef" })
 	c, lost, err := taken(t, g)
 	require.NoError(t, err)
 	require.Nil(t, lost)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 )
 
 // commitEntry is what a commit stores for one partition.
@@ -82,6 +83,9 @@ func (m *Member) commitWith(save saver, streams []*stream) error {
 
 func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	c := s.claim
+	if c.left {
+		return v, false, nil
+	}
 	held := c.held.Swap(false) // before checking for records in flight; see Member.hold
 	next, progress, idle := s.progress()
 	if held && !idle {
@@ -90,7 +94,7 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	v = commitEntry{s: s, next: max(next, c.committed), marked: c.marked && !idle}
 	v.progress = progress.From(v.next)
 	if v.advances() {
-		v.check, v.progress.Check, err = s.checksums(v.next, v.progress.End())
+		v.check, v.progress.Check, err = s.checks(v.next, v.progress.End())
 	}
 	if err != nil || !v.advances() {
 		v.revert()
@@ -107,8 +111,10 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 func (m *Member) writeCommit(save saver, all []commitEntry) error {
 	err := m.updateClaims(save, func(f offsets.Entries) error {
 		for i := range all {
-			if err := all[i].put(f); err != nil {
+			if err := all[i].put(f); errors.Is(err, ErrFenced) {
 				all[i].lost = err
+			} else if err != nil {
+				return err
 			}
 		}
 		return nil
@@ -127,14 +133,32 @@ func (m *Member) writeCommit(save saver, all []commitEntry) error {
 	return err
 }
 
-// put changes the entry of one claim, or returns [ErrFenced].
+// put changes the entry of one claim, or returns [ErrFenced]. In another history, it only clears Held.
 func (v *commitEntry) put(f offsets.Entries) error {
 	c := v.s.claim
 	e, err := c.entry(f)
 	if err != nil {
 		return err
 	}
-	// A reset needs the claim, so the stored offset differs only if it was misread.
+	// A restore brings back an entry of the same generation, while the claim still reads the old files.
+	if loads := v.s.m.committer.Loads(); v.lost == nil && c.confirmedAt != loads && (v.next > e.Next || v.advances()) {
+		furthest := position.Position{Log: c.id, Offset: v.next, Check: v.check}
+		if v.progress.End() > 0 {
+			furthest = v.progress.Position(c.id)
+		}
+		if err := c.confirm(furthest); errors.Is(err, ErrLogTruncated) {
+			v.lost = err
+		} else if err != nil {
+			return &PartitionError{Partition: c.number, Err: err}
+		}
+		c.confirmedAt = loads
+	}
+	if v.lost != nil {
+		e.Held = false
+		f.Set(c.g.name, c.key, e)
+		return nil
+	}
+	// A reset needs the claim, so the stored offset differs only if it was misread or restored.
 	if v.next > e.Next {
 		if err := e.Commit(c.gen, v.next, v.check); err != nil {
 			return fmt.Errorf("group %s, partition %d: %w", c.g.name, c.number, err)
@@ -142,6 +166,7 @@ func (v *commitEntry) put(f offsets.Entries) error {
 	}
 	e.Progress = v.progress.From(e.Next)
 	e.Held = v.marked
+	e.Log = c.id // an older release may have dropped it
 	c.identify(&e)
 	f.Set(c.g.name, c.key, e)
 	return nil

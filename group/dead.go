@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -40,6 +41,26 @@ type Letter struct {
 	// Left reports that the record was too large to include. Read it from the
 	// original partition.
 	Left bool `json:"left,omitempty"`
+
+	// LogID is the ID of the original partition, if it had one.
+	LogID string `json:"log_id,omitempty"`
+	// Check identifies the record if Left is set. It is the first 16 hex digits of its SHA-256.
+	Check string `json:"check,omitempty"`
+}
+
+// origin identifies the record of a dead letter. Its offset alone does not, because offsets
+// repeat after a restore or a repair, and in the files of a rotated set.
+type origin struct {
+	rotation uint64
+	after    position.Position
+}
+
+func (l *Letter) origin() origin {
+	after := position.Position{Log: position.ID(l.LogID), Offset: l.Offset + 1, Check: l.Check}
+	if !l.Left && l.Lost == 0 {
+		after.Check = position.Check(l.Data())
+	}
+	return origin{l.Rotation, after}
 }
 
 // Data returns Record or RecordB64, whichever is set.
@@ -83,13 +104,13 @@ func (s *stream) newLetter(m *Message, reason error) *Letter {
 	}
 	l := &Letter{
 		Time: time.Now().UTC(), Group: s.m.g.name, Partition: s.claim.key,
-		Offset: m.Offset, Attempts: m.Attempts, Error: text, Rotation: s.claim.fileState.Rotations,
+		Offset: m.Offset, Attempts: m.Attempts, Error: text, Rotation: s.claim.fileState.Rotations, LogID: string(s.claim.id),
 	}
 	if m.extra != nil {
 		l.Lost = m.extra.lost
 	}
 	if _, redriven := m.redriven(); redriven {
-		l.Rotation = m.extra.rotation
+		l.Rotation, l.LogID = m.extra.rotation, m.extra.logID
 	}
 	switch {
 	case l.Lost > 0:
@@ -138,6 +159,7 @@ func (l *Letter) line(limit int) ([]byte, error) {
 		line, err = codec.Marshal(l)
 	}
 	if err == nil && len(line) > limit {
+		l.Check = position.Check(l.Data())
 		l.Record, l.RecordB64, l.Left = nil, nil, true
 		line, err = codec.Marshal(l)
 	}

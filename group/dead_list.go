@@ -97,7 +97,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		if err := rec.Decode(&l.Letter); err != nil {
 			return false, fmt.Errorf("%s: dead letter %d: %w", d.dir, rec.Offset, err)
 		}
-		if m.Settled.has(rec.Offset) || last[origin{l.Rotation, l.Offset}] > rec.Offset {
+		if m.Settled.has(rec.Offset) || last[l.origin()] > rec.Offset {
 			continue
 		}
 		l.Redriving, l.Tried = m.Wanted.has(rec.Offset), m.Tried[rec.Offset]
@@ -107,9 +107,6 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	}
 	return true, nil
 }
-
-// origin identifies the record of a dead letter within its partition.
-type origin struct{ Rotation, Offset uint64 }
 
 // lastLetters maps each record to the number of its last dead letter.
 func lastLetters(ctx context.Context, log *reader.Log) (map[origin]uint64, error) {
@@ -121,9 +118,9 @@ func lastLetters(ctx context.Context, log *reader.Log) (map[origin]uint64, error
 		if err != nil {
 			return nil, err
 		}
-		var l origin
+		var l Letter
 		if rec.Decode(&l) == nil { // lettersOf reports the error
-			last[l] = rec.Offset
+			last[l.origin()] = rec.Offset
 		}
 	}
 	return last, nil

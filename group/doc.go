@@ -92,6 +92,14 @@
 // The same happens, with a warning to Options.Logger, if the last record that
 // they describe is missing or has changed.
 //
+// # Restored and replaced logs
+//
+// A commit stores the log's ID and a check of the last consumed record. If the log
+// contradicts them, the partition fails with [ErrLogTruncated] until the group is
+// reset, and retention keeps all its records. A member that finds another history
+// reports the same error, discards its uncommitted acks, and claims the partition
+// again. If the offsets were restored with the log, it continues at those.
+//
 // # Rotation
 //
 // The offsets of a plain file count the lines of one file of a rotated set. When

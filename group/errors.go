@@ -6,6 +6,7 @@ import (
 	"syscall"
 
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
@@ -31,14 +32,17 @@ type TruncatedError struct {
 	Group     string
 	Path      string // path of the partition
 	Partition int
-	Committed uint64 // the group's committed offset
+	Committed uint64 // the group's committed offset, or the one up to which a member has read
 	Next      uint64 // the log's next offset
+	Replaced  bool   // the log has another ID, because it was created again
 }
 
 // Error implements error.
 func (e *TruncatedError) Error() string {
 	what := fmt.Sprintf("record %d differs from the one that the group consumed", e.Committed-1)
-	if e.Committed > e.Next {
+	if e.Replaced {
+		what = "another log has taken the name"
+	} else if e.Committed > e.Next {
 		what = fmt.Sprintf("the log ends at %d", e.Next)
 	} else if e.Committed == 0 {
 		what = "the file to which it refers is gone"
@@ -47,8 +51,10 @@ func (e *TruncatedError) Error() string {
 		e.Path, e.Group, e.Committed, what, e.Path, e.Group)
 }
 
-// Is reports whether target is [ErrLogTruncated].
-func (e *TruncatedError) Is(target error) bool { return target == ErrLogTruncated }
+// Is reports whether target is [ErrLogTruncated], or the error that all diverged positions match.
+func (e *TruncatedError) Is(target error) bool {
+	return target == ErrLogTruncated || target == position.ErrDiverged
+}
 
 // LostError reports that records were trimmed, by retention or manually, before
 // the group consumed them. [Member.Messages] yields it once and continues at To.

@@ -23,7 +23,7 @@ func (s *stream) idle() bool {
 // does not apply. The lock is held throughout, so no commit can clear the held mark between
 // the two records.
 func (s *stream) fastNext() (*Message, deferred, error) {
-	rec, err := s.cursor.r.Next()
+	rec, err := s.cursor.read()
 	if err != nil {
 		s.retireCurrent()
 		work, err := s.readFailed(err)

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -108,19 +109,19 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 		all[g.name] = lags
 	}
 	for i, n := range numbers {
-		var start, next uint64
+		var now position.State
 		log, own, err := s.open(n, &groups[0].opts)
 		opened := err == nil
 		if opened {
-			start, next, err = log.Bounds(ctx)
+			now, err = stateOf(ctx, log)
 		}
 		info := sync.OnceValue(log.Info) // it stats every segment
 		for _, g := range groups {
 			l := &all[g.name][i]
-			if l.Start, l.Next, l.Err = start, next, err; err == nil {
+			if l.Start, l.Next, l.Err = now.Start, now.Next, err; err == nil {
 				c := g.newClaim(n)
 				c.log = log
-				l.measure(ctx, c, file.Groups[g.name][c.key], info)
+				l.measure(ctx, c, file.Groups[g.name][c.key], now, info)
 			}
 		}
 		if opened && own {
@@ -133,7 +134,7 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 }
 
 // measure fills in the fields that depend on the records in [l.Start, l.Next).
-func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, info func() reader.Info) {
+func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, now position.State, info func() reader.Info) {
 	older, since, rotated, err := c.g.backlog(ctx, e)
 	if l.Err = err; err != nil {
 		return
@@ -146,9 +147,7 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, i
 		l.Lag, l.Oldest, l.Estimated, l.RotatedOffset = older+l.Next, since, true, committed
 		return
 	}
-	if _, l.Err = c.validateOffset(e, l.Start, l.Next); l.Err == nil {
-		l.Err = c.restore(e.Progress, l.Next)
-	}
+	_, l.Err = c.adopt(e, now)
 	from, acked := max(e.Next, l.Start), ranges(c.progress.Acked)
 	l.Lost = ranges(e.Progress.Acked).missing(e.Next, from)
 	l.Lag = acked.missing(from, l.Next)

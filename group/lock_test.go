@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
-	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 )
 
 // Who lost its claim leaves the directory to its successor.
@@ -68,7 +68,7 @@ func TestSeekBackCommitsNothing(t *testing.T) {
 	require.NoError(t, m.Seek(0, 0))
 	consume(1)
 	require.Equal(t, uint64(3), place(t, g))
-	require.Equal(t, offsets.Check([]byte(`{"n":2}`)), entry(t, g).Check)
+	require.Equal(t, position.Check([]byte(`{"n":2}`)), entry(t, g).Check)
 	consume(4)
 	require.Equal(t, uint64(5), place(t, g))
 	require.NoError(t, m.Close())

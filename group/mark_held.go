@@ -102,7 +102,7 @@ func (s *stream) readAhead() bool {
 	if s.cursor.buffered {
 		return true
 	}
-	rec, err := s.cursor.r.Next()
+	rec, err := s.cursor.read()
 	if err != nil {
 		return false // the stream's next read reports the error
 	}

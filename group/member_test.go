@@ -49,6 +49,7 @@ func entry(t *testing.T, g *Group) offsets.Entry {
 	require.Nil(t, fallback)
 	e, ok := f.Lookup("g", "0")
 	require.True(t, ok, "the group is registered")
+	e.Log = "" // it is random
 	return e
 }
 

@@ -141,6 +141,7 @@ func (m *Message) String() string { return m.stream.claim.key + "@" + strconv.Fo
 type extra struct {
 	letter     uint64 // offset in the dead-letter partition plus 1; 0 unless redriven
 	rotation   uint64 // Letter.Rotation of a redriven message
+	logID      string // its Letter.LogID
 	limit      int    // attempt limit of a redriven message
 	lost       uint64 // number of unreadable records that the message represents
 	deadReason error  // if set, dead-letter the message instead of delivering it

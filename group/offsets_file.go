@@ -160,5 +160,8 @@ func (g *Group) startEntry(ctx context.Context, number int, to To, announced uin
 	if e.Check, err = checkBefore(log, e.Next); err != nil {
 		return e, err
 	}
+	if e.Log, err = private.Of(log).ID(ctx); err != nil {
+		return e, err
+	}
 	return g.atCurrent(e)
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 )
 
 // progress returns what a commit stores: the offset below which every record is
@@ -42,18 +43,19 @@ func (s *stream) finished() ranges {
 	return all
 }
 
-// restore adopts stored progress if the log, which ends at next, still holds the
+// restore adopts stored progress if the log still holds the
 // records that it describes. Otherwise new records at the same offsets would be
 // skipped.
-func (c *claim) restore(p offsets.Progress, next uint64) error {
-	if p = p.From(c.next); p.End() == 0 {
+func (c *claim) restore(e offsets.Entry, now position.State) error {
+	p := e.Progress.From(c.next)
+	if p.End() == 0 {
 		return nil
 	}
-	check, err := checkBefore(c.log, p.End())
+	result, err := c.compare(p.Position(e.Log), now)
 	if err != nil {
 		return err
 	}
-	if p.End() > next || check != p.Check {
+	if result.Diverged() || result.Now.Check != p.Check { // in doubt, a second delivery is the safe choice
 		c.g.opts.Logger.Warn("the log was truncated or rewritten after the committed offset; all records from that offset will be delivered again",
 			"path", c.path, "group", c.g.name, "committed", c.next)
 		return nil

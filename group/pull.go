@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -292,6 +293,12 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 func (s *stream) readFailed(err error) (work deferred, _ error) {
 	if err == io.EOF {
 		return s.atEnd(false)
+	}
+	if errors.Is(err, position.ErrDiverged) && s.m.g.src.restorable() {
+		return func() (*Message, error) {
+			s.m.leaveHistory(s, err)
+			return nil, nil
+		}, nil
 	}
 	if e, ok := errors.AsType[*partition.RangeError](err); s.claim.file != nil && (ok && e.Gone() == 0 || errors.Is(err, reader.ErrChanged)) {
 		return s.atEnd(true)

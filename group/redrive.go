@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -150,6 +151,10 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 		unread = errors.New("the record was too large to store, and its file has been rotated")
 	} else if letter.Left {
 		data, unread = view(s.claim.log).Get(letter.Offset)
+		found := position.State{Log: s.claim.id, Next: letter.Offset + 1, Check: position.Check(data)}
+		if unread == nil && letter.origin().after.Resume(found).Diverged() {
+			unread = fmt.Errorf("the record was too large to store, and offset %d now holds another one; restore the log, or skip the dead letter", letter.Offset)
+		}
 	}
 	if needsRepair(unread) { // waiting for a repair costs no attempt
 		return nil, withRemedy(unread, s.claim.path)
@@ -169,7 +174,7 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 	if unread != nil {
 		return nil, unread
 	}
-	x.rotation = letter.Rotation
+	x.rotation, x.logID = letter.Rotation, letter.LogID
 	if limit > 0 {
 		x.limit = letter.Attempts + limit
 	}

@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 )
 
@@ -81,7 +82,7 @@ func TestDrainIsBounded(t *testing.T) {
 		require.NoError(t, m.Close())
 		require.Equal(t, 2*time.Second, time.Since(began))
 		msg.Ack()
-		require.Equal(t, offsets.Entry{Next: 1, Check: offsets.Check([]byte(`{"n":0}`)), Gen: 1}, entry(t, g))
+		require.Equal(t, offsets.Entry{Next: 1, Check: position.Check([]byte(`{"n":0}`)), Gen: 1}, entry(t, g))
 	})
 }
 

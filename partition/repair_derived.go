@@ -47,7 +47,7 @@ func (p *Partition) repairGroups(next uint64, execute bool, report *RepairReport
 				continue
 			}
 			if e.Next > next {
-				e = offsets.Entry{Next: next, Gen: e.Gen}
+				e = offsets.Entry{Next: next, Gen: e.Gen, Log: e.Log}
 			}
 			e.Progress = offsets.Progress{}
 			e.Gen++ // rejects the commits of a consumer that is still running

@@ -8,6 +8,7 @@ import (
 	"math"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
@@ -160,7 +161,11 @@ func (p *Partition) readHolds(hold HoldFunc, lock bool) (holds []Hold, release f
 		groups, err = offsets.Peek(place, place.Partition)
 	}
 	for _, g := range groups {
-		holds = append(holds, Hold{Name: g.Group, Offset: g.Next})
+		from, err := g.From(private.Of(p.log).Resume)
+		if err != nil {
+			return nil, release, err
+		}
+		holds = append(holds, Hold{Name: g.Group, Offset: from})
 	}
 	return holds, release, err
 }

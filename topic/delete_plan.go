@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -242,7 +243,8 @@ func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedP
 	if !d.what.Log && !slices.Contains(d.meta.Hidden.Consumers, i) {
 		against("is not hidden from consumers")
 	}
-	lines, err := d.measure(&part)
+	holds := groups.Holds(d.place.Key(i))
+	lines, err := d.measure(&part, holds)
 	if damaged(err) {
 		against("cannot be read: %v", err)
 	} else if err != nil {
@@ -254,7 +256,7 @@ func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedP
 	if unreadable != nil {
 		against("may not have been consumed: %v", unreadable)
 	}
-	for _, h := range groups.Holds(d.place.Key(i)) {
+	for _, h := range holds {
 		if h.Next < part.Next {
 			against("was not consumed by group %s, which is at offset %d of %d", h.Group, h.Next, part.Next)
 		}
@@ -276,7 +278,8 @@ func unusable(err error) bool {
 
 // measure sets the bounds and size of part. It returns the number of complete lines after
 // the end of the index.
-func (d *deletion) measure(part *DeletedPart) (lines uint64, err error) {
+// It moves the holds of another history to the start.
+func (d *deletion) measure(part *DeletedPart, holds []offsets.Hold) (lines uint64, err error) {
 	at := d.partition(part.Partition)
 	if part.Bytes, err = d.backend.size(at); err != nil {
 		return 0, err
@@ -290,6 +293,11 @@ func (d *deletion) measure(part *DeletedPart) (lines uint64, err error) {
 		return 0, err
 	}
 	part.Records = part.Next - part.Start
+	for i, h := range holds {
+		if holds[i].Next, err = h.From(private.Of(p.Log()).Resume); err != nil {
+			return 0, err
+		}
+	}
 	lines, _, err = p.Log().Behind()
 	return lines, err
 }

@@ -72,7 +72,10 @@ dead-letter partition. To delete dead letters, run 'jlq trim' on that partition.
 		Long: `dead manages dead letters: copies of the records that a consumer group failed to process,
 with the error and the number of attempts. They are stored in a separate partition that
 'jlq cat' can read: LOG/dead/GROUP/PARTITION, or FILE.dead/GROUP/0 for a plain file. The
-original records stay in the log.`,
+original records stay in the log.
+
+Offsets can repeat after a rotation, a restore or a repair. An OFFSET then selects every
+pending dead letter that has it.`,
 		Example: `  jlq dead list orders
   jlq dead redrive -g billing --all orders`,
 	}, list, redrive, skip)

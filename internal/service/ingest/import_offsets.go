@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -92,7 +93,7 @@ func ImportOffsets(from string, to store.Location, name string, opts *partition.
 		if err != nil {
 			return "", err
 		}
-		return offsets.Check(record), nil
+		return position.Check(record), nil
 	})
 	if fallback != nil {
 		notice(opts, "%v", fallback)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"reflect"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -36,6 +37,7 @@ type Committer struct {
 	group  string
 	perm   fs.FileMode
 	logger *slog.Logger
+	loads  atomic.Uint64
 
 	turn    chan struct{}    // guards the rest; a mutex would stop the clock of testing/synctest
 	open    *openJournal     // nil until Append needs it
@@ -51,6 +53,10 @@ type Committer struct {
 func NewCommitter(p Place, group string, perm fs.FileMode, logger *slog.Logger) *Committer {
 	return &Committer{place: p, group: group, perm: perm, logger: logger, turn: make(chan struct{}, 1), pending: map[string]Entry{}}
 }
+
+// Loads returns how often the Committer has read offsets.json. While the result stays the same,
+// nobody has restored or replaced that file. A change may call it.
+func (c *Committer) Loads() uint64 { return c.loads.Load() }
 
 func (c *Committer) lock() (unlock func()) {
 	c.turn <- struct{}{}
@@ -141,6 +147,7 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	if s.fallback != nil {
 		return errReplace
 	}
+	c.loads.Add(1)
 	c.forgetStored(&s.file)
 	c.stored, c.open.version = s.file.Groups[c.group], versionOf(s.data, info.ModTime)
 	if c.fold == nil {
@@ -176,6 +183,7 @@ func (c *Committer) replaceLocked(change func(Entries) error) error {
 		return err
 	}
 	fallback, err := Update(c.place, c.perm, func(f *File) error {
+		c.loads.Add(1)
 		c.forgetStored(f)
 		for key, e := range c.pending {
 			f.Set(c.group, key, e)

@@ -57,7 +57,7 @@ func visible(t *testing.T, fsys vfs.FS, p Place) uint64 {
 	next, _ := committed(t, fsys, p)
 	holds, err := Peek(on(fsys, p), 0)
 	require.NoError(t, err)
-	require.Equal(t, Hold{"g", next}, holds[0])
+	require.Equal(t, Hold{Group: "g", Next: next}, holds[0])
 	return next
 }
 
@@ -314,7 +314,7 @@ func TestGroupsShareTheJournal(t *testing.T) {
 		require.NoError(t, advance(h, 7))
 		holds, err := Peek(on(mem.Crash(vfstest.CrashConfig{}), p), 0)
 		require.NoError(t, err)
-		require.Equal(t, []Hold{{"g", 4}, {"h", 7}}, holds)
+		require.Equal(t, []Hold{{Group: "g", Next: 4}, {Group: "h", Next: 7}}, holds)
 	})
 }
 
@@ -351,7 +351,7 @@ func TestHoldsAreDurable(t *testing.T) {
 				return nil
 			}), p), 0)
 			require.NoError(t, err)
-			require.Equal(t, []Hold{{"g", 4}}, holds)
+			require.Equal(t, []Hold{{Group: "g", Next: 4}}, holds)
 			if !diskFull {
 				requireFolded(t, mem, p, 4)
 			}

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/storage/position"
 )
 
 // golden is what version 1 wrote, and every later one reads.
@@ -122,13 +124,13 @@ func TestCommit(t *testing.T) {
 	require.ErrorIs(t, e.Commit(3, 4, ""), ErrBackwards)
 	require.NoError(t, e.Commit(3, 5, ""), "again")
 	require.Equal(t, before, e)
-	check := Check([]byte(`{"n":8}`))
+	check := position.Check([]byte(`{"n":8}`))
 	require.NoError(t, e.Commit(3, 9, check))
 	require.Equal(t, Entry{Next: 9, Check: check, Gen: 3, Held: true}, e)
 }
 
 func TestCheck(t *testing.T) {
-	require.Equal(t, "9f86d081884c7d65", Check([]byte("test")))
+	require.Equal(t, "9f86d081884c7d65", position.Check([]byte("test")))
 }
 
 func TestNames(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/position"
 )
 
 func TestDecodeFlat(t *testing.T) {
@@ -61,12 +62,12 @@ func TestImport(t *testing.T) {
 			if next == 0 {
 				return "", nil
 			}
-			return Check([]byte("record")), nil
+			return position.Check([]byte("record")), nil
 		})
 		require.NoError(t, err)
 		f, _, err := Read(on(mem, p))
 		require.NoError(t, err)
-		require.Equal(t, map[string]map[string]Entry{"g": {"0": {Next: 42, Check: Check([]byte("record"))}}, "none": {"0": {}}}, f.Groups)
+		require.Equal(t, map[string]map[string]Entry{"g": {"0": {Next: 42, Check: position.Check([]byte("record"))}}, "none": {"0": {}}}, f.Groups)
 		data, err := EncodeFlat(&f, "any")
 		require.NoError(t, err)
 		require.Equal(t, `{"g":{"any-0":41},"none":{"any-0":-1}}`+"\n", string(data))

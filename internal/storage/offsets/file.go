@@ -39,8 +39,11 @@ type Entry struct {
 	File     PlainFile `json:"file,omitzero"`
 }
 
-// Position returns the committed position.
+// Position returns the committed position. Offset 0 skips no record, so it is valid in any log.
 func (e Entry) Position() position.Position {
+	if e.Next == 0 {
+		return position.Position{}
+	}
 	return position.Position{Log: e.Log, Offset: e.Next, Check: e.Check}
 }
 

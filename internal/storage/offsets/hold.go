@@ -2,6 +2,7 @@ package offsets
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io/fs"
 	"maps"
@@ -10,12 +11,28 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
 )
 
 // Hold records that a group still needs the records from offset Next on.
 type Hold struct {
 	Group string
 	Next  uint64
+	Log   position.ID // as in the group's [Entry]
+	Check string
+}
+
+// From returns the first offset that the group needs in the log that resume examines. A group
+// whose position belongs to another history has consumed nothing of this one.
+func (h Hold) From(resume func(context.Context, position.Position) (position.Result, error)) (uint64, error) {
+	if h.Next == 0 || h.Log == "" && h.Check == "" {
+		return h.Next, nil
+	}
+	result, err := resume(context.Background(), position.Position{Log: h.Log, Offset: h.Next, Check: h.Check})
+	if result.Diverged() {
+		return min(h.Next, result.Now.Start), err
+	}
+	return h.Next, err
 }
 
 // Holds returns the holds of all groups on a partition, for a caller that is
@@ -157,7 +174,7 @@ func (f *File) Holds(key string) (holds []Hold) {
 	for _, group := range slices.Sorted(maps.Keys(f.Groups)) {
 		// A registered group without an entry has consumed nothing.
 		e := f.Groups[group][key]
-		holds = append(holds, Hold{Group: group, Next: e.Next})
+		holds = append(holds, Hold{Group: group, Next: e.Next, Log: e.Log, Check: e.Check})
 	}
 	return holds
 }

@@ -19,13 +19,13 @@ func TestPeekParsesEachVersionOnce(t *testing.T) {
 		require.NoError(t, err)
 		holds, err := Peek(p, 0)
 		require.NoError(t, err)
-		require.Equal(t, []Hold{{"g", next}}, holds)
+		require.Equal(t, []Hold{{Group: "g", Next: next}}, holds)
 		parsed := lastPeek.Load()
 		require.NotNil(t, parsed)
 
 		holds, err = Peek(p, 1)
 		require.NoError(t, err)
-		require.Equal(t, []Hold{{"g", 0}}, holds)
+		require.Equal(t, []Hold{{Group: "g", Next: 0}}, holds)
 		require.Same(t, parsed, lastPeek.Load())
 	}
 }

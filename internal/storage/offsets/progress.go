@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"example.com/jlq/internal/storage/position"
 )
 
 const (
@@ -38,6 +40,11 @@ func (p Progress) End() (end uint64) {
 		end = max(end, p.Nacks[n-1][0]+1)
 	}
 	return end
+}
+
+// Position returns the position at [Progress.End] in a log.
+func (p Progress) Position(log position.ID) position.Position {
+	return position.Position{Log: log, Offset: p.End(), Check: p.Check}
 }
 
 // From returns the part of p that describes offset and later records.

@@ -203,7 +203,7 @@ func TestHoldsKeepTheLock(t *testing.T) {
 	require.NoError(t, err)
 	holds, release, err := Holds(on(fsys, p), 0)
 	require.NoError(t, err)
-	require.Equal(t, []Hold{{"fresh", 0}, {"g", 5}}, holds)
+	require.Equal(t, []Hold{{Group: "fresh", Next: 0}, {Group: "g", Next: 5}}, holds)
 	_, err = fsys.Lock(p.Lock)
 	require.ErrorIs(t, err, vfs.ErrLocked)
 	require.NoError(t, release())

@@ -1,0 +1,84 @@
+package group
+
+import (
+	"cmp"
+	"errors"
+	"io"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/reader"
+)
+
+// cursor is the read position of a stream. A seek takes effect at the next read, because
+// the consumer may still use the reader's buffer until then.
+type cursor struct {
+	r        *reader.Reader
+	record   reader.Record // read but not yet delivered; valid if buffered is set
+	buffered bool
+	target   uint64 // offset of a pending seek; valid if seeking is set
+	seeking  bool
+	acked    ranges // records ahead that are already finished, and are skipped
+
+	// A commit must describe the records that were delivered, even if the log no longer has them.
+	// The cursor of a restorable log therefore keeps the last record of each block that it reads.
+	claim     *claim // nil for other logs
+	lastEnd   uint64 // the offset after last; 0 before the first read
+	last      []byte
+	connected bool // the reader continues after last, and so detects another history itself
+}
+
+// idle reports whether the next record to deliver is the reader's next record.
+func (c *cursor) idle() bool { return !c.buffered && !c.seeking && len(c.acked) == 0 }
+
+func (c *cursor) seek(offset uint64) { c.target, c.seeking = offset, true }
+
+// unread makes next return rec again.
+func (c *cursor) unread(rec reader.Record) { c.record, c.buffered = rec, true }
+
+func (c *cursor) next() (reader.Record, error) {
+	switch {
+	case c.seeking:
+		if err := c.r.Seek(c.target); err != nil {
+			return reader.Record{}, err
+		}
+		c.seeking, c.buffered, c.connected = false, false, false
+	case c.buffered:
+		c.buffered = false
+		return c.record, nil
+	}
+	return c.read()
+}
+
+// read returns the reader's next record.
+func (c *cursor) read() (reader.Record, error) {
+	rec, err := c.r.Next()
+	if err == io.EOF || c.claim == nil || c.connected && rec.Offset < c.lastEnd && err == nil {
+		return rec, err
+	}
+	// This follows the read, so that it also covers a change during the read.
+	if !c.connected || err != nil {
+		failed := c.claim.confirm(cmp.Or(c.reached(), c.claim.began))
+		switch {
+		case err == nil && failed != nil:
+			return reader.Record{}, cmp.Or(c.r.Seek(rec.Offset), failed)
+		case errors.Is(failed, ErrLogTruncated) && !damaged(err):
+			return rec, failed
+		case err != nil:
+			return rec, err
+		}
+	}
+	lines, positions := private.Of(c.r).Buffered()
+	n := len(positions) - 1
+	c.last = append(c.last[:0], lines[positions[n-1]-positions[0]:positions[n]-positions[0]-1]...)
+	c.lastEnd, c.connected = rec.Offset+uint64(n), true
+	return rec, nil
+}
+
+// reached returns the position after the last block that was read, or zero if none is kept.
+func (c *cursor) reached() position.Position {
+	if c.lastEnd == 0 {
+		return position.Position{}
+	}
+	return position.Position{Log: c.claim.id, Offset: c.lastEnd, Check: c.claim.checkOf(c.last)}
+}
