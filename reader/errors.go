@@ -8,8 +8,13 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 )
+
+// ErrDiverged is matched by the error for a position that belongs to another history of its log.
+// The log was deleted and created again, restored from an older backup, truncated or edited.
+var ErrDiverged = position.ErrDiverged
 
 // maxAttempts bounds the retries of a read whose files keep changing.
 const maxAttempts = 16

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -18,8 +19,9 @@ import (
 // The sequence ends with the cause of ctx, or with an error that matches [ErrClosed]
 // when the log or its writer in this process is closed. It continues across rolls
 // and index rebuilds. If the index is removed or truncated, Follow waits up to a
-// minute for it to be rebuilt. It fails if the active segment or records that it has
-// yielded are removed from the end of a partition, or if the directory is moved or replaced.
+// minute for it to be rebuilt. It fails if the directory or its active segment is removed. If
+// the partition is replaced, or loses or changes the last record that was yielded, the error
+// matches [ErrDiverged].
 //
 // If a plain file is rotated, Follow reads the old file to its last newline, then any
 // files that were rotated after it, and then the new one. Each starts at offset 0. After
@@ -101,7 +103,7 @@ func (l *Log) follow(ctx context.Context, borrow func() *Reader, start func(*Rea
 
 // startFollowing adapts r to a follower that ends with ctx.
 func (r *Reader) startFollowing(ctx context.Context) {
-	r.following, r.ctx, r.retries = true, ctx, saveRetries
+	r.following, r.lasting, r.ctx, r.retries = true, true, ctx, saveRetries
 }
 
 // rebuildWait is how long a follower waits for a missing index.
@@ -134,7 +136,8 @@ func (f *follower) read() (Record, error) {
 		return Record{}, io.EOF
 	}
 	if e, ok := errors.AsType[*segment.RangeError](err); ok && f.begun && e.Offset > e.Next {
-		err = fmt.Errorf("%s: the log lost records that were already read; follow it again to continue: %w", f.log.loc, err)
+		lost := position.Position{Offset: e.Offset}.Resume(position.State{Start: e.Start, Next: e.Next})
+		err = fmt.Errorf("%w: %w", lost.Err(f.log.displayName()), err)
 	}
 	if err = f.r.skipOrFail(err); err == nil {
 		err = errAgain

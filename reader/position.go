@@ -5,7 +5,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
+	"math"
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/position"
@@ -15,40 +17,80 @@ import (
 // ID returns the ID of the log that is at the path now. A plain file has none.
 func (l *privateLog) ID(ctx context.Context) (position.ID, error) { return l.source.id(ctx) }
 
-// Resume finds what has become of a saved position. An error means that the log could not be
-// examined. The position at an offset is the result's At for a position with only that offset.
+// PositionAt returns the position before the record at an offset, which may be the end of the log.
+func (l *privateLog) PositionAt(ctx context.Context, offset uint64) (at position.Position, err error) {
+	if at.Log, err = l.ID(ctx); err != nil {
+		return at, err
+	}
+	at.Offset = offset
+	at.Check, err = l.CheckBefore(offset)
+	return at, err
+}
+
+// Resume finds what has become of a saved position. An error means that the log could not be examined.
 func (l *privateLog) Resume(ctx context.Context, saved position.Position) (position.Result, error) {
-	var now position.State
-	var err error
-	if now.Log, err = l.ID(ctx); err != nil {
+	log := (*Log)(l)
+	if err := log.reopenAt(math.MaxInt64); err != nil {
 		return position.Result{}, err
 	}
-	now.Start, now.Next, err = l.source.bounds(ctx)
-	if err != nil && (!isMissingSegment(err) || saved.Offset > now.Next) { // otherwise the read reports the segment
+	start, next, err := log.Bounds(ctx)
+	if err != nil && (!isMissingSegment(err) || saved.Offset > next) { // otherwise the read reports the segment
 		return position.Result{}, err
 	}
-	if now.Start < saved.Offset && saved.Offset <= now.Next {
+	now := position.State{Start: start, Next: next}
+	if start < saved.Offset && saved.Offset <= next {
 		if now.Check, err = l.CheckBefore(saved.Offset); err != nil {
 			return position.Result{}, err
 		}
 	}
-	return saved.Resume(now), nil
+	if now.Log, err = l.ID(ctx); err != nil {
+		return position.Result{}, err
+	}
+	result := saved.Resume(now)
+	if result.Verdict == position.Truncated && saved.Offset > next {
+		// A power loss can leave the index shorter than the durable records.
+		if lines, size, err := log.Behind(); err != nil || next+lines >= saved.Offset || size == BehindLimit {
+			return position.Result{}, cmp.Or(err, fmt.Errorf("%s: %w", l.loc,
+				mismatch("a crash left the records from offset %d on without index entries; run 'jlq repair' on the log, or start its writer", next)))
+		}
+	}
+	return result, nil
+}
+
+// Confirm returns a [*position.Error] if a saved position belongs to another history.
+func (l *privateLog) Confirm(ctx context.Context, saved position.Position) error {
+	result, err := l.Resume(ctx, saved)
+	return cmp.Or(err, result.Err((*Log)(l).displayName()))
 }
 
 // CheckBefore returns the [position.Check] of the record before an offset, as the files at the
 // path hold it now. It returns "" if that record is absent or damaged, or if a repair has blanked it.
 func (l *privateLog) CheckBefore(offset uint64) (string, error) {
+	record, err := (*Log)(l).recordBefore([]byte{}, offset, math.MaxInt)
+	if record != nil && l.Place().Bare { // there, a blank line is a record like any other
+		return position.Check(record), nil
+	}
+	return checkOfStored(record), err
+}
+
+// checkOfStored returns the check of a partition's record, or "" if it is nil or blank.
+func checkOfStored(record []byte) string {
+	if len(bytes.TrimLeft(record, " ")) == 0 {
+		return ""
+	}
+	return position.Check(record)
+}
+
+// recordBefore reads up to limit bytes of the record before an offset into dst[:0]. It returns
+// nil if that record is absent or damaged.
+func (l *Log) recordBefore(dst []byte, offset uint64, limit int) ([]byte, error) {
 	if offset == 0 {
-		return "", nil
+		return nil, nil
 	}
-	if segments, ok := (*Log)(l).external(); ok {
-		if s, _ := segments.layout.Load().find(offset - 1); s != nil {
-			if seg, err := segments.acquireFresh(s); err == nil { // the read repeats any error
-				seg.release()
-			}
-		}
+	if err := l.reopenAt(offset - 1); err != nil {
+		return nil, err
 	}
-	r := (*Log)(l).borrow()
+	r := l.borrow()
 	defer r.recycle()
 	r.onMismatch = MismatchIgnore // the rest of the block does not matter
 	err := r.loadOne(offset - 1)
@@ -56,13 +98,31 @@ func (l *privateLog) CheckBefore(offset uint64) (string, error) {
 	_, damaged := errors.AsType[*segment.CorruptError](err)
 	switch {
 	case absent, damaged, isMissingSegment(err), errors.Is(err, segment.ErrIndexMismatch), errors.Is(err, jsonl.ErrTooLarge):
-		return "", nil
+		return nil, nil
 	case err != nil:
-		return "", err
-	case !l.Place().Bare && len(bytes.TrimLeft(r.block.data(0), " ")) == 0:
-		return "", nil
+		return nil, err
 	}
-	return position.Check(r.block.data(0)), nil
+	record := r.block.data(0)
+	return append(dst[:0], record[:min(len(record), limit)]...), nil
+}
+
+// reopenAt makes the next read of an offset use the files that are at the path now.
+func (l *Log) reopenAt(offset uint64) error {
+	segments, ok := l.external()
+	if !ok {
+		return nil
+	}
+	s, _ := segments.layout.Load().find(offset)
+	if s == nil {
+		return nil
+	}
+	if gone, err := segments.unlinked(s); gone || err != nil {
+		return cmp.Or(err, segments.refresh())
+	}
+	if seg, err := segments.acquireFresh(s); err == nil { // the read repeats any error
+		seg.release()
+	}
+	return nil
 }
 
 func (l *fileSource) id(context.Context) (position.ID, error) {

@@ -47,6 +47,7 @@ type Reader struct {
 	single    bool // it reads one record, and may be asked for its file
 	remembers bool // it relies on the checks of earlier point reads, and adds its own
 	following bool // it belongs to a follower; see followBytes
+	lasting   bool // it may continue after any pause; see landmark
 	ranging   bool // it scans a range, which may be scanned again
 }
 
@@ -71,6 +72,7 @@ func (r *Reader) recycle() {
 // Reader returns a cursor at offset from, which may be [Earliest].
 func (l *Log) Reader(from uint64) *Reader {
 	r := l.source.newReader(false)
+	r.lasting = true
 	r.startAt(from)
 	return r
 }
@@ -84,7 +86,8 @@ func (r *Reader) Offset() uint64 {
 }
 
 // Next returns the next record. At the high watermark it returns [io.EOF]; later
-// calls return any records appended since.
+// calls return any records appended since. If another process has replaced a partition, or
+// restored it to another history, the error matches [ErrDiverged].
 func (r *Reader) Next() (Record, error) {
 	r.poisonLine(r.i - 1)
 	if r.i >= r.block.n {

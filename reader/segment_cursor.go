@@ -14,8 +14,9 @@ import (
 // segmentCursor is the cursor of a segmentSource.
 type segmentCursor struct {
 	fileCursor
-	source *segmentSource
-	dir    directory
+	source   *segmentSource
+	idle     idleChecks
+	landmark landmark
 }
 
 var segmentCursors sync.Pool
@@ -29,7 +30,7 @@ func (l *segmentSource) newReader(pooled bool) *Reader {
 
 func (r *segmentCursor) reset() {
 	r.fileCursor.reset()
-	r.source, r.dir = nil, directory{}
+	r.source, r.idle, r.landmark = nil, idleChecks{}, landmark{}
 }
 
 func (r *segmentCursor) skipped(bool) error {
@@ -39,7 +40,7 @@ func (r *segmentCursor) skipped(bool) error {
 	return nil
 }
 
-func (r *segmentCursor) forward() error {
+func (r *segmentCursor) loadForward() error {
 	final := false
 	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
 		r.bad = badRange{}
@@ -244,8 +245,8 @@ func (r *segmentCursor) reopen(offset uint64, cause error) error {
 	if err != nil || fresh {
 		return err
 	}
-	if cause == segment.ErrChecksum {
-		// The checksums at the path may be another log's, and the read must not continue in that.
+	if cause == segment.ErrChecksum && r.landmark.offset == 0 {
+		// The checksums at the path may be another log's. A scan has no landmark that would show it.
 		if dir, err := r.log.opts.FS.Stat(r.log.path); err != nil || !dir.Same(r.files.dir) {
 			return cmp.Or(err, r.log.errReplaced())
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -135,8 +134,10 @@ func (r *segmentCursor) gapError(seg *openSegment, n, offset uint64) error {
 // atEnd checks whether another process has published more records or segments.
 func (r *segmentCursor) atEnd() error {
 	_, next, err := r.source.watermark()
-	if moved := r.checkFiles(r.next != next); moved != nil {
-		return moved
+	if r.next != next {
+		r.idle.missing = time.Time{}
+	} else if gone := r.checkFiles(); gone != nil {
+		return gone
 	}
 	switch {
 	case err != nil:
@@ -151,9 +152,8 @@ func (r *segmentCursor) atEnd() error {
 	return err
 }
 
-// directory is the partition directory in which a Reader has waited for new records.
-type directory struct {
-	info    vfs.Info
+// idleChecks is the state of checkFiles.
+type idleChecks struct {
 	checked time.Time // zero before the first wait
 	missing time.Time // since when the reader's segment has been missing, or zero
 }
@@ -161,40 +161,31 @@ type directory struct {
 // missingFor is how long the active segment may be missing, as it is while an editor saves it.
 const missingFor = 3 * time.Second
 
-// checkFiles returns an error if the partition was moved, replaced, emptied or cut short
-// while the reader was at its end. The open files would never grow, and the offset means
-// nothing in another log. Unless the end of the log has changed,
-// it checks once a second.
-func (r *segmentCursor) checkFiles(changed bool) error {
-	l, d := r.files, &r.dir
-	if l.live != nil || !changed && time.Since(d.checked) < time.Second {
+// checkFiles returns an error if the partition was removed, emptied or cut short while the reader
+// was at its end, because the open files would never grow. It checks once a second.
+func (r *segmentCursor) checkFiles() error {
+	l, seg, idle := r.files, r.lease.seg, &r.idle
+	if idle.checked.IsZero() {
+		idle.checked = time.Now()
+	}
+	if l.live != nil || time.Since(idle.checked) < time.Second {
 		return nil
 	}
-	info, err := l.opts.FS.Stat(l.path)
-	if err != nil {
+	if _, _, err := l.store.StatStored(seg.Pair); !errors.Is(err, fs.ErrNotExist) {
+		idle.missing = time.Time{}
+	} else if _, err := l.opts.FS.Stat(l.path); err != nil {
 		return err
+	} else if idle.missing.IsZero() {
+		idle.missing = time.Now()
+	} else if time.Since(idle.missing) >= missingFor {
+		return l.missingSegment(seg.Base)
 	}
-	if !d.checked.IsZero() && !info.Same(d.info) {
-		return l.errReplaced()
+	// Errors are left to the next read. The index comes first, because a writer extends it last.
+	end, indexErr := seg.indexEnd()
+	if size, err := seg.size(); err == nil && indexErr == nil && size < end {
+		defer r.releaseSegment() // a repair or an editor may replace the file
+		return seg.corrupt(r.next, size, end, mismatch("the file was truncated to %d bytes, but its index ends at %d", size, end))
 	}
-	if seg := r.lease.seg; !changed && !d.checked.IsZero() {
-		if _, _, err := l.store.StatStored(seg.Pair); !errors.Is(err, fs.ErrNotExist) {
-			d.missing = time.Time{}
-		} else if d.missing.IsZero() {
-			d.missing = time.Now()
-		} else if time.Since(d.missing) >= missingFor {
-			return l.missingSegment(seg.Base)
-		}
-		// Errors are left to the next read. The index comes first, because a writer extends it last.
-		end, indexErr := seg.indexEnd()
-		if size, err := seg.size(); err == nil && indexErr == nil && size < end {
-			defer r.releaseSegment() // a repair or an editor may replace the file
-			return seg.corrupt(r.next, size, end, mismatch("the file was truncated to %d bytes, but its index ends at %d", size, end))
-		}
-	}
-	if changed {
-		d.missing = time.Time{}
-	}
-	d.info, d.checked = info, time.Now()
+	idle.checked = time.Now()
 	return nil
 }

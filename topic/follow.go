@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -28,9 +30,10 @@ func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptio
 		next := map[int]uint64{}
 		maps.Copy(next, from)
 		maps.DeleteFunc(next, func(_ int, offset uint64) bool { return offset == reader.Earliest })
-		err := t.catchUp(ctx, next, o, yield)
+		ends := position.Set{}
+		err := t.catchUp(ctx, next, ends, o, yield)
 		if err == nil {
-			err = t.follow(ctx, next, o, yield)
+			err = t.follow(ctx, next, ends, o, yield)
 		}
 		if err != errStopped {
 			yield(Record{}, err)
@@ -38,8 +41,9 @@ func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptio
 	}
 }
 
-// catchUp yields the existing records and advances next past them.
-func (t *Topic) catchUp(ctx context.Context, next map[int]uint64, o ReadOptions, yield func(Record, error) bool) (err error) {
+// catchUp yields the existing records and advances next past them. It adds to ends the position
+// at which each partition ended before the first record, because the caller can pause for any time.
+func (t *Topic) catchUp(ctx context.Context, next map[int]uint64, ends position.Set, o ReadOptions, yield func(Record, error) bool) (err error) {
 	if o.Spans, err = t.spans(ctx, nil); err != nil {
 		return err
 	}
@@ -49,10 +53,20 @@ func (t *Topic) catchUp(ctx context.Context, next map[int]uint64, o ReadOptions,
 		}
 		next[i] = max(s.From, next[i])
 		o.Spans[i] = Span{next[i], s.To}
+		if _, known := ends[i]; known {
+			continue
+		}
+		p, err := t.Partition(i)
+		if err == nil {
+			ends[i], err = private.Of(p.Log()).PositionAt(ctx, s.To)
+		}
+		if err != nil {
+			return t.explain(i, err)
+		}
 	}
 	for rec, err := range t.Records(&o) {
 		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Gone() > 0 && o.Dropped != nil {
-			return t.catchUp(ctx, next, o, yield)
+			return t.catchUp(ctx, next, ends, o, yield)
 		}
 		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
 			return err
@@ -77,7 +91,7 @@ type arrival struct {
 
 // follow yields new records from the offsets in next. Each partition waits in its
 // own [reader.Log.Follow], so an append costs nothing in the other partitions.
-func (t *Topic) follow(ctx context.Context, next map[int]uint64, o ReadOptions, yield func(Record, error) bool) error {
+func (t *Topic) follow(ctx context.Context, next map[int]uint64, ends position.Set, o ReadOptions, yield func(Record, error) bool) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -108,7 +122,7 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, o ReadOptions, 
 			if !known {
 				from = reader.Earliest
 			}
-			running.Go(func() { pump(own, i, o.view(i, p.Log()), from, o.Skip != nil, arrivals) })
+			running.Go(func() { pump(own, i, o.view(i, p.Log()), ends[i], from, o.Skip != nil, arrivals) })
 		}
 		return nil
 	}
@@ -151,14 +165,21 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, o ReadOptions, 
 	return err
 }
 
-// pump sends copies of the records of partition i until ctx is done.
-func pump(ctx context.Context, i int, log *reader.Log, from uint64, skip bool, to chan<- arrival) {
+// pump sends copies of the records of partition i until ctx is done, if it still has the history of seen.
+func pump(ctx context.Context, i int, log *reader.Log, seen position.Position, from uint64, skip bool, to chan<- arrival) {
 	send := func(a arrival) error {
 		select {
 		case to <- a:
 		case <-ctx.Done():
 		}
 		return ctx.Err()
+	}
+	if seen.Check == "" {
+		seen.Offset = 0 // the end may be that of lost records, which were reported
+	}
+	if err := private.Of(log).Confirm(ctx, seen); err != nil {
+		_ = send(arrival{partition: i, err: err}) // it fails only if nobody listens
+		return
 	}
 	if skip {
 		log = skipping(log, func(d partition.Damage) error { return send(arrival{partition: i, damage: &d}) })

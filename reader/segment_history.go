@@ -1,0 +1,101 @@
+package reader
+
+import (
+	"bytes"
+	"cmp"
+	"io"
+	"math"
+
+	"example.com/jlq/internal/storage/position"
+)
+
+// landmarkBytes limits the part of a record that a cursor keeps, so that large records cost no more.
+const landmarkBytes = 4 << 10
+
+// landmark is the position of a cursor that outlives changes to another process's partition.
+// It keeps the record itself instead of its check, so that most blocks need no hash.
+type landmark struct {
+	identified bool // log was read
+	log        position.ID
+	offset     uint64 // after the last block that was loaded; 0 if there was none
+	record     []byte // the start of the record before offset; empty if it is unknown
+
+	seg     *openSegment // held that record; only compared, so it needs no reference
+	at      int64        // the record's position in seg
+	scratch []byte
+}
+
+// forward loads the next block, and fails if that may belong to another history than the last one.
+// The check follows the read, so it also covers a change during the read.
+func (r *segmentCursor) forward() (err error) {
+	if !r.lasting || r.log.live != nil {
+		return r.loadForward()
+	}
+	m := &r.landmark
+	if !m.identified {
+		if m.log, err = r.source.id(r.ctx); err != nil {
+			return err
+		}
+		m.identified = true
+	}
+	if err = r.loadForward(); r.disturbed(err) {
+		if result, failed := r.resume(); failed != nil || result.Diverged() {
+			r.block.n, r.bad = 0, badRange{}
+			if err == io.EOF {
+				err = nil
+			}
+			return cmp.Or(result.Err(r.log.displayName()), err, failed)
+		}
+		if err == io.EOF {
+			r.releaseSegment() // a copy has taken its place
+		}
+	}
+	if b := &r.block; err == nil {
+		last := b.data(b.n - 1)
+		m.record = append(m.record[:0], last[:min(len(last), landmarkBytes)]...)
+		m.offset, m.seg, m.at = r.next+uint64(b.n), r.lease.seg, b.positions[b.n-1]
+	} else if err == io.EOF && m.offset == 0 && r.next > 0 {
+		if m.record, err = r.log.recordBefore(m.record, r.next, landmarkBytes); err != nil {
+			return err
+		}
+		m.offset, m.seg, err = r.next, nil, io.EOF
+	}
+	return err
+}
+
+// disturbed reports whether the landmark must be compared with the files at the log's path, after
+// a read that returned err. It need not be while the same open file has the same bytes.
+func (r *segmentCursor) disturbed(err error) bool {
+	m, seg := &r.landmark, r.lease.seg
+	switch {
+	case err == io.EOF:
+		return seg != nil && seg.slot.seg.Load() != seg
+	case err != nil || seg == nil || seg != m.seg:
+		return true
+	case seg.IsCompressed:
+		return false
+	}
+	m.scratch = grown(m.scratch, len(m.record))
+	n, err := seg.readAt(m.scratch, m.at)
+	return err != nil || !bytes.Equal(m.scratch[:n], m.record)
+}
+
+// resume compares the landmark with the log. It leaves the bounds to the read itself, which can
+// wait for an index that is being rebuilt.
+func (r *segmentCursor) resume() (_ position.Result, err error) {
+	m, now := &r.landmark, position.State{Next: math.MaxUint64}
+	if now.Log, err = r.source.id(r.ctx); err != nil {
+		return position.Result{}, err
+	}
+	if m.scratch, err = r.log.recordBefore(m.scratch, m.offset, landmarkBytes); err != nil {
+		return position.Result{}, err
+	}
+	now.Check = checkOfStored(m.scratch)
+	return position.Position{Log: m.log, Offset: m.offset, Check: checkOfStored(m.record)}.Resume(now), nil
+}
+
+// seek forgets the last record, because the caller no longer continues after it.
+func (r *segmentCursor) seek() {
+	r.fileCursor.seek()
+	r.landmark.offset, r.landmark.record = 0, r.landmark.record[:0]
+}
