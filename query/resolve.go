@@ -94,6 +94,25 @@ func (r *run) reportUntimed() error {
 	return nil
 }
 
+// reportBeyondEnd warns of a range that starts after the next offset, which no reader of this log
+// can have reached. It follows a read without matches, because the end of a file is costly to find.
+func (r *run) reportBeyondEnd() {
+	from := r.Range.From
+	if from.Kind != AtOffset || r.stats.Matched > 0 {
+		return
+	}
+	in := r.inputs[0] // an offset refers to a single log
+	if in.source.streamed && !in.window.exhausted {
+		return
+	}
+	if !in.source.streamed && in.loadBounds() != nil {
+		return // the read has reported any cause that affects it
+	}
+	if from.N > in.next {
+		in.warn(notice.RangeBeyondEnd, fmt.Errorf("%s: the range starts at offset %d, but the log ends at %d; if that offset was saved earlier, the log was replaced or truncated", in.path, from.N, in.next))
+	}
+}
+
 // fileSize returns the size of a plain file in bytes.
 func (in *input) fileSize() int64 {
 	if files := in.log.Info().Segments; len(files) > 0 {
@@ -177,11 +196,11 @@ func (in *input) resolve(n need) (err error) {
 			return err
 		}
 	}
-	// If the bounds cannot be loaded, the read reports the cause.
-	if from.Kind == AtOffset && to.Kind == AtOffset && from.N < to.N && !in.source.plain && in.loadBounds() == nil && to.N <= in.start {
+	// If the bounds cannot be loaded, the read reports the cause. Offset 0 often just means the start.
+	if from.Kind == AtOffset && from.N < span.To && !in.source.plain && in.loadBounds() == nil && (span.To <= in.start || 0 < from.N && from.N < in.start) {
 		gone := &partition.RangeError{Offset: from.N, Start: in.start, Next: in.next}
 		lost := notice.Newf(notice.RecordsTrimmed, in.path, "%w", gone)
-		lost.From, lost.To = from.N, to.N
+		lost.From, lost.To = from.N, min(span.To, in.start)
 		r.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: lost})
 	}
 	switch {

@@ -198,6 +198,9 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if err == nil && !r.Follow { // a follower reads on into the loss
 		err = r.reportLost()
 	}
+	if err == nil && !r.Follow {
+		r.reportBeyondEnd()
+	}
 	if err == nil && r.sequential {
 		if err = r.reportUntimed(); !r.Follow {
 			r.reportTimes()

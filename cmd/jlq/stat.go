@@ -30,6 +30,10 @@ const statLong = `stat shows the status of a log: its offsets, size, index state
 segments and consumer groups (see 'jlq help group show'). For a topic it prints one row per
 partition, like 'jlq topic show'.
 
+The ID tells a partition from an earlier one with its name. Copies and mirrors share it.
+For a topic, --json shows the ID of each partition.
+A plain file has none, and the log of an older release gets one at its next append.
+
 Record sizes are in bytes and exclude the newline. They come from the index, and are
 sampled above 16 million records. A file without an index is scanned. A segment is active
 (the last one), sealed, or missing ("away" in JSON). Its index is ok, missing, behind (some

@@ -42,6 +42,12 @@ func statusText(s *inspect.Status, abridge bool) string {
 			line("search", "index of %d bytes (%s)", s.SearchBytes, ui.Bytes(s.SearchBytes))
 		}
 	}
+	identity := func(l *inspect.Log) {
+		line("log", "%s (%s)", l.Path, l.Kind)
+		if l.ID != "" {
+			line("id", "%s", l.ID)
+		}
+	}
 	signed := func(a *inspect.Audit) {
 		if a != nil {
 			line("audit", "offsets %d to %d (next) signed at %s; stat does not check the signature", a.First, a.Next, appendTimeText(a.Time))
@@ -56,12 +62,12 @@ func statusText(s *inspect.Status, abridge bool) string {
 		}
 		b.WriteString(partitionTable(s).Text("  "))
 	} else if l := s.Partitions[0].Log; s.Archive != nil {
-		line("log", "%s (%s)", l.Path, l.Kind)
+		identity(l)
 		line("records", "%d, offsets %d to %d (next)", l.Records, l.Start, l.Next)
 		sizes()
 		signed(l.Audit)
 	} else if s.Streams {
-		line("log", "%s (%s)", l.Path, l.Kind)
+		identity(l)
 		line("records", "%d, offsets %d to %d (next)", l.Records, l.Start, l.Next)
 		sizes()
 		line("appended", "%s", appendTimeText(l.LastAppend))
@@ -69,7 +75,7 @@ func statusText(s *inspect.Status, abridge bool) string {
 		line("leader", "%s", cmp.Or(l.Stream.Leader, "-"))
 		line("replicas", "%d of %d current", l.Stream.Current, l.Stream.Replicas)
 	} else {
-		line("log", "%s (%s)", l.Path, l.Kind)
+		identity(l)
 		caveat := ""
 		if l.Ahead > 0 {
 			caveat = "; may be wrong, because the index is damaged"

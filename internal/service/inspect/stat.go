@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -86,6 +87,7 @@ type Partition struct {
 type Log struct {
 	Path       string        `json:"log"`
 	Kind       string        `json:"kind"`
+	ID         position.ID   `json:"id,omitempty"`
 	Start      uint64        `json:"start"`
 	Next       uint64        `json:"next"`
 	Records    uint64        `json:"records"`
@@ -180,7 +182,11 @@ func Stat(ctx context.Context, loc store.Location, opts *Options) (*Status, erro
 			return nil, err
 		}
 		defer log.Close() // read-only
-		return g.stat(ctx, loc, log)
+		l, err := g.stat(ctx, loc, log)
+		if err == nil {
+			l.ID, err = private.Of(log).ID(ctx)
+		}
+		return l, err
 	}
 	meta, err := topicAt(loc)
 	if err != nil {
