@@ -26,6 +26,7 @@ const (
 	format       = 1
 	formatKey    = "jlq.format"
 	nameKey      = "jlq.name"
+	idKey        = "jlq.id"
 	streamPrefix = "jlq~"
 
 	// headerBytes is the part of max_payload that is reserved for headers.

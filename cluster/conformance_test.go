@@ -39,6 +39,8 @@ var conformance = map[string]func(*testing.T, newHost){
 	"open":          testOpen,
 	"read":          testRead,
 	"follow":        testFollow,
+	"position-trim": testPositionTrim,
+	"position-new":  testPositionRecreated,
 	"time":          testTime,
 	"bytes":         testBytes,
 	"producers":     testProducers,

@@ -11,6 +11,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/position"
 )
 
 const (
@@ -23,13 +24,16 @@ const (
 	smallestShare  = 64 << 10
 )
 
-func (l *log) config(first uint64) jetstream.StreamConfig {
+func (l *log) config(first uint64, id position.ID) jetstream.StreamConfig {
 	config := jetstream.StreamConfig{
 		Name: l.stream, Subjects: []string{l.subject + ".*"}, Storage: jetstream.FileStorage,
 		Replicas: l.opts.Replicas, MaxBytes: l.opts.MaxStreamBytes,
 		AllowAtomicPublish: true, AllowDirect: true,
 		Discard:  jetstream.DiscardNew, // a size limit must not drop records silently
 		Metadata: map[string]string{formatKey: strconv.Itoa(format), nameKey: l.name},
+	}
+	if id != "" {
+		config.Metadata[idKey] = string(id)
 	}
 	if first > 0 {
 		config.FirstSeq = first + 1
@@ -49,13 +53,13 @@ func (l *log) subjectIn(domain string) string {
 	return strings.Replace(l.subject, ".", ".~"+domain+".", 1)
 }
 
-func (s *backend) CreateLog(name string, first uint64) error {
+func (s *backend) CreateLog(name string, first uint64, id position.ID) error {
 	l, err := s.newLog(name)
 	if err != nil {
 		return err
 	}
 	err = s.retry(context.Background(), func(ctx context.Context) error {
-		config := l.config(first)
+		config := l.config(first, id)
 		// Further partitions and dead letters are as safe as the first partition.
 		if root, _, nested := strings.Cut(name, "/"); nested && config.Replicas == 0 && name != root+"/0" {
 			model, _ := s.newLog(root) // name contains it, so it is valid

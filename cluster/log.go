@@ -85,7 +85,7 @@ func (l *log) State(ctx context.Context) (store.State, error) {
 	}
 	s := info.State
 	state := store.State{
-		ID:    info.id(),
+		LogID: info.logID(), ID: info.id(),
 		Start: s.LastSeq, Next: s.LastSeq, Bytes: int64(s.Bytes),
 		Stream: l.stream, Replicas: info.Config.Replicas, Current: info.current(),
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/mirror"
 	"example.com/jlq/partition"
@@ -26,7 +27,7 @@ func (archive) MaxBytes(string) int                                            {
 func (archive) Read(string, int64) ([]byte, error)                             { return nil, fs.ErrNotExist }
 func (archive) List(string) ([]string, error)                                  { return nil, fs.ErrNotExist }
 func (archive) Present(string, bool) (bool, error)                             { return false, nil }
-func (archive) CreateLog(string, uint64) error                                 { return errReadOnly }
+func (archive) CreateLog(string, uint64, position.ID) error                    { return errReadOnly }
 func (archive) ListLogs(string) ([]string, error)                              { return nil, nil }
 func (archive) Remove(string) error                                            { return errReadOnly }
 func (archive) Update(string, fs.FileMode, func([]byte) ([]byte, error)) error { return errReadOnly }
@@ -89,4 +90,5 @@ func TestReadOnlyBackend(t *testing.T) {
 	require.Equal(t, records(0, 3000), contents(t, openReader(t, copied, nil)))
 }
 
+func (archivedLog) SetID(context.Context, position.ID) error   { return errReadOnly }
 func (archivedLog) Skip(context.Context, uint64, uint64) error { return errors.ErrUnsupported }

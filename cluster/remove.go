@@ -179,7 +179,7 @@ func (l *log) emptyAndSeal(ctx context.Context, info *streamInfo) (err error) {
 	if config.Sealed {
 		return nil
 	}
-	config.Sealed, config.Subjects = true, l.config(0).Subjects
+	config.Sealed, config.Subjects = true, l.config(0, "").Subjects
 	config.MaxBytes = min(config.MaxBytes, 1) // returns the storage that a limit reserves
 	return l.api(ctx, "STREAM.UPDATE."+l.stream, config, &struct{}{})
 }

@@ -452,6 +452,7 @@ func TestArchiveWarnsOfUnknownSource(t *testing.T) {
 	add(t, from, opts, 10, 20)
 	require.Empty(t, warnings(t, from, url+"/log"))
 	add(t, other, opts, 40, 30)
+	dropID(t, other)
 	require.Contains(t, warnings(t, other, url+"/log"), "nothing shows that it is the same log")
 }
 

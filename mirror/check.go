@@ -191,7 +191,7 @@ func (c *checker) notePartition(l *link, err error) error {
 }
 
 func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
-	if err := l.openSource(); err != nil {
+	if err := l.openSource(ctx); err != nil {
 		return g, err
 	}
 	defer func() { err = l.close(err) }()
@@ -208,7 +208,7 @@ func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
 
 // partition compares the two logs of l. The caller closes l.
 func (c *checker) partition(ctx context.Context, l *link, g goal) error {
-	if err := l.openSource(); err != nil {
+	if err := l.openSource(ctx); err != nil {
 		return err
 	}
 	dest, err := l.read(l.to, false)
@@ -236,6 +236,9 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 		return err
 	}
 
+	if err := c.noteID(ctx, l, dest, start, end); err != nil {
+		return err
+	}
 	c.addRange(Identical, l.to.String(), l.start, min(start, l.next), trimmedSource)
 	// A running mirror may have copied the records after the goal, and let them be trimmed.
 	if lost := min(start, g.next); l.empty() {

@@ -76,7 +76,7 @@ func TestCluster(t *testing.T) {
 			require.ErrorIs(t, err, audit.ErrMismatch)
 			requireClean(t, to, 0)
 		}
-		requireVerdict(t, from, polluted, Different, "record 0: not the same", "records 0 to 1: the signed root does not match")
+		requireVerdict(t, from, polluted, Different, "began as another log", "record 0: not the same", "records 0 to 1: the signed root does not match")
 	})
 
 	t.Run("frontier", func(t *testing.T) {

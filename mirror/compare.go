@@ -3,12 +3,12 @@ package mirror
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"iter"
 
-	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 )
 
@@ -29,6 +29,9 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 	if _, _, err := l.sourceCheckpoint(); err != nil {
 		return err
 	}
+	if l.destID, err = private.Of(dest.Log).ID(ctx); err != nil {
+		return err
+	}
 	for {
 		if l.start, l.next, err = dest.Bounds(ctx); err != nil {
 			return err
@@ -38,46 +41,64 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 				return err
 			}
 		}
-		start, end, err := l.bounds(ctx)
+		l.last = ""
+		var common []string
+		start, end, err := l.resume(ctx)
+		if err == nil {
+			common, err = l.commonRecords(ctx, dest, start, end)
+		}
+		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > max(start, l.start) {
+			continue // retention trimmed one of the logs
+		}
+		if e, ok := errors.AsType[*DivergedError](err); ok && replaced(l.destID, l.identity.Log) {
+			e.Reason += "; " + l.otherID()
+		}
 		if err != nil {
 			return err
 		}
-		first := max(start, l.start, l.next-min(l.next, overlap))
-		until := max(first, min(end, l.next))
-		want, err := digests(ctx, l.source, first, until)
-		var got [][sha256.Size]byte
-		if err == nil {
-			got, err = digests(ctx, dest, first, until)
-		}
-		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > first {
-			continue // retention trimmed one of the logs
-		} else if err != nil {
-			return err
-		}
-		for i := range want {
-			if got[i] != want[i] {
-				return l.differs(ctx, first+uint64(i))
-			}
-		}
-		if l.last = nil; len(got) > 0 && until == l.next {
-			l.last = got[len(got)-1][:]
+		if len(common) > 0 && l.next <= end {
+			l.last = common[len(common)-1]
 		}
 		if !l.empty() {
 			l.hasRecords.Store(true)
 		}
-		// Retention leaves no record to compare if it follows a copy closely. The source then has its group.
-		if recovered && len(got) == 0 && !l.empty() && l.to.Can(store.Archival) && l.signed == nil && !l.held && !l.started.Load() {
-			l.warnOnce("the source has dropped every record of the copy, and has no group of this mirror, so nothing shows that it is the same log", "log", l.from.String(), "copy", l.to.String())
+
+		l.mu.Lock()
+		before, again := l.at[l.number]
+		l.mu.Unlock()
+		var doubt string
+		if !again || before.log != l.identity.Log || before.next != l.next { // a topic opens each partition repeatedly
+			doubt, err = l.judgeID(common, !again && l.copiedBefore(l.held))
 		}
-		if recovered {
-			l.advance(l.number, position{l.next, max(end, l.next), l.next}, 0, 0)
+		if err != nil || !recovered {
+			return err
 		}
+		l.warnOfHistory(doubt)
+		l.advance(l.number, progress{l.next, max(end, l.next), l.next, l.identity.Log}, 0, 0)
 		return nil
 	}
 }
 
-// digests returns the SHA-256 of each record in [from, to).
-func digests(ctx context.Context, log *openLog, from, to uint64) (sums [][sha256.Size]byte, err error) {
+// commonRecords compares the last records that dest and the source both hold, and returns their
+// checks. start and end are the bounds of the source.
+func (l *link) commonRecords(ctx context.Context, dest *openLog, start, end uint64) ([]string, error) {
+	first := max(start, l.start, l.next-min(l.next, overlap))
+	until := max(first, min(end, l.next))
+	want, err := checks(ctx, l.source, first, until)
+	if err != nil {
+		return nil, err
+	}
+	got, err := checks(ctx, dest, first, until)
+	for i := range got {
+		if got[i] != want[i] {
+			return nil, l.differs(ctx, first+uint64(i))
+		}
+	}
+	return got, err
+}
+
+// checks returns the [position.Check] of each record in [from, to).
+func checks(ctx context.Context, log *openLog, from, to uint64) (sums []string, err error) {
 	if from == to {
 		return nil, nil
 	}
@@ -86,7 +107,7 @@ func digests(ctx context.Context, log *openLog, from, to uint64) (sums [][sha256
 			return nil, err
 		}
 		for line := range bytes.Lines(block.Data) {
-			sums = append(sums, sha256.Sum256(bytes.TrimSuffix(line, []byte{'\n'})))
+			sums = append(sums, position.Check(bytes.TrimSuffix(line, newline)))
 		}
 	}
 	if uint64(len(sums)) != to-from {
@@ -121,52 +142,51 @@ func (l *link) gap(start uint64) error {
 	return diverged(l.from, l.to, "its next offset is %d, but the source was trimmed to offset %d", l.next, start)
 }
 
-// bounds returns the bounds of the source, and checks that they contain l.next. An empty
-// destination may also be before them.
-func (l *link) bounds(ctx context.Context) (start, end uint64, err error) {
+// resume returns the bounds of the source, and checks that the end of the destination is a
+// position in it. An empty destination may also be before it.
+func (l *link) resume(ctx context.Context) (start, end uint64, err error) {
 	if start, end, err = l.source.Bounds(ctx); err != nil {
 		return 0, 0, err
 	}
-	if l.next < start && !l.empty() {
-		return 0, 0, l.gap(start)
+	now := position.State{Start: start, Next: end}
+	if l.last != "" && start < l.next && l.next < end { // an idle follower reads no record
+		if now.Check, err = private.Of(l.source.Log).CheckBefore(l.next); err != nil {
+			return 0, 0, err
+		}
 	}
-	if l.next <= end {
-		return start, end, nil
+	saved := position.Position{Offset: l.next, Check: l.last}
+	switch r := saved.Resume(now); {
+	case r.Verdict == position.Trimmed && !l.empty():
+		err = l.gap(start)
+	case r.Diverged() && l.next <= end:
+		err = l.differs(ctx, l.next-1)
+	case r.Diverged():
+		err = l.shorter(ctx, end)
 	}
+	return start, end, err
+}
+
+// shorter returns the error for a source that ends before the destination, at end.
+func (l *link) shorter(ctx context.Context, end uint64) error {
 	if err := l.source.CheckEnd(); err != nil {
-		return 0, 0, l.source.damaged(err)
+		return l.source.damaged(err)
 	}
 	if l.source.plain {
 		// A copy that did not follow may have taken a last line that still lacks its newline.
 		all, err := l.read(l.from, false)
 		if err != nil {
-			return 0, 0, err
+			return err
 		}
 		defer all.Close() // it was only read
 		if _, next, err := all.Bounds(ctx); err != nil || next >= l.next {
-			return start, end, err
+			return err
 		}
 	} else if lines, _, err := l.source.Behind(); err != nil {
-		return 0, 0, err
+		return err
 	} else if end+lines >= l.next {
-		return 0, 0, fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
+		return fmt.Errorf("%s: a crash left the records from offset %d on without index entries; run 'jlq repair' on it, or start its writer", l.from, end)
 	}
-	return 0, 0, diverged(l.from, l.to, "its next offset is %d, but that of the source is only %d", l.next, end)
-}
-
-// compareLast checks that the source still has the last record of the destination.
-func (l *link) compareLast(ctx context.Context) error {
-	if l.last == nil {
-		return l.compare(ctx, true)
-	}
-	sums, err := digests(ctx, l.source, l.next-1, l.next)
-	if _, trimmed := errors.AsType[*partition.RangeError](err); trimmed {
-		return nil
-	}
-	if err == nil && !bytes.Equal(sums[0][:], l.last) {
-		return l.differs(ctx, l.next-1)
-	}
-	return err
+	return diverged(l.from, l.to, "its next offset is %d, but that of the source is only %d", l.next, end)
 }
 
 // scanBoth scans the records [from, end) of the source and of dest, and yields chunks that

@@ -15,11 +15,16 @@
 //
 // # Divergence
 //
-// The destination's next offset is the only record of progress. Before it appends, Copy
-// requires that offset to be within the source, unless the destination is empty and before
-// it. It compares the last 1,000 records that both logs hold, and no earlier ones. While it
-// follows, it compares the last copied record again before it copies more. Every append is
-// conditional on the next offset, so a second writer causes an error instead of a duplicate.
+// The end of the destination is a position in the source, and the only record of progress.
+// Copy checks that position before each update. At the start, it also compares the last 1,000
+// records that both logs hold. Every append is conditional on the next offset, so a second
+// writer causes an error instead of a duplicate.
+//
+// # Identity
+//
+// A copy has the ID of its source, so a position in one is valid in the other. A destination
+// with another ID takes that of the source after all partitions are compared, and before it
+// gets a record. docs/guarantees.md lists the evidence that this needs.
 //
 // # Durability
 //
@@ -81,6 +86,9 @@
 //	create each log              a hold on all records; an empty directory, or some empty logs
 //	write topic.json             empty logs that the topic does not list, or no topic yet
 //	fill in missing hashes       hashes that do not lead to the root; the next call starts over
+//	remove its ID from groups    the old ID and the old records, which the next call compares again;
+//	                             a log that Copy created has the source's ID from the start
+//	take the source's ID         the same, with groups that rely on their checks
 //	move the start               an empty log at the old or the new offset; recovery recreates
 //	                             its index and partition.json
 //	store the trimmed hashes     an empty log; each file of hashes is absent or whole

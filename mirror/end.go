@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -25,17 +26,17 @@ type end struct {
 // backend has the steps that depend on how an end is stored. The methods from open on
 // write to a destination, and their l is its link. Only open acquires resources.
 type backend interface {
-	// identity returns a comparable value that is the same for every name of a log, and
-	// changes if its files or its stream are replaced.
-	identity() (any, error)
 	// hashes returns the stored hashes of the tree of c.
 	hashes(c *merkle.Checkpoint) (merkle.HashSource, error)
 	// verifySigned checks the records, hashes and history of an audit log against its own
 	// checkpoint. Equal logs can be wrong in the same way.
 	verifySigned(ctx context.Context, c *checker, log *openLog) error
 
-	// open opens the log for appending. If it is missing, it is created at the offset start.
+	// open opens the log for appending. If it is missing, it is created at the offset start,
+	// with the ID of the source.
 	open(ctx context.Context, l *link, start uint64) error
+	// setID durably replaces the ID of the open log.
+	setID(ctx context.Context, id position.ID) error
 	// check returns an error if the open log was deleted or replaced.
 	check(ctx context.Context) error
 	// moveStart makes start the next offset of a log without records. It exceeds l.next.
@@ -63,6 +64,9 @@ type backend interface {
 	claimTopic(notTopic error) error
 	// addPartition prepares a partition of a topic for open.
 	addPartition() error
+	// addDead prepares the copy of some dead letters for open. It returns the permission for its
+	// files, which is that of model.
+	addDead(ctx context.Context, source deadState, model string) (fs.FileMode, error)
 	// storeTopic makes data the durable content of topic.json. nil keeps the content.
 	storeTopic(data []byte) error
 }
@@ -90,10 +94,10 @@ func (e end) pin() (check func() error, err error) {
 	if e.Can(store.Segments) {
 		return func() error { return nil }, nil
 	}
-	pinned, err := e.identity()
+	pinned, err := e.Identify(context.Background())
 	return func() error {
-		now, err := e.identity()
-		if err == nil && now != pinned {
+		now, err := e.Identify(context.Background())
+		if err == nil && now.Instance != pinned.Instance {
 			return e.Error("open", segment.ErrRecreated)
 		}
 		return err

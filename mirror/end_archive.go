@@ -14,7 +14,7 @@ import (
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -22,7 +22,6 @@ import (
 type objects struct {
 	store.Location
 	writer *archive.Writer // nil until it is opened
-	id     any             // the identity of the open log
 }
 
 // objectRecords bounds the memory for the hashes of very short records.
@@ -33,11 +32,6 @@ func (*objects) maxBatch() int                     { return math.MaxInt }
 func (*objects) addPartition() error               { return nil }
 func (*objects) close() error                      { return nil }
 func (o *objects) published(*link) uint64          { return o.writer.Published() }
-
-func (o *objects) identity() (any, error) {
-	info, err := o.Stat()
-	return fmt.Sprint(o.Location, "#", info.Version), err
-}
 
 func (o *objects) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 	ctx := context.Background()
@@ -62,10 +56,8 @@ func (o *objects) open(ctx context.Context, l *link, start uint64) (err error) {
 	if errors.Is(err, fs.ErrNotExist) && start > 0 {
 		l.Logger.Warn("the source has dropped its first records, so the copy starts after them", "log", l.to.String(), "offset", start)
 	}
-	first := archive.NewLog{Start: start, TimeField: skipindex.TimeField(l.fs, l.source.Log), InTopic: l.partitions > 0}
-	if o.writer, err = archive.OpenWriter(ctx, o.Location, first); err == nil {
-		o.id, err = o.identity()
-	}
+	first := archive.NewLog{ID: l.identity.Log, Start: start, TimeField: skipindex.TimeField(l.fs, l.source.Log), InTopic: l.partitions > 0}
+	o.writer, err = archive.OpenWriter(ctx, o.Location, first)
 	return err
 }
 
@@ -93,12 +85,13 @@ func (o *objects) checkPrefix(own func(name string) bool) error {
 	return err
 }
 
-func (o *objects) check(context.Context) error {
-	id, err := o.identity()
-	if err == nil && id != o.id {
-		return o.Error("append", segment.ErrRecreated)
-	}
-	return err
+func (o *objects) setID(ctx context.Context, id position.ID) error {
+	return o.Error("write", o.writer.SetID(ctx, id))
+}
+
+func (o *objects) check(ctx context.Context) error {
+	_, err := o.writer.State(ctx)
+	return cmp.Or(context.Cause(ctx), o.Error("append", err))
 }
 
 func (o *objects) moveStart(ctx context.Context, _ *link, start uint64) error {
@@ -137,6 +130,10 @@ func (o *objects) claimTopic(notTopic error) error {
 		_, numbered := offsets.ParsePartition(name)
 		return numbered
 	})
+}
+
+func (o *objects) addDead(context.Context, deadState, string) (fs.FileMode, error) {
+	return 0, o.Writable("create")
 }
 
 func (o *objects) storeTopic(data []byte) error {

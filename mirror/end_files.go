@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -28,11 +29,6 @@ type files struct {
 	store.Location
 	writer *partition.Partition // nil unless it is open
 	limit  int                  // the largest record that writer accepts, in bytes
-}
-
-func (f *files) identity() (any, error) {
-	info, err := f.FS().Stat(f.Path())
-	return [2]uint64{info.Dev, info.Ino}, err
 }
 
 func (f *files) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
@@ -91,8 +87,12 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	}
 	f.limit = max(size, jsonl.DefaultMaxBytes)
 	opts.MaxRecordBytes, opts.TailCache, opts.AllowNetwork, opts.Logger, opts.FS = f.limit, -1, l.AllowNetwork, l.Logger, l.fs
-	f.writer, err = private.Of(&opts).OpenMirror(f.Path(), start, c != nil)
+	f.writer, err = private.Of(&opts).OpenMirror(f.Path(), start, l.identity.Log, c != nil)
 	return err
+}
+
+func (f *files) setID(_ context.Context, id position.ID) error {
+	return position.WriteID(f.FS(), f.Path(), id, 0)
 }
 
 // check does nothing, because the writer holds the lock, and checks its files at each append.
@@ -223,6 +223,16 @@ func (f *files) claimTopic(notTopic error) error {
 // addPartition creates the directory, which package partition does not do in an audit topic.
 func (f *files) addPartition() error {
 	return ignore(vfs.Like(f.FS(), f.Dir().Path()).Mkdir(f.Path(), 0), fs.ErrExist)
+}
+
+func (f *files) addDead(_ context.Context, _ deadState, model string) (fs.FileMode, error) {
+	for _, dir := range []store.Location{f.Dir().Dir(), f.Dir(), f.Location} {
+		// A directory that exists is synced too, because an earlier call may have been killed.
+		if err := cmp.Or(ignore(f.FS().Mkdir(dir.Path(), 0), fs.ErrExist), f.FS().SyncDir(dir.Dir().Path())); err != nil {
+			return 0, err
+		}
+	}
+	return vfs.PermLike(f.FS(), model, 0)
 }
 
 func (f *files) storeTopic(data []byte) error {

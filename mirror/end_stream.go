@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -27,19 +28,6 @@ func (*stream) published(l *link) uint64          { return l.next }
 func (*stream) maxBatch() int                     { return store.MaxBatch }
 func (*stream) addPartition() error               { return nil }
 func (*stream) close() error                      { return nil }
-
-func (s *stream) identity() (any, error) {
-	ctx := context.Background()
-	log, err := s.OpenLog(ctx)
-	if errors.Is(err, segment.ErrTopic) {
-		id, err := s.RootID()
-		return "topic " + id, err
-	} else if err != nil {
-		return nil, err
-	}
-	state, err := log.State(ctx)
-	return state.ID, s.Error("open", err)
-}
 
 func (s *stream) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 	return merkle.Parts{Dir: s.Location, First: c.First}.Read, nil
@@ -80,9 +68,13 @@ func (s *stream) open(_ context.Context, l *link, start uint64) (err error) {
 	if l.partitions == 0 && strings.Contains(s.Name(), "/") {
 		s.log, err = s.OpenLog(context.Background()) // only its topic creates a partition
 	} else {
-		s.log, err = s.OpenOrCreateLog(context.Background(), start)
+		s.log, err = s.OpenOrCreateCopy(context.Background(), start, l.identity.Log)
 	}
 	return err
+}
+
+func (s *stream) setID(ctx context.Context, id position.ID) error {
+	return s.Error("write", s.log.SetID(ctx, id))
 }
 
 func (s *stream) check(ctx context.Context) error {
@@ -147,6 +139,11 @@ func (s *stream) claimTopic(notTopic error) error {
 		return notTopic
 	}
 	return ignore(ignore(err, fs.ErrNotExist), segment.ErrTopic) // an interrupted call leaves partitions
+}
+
+func (s *stream) addDead(ctx context.Context, source deadState, _ string) (fs.FileMode, error) {
+	_, err := s.OpenOrCreateCopy(ctx, source.start, source.id)
+	return 0, err
 }
 
 func (s *stream) storeTopic(data []byte) error {

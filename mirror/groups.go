@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"reflect"
 	"slices"
@@ -16,9 +15,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
 
@@ -259,7 +256,7 @@ func (j *job) storeDead(ctx context.Context, place offsets.Place, name string, n
 	if !sameLetters(want, have) {
 		dead := j.child(want.at, place.DeadDir(name, number))
 		dead.Follow, dead.writer.Override = false, partition.AllSettings
-		if dead.writer.Mode, err = createDead(ctx, to, place.Model(), want.start); err != nil {
+		if dead.writer.Mode, err = newEnd(to).addDead(ctx, want, place.Model()); err != nil {
 			return err
 		}
 		// A consumer may be about to publish the last one.
@@ -293,22 +290,6 @@ func (j *job) storeDead(ctx context.Context, place offsets.Place, name string, n
 		}
 		return data, nil
 	})
-}
-
-// createDead prepares a log of dead letters with the first offset start. It returns the
-// permission for its files, which is that of model.
-func createDead(ctx context.Context, dead store.Location, model string, start uint64) (fs.FileMode, error) {
-	if !dead.Can(store.Segments) {
-		_, err := dead.OpenOrCreateLog(ctx, start)
-		return 0, err
-	}
-	for _, dir := range []store.Location{dead.Dir().Dir(), dead.Dir(), dead} {
-		// A directory that exists is synced too, because an earlier call may have been killed.
-		if err := cmp.Or(ignore(dead.FS().Mkdir(dir.Path(), 0), fs.ErrExist), dead.FS().SyncDir(dir.Dir().Path())); err != nil {
-			return 0, err
-		}
-	}
-	return vfs.PermLike(dead.FS(), model, 0)
 }
 
 // storeOffsets replaces the offsets of the named groups at once, and returns the stored file.

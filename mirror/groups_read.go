@@ -17,7 +17,9 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -54,6 +56,7 @@ type groupState struct {
 // deadState describes the dead letters of one partition.
 type deadState struct {
 	at          store.Location
+	id          position.ID
 	start, next uint64
 	last        string // the check of the last dead letter
 	redrive     []byte // nil without redrives
@@ -219,6 +222,9 @@ func (j *job) readDead(ctx context.Context, place offsets.Place, group string) (
 			unpublished, _, err = log.Behind()
 			d.next += unpublished
 		}
+		if err == nil {
+			d.id, err = private.Of(log.Log).ID(ctx)
+		}
 		if err = errors.Join(err, log.Close()); err != nil {
 			return nil, err
 		}
@@ -230,7 +236,7 @@ func (j *job) readDead(ctx context.Context, place offsets.Place, group string) (
 	return dead, nil
 }
 
-// sameLetters reports whether two logs of dead letters end with the same one.
+// sameLetters reports whether b, a copy of the dead letters a, has their ID and ends with the same one.
 func sameLetters(a, b deadState) bool {
-	return a.next == b.next && (a.last == b.last || a.start == a.next)
+	return a.next == b.next && (a.last == b.last || a.start == a.next) && (a.id == b.id || a.id == "")
 }

@@ -42,6 +42,20 @@ func (j *job) holdName() (string, error) {
 	return fmt.Sprintf("mirror-%x", sum[:4]), nil
 }
 
+// storedHold returns the entries of the destination's group in the source, or nil if they cannot be read.
+func (j *job) storedHold() map[string]offsets.Entry {
+	name, nameErr := j.holdName()
+	place, err := offsets.Locate(j.from.Location)
+	if nameErr != nil || err != nil {
+		return nil
+	}
+	file, _, err := offsets.Read(place)
+	if err != nil {
+		return nil
+	}
+	return file.Groups[name]
+}
+
 // hold keeps a consumer group of the source at the position of the destination, until
 // stop is called. Only a follower, or a copy to object storage, registers the group. Any copy
 // advances an existing one.
@@ -78,12 +92,12 @@ func (j *job) hold() (stop func()) {
 	}
 	file, _, failed := offsets.Read(place) // failed is the error of the last attempt
 	existed := file.Groups[name] != nil
-	if j.held = existed; !existed && !registers {
+	if j.held = file.Groups[name]; !existed && !registers {
 		return stop
 	}
 	existed = existed || failed != nil // it must not be released
 
-	var saved map[int]position // nil until an update succeeds
+	var saved map[int]progress // nil until an update succeeds
 	update := func(last bool) error {
 		j.mu.Lock()
 		at := maps.Clone(j.at)
@@ -109,7 +123,7 @@ func (j *job) hold() (stop func()) {
 			for i, p := range at {
 				key := place.Key(i)
 				e, _ := f.Lookup(name, key)
-				f.Set(name, key, offsets.Entry{Next: p.published, Gen: e.Gen})
+				f.Set(name, key, offsets.Entry{Log: p.log, Next: p.published, Gen: e.Gen})
 			}
 			return nil
 		})
@@ -159,9 +173,9 @@ func (j *job) hold() (stop func()) {
 
 // withOthers returns own as the position of the partition at place, and the end of each other
 // partition of its topic. It omits those that it cannot read, so they stay held.
-func (j *job) withOthers(place offsets.Place, own position) map[int]position {
-	at := map[int]position{}
-	if own != (position{}) {
+func (j *job) withOthers(place offsets.Place, own progress) map[int]progress {
+	at := map[int]progress{}
+	if own != (progress{}) {
 		at[place.Partition] = own
 	}
 	m, _ := private.Of(&topic.Options{}).ReadMeta(place.Dir)
@@ -173,7 +187,7 @@ func (j *job) withOthers(place offsets.Place, own position) map[int]position {
 		if err == nil {
 			var next uint64
 			if _, next, err = log.Bounds(context.Background()); err == nil {
-				at[i] = position{next, next, next}
+				at[i] = progress{next: next, end: next, published: next}
 			}
 			_ = log.Close() // it was only read
 		}

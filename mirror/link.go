@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -28,14 +29,15 @@ type link struct {
 	source *openLog
 
 	start, next uint64             // the bounds of the destination
-	last        []byte             // the SHA-256 of its last record; nil if that was never read
+	destID      position.ID        // its ID
+	last        string             // the check of its last record; "" if that was never read
 	signed      *merkle.Checkpoint // its checkpoint, or nil
 	frontier    *merkle.Frontier   // the tree of signed; nil until this link has stored a checkpoint
 	hashless    bool               // some of its hashes are lost, so no more are stored
 
-	end      uint64    // the next offset of the source, as of the last catchUp
-	waiting  time.Time // since when the record at next has awaited its signature; zero if it has not
-	identity any       // of the source when it was opened
+	end      uint64         // the next offset of the source, as of the last catchUp
+	waiting  time.Time      // since when the record at next has awaited its signature; zero if it has not
+	identity store.Identity // of the source when it was opened
 }
 
 // run copies the partition once, or until ctx ends if the job follows.
@@ -120,7 +122,7 @@ func (l *link) copyPresent(ctx context.Context) error {
 
 // report records the position of the link, after records with the given size were stored.
 func (l *link) report(records, size int) {
-	l.advance(l.number, position{l.next, l.end, l.to.published(l)}, records, size)
+	l.advance(l.number, progress{l.next, l.end, l.to.published(l), l.identity.Log}, records, size)
 }
 
 // follow copies new records until an error occurs or ctx ends.
@@ -147,21 +149,21 @@ func (l *link) follow(ctx context.Context) error {
 // reopenReplaced fails if the source was moved or deleted, and compares the logs again
 // if it was replaced. Otherwise the reader would keep the old files open and stay idle.
 func (l *link) reopenReplaced(ctx context.Context) error {
-	if !l.from.Can(store.Segments) {
+	if !l.source.plain && !l.source.segmented {
 		return nil // every read checks the stream
 	}
-	identity, err := l.from.identity()
+	identity, err := l.from.Identify(ctx)
 	for began := time.Now(); errors.Is(err, fs.ErrNotExist) && time.Since(began) < l.patience; {
 		if err := sleep(ctx, retry); err != nil {
 			return err
 		}
-		identity, err = l.from.identity()
+		identity, err = l.from.Identify(ctx)
 	}
 	if err != nil || identity == l.identity {
 		return err
 	}
 	err, l.source = l.source.Close(), nil
-	if err := cmp.Or(err, l.openSource()); err != nil {
+	if err := cmp.Or(err, l.openSource(ctx)); err != nil {
 		return err
 	}
 	return l.compare(ctx, true)
@@ -177,8 +179,8 @@ func (l *link) close(err error) error {
 	return err
 }
 
-func (l *link) openSource() (err error) {
-	if l.identity, err = l.from.identity(); err != nil {
+func (l *link) openSource(ctx context.Context) (err error) {
+	if l.identity, err = l.from.Identify(ctx); err != nil {
 		return err
 	}
 	l.source, err = l.read(l.from, l.Follow)
@@ -187,7 +189,7 @@ func (l *link) openSource() (err error) {
 
 // open opens both logs, creates the destination if necessary, and checks that it can be continued.
 func (l *link) open(ctx context.Context) error {
-	if err := l.openSource(); err != nil {
+	if err := l.openSource(ctx); err != nil {
 		return err
 	}
 	start, _, err := l.source.Bounds(ctx)
@@ -232,19 +234,19 @@ func (l *link) copyNew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	start, end, err := l.bounds(ctx)
+	start, end, err := l.resume(ctx)
+	if err == nil && l.last == "" && !l.empty() && start < l.next && l.next < end {
+		err = l.compare(ctx, true) // the source did not have the last record then
+	}
 	if err != nil {
+		return err
+	}
+	if err := l.adoptID(ctx); err != nil {
 		return err
 	}
 	l.end = max(end, l.next)
 	l.report(0, 0)
 	if end > max(l.next, start) {
-		if l.next > start && !l.empty() {
-			// The source may have been replaced by a longer log.
-			if err := l.compareLast(ctx); err != nil {
-				return err
-			}
-		}
 		if err := l.syncSource(end); err != nil {
 			return err
 		}

@@ -51,7 +51,7 @@ func (l *link) awaitRound(ctx context.Context, d time.Duration) error {
 	if err := sleep(ctx, d); err != nil || !source.plain {
 		return err
 	}
-	if now, err := l.from.identity(); err == nil && now == l.identity {
+	if now, err := l.from.Identify(ctx); err == nil && now == l.identity {
 		return nil
 	}
 	l.source = &openLog{Log: pinned, at: source.at, plain: true}

@@ -15,6 +15,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -214,7 +215,7 @@ func (j *job) checkGroupsOption(from, to store.Location) error {
 }
 
 func newJob(opts *Options) *job {
-	j := &job{slots: make(chan struct{}, maxCopying), at: map[int]position{}, warned: new(sync.Map)}
+	j := &job{slots: make(chan struct{}, maxCopying), at: map[int]progress{}, warned: new(sync.Map)}
 	if opts != nil {
 		j.Options = *opts
 	}
@@ -241,13 +242,13 @@ func (j *job) warnOnce(message string, args ...any) {
 // setEnds sets the source and the destination, and checks that they differ.
 func (j *job) setEnds(from, to store.Location) error {
 	j.from, j.to = newEnd(from), newEnd(to)
-	source, err := j.from.identity()
+	source, err := j.from.Identify(context.Background())
 	if err != nil {
 		return err
 	}
-	if dest, err := j.to.identity(); ignore(err, fs.ErrNotExist) != nil && !archive.IsLostTopic(err) {
+	if dest, err := j.to.Identify(context.Background()); ignore(err, fs.ErrNotExist) != nil && !archive.IsLostTopic(err) {
 		return err
-	} else if err == nil && dest == source {
+	} else if err == nil && dest.Instance == source.Instance {
 		return fmt.Errorf("%w: %s and %s are the same log; specify another destination", fs.ErrInvalid, from, to)
 	}
 	j.ofTopic, err = j.from.isTopic()
@@ -274,7 +275,8 @@ type job struct {
 	slots      chan struct{} // has an element for each partition that is being copied
 	started    atomic.Bool   // the destination has passed its checks
 	hasRecords atomic.Bool   // a log of the destination was found with records
-	held       bool          // the source had the group of this destination before the call
+
+	held map[string]offsets.Entry // the group of this destination in the source, before the call
 
 	writer      partition.Options // the settings and mode for a local destination
 	warned      *sync.Map         // the messages of warnOnce
@@ -282,19 +284,20 @@ type job struct {
 
 	mu     sync.Mutex
 	result Result
-	at     map[int]position // by partition number; 0 outside a topic
+	at     map[int]progress // by partition number; 0 outside a topic
 
 	checked, toCheck int64 // the arguments of Checking; guarded by mu
 }
 
-// position is the next offset of a destination and of its source.
-type position struct {
+// progress is the next offset of a destination and of its source.
+type progress struct {
 	next, end uint64
-	published uint64 // see backend.published
+	published uint64      // see backend.published
+	log       position.ID // of the source
 }
 
 // advance records the position of a partition after records with the given size were stored.
-func (j *job) advance(number int, at position, records int, size int) {
+func (j *job) advance(number int, at progress, records int, size int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	old := j.at[number]

@@ -97,6 +97,9 @@ func requireSame(t *testing.T, fsys vfs.FS, from, to string) {
 	require.NoError(t, err)
 	require.Equal(t, []uint64{want.Start, want.Next}, []uint64{got.Start, got.Next})
 	require.True(t, want == got, "the records of %s differ", to)
+	if id := idOf(t, fsys, from); id != "" {
+		require.Equal(t, id, idOf(t, fsys, to))
+	}
 }
 
 func mustCopy(t *testing.T, from, to string) Result {
@@ -434,7 +437,7 @@ func TestEditedAuditLog(t *testing.T) {
 
 func TestRetentionWaitsForCheckpoint(t *testing.T) {
 	_, to := paths(t)
-	p, err := private.Of(&partition.Options{SegmentRecords: 1}).OpenMirror(to, 0, true)
+	p, err := private.Of(&partition.Options{SegmentRecords: 1}).OpenMirror(to, 0, "", true)
 	require.NoError(t, err)
 	defer p.Close()
 	require.NoError(t, p.AppendAt(0, []byte("1"), []byte("2")))

@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -131,7 +131,7 @@ func (l *link) skipTo(ctx context.Context, offset uint64) error {
 		return err
 	}
 	l.Logger.Warn("records were trimmed before they were copied, so the copy starts after them", "log", l.from.String(), "offset", l.next, "records", offset-l.next)
-	l.start, l.next, l.last = offset, offset, nil
+	l.start, l.next, l.last = offset, offset, ""
 	l.report(0, 0)
 	return nil
 }
@@ -152,6 +152,9 @@ func (l *link) copyUnsigned(ctx context.Context, end uint64) error {
 
 // store appends a batch at l.next. c is the checkpoint that will sign it, or nil.
 func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error {
+	if err := l.confirmSource(ctx); err != nil {
+		return err
+	}
 	b.records = b.records[:0]
 	begin := 0
 	for _, end := range b.ends {
@@ -165,8 +168,8 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 		stored, err := l.to.append(ctx, l, b.lines[begin:b.ends[done+n-1]], b.records[done:done+n], c)
 		if stored > 0 {
 			done += stored
-			sum, end := sha256.Sum256(b.records[done-1]), b.ends[done-1]
-			l.next, l.last = l.next+uint64(stored), sum[:]
+			end := b.ends[done-1]
+			l.next, l.last = l.next+uint64(stored), position.Check(b.records[done-1])
 			l.report(stored, end-begin)
 			begin = end
 		}

@@ -18,11 +18,11 @@ type mirrorOptions struct {
 }
 
 // OpenMirror opens a partition directory as the copy of another log. A new log starts at
-// offset first. Appends accept any line without a NUL byte, and need no signing key. If
-// audit is set, retention keeps every record until CopyCheckpoint covers it.
-func (v *privateOptions) OpenMirror(path string, first uint64, audit bool) (*Partition, error) {
+// offset first, with the ID id. Appends accept any line without a NUL byte, and need no signing key.
+// If audit is set, retention keeps every record until CopyCheckpoint covers it.
+func (v *privateOptions) OpenMirror(path string, first uint64, id position.ID, audit bool) (*Partition, error) {
 	o := (*Options)(v).withDefaults()
-	o.Validate, o.mirror = Frame, mirrorOptions{on: true, first: first, audit: audit}
+	o.Validate, o.mirror = Frame, mirrorOptions{on: true, first: first, id: id, audit: audit}
 	return Open(path, &o)
 }
 

@@ -73,7 +73,7 @@ func InitAudit(ctx context.Context, path string, member merkle.Member, opts *Opt
 // Deprecated: It exists for jlq's own packages, which no longer use it.
 // Call [example.com/jlq/mirror.Copy].
 func OpenMirror(path string, first uint64, audit bool, opts *Options) (*Partition, error) {
-	return private.Of(cmp.Or(opts, &Options{})).OpenMirror(path, first, audit)
+	return private.Of(cmp.Or(opts, &Options{})).OpenMirror(path, first, "", audit)
 }
 
 // CopyCheckpoint stores the checkpoint and history of the log that p is a copy of.

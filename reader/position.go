@@ -141,5 +141,5 @@ func (l *backendSource) id(ctx context.Context) (position.ID, error) {
 	if err != nil {
 		return "", cmp.Or(context.Cause(ctx), l.loc.Error("read", err))
 	}
-	return cmp.Or(state.LogID, position.ProvisionalID(state.ID)), nil
+	return state.LogID, nil
 }

@@ -45,7 +45,8 @@ Restore FROM and run it again. Records that no writer signs within 3 seconds, as
 crash, are copied unsigned, with a warning.
 
 TO must be an earlier state of FROM. mirror exits with code 4 if TO is longer, if FROM was
-trimmed past the end of TO, or if the last 1,000 records that both hold differ.
+trimmed past the end of TO, or if the last 1,000 records that both hold differ. TO gets the
+ID of FROM. A TO that began as another log is refused, unless its records match.
 
 With --check, mirror changes nothing. It reads all of both logs, and prints each range that
 differs, is damaged or is missing. Writers and another mirror may be running. The exit code is:

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -38,9 +39,9 @@ func StoreOf(loc store.Location) string { return loc.Backend().(*backend).object
 func (*backend) Capabilities() store.Capability { return store.Archival | store.Verification }
 func (*backend) MaxBytes(string) int            { return MaxRecordBytes }
 
-func (*backend) CreateLog(string, uint64) error     { return store.ErrReadOnly }
-func (*backend) Remove(string) error                { return store.ErrReadOnly }
-func (*backend) Present(string, bool) (bool, error) { return false, nil }
+func (*backend) CreateLog(string, uint64, position.ID) error { return store.ErrReadOnly }
+func (*backend) Remove(string) error                         { return store.ErrReadOnly }
+func (*backend) Present(string, bool) (bool, error)          { return false, nil }
 
 func (*backend) Update(string, fs.FileMode, func([]byte) ([]byte, error)) error {
 	return store.ErrReadOnly

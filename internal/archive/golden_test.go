@@ -10,8 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/mirror"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -95,4 +98,25 @@ func TestGolden(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, audit.Range{From: goldenStart, To: goldenNext}, report.Partitions[0].Verified)
 	}
+}
+
+func TestGoldenID(t *testing.T) {
+	golden, err := os.ReadFile(testplan.Path("testdata/bucket-id-v1/jlq-catalog.json"))
+	require.NoError(t, err)
+	const key, id = "log/jlq-catalog.json", position.ID("5d1c0a7e93b4f268")
+	b, url := archivetest.New(t)
+	b.Set(key, golden)
+	stored := func() position.ID {
+		identity, err := store.Resolve(nil, b.Mount(t)+"/log").Identify(t.Context())
+		require.NoError(t, err)
+		return identity.Log
+	}
+	require.Equal(t, id, stored())
+
+	w, err := archive.OpenWriter(t.Context(), store.Resolve(nil, url+"/log"), archive.NewLog{})
+	require.NoError(t, err)
+	require.NoError(t, w.SetID(t.Context(), "")) // as an update by release 0.3.0 does
+	require.EqualValues(t, "0d838c20ff339749", stored())
+	require.NoError(t, w.SetID(t.Context(), id))
+	require.Equal(t, string(golden), string(b.Data(key)))
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -31,13 +32,14 @@ type head struct {
 	ID    uint32          `json:"id"`              // random; tells a log from an earlier one of its name
 	Topic json.RawMessage `json:"topic,omitempty"` // topic.json; a topic has no later field
 
-	InTopic    bool    `json:"in_topic,omitempty"`
-	Start      uint64  `json:"start"`
-	Next       uint64  `json:"next"`
-	TimeField  string  `json:"time_field,omitempty"` // of the search index
-	Checkpoint string  `json:"checkpoint,omitempty"`
-	Frontier   []byte  `json:"frontier,omitempty"` // of the checkpoint's tree
-	Entries    []entry `json:"entries,omitempty"`  // in order; the levels descend
+	LogID      position.ID `json:"log_id,omitempty"` // of the source; releases up to 0.3.0 drop it
+	InTopic    bool        `json:"in_topic,omitempty"`
+	Start      uint64      `json:"start"`
+	Next       uint64      `json:"next"`
+	TimeField  string      `json:"time_field,omitempty"` // of the search index
+	Checkpoint string      `json:"checkpoint,omitempty"`
+	Frontier   []byte      `json:"frontier,omitempty"` // of the checkpoint's tree
+	Entries    []entry     `json:"entries,omitempty"`  // in order; the levels descend
 }
 
 // headFile is the stored form of a head.

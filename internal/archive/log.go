@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -51,7 +52,10 @@ func (l *log) State(ctx context.Context) (store.State, error) {
 	if err != nil {
 		return store.State{}, err
 	}
-	state := store.State{ID: fmt.Sprintf("%s/%s#%x", l.address, l.name, s.ID), Start: s.Start, Next: s.Next}
+	state := store.State{LogID: s.LogID, ID: fmt.Sprintf("%s/%s#%x", l.address, l.name, s.ID), Start: s.Start, Next: s.Next}
+	if !state.LogID.Valid() {
+		state.LogID = position.ProvisionalID(fmt.Sprint(s.ID)) // without the URL, so that the objects can move
+	}
 	for _, e := range s.Entries {
 		state.Bytes, state.LineBytes, state.Objects = state.Bytes+e.Stored, state.LineBytes+e.Bytes, state.Objects+e.objects()
 		state.LastAppend = e.Time
@@ -69,6 +73,7 @@ func (*log) Watch(func()) (stop func(), err error) { return func() {}, nil }
 
 func (*log) Append(*uint64, [][]byte) (uint64, int, error) { return 0, 0, store.ErrReadOnly }
 func (*log) Trim(context.Context, uint64) error            { return store.ErrReadOnly }
+func (*log) SetID(context.Context, position.ID) error      { return store.ErrReadOnly }
 func (*log) Skip(context.Context, uint64, uint64) error    { return store.ErrReadOnly }
 
 // Only retention uses the times at which records were stored.

@@ -13,6 +13,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/seekable"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -41,8 +42,9 @@ func (e *TakenError) Error() string {
 
 // NewLog describes a log that has no records yet.
 type NewLog struct {
-	Start     uint64 // the offset of its first record
-	TimeField string // for its search index
+	ID        position.ID // of its source, or ""
+	Start     uint64      // the offset of its first record
+	TimeField string      // for its search index
 	InTopic   bool
 }
 
@@ -52,7 +54,7 @@ func OpenWriter(ctx context.Context, loc store.Location, first NewLog) (*Writer,
 	b, name := loc.Backend().(*backend), loc.Name()
 	s, err := b.open(ctx, name, b.currentHead)
 	if errors.Is(err, fs.ErrNotExist) {
-		h := &head{ID: rand.Uint32(), InTopic: first.InTopic, Start: first.Start, Next: first.Start, TimeField: first.TimeField}
+		h := &head{ID: rand.Uint32(), LogID: first.ID, InTopic: first.InTopic, Start: first.Start, Next: first.Start, TimeField: first.TimeField}
 		s, err = b.putHead(ctx, name, h, Condition{Absent: true})
 	}
 	if errors.Is(err, store.ErrConflict) { // another writer has just created it
@@ -87,6 +89,17 @@ func StoreTopic(ctx context.Context, loc store.Location, meta []byte) error {
 
 // Published returns the offset after the last record that readers see.
 func (w *Writer) Published() uint64 { return w.published.Next }
+
+// SetID replaces the ID of the log. It publishes no records.
+func (w *Writer) SetID(ctx context.Context, id position.ID) error {
+	h := *w.published.head
+	h.LogID = id
+	s, err := w.putHead(ctx, w.name, &h, w.published.current)
+	if err == nil {
+		w.published, w.next.LogID = s, id
+	}
+	return err
+}
 
 // Skip makes start the next offset of a log without records.
 func (w *Writer) Skip(ctx context.Context, start uint64) error {

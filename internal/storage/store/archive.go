@@ -7,7 +7,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Archive is the [Log] of a backend with [Archival]. Its Append, Trim and Skip fail with [ErrReadOnly].
+// Archive is the [Log] of a backend with [Archival]. Its Append, Trim, Skip and SetID fail with [ErrReadOnly].
 // If an object is missing, short or changed, a read fails with a [*Damage].
 type Archive interface {
 	Log

@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
 )
 
 // Location is a name in a backend. It holds no resources, and is safe for concurrent use.
@@ -231,14 +232,6 @@ func (l Location) MetaReplicas(ctx context.Context) (configured, current int, er
 	return configured, current, l.Error("stat", err)
 }
 
-// RootID calls [Replicated.RootID]. It returns "" for any other backend.
-func (l Location) RootID() (id string, err error) {
-	if r, ok := l.backend.(Replicated); ok {
-		id, err = r.RootID(l.name)
-	}
-	return id, l.Error("open", err)
-}
-
 // OpenLog opens a log of a backend without [Segments].
 func (l Location) OpenLog(ctx context.Context) (Log, error) {
 	logs, ok := l.backend.(Logs)
@@ -251,13 +244,19 @@ func (l Location) OpenLog(ctx context.Context) (Log, error) {
 
 // OpenOrCreateLog is like [Location.OpenLog], but creates a missing log with the first offset first.
 func (l Location) OpenOrCreateLog(ctx context.Context, first uint64) (Log, error) {
+	return l.OpenOrCreateCopy(ctx, first, position.NewID())
+}
+
+// OpenOrCreateCopy is like [Location.OpenOrCreateLog], but a new log continues the history id.
+// If that is "", it gets a provisional ID.
+func (l Location) OpenOrCreateCopy(ctx context.Context, first uint64, id position.ID) (Log, error) {
 	logs, ok := l.backend.(Logs)
 	if !ok {
 		return nil, l.Error("create", errors.ErrUnsupported)
 	}
 	log, err := logs.OpenLog(ctx, l.name)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = logs.CreateLog(l.name, first); err == nil {
+		if err = logs.CreateLog(l.name, first, id); err == nil {
 			log, err = logs.OpenLog(ctx, l.name)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 // Logs is implemented by a backend that lacks [Segments] and stores records in its own way.
 type Logs interface {
 	// CreateLog creates an empty log whose first record will have the offset first. It does
-	// nothing if the name is taken.
-	CreateLog(name string, first uint64) error
+	// nothing if the name is taken. If id is "", the log gets a provisional ID.
+	CreateLog(name string, first uint64, id position.ID) error
 	OpenLog(ctx context.Context, name string) (Log, error)
 	// ListLogs returns the logs beneath a name, relative to it, such as "1" and "dead/billing/1".
 	// A log outside a topic is listed as its own "0". A log can be listed although it cannot be
@@ -29,7 +29,7 @@ type Replicated interface {
 	// online and up to date. Both are 0 if no such file was ever stored.
 	MetaReplicas(ctx context.Context) (configured, current int, err error)
 	// RootID identifies the log or topic that is or contains name. A new one of the same name
-	// has another ID.
+	// has another ID, even if it is restored from a mirror: its leases and small files are gone.
 	RootID(name string) (string, error)
 }
 
@@ -65,14 +65,16 @@ type Log interface {
 	// ErrConflict if the log has records or another next offset. That check is not atomic, so
 	// the log must have no other writer.
 	Skip(ctx context.Context, from, to uint64) error
+	// SetID replaces the LogID of a log that becomes the copy of another.
+	SetID(ctx context.Context, id position.ID) error
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
 	Watch(changed func()) (stop func(), err error)
 }
 
 // State describes a log.
 type State struct {
-	LogID       position.ID // shared with the copies of the log; "" if none is stored
-	ID          string      // the same through every address and user; a new log of the same name has another
+	LogID       position.ID // shared with the copies of the log; provisional if none is stored
+	ID          string      // the Instance of its [Identity]; on a cluster, the same through every address and user
 	Start, Next uint64      // the log holds the offsets [Start, Next)
 	Bytes       int64       // what one replica stores, including the overhead of each record
 	LineBytes   int64       // in an [Archive], the size of the records with their newlines

@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"math"
 	"sync"
+
+	"example.com/jlq/internal/storage/position"
 )
 
 // mounts holds the Backend of each address. It is global because public functions take paths.
@@ -29,7 +31,7 @@ func (unmounted) Stat(string) (Info, error)                    { return Info{}, 
 func (unmounted) Read(string, int64) ([]byte, error)           { return nil, ErrNotConnected }
 func (unmounted) List(string) ([]string, error)                { return nil, ErrNotConnected }
 func (unmounted) Present(string, bool) (bool, error)           { return false, ErrNotConnected }
-func (unmounted) CreateLog(string, uint64) error               { return ErrNotConnected }
+func (unmounted) CreateLog(string, uint64, position.ID) error  { return ErrNotConnected }
 func (unmounted) OpenLog(context.Context, string) (Log, error) { return nil, ErrNotConnected }
 func (unmounted) ListLogs(string) ([]string, error)            { return nil, ErrNotConnected }
 func (unmounted) Remove(string) error                          { return ErrNotConnected }

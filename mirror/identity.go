@@ -1,0 +1,148 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/partition"
+)
+
+// judgeID decides whether the destination may take the ID of the source. common holds the checks
+// of their last common records, which are equal. held is the result of copiedBefore.
+// doubt is a warning for the user, or "". docs/guarantees.md has the rules.
+func (l *link) judgeID(common []string, held bool) (doubt string, err error) {
+	if l.destID != "" && l.destID == l.identity.Log || l.next == 0 || l.signed != nil {
+		return "", nil // sourceCheckpoint has compared the origins of audit logs
+	}
+	// Unrelated logs can share a header or a heartbeat.
+	varied := slices.ContainsFunc(common, func(check string) bool { return check != common[0] })
+	switch {
+	case !replaced(l.destID, l.identity.Log):
+		if len(common) == 0 && !l.empty() && !held && !l.source.plain {
+			doubt = "the source has dropped every record of the copy, and has no group of this mirror, so nothing shows that it is the same log"
+		}
+		return doubt, nil
+	case l.destID.Provisional() && (varied || held):
+		return "", nil
+	case l.empty():
+		return fmt.Sprintf("%s, but it has no records, so mirror treats it as a copy from offset %d on", l.otherID(), l.next), nil
+	case varied, uint64(len(common)) == l.next-l.start:
+		return l.otherID() + ", but its last records are the same, so mirror treats it as a copy", nil
+	}
+	return "", diverged(l.from, l.to, "%s, and no records show that they are the same log", l.otherID())
+}
+
+// copiedBefore reports whether the mirror's group shows that an earlier call accepted this source.
+func (l *link) copiedBefore(hold map[string]offsets.Entry) bool {
+	for _, e := range hold {
+		if !replaced(e.Log, l.identity.Log) {
+			return true
+		}
+	}
+	return false
+}
+
+// replaced reports whether two IDs alone show that one log has taken the place of another.
+func replaced(was, now position.ID) bool {
+	return position.Position{Log: was}.Resume(position.State{Log: now}).Diverged()
+}
+
+func (l *link) otherID() string {
+	return fmt.Sprintf("it began as another log than the source (ID %s, not %s)", l.destID, l.identity.Log)
+}
+
+// warnOfHistory reports a doubt about the destination, unless it is "".
+func (l *link) warnOfHistory(doubt string) {
+	if doubt != "" {
+		notice.Log(l.Logger, notice.Newf(notice.PositionUnverified, l.to.String(), "%s", doubt))
+	}
+}
+
+// adoptID gives the destination the ID of the source, after compare has accepted it.
+func (l *link) adoptID(ctx context.Context) error {
+	id := l.identity.Log
+	if id == "" || id == l.destID {
+		return nil
+	}
+	err := l.detachGroups()
+	if err == nil {
+		err = l.to.setID(ctx, id)
+	}
+	if errors.Is(err, fs.ErrPermission) { // a user may be allowed only to append
+		l.warnOfHistory("cannot store the ID of the source, so its cursors may not work in the copy: " + err.Error())
+	} else if err != nil {
+		return err
+	}
+	l.destID = id
+	return nil
+}
+
+// detachGroups removes the old ID of the destination from its groups, which would otherwise take
+// the new one for another log. Their checks remain.
+func (l *link) detachGroups() error {
+	if !replaced(l.destID, l.identity.Log) || l.empty() && l.next > 0 { // nothing shows what they have read
+		return nil
+	}
+	detach := func(f *offsets.File) (changed bool) {
+		for name, entries := range f.Groups {
+			for key, e := range entries {
+				if e.Log == l.destID {
+					e.Log, changed = "", true
+					f.Set(name, key, e)
+				}
+			}
+		}
+		return changed
+	}
+	place, err := offsets.Locate(l.to.Location)
+	if err != nil {
+		return err
+	}
+	if file, _, err := offsets.Read(place); err != nil || !detach(&file) {
+		return err
+	}
+	_, err = offsets.Update(place, 0, func(f *offsets.File) error {
+		detach(f)
+		return nil
+	})
+	return err
+}
+
+// confirmSource fails if the records that were just read may be from another history. Segments are
+// opened by name, whereas other backends check each read.
+func (l *link) confirmSource(ctx context.Context) error {
+	if !l.source.segmented {
+		return nil
+	}
+	r, err := private.Of(l.source.Log).Resume(ctx, position.Position{Log: l.identity.Log, Offset: l.next, Check: l.last})
+	if err == nil && r.Diverged() {
+		return diverged(l.from, l.to, "%v", r.Err("the source changed during the copy"))
+	}
+	return err
+}
+
+// noteID reports a destination that began as another log. start and end are the bounds of the source.
+func (c *checker) noteID(ctx context.Context, l *link, dest *openLog, start, end uint64) (err error) {
+	if l.destID, err = private.Of(dest.Log).ID(ctx); err != nil || !replaced(l.destID, l.identity.Log) {
+		return err
+	}
+	var doubt string
+	common, err := l.commonRecords(ctx, dest, start, end)
+	switch {
+	case errors.As(err, new(*DivergedError)):
+		err = diverged(l.from, l.to, "%s", l.otherID())
+	case isDamage(err), errors.As(err, new(*partition.RangeError)):
+		return nil // the comparison of all records reports it
+	case err == nil:
+		doubt, err = l.judgeID(common, l.copiedBefore(c.storedHold()))
+	}
+	l.warnOfHistory(doubt)
+	return c.note(l.to.String(), err)
+}
