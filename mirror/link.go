@@ -26,7 +26,8 @@ type link struct {
 	number     int // in its topic
 	partitions int // the count in the destination's topic.json; 0 outside a topic
 
-	source *openLog
+	source  *openLog
+	rotated map[rotatedVersion]bool // its rotated files that were examined; nil before the first update
 
 	start, next uint64             // the bounds of the destination
 	destID      position.ID        // its ID
@@ -247,6 +248,7 @@ func (l *link) copyNew(ctx context.Context) error {
 	l.end = max(end, l.next)
 	l.report(0, 0)
 	if end > max(l.next, start) {
+		l.warnOfRotated(ctx)
 		if err := l.syncSource(end); err != nil {
 			return err
 		}

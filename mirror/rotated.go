@@ -1,0 +1,69 @@
+package mirror
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"io/fs"
+	"math"
+	"strings"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/storage/rotation"
+)
+
+// headerLines is how many lines a follower expects the files of a log to share, at most. Once the
+// copy has more, it stops listing the directory, and its last record reveals a rotation.
+const headerLines = 32
+
+// rotatedVersion identifies a rotated file under any name.
+type rotatedVersion struct{ size, modified int64 }
+
+// warnOfRotated names the rotated files of a plain source that also continue the destination. A plain
+// file has no ID, so a copy that holds only a shared header could be from any of them.
+func (l *link) warnOfRotated(ctx context.Context) {
+	if !l.source.plain || l.rotated != nil && l.next > headerLines {
+		return
+	}
+	path, examined := l.from.Path(), l.rotated
+	l.rotated = map[rotatedVersion]bool{}
+	var rivals []string
+	siblings, err := rotation.Siblings(l.fs, path)
+	for _, s := range siblings {
+		version := rotatedVersion{s.Info.Size, s.Info.ModTime.UnixNano()}
+		l.rotated[version] = true
+		if examined[version] || l.empty() {
+			continue
+		}
+		rival, readErr := l.continuesOtherwise(ctx, s)
+		if rival {
+			rivals = append(rivals, s.Path)
+		}
+		err = cmp.Or(err, ignore(readErr, fs.ErrNotExist))
+	}
+	if len(rivals) > 0 {
+		notice.Log(l.Logger, notice.Newf(notice.RecordsMissed, path, "the records of %s are also the first lines of %s; if they were copied before a rotation, the copy lacks the rest of that file, so mirror it to another destination",
+			l.to, strings.Join(rivals, ", ")))
+	} else if err != nil && ctx.Err() == nil && !l.empty() && l.next <= headerLines {
+		l.warnOnce("cannot tell whether the file was rotated since the last copy", "log", path, "error", err)
+	}
+}
+
+// continuesOtherwise reports whether s has the lines of the source below l.next, and then others.
+func (l *link) continuesOtherwise(ctx context.Context, s rotation.Sibling) (bool, error) {
+	file, err := rotation.Open(l.fs, l.from.Path(), s, true)
+	if err != nil {
+		return false, err
+	}
+	defer file.Close() // it was only read
+	text := io.NewSectionReader(file, 0, math.MaxInt64)
+	for c := range l.source.scan(ctx, 0, l.next) {
+		lines, err := io.ReadAll(io.LimitReader(text, int64(len(c.lines))))
+		if err = cmp.Or(c.err, err); err != nil || !bytes.Equal(lines, c.lines) {
+			return false, err
+		}
+	}
+	backup, err := rotation.IsCopy(l.fs, s.Path, l.from.Path())
+	return err == nil && !backup, err
+}
