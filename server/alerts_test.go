@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/query"
 	"example.com/jlq/server/internal/alert"
 )
 
@@ -66,4 +68,27 @@ func TestRulesFollowDiscoveredSets(t *testing.T) {
 	f.write("a-2026-01-02.log", records(3, 5))
 	f.write("a-2026-01-03.log", records(5, 9))
 	run(3, 7)
+}
+
+func TestWaitsEndWithTheirLog(t *testing.T) {
+	f := start(t)
+	create := func() {
+		require.NoError(t, os.RemoveAll(f.path("jobs")))
+		f.post("jobs/records", "1\n2\n")
+		f.post("jobs/groups/g/seek?to=start&create=true", "")
+	}
+	describe := func(waits inspect.Waits) inspect.Overview {
+		source, err := query.Open(f.path("jobs"), nil)
+		require.NoError(t, err)
+		defer source.Close()
+		o, err := inspect.Describe(t.Context(), store.Local(nil, f.path("jobs")), source, waits)
+		require.NoError(t, err)
+		return o
+	}
+	create()
+	waits := describe(nil).Waits
+	waits["g/0"].Seen[0][1] = 0 // in 1970
+	require.Greater(t, describe(waits).Groups[0].AgeSeconds, 1e9)
+	create()
+	require.Less(t, describe(waits).Groups[0].AgeSeconds, 1e9)
 }

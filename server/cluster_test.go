@@ -54,6 +54,9 @@ func TestCluster(t *testing.T) {
 	require.Contains(t, f.get("app/fields"), `"records":10`)
 	require.Contains(t, f.get("app/stat"), `"current_replicas":1`)
 	f.post("v1.2/records", "1")
+	at := decode[page](t, f.get("v1.2/page")).EndPosition
+	other.get("v1.2/page?cursor=" + at)
+	f.refuses("app", at, "replaced")
 	for _, request := range []string{"GET app/audit", "GET app/proof?offset=1"} {
 		require.Contains(t, f.expect(http.StatusUnprocessableEntity, request, ""), "jlq mirror")
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -48,22 +49,6 @@ func diverged(verdict position.Verdict, cause error) *apiError {
 	return e
 }
 
-// partitionLog returns the reader of a partition, even a hidden one.
-func (l *openLog) partitionLog(n int) (*reader.Log, error) {
-	if t := l.source.Topic(); t != nil {
-		p, err := t.Partition(n)
-		if err != nil {
-			return nil, err
-		}
-		return p.Log(), nil
-	}
-	inputs, err := l.source.Inputs()
-	if err != nil {
-		return nil, err
-	}
-	return inputs[0].Log, nil
-}
-
 // partitionName names a partition in a message.
 func (l *openLog) partitionName(n int) string {
 	if l.source.Topic() == nil {
@@ -72,19 +57,10 @@ func (l *openLog) partitionName(n int) string {
 	return fmt.Sprintf("partition %d of %s", n, l.name)
 }
 
-// resume finds what has become of a client's position in a partition.
-func (l *openLog) resume(ctx context.Context, n int, saved position.Position) (position.Result, error) {
-	log, err := l.partitionLog(n)
-	if err != nil {
-		return position.Result{}, err
-	}
-	return private.Of(log).Resume(ctx, saved)
-}
-
 // identify adds the IDs and checks that cursors lack in the partitions of spans.
 func (l *openLog) identify(ctx context.Context, spans map[int]reader.Span, cursors ...position.Set) error {
 	for i, n := range slices.Sorted(maps.Keys(spans)) {
-		log, err := l.partitionLog(n)
+		log, err := inspect.PartitionLog(l.source, n)
 		if err != nil {
 			return err
 		}

@@ -35,6 +35,17 @@ func (f *fixture) refuses(log, at, reason string) {
 	}
 }
 
+// leaveGroups keeps the last commit in a replaced log from failing the server's Close.
+func (f *fixture) leaveGroups() {
+	f.consumers.mu.Lock()
+	defer f.consumers.mu.Unlock()
+	for _, con := range f.consumers.byKey {
+		con.mu.Lock()
+		_ = con.leave() // the commit is refused
+		con.mu.Unlock()
+	}
+}
+
 // emptyDir removes the files of a directory, which keeps its inode.
 func emptyDir(dir string) error {
 	entries, err := os.ReadDir(dir)
@@ -66,9 +77,8 @@ func TestPositionInAnotherHistory(t *testing.T) {
 					require.Contains(t, f.get(c.log+"/records?order=partition"), records(20, 35))
 
 					// The ack of an old record must not pass a new one.
-					if c.removed == c.log {
-						f.expect(http.StatusConflict, "POST "+c.log+"/groups/g/ack", receipts(held, ""))
-					}
+					f.expect(http.StatusConflict, "POST "+c.log+"/groups/g/ack", receipts(held, ""))
+					f.leaveGroups()
 				})
 			}
 		}
@@ -136,4 +146,16 @@ func TestIdleTailHasSentItsPosition(t *testing.T) {
 		tail.next()
 		require.Equal(t, "id: "+decode[page](t, f.get("orders/page")).EndPosition+"\n", tail.block())
 	}
+}
+
+func TestPositionOfAMirrorInABucket(t *testing.T) {
+	t.Parallel()
+	_, prefix, dir := archived(t)
+	local, remote := serve(t, dir), serve(t, prefix)
+	for _, log := range []string{"App.v1", "orders"} {
+		next := log + "/page?cursor=" + decode[page](t, local.get(log+"/page?limit=3")).EndPosition
+		require.Equal(t, local.get(next), remote.get(next))
+	}
+	local.post("other/records", records(0, 3))
+	remote.refuses("App.v1", decode[page](t, local.get("other/page")).EndPosition, "replaced")
 }

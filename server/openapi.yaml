@@ -123,7 +123,7 @@ paths:
     parameters: [{$ref: "#/components/parameters/log"}]
     get:
       summary: Get segments, record sizes, the audit checkpoint and problems
-      description: On a cluster, each partition has a `stream` with its leader and replicas, and no segments or record sizes. `bucket` gives the replicas of the topics and groups. In object storage, `archive` gives the number and size of the objects instead.
+      description: The `id` of a partition identifies it and its copies. On a cluster, each partition has a `stream` with its leader and replicas, and no segments or record sizes. `bucket` gives the replicas of the topics and groups. In object storage, `archive` gives the number and size of the objects instead.
       operationId: stat
       responses:
         "200": {description: The output of `jlq stat --json`., content: {application/json: {schema: {type: object}}}}

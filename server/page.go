@@ -17,6 +17,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/grammar"
+	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
@@ -208,7 +209,7 @@ func addChecks(records []entry, cursors ...position.Set) {
 // is only a notice, because a client may use it to mean the end.
 func (c *call) confirm(l *openLog, at position.Set) error {
 	for _, n := range slices.Sorted(maps.Keys(at)) {
-		result, err := l.resume(c.ctx, n, at[n])
+		result, err := inspect.Resume(c.ctx, l.source, n, at[n])
 		switch {
 		case err != nil:
 			return err

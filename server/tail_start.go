@@ -59,7 +59,7 @@ func (t *tail) start(l *openLog) (at position.Set, warnings []query.Event, err e
 			at[n] = position.Position{Offset: t.Spans[n].From}
 			continue
 		}
-		result, err := l.resume(t.ctx, n, p)
+		result, err := inspect.Resume(t.ctx, l.source, n, p)
 		switch {
 		case err != nil:
 			return nil, nil, err
@@ -102,7 +102,7 @@ func (t *tail) afterEvent(l *openLog, id string) (at position.Set, rotated bool,
 	}
 	for _, p := range at {
 		if isFile && len(at) == 1 && p.Log == "" && p.Check != "" { // a set has another number after a rotation
-			result, err := l.resume(t.ctx, l.set.partition, p)
+			result, err := inspect.Resume(t.ctx, l.source, l.set.partition, p)
 			return t.onlyPartition(p), result.Diverged(), err
 		}
 	}

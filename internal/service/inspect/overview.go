@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -35,6 +36,8 @@ type Extent struct {
 	Next      uint64 `json:"next"`
 	Bytes     int64  `json:"bytes"`
 	Hidden    string `json:"hidden,omitempty"` // as in [Partition]
+
+	Log position.ID `json:"-"` // of a local partition
 }
 
 // Backlog is the unfinished work of one group.
@@ -96,7 +99,11 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 	}
 
 	rows, lagErr := Lag(ctx, loc, nil)
-	o.Waits, err = waits.Observe(time.Now(), rows), cmp.Or(err, lagErr)
+	if err = cmp.Or(err, lagErr); err != nil || o.Kind == KindFile { // a group's offsets may refer to a rotated file
+		o.Waits = waits.Observe(time.Now(), rows)
+	} else {
+		o.Waits, err = waits.observeIn(ctx, s, time.Now(), rows)
+	}
 	for _, g := range Summarize(rows) {
 		own := rows[:g.Partitions]
 		rows = rows[g.Partitions:]
@@ -118,7 +125,8 @@ func (fileGauge) extent(ctx context.Context, log *reader.Log) (*Extent, time.Tim
 	}
 	info := log.Info()
 	bytes, _, appended := totalOf(info.Segments)
-	return &Extent{Start: start, Next: next, Bytes: bytes}, appended, cmp.Or(info.Err, log.CheckEnd())
+	id, err := private.Of(log).ID(ctx)
+	return &Extent{Start: start, Next: next, Bytes: bytes, Log: id}, appended, cmp.Or(err, info.Err, log.CheckEnd())
 }
 
 // BacklogOf totals the rows that [Lag] returned for one group, and counts its dead letters.

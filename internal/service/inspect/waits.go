@@ -1,8 +1,12 @@
 package inspect
 
 import (
+	"context"
 	"fmt"
 	"time"
+
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/query"
 )
 
 // Waits remembers when the unconsumed records of one log were seen, by "GROUP/PARTITION". That gives
@@ -13,7 +17,10 @@ type wait struct {
 	First   int64      `json:"first"`             // no earlier record is unconsumed
 	Rotated bool       `json:"rotated,omitempty"` // the offsets refer to a rotated file
 	Seen    [][2]int64 `json:"seen"`              // ascending next offsets, each with a time in Unix milliseconds
+	End     string     `json:"end,omitempty"`     // the position after the records that were seen; "" in a file
 }
+
+func waitKey(r GroupLag) string { return fmt.Sprint(r.Group, "/", r.Partition) }
 
 // Observe raises the age of each row to the time that its oldest record is known to have waited,
 // and returns what the next call needs. rows were measured before now.
@@ -23,7 +30,7 @@ func (w Waits) Observe(now time.Time, rows []GroupLag) Waits {
 		if r.Lag == 0 {
 			continue
 		}
-		key := fmt.Sprint(r.Group, "/", r.Partition)
+		key := waitKey(r)
 		// After a trim, the acknowledged records may be the first that are retained.
 		was, is := w[key], wait{First: int64(max(r.Committed, r.Start+min(r.Lost, 1)*r.Acked, r.RotatedOffset)), Rotated: r.Lag > r.Next}
 		// After a seek back, or in another file or log, the offsets that were seen prove nothing.
@@ -47,4 +54,37 @@ func (w Waits) Observe(now time.Time, rows []GroupLag) Waits {
 		next[key], rows[i].AgeSeconds = is, max(r.AgeSeconds, float64(ms-1-is.Seen[0][1])/1000)
 	}
 	return next
+}
+
+// observeIn is Observe for the log or topic s. It forgets what was seen in another history.
+func (w Waits) observeIn(ctx context.Context, s *query.Source, now time.Time, rows []GroupLag) (Waits, error) {
+	type question struct {
+		partition int
+		position.Position
+	}
+	answers := map[question]position.Result{} // groups ask the same questions
+	var err error
+	resume := func(q question) position.Result {
+		if _, known := answers[q]; !known && err == nil {
+			answers[q], err = Resume(ctx, s, q.partition, q.Position)
+		}
+		return answers[q]
+	}
+
+	valid := Waits{}
+	for _, r := range rows {
+		was := w[waitKey(r)]
+		end, parseErr := position.Parse(was.End) // release 0.3.0 stores none
+		if r.Lag > 0 && (parseErr != nil || !resume(question{r.Partition, end}).Diverged()) {
+			valid[waitKey(r)] = was
+		}
+	}
+	next := valid.Observe(now, rows)
+	for _, r := range rows {
+		if is, waiting := next[waitKey(r)]; waiting {
+			is.End = resume(question{r.Partition, position.Position{Offset: r.Next}}).At().String()
+			next[waitKey(r)] = is
+		}
+	}
+	return next, err
 }

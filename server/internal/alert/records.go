@@ -1,16 +1,11 @@
 package alert
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
-	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -19,13 +14,11 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
 // A measurement reads one step of each changed file or partition, and more while its budget lasts.
@@ -33,15 +26,16 @@ var stepBytes, readBudget = 2 << 20, time.Second
 
 // progress is what a rule on records knows of one log. Changing a copy does not affect the original.
 type progress struct {
-	Seen     time.Time      `json:"seen,omitzero"`    // the last complete measurement
-	Arrived  time.Time      `json:"arrived,omitzero"` // the last record
-	Version  logVersion     `json:"version"`
-	Behind   bool           `json:"behind,omitempty"` // new records remain to be read
-	Offsets  map[int]uint64 `json:"offsets,omitempty"`
-	File     rotation.Mark  `json:"file,omitzero"`
-	Position int64          `json:"position,omitempty"`
-	Counts   []bucket       `json:"counts,omitempty"`
-	Example  string         `json:"example,omitempty"`
+	Seen    time.Time         `json:"seen,omitzero"`    // the last complete measurement
+	Arrived time.Time         `json:"arrived,omitzero"` // the last record
+	Version logVersion        `json:"version"`
+	Behind  bool              `json:"behind,omitempty"`  // new records remain to be read
+	Cursor  string            `json:"cursor,omitempty"`  // a position.Set
+	Offsets map[int]uint64    `json:"offsets,omitempty"` // those of Cursor, for release 0.3.0
+	File    rotation.Position `json:"file,omitzero"`
+	Byte    int64             `json:"position,omitempty"` // in File
+	Counts  []bucket          `json:"counts,omitempty"`
+	Example string            `json:"example,omitempty"`
 }
 
 // These are arrays because the stored state has that form.
@@ -72,7 +66,10 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 	live := w.live && p.Seen.Equal(w.measured)
 	skip := p.Seen.IsZero() || !live && now.Sub(p.Seen) > max(w.window, time.Minute) && e.State != stateFiring
 	p.Version = version
-	p.Behind = w.window > 0 && (p.Behind || changed || p.Seen.IsZero())
+	// Another log can have the same version.
+	at := p.positions()
+	otherID := slices.ContainsFunc(l.Partitions, func(part inspect.Extent) bool { return part.Log != "" && part.Log != at[part.Partition].Log })
+	p.Behind = w.window > 0 && (p.Behind || changed || otherID || p.Seen.IsZero())
 	if !p.Behind {
 		return nil
 	}
@@ -92,8 +89,7 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 		q.Filter, err = query.CompileFilter(cmp.Or(w.Where, "true"), now) // relative times move on
 		for first := true; err == nil && p.Behind && (first || time.Now().Before(deadline)); first = false {
 			was := *p
-			p.Counts, p.Offsets = slices.Clone(p.Counts), map[int]uint64{}
-			maps.Copy(p.Offsets, was.Offsets)
+			p.Counts = slices.Clone(p.Counts)
 			if l.Kind == inspect.KindFile {
 				err = p.readFile(ctx, l.Name, path, s.Streamed(), &q, skip, count)
 			} else {
@@ -110,88 +106,9 @@ func (w *watch) advance(ctx context.Context, now, deadline time.Time, e *entry, 
 // logNotice logs the damage and the losses that the read of a rule meets. A rule reads a few new
 // records at a time, so other notices, such as that they lack a field, would be constant noise.
 func (m *Manager) logNotice(e query.Event) {
-	if n := e.Notice(); n != nil && (notice.IsDamage(n.Code) || n.Code == notice.RecordTooLarge || n.Code == notice.RecordsTrimmed) {
+	if n := e.Notice(); n != nil && (notice.IsDamage(n.Code) || n.Code == notice.RecordTooLarge || n.Code == notice.RecordsTrimmed || n.Code == notice.RecordsMissed) {
 		m.notices.Warn(m.logger, n)
 	}
-}
-
-// readPartitions passes one step of new matches to each, or skips to the end.
-func (p *progress) readPartitions(ctx context.Context, l Log, s *query.Source, q query.Query, skip bool, each func(*query.Record) error) (err error) {
-	p.Behind = false
-	for _, e := range l.Partitions {
-		from := max(p.Offsets[e.Partition], e.Start)
-		if skip {
-			from = e.Next
-		} else if from > e.Next { // the log was replaced
-			from = e.Start
-		}
-		to := min(e.Next, from+1+uint64(float64(stepBytes)*float64(e.Next-e.Start)/float64(e.Bytes+1)))
-		q.Range = query.Range{From: query.Bound{Kind: query.AtOffset, N: from}, To: query.Bound{Kind: query.AtOffset, N: to}}
-		q.Range.Partition = &topic.ID{Topic: l.Topic, Partition: e.Partition}
-		p.Offsets[e.Partition] = to
-		p.Behind = p.Behind || to < e.Next
-		if from < to && err == nil {
-			_, err = s.Run(ctx, &q, each)
-		}
-	}
-	return err
-}
-
-// readFile is readPartitions for a plain file. It finishes a rotated file before it starts the next.
-// path is the newest file of the log with a name.
-func (p *progress) readFile(ctx context.Context, name, path string, framed bool, q *query.Query, skip bool, each func(*query.Record) error) error {
-	info, err := vfs.OS.Stat(path)
-	current := rotation.Sibling{Path: path, Info: info}
-	if skip && err == nil {
-		p.File, err = rotation.MarkOf(vfs.OS, "", current) // without listing the directory for each of its logs
-		p.Position, p.Behind = info.Size, false
-		return err
-	}
-	series := path // the name from which those of the older files derive
-	if base := filepath.Base(name); rotation.Holds(filepath.Base(path), base) {
-		series = filepath.Join(filepath.Dir(path), base) // even the newest file has a date or number
-	}
-	file, found, findErr := rotation.Find(vfs.OS, series, p.File)
-	if series != path && (!found || findErr != nil) {
-		file, found, findErr = rotation.Find(vfs.OS, path, p.File)
-	}
-	f, openErr := rotation.Open(vfs.OS, path, file, true)
-	if openErr != nil {
-		return cmp.Or(findErr, openErr)
-	}
-	defer f.Close() // read-only
-	p.File = f.State().Mark
-	if !found || file.Path == path && file.Info.Size < p.Position {
-		p.Position = 0
-	}
-	// A step ends with a whole line. One that exceeds the limit is skipped as invalid.
-	r := &io.LimitedReader{R: io.NewSectionReader(f, p.Position, f.Opened().Size-p.Position), N: 64 << 20}
-	lines, readErr := io.ReadAll(io.LimitReader(r, int64(stepBytes)))
-	rest, restErr := bufio.NewReader(r).ReadBytes('\n')
-	lines = append(lines, rest...)
-	p.Behind = restErr == nil || r.N == 0
-	if !p.Behind {
-		lines = lines[:bytes.LastIndexByte(lines, '\n')+1]
-	}
-	p.Position += int64(len(lines))
-	var opts *query.Options
-	if !framed {
-		opts = &query.Options{Framing: query.Lines}
-	}
-	s, openErr := query.FromReader(path, bytes.NewReader(lines), opts)
-	if err := cmp.Or(err, findErr, readErr, openErr); err != nil || restErr != nil && restErr != io.EOF {
-		return cmp.Or(err, restErr)
-	}
-	_, err = s.Run(ctx, q, each)
-	if err = errors.Join(err, s.Close()); err != nil || p.Behind || file.Path == path {
-		return err
-	}
-	set, err := rotation.Siblings(vfs.OS, series)
-	if next := append(rotation.Later(set, file), current)[0]; err == nil && (next.Path != path || info.Size > 0) { // or the program may still use the old file
-		p.File, err = rotation.MarkOf(vfs.OS, path, next)
-		p.Position, p.Behind = 0, true
-	}
-	return err
 }
 
 // measureLog returns the next state of e. l has no partitions if it is missing or unreadable.
@@ -203,7 +120,7 @@ func (w *watch) measureLog(ctx context.Context, now, deadline time.Time, e entry
 		err = w.advance(ctx, now, deadline, &e, l)
 		blind = err != nil
 	} else if !blind {
-		p.Offsets = nil // the next log of this name is read from its start
+		p.Offsets = nil // without a cursor, nothing could tell the next log of this name from this one
 	}
 	if !blind {
 		p.Seen, p.Arrived = now, cmp.Or(p.Arrived, now)

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
 	"os"
@@ -129,6 +130,63 @@ func TestMatchesCountByArrival(t *testing.T) {
 			s.expect(name, 0)
 		})
 	}
+}
+
+func TestMatchesInAnotherHistory(t *testing.T) {
+	for name, c := range map[string]struct {
+		restored bool
+		lines    string // those of the other log, after its first
+		matches  int
+	}{
+		"longer":    {false, bad + good + good, 1},
+		"same size": {false, bad + good, 1},
+		"restored":  {true, good + bad + good, 1},
+		"copied":    {true, bad + good, 0},
+	} {
+		for _, restart := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, " restart=", restart), func(t *testing.T) {
+				s := newSite(t)
+				s.add("app", good)
+				if c.restored {
+					require.NoError(t, os.CopyFS(s.path("other"), os.DirFS(s.path("app"))))
+				} else {
+					s.add("other", good)
+				}
+				s.add("other", c.lines)
+				s.add("app", bad+good)
+				now := time.Now()
+				for _, log := range []string{"app", "other"} {
+					require.NoError(t, os.Chtimes(s.path(log+"/00000000000000000000.jsonl"), now, now))
+				}
+				s.start(errorRule)
+				s.expect("app", 0)
+				require.NoError(t, os.RemoveAll(s.path("app")))
+				if restart {
+					s.start(errorRule)
+					s.measure()
+				}
+				require.NoError(t, os.Rename(s.path("other"), s.path("app")))
+				s.expect("app", c.matches)
+				s.add("app", bad)
+				s.expect("app", c.matches+1)
+				require.Equal(t, c.matches > 0, strings.Contains(s.log.String(), "from its start"))
+			})
+		}
+	}
+}
+
+func TestStateWithOnlyOffsets(t *testing.T) {
+	s := newSite(t)
+	s.add("app", bad)
+	s.start(errorRule)
+	s.expect("app", 0)
+	require.NoError(t, s.Close(t.Context()))
+	state, err := os.ReadFile(s.file + ".state")
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(s.file+".state", bytes.ReplaceAll(state, []byte(`"cursor"`), []byte(`"unknown"`)), 0o600))
+	s.start(errorRule)
+	s.add("app", bad)
+	s.expect("app", 1)
 }
 
 func TestMatchesAcrossRotation(t *testing.T) {
