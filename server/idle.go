@@ -5,9 +5,9 @@ import (
 	"hash/fnv"
 	"io/fs"
 	"path/filepath"
-	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // closeIdle closes the least recently used log that has no request or consumer, if that is needed
@@ -40,16 +40,17 @@ func (c *catalog) closeIdle(copies bool) bool {
 	return true
 }
 
-// stampOf returns a checksum of the names, sizes and times of a log's files. It returns 0 if the
-// times are so recent that a change might not alter them.
+// stampOf returns a checksum of the names and stamps of a log's files. It returns 0 if a change
+// might not alter that.
 func stampOf(path string) uint64 {
 	sum, recent := fnv.New64a(), false
 	offsets := path + "." + filename.Offsets
 	for _, root := range []string{path, filename.IndexOf(path), offsets, offsets + filename.JournalExt} {
-		_ = filepath.Walk(root, func(path string, info fs.FileInfo, err error) error { // a missing file changes the sum
-			if err == nil {
-				fmt.Fprint(sum, path, info.Size(), info.ModTime().UnixNano(), info.Mode())
-				recent = recent || time.Since(info.ModTime()).Abs() < 2*time.Second
+		_ = filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error { // a missing file changes the sum
+			if info, err := vfs.OS.Lstat(path); err == nil {
+				stamp := info.Stamp()
+				fmt.Fprint(sum, path, stamp)
+				recent = recent || stamp.Recent()
 			}
 			return nil
 		})

@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
@@ -43,7 +42,7 @@ func TestIdleLogsAreClosed(t *testing.T) {
 func TestUnchangedLogIsNotOpened(t *testing.T) {
 	f := start(t, func(o *Options) { o.maxIdle, o.Every = 1, time.Hour })
 	f.write("old.jsonl", "{}\n")
-	require.NoError(t, os.Chtimes(f.path("old.jsonl"), time.Time{}, time.Unix(1e9, 0)))
+	f.await(func() bool { return stampOf(f.path("old.jsonl")) != 0 })
 	f.await(func() bool { f.history.mu.Lock(); defer f.history.mu.Unlock(); return !f.history.measured.IsZero() })
 	f.get("old.jsonl")
 	f.get("old.jsonl")

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
@@ -24,6 +25,7 @@ import (
 type logFile struct {
 	path         string
 	info         fs.FileInfo
+	stamp        vfs.Stamp
 	err          error
 	isLog, empty bool
 	format       frame.Format
@@ -40,19 +42,31 @@ func (f *logFile) continues(old *logFile) bool {
 	if old.err != nil || !os.SameFile(old.info, f.info) {
 		return false
 	}
-	unchanged := f.info.Size() == old.info.Size() && f.info.ModTime().Equal(old.info.ModTime())
-	appended := f.info.Size() > old.info.Size() && f.format.Plain() && (f.head == old.head || old.empty)
-	return unchanged || appended
+	switch old.stamp.Compare(f.stamp) {
+	case vfs.Grown:
+		return f.format.Plain() && (f.head == old.head || old.empty)
+	case vfs.Replaced: // a rotation renames every archive, and counting them again would take long
+		return f.path != old.path && f.info.Size() == old.info.Size() && f.head == old.head
+	}
+	return f.head == old.head
 }
 
 // examine decides by its first records whether a file is a log, unless it is among known and has
 // not changed. In doubt, it is not. named means that it has the name of a log.
 func examine(path string, named bool, known []*logFile, opts *Options) *logFile {
 	f := &logFile{path: path, counted: new(atomic.Pointer[recordCount])}
+	// The stamp comes first, so that it never vouches for more than was examined.
+	before, err := vfs.OS.Lstat(path)
+	if err != nil {
+		f.err = err
+		return f
+	}
+	f.stamp = before.Stamp()
 	if f.info, f.err = os.Lstat(path); f.err != nil || !f.info.Mode().IsRegular() {
 		return f
 	}
-	if i := slices.IndexFunc(known, f.continues); i >= 0 && known[i].info.Size() == f.info.Size() {
+	unchanged := func(old *logFile) bool { return old.err == nil && old.stamp.Compare(f.stamp) == vfs.Unchanged }
+	if i := slices.IndexFunc(known, unchanged); i >= 0 {
 		*f = *known[i]
 		f.path = path
 		return f
