@@ -47,9 +47,23 @@ type decoder struct {
 	rotating  *atomic.Int32 // of the run
 	next      chunk         // its marks are those that were not sent yet
 
-	chunks chan chunk // closed after err and format are set
-	err    error
-	format frame.Format
+	deliver func(chunk) // if not nil, replaces chunks, for a caller that runs decode itself
+	chunks  chan chunk  // closed after err and format are set
+	err     error
+	format  frame.Format
+}
+
+func (in *input) newDecoder(ctx context.Context) *decoder {
+	r, s := in.run, in.source
+	d := &decoder{
+		ctx: ctx, source: s, limit: cmp.Or(cmp.Or(s.opts, &Options{}).MaxRecordBytes, jsonl.DefaultMaxBytes),
+		trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), warn: in.warn, rotating: &r.busy,
+		chunks: make(chan chunk), readBytes: in.readBytes,
+	}
+	if d.limit < 0 {
+		d.limit = math.MaxInt
+	}
+	return d
 }
 
 // run decodes the stream. It starts again if a followed file is replaced.
@@ -188,6 +202,10 @@ func (d *decoder) sendLines(data []byte) {
 }
 
 func (d *decoder) send(c chunk) {
+	if d.deliver != nil {
+		d.deliver(c)
+		return
+	}
 	select {
 	case d.chunks <- c:
 	case <-d.ctx.Done():
@@ -207,14 +225,7 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 			ctx, cancel = context.WithCancel(ctx)
 			defer cancel()
 		}
-		in.decoder = &decoder{
-			ctx: ctx, source: s, limit: cmp.Or(s.opts.MaxRecordBytes, jsonl.DefaultMaxBytes),
-			trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), warn: in.warn, rotating: &r.busy,
-			chunks: make(chan chunk), readBytes: in.readBytes,
-		}
-		if in.decoder.limit < 0 {
-			in.decoder.limit = math.MaxInt
-		}
+		in.decoder = in.newDecoder(ctx)
 		if s.pipe() {
 			go in.decoder.run() // a blocked read must not delay the end of the query
 		} else {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"time"
 
 	"example.com/jlq/internal/base/idle"
 	"example.com/jlq/internal/record/jsonl"
@@ -178,13 +179,17 @@ const followProgressBytes = 32 << 10
 
 // follow classifies records as they arrive.
 func (r *run) follow(live arrivals) stream {
-	return func(emit func(*row) error) error {
+	return r.tracker.track(func(emit func(*row) error) error {
 		var out row
 		var scanned int64
 		tooEarly := map[logKey]bool{} // also applies to following records without a timestamp
 		r.quiet.Store(false)
-		r.notify(Event{Kind: Following})
-		timer := idle.NewTimer(r.IdleTimeout, r.cancel)
+		var timeout time.Duration
+		if r.Follow { // a cursor in a file comes here too
+			timeout = r.IdleTimeout
+			r.notify(Event{Kind: Following})
+		}
+		timer := idle.NewTimer(timeout, r.cancel)
 		timer.Unless(func() bool { return r.busy.Load() > 0 })
 		defer timer.Stop()
 		timer.Start()
@@ -217,7 +222,7 @@ func (r *run) follow(live arrivals) stream {
 			timer.Start()
 		}
 		return nil
-	}
+	})
 }
 
 func (r *run) notifyTrimmed(path string, id topic.ID, gone *partition.RangeError) {

@@ -152,10 +152,10 @@ func (r *run) reportLost() error {
 
 func (in *input) indexed() bool { return !in.source.plain || in.log.Info().HasIndex }
 
-// checkRetained fails if a trim has removed the start of s, which is readSpans()[i] and not the first.
-// The reader would clamp the span and leave a hole in the results.
+// checkRetained fails if a trim has removed the start of s, which is readSpans()[i]. The reader would
+// clamp the span and leave a hole in the results. Before the first span, only a cursor makes that a hole.
 func (in *input) checkRetained(i int, s reader.Span) error {
-	if in.source.plain || i == 0 {
+	if in.source.plain || i == 0 && in.run.Cursor == nil {
 		return nil
 	}
 	start, next, err := in.log.Bounds(in.ctx)

@@ -125,8 +125,8 @@ func (t *task) addResults() bool {
 // project replaces rows by the results of the program, and applies First if that counts results.
 func (r *run) project(rows stream) stream {
 	return func(deliver func(*row) error) error {
-		// Batching would delay live records, run past a limit and reorder messages.
-		if !r.Follow && !slices.ContainsFunc(r.inputs, (*input).pipe) && r.first == unlimited && !r.JQ.program.Speaks() {
+		// Batching would delay live records, run past a limit or a cursor, and reorder messages.
+		if !r.Follow && r.Cursor == nil && !slices.ContainsFunc(r.inputs, (*input).pipe) && r.first == unlimited && !r.JQ.program.Speaks() {
 			return r.projectBatches(rows, deliver)
 		}
 		var b jqBatch

@@ -82,6 +82,10 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 	switch {
 	case r.relation != nil && len(r.relation.values) == 0:
 		return accessPath{"read nothing", needEnd, func(func(*row) error) error { return nil }, 0}
+	case r.tracker != nil && r.source.plain:
+		return accessPath{"read the files from the cursor", needNothing, r.screen(r.follow(r.tracker.place.(*filePlace).arrivals)), 0}
+	case r.tracker != nil && !r.Follow:
+		return accessPath{"scan forward from the cursor", needStart, r.tracker.place.(*logPlace).scan, doesScan}
 	case r.Follow && r.seekable():
 		in := r.inputs[0]
 		live := func(emit func(*row) error) error { return r.follow(in.arrivals(in.live))(emit) }
@@ -196,7 +200,7 @@ func (r *run) explainPlan() {
 		text += ", then " + s.name
 	}
 	say(r.source.path, text)
-	if r.Follow {
+	if r.Follow || r.access.needs == needNothing {
 		return
 	}
 	for _, in := range r.inputs {

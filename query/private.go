@@ -47,6 +47,10 @@ func (s *privateSource) Resume(ctx context.Context, saved position.Set) (map[int
 // warning suggests a [Framing] if they are inside an envelope.
 func (q *privateQuery) SetReads(fields []string) { q.reads = fields }
 
+// SetCheckpoint makes a query with a cursor pass its place to save a few times a second, on another
+// goroutine. The results before that place have been delivered. An error of save ends the query.
+func (q *privateQuery) SetCheckpoint(save func(Cursor) error) { q.checkpoint = save }
+
 // SetCache lets [Source.CountBy] keep its counts by time and level() for later queries.
 func (q *privateQuery) SetCache(c *tally.Cache) { q.cache = c }
 

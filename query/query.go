@@ -69,6 +69,14 @@ type Query struct {
 	// With Follow, only their starts apply.
 	Spans map[int]reader.Span
 
+	// Cursor, if not nil, starts the query after a saved place, and makes [Record.Cursor] and
+	// Stats.Cursor available. Range.From, Times.Since or [Last] selects the start only if it is the
+	// zero Cursor. In another history of the log, the error matches [reader.ErrDiverged].
+	// Records that were trimmed or rotated away since give a [Trimmed] or [Warning] event.
+	// The source must be a partition, a topic, or an uncompressed file, whose rotated files are
+	// then read too. The range must have no end, and the results must keep their order.
+	Cursor *Cursor
+
 	// Times selects records by their timestamps, if Since or Until is set. Its
 	// other fields also apply to the times in Range, and Field applies to Order.
 	// A partition without timestamps is omitted with a [Warning] event. If no
@@ -175,6 +183,7 @@ type Query struct {
 	onMismatch reader.MismatchPolicy // see privateQuery.SetOnMismatch
 	reads      []string              // see privateQuery.SetReads
 	cache      *tally.Cache          // see privateQuery.SetCache
+	checkpoint func(Cursor) error    // see privateQuery.SetCheckpoint
 	histogram  *histogram            // set by CountBy if it can use cache
 }
 
@@ -278,6 +287,8 @@ type Record struct {
 	Source int
 	// Origin is what the record's prefix, envelope or file says about it.
 	Origin Origin
+
+	tracker *tracker // nil without Query.Cursor
 }
 
 // Stats counts the work of a query, including one that failed.
@@ -286,6 +297,10 @@ type Stats struct {
 	Results uint64 // results delivered, including context and each result of JQ
 	Skipped uint64 // records skipped under Query.OnBad
 	Failed  uint64 // records on which JQ failed
+
+	// Cursor is, with Query.Cursor, the place at which a later query continues. A record whose
+	// callback failed comes after it.
+	Cursor Cursor `json:",omitzero"`
 }
 
 func (q *Query) validate() error {
@@ -300,6 +315,10 @@ func (q *Query) validate() error {
 		return errors.New("query: Sort cannot be combined with Follow, Context or any Take but First")
 	case q.Related != "" && (q.Follow || q.Context != nil || !q.matches()):
 		return errors.New("query: Related requires Filter or Grep, and cannot be combined with Follow or Context")
+	case q.Cursor != nil && (q.Reverse || len(q.Sort) > 0 || q.Related != "" || q.Context != nil || q.Step > 1 || q.samples() || q.Spans != nil):
+		return errors.New("query: Cursor cannot be combined with Reverse, Sort, Related, Context, Step, Sample, Fraction or Spans")
+	case q.Cursor != nil && (q.Range.To.Kind != AtEnd || !q.Times.Until.IsZero() || q.timed() && !q.wholeRange()):
+		return errors.New("query: Cursor requires a range without an end, and at most one of Range.From and Times.Since")
 	case q.MaxBytes < 0:
 		return errors.New("query: MaxBytes must not be negative")
 	case q.Shuffle && !q.samples():

@@ -21,10 +21,14 @@ const (
 	needEnd                  // the range lies within the log
 	needOffsets              // the range lies within the log and is given as spans
 	needFollower             // the only input has a follower at the start of the range
+	needNothing              // the access path finds its own records
 )
 
 // resolve finds the part of each input that Range and Times select.
 func (r *run) resolve(n need) (err error) {
+	if n == needNothing {
+		return nil
+	}
 	if n == needFollower {
 		r.inputs[0].live, err = r.followStart(r.inputs[0])
 		r.reportTimes()

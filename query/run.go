@@ -72,6 +72,7 @@ type run struct {
 
 	mergeDoubts []timesearch.Doubt     // of the first records of each member, if they are merged by time
 	sorter      *sorter                // nil without Sort
+	tracker     *tracker               // nil without Cursor
 	relation    *relation              // nil without Related
 	ends        map[logKey]reader.Span // the bounds of each log, if two passes must agree on them
 	envelopes   []*envelopeWatch       // for each member of the source; nil where none is needed
@@ -108,8 +109,11 @@ func newRun(q *Query) *run {
 }
 
 // execute plans the query, runs the plan and passes the results to deliver.
-func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) (_ Stats, err error) {
+func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) (stats Stats, err error) {
 	defer func() {
+		if r.Cursor != nil { // a query that fails early must not make the next one start again
+			stats.Cursor = cmp.Or(stats.Cursor, *r.Cursor)
+		}
 		if vfs.Exhausted(err) {
 			err = fmt.Errorf("%w; name fewer logs, or %s", err, vfs.RaiseLimit())
 		}
@@ -123,14 +127,14 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if r.source, err = s.narrow(r.Range); err != nil {
 		return Stats{}, err
 	}
-	if r.source.plain && !r.Follow {
+	if r.source.plain && !r.Follow && r.Cursor == nil {
 		var release func()
 		if r.source, release, err = r.source.pin(); err != nil {
 			return Stats{}, err
 		}
 		defer release()
 	}
-	if from := r.Range.From; r.source.streamed && r.Follow && from.Kind == BeforeEnd {
+	if from := r.Range.From; r.source.streamed && r.Follow && from.Kind == BeforeEnd && r.Cursor == nil {
 		if r.searchesLast() || r.timed() || r.Take.kind != takeAll {
 			return Stats{}, fmt.Errorf("%s: a filtered stream cannot be followed from a negative offset; ask for a number of matches instead", s.path)
 		}
@@ -139,7 +143,7 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	r.prepareKeys()
 	// One forward pass in bounded memory cannot answer these queries.
 	randomAccess := r.Reverse || r.Range.From.Kind == BeforeEnd || r.Range.To.Kind == BeforeEnd || r.Shuffle && r.Take.kind == takeFraction
-	if r.source.streamed && (randomAccess || r.relation != nil) {
+	if r.source.streamed && (randomAccess || r.relation != nil) && r.Cursor == nil {
 		if r.source, err = r.source.spool(ctx, r.Notify, r.OnBad); err != nil {
 			return Stats{}, err
 		}
@@ -150,6 +154,15 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	}
 	r.ctx, r.cancel = context.WithCancelCause(ctx)
 	defer r.cancel(nil)
+	if r.Cursor != nil {
+		if err := r.resumeCursor(); err != nil {
+			return Stats{}, err
+		}
+		defer func() {
+			at, failed := r.finishCursor()
+			stats.Cursor, err = at, cmp.Or(err, failed)
+		}()
+	}
 	if err := r.openInputs(); err != nil {
 		return Stats{}, err
 	}

@@ -82,7 +82,14 @@ func (s *Source) detectFormat() error {
 		// The file stays open, so that a rotation cannot substitute another one.
 		s.file, s.owned = file, &closers{s.owned.Close, file.Close}
 	}()
-	f, err := frame.Detect(file, info.Size)
+	s.format, err = s.formatOf(file, info.Size)
+	s.streamed = !s.format.Plain()
+	return err
+}
+
+// formatOf returns the format in which s reads a file.
+func (s *Source) formatOf(file io.ReaderAt, size int64) (frame.Format, error) {
+	f, err := frame.Detect(file, size)
 	switch {
 	case s.opts.Framing != "":
 		f.Kind, f.Maybe, f.Binary = frame.Kind(s.opts.Framing), frame.Auto, ""
@@ -92,8 +99,7 @@ func (s *Source) detectFormat() error {
 	case s.log.Log.Info().HasIndex: // stored offsets refer to its lines
 		f.Kind, f.Maybe, f.Binary = frame.Lines, frame.Auto, ""
 	}
-	s.format, s.streamed = f, !f.Plain()
-	return err
+	return f, err
 }
 
 // Streamed reports whether s is a stream or, for a [Union], contains one.

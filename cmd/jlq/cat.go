@@ -9,8 +9,9 @@ func (a *app) catCmd() *cobra.Command {
 		Short: "print records",
 		Long: `cat prints the records of a log or of a range. It stops at the end that the log had when
 the command started, and never waits for a writer. A range that starts before the first
-retained record starts at that record. If retention overtakes cat within a partition,
-cat reports the lost offsets and exits with code 1.
+retained record starts at that record. cat warns of that, unless the range starts at 0, and
+of a start beyond the end. If retention overtakes cat within a partition, cat reports the
+lost offsets and exits with code 1.
 
 At a damaged record, cat reports the damage and exits with code 4 or 5. With --on-bad skip
 it skips damaged records and blank lines, reports the total and exits with code 0.
@@ -40,13 +41,14 @@ A missing field, null and "" relate to nothing, and a warning counts such matche
 cat reads the logs twice, and first copies a pipe or compressed file to $TMPDIR. It fails if
 the values need more than 256 MiB.
 
-` + logsHelp,
+` + cursorHelp + "\n\n" + logsHelp,
 		Example: `  jlq cat orders
   jlq cat -o 100:200 orders
   jlq cat -r -n 5 -F pretty app.jsonl
   jlq cat -o @-3h:now orders | jq .level
   jlq cat --sort latency_ms:desc -n 10 app.jsonl
   jlq cat --level error --related trace_id app.jsonl
+  jlq cat --cursor-file export.cursor orders >>export.jsonl
   jlq cat -o orders-0@42: orders
   jlq cat --order time --since -1d app.jsonl*
   kubectl logs -f pod | jlq cat -F log
@@ -66,6 +68,7 @@ func (f *printFlags) addCat(cmd *cobra.Command) {
 	f.addStep(cmd)
 	f.addSort(cmd)
 	f.addRelated(cmd)
+	f.addCursor(cmd)
 	f.context.add(cmd, "match")
 	cmd.Flags().BoolVarP(&f.reverse, "reverse", "r", false, reverseUsage)
 }

@@ -41,6 +41,9 @@ func (s *source) explain(err error) error {
 	if e, ok := errors.AsType[*query.RecordError](err); ok {
 		return recordError(s.path, e)
 	}
+	if errors.Is(err, reader.ErrDiverged) && !hasType[*usageError](err) {
+		return &usageError{err, "run the command again to read the log as it is now"}
+	}
 	var hints []string
 	path := s.path
 	if i := slices.IndexFunc(s.names, func(name string) bool { return withPath(name, err) == err }); i >= 0 {

@@ -33,6 +33,7 @@ type printFlags struct {
 
 	// Only some of the commands register these.
 	context          contextFlags
+	cursorFile       string
 	step             uint64
 	sort             []query.SortKey
 	reverse, vimgrep bool

@@ -85,6 +85,9 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	if f.limit >= 0 {
 		q.Take = query.First(uint64(f.limit))
 	}
+	if f.cursorFile != "" { // a pager would take records that nobody reads
+		return q, p, f.checkCursor(cmd)
+	}
 	a.out.Paginate(f.pager)
 	return q, p, nil
 }
@@ -129,7 +132,16 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 			style := render.Grep{Lines: render.NewLines(ctx, s.inputs), ShowPath: true, Column: true, Escape: a.out.Terminal}
 			p.Prefix = style.Prefix
 		}
+		var cursor *cursorFile
+		if f.cursorFile != "" {
+			if cursor, err = a.openCursorFile(f.cursorFile, q); err != nil {
+				return err
+			}
+		}
 		stats, err := s.print(ctx, q, p)
+		if cursor != nil {
+			err = cursor.finish(stats.Cursor, err)
+		}
 		if err == nil && stats.Results == 0 && (q.Filter != nil || q.JQ != nil) {
 			return silent(exitMissing)
 		}

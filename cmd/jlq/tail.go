@@ -35,7 +35,9 @@ for the last 10 matches; -n 0 avoids that search. For a topic it prints the newe
 
 With -f, tail then prints each new record as soon as its line is complete. It follows new
 segments and new partitions. If retention removes unread records, tail reports their offsets
-and continues. With -o or --since, -f prints everything from that position.
+and continues. With -o or --since, -f prints everything from that position. With
+--cursor-file, tail continues where its last run stopped; see 'jlq help cat'. tail fails if the
+log is replaced, or restored to an earlier state.
 
 If a plain file is rotated, tail finishes it, reads any files that were rotated after it, and
 continues with the new one. It also prints lines that are added to the old file later. If lines
@@ -54,7 +56,7 @@ Follow only the current file of a rotated set: each rotation replaces the others
   jlq tail --order time app.jsonl*
   jlq tail -f --retry --idle-timeout 1m \
     --where 'level() == "error"' -B 5 app.jsonl
-  jlq tail -f -o 184467 orders | consumer`,
+  jlq tail -f --cursor-file ship.cursor orders | consumer`,
 		Args: a.wantLogs,
 		RunE: c.run,
 	}
@@ -63,6 +65,7 @@ Follow only the current file of a rotated set: each rotation replaces the others
 	c.context.add(cmd, "match")
 	c.addRelated(cmd)
 	c.addSort(cmd)
+	c.addCursor(cmd)
 	flags := cmd.Flags()
 	flags.Lookup("sort").Hidden = true // it only explains what to run instead
 	flags.BoolVarP(&c.follow, "follow", "f", false, "wait for new records")

@@ -139,6 +139,17 @@ func (o *Output) Flush() error {
 	return o.flush()
 }
 
+// Sync is like Flush, and also makes the output durable if it is a regular file.
+func (o *Output) Sync() error {
+	if err := o.Flush(); err != nil || !o.IsFile() {
+		return err
+	}
+	err := o.Raw.(*os.File).Sync()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.setErr(err)
+}
+
 func (o *Output) flush() error {
 	if o.err != nil {
 		return o.err

@@ -18,7 +18,7 @@ const lockWait = 10 * time.Second
 func takeLock(fsys vfs.FS, p Place, perm fs.FileMode) (vfs.Lock, error) {
 	end := time.Now().Add(lockWait)
 	for pause := time.Millisecond; ; pause = min(2*pause, 16*time.Millisecond) {
-		l, err := tryLock(fsys, p.Lock, perm)
+		l, err := TryLock(fsys, p.Lock, perm)
 		if !errors.Is(err, vfs.ErrLocked) {
 			return l, err
 		}
@@ -29,9 +29,9 @@ func takeLock(fsys vfs.FS, p Place, perm fs.FileMode) (vfs.Lock, error) {
 	}
 }
 
-// tryLock locks path, and creates it if necessary. A file that is removed meanwhile counts
+// TryLock locks path, and creates it if necessary. A file that is removed meanwhile counts
 // as locked, because another process may lock its replacement.
-func tryLock(fsys vfs.FS, path string, perm fs.FileMode) (vfs.Lock, error) {
+func TryLock(fsys vfs.FS, path string, perm fs.FileMode) (vfs.Lock, error) {
 	l, err := fsys.Lock(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		// The name is not synced, because a power loss ends every lock.

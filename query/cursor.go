@@ -1,0 +1,198 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/storage/position"
+)
+
+// Cursor is a saved place in a partition, a topic, or a file that may be rotated. Unlike an offset,
+// it is valid only in the history from which it came: the log itself, its copies and its mirrors.
+// The zero value has no place yet.
+//
+// To process each record exactly once, store the text of [Record.Cursor] in the transaction that
+// stores the result, and pass it as Query.Cursor after a restart. The text is one line of ASCII,
+// of about 50 bytes for each partition, or a few hundred for a file. Later versions accept it.
+type Cursor struct{ text string }
+
+// ParseCursor reverses [Cursor.String]. The empty string is the zero Cursor.
+func ParseCursor(text string) (Cursor, error) {
+	var err error
+	if c := (Cursor{text}); c.inFile() {
+		_, err = c.file()
+	} else if text != "" {
+		_, err = position.ParseSet(text)
+	}
+	if err != nil {
+		return Cursor{}, fmt.Errorf("%.40q is not a cursor", text)
+	}
+	return Cursor{text}, nil
+}
+
+// String returns the text of c.
+func (c Cursor) String() string { return c.text }
+
+// MarshalText implements [encoding.TextMarshaler].
+func (c Cursor) MarshalText() ([]byte, error) { return []byte(c.text), nil }
+
+// UnmarshalText implements [encoding.TextUnmarshaler].
+func (c *Cursor) UnmarshalText(text []byte) (err error) {
+	*c, err = ParseCursor(string(text))
+	return err
+}
+
+func (c Cursor) inFile() bool { return strings.HasPrefix(c.text, fileCursorPrefix) }
+
+// Cursor returns the place after the stored record. All results of JQ for one record have the
+// same cursor. Call it before the next record is delivered. It fails if Query.Cursor was nil, or
+// if a plain file cannot be read.
+func (r Record) Cursor() (Cursor, error) {
+	t := r.tracker
+	if t == nil {
+		return Cursor{}, errors.New("query: Record.Cursor requires Query.Cursor, which may point to the zero Cursor")
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.current == nil || t.current.ID != r.ID {
+		return Cursor{}, errors.New("query: Record.Cursor must be called before the next record is delivered")
+	}
+	return t.place.cursor(t.current)
+}
+
+// cursorPlace is how far a query has come in the partitions of a log, or in the files of a rotated set.
+type cursorPlace interface {
+	// pass moves past a stored record.
+	pass(*Record) error
+	// cursor returns the place or, if next is not nil, the one after that record.
+	cursor(next *Record) (Cursor, error)
+	close() error
+}
+
+// tracker keeps the place of a query with a cursor.
+type tracker struct {
+	current *Record // the stored record that is being delivered
+
+	mu    sync.Mutex // guards the place against checkpoints
+	place cursorPlace
+	moved bool // since the last checkpoint
+}
+
+// resumeCursor replaces the start of the query by Query.Cursor. If it succeeds, the caller must call finishCursor.
+func (r *run) resumeCursor() (err error) {
+	s, saved := r.source, *r.Cursor
+	switch {
+	case s.members != nil:
+		return errors.New("a cursor belongs to one log; name one, and of a rotated set only the current file")
+	case s.streamed && !s.grows():
+		return fmt.Errorf("%s: a cursor cannot continue in a pipe or a compressed file; of a rotated set, name the current file", s.path)
+	case saved.text != "" && saved.inFile() != s.plain:
+		return fmt.Errorf("%s: %w: only one of the two is a plain file", s.path, position.ErrDiverged)
+	}
+	if !r.Times.Since.IsZero() {
+		r.Range.From, r.Times.Since = Bound{Kind: AtTime, Time: r.Times.Since}, time.Time{}
+	}
+	t := &tracker{moved: true}
+	if s.plain {
+		t.place, err = r.resumeFile(t, saved)
+	} else {
+		t.place, err = r.resumeLog(saved)
+	}
+	if err != nil {
+		return err
+	}
+	if r.Take.kind == takeLast {
+		r.Take = Take{}
+	}
+	r.tracker, r.Range.From, r.acceptsBulk, r.OptionalOffsets = t, Bound{Kind: AtStart}, false, false
+	if r.checkpoint != nil {
+		r.background.Go(func() {
+			if err := t.checkpoints(r.ctx, r.checkpoint); err != nil {
+				r.cancel(err)
+			}
+		})
+	}
+	return nil
+}
+
+// finishCursor ends the query, and returns its place.
+func (r *run) finishCursor() (Cursor, error) {
+	r.cancel(nil)
+	r.background.Wait()
+	at, err := r.tracker.place.cursor(nil)
+	return at, errors.Join(err, r.tracker.place.close())
+}
+
+// firstOffsets returns the offset of the first result of q in each partition that has one. It is
+// silent, because the query itself reads those records again.
+func (r *run) firstOffsets(q Query) (map[int]uint64, error) {
+	q.Cursor, q.Follow, q.Explain, q.OptionalOffsets, q.Notify = nil, false, false, false, func(Event) {}
+	first := map[int]uint64{}
+	_, err := r.source.Run(r.ctx, &q, func(rec *Record) error {
+		if _, found := first[rec.ID.Partition]; !found {
+			first[rec.ID.Partition] = rec.ID.Offset
+		}
+		return nil
+	})
+	if err == ErrSkipped {
+		err = nil
+	}
+	return first, err
+}
+
+// track moves the place past each row, once the later stages and the caller are done with it.
+// Without a cursor, t is nil.
+func (t *tracker) track(rows stream) stream {
+	if t == nil {
+		return rows
+	}
+	return func(emit func(*row) error) error {
+		var stored Record // the caller may change the row
+		return rows(func(row *row) error {
+			row.tracker, stored, t.current = t, row.Record, &stored
+			err := emit(row)
+			if t.current = nil; ignoreDone(err) != nil {
+				return err
+			}
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.moved = true
+			return cmp.Or(t.place.pass(&stored), err)
+		})
+	}
+}
+
+// checkpointPeriod bounds the output that a killed command prints again.
+const checkpointPeriod = 250 * time.Millisecond
+
+// checkpoints passes the cursor to save whenever it has moved, until ctx ends.
+func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error) error {
+	tick := time.NewTicker(checkpointPeriod)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		var at Cursor
+		var err error
+		t.mu.Lock()
+		if t.moved {
+			at, err = t.place.cursor(nil)
+		}
+		t.moved = false
+		t.mu.Unlock()
+		if at != (Cursor{}) {
+			err = save(at)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,335 @@
+package query
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// fileCursorPrefix precedes a fileCursor, as JSON in base64.
+const fileCursorPrefix = "file:"
+
+// fileCursor is the content of a Cursor in a plain file.
+type fileCursor struct {
+	File   rotation.Position `json:"file"`
+	Offset uint64            `json:"offset"` // within that file
+
+	// A file that must be decoded cannot be resumed at a byte. It is decoded again up to Offset,
+	// and Check is that of the record before it.
+	Check string `json:"check,omitempty"`
+}
+
+func (c Cursor) file() (f fileCursor, err error) {
+	data, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(c.text, fileCursorPrefix))
+	if err == nil {
+		err = json.Unmarshal(data, &f)
+	}
+	if err == nil && (f.File.Head == "" || f.File.Byte < 0) {
+		err = errors.New("it names no file")
+	}
+	return f, err
+}
+
+// filePlace is the place of a cursor in a rotated set. It also reads the files, on the goroutine of
+// the query, so that the walker never leaves a file whose records are still to be delivered.
+type filePlace struct {
+	run     *run
+	tracker *tracker // its mutex guards the walker, at and known
+	walker  *rotation.Walker
+	waiter  reader.Waiter
+
+	at    lineEnd
+	known Cursor // stands for at, unless it is zero
+
+	skip    position.Position // the records before it were delivered by an earlier query, or precede Range
+	decoded bool              // the file's records are not its lines
+	read    int64             // the byte of the next Read
+	left    bool              // the walker is in the next file, but the decoder still has a last line
+}
+
+// lineEnd is a place in the walker's file.
+type lineEnd struct {
+	byte   int64
+	offset uint64
+	record []byte // the one before it, if the file is decoded
+}
+
+// resumeFile opens the file of a cursor.
+func (r *run) resumeFile(t *tracker, saved Cursor) (_ cursorPlace, err error) {
+	p, from := &filePlace{run: r, tracker: t}, fileCursor{}
+	if saved.text != "" {
+		from, err = saved.file()
+	} else {
+		p.skip.Offset, err = r.startInFile()
+	}
+	if err != nil {
+		return nil, err
+	}
+	opts := rotation.Options{Settle: r.Follow, Notify: func(n *notice.Notice) { r.notify(warning(n)) }}
+	if p.walker, err = rotation.Resume(vfs.OS, r.source.path, from.File, opts); err != nil {
+		return nil, diverged(err)
+	}
+	if start := p.walker.Start(); start > 0 && from.Check == "" {
+		p.at = lineEnd{byte: start, offset: from.Offset}
+	} else if start > 0 {
+		p.skip, p.known = position.Position{Offset: from.Offset, Check: from.Check}, saved
+	}
+	return p, nil
+}
+
+func diverged(err error) error {
+	if errors.Is(err, rotation.ErrReplaced) {
+		return fmt.Errorf("%w: %w", err, position.ErrDiverged)
+	}
+	return err
+}
+
+// startInFile returns the offset at which Range and Last start a query with the zero Cursor.
+func (r *run) startInFile() (uint64, error) {
+	q, from := r.Query, r.Range.From
+	if q.Take.kind != takeLast {
+		if from.Kind == AtStart {
+			return 0, nil
+		}
+		q = Query{Range: r.Range, Times: r.Times, Take: First(1)}
+	}
+	end, err := r.source.Count(r.ctx, &Query{Notify: func(Event) {}})
+	if err != nil {
+		return 0, err
+	}
+	if from.Kind == AtOffset && from.N > end {
+		return 0, &partition.RangeError{Offset: from.N, Next: end}
+	}
+	first, err := r.firstOffsets(q)
+	if r.Follow && errors.Is(err, reader.ErrNoTime) {
+		err = nil // later records may have timestamps
+	}
+	if offset, found := first[r.source.log.ID.Partition]; found {
+		return offset, err
+	}
+	return end, err
+}
+
+func (p *filePlace) close() error { return errors.Join(p.walker.Close(), p.waiter.Close()) }
+
+// after returns the place that follows a record. It borrows the record's data.
+func (p *filePlace) after(rec *Record) lineEnd {
+	switch {
+	case p.left:
+		return lineEnd{byte: p.walker.Start()}
+	case p.decoded:
+		return lineEnd{p.read, rec.ID.Offset + 1, rec.Data}
+	}
+	return lineEnd{byte: rec.Position + int64(len(rec.Data)) + 1, offset: rec.ID.Offset + 1}
+}
+
+func (p *filePlace) pass(rec *Record) error {
+	p.moveTo(p.after(rec))
+	p.known = Cursor{}
+	return nil
+}
+
+func (p *filePlace) moveTo(at lineEnd) {
+	at.record = append(p.at.record[:0], at.record...)
+	p.at = at
+}
+
+func (p *filePlace) cursor(next *Record) (_ Cursor, err error) {
+	if next != nil {
+		return p.encode(p.after(next))
+	}
+	if p.known.text == "" && p.skip.Offset == 0 {
+		p.known, err = p.encode(p.at)
+	}
+	return p.known, err
+}
+
+func (p *filePlace) encode(at lineEnd) (_ Cursor, err error) {
+	c := fileCursor{Offset: at.offset}
+	if c.File, err = p.walker.Position(at.byte); err != nil {
+		return Cursor{}, err
+	}
+	if p.decoded && at.offset > 0 {
+		c.Check = position.Check(at.record)
+	}
+	data, err := json.Marshal(c)
+	return Cursor{fileCursorPrefix + base64.RawURLEncoding.EncodeToString(data)}, err
+}
+
+// errCaughtUp ends the decoder without the io.EOF that would complete an unfinished line.
+var errCaughtUp = errors.New("the end of the newest file")
+
+// arrivals yields the records after the place, of one file after another.
+func (p *filePlace) arrivals(yield func(arrival, error) bool) {
+	in := p.run.inputs[0]
+	ctx, stop := context.WithCancelCause(p.run.ctx)
+	defer stop(nil)
+	var err error
+	for err == nil {
+		d := in.newDecoder(ctx)
+		d.follow, d.trimBlank = true, false
+		d.deliver = func(c chunk) {
+			if ctx.Err() != nil {
+				return
+			}
+			if err := p.deliver(in, c, yield); err != nil {
+				stop(err)
+			}
+		}
+		if d.source, err = p.beginFile(); err != nil {
+			break
+		}
+		d.next.First, d.next.position = p.at.offset, p.read
+		err = cmp.Or(d.decode(p), context.Cause(ctx))
+		if errors.Is(err, errCaughtUp) && !p.decoded && p.read > d.next.position {
+			in.warn(notice.LineUnfinished, fmt.Errorf("%s: %w", in.path, jsonl.ErrUnterminated))
+		}
+		for _, text := range d.format.Warnings() {
+			p.run.warn(notice.InputIncomplete, in.path, text)
+		}
+	}
+	if context.Cause(ctx) != errDone && !errors.Is(err, errCaughtUp) {
+		yield(arrival{}, err)
+	}
+}
+
+// beginFile prepares to decode the walker's file, and returns a source with its format. That of
+// the query's source may not apply, because a rotation leaves an empty file at the path.
+func (p *filePlace) beginFile() (*Source, error) {
+	p.tracker.mu.Lock()
+	defer p.tracker.mu.Unlock()
+	s, file := new(*p.run.source), p.walker.File()
+	s.opts = cmp.Or(s.opts, &Options{Framing: Lines})
+	info, err := file.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if s.format, err = s.formatOf(file, info.Size); err != nil {
+		return nil, err
+	}
+	if p.decoded = !s.format.Plain(); !p.decoded {
+		s.format.Kind = frame.Lines
+	}
+	if p.left {
+		p.at, p.known, p.skip, p.left = lineEnd{byte: p.walker.Start()}, Cursor{}, position.Position{}, false
+	} else if p.decoded && p.at.offset > 0 {
+		// The first lines did not show the format yet.
+		p.at, p.skip = lineEnd{}, position.Position{Offset: p.at.offset}
+	}
+	p.read = p.at.byte
+	return s, nil
+}
+
+// deliver yields the records of a chunk that are not to be skipped.
+func (p *filePlace) deliver(in *input, c chunk, yield func(arrival, error) bool) error {
+	if c.Large != nil && c.First >= p.skip.Offset {
+		return in.skipDamage(*c.Large)
+	}
+	rec := reader.Record{Offset: c.First, Position: c.position}
+	for line := range bytes.Lines(c.Data) {
+		rec.Data = line[:len(line)-1]
+		if rec.Offset < p.skip.Offset {
+			p.moveTo(p.after(&Record{Data: rec.Data, ID: topic.ID{Offset: rec.Offset}, Position: rec.Position}))
+		} else if err := p.endSkip(); err != nil {
+			return err
+		} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, 0, c.marks.at(rec.Position)}, nil) {
+			return errDone
+		}
+		rec.Offset++
+		rec.Position += int64(len(line))
+	}
+	return nil
+}
+
+// endSkip checks that the skipped records are those that an earlier query delivered.
+func (p *filePlace) endSkip() error {
+	if p.skip.Offset == 0 {
+		return nil
+	}
+	if p.skip.Check != "" && !p.left {
+		now := position.State{Next: p.at.offset, Check: position.Check(p.at.record)}
+		if err := p.skip.Resume(now).Err(p.run.source.path); err != nil {
+			return err
+		}
+	}
+	p.tracker.mu.Lock()
+	defer p.tracker.mu.Unlock()
+	p.skip, p.tracker.moved = position.Position{}, true
+	return nil
+}
+
+// Read reads the walker's file. It returns io.EOF once the walker has moved to the next one.
+func (p *filePlace) Read(b []byte) (int, error) {
+	r := p.run
+	for !p.left {
+		file := p.walker.File()
+		n, err := file.ReadAt(b, p.read)
+		if err != nil && err != io.EOF {
+			return 0, err
+		}
+		if n > 0 && !file.State().Rewritten {
+			p.read += int64(n)
+			return n, nil
+		}
+		step, err := p.step()
+		if step == rotation.End && err == nil {
+			err = p.endSkip()
+		}
+		switch {
+		case err != nil:
+			return 0, err
+		case step == rotation.End && !r.Follow:
+			return 0, errCaughtUp
+		case step == rotation.End || step == rotation.Settling:
+			if err := awaitGrowth(r.ctx, &p.waiter, r.source.path, step, &r.busy); err != nil {
+				return 0, err
+			}
+		}
+	}
+	return 0, io.EOF
+}
+
+// step asks the walker for the next file. It fixes the cursor first, because that needs the old one.
+func (p *filePlace) step() (rotation.Step, error) {
+	p.tracker.mu.Lock()
+	defer p.tracker.mu.Unlock()
+	if _, err := p.cursor(nil); err != nil {
+		return 0, err
+	}
+	step, err := p.walker.Next(p.read)
+	if err != nil {
+		return 0, diverged(err)
+	}
+	p.left, p.tracker.moved = step == rotation.Moved, true
+	if !p.left && p.skip.Offset == 0 {
+		p.known, err = p.encode(p.at) // the walker's position also tells which notices it has sent
+	}
+	return step, err
+}
+
+// awaitGrowth waits for a file to grow. While it settles, the time does not count as idle.
+func awaitGrowth(ctx context.Context, w *reader.Waiter, path string, step rotation.Step, busy *atomic.Int32) error {
+	if step == rotation.Settling {
+		busy.Add(1)
+		defer busy.Add(-1)
+	}
+	return private.Of(w).WaitFile(ctx, path, pollPeriod)
+}

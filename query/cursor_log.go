@@ -1,0 +1,176 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+)
+
+// logPlace is the place of a cursor in a partition or a topic.
+type logPlace struct {
+	run        *run
+	at         position.Set // also of hidden partitions, which may become visible again
+	start, end position.Set // when the query began
+
+	// The last record is hashed only when its position is needed.
+	last    Record
+	pending bool
+}
+
+// resumeLog checks a cursor, and sets Query.Spans to the records after it.
+func (r *run) resumeLog(saved Cursor) (_ cursorPlace, err error) {
+	s, p := r.source, &logPlace{run: r, end: position.Set{}}
+	inputs, err := s.Inputs()
+	if err != nil {
+		return nil, err
+	}
+	if saved.text == "" {
+		p.at, err = r.startPositions()
+	} else {
+		p.at, err = position.ParseSet(saved.text)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for n := range p.at {
+		if s.topic == nil && n != s.log.ID.Partition || s.topic != nil && n >= s.topic.Meta().Partitions {
+			return nil, fmt.Errorf("%s: %w: it includes a partition %d", s.path, position.ErrDiverged, n)
+		}
+	}
+	r.Spans = map[int]reader.Span{}
+	for _, in := range inputs {
+		n, log := in.ID.Partition, private.Of(in.Log)
+		from := p.at[n] // a partition that was added since is read from offset 0
+		result, err := log.Resume(r.ctx, from)
+		if err = cmp.Or(err, result.Err(in.Path)); err != nil {
+			return nil, err
+		}
+		switch now := result.Now; {
+		case saved.text == "":
+		case result.Verdict == position.Trimmed:
+			r.notifyTrimmed(in.Path, in.ID, &partition.RangeError{Offset: from.Offset, Start: now.Start, Next: now.Next})
+		case result.Verdict == position.Unknown && from.Check != "" && from.Offset > now.Start:
+			r.warn(notice.PositionUnverified, in.Path, fmt.Sprintf("continuing at offset %d, although the record before it can no longer be read", from.Offset))
+		}
+		p.at[n] = result.At()
+		if p.end[n], err = log.PositionAt(r.ctx, result.Now.Next); err != nil {
+			return nil, err
+		}
+		r.Spans[n] = reader.Span{From: p.at[n].Offset, To: result.Now.Next}
+	}
+	p.start = maps.Clone(p.at)
+	return p, nil
+}
+
+// startPositions returns the offsets at which Range and Last start a query with the zero Cursor.
+func (r *run) startPositions() (position.Set, error) {
+	q, start := r.Query, position.Set{}
+	if r.Take.kind == takeLast {
+		q.Range.From = Bound{Kind: AtEnd}
+	}
+	spans, err := r.source.Spans(r.ctx, &q)
+	if err != nil && !(r.Follow && errors.Is(err, reader.ErrNoTime)) { // later records may have timestamps
+		return nil, err
+	}
+	for n, span := range spans {
+		if from := r.Range.From; from.Kind == AtOffset && from.N > span.To {
+			return nil, &partition.RangeError{Offset: from.N, Start: span.From, Next: span.To}
+		}
+		start[n] = position.Position{Offset: span.From}
+	}
+	if r.Take.kind != takeLast {
+		return start, nil
+	}
+	first, err := r.firstOffsets(r.Query)
+	for n, offset := range first {
+		start[n] = position.Position{Offset: offset}
+	}
+	return start, err
+}
+
+func (p *logPlace) pass(rec *Record) error {
+	if p.pending && p.last.ID.Partition != rec.ID.Partition {
+		if err := p.advance(p.at, &p.last); err != nil {
+			return err
+		}
+	}
+	p.last.ID, p.last.Data, p.pending = rec.ID, append(p.last.Data[:0], rec.Data...), true
+	return nil
+}
+
+func (p *logPlace) cursor(next *Record) (Cursor, error) {
+	if p.pending {
+		if err := p.advance(p.at, &p.last); err != nil {
+			return Cursor{}, err
+		}
+		p.pending = false
+	}
+	at := p.at
+	if next != nil {
+		at = maps.Clone(at)
+		if err := p.advance(at, next); err != nil {
+			return Cursor{}, err
+		}
+	}
+	return Cursor{at.String()}, nil
+}
+
+func (*logPlace) close() error { return nil }
+
+// advance moves a set past a record.
+func (p *logPlace) advance(set position.Set, rec *Record) error {
+	n := rec.ID.Partition
+	at, known := set[n]
+	if !known { // the partition was added during the query
+		added, err := p.run.source.topic.Partition(n)
+		if err == nil {
+			at.Log, err = private.Of(added.Log()).ID(context.WithoutCancel(p.run.ctx))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	set[n] = position.Position{Log: at.Log, Offset: rec.ID.Offset + 1, Check: position.Check(rec.Data)}
+	return nil
+}
+
+// scan reads the records up to the end that the log had when the query began.
+func (p *logPlace) scan(emit func(*row) error) error {
+	r := p.run
+	err := r.tracker.track(r.screen(r.forward))(emit)
+
+	r.tracker.mu.Lock()
+	defer r.tracker.mu.Unlock()
+	// A scan that was held up for long can have continued in the segments of another history.
+	for _, in := range r.inputs {
+		changed := private.Of(in.log).Confirm(r.ctx, p.end[in.id.Partition])
+		if errors.Is(changed, position.ErrDiverged) {
+			p.at, p.pending = p.start, false
+			return changed
+		}
+		if changed != nil && ignoreDone(err) == nil {
+			err = changed
+		}
+	}
+	if err != nil {
+		return err
+	}
+	// The records after the last match need not be read again.
+	if _, err := p.cursor(nil); err != nil {
+		return err
+	}
+	for _, in := range r.inputs {
+		if end, ok := p.end[in.id.Partition]; ok {
+			p.at[in.id.Partition] = end
+		}
+	}
+	return nil
+}

@@ -1,0 +1,196 @@
+package query
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// growingLog is a log whose records are {"n":0}, {"n":1} and so on.
+type growingLog struct {
+	t               *testing.T
+	kind, path      string
+	next, rotations int
+}
+
+var cursorKinds = []string{"partition", "topic", "file", "prefixed file"}
+
+func newGrowingLog(t *testing.T, kind string) *growingLog {
+	l := &growingLog{t: t, kind: kind, path: filepath.Join(t.TempDir(), "app.log")}
+	switch kind {
+	case "partition":
+		appendTo(t, l.path, 7)
+	case "topic":
+		require.NoError(t, topic.Create(l.path, 3, nil))
+	default:
+		require.NoError(t, os.WriteFile(l.path, nil, 0o600))
+	}
+	return l
+}
+
+func (l *growingLog) grow(count int) {
+	var lines [][]byte
+	for range count {
+		lines = append(lines, fmt.Appendf(nil, `{"n":%d,"ts":%d}`, l.next, at(l.next).Unix()))
+		l.next++
+	}
+	switch l.kind {
+	case "partition":
+		appendTo(l.t, l.path, 7, lines...)
+	case "topic":
+		appendTo(l.t, topic.PartitionPath(l.path, l.next%3), 7, lines...)
+	default:
+		for _, line := range lines {
+			extendFile(l.t, l.path, map[string]string{"prefixed file": "web-1  | "}[l.kind]+string(line)+"\n")
+		}
+	}
+}
+
+func (l *growingLog) rotate() {
+	l.rotations++
+	require.NoError(l.t, os.Rename(l.path, fmt.Sprintf("%s-%d", l.path, 20260100+l.rotations)))
+	require.NoError(l.t, os.WriteFile(l.path, nil, 0o600))
+}
+
+// read runs q from a cursor that went through its text, and returns the numbers of the results.
+// The callback fails at result number failAt, counted from 1.
+func (l *growingLog) read(from Cursor, q Query, failAt int) (numbers []int, last, end Cursor, err error) {
+	q.Cursor, last = new(must(ParseCursor(from.String()))), from
+	q.Notify = func(e Event) {
+		if n := e.Notice(); n != nil && strings.HasPrefix(string(n.Code), "records_") {
+			l.t.Errorf("unexpected notice: %v", n)
+		}
+	}
+	s := must(Open(l.path, nil))
+	defer s.Close()
+	stats, err := s.Run(l.t.Context(), &q, func(rec *Record) (err error) {
+		if len(numbers)+1 == failAt {
+			return errors.ErrUnsupported
+		}
+		var v struct{ N int }
+		require.NoError(l.t, json.Unmarshal(rec.Data, &v))
+		numbers = append(numbers, v.N)
+		last, err = rec.Cursor()
+		return err
+	})
+	return numbers, last, stats.Cursor, err
+}
+
+func TestCursorDeliversEachRecordOnce(t *testing.T) {
+	for _, kind := range cursorKinds {
+		for name, q := range map[string]Query{
+			"all":    {},
+			"filter": {Filter: must(CompileFilter(".n < 20 or .n >= 40", noon))},
+			"jq":     {JQ: must(CompileJQ("select(.n < 20 or .n >= 40) | {n}", nil))},
+		} {
+			t.Run(kind+" "+name, func(t *testing.T) {
+				rng, l := testplan.Rand(t), newGrowingLog(t, kind)
+				var got, want []int
+				var saved Cursor
+				for round := range 20 {
+					l.grow(1 + rng.IntN(8))
+					if strings.HasSuffix(kind, "file") && round > 0 && rng.IntN(3) == 0 {
+						l.rotate()
+					}
+					q.Take = pick(rng, Take{}, First(rng.Uint64N(6)))
+					numbers, last, end, err := l.read(saved, q, pick(rng, 0, 1+rng.IntN(4)))
+					if !errors.Is(err, errors.ErrUnsupported) {
+						require.NoError(t, err)
+					}
+					if got, saved = append(got, numbers...), end; round > 0 {
+						saved = pick(rng, last, end)
+					}
+				}
+				q.Take = Take{}
+				numbers, _, _, err := l.read(saved, q, 0)
+				require.NoError(t, err)
+				for n := range l.next {
+					if name == "all" || n < 20 || n >= 40 {
+						want = append(want, n)
+					}
+				}
+				require.Equal(t, want, append(got, numbers...))
+			})
+		}
+	}
+}
+
+func TestCursorReplacesTheStart(t *testing.T) {
+	for _, kind := range cursorKinds {
+		for name, c := range map[string]struct {
+			q     Query
+			first []int
+		}{
+			"last":  {Query{Take: Last(2)}, []int{3, 4}},
+			"none":  {Query{Take: Last(0)}, nil},
+			"end":   {Query{Range: Range{From: Bound{Kind: AtEnd}}}, nil},
+			"since": {Query{Times: reader.TimeRange{Since: at(4)}}, []int{4}},
+		} {
+			t.Run(kind+" "+name, func(t *testing.T) {
+				l := newGrowingLog(t, kind)
+				l.grow(4)
+				l.grow(1)
+				numbers, _, saved, err := l.read(Cursor{}, c.q, 0)
+				require.NoError(t, err)
+				require.Equal(t, c.first, numbers)
+
+				l.grow(4)
+				if c.q.Follow = true; !c.q.Times.Since.IsZero() {
+					c.q.Times.Since = noon.Add(time.Hour) // as a relative time moves on
+				}
+				numbers, _, saved, err = l.read(saved, c.q, 4)
+				require.ErrorIs(t, err, errors.ErrUnsupported)
+				require.Equal(t, []int{5, 6, 7}, numbers)
+				numbers, _, _, err = l.read(saved, Query{}, 0)
+				require.NoError(t, err)
+				require.Equal(t, []int{8}, numbers)
+			})
+		}
+	}
+}
+
+func TestCursorOfAnotherLog(t *testing.T) {
+	for _, from := range cursorKinds {
+		l := newGrowingLog(t, from)
+		l.grow(3)
+		_, _, saved, err := l.read(Cursor{}, Query{}, 0)
+		require.NoError(t, err)
+		for _, to := range cursorKinds {
+			other := newGrowingLog(t, to)
+			other.next = 3
+			other.grow(6)
+			numbers, _, end, err := other.read(saved, Query{}, 0)
+			require.ErrorIs(t, err, reader.ErrDiverged, "%s in %s", from, to)
+			require.Empty(t, numbers)
+			require.Equal(t, saved, end)
+		}
+	}
+}
+
+func FuzzParseCursor(f *testing.F) {
+	for _, text := range []string{"", "0:5", "0:1.1234567890abcdef.1234567890abcdef,2:0", "file:", "file:e30", "{}"} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		c, err := ParseCursor(text)
+		if err != nil {
+			require.Zero(t, c)
+			return
+		}
+		require.Equal(t, text, c.String())
+		if _, err := fileSource(t, "{}\n").Count(t.Context(), &Query{Cursor: &c}); err != nil {
+			require.ErrorIs(t, err, reader.ErrDiverged)
+		}
+	})
+}
