@@ -309,14 +309,14 @@ func TestHold(t *testing.T) {
 	awaitNext(t, to, 20)
 	r, err := wait(true)
 	require.ErrorIs(t, err, context.Canceled)
-	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 20}}, holds(t, from))
+	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 20, Log: idOf(t, nil, from)}}, holds(t, from))
 
 	add(t, from, opts, 30, 50)
 	add(t, other, opts, 30, 0)
 	r, err = Copy(t.Context(), from, to, nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 30, r.Records)
-	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 50}}, holds(t, from))
+	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 50, Log: idOf(t, nil, from)}}, holds(t, from))
 	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 30}}, holds(t, other))
 }
 
@@ -362,7 +362,7 @@ func TestTopic(t *testing.T) {
 	r, err := wait(true)
 	require.ErrorIs(t, err, context.Canceled)
 	requireSame(t, nil, from, to)
-	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 5}}, holds(t, topic.PartitionPath(from, 1)))
+	require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 5, Log: idOf(t, nil, topic.PartitionPath(from, 1))}}, holds(t, topic.PartitionPath(from, 1)))
 
 	_, err = topic.AddPartitions(to, 1, nil)
 	require.NoError(t, err)

@@ -213,7 +213,7 @@ func TestRetention(t *testing.T) {
 		require.NoError(t, err)
 		file, _, err := offsets.Read(place)
 		require.NoError(t, err)
-		require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 10}}, file.Holds(place.Key(1)))
+		require.Equal(t, []offsets.Hold{{Group: r.Group, Next: 10, Log: idOf(t, nil, from+"/1")}}, file.Holds(place.Key(1)))
 	})
 
 	t.Run("signed copy without records", func(t *testing.T) {
