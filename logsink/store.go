@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/partition"
 )
 
@@ -19,9 +20,9 @@ var seed = maphash.MakeSeed()
 
 // failedOpen is the last attempt to open a damaged log.
 type failedOpen struct {
-	err      error
-	at       time.Time
-	modified time.Time // of the log's directory or plain file
+	err   error
+	at    time.Time
+	stamp vfs.Stamp // of the log's directory or plain file
 }
 
 // store appends or reports each of lines. It reopens a stopped log once.
@@ -126,21 +127,18 @@ func (w *Writer) reopen() error {
 	if w.log != nil {
 		return nil
 	}
-	var modified time.Time // open reports why Stat fails
-	if info, err := w.opts.Log.FS.Stat(w.path); err == nil {
-		modified = info.ModTime
-	}
-	if time.Since(w.lastFailed.at) < retryInterval && modified.Equal(w.lastFailed.modified) {
+	stamp, err := vfs.StampFile(w.opts.Log.FS, w.path) // open reports why this fails
+	if err == nil && stamp == w.lastFailed.stamp && time.Since(w.lastFailed.at) < retryInterval {
 		return w.lastFailed.err
 	}
 	w.lastFailed = failedOpen{}
-	err := w.open()
+	err = w.open()
 	if _, damaged := errors.AsType[*partition.CorruptError](err); damaged {
 		err = fmt.Errorf("%w; logging resumes after a repair; run 'jlq repair' to preview it", err)
-		w.lastFailed = failedOpen{err, time.Now(), modified}
+		w.lastFailed = failedOpen{err, time.Now(), stamp}
 	} else if errors.Is(err, partition.ErrAuditMismatch) {
 		err = fmt.Errorf("%w; logging resumes after the signed files are restored", err)
-		w.lastFailed = failedOpen{err, time.Now(), modified}
+		w.lastFailed = failedOpen{err, time.Now(), stamp}
 	}
 	if err != nil {
 		return err

@@ -3,9 +3,7 @@ package query
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -100,21 +98,18 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	return blocks
 }
 
-// settleTime is how old a change must be for a later one to have another time. Tests lower it.
-var settleTime = vfs.TimestampTick
-
 // stampOf returns a value that changes with any file of a segment, or zero if a file cannot be
 // examined or has changed too recently.
 func stampOf(file segment.Pair) tally.Digest {
-	var versions []any
+	var stamps []any
 	for _, path := range []string{file.Records, file.Compressed(), file.Index, file.Checksums()} {
-		info, err := vfs.OS.Stat(path)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) || time.Since(info.ChangeTime) < settleTime {
+		stamp, err := vfs.StampFile(vfs.OS, path)
+		if err != nil || stamp.Recent() {
 			return tally.Digest{}
 		}
-		versions = append(versions, info.Dev, info.Ino, info.Size, info.ChangeTime.UnixNano())
+		stamps = append(stamps, stamp)
 	}
-	return digest(versions...)
+	return digest(stamps...)
 }
 
 // cachedTask is the result of [input.countBlock].

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/internal/skipindex"
@@ -176,11 +177,11 @@ func countWith(t *testing.T, s *Source, q Query, g *Grouping, cache *tally.Cache
 	return append(report, fmt.Sprint(counts.Records, err)), scanned
 }
 
-// settleQuickly shortens settleTime. It is then still longer than a tick of the kernel's clock.
+// settleQuickly shortens vfs.TimestampTick. It is then still longer than a tick of the kernel's clock.
 func settleQuickly(t *testing.T) {
-	usual := settleTime
-	settleTime = 20 * time.Millisecond
-	t.Cleanup(func() { settleTime = usual })
+	usual := vfs.TimestampTick
+	vfs.TimestampTick = 20 * time.Millisecond
+	t.Cleanup(func() { vfs.TimestampTick = usual })
 }
 
 func TestCachedCountsAreThoseOfAScan(t *testing.T) {
@@ -196,7 +197,7 @@ func TestCachedCountsAreThoseOfAScan(t *testing.T) {
 					l.create()
 					var history []string
 					check := func() {
-						time.Sleep(settleTime) // so that the cache trusts the files
+						time.Sleep(vfs.TimestampTick) // so that the cache trusts the files
 						s := open(t, l.path)
 						for range 12 {
 							q, g, text := l.histogram()
@@ -231,7 +232,7 @@ func TestCachedCountsSpareTheRecords(t *testing.T) {
 		l.create()
 		l.append(900)
 		l.index()
-		time.Sleep(settleTime)
+		time.Sleep(vfs.TimestampTick)
 		s, cache := open(t, l.path), new(tally.Cache)
 		warnings := must(CompileFilter(`level() >= "warn"`, noon))
 		for _, first := range []Query{{}, {Filter: warnings}, {Grep: must(CompileGrep([]string{"warn"}, nil))}} {
@@ -253,7 +254,7 @@ func TestCachedCountsNoticeAnEdit(t *testing.T) {
 		l.create()
 		l.append(400)
 		l.index()
-		time.Sleep(settleTime)
+		time.Sleep(vfs.TimestampTick)
 		cache, g := new(tally.Cache), &Grouping{By: []string{"level()"}, Every: time.Hour}
 		countWith(t, open(t, l.path), Query{}, g, cache)
 
@@ -265,7 +266,7 @@ func TestCachedCountsNoticeAnEdit(t *testing.T) {
 		copy(data[len(data)/2+bytes.Index(data[len(data)/2:], []byte("info")):], "warn")
 		require.NoError(t, os.WriteFile(path, data, 0o600))
 		l.append(1)
-		time.Sleep(settleTime)
+		time.Sleep(vfs.TimestampTick)
 
 		s := open(t, l.path)
 		want, _ := countWith(t, s, Query{}, g, nil)

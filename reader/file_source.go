@@ -104,24 +104,6 @@ func (l *fileSource) close() (err error) {
 	return err
 }
 
-// lastFile identifies the last segment. Another program may rewrite a plain file in
-// place, so every change to such a file changes the result.
-func (l *fileSource) lastFile() (vfs.Info, error) {
-	last := l.layout.Load().last()
-	if last == nil {
-		return vfs.Info{}, nil
-	}
-	seg, err := l.acquire(last)
-	if err != nil {
-		return vfs.Info{}, ignoreMissing(err)
-	}
-	defer seg.release()
-	if !l.foreign {
-		return seg.RecInfo, nil
-	}
-	return seg.Rec.Stat()
-}
-
 func (l *fileSource) isSmall() (bool, error) {
 	left := l.smallBytes
 	for _, s := range l.layout.Load().slots {

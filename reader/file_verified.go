@@ -23,7 +23,7 @@ type verifiedSet struct {
 
 	// The files at the time when the set was empty.
 	created  time.Time
-	rec, idx vfs.Info
+	rec, idx vfs.Stamp
 
 	confirmed atomic.Int64 // the age of the set when the files were last examined
 }
@@ -50,7 +50,7 @@ var liveCells atomic.Int64
 func newVerifiedSet(rec, idx vfs.Info) *verifiedSet {
 	records := max(index.Count(idx.Size), 1)
 	perBlock := checksum.BlockBytes / max(uint64(rec.Size)/records, 1)
-	v := &verifiedSet{shift: uint(bits.Len64(perBlock / 2)), created: time.Now(), rec: rec, idx: idx}
+	v := &verifiedSet{shift: uint(bits.Len64(perBlock / 2)), created: time.Now(), rec: rec.Stamp(), idx: idx.Stamp()}
 	n := int64(1) << bits.Len64(records>>v.shift)
 	for n > 1 && liveCells.Load()+n > maxCells {
 		n /= 2
@@ -92,17 +92,15 @@ func (v *verifiedSet) add(from, to uint64) {
 
 // renewed returns v if it still applies to the files that rec and idx describe, and otherwise an empty set.
 func (v *verifiedSet) renewed(rec, idx vfs.Info) *verifiedSet {
-	if v == nil || !rec.Same(v.rec) || !idx.Same(v.idx) {
+	if v == nil {
 		return newVerifiedSet(rec, idx)
 	}
-	unchanged := func(then, now vfs.Info) bool {
-		return now.Size == then.Size && now.ChangeTime.Equal(then.ChangeTime) && v.created.Sub(then.ChangeTime) >= vfs.TimestampTick
-	}
+	recChange, idxChange := v.rec.Compare(rec.Stamp()), v.idx.Compare(idx.Stamp())
 	var lifetime time.Duration
 	switch {
-	case unchanged(v.rec, rec) && unchanged(v.idx, idx):
+	case recChange == vfs.Unchanged && idxChange == vfs.Unchanged:
 		lifetime = forgetAfter
-	case rec.Size > v.rec.Size && idx.Size > v.idx.Size:
+	case recChange == vfs.Grown && idxChange == vfs.Grown:
 		// Appends hide an edit from the file's times.
 		lifetime = min(forgetAfter, recheckAfter*time.Duration(rec.Size/recheckBytes))
 	}

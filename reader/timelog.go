@@ -142,11 +142,41 @@ func (t *timeLog) Changed() bool { return t.log.mismatches.Load() != t.mismatche
 
 func (t *timeLog) Small() (bool, error) { return t.log.source.isSmall() }
 
-func (t *timeLog) Version() (vfs.Info, error) {
-	if t.files == nil {
-		return vfs.Info{}, nil
+func (t *timeLog) Files() ([]timesearch.Stamped, error) {
+	if t.files == nil { // a backend changes no record, and fails if its log was created again
+		return nil, nil
 	}
-	return t.files.lastFile()
+	slots := t.files.layout.Load().slots
+	files := make([]timesearch.Stamped, len(slots))
+	for i, s := range slots {
+		info, err := t.files.statForRead(s)
+		if ignoreMissing(err) != nil {
+			return nil, err
+		}
+		files[i] = timesearch.Stamped{Base: s.Base, Stamp: info.Stamp()}
+	}
+	return files, nil
+}
+
+// statForRead describes the records file that the next read of s uses. It reopens a segment that was replaced.
+func (l *fileSource) statForRead(s *slot) (vfs.Info, error) {
+	if l.bare { // it stays open through a rotation
+		seg, err := l.acquire(s)
+		if err != nil {
+			return vfs.Info{}, err
+		}
+		defer seg.release()
+		return seg.Rec.Stat()
+	}
+	info, _, err := l.store.StatStored(s.Pair)
+	if open := s.seg.Load(); err == nil && open != nil && !open.RecInfo.Same(info) {
+		seg, err := l.acquireFresh(s)
+		if err != nil {
+			return open.RecInfo, nil // the read uses the old file, or reports the error
+		}
+		seg.release()
+	}
+	return info, err
 }
 
 // ByPosition serves a plain file, in which each sample by offset would count a block of lines.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -287,6 +288,32 @@ func TestTimeSearchPassesUnreadableRecords(t *testing.T) {
 				_, err = log.Between(t.Context(), r)
 				require.True(t, isMissingSegment(err) || errors.Is(err, jsonl.ErrNUL) || errors.Is(err, jsonl.ErrTooLarge), err)
 			})
+		}
+	}
+}
+
+func TestSavedSearchSeesARestoredSegment(t *testing.T) {
+	defer func(size int) { timesearch.ZoneBytes = size }(timesearch.ZoneBytes)
+	timesearch.ZoneBytes = 500
+	restored, times := shifted(3000, 100, 900, 5000)
+	for _, small := range []int64{0, timesearch.SmallBytes} {
+		for _, inPlace := range []bool{false, true} {
+			d := osDisk(t)
+			stampedSegments(t, d, 3000, 0, 1000, 2000)
+			require.NoError(t, os.Chtimes(d.path(recordsName), epoch, epoch))
+			log, _ := d.openNoting(t, "", Options{})
+			log.smallBytes = small
+			r := TimeRange{Since: second(2990), Slack: 10}
+			_, err := log.Between(t.Context(), &r)
+			require.NoError(t, err)
+
+			if !inPlace {
+				require.NoError(t, os.Remove(d.path(recordsName)))
+			}
+			require.NoError(t, os.WriteFile(d.path(recordsName), text(restored[:1000]...), 0o600))
+			spans, err := log.Between(t.Context(), &r)
+			require.NoError(t, err)
+			require.Equal(t, inTimes(times, &r), flat(spans))
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -181,14 +180,14 @@ func (d *Destination) use(f func(target) error) (err error) {
 type recentConfig struct {
 	partition.Config
 	read time.Time
-	file store.Info // the local settings file before it was read; zero if there is none
+	file vfs.Stamp // the local settings file before it was read; zero if there is none
 }
 
 // settings returns the stored settings. From a cluster it reads them at most once a second, so
 // that an append pays no round trip. A writer there reads them itself before it drops records.
 // It reads those of a local log again as soon as their file has changed.
 func (d *Destination) settings() (partition.Config, error) {
-	file, reusable := store.Info{}, d.loc.Can(store.Replication)
+	file, reusable := vfs.Stamp{}, d.loc.Can(store.Replication)
 	if d.loc.Can(store.Segments) {
 		file, reusable = d.settingsFile()
 	}
@@ -204,15 +203,12 @@ func (d *Destination) settings() (partition.Config, error) {
 
 // settingsFile describes the file with the settings of a local log. ok is false if the settings
 // could change without a change of the result.
-func (d *Destination) settingsFile() (file store.Info, ok bool) {
+func (d *Destination) settingsFile() (file vfs.Stamp, ok bool) {
 	if _, numbered := offsets.ParsePartition(filepath.Base(d.loc.Path())); numbered {
-		return store.Info{}, false // it may have those of a topic
+		return vfs.Stamp{}, false // it may have those of a topic
 	}
-	file, err := d.loc.Join(filename.Config).Stat()
-	if err != nil {
-		return store.Info{}, errors.Is(err, fs.ErrNotExist)
-	}
-	return file, time.Since(file.ModTime) > vfs.TimestampTick
+	file, err := vfs.StampFile(d.loc.FS(), d.loc.Join(filename.Config).Path())
+	return file, err == nil && !file.Recent()
 }
 
 // needsReopen reports whether a new writer might succeed. A key is missing if the log became

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -36,7 +35,7 @@ func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 // Checked is a successful check of a log, saved for later searches.
 type Checked struct {
 	orderKey
-	end     uint64
+	basis
 	latest  time.Time
 	untimed bool
 }
@@ -47,19 +46,19 @@ type orderKey struct {
 	byBytes bool
 	small   bool
 	start   uint64
-	file    vfs.Info // of the last segment
 }
 
 // checkLog returns an *unorderedError if it finds disorder, and ErrNoTime if it finds no
 // timestamp. It does not reread what the previous search checked.
 func (s *Search) checkLog() error {
-	file, err := s.Log.Version()
+	files, err := s.Log.Files()
 	if err != nil {
 		return err
 	}
-	key := orderKey{Range{Field: s.Field, Slack: s.Slack, SlackTime: s.SlackTime}, s.File != nil, s.small, s.Start, file}
+	key := orderKey{Range{Field: s.Field, Slack: s.Slack, SlackTime: s.SlackTime}, s.File != nil, s.small, s.Start}
 	known := s.Checked.Load()
-	reuse := known != nil && known.orderKey == key && known.end <= s.End
+	// A plain file is sampled by position, so its check cannot continue at a key.
+	reuse := known != nil && known.orderKey == key && (!s.Plain || known.end == s.End) && s.extends(&known.basis, files)
 	if s.untimed = s.untimed || reuse && known.untimed; reuse && known.end == s.End {
 		return nil
 	}
@@ -82,7 +81,9 @@ func (s *Search) checkLog() error {
 	case len(o.peaks) == 0:
 		return cmp.Or(s.unreadable.fatal, s.NoTime())
 	case s.unreadable.records == 0: // a missing segment may be restored
-		s.Checked.Store(&Checked{key, s.End, o.Last, s.untimed})
+		if b, err := s.newBasis(files); err == nil { // otherwise the next search checks again
+			s.Checked.Store(&Checked{key, b, o.Last, s.untimed})
+		}
 	}
 	return nil
 }

@@ -3,12 +3,10 @@ package timesearch
 import (
 	"context"
 	"errors"
-	"hash/crc32"
 	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/inorder"
-	"example.com/jlq/internal/base/vfs"
 )
 
 // This file finds a range in any order, by one parallel pass. The pass leaves a summary of each
@@ -40,10 +38,8 @@ type Zone struct {
 type Surveyed struct {
 	field   string
 	byBytes bool
-	file    vfs.Info
 	zones   []Zone // adjacent, and not empty
-	last    uint64 // the key of the last record
-	sum     uint32 // its checksum
+	basis
 }
 
 // piece is one step of a survey: records to read, or a zone that lies on one side of the range.
@@ -75,7 +71,7 @@ func (s *Search) survey(keep int, save bool) error {
 	next := &Surveyed{field: s.Field, byBytes: s.File != nil}
 	if save {
 		var err error
-		if next.file, err = s.Log.Version(); err != nil {
+		if next.files, err = s.Log.Files(); err != nil {
 			return err
 		}
 		zones = s.savedZones(next)
@@ -137,10 +133,7 @@ func (s *Search) survey(keep int, save bool) error {
 	cross(s.End, 1)
 	if len(next.zones) > len(zones) && !s.Log.Changed() { // later searches must meet a change too
 		var err error
-		if next.last, err = s.back(s.End, 1); err == nil {
-			next.sum, err = s.checksum(next.last)
-		}
-		if err == nil { // otherwise the next search reads the log again
+		if next.basis, err = s.newBasis(next.files); err == nil { // otherwise the next search reads the log again
 			s.Surveyed.Store(next)
 		}
 	}
@@ -153,33 +146,17 @@ func (s *Search) survey(keep int, save bool) error {
 // savedZones returns the zones of the last survey that still describe the log.
 func (s *Search) savedZones(now *Surveyed) []Zone {
 	old := s.Surveyed.Load()
-	if old == nil || old.field != now.field || old.byBytes != now.byBytes {
+	if old == nil || old.field != now.field || old.byBytes != now.byBytes || !s.extends(&old.basis, now.files) {
 		return nil
 	}
 	zones := old.zones
-	end := zones[len(zones)-1].To
-	grown := end < s.End && (!s.Plain || old.file.Same(now.file) && old.file.Size < now.file.Size)
-	if end > s.End || end <= s.Start || old.file != now.file && !grown {
-		return nil
-	}
-	if end < s.End {
-		if sum, err := s.checksum(old.last); err != nil || sum != old.sum {
-			return nil // the log was rewritten
-		}
+	if zones[len(zones)-1].To < s.End {
 		zones = zones[:len(zones)-1] // so that each append does not leave a tiny zone
 	}
 	for len(zones) > 0 && zones[0].From < s.Start {
 		zones = zones[1:]
 	}
 	return zones
-}
-
-func (s *Search) checksum(key uint64) (sum uint32, err error) {
-	err = s.walk(key, s.reach(key, 1), false, func(p probe) bool {
-		sum = crc32.ChecksumIEEE(p.data)
-		return false
-	})
-	return sum, err
 }
 
 // pieces divides the log into zones and the records between them, and decides which to read.

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 )
 
@@ -73,8 +72,8 @@ type Log interface {
 	SkippedBefore(key uint64) (uint64, error)
 	// Small reports whether the log is small enough to check every record.
 	Small() (bool, error)
-	// Version identifies the last file of the log. A check is reused only for the same version.
-	Version() (vfs.Info, error)
+	// Files stamps the records files, in order. Later reads use those files or newer ones.
+	Files() ([]Stamped, error)
 	// Changed reports whether the search may have read records that fail their checksum.
 	Changed() bool
 	// ByPosition returns a search of the same log by byte position, if that is the faster way to

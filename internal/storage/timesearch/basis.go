@@ -1,0 +1,64 @@
+package timesearch
+
+import (
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
+)
+
+// Stamped is a records file of a log.
+type Stamped struct {
+	Base  uint64
+	Stamp vfs.Stamp
+}
+
+// basis is the state of the log that a saved result describes.
+type basis struct {
+	files []Stamped
+	last  uint64 // the key of the last record
+	end   uint64 // and the key after it
+	check string // of that record
+}
+
+// newBasis describes the log that the search has read. files were stamped before that.
+func (s *Search) newBasis(files []Stamped) (b basis, err error) {
+	b = basis{files: files, end: s.End}
+	if b.last, err = s.back(s.End, 1); err == nil {
+		b.check, err = s.checkAt(b.last)
+	}
+	return b, err
+}
+
+// extends reports whether the log, which has these files, was only appended to or trimmed since b.
+// A stamp that is too recent to tell counts as unchanged. Otherwise each pause between two appends
+// would cost a pass over the log.
+func (s *Search) extends(b *basis, files []Stamped) bool {
+	old := b.files
+	for len(old) > 0 && len(files) > 0 && old[0].Base < files[0].Base {
+		old = old[1:]
+	}
+	if b.end > s.End || b.end <= s.Start || len(old) > len(files) {
+		return false
+	}
+	grown := b.end < s.End
+	for i, file := range old {
+		switch change := file.Stamp.Compare(files[i].Stamp); {
+		case change == vfs.Replaced, change == vfs.Grown && i < len(old)-1:
+			return false
+		case change == vfs.Grown:
+			grown = true
+		}
+	}
+	if !grown {
+		return true
+	}
+	check, err := s.checkAt(b.last) // a file that was rewritten in place can be longer too
+	return err == nil && check == b.check
+}
+
+func (s *Search) checkAt(key uint64) (check string, err error) {
+	err = s.walk(key, s.reach(key, 1), false, func(p probe) bool {
+		check = position.Check(p.data)
+		return false
+	})
+	return check, err
+}
