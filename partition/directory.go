@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
+	"syscall"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -122,7 +125,33 @@ func (p *Partition) refuseForeign(meta *segment.Meta) error {
 		return &fs.PathError{Op: "append", Path: p.place.Path,
 			Err: fmt.Errorf("%w: the directory holds other files (%s); use an empty or new directory", ErrNotLog, name)}
 	}
-	return nil
+	return p.refuseLost()
+}
+
+// refuseLost keeps a partition without files from starting again, which would reuse its record IDs.
+// A topic lists a partition only after it has created its files.
+func (p *Partition) refuseLost() error {
+	place, err := offsets.Locate(p.loc)
+	if number, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); numbered && errors.Is(err, fs.ErrNotExist) {
+		if place, err = offsets.Locate(p.loc.Join().Dir()); place.Partition >= 0 {
+			return nil // the parent is not a topic
+		}
+		place.Partition = number
+	}
+	if errors.Is(err, syscall.EIO) {
+		return err
+	}
+	// A damaged topic.json does not block a partition.
+	if err != nil || place.Partition >= place.Partitions || slices.Contains(place.Deleted, place.Partition) {
+		return nil
+	}
+	if p.opts.mirror.on { // it brings the history back
+		p.warn(fmt.Sprintf("partition %d of topic %s has lost its files, and is copied again; check that its disk is mounted", place.Partition, place.Topic))
+		return nil
+	}
+	return &fs.PathError{Op: "append", Path: p.place.Path, Err: fmt.Errorf(
+		"%w: partition %d of topic %s has lost its files; mount its disk, or restore it from a copy; if the records are gone for good, see 'jlq help topic'",
+		ErrNotLog, place.Partition, place.Topic)}
 }
 
 func ignoreMissing(err error) error {

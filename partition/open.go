@@ -226,6 +226,11 @@ func (p *Partition) create(path string) error {
 		if err := p.refuseNewMember(); err != nil {
 			return err
 		}
+		if !p.opts.mirror.on { // recovery warns a mirror
+			if err := p.refuseLost(); err != nil {
+				return err
+			}
+		}
 		if err := p.opts.FS.Mkdir(path, vfs.DirPerm(p.opts.filePerm())); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
