@@ -157,7 +157,7 @@ func (c *catalog) findSet(name string) (*fileSet, error) {
 		indexed := err == nil // stored offsets refer to its lines
 		r.file.Store(f)
 		if !indexed && !f.format.Plain() && f.format.Binary == "" {
-			return newFileSet(name, path, []*logFile{f})
+			return newFileSet(name, path, []*logFile{f}, nil)
 		}
 	}
 	return nil, nil

@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/query"
 )
 
 const maxDepth, maxFolders = 8, 10_000
@@ -29,6 +31,7 @@ type folder struct {
 	folders        map[string]*folder
 	sets           map[string][]string // the files of each name that may be a log
 	examined       map[string][]*logFile
+	copies         map[string]*rotation.Copies
 	managed        map[string]bool // files with an index or groups, whose offsets refer to that file alone
 }
 
@@ -84,7 +87,9 @@ func (t *tree) folder(name string) (f *folder, err error) {
 		}
 	}
 	now.sets = rotation.Sets(files, func(name string) bool { return now.managed[name] || now.folders[name] != nil })
+	now.copies = map[string]*rotation.Copies{}
 	for name := range now.sets {
+		now.copies[name] = cmp.Or(f.copies[name], new(rotation.Copies))
 		now.examined[name] = f.examined[name]
 	}
 	*f = now
@@ -123,6 +128,7 @@ func (t *tree) findOnce(name string, opts *Options) (*fileSet, error) {
 		files = append(files, examine(filepath.Join(f.path, member), named, f.examined[base], opts))
 	}
 	f.examined[base] = files
+	distinct, warnings := f.withoutCopies(base, files)
 	if len(files) > 1 {
 		info, err := os.Lstat(f.path)
 		vanished := slices.ContainsFunc(files, func(file *logFile) bool { return errors.Is(file.err, fs.ErrNotExist) || file.err == errShifted })
@@ -131,12 +137,32 @@ func (t *tree) findOnce(name string, opts *Options) (*fileSet, error) {
 			return nil, errShifted
 		}
 	}
-	set, err := newFileSet(name, filepath.Join(f.path, base), files)
-	onePlainFile := set != nil && !set.copied || len(files) == 1 && files[0].empty
+	set, err := newFileSet(name, filepath.Join(f.path, base), distinct, warnings)
+	onePlainFile := set != nil && !set.copied && len(warnings) == 0 || len(files) == 1 && files[0].empty
 	if name == base && logFileName(base) && onePlainFile {
 		return nil, nil
 	}
 	return set, err
+}
+
+// withoutCopies drops the files of a set that add no record. It compares only logs, so that a
+// warning reveals nothing about a file that is not served.
+func (f *folder) withoutCopies(base string, files []*logFile) (distinct []*logFile, warnings []query.Event) {
+	var logs []string
+	for _, file := range files {
+		if file.isLog {
+			logs = append(logs, file.path)
+		}
+	}
+	copies := f.copies[base].Find(vfs.OS, filepath.Join(f.path, base), logs)
+	for _, file := range files {
+		if doubt, isCopy := copies[file.path]; !isCopy {
+			distinct = append(distinct, file)
+		} else if doubt != nil {
+			warnings = append(warnings, warningEvent(doubt.Code, "%w", errors.Unwrap(doubt.Err))) // without the path
+		}
+	}
+	return distinct, warnings
 }
 
 // lists reports whether a new listing of the directory gives a set the same files.

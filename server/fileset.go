@@ -37,8 +37,8 @@ type fileSet struct {
 }
 
 // newFileSet returns the log that files form, if any. path is that of its current file.
-func newFileSet(name, path string, files []*logFile) (*fileSet, error) {
-	s := &fileSet{}
+func newFileSet(name, path string, files []*logFile, warnings []query.Event) (*fileSet, error) {
+	s := &fileSet{warnings: warnings}
 	for _, f := range files {
 		if f.isLog || f.empty && f.path == path {
 			s.files = append(s.files, f)

@@ -115,7 +115,11 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 			return &usageError{errors.New("grep: --related reads several LOGs as one, but -c, -l, -L and -q report on each"), "use 'jlq count --where EXPR --related FIELD' for a total"}
 		}
 	}
-	for group := range slices.Chunk(withoutIndexes(logs), together) {
+	searched := withoutOwnFiles(logs)
+	if !c.summary() { // which is about each file
+		searched = c.withoutCopies(searched)
+	}
+	for group := range slices.Chunk(searched, together) {
 		matches, err := c.search(cmd, group, patterns)
 		unreadable := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) ||
 			errors.Is(err, syscall.ENOTDIR) || errors.Is(err, partition.ErrNotLog)

@@ -7,21 +7,17 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
-	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -239,18 +235,6 @@ func (a *app) orStdin(logs []string) []string {
 		return []string{stdinArg}
 	}
 	return logs
-}
-
-// withoutIndexes drops the index files that a pattern such as app.jsonl* matches.
-func withoutIndexes(logs []string) []string {
-	named := map[string]bool{}
-	for _, path := range logs {
-		named[path] = true
-	}
-	return slices.DeleteFunc(slices.Clone(logs), func(path string) bool {
-		ext := filepath.Ext(path)
-		return (ext == filename.IndexExt || skipindex.IsSidecar(path)) && named[strings.TrimSuffix(path, ext)]
-	})
 }
 
 // stdinFirst makes LOG optional in a command that takes "LOG POSITION…".

@@ -20,7 +20,7 @@ import (
 // queryLogs opens the logs, or stdin if there are none, and calls do, which runs q. It reports
 // the events of the query on stderr. streaming is true if do prints results as it finds them.
 func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming bool, do func(*source) error) error {
-	s, err := a.openAll(withoutIndexes(a.orStdin(logs)), q.Range.Partition, f.readFlags)
+	s, err := a.openAll(a.withoutCopies(withoutOwnFiles(a.orStdin(logs))), q.Range.Partition, f.readFlags)
 	if err != nil {
 		return err
 	}

@@ -4,21 +4,18 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-
-	"example.com/jlq/internal/record/compress"
 )
 
 // Sets divides the sorted names of the files in a directory into logs. It returns the files of each
 // log, oldest first, by the name of its current file, which may not exist. A name for which apart
-// is true neither joins a set nor names one.
+// is true neither joins a set nor names one. An archive follows the plain file of the same name,
+// and [Copies] tells whether both hold the same records.
 func Sets(names []string, apart func(name string) bool) map[string][]string {
 	exists := func(name string) bool { _, ok := slices.BinarySearch(names, name); return ok }
 	sets, rotated := map[string][]string{}, map[string][]Sibling{}
+	archives := map[string][]string{} // by the name of their plain file
 	for _, name := range names {
-		plain, base, s := name, "", Sibling{}
-		if ext := filepath.Ext(name); compress.IsExt(ext) {
-			plain = strings.TrimSuffix(name, ext)
-		}
+		plain, base, s := plainName(name), "", Sibling{}
 		for i := strings.LastIndexAny(plain, "._-"); i > 0; i = strings.LastIndexAny(plain[:i], "._-") {
 			for _, try := range []string{plain[:i] + filepath.Ext(plain), plain[:i]} {
 				found, ok := parseName(try, name)
@@ -31,10 +28,12 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 				}
 			}
 		}
-		if s.Path = name; base == "" || apart(base) || apart(name) {
+		if s.Path = name; base == "" || apart(base) || apart(name) || apart(plain) {
 			sets[name] = []string{name}
-		} else if plain == name || !exists(plain) { // otherwise it is still being compressed
+		} else if plain == name || !exists(plain) {
 			rotated[base] = append(rotated[base], s)
+		} else {
+			archives[plain] = append(archives[plain], name)
 		}
 	}
 	for base, set := range rotated {
@@ -45,7 +44,7 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 			if s.stray || len(set) == 1 && !exists(base) && !hasExtension(base) {
 				log = s.Path
 			}
-			sets[log] = slices.Insert(sets[log], 0, s.Path)
+			sets[log] = slices.Concat([]string{s.Path}, archives[s.Path], sets[log])
 		}
 	}
 	return sets

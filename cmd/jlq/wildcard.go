@@ -1,0 +1,69 @@
+package main
+
+import (
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/skipindex"
+	"example.com/jlq/internal/storage/rotation"
+)
+
+// The shell expands a pattern such as app.log*, so any list of several LOGs may come from one.
+
+// withoutOwnFiles drops the files that jlq keeps beside a plain file, unless nothing else is named.
+func withoutOwnFiles(logs []string) []string {
+	if rest := slices.DeleteFunc(slices.Clone(logs), isOwnFile); len(rest) > 0 {
+		return rest
+	}
+	return logs
+}
+
+// isOwnFile asks for more than the name, because a user may call a log jobs.dead or web.search.
+func isOwnFile(path string) bool {
+	dir, name := filepath.Split(path)
+	plain, kind := filename.Beside(name)
+	if plain == "" {
+		return false
+	}
+	offsets := dir + plain + "." + filename.Offsets
+	switch {
+	case kind.Kind == filename.Search:
+		return skipindex.IsSidecar(path)
+	case name == plain+"."+filename.Dead, name == plain+"."+filename.Groups:
+		info, err := vfs.OS.Stat(path)
+		return err == nil && info.Mode.IsDir() && exists(offsets)
+	case kind.Kind == filename.Index && exists(dir+plain+filename.LegacyRecordsExt):
+		return true
+	}
+	return exists(dir+plain) || exists(offsets+filename.LockExt) // the plain file may just have been rotated
+}
+
+// withoutCopies drops each file of a rotated log whose records are all in another of the named files.
+func (a *app) withoutCopies(logs []string) []string {
+	names := map[string][]string{} // by directory
+	for _, path := range logs {
+		dir, name := filepath.Split(path)
+		names[dir] = append(names[dir], name)
+	}
+	copies := map[string]*notice.Notice{}
+	for dir, names := range names {
+		slices.Sort(names)
+		for log, set := range rotation.Sets(slices.Compact(names), func(string) bool { return false }) {
+			for i, name := range set {
+				set[i] = dir + name
+			}
+			maps.Copy(copies, new(rotation.Copies).Find(vfs.OS, dir+log, set))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(logs), func(path string) bool {
+		doubt, isCopy := copies[path]
+		if doubt != nil {
+			a.ui.Warn(doubt)
+		}
+		return isCopy
+	})
+}
