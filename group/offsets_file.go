@@ -157,11 +157,10 @@ func (g *Group) startEntry(ctx context.Context, number int, to To, announced uin
 	if e.Next, err = to.resolve(ctx, private.Of(log).WithNotices(g.opts.OnMismatch, g.warn), 0); err != nil {
 		return e, withRemedy(err, log.Path())
 	}
-	if e.Check, err = checkBefore(log, e.Next); err != nil {
+	at, err := private.Of(log).PositionAt(ctx, e.Next)
+	if err != nil {
 		return e, err
 	}
-	if e.Log, err = private.Of(log).ID(ctx); err != nil {
-		return e, err
-	}
+	e.Log, e.Check = at.Log, at.Check
 	return g.atCurrent(e)
 }

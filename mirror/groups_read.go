@@ -89,7 +89,7 @@ func offsetsDigest(entries map[string]offsets.Entry) string {
 		e := entries[key]
 		text = fmt.Appendln(text, key, e.Next, e.Attempts, e.Progress.Acked, e.Progress.Nacks)
 	}
-	return offsets.Check(text)
+	return position.Check(text)
 }
 
 // redriveDigest returns "" if there are no redrives.
@@ -97,7 +97,7 @@ func redriveDigest(data []byte) string {
 	if data == nil || bytes.Equal(data, noRedrives) {
 		return ""
 	}
-	return offsets.Check(data)
+	return position.Check(data)
 }
 
 // digests returns the digest of each item of a group.
@@ -217,7 +217,7 @@ func (j *job) readDead(ctx context.Context, place offsets.Place, group string) (
 		if d.start, d.next, err = log.Bounds(ctx); err == nil && d.next > d.start {
 			last, err = log.Get(d.next - 1)
 		}
-		if d.last = offsets.Check(last); err == nil {
+		if d.last = position.Check(last); err == nil {
 			// A power loss can remove the index entry of a dead letter that an offset has passed.
 			unpublished, _, err = log.Behind()
 			d.next += unpublished

@@ -7,6 +7,7 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -26,7 +27,7 @@ func settingsDigest(c partition.Config) string {
 	if c == (partition.Config{}) {
 		return ""
 	}
-	return offsets.Check(settings.Encode(settings.Values(c)))
+	return position.Check(settings.Encode(settings.Values(c)))
 }
 
 // settingNames returns the flag names of the settings that c has.

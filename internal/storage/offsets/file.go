@@ -47,9 +47,6 @@ func (e Entry) Position() position.Position {
 	return position.Position{Log: e.Log, Offset: e.Next, Check: e.Check}
 }
 
-// Check is [position.Check].
-func Check(record []byte) string { return position.Check(record) }
-
 // Commit advances e to next for the claim with generation gen. check belongs to
 // the record before next. If it fails, with [ErrFenced] or [ErrBackwards], e is
 // unchanged.
