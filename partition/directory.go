@@ -145,6 +145,10 @@ func (p *Partition) refuseLost() error {
 	if err != nil || place.Partition >= place.Partitions || slices.Contains(place.Deleted, place.Partition) {
 		return nil
 	}
+	// A topic.json that a person wrote has no lock file, and may precede the directories.
+	if _, err := p.opts.FS.Lstat(filepath.Join(place.Path, filename.TopicLock)); p.recovery.Created && err != nil {
+		return ignoreMissing(err)
+	}
 	if p.opts.mirror.on { // it brings the history back
 		p.warn(fmt.Sprintf("partition %d of topic %s has lost its files, and is copied again; check that its disk is mounted", place.Partition, place.Topic))
 		return nil
