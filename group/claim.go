@@ -164,7 +164,7 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 		c.backlog = reader.Span{From: e.Next, To: next}
 	}
 	lost, err := c.adopt(e, now)
-	if t, ok := errors.AsType[*TruncatedError](err); ok && !t.Replaced && e.Next <= next && c.file == nil && c.g.src.loc.Can(store.Segments) {
+	if t, ok := errors.AsType[*TruncatedError](err); ok && !t.replaced && e.Next <= next && c.file == nil && c.g.src.loc.Can(store.Segments) {
 		// Only the operator can tell an edit of the last consumed record from another history.
 		return nil, fmt.Errorf("%w; if that record was only edited, restore the file, or run 'jlq repair %s' and reset the group to offset %d",
 			err, human.ShellQuote(c.path), e.Next)

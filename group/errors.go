@@ -6,7 +6,6 @@ import (
 	"syscall"
 
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
@@ -34,26 +33,33 @@ type TruncatedError struct {
 	Partition int
 	Committed uint64 // the group's committed offset, or the one up to which a member has read
 	Next      uint64 // the log's next offset
-	Replaced  bool   // the log has another ID, because it was created again
+
+	replaced bool // the log has another ID
+	running  bool // a member found the change, so the stored offset may still be valid
 }
 
 // Error implements error.
 func (e *TruncatedError) Error() string {
 	what := fmt.Sprintf("record %d differs from the one that the group consumed", e.Committed-1)
-	if e.Replaced {
+	if e.replaced {
 		what = "another log has taken the name"
 	} else if e.Committed > e.Next {
 		what = fmt.Sprintf("the log ends at %d", e.Next)
 	} else if e.Committed == 0 {
 		what = "the file to which it refers is gone"
 	}
+	if e.running {
+		return fmt.Sprintf("%s: group %s has read up to offset %d, but %s: the log was truncated or rewritten; the group returns to its stored offset, if that is still valid",
+			e.Path, e.Group, e.Committed, what)
+	}
 	return fmt.Sprintf("%s: group %s has committed offset %d, but %s: the log was truncated or rewritten; run 'jlq group reset %s %s OFFSET' to set a new offset",
 		e.Path, e.Group, e.Committed, what, e.Path, e.Group)
 }
 
-// Is reports whether target is [ErrLogTruncated], or the error that all diverged positions match.
+// Is reports whether target is [ErrLogTruncated]. If the log
+// changed under a running member, the error also matches [partition.ErrReplaced].
 func (e *TruncatedError) Is(target error) bool {
-	return target == ErrLogTruncated || target == position.ErrDiverged
+	return target == ErrLogTruncated || e.running && target == partition.ErrReplaced
 }
 
 // LostError reports that records were trimmed, by retention or manually, before

@@ -86,10 +86,7 @@ func (c *claim) recheck(p position.Position) (string, error) {
 	case !unreadable(err):
 		return "", err
 	}
-	if p.Resume(now).Diverged() {
-		return "", c.truncated(p.Offset, min(p.Offset, now.Next))
-	}
-	return now.Check, nil
+	return now.Check, c.diverged(p.Resume(now))
 }
 
 // checkOf returns the check of a record. One that a repair has blanked has none.
@@ -127,9 +124,13 @@ func (c *claim) diverged(r position.Result) error {
 	if !r.Diverged() {
 		return nil
 	}
+	if r.Now.Next == math.MaxUint64 { // the end was not loaded
+		r.Now.Next = r.Saved.Offset
+	}
 	return &TruncatedError{
 		Group: c.g.name, Path: c.path, Partition: c.number,
-		Committed: r.Saved.Offset, Next: r.Now.Next, Replaced: r.Verdict == position.Replaced,
+		Committed: r.Saved.Offset, Next: r.Now.Next,
+		replaced: r.Verdict == position.Replaced, running: c.gen > 0 && c.g.src.restorable(),
 	}
 }
 
@@ -143,7 +144,6 @@ func (c *claim) truncated(committed, next uint64) error {
 func (m *Member) leaveHistory(s *stream, cause error) {
 	c := s.claim
 	if e, ok := errors.AsType[*position.Error](cause); ok {
-		e.Now.Next = min(e.Now.Next, e.Saved.Offset) // a reader may not have loaded the end
 		cause = c.diverged(e.Result)
 	}
 	s.abort()

@@ -6,7 +6,6 @@ import (
 	"io"
 	"time"
 
-	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -294,7 +293,7 @@ func (s *stream) readFailed(err error) (work deferred, _ error) {
 	if err == io.EOF {
 		return s.atEnd(false)
 	}
-	if errors.Is(err, position.ErrDiverged) && s.m.g.src.restorable() {
+	if (errors.Is(err, reader.ErrDiverged) || errors.Is(err, ErrLogTruncated)) && s.m.g.src.restorable() {
 		return func() (*Message, error) {
 			s.m.leaveHistory(s, err)
 			return nil, nil
