@@ -16,7 +16,14 @@ declare namespace API {
     truncated?: boolean;
     suspect?: boolean;
   };
-  type Page = Notes & { records: Entry[]; start: string; end: string; more: boolean };
+  type Page = Notes & {
+    records: Entry[];
+    start_position: string;
+    end_position: string;
+    start: string;
+    end: string;
+    more: boolean;
+  };
   type Found = Notes & { name: string; count: number; untimed?: number; error?: string };
   type Totals = { count: number; searched: number; failed: number; warned: number; warnings: string[] };
   type Search = Totals & { logs: Found[]; problems: Found[]; records: (Entry & { log: string })[] };

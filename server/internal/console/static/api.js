@@ -18,10 +18,11 @@ export const access = { write: false };
 export const events = new EventTarget();
 
 export class APIError extends Error {
-  /** @param {number} status 0 if there was no response @param {{error: string, parameter?: string, column?: number}} body */
+  /** @param {number} status 0 if there was no response @param {{error: string, reason?: string, parameter?: string, column?: number}} body */
   constructor(status, body) {
     super(body.error);
     this.status = status;
+    this.reason = body.reason;
     this.parameter = body.parameter;
     this.column = body.column;
   }

@@ -1,5 +1,5 @@
 // Connects the parts of the explorer. The URL is the only state they share: a part changes it, and update() applies it.
-import { delay } from "../api.js";
+import { delay, page } from "../api.js";
 import { fill, h, latest, patch, reserved } from "../dom.js";
 import { plural, time, zone } from "../format.js";
 import { current, setParams } from "../route.js";
@@ -9,10 +9,10 @@ import { exportRecords } from "./export.js";
 import { fieldsPanel } from "./fields.js";
 import { highlight } from "./highlight.js";
 import { histogram } from "./histogram.js";
-import { guardLog, isReplaced, reference, withoutChecksum } from "./identity.js";
+import { isDiverged, isReplaced, reference, withoutChecksum } from "./identity.js";
 import { RecordList } from "./list.js";
 import { patterns } from "./patterns.js";
-import { idAt, locate, measure } from "./position.js";
+import { idAt, locate, measure, parseCursor } from "./position.js";
 import { narrow, noQuery, queryForm, selection, zoneParam } from "./query.js";
 import { follow } from "./tail.js";
 import { RecordWindow } from "./window.js";
@@ -35,7 +35,6 @@ export function explorer(log, signal) {
   let querySignal;
   /** @type {RecordWindow | undefined} */
   let records;
-  let guard = guardLog(log.name, replaced);
   const [newQuery, newPosition, newTail, newRecord, newSave] = Array.from({ length: 5 }, () => latest(signal));
 
   /** @param {View} changes @param {"query" | "position"} [reload] what to load even if it has not changed */
@@ -200,7 +199,6 @@ export function explorer(log, signal) {
     warnings.clear();
     skipped = 0;
     addNotes({});
-    guard = guardLog(log.name, replaced);
     highlight(panes, view, signal, warn);
     extent = measure(log, query, signal);
     extent.then(
@@ -221,11 +219,12 @@ export function explorer(log, signal) {
     try {
       const range = await extent;
       if (view.patterns) return list.replace(await patterns(log, query, signal, choosePattern, addNotes));
-      const loaded = new RecordWindow(log.name, { ...query, sort }, signal, addNotes, guard);
+      const loaded = new RecordWindow(log.name, { ...query, sort }, signal, addNotes, replaced);
       // A position from before a rotation cannot be located in a set of files.
       if (at && !live && log.files && (await isReplaced(log.name, at, signal))) return replaced();
       const cursor = at && !live && !sort ? await locate(log, range, withoutChecksum(at), signal) : undefined;
       await loaded.open(cursor);
+      await page(log.name, { cursor: range.position, limit: 0 }, signal); // Fails if the log is no longer the measured one.
       if (at && !live && (await isReplaced(log.name, at, signal))) return replaced();
       const resumed = loaded.entries.find((entry) => sort && entry.id === withoutChecksum(at));
       const first = resumed ?? (sort || (at && !live) ? loaded.entries[0] : undefined);
@@ -235,13 +234,14 @@ export function explorer(log, signal) {
       const whole = !loaded.entries.length && (query.since || query.until) ? await measure(log, {}, signal) : undefined;
       if (cursor?.startsWith("@") && !first && loaded.entries.length) notes.after(pastEnd);
       records = loaded;
-      if (!at && !sort) range.to = new Map(loaded.tail); // The log may have grown.
+      if (!at && !sort) range.to = parseCursor(loaded.tail); // The log may have grown.
       list.show(loaded, range, signal, first);
       list.select(view.record);
       if (!loaded.entries.length) list.explain(nothing(whole?.times));
       if (view.live) await tail(loaded, query);
     } catch (error) {
       if (signal.aborted) return;
+      if (isDiverged(error)) return replaced();
       if (view.live) pause();
       if (!form.blame(error)) return list.replace(failure(error, () => update("query")));
       // The other parts have the same complaint.
@@ -275,7 +275,6 @@ export function explorer(log, signal) {
     }, 3000);
     signal.addEventListener("abort", () => clearInterval(timer));
     await follow(log.name, query, loaded, signal, {
-      guard,
       grown() {
         stale = true;
         list.showEnd();

@@ -8,18 +8,19 @@ import { sum } from "../format.js";
  * @typedef {object} Extent the records in a time range, whatever the filter
  * @property {Cursor} from
  * @property {Cursor} to
+ * @property {string} position at `to`, which the server refuses once the offsets mean other records
  * @property {number[]} times of some records at each end, in Unix milliseconds
  */
 
 /** The number of records at each end of an extent whose times are read. */
 export const endRecords = 20;
 
-/** @param {string} text @returns {Cursor} */
+/** Returns the offsets of a cursor or position. @param {string} text @returns {Cursor} */
 export const parseCursor = (text) =>
   new Map([...text.matchAll(/(\d+):(\d+)/g)].map(([, p, offset]) => [Number(p), Number(offset)]));
 
 /** @param {Cursor} cursor */
-export const formatCursor = (cursor) => [...cursor].map((pair) => pair.join(":")).join(",");
+const formatCursor = (cursor) => [...cursor].map((pair) => pair.join(":")).join(",");
 
 /** Returns the number of records between two cursors. @param {Cursor} from @param {Cursor} to */
 export const distance = (from, to) => sum(to, ([partition, offset]) => Math.max(offset - (from.get(partition) ?? offset), 0));
@@ -34,7 +35,7 @@ export async function measure(log, { since, until, scan, zone }, signal) {
   );
   const [first, last] = await Promise.all(ends);
   const times = [...first.records, ...last.records].map((entry) => Date.parse(entry.time ?? "")).filter(Number.isFinite);
-  return { from: parseCursor(first.start), to: parseCursor(last.start), times };
+  return { from: parseCursor(first.start), to: parseCursor(last.start), position: last.start_position, times };
 }
 
 /** Returns the ID of the record at a fraction of the largest partition. @param {API.Log} log @param {Extent} extent @param {number} fraction */

@@ -2,7 +2,6 @@
 // shares among all its tabs.
 import { APIError, delay, page } from "../api.js";
 import { visible } from "../dom.js";
-import { formatCursor, parseCursor } from "./position.js";
 import { rowBytes } from "./window.js";
 
 const interval = 400; // Milliseconds.
@@ -15,14 +14,14 @@ const temporary = [0, 404, 429, 502, 503, 504];
  * is hidden or the server is unreachable, and continues where it left off.
  * @param {string} log @param {import("../route.js").Params} query
  * @param {import("./window.js").RecordWindow} records @param {AbortSignal} signal
- * @param {{guard: import("./identity.js").Guard, grown: () => void, notes: (notes: API.Notes) => void, connected: (up: boolean) => void}} on
+ * @param {{grown: () => void, notes: (notes: API.Notes) => void, connected: (up: boolean) => void}} on
  */
 export async function follow(log, query, records, signal, on) {
   // A relative time would skip the records that arrived during a rest.
   const params = { ...query, since: undefined, scan: undefined, limit, truncate: rowBytes };
   /** @param {import("../route.js").Params} position */
   const read = async (position) => {
-    const result = await on.guard(() => page(log, { ...params, ...position }, signal), signal);
+    const result = await page(log, { ...params, ...position }, signal);
     // An unfinished line is read once its writer has finished it.
     on.notes({ ...result, notices: result.notices?.filter(({ code }) => code !== "line_unfinished") });
     return result;
@@ -31,16 +30,13 @@ export async function follow(log, query, records, signal, on) {
     await visible(signal);
     const started = performance.now();
     try {
-      const next = await read({ cursor: formatCursor(records.tail) });
+      const next = await read({ cursor: records.tail });
       // Rather than fall behind, the window moves to the end. Scrolling up loads the records in between.
-      const last = next.more ? await read({ reverse: true }) : undefined;
-      if (last) {
-        records.origin += records.entries.splice(0).length;
-        records.head = parseCursor(last.end);
-        records.moreBefore = last.more;
-      }
-      records.append(last?.records.reverse() ?? next.records);
-      records.tail = parseCursor(last?.start ?? next.end);
+      if (next.more) {
+        const last = await read({ reverse: true });
+        await page(log, { cursor: next.end_position, limit: 0 }, signal); // Fails if that end is another log's.
+        records.restart(last, true);
+      } else records.add(next, false);
       if (next.records.length) on.grown();
       on.connected(true);
     } catch (error) {

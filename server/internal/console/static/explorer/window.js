@@ -1,6 +1,7 @@
-// Holds a bounded run of consecutive matching records, and the cursors that extend it at either end.
+// Holds a bounded run of consecutive matching records, and the positions that extend it at either end.
 import { page } from "../api.js";
-import { formatCursor, parseCursor } from "./position.js";
+import { isDiverged } from "./identity.js";
+import { parseCursor } from "./position.js";
 
 const pageSize = 200;
 const capacity = 1000;
@@ -11,10 +12,12 @@ export const rowBytes = 16384;
 export class RecordWindow {
   /** @type {API.Entry[]} */
   entries = [];
-  /** The cursor before the first entry. @type {import("./position.js").Cursor} */
-  head = new Map();
-  /** The cursor after the last entry. @type {import("./position.js").Cursor} */
-  tail = new Map();
+  /** The position before the first entry. */
+  head = "";
+  /** The position after the last entry. */
+  tail = "";
+  /** Entries leave in whole pages, because only the server can make a position. @type {{size: number, head: string, tail: string}[]} */
+  #pages = [];
   moreBefore = false;
   moreAfter = false;
   /** The number of entries that have left the start, less those added there. It turns indexes into stable row numbers. */
@@ -24,14 +27,18 @@ export class RecordWindow {
 
   /**
    * @param {string} log @param {import("../route.js").Params} query
-   * @param {AbortSignal} signal @param {(notes: API.Notes) => void} onnotes @param {import("./identity.js").Guard} guard
+   * @param {AbortSignal} signal @param {(notes: API.Notes) => void} onnotes
+   * @param {() => void} onreplaced must abort the signal
    */
-  constructor(log, query, signal, onnotes, guard) {
+  constructor(log, query, signal, onnotes, onreplaced) {
     this.sorted = Boolean(query.sort);
     const limit = this.sorted ? capacity : pageSize;
     /** @param {string | undefined} cursor @param {boolean} reverse */
     this.read = async (cursor, reverse) => {
-      const result = await guard(() => page(log, { ...query, cursor, reverse, limit, truncate: rowBytes }, signal), signal);
+      const result = await page(log, { ...query, cursor, reverse, limit, truncate: rowBytes }, signal).catch((error) => {
+        if (isDiverged(error) && !signal.aborted) onreplaced();
+        throw error;
+      });
       onnotes(result);
       return result;
     };
@@ -44,55 +51,68 @@ export class RecordWindow {
       return;
     }
     const reverse = cursor === undefined;
-    const result = await this.read(cursor, reverse);
-    this.head = parseCursor(result.start);
-    this.tail = parseCursor(result.start);
+    this.restart(await this.read(cursor, reverse), reverse);
+  }
+
+  /** Replaces the entries by a page. @param {API.Page} result @param {boolean} reverse */
+  restart(result, reverse) {
+    this.origin += this.entries.splice(0).length + (reverse ? result.records.length : 0);
+    this.#pages = [];
+    this.head = result.start_position;
+    this.tail = result.start_position;
     this.moreBefore = true;
-    this.#add(result, reverse);
+    this.add(result, reverse);
   }
 
   /** Loads the page before or after the entries. @param {boolean} reverse */
   async extend(reverse) {
-    const [head, tail] = [this.head, this.tail].map(formatCursor);
+    const { head, tail } = this;
     const result = await this.read(reverse ? head : tail, reverse);
     // If the live tail has moved the window meanwhile, adding the page could leave a gap.
-    if (tail === formatCursor(this.tail)) this.#add(result, reverse);
+    if (tail === this.tail) this.add(result, reverse);
   }
 
-  /** @param {API.Page} result @param {boolean} reverse */
-  #add({ records, end, more }, reverse) {
-    if (!reverse) {
-      this.append(records);
-      this.tail = parseCursor(end);
+  /** Adds a page that was read from the head or the tail. @param {API.Page} result @param {boolean} reverse */
+  add({ records, start_position: start, end_position: end, more }, reverse) {
+    const size = records.length;
+    if (reverse) {
+      this.entries.unshift(...records.reverse());
+      if (size) this.#pages.unshift({ size, head: end, tail: start });
+      this.origin -= size;
+      this.head = end;
+      this.moreBefore = more;
+    } else {
+      this.entries.push(...records);
+      if (size) this.#pages.push({ size, head: start, tail: end });
+      this.tail = end;
       this.moreAfter = more;
-      return;
     }
-    this.entries.unshift(...records.reverse());
-    this.origin -= records.length;
-    this.head = parseCursor(end);
-    this.moreBefore = more;
-    for (const { partition, offset } of this.entries.splice(capacity).reverse()) {
-      this.tail.set(partition, offset);
-      this.moreAfter = true;
-    }
+    this.#evict(reverse);
   }
 
-  /** @param {API.Entry[]} entries that follow the last one */
-  append(entries) {
-    for (const entry of entries) {
-      this.entries.push(entry);
-      this.tail.set(entry.partition, entry.offset + 1);
-    }
-    for (const { partition, offset } of this.entries.splice(0, this.entries.length - capacity)) {
-      this.head.set(partition, offset + 1);
-      this.moreBefore = true;
-      this.origin++;
+  /** Drops the pages at one end that are not needed to fill the window. @param {boolean} atTail */
+  #evict(atTail) {
+    for (;;) {
+      const far = this.#pages.at(atTail ? -1 : 0);
+      if (!far || this.entries.length - far.size < capacity) return;
+      if (atTail) {
+        this.#pages.pop();
+        this.entries.splice(-far.size);
+        this.tail = far.head;
+        this.moreAfter = true;
+      } else {
+        this.#pages.shift();
+        this.entries.splice(0, far.size);
+        this.origin += far.size;
+        this.head = far.tail;
+        this.moreBefore = true;
+      }
     }
   }
 
   /** Returns the cursor before the entry at an index. @param {number} index */
   cursorAt(index) {
-    const cursor = new Map(this.tail);
+    const cursor = parseCursor(this.tail);
     for (const { partition, offset } of this.entries.slice(index).reverse()) cursor.set(partition, offset);
     return cursor;
   }
