@@ -39,6 +39,9 @@ func (p *Partition) lockShared(active *segment.Active) (t hooks.Taken, err error
 		if t, ok, err = p.catchUp(active); err != nil || ok {
 			return err
 		}
+		if err := p.refuseEmptied(); err != nil {
+			return err
+		}
 		// A file that differs from the log is left to recovery, as in Open.
 		if report, err := active.ReconcileShared(); errors.Is(err, ErrReplaced) {
 			p.warn(err.Error())
@@ -70,6 +73,21 @@ func (p *Partition) lockShared(active *segment.Active) (t hooks.Taken, err error
 		return nil
 	}))
 	return t, err
+}
+
+// refuseEmptied applies Options.NoCreate to a directory whose files were deleted while the log
+// was open. Recovery would begin a new log there, without the settings of the old one.
+func (p *Partition) refuseEmptied() error {
+	if p.place.Bare || !p.opts.NoCreate {
+		return nil
+	}
+	if meta, err := p.readMeta(); err != nil || meta != nil && meta.Synced != (segment.Mark{}) {
+		return err // recovery reports the loss of a segment that was synced
+	}
+	if found, err := p.store().List(); err != nil || len(found) > 0 {
+		return err
+	}
+	return p.loc.Error("append", fmt.Errorf("the files of the log were deleted: %w", fs.ErrNotExist))
 }
 
 // saveChecksums saves the checksums that a shared writer holds in memory, unless

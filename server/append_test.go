@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -16,6 +18,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -183,4 +187,28 @@ func TestAuditLogs(t *testing.T) {
 
 	f.write("ledger/00000000000000000000.jsonl", strings.Replace(records(0, 3), `"n":1`, `"n":7`, 1))
 	require.Contains(t, f.get("ledger/audit"), `{"ok":false,"problems":["`)
+}
+
+func TestEmptiedLogGetsRetentionAgain(t *testing.T) {
+	f := start(t, func(o *Options) { o.NewMaxAge = time.Hour })
+	f.post("new/records", "1")
+	var locks segment.Locks // keeps the writer's background work from recovering half of the files
+	f.await(func() bool { return locks.Take(vfs.OS, f.path("new")) == nil })
+	require.NoError(t, errors.Join(emptyDir(f.path("new")), locks.Release()))
+	require.JSONEq(t, `{"first":0,"count":1}`, f.post("new/records", "2"))
+	config, _, err := partition.ReadConfig(f.path("new"), nil)
+	require.NoError(t, err)
+	require.Equal(t, time.Hour, config.MaxAge)
+}
+
+func TestReplacedLogWithoutRetentionIsReported(t *testing.T) {
+	var said bytes.Buffer
+	f := start(t, func(o *Options) { o.NewMaxAge, o.Logger = time.Hour, slog.New(slog.NewTextHandler(&said, nil)) })
+	f.post("new/records", "1")
+	require.NoError(t, os.Rename(f.path("new"), f.path("old")))
+	require.NoError(t, os.Rename(f.path("app"), f.path("new")))
+	f.post("new/records", "2")
+	f.post("new/records", "3")
+	require.NoError(t, f.Server.Close())
+	require.Equal(t, 1, strings.Count(said.String(), "has no retention"))
 }

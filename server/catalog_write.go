@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"sync"
 	"time"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -22,8 +24,17 @@ const defaultMaxLogs = 1000
 // destination uses shared writers, so that the server does not lock out the commands of jlq.
 func (c *catalog) destination(name, kind string) *ingest.Destination {
 	log := partition.Options{Shared: true, LockWait: c.opts.lockWait, SigningKey: c.opts.SigningKey, Logger: c.opts.Logger}
+	// A log without a limit may be older, be a plain file, or have lost its settings.
+	warnOnce := sync.OnceFunc(func() {
+		c.opts.Logger.Warn("the log has no retention, because the defaults apply only to new partitions and topics; store limits with 'jlq config'", "log", name)
+	})
+	opened := func(config partition.Config) {
+		if (c.opts.NewKeepBytes > 0 || c.opts.NewMaxAge > 0) && !settings.Values(config).Has(partition.RetentionLimits) {
+			warnOnce()
+		}
+	}
 	r, local := c.resolve(name)
-	return ingest.NewDestination(r.dir.Join(local), ingest.Options{Log: log, Topic: kind == inspect.KindTopic, Resident: true})
+	return ingest.NewDestination(r.dir.Join(local), ingest.Options{Log: log, Topic: kind == inspect.KindTopic, Resident: true, Opened: opened})
 }
 
 // append is [ingest.Destination.Append] for the log with a name. It creates a missing log,

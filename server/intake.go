@@ -10,8 +10,6 @@ import (
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ingest"
-	"example.com/jlq/internal/storage/settings"
-	"example.com/jlq/partition"
 	"example.com/jlq/server/internal/protocol"
 )
 
@@ -64,28 +62,7 @@ func (c *call) store(events *protocol.Events, b *ingest.Batch, skip bool, total 
 	if err == nil {
 		s.refusals.events(c, events.Refused)
 	}
-	if total.Stored > 0 {
-		s.warnIfUnlimited(name)
-	}
 	return err
-}
-
-// warnIfUnlimited reports once that a log grows without a limit, although new logs get one.
-// It may be older, a plain file, or have been created just before a crash.
-func (s *Server) warnIfUnlimited(name string) {
-	if s.opts.NewKeepBytes == 0 && s.opts.NewMaxAge == 0 {
-		return
-	}
-	if _, checked := s.retentionChecked.LoadOrStore(name, true); checked {
-		return
-	}
-	r, local := s.catalog.resolve(name)
-	config, _, err := partition.ReadConfig(r.dir.Join(local).Path(), nil)
-	if err != nil {
-		s.retentionChecked.Delete(name) // the next append tries again
-	} else if !settings.Values(config).Has(partition.RetentionLimits) {
-		s.opts.Logger.Warn("the log has no retention, because the defaults apply only to new partitions and topics; store limits with 'jlq config'", "log", name)
-	}
 }
 
 // recordLimit returns the size of the largest record that the log of the request accepts.

@@ -126,8 +126,6 @@ type Server struct {
 	refusals  refusals
 	counts    tally.Cache
 
-	retentionChecked sync.Map // has the names of the logs that warnIfUnlimited has seen
-
 	queries, statuses, waiting quota
 	bodyBytes, commandBytes    quota // separate, so that uploads cannot block acks
 	tailPace                   pacer

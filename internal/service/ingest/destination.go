@@ -31,6 +31,9 @@ type Options struct {
 	// [Destination.Create] creates the log, and Log.SigningKey is ignored for an existing
 	// log that is not an audit log.
 	Resident bool
+
+	// Opened, if not nil, receives the stored settings each time a resident destination has opened the log.
+	Opened func(partition.Config)
 }
 
 // Destination is a log or a topic that receives records. Its first use opens it, and creates
@@ -225,6 +228,9 @@ func (d *Destination) openOnce(config partition.Config) error {
 	if d.open == nil && d.opening == nil {
 		d.opening = sync.OnceValue(func() error {
 			t, err := d.openTarget()
+			if err == nil && d.opts.Opened != nil {
+				d.opts.Opened(config)
+			}
 			d.mu.Lock()
 			defer d.mu.Unlock()
 			if d.opening = nil; err == nil {
