@@ -71,6 +71,7 @@ func (m *Member) deliverFrom(c *claim, lost *LostError) {
 	}
 	if c.missed != nil {
 		m.report(&PartitionError{Partition: c.number, Err: c.missed})
+		c.missed = nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

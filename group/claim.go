@@ -34,10 +34,11 @@ type claim struct {
 	began position.Position // where delivery began
 
 	// For a plain file, log reads only file, even after a rotation.
-	file        *rotation.File
+	walker      *rotation.Walker
+	file        *rotation.File    // that of walker
 	rotated     bool              // it already had another name when it was claimed
 	fileState   offsets.PlainFile // from the entry; Member.commitMu guards changes
-	missed      error             // records may have been missed before file
+	missed      error             // records that may have been missed, until they are reported
 	skippedFile bool              // the file of the stored entry is gone, and file is a later one
 
 	// Delivery begins at next. attempts counts the consumer crashes with that record in
@@ -259,7 +260,7 @@ func (c *claim) closeLog() (err error) {
 		err = c.log.Close()
 	}
 	if c.file != nil {
-		err = errors.Join(err, c.file.Close())
+		err = errors.Join(err, c.walker.Close())
 	}
 	return err
 }

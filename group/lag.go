@@ -205,15 +205,14 @@ func (g *Group) backlog(ctx context.Context, e offsets.Entry) (records uint64, o
 	if !g.src.rotates() {
 		return 0, oldest, false, nil
 	}
-	first, _, err := g.locate(e)
-	if err != nil || first.Path == g.src.place.Path {
+	files, found, err := rotation.Remaining(g.src.fs, g.src.place.Path, e.File.Mark)
+	if err != nil || len(files) == 0 {
 		return 0, oldest, false, err
 	}
-	set, err := rotation.Siblings(g.src.fs, g.src.place.Path)
-	if err != nil {
-		return 0, oldest, true, err
+	if !found {
+		e = offsets.Entry{}
 	}
-	for _, s := range append([]rotation.Sibling{first}, rotation.Later(set, first)...) {
+	for _, s := range files {
 		var n uint64
 		if s.Compressed && s.Info.ModTime.UnixNano() > e.File.Modified {
 			n = 1

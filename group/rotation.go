@@ -1,6 +1,10 @@
 package group
 
 import (
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
 )
@@ -12,17 +16,6 @@ import (
 
 // rotates reports whether the log is a plain file that another program may rotate.
 func (s *source) rotates() bool { return s.place.Bare && s.shared == nil }
-
-// locate returns the file to which an entry refers. If that is gone, it returns the file at
-// the log's path, which is then checked against the committed offset.
-func (g *Group) locate(e offsets.Entry) (s rotation.Sibling, found bool, err error) {
-	path := g.src.place.Path
-	if e.File.Head != "" {
-		return rotation.Find(g.src.fs, path, e.File.Mark)
-	}
-	info, err := g.src.fs.Stat(path)
-	return rotation.Sibling{Path: path, Info: info}, true, err
-}
 
 // inCopy reports whether the claim reads a file that may lack its last records: a
 // consumer can have read them between the copy and the truncation of the original.
@@ -42,27 +35,32 @@ func (g *Group) atCurrent(e offsets.Entry) (offsets.Entry, error) {
 	if !g.src.rotates() {
 		return e, nil
 	}
-	path := g.src.place.Path
-	err := rotation.Retry(func() error {
-		s, found, err := g.locate(e)
-		if err != nil {
-			return err
-		}
-		if s.Path != path {
-			e.Next, e.Progress = 0, offsets.Progress{}
-		}
-		info, err := g.src.fs.Stat(path)
-		if err != nil {
-			return err
-		}
-		mark, err := rotation.MarkOf(g.src.fs, path, rotation.Sibling{Path: path, Info: info})
-		if err != nil {
-			return err
-		}
-		if e.File.Mark = mark; s.Path != path || !found {
-			e.File = offsets.PlainFile{Mark: mark, Rotations: e.File.Rotations + 1}
-		}
-		return nil
-	})
-	return e, err
+	w, err := rotation.Resume(g.src.fs, g.src.place.Path, rotation.Position{}, rotation.Options{})
+	if err != nil {
+		return e, err
+	}
+	rotated, found, err := rotation.Remaining(g.src.fs, g.src.place.Path, e.File.Mark)
+	if len(rotated) > 0 {
+		e.Next, e.Progress = 0, offsets.Progress{}
+	}
+	if len(rotated) > 0 || !found {
+		e.File = offsets.PlainFile{Rotations: e.File.Rotations + 1}
+	}
+	e.File.Mark = w.File().State().Mark
+	return e, errors.Join(err, w.Close())
+}
+
+// noteMissed warns of a doubt of the walker, and keeps any other cause for the member to report as an error.
+func (c *claim) noteMissed(cause error) {
+	if late, ok := errors.AsType[*rotation.LateError](cause); ok {
+		cause = fmt.Errorf("%s: missed records that were written to %s after group %s had moved to the next file; read them with 'jlq cat -o %d: %[2]s'",
+			c.path, late.Name, c.g.name, c.fileState.Left.Next)
+	} else {
+		cause = fmt.Errorf("%w (group %s)", cause, c.g.name)
+	}
+	if _, ok := errors.AsType[rotation.Doubt](cause); ok {
+		c.g.warn(notice.New(notice.RecordsMissed, c.path, cause))
+	} else {
+		c.missed = errors.Join(c.missed, cause)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -83,6 +84,33 @@ func TestAmbiguousRotations(t *testing.T) {
 			a.write("app.log", 2)
 			a.rotate("copytruncate")
 			a.write("app.log", 1)
+		}},
+		"hole after the truncation": {records: 2, change: func(a *app) {
+			hole := make([]byte, len(a.text("app.log")))
+			a.rotate("copytruncate")
+			cut(a.t, a.fs, "app.log", hole)
+			a.write("app.log", 1)
+		}},
+		"copied, but not yet truncated": {records: 2, change: func(a *app) {
+			a.rotate("copytruncate")
+			a.write("app.log", 2)
+			a.move("app.log.1", "app.log.2")
+			a.put("app.log.1", a.text("app.log"))
+		}},
+		"backup, then an edit": {records: 2, change: func(a *app) {
+			a.put("app.log.20260301", append(a.text("app.log"), "mistake\n"...))
+			a.write("app.log", 2)
+			a.put("app.log", a.text("app.log"))
+		}},
+		"decompressed file left behind": {records: 2, change: func(a *app) {
+			stale, err := a.fs.Open("app.log.2", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+			require.NoError(a.t, err)
+			_, err = stale.Write([]byte("older\n"))
+			require.NoError(a.t, errors.Join(err, stale.SyncModTime(time.Now().Add(-time.Hour)), stale.Close()))
+			for range 3 {
+				a.rotate("create compress")
+				a.write("app.log", 1)
+			}
 		}},
 		"port number": {records: 2, change: func(a *app) {
 			a.rotate("create")

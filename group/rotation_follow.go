@@ -3,7 +3,6 @@ package group
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
@@ -11,11 +10,9 @@ import (
 
 // tailState tracks the end of a plain file. It belongs to the goroutine that pulls.
 type tailState struct {
-	rotating bool      // the file has a successor
-	size     int64     // its size before the last read
-	prevName string    // path of the previous file
-	checked  time.Time // when that file was last checked for growth
-	leaving  bool      // the check before the move to the next file is done
+	rotating bool  // the file has a successor
+	size     int64 // its size before the last read
+	leaving  bool  // the check before the move to the next file is done
 }
 
 // atEnd handles the end of the claim's log. If a plain file was rotated, its records must be
@@ -29,15 +26,12 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 		return nil, errEnd
 	}
 	defer func() { s.m.rotating.Store(s.tail.rotating && len(s.retry.queue) == 0) }()
-	if time.Since(s.tail.checked) >= time.Second {
-		s.tail.checked = time.Now()
-		if work, err := s.checkLateWrites(); work != nil || err != nil {
-			return work, err
-		}
-	}
-	next, err := c.file.Next()
+	next, err := c.walker.Peek()
 	if err != nil {
 		return nil, s.fail(err)
+	}
+	if work, err := s.checkLateWrites(false); work != nil || err != nil {
+		return work, err
 	}
 	if changed = changed && !c.inCopy(); next == nil && !changed {
 		if err := c.g.src.checkLink(); err != nil {
@@ -71,12 +65,42 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 		return nil, errEnd
 	}
 	if !s.tail.leaving { // the next offsets entry no longer identifies the previous file
-		work, err := s.checkLateWrites()
+		work, err := s.checkLateWrites(true)
 		if s.tail.leaving = err == nil; work != nil || err != nil {
 			return work, err
 		}
 	}
 	return func() (*Message, error) { return nil, s.m.rotate(s, next) }, nil
+}
+
+// checkLateWrites reports records that were appended to the previous file after the group left it, and
+// any other loss that the walker has noticed. The work keeps the report from being repeated.
+func (s *stream) checkLateWrites(now bool) (work deferred, _ error) {
+	c := s.claim
+	left, err := c.walker.CheckLeft(now)
+	if err != nil {
+		return nil, s.fail(err)
+	}
+	stored := c.fileState.Left
+	if c.missed != nil {
+		s.errs.unreported = append(s.errs.unreported, &PartitionError{Err: c.missed})
+		c.missed = nil
+	} else if left.Head == stored.Head {
+		return nil, nil
+	}
+	return s.saveLeft(left), nil
+}
+
+func (s *stream) saveLeft(left rotation.Left) deferred {
+	return func() (*Message, error) {
+		c := s.claim
+		s.m.commitMu.Lock()
+		defer s.m.commitMu.Unlock()
+		if c.fileState.Left.Size = left.Size; left.Head == "" {
+			c.fileState.Left = offsets.LeftFile{}
+		}
+		return nil, s.m.updateEntry(c, c.identify)
+	}
 }
 
 // Rotating reports whether the member is waiting to move from a rotated plain file to the
@@ -103,24 +127,19 @@ func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	if err := m.commit([]*stream{s}); err != nil || s.isStopped() {
 		return err
 	}
-	mark, err := rotation.MarkOf(m.g.src.fs, m.g.src.place.Path, next.Sibling)
-	if errors.Is(err, rotation.ErrMoved) {
-		return nil // the next pull checks again
-	} else if err != nil {
-		return err
+	p := c.walker.Leave(next, s.tail.size)
+	place := offsets.PlainFile{Mark: p.Mark, Rotations: c.fileState.Rotations + 1}
+	if p.Left.Head != "" {
+		place.Left = offsets.LeftFile{Mark: p.Left.Mark, Size: p.Left.Size, Next: s.position()}
 	}
-	place := offsets.PlainFile{Mark: mark, Rotations: c.fileState.Rotations + 1}
-	state, end := c.file.State(), s.position()
-	if !state.Copied {
-		place.Left = offsets.LeftFile{Mark: state.Mark, Size: s.tail.size, Next: end}
-	}
+	var unfinished error
 	var last [1]byte
 	if n, _ := c.file.ReadAt(last[:], max(s.tail.size-1, 0)); n == 1 && last[0] != '\n' { // the reader has just read it
-		next.Missed = errors.Join(next.Missed, fmt.Errorf("%s: the last line of %s was not consumed, because it has no newline", c.path, state.Name))
+		unfinished = fmt.Errorf("%s: the last line of %s was not consumed, because it has no newline", c.path, c.file.State().Name)
 	}
 
 	m.commitMu.Lock()
-	err = m.updateEntry(c, func(e *offsets.Entry) {
+	err := m.updateEntry(c, func(e *offsets.Entry) {
 		// The new generation rejects any later commit of an offset of the old file.
 		*e = offsets.Entry{Gen: e.Gen + 1, File: place}
 	})
@@ -132,7 +151,10 @@ func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	}
 	m.g.opts.Logger.Warn("the file was rotated; finished the old file and continuing with the next", "path", c.path, "group", m.g.name)
 	if next.Missed != nil {
-		m.report(&PartitionError{Err: next.Missed})
+		c.noteMissed(next.Missed)
+	}
+	if missed := errors.Join(c.missed, unfinished); missed != nil {
+		m.report(&PartitionError{Err: missed})
 	}
 	s.stop()
 	defer notify(m.claimRequest)

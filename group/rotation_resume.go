@@ -4,22 +4,52 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/reader"
 )
 
-// openFile makes the claim read one file of a rotated set.
-func (c *claim) openFile(s rotation.Sibling) (err error) {
+// openFile makes the claim read the file of a rotated set to which an entry refers.
+func (c *claim) openFile(ctx context.Context, e offsets.Entry) error {
 	src := c.g.src
-	if c.file, err = rotation.Open(src.fs, src.place.Path, s, false); err != nil {
+	err := c.closeLog()
+	if c.log, c.file = nil, nil; err != nil {
 		return err
 	}
+	left := rotation.Left{Mark: c.fileState.Left.Mark, Size: c.fileState.Left.Size}
+	c.walker, err = rotation.Resume(src.fs, src.place.Path, rotation.Position{Mark: e.File.Mark, Left: left}, rotation.Options{
+		Notify: func(n *notice.Notice) { c.noteMissed(n.Err) },
+		Fit:    func(f *rotation.File) (rotation.Fit, error) { return c.g.fit(ctx, f, e) },
+	})
+	if err != nil {
+		return err
+	}
+	c.file = c.walker.File()
 	c.log, err = reader.Open(src.place.Path, c.g.opts.forReader(c.file.Pin()))
-	c.ownLog, c.rotated = true, s.Path != src.place.Path
+	c.ownLog, c.rotated = true, c.file.State().Name != src.place.Path
 	return err
+}
+
+// fit compares a file with the last committed record of an entry.
+func (g *Group) fit(ctx context.Context, f *rotation.File, e offsets.Entry) (_ rotation.Fit, err error) {
+	if e.Check == "" {
+		return rotation.Fits, nil
+	}
+	log, err := reader.Open(g.src.place.Path, g.opts.forReader(f.Pin()))
+	if err != nil {
+		return rotation.Differs, err
+	}
+	defer func() { err = errors.Join(err, log.Close()) }()
+	switch check, err := checkBefore(log.View(ctx, reader.ViewOptions{}), e.Next); check {
+	case e.Check:
+		return rotation.Fits, err
+	case "":
+		return rotation.Short, err
+	default:
+		return rotation.Differs, err
+	}
 }
 
 // resume opens the log to which an entry refers, and sets where delivery begins.
@@ -34,60 +64,53 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 		return c.validate(ctx, e)
 	}
 	c.fileState = e.File
-	marked := e.File.Head != ""
-	if !marked && e.Next <= 1 {
+	if e.File.Head == "" && e.Next <= 1 {
+		guess := e
 		var err error
-		if e.File.Mark, err = c.guessMark(e); err != nil {
+		if guess.File.Mark, err = c.guessMark(e); err == nil {
+			err = c.resumeFile(ctx, guess)
+		}
+		if !errors.Is(err, ErrLogTruncated) {
 			return nil, err
 		}
 	}
-	var s rotation.Sibling
-	var found bool
-	err := rotation.Retry(func() (err error) {
-		if s, found, err = g.locate(e); err != nil {
-			return err
-		}
-		return c.openFile(s)
-	})
-	if err != nil {
-		return nil, err
-	}
-	_, err = c.validate(ctx, e)
-	if !found && err == nil && e.Next == 0 && e.File.Rotations > 0 && !e.File.Empty {
-		err = c.truncated(0, 0)
-	}
-	switch {
-	case errors.Is(err, ErrLogTruncated) && !marked && e.Check != "":
-		return nil, c.resumeUnmarked(ctx, e, err)
-	case found:
-		if err == nil && e.Next == 1 && marked && !c.rotated && s.Info.Ino != e.File.Inode {
-			g.warnOfMissed(c.path, "the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed")
-		}
-	case e.File.Empty && e.Next == 0:
-		c.missed = fmt.Errorf("%s: the file was empty when group %s last read it, and has since been replaced; if a file with later records was deleted or moved away, they were missed", c.path, g.name)
-	case errors.Is(err, ErrLogTruncated):
-		return nil, c.resumeLater(ctx, e, err)
-	case err == nil && e.Next == 0:
-		g.warnOfMissed(c.path, "the file was replaced before the group committed any of its records; starting with the new file")
-	}
-	return nil, err
+	return nil, c.resumeFile(ctx, e)
 }
 
-// resumeLater continues with the oldest file that was rotated after that of an entry, which
-// has expired. If there is none, the log may have been edited instead, and it returns failed.
-func (c *claim) resumeLater(ctx context.Context, e offsets.Entry, failed error) error {
-	src := c.g.src
-	mark, ok, err := e.File.Mark.Following(src.fs, src.place.Path)
-	if err != nil || !ok {
-		return errors.Join(fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1", failed, src.place.Path), err)
-	}
-	err = c.closeLog()
-	if c.log, c.file = nil, nil; err != nil {
+// resumeFile is resume for a plain file.
+func (c *claim) resumeFile(ctx context.Context, e offsets.Entry) error {
+	err := c.openFile(ctx, e)
+	if errors.Is(err, rotation.ErrReplaced) {
+		return c.resumeEdited(ctx, e)
+	} else if err != nil {
 		return err
 	}
-	_, err = c.resume(ctx, offsets.Entry{File: offsets.PlainFile{Mark: mark, Rotations: e.File.Rotations + 1}})
-	c.skippedFile = true
-	c.missed = fmt.Errorf("%s: the file that group %s last read was rotated and deleted; any records after offset %d in it, or in other deleted files, were missed", c.path, c.g.name, e.Next)
+	if c.skippedFile = c.walker.Skipped(); c.skippedFile {
+		c.missed = fmt.Errorf("%w; its offset in the deleted file was %d", c.missed, e.Next)
+		c.fileState, e = offsets.PlainFile{Rotations: e.File.Rotations + 1}, offsets.Entry{}
+	}
+	_, err = c.validate(ctx, e)
+	return err
+}
+
+// resumeEdited continues in the current file, whose beginning has changed, if it has the last committed record.
+func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
+	if err := c.openFile(ctx, offsets.Entry{}); err != nil {
+		return err
+	}
+	_, err := c.validate(ctx, e)
+	switch {
+	case err != nil || e.Next > 1:
+	case e.Next == 1: // that record may be a header
+		c.g.warnOfMissed(c.path, "the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed")
+	case e.File.Rotations > 0:
+		err = c.truncated(0, 0)
+	default:
+		c.g.warnOfMissed(c.path, "the file was replaced before the group committed any of its records; starting with the new file")
+	}
+	if errors.Is(err, ErrLogTruncated) {
+		return fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1", err, c.g.src.place.Path)
+	}
 	return err
 }
 
@@ -96,8 +119,7 @@ func (c *claim) resumeLater(ctx context.Context, e offsets.Entry, failed error) 
 // than the offsets.
 func (c *claim) guessMark(e offsets.Entry) (mark rotation.Mark, err error) {
 	src := c.g.src
-	set, err := rotation.Siblings(src.fs, src.place.Path)
-	if err != nil || len(set) == 0 {
+	if set, err := rotation.Siblings(src.fs, src.place.Path); len(set) == 0 {
 		return mark, err
 	}
 	saved, err := src.fs.Stat(src.place.File)
@@ -112,32 +134,4 @@ func (c *claim) guessMark(e offsets.Entry) (mark rotation.Mark, err error) {
 		c.g.warnOfMissed(c.path, "the group's offset does not identify its file; reading only the rotated files that are newer than the offsets file")
 	}
 	return rotation.EmptyAt(current, saved.ModTime), nil
-}
-
-// resumeUnmarked searches the rotated set for the last committed record of an entry that
-// does not identify its file, as an older release writes it. Otherwise it returns failed.
-func (c *claim) resumeUnmarked(ctx context.Context, e offsets.Entry, failed error) error {
-	set, err := rotation.Siblings(c.g.src.fs, c.g.src.place.Path)
-	if err != nil {
-		return errors.Join(failed, err)
-	}
-	if info, err := c.g.src.fs.Stat(c.g.src.place.Path); err == nil {
-		set = append(set, rotation.Sibling{Path: c.g.src.place.Path, Info: info})
-	}
-	for _, s := range slices.Backward(set) {
-		err := c.closeLog()
-		if c.log, c.file = nil, nil; err != nil {
-			return err
-		}
-		if err := c.openFile(s); err != nil {
-			return errors.Join(failed, err)
-		}
-		if check, err := checkBefore(c.log, e.Next); err != nil {
-			return errors.Join(failed, err)
-		} else if check == e.Check {
-			_, err = c.validate(ctx, e)
-			return err
-		}
-	}
-	return failed
 }

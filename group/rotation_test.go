@@ -157,15 +157,16 @@ func TestRotation(t *testing.T) {
 
 // The copy lacks the records that were written just before the truncation.
 func TestCopyEndsBeforeTheCommit(t *testing.T) {
-	for _, stopped := range []bool{false, true} {
+	for variant := range 4 {
+		stopped, copied := variant&1 != 0, []int{10, 200}[variant/2] // less and more than the head
 		synctest.Test(t, func(t *testing.T) {
-			a := newApp(t, vfstest.NewMem(), 200)
+			a := newApp(t, vfstest.NewMem(), copied)
 			data, err := vfs.ReadFile(a.fs, "app.log", 1<<20)
 			require.NoError(t, errors.Join(err, vfs.ReplaceFile(a.fs, "app.log.1", data, 0o600)))
 			a.write("app.log", 3)
 			g := open(t, a.fs, "app.log", Options{})
 			m := join(t, g)
-			for _, msg := range take(t, m, 203) {
+			for _, msg := range take(t, m, copied+3) {
 				msg.Ack()
 			}
 			if stopped {
@@ -178,7 +179,7 @@ func TestCopyEndsBeforeTheCommit(t *testing.T) {
 			}
 			got, err := consumeAll(t, m, true)
 			require.NoError(t, errors.Join(err, m.Close()))
-			require.Equal(t, a.written[203:], got)
+			require.Equal(t, a.written[copied+3:], got)
 		})
 	}
 }

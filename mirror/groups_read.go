@@ -154,8 +154,8 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 		g := groupState{entries: portable(entries)}
 		if mark := entries["0"].File.Mark; s.place.Bare && mark.Head != "" {
 			// A file that is gone is harmless only if it had no records.
-			at, found, err := rotation.Find(j.fs, s.place.Path, mark)
-			if g.err = err; err == nil && (at.Path != s.place.Path || !found && !mark.Empty) {
+			rotated, found, err := rotation.Remaining(j.fs, s.place.Path, mark)
+			if g.err = err; err == nil && (len(rotated) > 0 || !found) {
 				g.err = errors.New("its offset is in a rotated file, whose records are not copied; run its consumer until it reaches the current file, or delete the group")
 			}
 		}

@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -35,11 +36,12 @@ type fileFollower struct {
 
 // generation is a file that has or had the log's name.
 type generation struct {
-	r     *plainCursor
-	file  *rotation.File // nil until r has opened the file
-	size  int64          // when r last reached the end
-	grown time.Time      // when that size was first seen
-	late  bool           // it has grown since the follower moved on
+	r      *plainCursor
+	walker *rotation.Walker // nil until r has opened the file
+	file   *rotation.File   // that of walker
+	size   int64            // when r last reached the end
+	grown  time.Time        // when that size was first seen
+	late   bool             // it has grown since the follower moved on
 }
 
 // read returns the next available record, io.EOF or errAgain.
@@ -82,28 +84,47 @@ func (f *fileFollower) read() (Record, error) {
 	if err != io.EOF && !changed || g.file == nil {
 		return rec, err
 	}
-	if !changed || g.file.State().Copied || g.file.State().Rewritten {
-		return Record{}, f.advance()
+	if changed {
+		if switched, err := g.file.Invalidate(); switched || err != nil {
+			return Record{}, cmp.Or(err, errAgain)
+		}
 	}
-	// The file begins as before, but its end has changed.
-	info, statErr := f.log.opts.FS.Stat(f.log.path)
-	if statErr != nil || !info.Same(g.r.lease.seg.RecInfo) {
-		return Record{}, f.advance()
+	return Record{}, f.advance()
+}
+
+// adopt gives the first generation a walker for the file that its cursor has open.
+func (f *fileFollower) adopt(g *generation) (err error) {
+	if err := g.r.ready(); err != nil {
+		return err
 	}
-	if e, ok := errors.AsType[*segment.CorruptError](err); ok {
-		err = e.Err // the message has the path already
+	seg := g.r.lease.seg
+	// A follower must be able to finish a file that is removed.
+	if err := errors.Join(vfs.Keep(seg.Rec), vfs.Keep(seg.Idx)); err != nil {
+		return err
 	}
-	return Record{}, f.moveTo(&rotation.Successor{
-		Sibling: rotation.Sibling{Path: f.log.path, Info: info},
-		Missed:  fmt.Errorf("%s: the file was truncated or rewritten (%w); any records that had not been read are lost", f.log.path, err),
-	})
+	seg.refs.Add(1)
+	opts := rotation.Options{Notify: func(n *notice.Notice) { f.log.missed(n.Err) }}
+	if g.walker, err = rotation.Adopt(f.log.opts.FS, f.log.path, borrowed{seg.Rec, seg}, opts); err != nil {
+		return err
+	}
+	g.file = g.walker.File()
+	if r, hole := g.r, g.file.State().Hole; hole > 0 { // the cursor has counted it, but the file does not
+		next, pos := r.next, r.line.pos
+		g.detach()
+		r.next, r.byLine, r.line = next, r.step == 0, lineState{pos: max(0, pos-hole)}
+	}
+	return nil
 }
 
 // next loads a block of g and returns its first record.
 func (f *fileFollower) next(g *generation) (Record, error) {
 	r := g.r
 	f.reading = g
-	if g.file != nil && r.lease.seg.Rec != g.file {
+	if g.file == nil {
+		if err := f.adopt(g); err != nil {
+			return Record{}, err
+		}
+	} else if r.lease.seg.Rec != g.file {
 		// New content can fit the old index.
 		if _, err := g.file.Stat(); err != nil {
 			return Record{}, err
@@ -116,18 +137,6 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 	seg := r.lease.seg
 	if seg == nil {
 		return rec, err
-	}
-	if g.file == nil {
-		// A follower must be able to finish a file that is removed.
-		if failed := errors.Join(vfs.Keep(seg.Rec), vfs.Keep(seg.Idx)); failed != nil {
-			return Record{}, failed
-		}
-		seg.refs.Add(1)
-		file, failed := rotation.Adopt(f.log.opts.FS, f.log.path, borrowed{seg.Rec, seg}, true)
-		if failed != nil {
-			return Record{}, failed
-		}
-		g.file = file
 	}
 	if seg.Rec != g.file {
 		// The log's own open segment is used for as long as its index is.
@@ -193,14 +202,14 @@ func (g *generation) detach() {
 func (g *generation) close() {
 	g.r.recycle()
 	if g.file != nil {
-		_ = g.file.Close() // it was only read
+		_ = g.walker.Close() // it was only read
 	}
 }
 
 // advance moves to the file that follows the current one. It returns io.EOF if there is none.
 func (f *fileFollower) advance() error {
 	l := f.log
-	next, err := f.current.file.Next()
+	next, err := f.current.walker.Peek()
 	if err != nil {
 		return err
 	}
@@ -225,13 +234,13 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 		f.current = f.rotated[i] // the file was renamed back
 		f.rotated = slices.Delete(f.rotated, i, i+1)
 	} else {
-		file, err := rotation.Open(l.opts.FS, l.path, next.Sibling, true)
+		walker, err := old.walker.Open(next)
 		if errors.Is(err, rotation.ErrMoved) {
 			return io.EOF
 		} else if err != nil {
 			return err
 		}
-		f.current = &generation{r: l.newPlainCursor(true), file: file}
+		f.current = &generation{r: l.newPlainCursor(true), walker: walker, file: walker.File()}
 		f.current.r.startFollowing(old.r.ctx)
 		f.current.detach()
 	}

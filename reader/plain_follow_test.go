@@ -158,6 +158,25 @@ func TestFollowCopyWithTheSameHeader(t *testing.T) {
 	}
 }
 
+// A program that does not write in append mode leaves a hole after each truncation.
+func TestFollowSkipsHoles(t *testing.T) {
+	simulated(t, func(t *testing.T, d disk) {
+		first := append(make([]byte, 5000), text("a", "b")...)
+		d.write(t, "app.jsonl", first)
+		s := followSteps(t, d)
+		require.Equal(t, []string{"a", "b"}, s.take(-1))
+		later := follow(t, d, "app.jsonl", 1)
+		later.wants(1, "b")
+		d.write(t, "app.jsonl.1", first)
+		d.write(t, "app.jsonl", nil)
+		require.Empty(t, s.take(-1))
+		d.append(t, "app.jsonl", append(make([]byte, len(first)), text("c")...))
+		require.Equal(t, []string{"c"}, s.take(-1))
+		later.wants(0, "c")
+		require.Empty(t, s.missed)
+	})
+}
+
 func TestFollowIgnoresOtherLogs(t *testing.T) {
 	for _, other := range []string{"app-1234567.jsonl", "app.jsonl.8080", "app-20260301.jsonl"} {
 		simulated(t, func(t *testing.T, d disk) {

@@ -10,6 +10,14 @@ import (
 	"example.com/jlq/internal/storage/rotation"
 )
 
+func TestPlainFileFirstLine(t *testing.T) {
+	golden, err := os.ReadFile("testdata/rotated-first.json")
+	require.NoError(t, err)
+	f, err := decode(golden)
+	require.NoError(t, err)
+	require.Equal(t, Check([]byte("1\n")), f.Groups["g"]["0"].File.First)
+}
+
 func TestPlainFileGolden(t *testing.T) {
 	golden, err := os.ReadFile("testdata/rotated.json")
 	require.NoError(t, err)

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
@@ -48,4 +50,122 @@ func unlessEnd(name string, err error) error {
 		return nil
 	}
 	return fmt.Errorf("%s: %w", name, err)
+}
+
+// compareBytes limits the comparison of two listed files. Files that only share a header differ early.
+const compareBytes = 64 << 10
+
+// common returns the bytes with which both files begin, and whether that is all of a.
+func common(a, b *Sibling) (text []byte, all bool) {
+	x, y := a.head(), b.head()
+	if a.hole != b.hole { // each truncation lengthens the hole
+		return nil, len(x) == 0
+	}
+	if bytes.HasPrefix(x, y) || bytes.HasPrefix(y, x) {
+		// b is read last, so that a growing copy never seems longer than its original.
+		x = a.read(0, compareBytes)
+		y = b.read(0, compareBytes)
+	}
+	n := 0
+	for n < min(len(x), len(y)) && x[n] == y[n] {
+		n++
+	}
+	return x[:n], n == len(x)
+}
+
+// isPrefix is [IsCopy] for listed files. An unreadable file is no copy.
+func isPrefix(s, original *Sibling) bool {
+	_, all := common(s, original)
+	return all && s.err == nil
+}
+
+// resembles reports whether s may have been copied from o: it is not compressed, and they share more
+// than a header line.
+func resembles(s, o *Sibling) bool {
+	if s.Compressed {
+		return false
+	}
+	text, _ := common(s, o)
+	return bytes.Count(text, []byte("\n")) > 1
+}
+
+func (l *listing) resemblesCurrent(s *Sibling) bool {
+	return l.current != nil && resembles(s, l.current)
+}
+
+// isBackup reports whether the current file still begins with the content of s. A person made s, or
+// the truncation that follows the copy is yet to come.
+func (l *listing) isBackup(s *Sibling) bool { return l.current != nil && isPrefix(s, l.current) }
+
+// copiesCurrent is isBackup for a file that has not been read. If that is older than the current
+// file, the program has only written the same lines again.
+func (l *listing) copiesCurrent(s *Sibling) bool {
+	return l.isBackup(s) && cmp.Or(s.created, s.modified()) >= l.current.created
+}
+
+// hasOwnRecords reports whether s has records that the current file lacks, or may yet get some. A
+// program uses a renamed file until it opens the new one.
+func (l *listing) hasOwnRecords(s *Sibling) bool {
+	if !s.isEmpty() {
+		return !l.copiesCurrent(s)
+	}
+	unopened := l.current == nil || l.current.isEmpty() && l.current.modified() >= s.modified()
+	return unopened && !s.Compressed && len(l.after(s)) == 0
+}
+
+// distinct returns the files of a series that have records of their own.
+func (l *listing) distinct(files []*Sibling) (kept []*Sibling) {
+	for _, s := range slices.Backward(files) {
+		if l.hasOwnRecords(s) && (len(kept) == 0 || !supersedes(kept[0], s)) {
+			kept = slices.Insert(kept, 0, s)
+		}
+	}
+	return kept
+}
+
+// supersedes reports whether s seems to be a backup of o. Within a series, only a date can be the
+// choice of a person, and a file that is a header or equal to o is a generation of its own.
+func supersedes(o, s *Sibling) bool {
+	if s.series == o.series {
+		return s.number() < 0 && resembles(s, o) && isPrefix(s, o) && (o.Compressed || s.Info.Size < o.Info.Size)
+	}
+	// Of two equal files, the rotated one has a count, or else the longer series, or else it was copied later.
+	rank := cmp.Or(cmp.Compare(min(o.number(), 0), min(s.number(), 0)), cmp.Compare(o.peers, s.peers), cmp.Compare(o.modified(), s.modified()))
+	return isPrefix(s, o) && (rank > 0 || !isPrefix(o, s))
+}
+
+// oldestOriginal returns the first file that is no backup of another, or nil. The oldest is the safe
+// choice, because it skips no record.
+func oldestOriginal(files []*Sibling) *Sibling {
+	for _, s := range files {
+		if !slices.ContainsFunc(files, func(o *Sibling) bool { return o != s && supersedes(o, s) }) {
+			return s
+		}
+	}
+	return nil
+}
+
+// resolveTwins handles names that exist both with and without compression. Usually one file is being
+// made from the other, and is dropped. Otherwise the rotation has left one behind, which is displaced.
+func resolveTwins(files []*Sibling) []*Sibling {
+	var dropped []*Sibling
+	for _, plain := range filter(files, func(s *Sibling) bool { return !s.Compressed }) {
+		for _, packed := range files {
+			if !packed.Compressed || strings.TrimSuffix(packed.Path, filepath.Ext(packed.Path)) != plain.Path {
+				continue
+			}
+			_, prefix := common(packed, plain)
+			switch {
+			case prefix && (packed.err != nil || packed.Info.Size == 0 || packed.modified() <= plain.modified() || isPrefix(plain, packed)):
+				dropped = append(dropped, packed)
+			case slices.ContainsFunc(files, func(o *Sibling) bool { return o.Compressed && isPrefix(plain, o) }):
+				dropped = append(dropped, plain)
+			case packed.modified() < plain.modified():
+				packed.displaced = true
+			default:
+				plain.displaced = true
+			}
+		}
+	}
+	return filter(files, func(s *Sibling) bool { return !slices.Contains(dropped, s) })
 }

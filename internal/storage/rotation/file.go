@@ -2,16 +2,19 @@
 //
 // A rotation renames or deletes the file at a log's path and creates another, or it copies
 // the file and truncates it. The old files, its siblings, may then be renamed again or
-// compressed. A [File] reads one generation of the log wherever that moves, and
-// [File.Next] finds the following one. A [Mark] finds a generation again after a restart.
+// compressed. A [File] reads one generation of the log wherever that moves. A [Walker] passes from
+// one generation to the next, and a [Position] finds its place again after a restart. All three ask
+// one function, listing.route, which file holds a place and which files follow it.
 //
-// A file is identified by its inode and its first kilobyte. The siblings of app.log have a
+// A file is identified by its inode, its first kilobyte and the bytes that were read last.
+// The siblings of app.log have a
 // number or date in their names, as in app.log.1, app.log-20260301.gz, app.1.log and
 // app-2026-03-01.log, and are in the same directory.
 package rotation
 
 import (
-	"errors"
+	"bytes"
+	"cmp"
 	"io"
 	"sync"
 	"time"
@@ -22,76 +25,74 @@ import (
 
 // File is one generation of a log. If it is copied and truncated, reads continue in the
 // copy. The copy lacks what was written just before the truncation, so it can end before
-// a position that was already read.
+// a position that was already read. Positions and sizes do not count a leading hole of NULs.
 //
-// A File is safe for concurrent use and must be closed.
+// A File is safe for concurrent use.
 type File struct {
 	fsys    vfs.FS
 	path    string   // of the log
 	opened  vfs.Info // gives the File one identity, even if it moves to a copy
 	forward bool     // reads never go back
+	checked bool     // the reader detects changes beyond the head itself
 
-	mu        sync.Mutex
-	blob      segment.Blob
-	name      string // last known path of blob
-	mark      Mark
-	position  int64 // of the last read, with forward
-	copied    bool  // blob is a copy, which no program writes to
-	rewritten bool
-	size      int64     // of blob when it was last verified
-	verified  time.Time // when that was
-	watch     watch
+	mu       sync.Mutex
+	blob     segment.Blob
+	state    State
+	floor    int64  // no read starts before it, which saves temporary space
+	tail     []byte // the end of the furthest line that was read
+	tailEnd  int64
+	size     int64     // of blob when it was last verified
+	verified time.Time // when that was
+	notices  []error   // for the walker to report
 }
 
-// Open opens a file of the log at path. With forward, no read may start before the previous one.
-// That saves temporary space.
+// Open opens one of the [Siblings] of the log at path. With forward, no read may start before the previous one.
 func Open(fsys vfs.FS, path string, s Sibling, forward bool) (*File, error) {
-	blob, err := s.openContent(fsys, 0)
-	if err != nil {
-		return nil, err
-	}
-	f, err := newFile(fsys, path, s.Path, blob, forward)
+	f, err := openFile(fsys, path, &s, new(listing).mark(&s), 0)
 	if err == nil {
-		f.copied = s.Compressed
+		f.forward = forward
 	}
 	return f, err
 }
 
-// Adopt is like [Open] for a file that was opened at path. It closes blob if it fails.
-func Adopt(fsys vfs.FS, path string, blob segment.Blob, forward bool) (*File, error) {
-	return newFile(fsys, path, path, blob, forward)
-}
-
-func newFile(fsys vfs.FS, path, name string, blob segment.Blob, forward bool) (f *File, err error) {
-	f = &File{fsys: fsys, path: path, name: name, blob: blob, forward: forward, verified: time.Now()}
-	f.watch = watch{checked: f.verified, mayHaveMissed: name != path}
-	var head []byte
-	if f.opened, err = blob.Stat(); err == nil {
-		f.size = f.opened.Size
-		head, err = f.head(make([]byte, MaxHeadBytes))
-	}
-	if err == nil {
-		f.mark, err = newMark(fsys, path, f.opened, head, name == path)
-	}
+// openFile opens a listed file of the log at path. If its content has changed since it was marked,
+// the first read detects that.
+func openFile(fsys vfs.FS, path string, s *Sibling, mark Mark, floor int64) (*File, error) {
+	blob, hole, err := s.openContent(fsys, floor)
 	if err != nil {
-		return nil, errors.Join(err, blob.Close())
+		return nil, err
 	}
+	f := newFile(fsys, path, s, mark, blob, hole)
+	if out, ok := blob.(*spool); ok {
+		f.opened = out.info
+	}
+	f.floor = floor
 	return f, nil
 }
 
-func (f *File) head(buf []byte) ([]byte, error) {
-	n, err := f.blob.ReadAt(buf, 0)
+func newFile(fsys vfs.FS, path string, s *Sibling, mark Mark, blob segment.Blob, hole int64) *File {
+	f := &File{fsys: fsys, path: path, opened: s.Info, blob: blob, size: s.Info.Size, verified: time.Now()}
+	f.state = State{Mark: mark, Name: s.Path, Hole: hole, Copied: s.Compressed}
+	f.opened.Size = max(0, s.Info.Size-hole)
+	return f
+}
+
+// peek fills buf from position off, as far as the file goes.
+func (f *File) peek(buf []byte, off int64) ([]byte, error) {
+	n, err := f.blob.ReadAt(buf, f.state.Hole+off)
 	if err == io.EOF {
 		err = nil
 	}
 	return buf[:n], err
 }
 
-var heads = sync.Pool{New: func() any { return new([MaxHeadBytes]byte) }}
+var scratch = sync.Pool{New: func() any { return new([MaxHeadBytes + checkBytes]byte) }}
 
 // verify checks that blob still has the marked content, and moves to a copy if it does not.
-func (f *File) verify() (switched bool, err error) {
-	if f.copied || f.rewritten {
+// shifted reports that an earlier read or stat is void.
+func (f *File) verify() (shifted bool, err error) {
+	mark := &f.state.Mark
+	if f.state.Copied || f.state.Rewritten {
 		return false, nil
 	}
 	// Stat before reading, so that the recorded time is never that of newer content.
@@ -99,78 +100,106 @@ func (f *File) verify() (switched bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	buf := heads.Get().(*[MaxHeadBytes]byte)
-	defer heads.Put(buf)
-	head, err := f.head(buf[:])
+	if mark.Empty && info.Size > 0 {
+		hole, err := holeSize(f.blob)
+		if err != nil {
+			return false, err
+		}
+		shifted, f.state.Hole = hole != f.state.Hole, hole
+	}
+	buf := scratch.Get().(*[MaxHeadBytes + checkBytes]byte)
+	defer scratch.Put(buf)
+	head, err := f.peek(buf[:MaxHeadBytes], 0)
 	if err != nil {
 		return false, err
 	}
-	changed := info.ModTime.UnixNano() != f.mark.Modified || info.Size != f.size
+	replaced := !mark.Empty && !mark.matchesHead(head)
+	if head = wholeLines(head); mark.Empty && (info.Size == 0 || bytes.HasPrefix(head, make([]byte, minHole))) {
+		head = nil // it was written after the search for a hole
+	}
+	changed := info.ModTime.UnixNano() != mark.Modified || info.Size != f.size || mark.Empty && len(head) > 0
 	// A matching head does not rule out new content if the head is short, the file has shrunk, or
 	// there was time to refill it.
-	suspect := changed && (f.mark.HeadBytes < MaxHeadBytes || info.Size < f.size || time.Since(f.verified) > maxUnwatched)
+	suspect := changed && (mark.Empty || mark.HeadBytes < MaxHeadBytes || info.Size < f.size || time.Since(f.verified) > maxUnwatched)
 	f.size, f.verified = info.Size, time.Now()
-	replaced := !f.mark.Empty && !f.mark.matchesHead(head)
-	if f.mark.Empty {
-		if suspect = info.ModTime.UnixNano() != f.mark.Modified || len(wholeLines(head)) > 0; !suspect {
-			return false, nil
+	edited := false
+	if suspect || changed && !f.checked {
+		tail, err := f.peek(buf[MaxHeadBytes:][:len(f.tail)], f.tailEnd-int64(len(f.tail)))
+		if err != nil {
+			return false, err
+		}
+		edited = !bytes.Equal(tail, f.tail)
+	}
+	if replaced = replaced || edited && !f.checked; replaced || suspect && f.isCurrent() {
+		if err := f.useCopy(replaced); err != nil || f.state.Copied || replaced {
+			return f.state.Copied, err
 		}
 	}
-	if suspect { // only the file at the log's path is copied and truncated
-		named, err := f.fsys.Stat(f.path)
-		suspect = err == nil && named.Same(info)
+	if edited {
+		f.tail, f.tailEnd = f.tail[:0], 0
 	}
-	if replaced || suspect {
-		if switched, err = f.useCopy(); switched || err != nil {
-			return switched, err
-		}
-		if f.rewritten = replaced; replaced {
-			return false, nil
-		}
-	}
-	f.mark.Modified = info.ModTime.UnixNano()
+	mark.Modified = info.ModTime.UnixNano()
 	// A deleted file keeps its head, because its compressed copy lacks any later line.
-	if n := len(wholeLines(head)); n > f.mark.HeadBytes && info.Links > 0 || n > 0 && f.mark.Empty {
-		f.mark.setHead(head)
-		f.mark.Empty = false
+	if len(head) > mark.HeadBytes && info.Links > 0 || len(head) > 0 && mark.Empty {
+		mark.setHead(head)
 	}
-	return false, nil
+	return shifted, nil
 }
 
-// useCopy switches to a sibling with the marked content, if there is one.
-func (f *File) useCopy() (found bool, err error) {
-	err = Retry(func() error {
-		set, err := Siblings(f.fsys, f.path)
-		if err != nil {
+// isCurrent reports whether the log's path names the file. Only that file is copied and truncated.
+func (f *File) isCurrent() bool {
+	named, err := f.fsys.Stat(f.path)
+	return err == nil && named.Same(f.opened)
+}
+
+// fit compares s with the furthest line that was read.
+func (f *File) fit(s *Sibling) Fit {
+	n := int64(len(f.tail))
+	return fitOf(s.read(f.tailEnd-n, n), n, sum(f.tail))
+}
+
+// useCopy switches to the rotated copy of the file, if there is one. replaced says that the file itself
+// has lost its content.
+func (f *File) useCopy(replaced bool) error {
+	return examine(f.fsys, f.path, func(l *listing) error {
+		r := l.route(place{f.state.Mark, func(s *Sibling) Fit {
+			if replaced && s == l.current {
+				return Differs
+			}
+			return f.fit(s)
+		}})
+		if err := cmp.Or(l.moved(), r.err); err != nil {
 			return err
 		}
-		i, err := f.mark.index(f.fsys, f.path, set)
-		if i < 0 || err != nil || set[i].Info.Same(f.opened) {
-			return err
+		if r.at == nil || r.at == l.current || r.at.Info.Same(f.opened) {
+			if f.state.Rewritten = replaced; !replaced && r.at != nil && r.at.Info.Same(f.opened) && cmp.Or(r.lost, r.doubt) != nil {
+				f.notices = append(f.notices, r.lost, r.doubt)
+				f.state.Mark.Before = l.mark(r.at).Before // so that the same files raise no second doubt
+			}
+			return nil
 		}
-		mark, err := MarkOf(f.fsys, f.path, set[i])
-		if err != nil {
-			return err
-		}
-		blob, err := set[i].openContent(f.fsys, f.position)
+		mark := l.mark(r.at)
+		blob, hole, err := r.at.openContent(f.fsys, f.floor)
 		if err != nil {
 			return err
 		}
 		old := f.blob
-		f.blob, f.name, f.mark, f.copied, found = blob, set[i].Path, mark, true, true
+		f.blob, f.state = blob, State{Mark: mark, Name: r.at.Path, Hole: hole, Copied: true}
+		f.notices = append(f.notices, r.lost, r.doubt)
 		return old.Close()
 	})
-	return found, err
 }
 
-// Retry calls try again, a few times, while it fails with [ErrMoved].
-func Retry(try func() error) error {
-	for i := 0; ; i++ {
-		if err := try(); !errors.Is(err, ErrMoved) || i == 50 {
-			return err
-		}
-		time.Sleep(10 * time.Millisecond)
+// Invalidate tells f that bytes which were read have changed. If the log's path names f, it then
+// becomes either copied or rewritten. switched reports that it is worth reading again.
+func (f *File) Invalidate() (switched bool, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.state.Copied || f.state.Rewritten || !f.isCurrent() {
+		return false, nil
 	}
+	err = f.useCopy(true)
+	return f.state.Copied, err
 }
 
 // ReadAt implements [io.ReaderAt].
@@ -178,29 +207,36 @@ func (f *File) ReadAt(p []byte, off int64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.forward {
-		f.position = off
+		f.floor = off
 	}
-	n, err := f.blob.ReadAt(p, off)
-	if switched, failed := f.verify(); failed != nil {
-		return 0, failed
-	} else if switched {
-		return f.blob.ReadAt(p, off)
+	for {
+		n, err := f.blob.ReadAt(p, f.state.Hole+off)
+		switch shifted, failed := f.verify(); {
+		case failed != nil:
+			return 0, failed
+		case shifted:
+			continue
+		case f.state.Rewritten && !f.checked:
+			return 0, io.EOF
+		}
+		if end := bytes.LastIndexByte(p[:n], '\n') + 1; end > 0 && off+int64(end) > f.tailEnd {
+			f.tail, f.tailEnd = append(f.tail[:0], p[max(0, end-checkBytes):end]...), off+int64(end)
+		}
+		return n, err
 	}
-	return n, err
 }
 
 // Stat describes the file. Dev and Ino never change.
 func (f *File) Stat() (vfs.Info, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	info, err := f.blob.Stat()
-	if switched, failed := f.verify(); failed != nil {
-		return info, failed
-	} else if switched {
-		info, err = f.blob.Stat()
+	for {
+		info, err := f.blob.Stat()
+		if shifted, failed := f.verify(); !shifted || failed != nil {
+			info.Dev, info.Ino, info.Size = f.opened.Dev, f.opened.Ino, max(0, info.Size-f.state.Hole)
+			return info, cmp.Or(failed, err)
+		}
 	}
-	info.Dev, info.Ino = f.opened.Dev, f.opened.Ino
-	return info, err
 }
 
 // Opened describes the file as it was opened.
@@ -210,15 +246,16 @@ func (f *File) Opened() vfs.Info { return f.opened }
 type State struct {
 	Mark      Mark
 	Name      string // the last known path
+	Hole      int64  // the leading NULs that reads omit
 	Copied    bool   // reads use a copy, which does not grow
-	Rewritten bool   // the content was replaced, and there is no copy: reads return the new content
+	Rewritten bool   // the content was replaced, and there is no copy
 }
 
 // State returns the state of f. It does no I/O.
 func (f *File) State() State {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return State{f.mark, f.name, f.copied, f.rewritten}
+	return f.state
 }
 
 // Close closes the file.

@@ -1,10 +1,10 @@
 package rotation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -22,20 +22,84 @@ const (
 	lingerFor = 30 * time.Second
 )
 
-// watch is the state that Next keeps between calls.
+// watch is the state that Peek keeps between calls.
 type watch struct {
-	checked       time.Time // the last call
-	mayHaveMissed bool      // a generation was, or may have been, created and removed between calls
-	first         *vfs.Info // the first other file that was seen at the log's path
-	listed        time.Time // the last listing that found no successor
-	noticed       time.Time // when a successor was first found
-	size          int64     // of the old file
-	grown         time.Time // when that size was first seen
+	checked       time.Time  // the last call
+	mayHaveMissed bool       // a generation was, or may have been, created and removed between calls
+	other         *vfs.Info  // the other file that was last seen at the log's path
+	listed        time.Time  // the last listing
+	next          *Successor // its result
+	noticed       time.Time  // when a successor was first found
+	size          int64      // of the old file
+	grown         time.Time  // when that size was first seen
 }
 
-// Successor is the file that follows a [File].
+// Step is the result of [Walker.Next].
+type Step int
+
+// These are the steps.
+const (
+	End      Step = iota // no file follows yet
+	Again                // a file follows, but File may have grown: read it again first
+	Settling             // with Options.Settle, a file follows soon: sleep, and read File again
+	Moved                // File is now another file: read it from Start
+)
+
+// Next moves to the following file, if there is one. Call it when File has returned io.EOF. at is
+// the end of what was used: any bytes after it are an unfinished line, which Next reports if it
+// leaves the file. It never waits, and usually costs one stat. The error can match [ErrReplaced].
+func (w *Walker) Next(at int64) (Step, error) {
+	next, err := w.Peek()
+	if err != nil {
+		return End, err
+	}
+	leaving := next != nil && (next.Settled || !w.opts.Settle)
+	if _, err := w.CheckLeft(leaving); err != nil || next == nil {
+		return End, err
+	}
+	info, err := w.file.Stat()
+	state := w.file.State()
+	unread := info.Size > at && !state.Rewritten
+	switch {
+	case err != nil:
+		return End, err
+	case unread && info.Size != w.offered:
+		w.offered = info.Size
+		return Again, nil
+	case !leaving:
+		return Settling, nil
+	}
+	var moved *Walker
+	if next.Rotated || w.opts.Restart {
+		if moved, err = w.Open(next); err == nil {
+			w.notify(next.Missed)
+			moved.left.Left = w.Leave(next, info.Size).Left
+		}
+	} else if p, failed := w.Position(at); failed != nil {
+		return End, failed
+	} else {
+		moved, err = Resume(w.fsys, w.path, p, w.opts) // an editor may have saved the same lines
+	}
+	if errors.Is(err, ErrMoved) {
+		return Again, nil
+	} else if err != nil {
+		return End, err
+	}
+	if unread && moved.start == 0 {
+		w.notify(fmt.Errorf("%s: the last line of %s was not read, because it has no newline", w.path, state.Name))
+	}
+	old := *w
+	if *w = *moved; w.left.Mark == state.Mark {
+		w.left.file = old.file
+		return Moved, old.left.forget()
+	}
+	return Moved, old.Close()
+}
+
+// Successor is the file that follows that of a [Walker].
 type Successor struct {
-	Sibling
+	*Sibling
+	mark Mark
 
 	// Rotated reports that the old file was kept, so that the successor continues the log.
 	// Otherwise the log may have been edited or written again.
@@ -46,175 +110,144 @@ type Successor struct {
 	Missed error
 }
 
-// Next returns the file that follows f, or nil if there is none yet. An empty file does not
-// count while a program may still use f. Call it at the end of f; it usually costs one stat.
-func (f *File) Next() (next *Successor, err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	w, now := &f.watch, time.Now()
-	paused := now.Sub(w.checked) > maxUnwatched
-	w.checked = now
-	err = Retry(func() (err error) {
-		next, err = f.next(paused)
-		return err
-	})
-	if next == nil || err != nil {
-		w.noticed = time.Time{}
-		return nil, err
-	}
-	info, err := f.blob.Stat()
+// Open returns a second walker at the start of next. If it fails with [ErrMoved], call Peek again.
+func (w *Walker) Open(next *Successor) (*Walker, error) {
+	w.watch.listed = time.Time{}
+	file, err := openFile(w.fsys, w.path, next.Sibling, next.mark, 0)
 	if err != nil {
 		return nil, err
 	}
-	// Start from the file times, so that an old rotation causes no wait. Ignore future times.
-	earlier := func(t time.Time) time.Time { return now.Add(min(0, t.Sub(now))) }
-	if w.noticed.IsZero() {
-		w.noticed, w.size, w.grown = now, info.Size, earlier(info.ModTime)
-		if begun := earlier(next.Info.ModTime); begun.After(w.grown) {
-			w.grown = begun
-		}
-	} else if info.Size != w.size {
-		w.size, w.grown = info.Size, now
-	}
-	// Once the successor is rotated too, waiting would let unread files expire.
-	next.Settled = f.copied || f.rewritten || next.Path != f.path || now.Sub(w.grown) >= quietFor || now.Sub(w.noticed) >= lingerFor
-	return next, nil
+	file.checked, file.forward = w.file.checked, w.file.forward
+	return newWalker(file, w.opts), nil
 }
 
-func (f *File) next(paused bool) (*Successor, error) {
-	current := Sibling{Path: f.path}
-	var err error
-	current.Info, err = f.fsys.Stat(f.path)
+// Leave returns the position at the start of next, for a reader that has finished size bytes of File.
+func (w *Walker) Leave(next *Successor, size int64) Position {
+	p := Position{Mark: next.mark}
+	if state := w.file.State(); !state.Copied && !state.Rewritten {
+		p.Left = Left{state.Mark, size}
+	}
+	return p
+}
+
+// Peek returns the file that follows File, or nil if there is none yet. An empty file does not count
+// while a program may still use the old one. It is the first half of [Walker.Next], for a reader that
+// decides itself when to Open the next file or to Leave this one.
+func (w *Walker) Peek() (*Successor, error) {
+	f := w.file
+	f.mu.Lock()
+	next, err := w.watch.peek(f)
+	notices := f.notices
+	f.notices = nil
+	f.mu.Unlock()
+	w.notify(notices...)
+	return next, err
+}
+
+func (w *watch) peek(f *File) (*Successor, error) {
+	now := time.Now()
+	paused := now.Sub(w.checked) > maxUnwatched
+	w.checked = now
+	current, err := f.fsys.Stat(f.path)
 	missing := errors.Is(err, fs.ErrNotExist)
 	if err != nil && !missing {
 		return nil, err
 	}
-	closed := f.copied || f.rewritten // no program writes to f
-	if !missing && !closed && current.Info.Same(f.opened) {
-		f.watch.mayHaveMissed, f.watch.first = false, nil
+	closed := f.state.Copied || f.state.Rewritten // no program writes to f
+	if !missing && !closed && current.Same(f.opened) {
+		*w = watch{checked: now}
 		return nil, nil
 	}
-	if w := &f.watch; w.first != nil {
-		w.mayHaveMissed = w.mayHaveMissed || missing || !w.first.Same(current.Info)
-	} else if w.mayHaveMissed = w.mayHaveMissed || paused; !missing {
-		first := current.Info // the copy keeps current on the stack
-		w.first = &first
+	again := w.other != nil && (missing || !w.other.Same(current)) // the log was rotated once more
+	w.mayHaveMissed = w.mayHaveMissed || again || paused && w.other == nil
+	if again || w.other == nil && !missing {
+		other := current // the copy keeps current on the stack
+		w.other, w.listed = &other, time.Time{}
 	}
-	if (missing || current.Info.Size == 0 && !closed) && time.Since(f.watch.listed) < time.Second {
-		return nil, nil
+	if missing {
+		w.other = nil
 	}
-	set, err := Siblings(f.fsys, f.path)
+	if _, err := f.verify(); err != nil {
+		return nil, err
+	}
+	info, err := f.blob.Stat()
 	if err != nil {
 		return nil, err
 	}
-	if !missing {
-		if now, err := f.fsys.Stat(f.path); err != nil || !now.Same(current.Info) {
-			return nil, moved(f.path)
-		}
-		set = slices.DeleteFunc(set, func(s Sibling) bool { return s.Info.Same(current.Info) }) // the target of a link
-	}
-	i := -1
-	if !f.rewritten {
-		if i, err = f.mark.index(f.fsys, f.path, set); err != nil {
-			return nil, err
-		}
-	}
-
-	next := &Successor{Sibling: current, Rotated: true}
-	var later []Sibling
-	unsure := fmt.Errorf("%s: the old file is not among the rotated files; if the log was rotated more than once since it was last read, records were missed", f.path)
-	switch {
-	case f.mark.Empty:
-		if i >= 0 {
-			later = slices.DeleteFunc(append(set[i:i+1:i+1], Later(set, set[i])...), func(s Sibling) bool { return s.Info.Same(f.opened) })
-		}
-		if f.watch.mayHaveMissed && !f.mark.emptyWasRotated(set) {
-			next.Missed = unsure
-		}
-	case i >= 0:
-		f.name, later = set[i].Path, Later(set, set[i])
-		if gap(set, set[i]) {
-			next.Missed = fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", f.path, filepath.Base(f.name))
-		} else if name, err := f.skipped(set, i, current); err != nil {
-			return nil, err
-		} else if name != "" {
-			next.Missed = fmt.Errorf("%s: %s was not read, because its name does not follow %s; if it is a later part of the log, its records were missed", f.path, name, filepath.Base(f.name))
-		}
-	default:
-		var edited bool
-		if !missing {
-			if edited, err = f.mark.matches(f.fsys, current); err != nil {
-				return nil, err
-			}
-		}
-		if !edited {
-			later = since(set, time.Unix(0, f.mark.Modified))
-		}
-		// The file is missing. It was rotated if it was seen under another name, or later files
-		// were.
-		next.Rotated = !edited && !f.rewritten && (f.name != f.path || len(later) > 0)
-		if f.rewritten {
-			next.Missed = fmt.Errorf("%s: the file was truncated or rewritten, and there is no rotated copy; any records that had not been read are lost", f.path)
-		} else if f.watch.mayHaveMissed || len(later) > 0 {
-			next.Missed = unsure
-		}
-	}
-	var found bool
-	for _, s := range later {
-		head, err := s.head(f.fsys)
+	if closed && !missing || w.next == nil && current.Size > 0 || now.Sub(w.listed) >= time.Second {
+		err := examine(f.fsys, f.path, func(l *listing) (err error) {
+			w.next, err = w.successor(f, info, l)
+			return cmp.Or(l.moved(), err)
+		})
 		if err != nil {
+			w.next = nil
 			return nil, err
 		}
-		if found = len(head) > 0; found {
-			next.Sibling = s
-			break
-		}
+		w.listed = time.Now()
 	}
-	if !found && (missing || current.Info.Size == 0 && !closed && len(later) == 0) {
-		f.watch.listed = time.Now()
+	if w.next == nil {
+		w.noticed = time.Time{}
 		return nil, nil
 	}
-	if !next.Rotated && !missing {
-		next.Rotated, err = f.wasRotated(current)
-	}
-	return next, err
+	next := *w.next
+	// Once the successor is rotated too, waiting would let unread files expire.
+	next.Settled = w.quiet(info, now) || closed || next.Path != f.path
+	return &next, nil
 }
 
-// skipped returns the name of a file that seems newer than set[i], which is f, but does not
-// follow it in its series. Backups of f and of the current file do not count.
-func (f *File) skipped(set []Sibling, i int, current Sibling) (string, error) {
-	for j, s := range set {
-		if s.continues(set[i]) {
-			if j < i && s.number() >= 0 && s.series == set[i].series && s.Compressed == set[i].Compressed && byAge(s, set[i]) > 0 {
-				return filepath.Base(s.Path), nil
-			}
-			continue
-		}
-		if s.stray || !s.Info.ModTime.After(set[i].Info.ModTime) {
-			continue
-		}
-		backup, err := f.mark.matches(f.fsys, s)
-		if err == nil && !backup && current.Info.Size > 0 {
-			backup, err = s.isBackupOf(f.fsys, current)
-		}
-		if err != nil || !backup {
-			return filepath.Base(s.Path), err
-		}
+// quiet reports whether the wait for late writes to the old file is over.
+func (w *watch) quiet(old vfs.Info, now time.Time) bool {
+	if w.noticed.IsZero() {
+		// Start from the file times, so that an old rotation causes no wait. Ignore future times.
+		w.noticed, w.size = now, old.Size
+		w.grown = now.Add(min(0, max(old.ModTime.Sub(now), w.next.Info.ModTime.Sub(now))))
+	} else if old.Size != w.size {
+		w.size, w.grown = old.Size, now
 	}
-	return "", nil
+	return now.Sub(w.grown) >= quietFor || now.Sub(w.noticed) >= lingerFor
 }
 
-// wasRotated reports whether f was renamed, as opposed to edited or deleted.
-func (f *File) wasRotated(current Sibling) (bool, error) {
-	info, err := f.blob.Stat()
-	if err != nil || f.rewritten || info.Links == 0 {
-		return false, err
-	}
-	for _, suffix := range backupSuffixes {
-		if backup, err := f.fsys.Stat(f.path + suffix); err == nil && backup.Same(info) {
-			return false, nil
+// successor adds to the route of f what only its open descriptor shows, which info describes.
+func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error) {
+	state := &f.state
+	r := l.route(place{state.Mark, func(s *Sibling) Fit {
+		if state.Rewritten || s != l.current && len(s.read(info.Size-state.Hole, 1)) > 0 {
+			return Differs // no copy is longer than its original
+		}
+		return f.fit(s)
+	}})
+	if r.at != nil && r.at != l.current {
+		if state.Mark.Empty && !r.at.Info.Same(info) {
+			r.later, r.gap = []*Sibling{r.at}, nil
+		} else {
+			state.Name = r.at.Path
 		}
 	}
-	same, err := f.mark.matches(f.fsys, current)
-	return !same, err
+	next := &Successor{Sibling: cmp.Or(append(r.later, l.current)...), Missed: r.gap}
+	if r.err != nil || next.Sibling == nil {
+		return nil, r.err
+	}
+	// A program that has not written to the new file may still use the old one, unless that was rotated twice.
+	overtaken := r.adrift && r.at == nil && r.rotated || slices.Contains(l.files, r.at) && len(l.after(r.at)) > 0
+	if next.Sibling == l.current && next.isEmpty() && !state.Copied && !state.Rewritten && !overtaken {
+		return nil, nil
+	}
+	next.mark = l.mark(next.Sibling)
+	next.Rotated = !state.Rewritten && (r.rotated || state.Mark.Empty || state.Name != f.path || r.at == nil && f.movedAway(info))
+	unwatched := w.mayHaveMissed || w.other != nil && l.current != nil && !w.other.Same(l.current.Info)
+	switch {
+	case state.Rewritten:
+		next.Missed = lostByRewrite(f.path)
+	case r.adrift && len(r.later) > 0, unwatched && (r.adrift || r.lost != nil), r.adrift && state.Copied:
+		next.Missed = fmt.Errorf("%s: the old file is not among the rotated files; if the log was rotated more than once since it was last read, records were missed", f.path)
+	}
+	return next, nil
+}
+
+// movedAway reports whether the file was moved to another directory, as opposed to edited or deleted.
+func (f *File) movedAway(info vfs.Info) bool {
+	return info.Links > 0 && !slices.ContainsFunc(backupSuffixes, func(suffix string) bool {
+		backup, err := f.fsys.Stat(f.path + suffix)
+		return err == nil && backup.Same(info)
+	})
 }

@@ -16,9 +16,9 @@ type Pinned struct {
 func (f *File) Pin() *Pinned { return &Pinned{f.fsys, f} }
 
 // checkVisible returns fs.ErrNotExist once the log's path names another generation. Every other
-// file, such as the index, then belongs to that generation.
+// file, such as the index, then belongs to that generation. An index would also count a hole.
 func (p *Pinned) checkVisible(name string) error {
-	if info, err := p.FS.Stat(p.file.path); err == nil && info.Same(p.file.opened) && !p.file.State().Copied {
+	if state := p.file.State(); !state.Copied && state.Hole == 0 && p.file.isCurrent() {
 		return nil
 	}
 	return &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"example.com/jlq/internal/record/compress"
 )
@@ -73,15 +72,18 @@ func byName(a, b Sibling) int {
 // byAge orders files from oldest to newest without their names.
 func byAge(a, b Sibling) int {
 	original := func(s Sibling) bool { return s.created != 0 && s.created <= s.Info.ModTime.UnixNano() }
+	byTime := a.Info.ModTime.Compare(b.Info.ModTime)
 	switch {
-	case a.Compressed && !b.Compressed:
-		return -1
+	case a.Compressed && !b.Compressed: // a is older, unless a person has decompressed b
+		return min(0, cmp.Or(byTime, -1))
 	case b.Compressed && !a.Compressed:
-		return 1
+		return max(0, cmp.Or(byTime, 1))
 	case original(a) && original(b):
 		return cmp.Compare(a.created, b.created)
+	case a.Info.Size == 0 || b.Info.Size == 0: // the file before an empty one can have a later write
+		return 0
 	}
-	return a.Info.ModTime.Compare(b.Info.ModTime)
+	return byTime
 }
 
 // arrange divides a set into series and sorts it from oldest to newest. Modification times
@@ -119,40 +121,69 @@ func arrange(set []Sibling) {
 
 // continues reports whether s is in the series of o. A .backup file of logrotate belongs to any
 // series.
-func (s Sibling) continues(o Sibling) bool {
+func (s Sibling) continues(o *Sibling) bool {
 	return s.series == o.series || strings.HasSuffix(s.tag, ".backup") || strings.HasSuffix(o.tag, ".backup") && !s.stray
 }
 
-// Later returns the files of a rotated set that follow s in its series.
-func Later(set []Sibling, s Sibling) []Sibling {
-	i := slices.IndexFunc(set, func(o Sibling) bool { return o.Path == s.Path })
-	if i < 0 {
-		return nil
-	}
-	return slices.DeleteFunc(slices.Clone(set[i+1:]), func(o Sibling) bool { return !o.continues(set[i]) })
-}
-
-// since returns the oldest file of a set that was modified after t, and the rest of its series.
-func since(set []Sibling, t time.Time) []Sibling {
-	for _, s := range set {
-		if s.Info.ModTime.After(t) && !s.stray && !(s.infix && s.number() >= 0) {
-			return append([]Sibling{s}, Later(set, s)...)
+// inOrder is like arrange. It puts a displaced file into the series of its twin by its time.
+func inOrder(files []*Sibling) (sorted []*Sibling) {
+	var set []Sibling
+	for _, s := range files {
+		if !s.displaced {
+			set = append(set, *s)
 		}
 	}
-	return nil
+	arrange(set)
+	peers := map[string]int{}
+	for _, s := range set {
+		peers[s.series]++
+	}
+	for i := range set {
+		set[i].peers = peers[set[i].series]
+		sorted = append(sorted, &set[i])
+	}
+	for _, s := range filter(files, func(s *Sibling) bool { return s.displaced }) {
+		i := slices.IndexFunc(sorted, func(o *Sibling) bool {
+			return strings.HasPrefix(o.series, s.series) && !o.stray && o.modified() >= s.modified()
+		})
+		if i >= 0 {
+			s.series, s.peers = sorted[i].series, sorted[i].peers
+			sorted = slices.Insert(sorted, i, s)
+		}
+	}
+	return sorted
 }
 
-// gap reports whether s is numbered and the file with the next number is missing.
-func gap(set []Sibling, s Sibling) bool {
+// after returns the files that follow the rotated file s in its series.
+func (l *listing) after(s *Sibling) []*Sibling {
+	return filter(l.files[slices.Index(l.files, s)+1:], func(o *Sibling) bool { return o.continues(s) })
+}
+
+// since returns the oldest file that was modified after a time, and the rest of its series.
+func (l *listing) since(nanos int64) []*Sibling {
+	s := oldestOriginal(filter(l.files, func(s *Sibling) bool { return s.modified() > nanos && !s.stray && !(s.infix && s.number() >= 0) }))
+	if s == nil {
+		return nil
+	}
+	return append([]*Sibling{s}, l.after(s)...)
+}
+
+// nextIsMissing reports whether s is numbered and the file with the next number is missing.
+func (l *listing) nextIsMissing(s *Sibling) bool {
 	n := s.number()
 	if n < 0 {
 		return false
 	}
-	for _, o := range Later(set, s) {
-		if o.series == s.series {
-			return max(n-o.number(), o.number()-n) > 1
+	series := filter(l.files, func(o *Sibling) bool { return o.series == s.series })
+	i := slices.Index(series, s)
+	if s.displaced { // it never expires, so only an older file shows that the next has not
+		return !slices.ContainsFunc(series[:i], func(o *Sibling) bool { return !o.displaced })
+	}
+	for between, o := range series[i+1:] {
+		if !o.displaced {
+			return max(n-o.number(), o.number()-n) > 1+between
 		}
 	}
 	// The newest file has the lowest number, or it follows the others if they count upward.
-	return n > 1 && !slices.ContainsFunc(set, func(o Sibling) bool { return o.series == s.series && o.number() == n-1 })
+	return n > 1 && !slices.ContainsFunc(series, func(o *Sibling) bool { return o.number() == n-1 })
 }

@@ -1,12 +1,17 @@
 package rotation
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
+	"io/fs"
+	"slices"
+	"syscall"
+	"time"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Walker reads the files of a log in order. It is not safe for concurrent use, but its [File] is.
@@ -25,18 +30,21 @@ import (
 // Byte positions are those of [File], which decompresses and omits a leading hole of NULs.
 // [IsCopy] compares two files for callers that read a whole set at once.
 type Walker struct {
-	fsys  vfs.FS
-	path  string
-	opts  Options
-	file  *File
-	start int64
-	size  int64
+	fsys    vfs.FS
+	path    string
+	opts    Options
+	file    *File
+	start   int64
+	skipped bool
+	offered int64 // the size for which Next last returned Again
+	watch   watch
+	left    leftFile
 }
 
 // Options configures a [Walker].
 type Options struct {
 	// Notify receives a notice.RecordsMissed if files have expired, the evidence is ambiguous, or a
-	// program wrote to a file after the walker left it. Only Resume and Next call it. A position
+	// program wrote to a file after the walker left it. A File never calls it. A position
 	// that is taken afterwards does not repeat the notice. It may be nil.
 	Notify func(*notice.Notice)
 
@@ -45,85 +53,144 @@ type Options struct {
 
 	// Restart replaces [ErrReplaced] with a notice. The walker then reads the new content from its start.
 	Restart bool
+
+	// Fit replaces Position.Byte for a reader that counts lines. Resume calls it to choose between
+	// files. Such a reader must itself compare the chosen file with its offset, and heed State.Rewritten.
+	Fit func(*File) (Fit, error)
 }
 
 // ErrReplaced reports another history: the file was edited, truncated or replaced, and no rotated
 // file continues from the position.
 var ErrReplaced = errors.New("the file was truncated or rewritten, and there is no rotated copy")
 
-// Position is a place in a log. It is comparable, and is stored as JSON. The zero value is the
-// start of the file at the log's path. Mark and Byte suffice, as an older release stored them.
-type Position struct {
-	Mark
-	Byte  int64  `json:"byte,omitempty"`
-	Check string `json:"check,omitempty"` // a hash of the bytes before Byte
-	Left  Left   `json:"left,omitzero"`
+func lostByRewrite(path string) error {
+	return fmt.Errorf("%s: %v; any records that had not been read are lost", path, ErrReplaced)
 }
 
-// Left is the file that a walker finished last, to which a program may still write.
-type Left struct {
-	Mark
-	Size int64 `json:"size"` // bytes that were read or reported as missed
-}
+// Doubt is the cause of a notice about ambiguous evidence. In the likelier case, nothing was missed.
+type Doubt struct{ error }
 
-// StartOf returns the position at the start of the file called name, which may be a rotated one. It
-// lists no directory.
-func StartOf(fsys vfs.FS, name string) (Position, error) {
-	p, err := EndOf(fsys, name)
-	return Position{Mark: p.Mark}, err
-}
+func doubtf(layout string, args ...any) error { return Doubt{fmt.Errorf(layout, args...)} }
 
-// EndOf is like [StartOf] for the end of the file.
-func EndOf(fsys vfs.FS, name string) (Position, error) {
-	s, err := currentFile(fsys, name)
-	if err != nil {
-		return Position{}, err
-	}
-	mark, err := MarkOf(fsys, "", s)
-	mark.Empty = mark.HeadBytes == 0
-	return Position{Mark: mark, Byte: s.Info.Size}, err
+func newWalker(f *File, opts Options) *Walker {
+	return &Walker{fsys: f.fsys, path: f.path, opts: opts, file: f, watch: watch{checked: time.Now(), mayHaveMissed: f.state.Name != f.path}}
 }
 
 // Resume opens the file of the log at path that holds p. If that file has expired, it sends a notice
 // and opens the oldest later one. The error matches [ErrReplaced] in another history, and
 // fs.ErrNotExist if there is no file to read. path itself need not exist if p is in a rotated file,
 // so a log whose files all have dates is walked by its name without a date.
-func Resume(fsys vfs.FS, path string, p Position, opts Options) (*Walker, error) {
-	w := &Walker{fsys: fsys, path: path, opts: opts, start: p.Byte}
-	err := Retry(func() error {
-		s, err := currentFile(fsys, path)
-		found := true
-		if p.Head != "" {
-			s, found, err = Find(fsys, path, p.Mark)
-		}
-		if err != nil {
-			return err
-		}
-		if !found && !p.Empty || s.Path == path && s.Info.Size < p.Byte {
-			mark, later, err := p.Following(fsys, path)
-			if later {
-				s, _, err = Find(fsys, path, mark)
-			} else if err == nil && !opts.Restart {
-				err = fmt.Errorf("%s: %w", path, ErrReplaced)
-			}
-			if err != nil {
-				return err
-			}
-			w.start = 0
-			w.notify(fmt.Errorf("%s: the file that was last read is gone; any further records in it were missed", path))
-		}
-		w.file, err = Open(fsys, path, s, false)
+func Resume(fsys vfs.FS, path string, p Position, opts Options) (w *Walker, err error) {
+	err = examine(fsys, path, func(l *listing) (err error) {
+		w, err = resume(fsys, l, p, opts)
 		return err
 	})
+	if err == nil && opts.Fit == nil {
+		if _, err := w.CheckLeft(true); err != nil {
+			return nil, errors.Join(err, w.Close())
+		}
+	}
+	return w, err
+}
+
+func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) {
+	fit := p.fit
+	if opts.Fit != nil {
+		fit = func(s *Sibling) (result Fit) {
+			file, err := openFile(fsys, l.path, s, l.mark(s), 0)
+			if err == nil {
+				result, err = opts.Fit(file)
+				err = errors.Join(err, file.Close())
+			}
+			s.err = cmp.Or(s.err, err)
+			return result
+		}
+	}
+	r := l.route(place{p.Mark, fit})
+	if s := r.at; s != nil && !s.Compressed && p.Byte > 0 {
+		// A file that kept its inode can have been edited. Only a copy may end early.
+		if result := p.fit(s); result == Differs || result == Short && s == l.current {
+			r = route{err: s.err, later: r.later}
+		}
+	}
+	s := cmp.Or(r.at, cmp.Or(r.later...), l.current)
+	switch err := cmp.Or(l.moved(), r.err); {
+	case err != nil:
+		return nil, err
+	case s == nil:
+		return nil, &fs.PathError{Op: "stat", Path: l.path, Err: syscall.ENOENT}
+	case r.at != nil:
+		p.Byte = p.byteIn(s)
+	case r.rotated:
+		p, r.lost = Position{}, fmt.Errorf("%s: the file that was last read was rotated and deleted; any further records before %s were missed", l.path, s.name())
+	case opts.Restart:
+		p, r.lost = Position{}, lostByRewrite(l.path)
+	default:
+		return nil, fmt.Errorf("%s: %w", l.path, ErrReplaced)
+	}
+	mark := l.mark(s)
+	if err := l.moved(); err != nil {
+		return nil, err
+	}
+	file, err := openFile(fsys, l.path, s, mark, max(0, p.Byte-checkBytes))
 	if err != nil {
 		return nil, err
 	}
+	file.checked = opts.Fit != nil
+	w := newWalker(file, opts)
+	w.start, w.skipped, w.left.Left = p.Byte, r.at == nil, p.Left
+	if p.Byte > 0 {
+		if _, err := w.Position(p.Byte); err != nil { // the File remembers the bytes that this reads
+			return nil, errors.Join(err, w.Close())
+		}
+	}
+	w.notify(r.lost, r.doubt)
 	return w, nil
 }
 
-func (w *Walker) notify(err error) {
-	if err != nil && w.opts.Notify != nil {
-		w.opts.Notify(notice.New(notice.RecordsMissed, w.path, err))
+// Adopt returns a walker for a file that was opened at path, and closes blob if it fails. The caller
+// reads only forward, heeds State.Rewritten, and calls [File.Invalidate] if it finds another change.
+func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker, err error) {
+	s := &Sibling{Path: path}
+	s.content = &content{load: func(off, n int64) ([]byte, int64, error) { return s.readFrom(blob, off, n) }}
+	if s.Info, err = blob.Stat(); err == nil {
+		s.head()
+		hole := s.hole
+		err = examine(fsys, path, func(l *listing) error {
+			l.current = s
+			w = newWalker(newFile(fsys, path, s, l.mark(s), blob, hole), opts)
+			return cmp.Or(s.err, l.moved())
+		})
+	}
+	if err != nil {
+		return nil, errors.Join(err, blob.Close())
+	}
+	w.file.checked, w.file.forward = true, true
+	return w, nil
+}
+
+// Remaining returns the rotated files that a walker would read from m on, without opening them.
+// found is false if the marked file had lines and is gone.
+func Remaining(fsys vfs.FS, path string, m Mark) (files []*Sibling, found bool, err error) {
+	if s, err := describe(fsys, path, false); m.Head == "" || err == nil && s.modified() == m.Modified && m.sameInode(s) && m.matches(s) {
+		return nil, true, nil
+	}
+	err = examine(fsys, path, func(l *listing) error {
+		r := l.route(place{m, anyFits})
+		if files, found = r.later, r.at != nil || m.Empty; r.at != nil && r.at != l.current {
+			files = slices.Insert(files, 0, r.at)
+		}
+		files = slices.DeleteFunc(files, (*Sibling).isEmpty)
+		return cmp.Or(l.moved(), r.err)
+	})
+	return files, found, err
+}
+
+func (w *Walker) notify(causes ...error) {
+	for _, err := range causes {
+		if err != nil && w.opts.Notify != nil {
+			w.opts.Notify(notice.New(notice.RecordsMissed, w.path, err))
+		}
 	}
 }
 
@@ -133,54 +200,8 @@ func (w *Walker) File() *File { return w.file }
 // Start returns the byte of File at which reading begins, after Resume or [Moved].
 func (w *Walker) Start() int64 { return w.start }
 
-// Position returns the position at a byte of File, from Start to the last one that was read. It costs
-// one small read, and lists no directory.
-func (w *Walker) Position(at int64) (Position, error) {
-	return Position{Mark: w.file.State().Mark, Byte: at}, nil
-}
-
-// Step is the result of [Walker.Next].
-type Step int
-
-// These are the steps.
-const (
-	End      Step = iota // no file follows yet
-	Again                // a file follows, but File may have grown: read it again first
-	Settling             // with Options.Settle, a file follows soon: sleep, and read File again
-	Moved                // File is now another file: read it from Start
-)
-
-// Next moves to the following file, if there is one. Call it when File has returned io.EOF. at is
-// the end of what was used: any bytes after it are an unfinished line, which Next reports if it
-// leaves the file. It never waits, and usually costs one stat. The error can match [ErrReplaced].
-func (w *Walker) Next(at int64) (Step, error) {
-	next, err := w.file.Next()
-	if next == nil {
-		return End, err
-	}
-	info, err := w.file.Stat()
-	switch {
-	case err != nil:
-		return End, err
-	case info.Size > at && info.Size != w.size && !w.file.State().Rewritten:
-		w.size = info.Size
-		return Again, nil
-	case !next.Rotated && !w.opts.Restart:
-		return End, fmt.Errorf("%s: %w", w.path, ErrReplaced)
-	case w.opts.Settle && !next.Settled:
-		return Settling, nil
-	}
-	file, err := Open(w.fsys, w.path, next.Sibling, false)
-	if errors.Is(err, ErrMoved) {
-		return Again, nil
-	} else if err != nil {
-		return End, err
-	}
-	w.notify(next.Missed)
-	var old io.Closer = w.file
-	w.file, w.start, w.size = file, 0, 0
-	return Moved, old.Close()
-}
+// Skipped reports that Resume did not find the file of its position, and opened a later one.
+func (w *Walker) Skipped() bool { return w.skipped }
 
 // Close closes the walker's files.
-func (w *Walker) Close() error { return w.file.Close() }
+func (w *Walker) Close() error { return errors.Join(w.left.forget(), w.file.Close()) }

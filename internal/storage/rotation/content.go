@@ -1,0 +1,190 @@
+package rotation
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"runtime"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/compress"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// content supplies the text of a listed file on demand. A file that cannot be read seems to end
+// early, and keeps the error for the decisions that depend on it.
+type content struct {
+	load func(off, n int64) (text []byte, hole int64, err error)
+
+	start  []byte // the head, once loaded is set
+	hole   int64
+	loaded bool
+	err    error
+}
+
+// read returns up to n bytes from position off.
+func (c *content) read(off, n int64) []byte {
+	text, hole, err := c.load(off, n)
+	c.hole, c.err = hole, cmp.Or(c.err, err)
+	return text
+}
+
+// head returns the bytes that identify the file.
+func (c *content) head() []byte {
+	if !c.loaded {
+		c.start, c.loaded = c.read(0, MaxHeadBytes), true
+	}
+	return c.start
+}
+
+func (c *content) isEmpty() bool { return len(c.head()) == 0 && c.err == nil }
+
+// attach adds what a stat does not tell about the file.
+func (s *Sibling) attach(fsys vfs.FS) {
+	if fsys == vfs.OS && !s.Compressed {
+		s.created = vfs.BirthTime(s.Path, s.Info.Ino)
+	}
+	listed := *s
+	s.content = &content{load: func(off, n int64) ([]byte, int64, error) {
+		file, err := listed.open(fsys)
+		if err != nil {
+			return nil, 0, err
+		}
+		defer file.Close() // read-only
+		return listed.readFrom(file, off, n)
+	}}
+}
+
+// open opens the file that was listed, without decompressing it.
+func (s *Sibling) open(fsys vfs.FS) (vfs.File, error) {
+	file, info, err := vfs.OpenRegular(fsys, s.Path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, moved(s.Path)
+	case err == nil && (!info.Same(s.Info) || info.Size < s.Info.Size):
+		return nil, errors.Join(moved(s.Path), file.Close())
+	}
+	return file, err
+}
+
+func (s *Sibling) readFrom(file io.ReaderAt, off, n int64) (text []byte, hole int64, err error) {
+	r, hole, err := s.text(file, off)
+	if err == nil {
+		text, err = io.ReadAll(io.LimitReader(r, n))
+	}
+	if err != nil {
+		err = fmt.Errorf("%s: %w", s.Path, err)
+	}
+	return text, hole, err
+}
+
+// text returns the content of the open file from position off, and the size of its hole.
+func (s *Sibling) text(file io.ReaderAt, off int64) (r io.Reader, hole int64, err error) {
+	if !s.Compressed {
+		hole, err = holeSize(file)
+		return from(file, hole+off), hole, err
+	}
+	if r, hole, err = skipHole(compress.NewReader(from(file, 0))); err == nil {
+		_, err = io.Copy(io.Discard, io.LimitReader(r, off))
+	}
+	return r, hole, err
+}
+
+func from(file io.ReaderAt, off int64) io.Reader {
+	return io.NewSectionReader(file, off, math.MaxInt64-off)
+}
+
+// holeSize returns the number of NULs with which a file begins. A program that does not write in
+// append mode keeps its position after a truncation, which leaves a hole as long as the old file.
+func holeSize(file io.ReaderAt) (int64, error) {
+	var sparse int64
+	if seeker, ok := file.(io.Seeker); ok && runtime.GOOS == "linux" {
+		const seekData = 3
+		if at, err := seeker.Seek(0, seekData); err == nil { // otherwise the hole is read
+			sparse = max(0, at-minHole)
+		}
+	}
+	_, n, err := skipHole(from(file, sparse))
+	return sparse + n, err
+}
+
+// minHole is the size of the shortest line. A single NUL can begin UTF-16 text.
+const minHole = 2
+
+// skipHole returns the rest of r after its leading NULs, and their number.
+func skipHole(r io.Reader) (rest io.Reader, hole int64, err error) {
+	for buf := make([]byte, minHole); ; {
+		n, err := io.ReadFull(r, buf)
+		text := bytes.TrimLeft(buf[:n], "\x00")
+		ended := err == io.EOF || err == io.ErrUnexpectedEOF
+		if len(text) == 0 && err != nil && !ended {
+			return nil, 0, err
+		}
+		if hole += int64(n - len(text)); hole < minHole {
+			hole, text = 0, buf[:n]
+		}
+		if len(text) > 0 || ended {
+			return io.MultiReader(bytes.NewReader(text), r), hole, nil
+		}
+		if len(buf) == minHole {
+			buf = make([]byte, 16<<10)
+		}
+	}
+}
+
+// openContent opens the file for reading from position floor on. It decompresses a compressed file
+// into a temporary one, which has no hole.
+func (s *Sibling) openContent(fsys vfs.FS, floor int64) (blob segment.Blob, hole int64, err error) {
+	file, err := s.open(fsys)
+	if err != nil || !s.Compressed {
+		return file, s.hole, err
+	}
+	defer file.Close() // read-only
+	temp, err := os.CreateTemp("", "jlq-rotated-")
+	if err != nil {
+		return nil, 0, fmt.Errorf("%s: cannot decompress: %w", s.Path, err)
+	}
+	// Unlink the file now if the system allows it, so that a crash does not leave it behind.
+	out := &spool{File: temp, info: s.Info, named: os.Remove(temp.Name()) != nil}
+	text, _, err := s.text(file, 0)
+	if err == nil {
+		err = out.fill(text, floor)
+	}
+	if err != nil {
+		return nil, 0, errors.Join(fmt.Errorf("%s: cannot decompress: %w", s.Path, err), out.Close())
+	}
+	return out, 0, nil
+}
+
+// spool is a temporary file with the content of a compressed file.
+type spool struct {
+	*os.File
+	info  vfs.Info
+	named bool
+}
+
+// fill stores text. The bytes before floor take no space.
+func (s *spool) fill(text io.Reader, floor int64) error {
+	skipped, err := io.Copy(io.Discard, io.LimitReader(text, floor))
+	if err != nil {
+		return err
+	}
+	n, err := io.Copy(io.NewOffsetWriter(s, skipped), text)
+	s.info.Size = skipped + n
+	return cmp.Or(err, s.Truncate(s.info.Size))
+}
+
+func (s *spool) Stat() (vfs.Info, error) { return s.info, nil }
+
+func (s *spool) Close() error {
+	err := s.File.Close()
+	if s.named {
+		err = errors.Join(err, os.Remove(s.Name()))
+	}
+	return err
+}

@@ -1,0 +1,88 @@
+package rotation
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+// Left is the file that a walker finished last, to which a program may still write.
+type Left struct {
+	Mark
+	Size int64 `json:"size"` // bytes that were read or reported as missed
+}
+
+// LateError is the cause of a notice about records that were added to a file after the walker left it.
+type LateError struct {
+	Log, Name string // the paths of the log and of the file
+	Size      int64  // where the records begin
+}
+
+// Error describes the records.
+func (e *LateError) Error() string {
+	return fmt.Sprintf("%s: missed the records that were written to %s after its first %d bytes had been read", e.Log, e.Name, e.Size)
+}
+
+// leftFile watches a [Left].
+type leftFile struct {
+	Left
+	file *File     // nil until it was found
+	due  time.Time // the next check
+}
+
+// CheckLeft reports any growth of the previous file, and returns what to store about that file. Unless
+// now is set, it checks at most once a second. [Walker.Next] calls it.
+func (w *Walker) CheckLeft(now bool) (Left, error) {
+	left := &w.left
+	if left.Head == "" || !now && time.Now().Before(left.due) {
+		return left.Left, nil
+	}
+	left.due = time.Now().Add(time.Second)
+	if left.file == nil {
+		if err := examine(w.fsys, w.path, w.openLeft); err != nil { // a damaged archive must not stop the reader
+			w.notify(doubtf("%s: cannot check the previous file for late records: %w", w.path, err))
+		}
+		if left.file == nil {
+			return Left{}, left.forget()
+		}
+	}
+	info, err := left.file.Stat()
+	if err != nil {
+		return left.Left, err
+	}
+	state := left.file.State()
+	if info.Size > left.Size && !state.Rewritten {
+		if s := findInode(w.fsys, w.path, info.Ino); s != nil {
+			state.Name = s.Path
+		}
+		w.notify(&LateError{w.path, state.Name, left.Size})
+		left.Size, left.due = info.Size, time.Now().Add(time.Minute) // the writer may continue
+	}
+	if info.Links == 0 || state.Copied { // an open file keeps its disk space
+		err = left.forget()
+	}
+	return left.Left, err
+}
+
+// openLeft opens the previous file, unless it is gone or cannot have grown.
+func (w *Walker) openLeft(l *listing) (err error) {
+	left := &w.left
+	r := l.route(place{left.Mark, anyFits})
+	s := r.at
+	switch err = cmp.Or(l.moved(), r.err); {
+	case err != nil, s == nil, s == l.current, s.Info.Same(w.file.opened), s.Compressed && s.modified() <= left.Modified:
+	case left.sameInode(s) || !left.Empty && !left.mayBeHeader(s):
+		left.file, err = openFile(w.fsys, w.path, s, l.mark(s), left.Size)
+	case !w.file.State().Mark.matches(s) && len(s.read(left.Size, 1)) > 0:
+		w.notify(doubtf("%s: %s begins like the previous file, and is longer; if they are the same file, its other lines were missed", w.path, s.name()))
+	}
+	return err
+}
+
+func (l *leftFile) forget() (err error) {
+	if l.file != nil {
+		err = l.file.Close()
+	}
+	*l = leftFile{}
+	return err
+}

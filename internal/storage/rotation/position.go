@@ -1,0 +1,113 @@
+package rotation
+
+import (
+	"cmp"
+	"io"
+	"math"
+	"path/filepath"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/compress"
+)
+
+const (
+	// checkBytes is how many bytes before a position are compared.
+	checkBytes = 256
+
+	// overwritten is the check of bytes that the file at the log's path no longer has.
+	overwritten = "-"
+)
+
+// Position is a place in a log. It is comparable, and is stored as JSON. The zero value is the
+// start of the file at the log's path. Mark and Byte suffice, as an older release stored them.
+type Position struct {
+	Mark
+	Byte  int64  `json:"byte,omitempty"`
+	Check string `json:"check,omitempty"` // a hash of the bytes before Byte
+	Left  Left   `json:"left,omitzero"`
+}
+
+// Fit is the result of comparing a file with what a reader read last.
+type Fit int
+
+// These are the results.
+const (
+	Differs Fit = iota
+	Short       // the file ends before that place
+	Fits
+)
+
+func anyFits(*Sibling) Fit { return Fits }
+
+// fitOf compares text with the hash of n bytes. An empty check matches any bytes.
+func fitOf(text []byte, n int64, check string) Fit {
+	switch {
+	case int64(len(text)) < n:
+		return Short
+	case check == "" || sum(text) == check:
+		return Fits
+	}
+	return Differs
+}
+
+// byteIn returns the position in s. An older release counted the hole.
+func (p Position) byteIn(s *Sibling) int64 {
+	if p.matches(s) && !p.matchesHead(s.head()) {
+		p.Byte -= s.hole
+	}
+	return max(0, p.Byte)
+}
+
+// fit compares the bytes before p with those of s.
+func (p Position) fit(s *Sibling) Fit {
+	if p.Check == overwritten && !p.sameInode(s) && s.tag != "" {
+		p.Check = "" // a copy may have been restored since
+	}
+	end := p.byteIn(s)
+	n := min(end, checkBytes)
+	return fitOf(s.read(end-n, n), n, p.Check)
+}
+
+// StartOf returns the position at the start of the file called name, which may be a rotated one. It
+// lists no directory.
+func StartOf(fsys vfs.FS, name string) (Position, error) {
+	s, err := describe(fsys, name, compress.IsExt(filepath.Ext(name)))
+	if err != nil {
+		return Position{}, err
+	}
+	return Position{Mark: (&listing{current: s}).mark(s)}, nil
+}
+
+// EndOf is like [StartOf] for the end of the file.
+func EndOf(fsys vfs.FS, name string) (Position, error) {
+	s, err := describe(fsys, name, compress.IsExt(filepath.Ext(name)))
+	if err != nil {
+		return Position{}, err
+	}
+	p := Position{Mark: (&listing{current: s}).mark(s)}
+	blob, hole, err := s.openContent(fsys, math.MaxInt64)
+	if err != nil {
+		return p, err
+	}
+	info, err := blob.Stat()
+	p.Byte = info.Size - hole
+	return p, cmp.Or(err, blob.Close())
+}
+
+// Position returns the position at a byte of File, from Start to the last one that was read. It costs
+// one small read, and lists no directory.
+func (w *Walker) Position(at int64) (Position, error) {
+	before := make([]byte, min(at, checkBytes))
+	n, err := w.file.ReadAt(before, at-int64(len(before)))
+	state := w.file.State()
+	p := Position{Mark: state.Mark, Byte: at, Left: w.left.Left}
+	switch {
+	case err != nil && err != io.EOF:
+		return p, err
+	case state.Rewritten:
+		p.Check = overwritten
+	case n > 0 && n == len(before): // a copy can end before at
+		p.Check = sum(before)
+	}
+	return p, nil
+}

@@ -1,0 +1,244 @@
+package rotation
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// This file decides where a reader is and what follows. It uses no file system and no clock, but
+// only a listing.
+
+// copySlack is how much older than the last write a copy may be. A program keeps writing
+// between the copy and the truncation.
+const copySlack = time.Minute
+
+// place is the evidence of where a reader is.
+type place struct {
+	Mark
+	fit func(*Sibling) Fit // compares a file with what the reader read last
+}
+
+// route is what remains of a log after a place. The current file comes last.
+type route struct {
+	at      *Sibling   // the file that holds the place, or nil if it is gone
+	later   []*Sibling // the rotated files that follow, without empty files and copies
+	rotated bool       // the log was rotated since
+	adrift  bool       // the place is in no series, so nothing shows whether later is complete
+
+	lost  error // records may be missing before at
+	gap   error // records may be missing between at and the next file
+	doubt error // at is one of two plausible files
+	err   error // a file on which the route depends cannot be read
+}
+
+// route finds the file of a place, and the files after it.
+func (l *listing) route(p place) (r route) {
+	var versions []*Sibling
+	if i := slices.IndexFunc(l.files, func(s *Sibling) bool { return p.sameInode(s) && p.matches(s) }); i >= 0 {
+		r.at = l.files[i]
+	} else if p.Head == "" {
+		r.at = l.newestFit(p)
+	} else if p.Empty {
+		r = l.firstWritten(p.Mark)
+	} else {
+		r, versions = l.findCopy(p)
+	}
+	if r.at == nil && !p.Empty && p.Head != "" {
+		err := r.err
+		r = l.outsideSeries(p, versions)
+		if r.at == nil || r.at != l.current || !p.sameInode(r.at) {
+			r.err = err // an unreadable file must not stop the reader of a log that seems intact
+		}
+	} else if r.at != nil && r.at != l.current {
+		r.rotated, r.later = true, l.distinct(l.after(r.at))
+		r.gap = l.gapAfter(r.at, r.later)
+	}
+	return r
+}
+
+// newestFit finds the file of a place without a mark. The default is the current file.
+func (l *listing) newestFit(p place) *Sibling {
+	if l.current != nil && len(l.files) > 0 && p.fit(l.current) != Fits {
+		for _, s := range slices.Backward(l.files) {
+			if p.fit(s) == Fits {
+				return s
+			}
+		}
+	}
+	return l.current
+}
+
+// firstWritten finds the oldest file that was written after a log was marked as empty.
+func (l *listing) firstWritten(m Mark) (r route) {
+	previous := l.predecessor(m)
+	files := filter(l.files, func(s *Sibling) bool {
+		older := s.modified() < m.Modified || previous != nil && s.continues(previous) && !slices.Contains(l.after(previous), s)
+		return m.sameInode(s) || !s.stray && !older && l.hasOwnRecords(s)
+	})
+	r.at = cmp.Or(oldestOriginal(files), l.current)
+	// A compressed file has a new inode, so only its time is compared.
+	kept := l.current != nil && m.sameInode(l.current) || slices.ContainsFunc(l.files, func(s *Sibling) bool {
+		return m.sameInode(s) || s.Compressed && !s.stray && s.Info.ModTime.Unix() >= m.Modified/int64(time.Second)
+	})
+	if !kept || l.mayHaveExpired(m) {
+		r.lost = fmt.Errorf("%s: the file was empty when it was last read, and has since been replaced; if a file with later records was deleted or moved away, they were missed", l.path)
+	}
+	return r
+}
+
+// findCopy finds the rotated file that has the content of a place under another inode. versions are
+// the files that have it too, but seem to be backups from before an edit of the current file.
+func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
+	inPlace := l.current != nil && p.sameInode(l.current)
+	sameHead := l.current != nil && p.matches(l.current)
+	stays := sync.OnceValue(func() bool { return sameHead && p.fit(l.current) == Fits })
+	var whole, short []*Sibling
+	for _, s := range l.files {
+		if s.modified() < p.Modified-int64(copySlack) || s.stray && sameHead {
+			continue
+		}
+		fit := Differs
+		switch {
+		case !p.matches(s):
+			if inPlace && p.beginsWith(s) && s.modified() <= p.Modified && !l.isBackup(s) {
+				fit = Short
+			}
+		case p.is(s) && !inPlace:
+			fit = Fits
+		case l.isBackup(s), p.Before.includes(s) && stays():
+		default:
+			fit = p.fit(s)
+		}
+		if s.modified() > p.Before.Modified {
+			r.err = cmp.Or(r.err, s.err)
+		}
+		switch {
+		case fit == Differs:
+		case l.resemblesCurrent(s) && (!inPlace || stays() && !isPrefix(l.current, s)):
+			// No rotation both copies a file and replaces it, or leaves its lines in place.
+			versions = append(versions, s)
+		case fit == Fits:
+			whole = append(whole, s)
+		case !p.Before.includes(s) && (s.modified() <= p.Modified || !sameHead) && !stays():
+			short = append(short, s) // it lacks the lines that were written just before the truncation
+		}
+	}
+
+	previous := sync.OnceValue(func() *Sibling { return l.predecessor(p.Mark) })
+	whole = prefer(whole, func(s *Sibling) bool { return s.modified() >= p.Modified })
+	whole = prefer(whole, func(s *Sibling) bool { return p.is(s) || !p.Before.includes(s) && s != previous() })
+	if r.at = cmp.Or(oldestOriginal(whole), oldestOriginal(short)); r.at == nil || p.is(r.at) {
+		return r, versions
+	}
+	// If only a header identifies the file, a later one can be mistaken for it.
+	if weak := len(whole) != 1 || p.mayBeHeader(r.at) || stays(); weak && l.mayHaveExpired(p.Mark) {
+		r.lost = fmt.Errorf("%s: %s begins like the file that was last read; if that was rotated and deleted, its other records were missed", l.path, r.at.name())
+	} else if l.resemblesCurrent(r.at) {
+		r.doubt = doubtf("%s: the file begins with the same lines as %s, which is read as a rotated file; if it is a backup, records are repeated", l.path, r.at.name())
+	}
+	return r, versions
+}
+
+// outsideSeries returns the route of a file that is not among the rotated ones. It is the current
+// file, it has an unknown name, or it is gone.
+func (l *listing) outsideSeries(p place, versions []*Sibling) route {
+	m := p.Mark
+	newer := filter(l.since(max(m.Modified, m.Before.Modified)), func(s *Sibling) bool {
+		return !slices.Contains(versions, s) && !m.Before.includes(s) && (s.isEmpty() || !l.isBackup(s))
+	})
+	r := route{adrift: true, rotated: len(newer) > 0, later: l.distinct(newer)}
+	// With the same head, the file was appended to, saved by an editor or restored, unless all files have that head.
+	same := l.current != nil && m.matches(l.current) && (!slices.ContainsFunc(newer, m.matches) || p.fit(l.current) == Fits)
+	if !same || !m.sameInode(l.current) {
+		if s := l.renamed(m.Inode); s != nil && m.matches(s) && m.sameInode(s) && !l.isBackup(s) {
+			r.at, r.rotated = s, true
+			return r
+		}
+	}
+	if !same {
+		return r
+	}
+	r = route{at: l.current, adrift: true}
+	if len(versions) > 0 {
+		r.doubt = doubtf("%s: %s was not read, because it seems to be a backup from before an edit; if it is a rotated file, the rest of it was missed", l.path, versions[0].name())
+	} else if m.mayBeHeader(r.at) && !m.sameInode(r.at) || len(l.since(m.Modified)) > 1 && l.mayHaveExpired(m) {
+		r.doubt = doubtf("%s: the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed", l.path)
+	}
+	return r
+}
+
+// predecessor returns the file that was the newest rotated one when m was made, or nil.
+func (l *listing) predecessor(m Mark) *Sibling {
+	head := m.previousHead()
+	var alike []*Sibling
+	for _, s := range slices.Backward(l.files) {
+		if head.matches(s) {
+			if m.Before.includes(s) {
+				return s
+			}
+			alike = append(alike, s)
+		}
+	}
+	// A late write or a compression has changed its time. Its head identifies it, unless that is a header.
+	if len(alike) != 1 || head.mayBeHeader(alike[0]) && m.matches(alike[0]) || l.current != nil && head.matches(l.current) {
+		return nil
+	}
+	return alike[0]
+}
+
+// mayHaveExpired reports whether files that were rotated after m may have been deleted. The oldest
+// expire first, so none has while the marked file or its predecessor exists.
+func (l *listing) mayHaveExpired(m Mark) bool {
+	newer := filter(l.files, func(s *Sibling) bool { return s.modified() > m.Modified && !s.stray })
+	if len(newer) == 0 || m.Before.Modified == 0 && m.previousHead().HeadBytes == 0 || slices.ContainsFunc(l.files, m.is) {
+		return false
+	}
+	previous := l.predecessor(m)
+	newer = filter(newer, func(s *Sibling) bool { return s.isEmpty() && s.peers > 1 || !l.isBackup(s) })
+	return !slices.ContainsFunc(l.files, func(s *Sibling) bool {
+		// A file that is named in another way may be a backup, which never expires.
+		older := s == previous || s.modified() <= m.Modified
+		return older && !s.displaced && (len(newer) == 0 || slices.ContainsFunc(newer, s.continues))
+	})
+}
+
+// gapAfter describes the records that may lie between the rotated file at and the first of later.
+func (l *listing) gapAfter(at *Sibling, later []*Sibling) error {
+	after := l.after(at)
+	for _, s := range append([]*Sibling{at}, after...) {
+		if slices.Contains(later, s) {
+			break
+		} else if l.nextIsMissing(s) {
+			return fmt.Errorf("%s: a rotated file seems to be missing after %s; its records were not read", l.path, s.name())
+		} else if s != at && !s.isEmpty() && !l.isBackup(s) {
+			return doubtf("%s: %s was not read, because the next file begins with its content; if it is not a backup, its records were missed", l.path, s.name())
+		}
+	}
+	for _, s := range l.files {
+		newer := !s.stray && s.modified() > at.modified()
+		if s.continues(at) {
+			newer = s.number() >= 0 && s.series == at.series && s.Compressed == at.Compressed && byAge(*s, *at) > 0 && !slices.Contains(after, s)
+		}
+		copies := func(o *Sibling) bool { return o != s && o.continues(at) && isPrefix(s, o) }
+		// If s is in a longer series, at may itself be a backup that has outlived its original.
+		if newer && (at.number() < 0 && s.peers > at.peers || !l.isBackup(s) && !slices.ContainsFunc(l.files, copies)) {
+			return fmt.Errorf("%s: %s was not read, because its name does not follow %s; if it is a later part of the log, its records were missed", l.path, s.name(), at.name())
+		}
+	}
+	return nil
+}
+
+func filter(files []*Sibling, keep func(*Sibling) bool) []*Sibling {
+	return slices.DeleteFunc(slices.Clone(files), func(s *Sibling) bool { return !keep(s) })
+}
+
+// prefer is like filter, but keeps all files rather than none.
+func prefer(files []*Sibling, keep func(*Sibling) bool) []*Sibling {
+	if kept := filter(files, keep); len(kept) > 0 {
+		return kept
+	}
+	return files
+}
