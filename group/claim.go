@@ -199,6 +199,9 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	if c.skippedFile {
 		e = offsets.Entry{Gen: e.Gen}
 	}
+	if c.followsHole(e) {
+		e.Check = ""
+	}
 	e.Gen++
 	e.Log = c.id
 	e.Progress = c.progress // without what restore rejected

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -146,6 +147,12 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, n
 	if older > 0 {
 		l.Lag, l.Oldest, l.Estimated, l.RotatedOffset = older+l.Next, since, true, committed
 		return
+	}
+	if e.Next == 1 && c.g.src.rotates() {
+		// Unlike a consumer, this log takes a hole for a part of the first record.
+		if first, err := c.log.Get(0); err == nil && bytes.HasPrefix(first, []byte{0}) {
+			e.Check = ""
+		}
 	}
 	_, l.Err = c.adopt(e, now)
 	from, acked := max(e.Next, l.Start), ranges(c.progress.Acked)

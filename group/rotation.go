@@ -21,6 +21,12 @@ func (s *source) rotates() bool { return s.place.Bare && s.shared == nil }
 // consumer can have read them between the copy and the truncation of the original.
 func (c *claim) inCopy() bool { return c.file != nil && (c.rotated || c.file.State().Copied) }
 
+// followsHole reports whether the last committed record comes right after a hole. A reset or an older
+// release includes the hole in the check, so only the mark identifies that line.
+func (c *claim) followsHole(e offsets.Entry) bool {
+	return e.Next == 1 && c.file != nil && c.file.State().Hole > 0
+}
+
 // identify stores in an entry which file the claim reads.
 func (c *claim) identify(e *offsets.Entry) {
 	if c.file != nil {

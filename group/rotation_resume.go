@@ -89,6 +89,9 @@ func (c *claim) resumeFile(ctx context.Context, e offsets.Entry) error {
 		c.missed = fmt.Errorf("%w; its offset in the deleted file was %d", c.missed, e.Next)
 		c.fileState, e = offsets.PlainFile{Rotations: e.File.Rotations + 1}, offsets.Entry{}
 	}
+	if c.followsHole(e) {
+		e.Check = ""
+	}
 	_, err = c.validate(ctx, e)
 	return err
 }

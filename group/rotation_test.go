@@ -208,6 +208,27 @@ func TestRotationWaitsForRetriesAndKeepsDeadLetters(t *testing.T) {
 	})
 }
 
+// The first record follows a hole, which only the consumer skips.
+func TestCommitAfterAHole(t *testing.T) {
+	for start := range uint64(2) {
+		synctest.Test(t, func(t *testing.T) {
+			a := newApp(t, vfstest.NewMem(), 0)
+			a.put("app.log", make([]byte, 50))
+			g := open(t, a.fs, "app.log", Options{Start: ToOffset(start)})
+			var all []string
+			for range 2 {
+				a.write("app.log", 1)
+				got, err := consumeOnce(t, g)
+				require.NoError(t, err)
+				all = append(all, got...)
+				lags, err := g.Lag(t.Context())
+				require.NoError(t, errors.Join(err, lags[0].Err))
+			}
+			require.Equal(t, a.written[start:], all)
+		})
+	}
+}
+
 func TestLateWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newApp(t, vfstest.NewMem(), 1)

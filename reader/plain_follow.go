@@ -94,6 +94,9 @@ func (f *fileFollower) read() (Record, error) {
 
 // adopt gives the first generation a walker for the file that its cursor has open.
 func (f *fileFollower) adopt(g *generation) (err error) {
+	if err := g.r.resolveTail(); err != nil { // it opens the file again
+		return err
+	}
 	if err := g.r.ready(); err != nil {
 		return err
 	}

@@ -3,8 +3,10 @@ package reader
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"runtime"
 	"strings"
@@ -167,6 +169,9 @@ func TestFollowSkipsHoles(t *testing.T) {
 		require.Equal(t, []string{"a", "b"}, s.take(-1))
 		later := follow(t, d, "app.jsonl", 1)
 		later.wants(1, "b")
+		tail := startFollowing(t, d, "app.jsonl", func(ctx context.Context, log *Log) iter.Seq2[Record, error] { return log.FollowTail(ctx, 2) })
+		tail.wants(0, "a", "b")
+		tail.quiet()
 		d.write(t, "app.jsonl.1", first)
 		d.write(t, "app.jsonl", nil)
 		require.Empty(t, s.take(-1))
