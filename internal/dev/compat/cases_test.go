@@ -18,7 +18,7 @@ const prose = "~"
 
 // volatile matches the --json keys that hold a clock reading or prose. Only the
 // type of their values is compared.
-var volatile = regexp.MustCompile(`\.(last_append|created|time|reason|age_seconds|problem|problems\[\d+\])$`)
+var volatile = regexp.MustCompile(`\.(last_append|log_id|created|time|reason|age_seconds|problem|problems\[\d+\])$`)
 
 // The main read commands run once with each of these options.
 var (
