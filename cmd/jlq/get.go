@@ -192,9 +192,10 @@ func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 	}
 	var trimmed error // the whole range lies before the first retained record
 	q.Notify = func(e query.Event) {
-		if hasType[*partition.RangeError](e.Err) {
+		gone, isTrim := errors.AsType[*partition.RangeError](e.Err)
+		if to := q.Range.To; isTrim && to.Kind == query.AtOffset && to.N <= gone.Start {
 			trimmed = e.Err
-		} else {
+		} else if !isTrim || !r.Single { // context simply ends at the start of the log
 			c.events.Notify(e)
 		}
 	}
