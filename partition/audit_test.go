@@ -218,7 +218,7 @@ func TestAuditSurvivesTrims(t *testing.T) {
 	require.NoError(t, err)
 	const stem = "00000000000000000600"
 	require.Equal(t, []string{"00000000000000000000.checkpoint", stem + ".crc", stem + ".hashes", stem + ".index", stem + ".jsonl",
-		"audit.checkpoint", "audit.edge-576", "audit.history", "audit.tiles1", "partition.json"}, names)
+		"audit.checkpoint", "audit.edge-576", "audit.history", "audit.tiles1", "partition.json", "partition.json.id"}, names)
 }
 
 func TestAuditConcurrentWriters(t *testing.T) {

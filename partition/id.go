@@ -3,7 +3,9 @@ package partition
 import (
 	"cmp"
 	"fmt"
+	"path/filepath"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/storage/position"
 )
 
@@ -15,12 +17,18 @@ import (
 //	store the ID of an old log   a log without an ID           stores a provisional ID
 //
 // No segment of a new log therefore lies beside the ID of a deleted one, which older releases leave behind.
+// The directory is synced between the first two steps even if no earlier ID is visible. Otherwise a power
+// loss could keep the segment, and lose its ID or restore one that was just removed.
 
 // identifyNew stores the ID of a log that has no files yet. A mirror continues the history of its source.
 func (p *Partition) identifyNew() error {
 	id := position.NewID()
 	if p.opts.mirror.on {
 		id = cmp.Or(p.opts.mirror.id, position.NewProvisionalID())
+	}
+	// Replacing the ID of a deleted log would keep that file's owner and mode.
+	if err := ignoreMissing(p.opts.FS.Remove(filepath.Join(p.place.Path, filename.ID))); err != nil {
+		return err
 	}
 	return position.WriteID(p.opts.FS, p.place.Path, id, p.opts.Mode.Perm())
 }

@@ -197,7 +197,7 @@ func TestDamagedMeta(t *testing.T) {
 		names, err := vfs.OS.List(dir)
 		require.NoError(t, err)
 		names = slices.DeleteFunc(names, func(n string) bool { return n == "lock" }) // on Windows
-		require.Len(t, names, 4)
+		require.Len(t, names, 5)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -28,6 +29,7 @@ func manySegments(t testing.TB, fsys vfs.FS, dir string, n int) {
 	}
 	m := segment.Meta{Sync: "always", Validate: "strict", Batch: 16<<20 + 1, Synced: segment.Mark{Base: uint64(n - 1), Position: end}}
 	require.NoError(t, segment.WriteMeta(fsys, dir, m, 0o600))
+	require.NoError(t, position.WriteID(fsys, dir, position.NewID(), 0o600))
 }
 
 func writeNew(t testing.TB, fsys vfs.FS, name string, data []byte) {

@@ -64,7 +64,7 @@ func TestSegmentIsNoBareFile(t *testing.T) {
 	}
 	names, err := mem.List("p")
 	require.NoError(t, err)
-	require.Len(t, names, 3)
+	require.Len(t, names, 4)
 }
 
 // TestLocksTaken: while a log is open for appending, everything that leads to

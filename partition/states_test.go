@@ -107,6 +107,10 @@ func outcome(t *testing.T, files map[string]string) map[string]string {
 			got[name] = gone(t, files, name, content)
 		}
 	}
+	if log == "p" {
+		require.True(t, storedID(t, fsys).Valid(), "a writer gives the log an ID")
+		delete(after, filename.ID) // it is random
+	}
 	for name, content := range after {
 		// The second verification checks the checksum file.
 		if before, ok := files[name]; (!ok || before != content) && filename.Classify(name).Kind != filename.Checksums {
