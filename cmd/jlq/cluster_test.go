@@ -32,7 +32,7 @@ func TestClusterLikeLocal(t *testing.T) {
 		fmt.Fprintf(&input, `{"time":"2026-03-01T00:%02d:%02dZ","level":%q,"customer":%d,"n":%d}`+"\n", n/60, n%60, []string{"info", "warn", "error"}[n%3], n%7, n)
 	}
 	// These values depend on the time of the run.
-	varying := regexp.MustCompile(`"age_seconds":[^,}]+|"time":"[^"]+","group"`)
+	varying := regexp.MustCompile(`"age_seconds":[^,}]+|"time":"[^"]+","group"|"log_id":"[0-9a-f]{16}"`)
 
 	// A line has the exit code, the arguments and, after <, the input. $LOG and $TOPIC are
 	// paths or URLs.

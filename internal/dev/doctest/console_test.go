@@ -19,6 +19,8 @@ var (
 	volatile = regexp.MustCompile(`\([0-9.]+ s\)|\b20\d\d-\d\d-\d\dT\d\d:\d\d:\d\dZ`)
 	// Each run has new keys, and therefore new key IDs, origins, signatures and history hashes.
 	random = regexp.MustCompile(`(?m)(example\.com/shop|^history \d+|^plain)(?:\+[0-9a-f]{8}(?:\+[\w+/]{44})?|/[a-z2-7]{12}| [\w+/]{43,}=)+`)
+	// A log's ID is random. It appears in stat, in JSON, and with a check in a position.
+	logID = regexp.MustCompile(`(?m)(^id +|"(?:log_)?id": ?"|\d\.)[0-9a-f]{16}(?:\.[0-9a-f]{16})?\b`)
 	// A command that uses one of these is skipped if it is not installed.
 	optionalTool = regexp.MustCompile(`(?:^|[ |;(])(curl|jq|duckdb|python3|zstdcat|zstdgrep)\b`)
 )
@@ -98,6 +100,7 @@ func missingTool(command string) string {
 func matches(want, got string) bool {
 	normalize := func(s string) string {
 		s = random.ReplaceAllString(strings.TrimSpace(s), "$1 RANDOM")
+		s = logID.ReplaceAllString(s, "${1}ID")
 		return "\n" + volatile.ReplaceAllString(s, "TIME") + "\n"
 	}
 	pattern := strings.ReplaceAll(regexp.QuoteMeta(normalize(want)), "\n…\n", `\n(?s:.*\n)?`)
@@ -109,6 +112,9 @@ func TestConsoleSyntax(t *testing.T) {
 	require.True(t, matches("a\n…\nd", "a\nb\nc\nd\n"))
 	require.False(t, matches("a\n…\nd", "a\nb\nc\n"))
 	require.False(t, matches("a", "a\nb\n"))
+	const a, b = "7c1e5a90d3b2f846", "f3013f933b9fb80a"
+	require.True(t, matches("id  "+a+"\n0:15."+a+"."+b, "id  "+b+"\n0:15."+b+"."+a))
+	require.False(t, matches("0:15."+a, "0:16."+a))
 	require.True(t, matches("built (0.1 s)", "built (2.00 s)\n"))
 	require.Equal(t, []string{" jq", " duckdb"}, optionalTool.FindAllString("jlq cat --jq . x | jq . >jqx; duckdb -c 1", -1))
 }

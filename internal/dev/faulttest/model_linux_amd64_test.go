@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/server"
 )
 
@@ -60,7 +61,8 @@ type modelPartition struct {
 	start     int
 	maxStart  int
 	next      int
-	committed int // by the consumer group; -1 until the group exists
+	committed int                 // by the consumer group; -1 until the group exists
+	positions []position.Position // its end after each step
 }
 
 // logState is the part of the model that a backup saves.
@@ -75,6 +77,7 @@ func (s logState) clone() *logState {
 	s.parts = slices.Clone(s.parts)
 	for i := range s.parts {
 		s.parts[i].sent = slices.Clone(s.parts[i].sent)
+		s.parts[i].positions = slices.Clone(s.parts[i].positions)
 	}
 	return &s
 }
@@ -138,6 +141,7 @@ func (m *model) step() {
 	op.run(m)
 	m.observe()
 	m.checkReads()
+	m.checkPositions()
 }
 
 // pick returns one of the values at random.

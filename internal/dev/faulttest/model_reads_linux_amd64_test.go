@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/reader"
 )
 
@@ -147,4 +149,29 @@ func (m *model) checkLibrary(partition int) {
 		next++
 	}
 	require.Equal(m, p.next, next)
+}
+
+// checkPositions saves the position at the end of each partition, and resumes all that were saved.
+// A restore keeps those from before its backup.
+func (m *model) checkPositions() {
+	for i := range m.parts {
+		p := &m.parts[i]
+		log, err := reader.Open(m.dir(i), nil)
+		require.NoError(m, err)
+		end, err := private.Of(log).PositionAt(m.Context(), uint64(p.next))
+		require.NoError(m, err)
+		require.True(m, end.Log.Valid())
+		p.positions = slices.Compact(append(p.positions, end))
+		for _, saved := range p.positions {
+			want := position.Same
+			if saved.Offset < uint64(p.start) {
+				want = position.Trimmed
+			}
+			result, err := private.Of(log).Resume(m.Context(), saved)
+			require.NoError(m, err)
+			require.Equal(m, want, result.Verdict, "partition %d: %+v", i, result)
+			require.Equal(m, saved.Log, result.Now.Log, "the ID of partition %d", i)
+		}
+		require.NoError(m, log.Close())
+	}
 }

@@ -50,6 +50,7 @@ func TestOwnerGroupAndModeKept(t *testing.T) {
 		`printf '{"torn' >>p/00000000000000000000.jsonl; echo 5 | jlq append p; ls p/*.torn-*`,
 		`rm p/*.index; echo 6 | jlq append p`,
 		`rm p/partition.json; echo 7 | jlq append p`,
+		`rm p/partition.json.id; jlq append p </dev/null`,
 		`rm f.jsonl.index; jlq index f.jsonl`,
 		`rm p/*.index; jlq repair --execute p`,
 		`printf x | dd of=p/00000000000000000000.jsonl conv=notrunc; jlq repair --execute p`,

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/partition"
 )
 
@@ -45,7 +46,7 @@ func (r *reading) attempt(jlq, dir string, f *fault) (*traced, error) {
 	if _, err := r.prepare(dir); err != nil {
 		return nil, err
 	}
-	if err := fixTimes(dir); err != nil {
+	if err := makeUniform(dir); err != nil {
 		return nil, err
 	}
 	before, err := contents(dir)
@@ -67,10 +68,15 @@ func (r *reading) attempt(jlq, dir string, f *fault) (*traced, error) {
 	return run, errors.Join(err, r.wantEnd(run, f, stdout.String()))
 }
 
-// fixTimes gives all copies of a log the same times, which stat prints.
-func fixTimes(dir string) error {
+const uniformID = "7c1e5a90d3b2f846"
+
+// makeUniform gives all copies of a log the same times and ID, which stat prints.
+func makeUniform(dir string) error {
 	at := time.Date(2026, 3, 2, 8, 0, 0, 0, time.UTC)
-	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.Name() == filename.ID {
+			err = os.WriteFile(path, []byte(uniformID+"\n"), 0)
+		}
 		if err != nil {
 			return err
 		}
@@ -93,6 +99,9 @@ func (r *reading) wantEnd(run *traced, f *fault, stdout string) error {
 		// It tells of a log whose index cannot be read.
 	case run.status.ExitStatus() == 2 && r.args[0] == "stat" && stdout != "":
 		return r.wantRest(f, stdout, run.stderr)
+	case run.status.ExitStatus() == 0 && f.at.file == filename.ID && f.errno == unix.EACCES &&
+		stdout == strings.Replace(*r.whole, "id        "+uniformID+"\n", "", 1):
+		// A user who may read only the other files works without the ID.
 	case run.status.ExitStatus() == 0 && stdout != *r.whole:
 		return errors.New("it says nothing, and this is not all" + said)
 	case run.status.ExitStatus() == 0:

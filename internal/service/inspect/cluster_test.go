@@ -54,8 +54,9 @@ func TestCluster(t *testing.T) {
 		require.Equal(t, &Bucket{Replicas: 1, Current: 1}, s.Bucket)
 		require.EqualValues(t, 2, Summarize(s.Groups)[0].Lag)
 		l := s.Partitions[len(s.Partitions)-1].Log
+		require.True(t, l.ID.Valid())
 		require.Equal(t, &Log{
-			Path: c.Path(partition), Kind: KindPartition, Next: *rows[0].Next, Records: *rows[0].Next, Bytes: rows[0].Size,
+			Path: c.Path(partition), Kind: KindPartition, ID: l.ID, Next: *rows[0].Next, Records: *rows[0].Next, Bytes: rows[0].Size,
 			Index: "none", Segments: []Segment{}, Groups: l.Groups, LastAppend: l.LastAppend, Bucket: l.Bucket,
 			Stream: &Stream{Name: l.Stream.Name, Replicas: 1, Current: 1, LastAppend: l.LastAppend},
 		}, l)
