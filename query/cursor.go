@@ -71,7 +71,7 @@ type cursorPlace interface {
 	pass(*Record) error
 	// cursor returns the place or, if next is not nil, the one after that record.
 	cursor(next *Record) (Cursor, error)
-	close() error
+	close()
 }
 
 // tracker keeps the place of a query with a cursor.
@@ -124,8 +124,8 @@ func (r *run) resumeCursor() (err error) {
 func (r *run) finishCursor() (Cursor, error) {
 	r.cancel(nil)
 	r.background.Wait()
-	at, err := r.tracker.place.cursor(nil)
-	return at, errors.Join(err, r.tracker.place.close())
+	defer r.tracker.place.close()
+	return r.tracker.place.cursor(nil)
 }
 
 // firstOffsets returns the offset of the first result of q in each partition that has one. It is

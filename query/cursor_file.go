@@ -8,13 +8,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
-	"sync/atomic"
 
 	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/position"
@@ -51,18 +47,14 @@ func (c Cursor) file() (f fileCursor, err error) {
 // filePlace is the place of a cursor in a rotated set. It also reads the files, on the goroutine of
 // the query, so that the walker never leaves a file whose records are still to be delivered.
 type filePlace struct {
-	run     *run
+	growingFile
 	tracker *tracker // its mutex guards the walker, at and known
-	walker  *rotation.Walker
-	waiter  reader.Waiter
 
 	at    lineEnd
 	known Cursor // stands for at, unless it is zero
 
 	skip    position.Position // the records before it were delivered by an earlier query, or precede Range
 	decoded bool              // the file's records are not its lines
-	read    int64             // the byte of the next Read
-	left    bool              // the walker is in the next file, but the decoder still has a last line
 }
 
 // lineEnd is a place in the walker's file.
@@ -74,7 +66,7 @@ type lineEnd struct {
 
 // resumeFile opens the file of a cursor.
 func (r *run) resumeFile(t *tracker, saved Cursor) (_ cursorPlace, err error) {
-	p, from := &filePlace{run: r, tracker: t}, fileCursor{}
+	p, from := &filePlace{growingFile: growingFile{run: r, path: r.source.path}, tracker: t}, fileCursor{}
 	if saved.text != "" {
 		from, err = saved.file()
 	} else {
@@ -83,9 +75,9 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ cursorPlace, err error) {
 	if err != nil {
 		return nil, err
 	}
-	opts := rotation.Options{Settle: r.Follow, Notify: func(n *notice.Notice) { r.notify(warning(n)) }}
-	if p.walker, err = rotation.Resume(vfs.OS, r.source.path, from.File, opts); err != nil {
-		return nil, diverged(err)
+	p.atEnd = p.endOfFile
+	if err := p.open(from.File, rotation.Options{Whole: true}); err != nil {
+		return nil, err
 	}
 	if start := p.walker.Start(); start > 0 && from.Check == "" {
 		p.at = lineEnd{byte: start, offset: from.Offset}
@@ -93,13 +85,6 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ cursorPlace, err error) {
 		p.skip, p.known = position.Position{Offset: from.Offset, Check: from.Check}, saved
 	}
 	return p, nil
-}
-
-func diverged(err error) error {
-	if errors.Is(err, rotation.ErrReplaced) {
-		return fmt.Errorf("%w: %w", err, position.ErrDiverged)
-	}
-	return err
 }
 
 // startInFile returns the offset at which Range and Last start a query with the zero Cursor.
@@ -128,13 +113,11 @@ func (r *run) startInFile() (uint64, error) {
 	return end, err
 }
 
-func (p *filePlace) close() error { return errors.Join(p.walker.Close(), p.waiter.Close()) }
-
 // after returns the place that follows a record. It borrows the record's data.
 func (p *filePlace) after(rec *Record) lineEnd {
 	switch {
-	case p.left:
-		return lineEnd{byte: p.walker.Start()}
+	case p.left: // the decoder has completed a last line that had no newline
+		return lineEnd{}
 	case p.decoded:
 		return lineEnd{p.read, rec.ID.Offset + 1, rec.Data}
 	}
@@ -198,12 +181,9 @@ func (p *filePlace) arrivals(yield func(arrival, error) bool) {
 			break
 		}
 		d.next.First, d.next.position = p.at.offset, p.read
-		err = cmp.Or(d.decode(p), context.Cause(ctx))
+		err = cmp.Or(d.decodeFile(&p.growingFile), context.Cause(ctx))
 		if errors.Is(err, errCaughtUp) && !p.decoded && p.read > d.next.position {
 			in.warn(notice.LineUnfinished, fmt.Errorf("%s: %w", in.path, jsonl.ErrUnterminated))
-		}
-		for _, text := range d.format.Warnings() {
-			p.run.warn(notice.InputIncomplete, in.path, text)
 		}
 	}
 	if context.Cause(ctx) != errDone && !errors.Is(err, errCaughtUp) {
@@ -229,7 +209,7 @@ func (p *filePlace) beginFile() (*Source, error) {
 		s.format.Kind = frame.Lines
 	}
 	if p.left {
-		p.at, p.known, p.skip, p.left = lineEnd{byte: p.walker.Start()}, Cursor{}, position.Position{}, false
+		p.at, p.known, p.skip, p.left = lineEnd{}, Cursor{}, position.Position{}, false
 	} else if p.decoded && p.at.offset > 0 {
 		// The first lines did not show the format yet.
 		p.at, p.skip = lineEnd{}, position.Position{Offset: p.at.offset}
@@ -266,7 +246,7 @@ func (p *filePlace) endSkip() error {
 	}
 	if p.skip.Check != "" && !p.left {
 		now := position.State{Next: p.at.offset, Check: position.Check(p.at.record)}
-		if err := p.skip.Resume(now).Err(p.run.source.path); err != nil {
+		if err := p.skip.Resume(now).Err(p.path); err != nil {
 			return err
 		}
 	}
@@ -276,60 +256,29 @@ func (p *filePlace) endSkip() error {
 	return nil
 }
 
-// Read reads the walker's file. It returns io.EOF once the walker has moved to the next one.
-func (p *filePlace) Read(b []byte) (int, error) {
-	r := p.run
-	for !p.left {
-		file := p.walker.File()
-		n, err := file.ReadAt(b, p.read)
-		if err != nil && err != io.EOF {
-			return 0, err
-		}
-		if n > 0 && !file.State().Rewritten {
-			p.read += int64(n)
-			return n, nil
-		}
-		step, err := p.step()
-		if step == rotation.End && err == nil {
-			err = p.endSkip()
-		}
-		switch {
-		case err != nil:
-			return 0, err
-		case step == rotation.End && !r.Follow:
-			return 0, errCaughtUp
-		case step == rotation.End || step == rotation.Settling:
-			if err := awaitGrowth(r.ctx, &p.waiter, r.source.path, step, &r.busy); err != nil {
-				return 0, err
-			}
-		}
+// endOfFile moves to the next file, or ends a query that does not follow the log.
+func (p *filePlace) endOfFile() (rotation.Step, error) {
+	step, err := p.nextWithCursor()
+	if step != rotation.End || err != nil {
+		return step, err
 	}
-	return 0, io.EOF
+	if err := p.endSkip(); err != nil || p.run.Follow {
+		return step, err
+	}
+	return step, errCaughtUp
 }
 
-// step asks the walker for the next file. It fixes the cursor first, because that needs the old one.
-func (p *filePlace) step() (rotation.Step, error) {
+// nextWithCursor is like next, but first computes the cursor, which needs the old file.
+func (p *filePlace) nextWithCursor() (rotation.Step, error) {
 	p.tracker.mu.Lock()
 	defer p.tracker.mu.Unlock()
 	if _, err := p.cursor(nil); err != nil {
 		return 0, err
 	}
-	step, err := p.walker.Next(p.read)
-	if err != nil {
-		return 0, diverged(err)
+	step, err := p.next()
+	if err == nil && !p.left && p.skip.Offset == 0 {
+		p.known = Cursor{} // the walker's position also tells which notices it has sent
 	}
-	p.left, p.tracker.moved = step == rotation.Moved, true
-	if !p.left && p.skip.Offset == 0 {
-		p.known, err = p.encode(p.at) // the walker's position also tells which notices it has sent
-	}
+	p.tracker.moved = true
 	return step, err
-}
-
-// awaitGrowth waits for a file to grow. While it settles, the time does not count as idle.
-func awaitGrowth(ctx context.Context, w *reader.Waiter, path string, step rotation.Step, busy *atomic.Int32) error {
-	if step == rotation.Settling {
-		busy.Add(1)
-		defer busy.Add(-1)
-	}
-	return private.Of(w).WaitFile(ctx, path, pollPeriod)
 }

@@ -123,7 +123,7 @@ func (p *logPlace) cursor(next *Record) (Cursor, error) {
 	return Cursor{at.String()}, nil
 }
 
-func (*logPlace) close() error { return nil }
+func (*logPlace) close() {}
 
 // advance moves a set past a record.
 func (p *logPlace) advance(set position.Set, rec *Record) error {

@@ -59,8 +59,14 @@ func (l *growingLog) grow(count int) {
 
 func (l *growingLog) rotate() {
 	l.rotations++
-	require.NoError(l.t, os.Rename(l.path, fmt.Sprintf("%s-%d", l.path, 20260100+l.rotations)))
+	old := fmt.Sprintf("%s-%d", l.path, 20260100+l.rotations)
+	require.NoError(l.t, os.Rename(l.path, old))
 	require.NoError(l.t, os.WriteFile(l.path, nil, 0o600))
+	if l.rotations%2 == 1 {
+		require.NoError(l.t, os.WriteFile(old+".gz", gzipped(l.t, string(must(os.ReadFile(old)))), 0o600))
+		require.NoError(l.t, os.Chtimes(old+".gz", time.Time{}, must(os.Stat(old)).ModTime()))
+		require.NoError(l.t, os.Remove(old))
+	}
 }
 
 // read runs q from a cursor that went through its text, and returns the numbers of the results.

@@ -10,7 +10,6 @@ import (
 	"math"
 	"os"
 	"slices"
-	"sync/atomic"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
@@ -38,14 +37,13 @@ type chunk struct {
 // decompression overlaps with matching, and a query can end while a read is blocked.
 type decoder struct {
 	ctx       context.Context
+	query     *run
 	source    *Source
-	limit     int  // of one record, in bytes
-	readBytes int  // as in input
-	trimBlank bool // drop blank lines at the end
-	follow    bool // wait at the end of the file
-	warn      func(notice.Code, error)
-	rotating  *atomic.Int32 // of the run
-	next      chunk         // its marks are those that were not sent yet
+	limit     int   // of one record, in bytes
+	readBytes int   // as in input
+	trimBlank bool  // drop blank lines at the end
+	follow    bool  // wait at the end of the file
+	next      chunk // its marks are those that were not sent yet
 
 	deliver func(chunk) // if not nil, replaces chunks, for a caller that runs decode itself
 	chunks  chan chunk  // closed after err and format are set
@@ -56,8 +54,8 @@ type decoder struct {
 func (in *input) newDecoder(ctx context.Context) *decoder {
 	r, s := in.run, in.source
 	d := &decoder{
-		ctx: ctx, source: s, limit: cmp.Or(cmp.Or(s.opts, &Options{}).MaxRecordBytes, jsonl.DefaultMaxBytes),
-		trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(), warn: in.warn, rotating: &r.busy,
+		ctx: ctx, query: r, source: s, limit: cmp.Or(cmp.Or(s.opts, &Options{}).MaxRecordBytes, jsonl.DefaultMaxBytes),
+		trimBlank: r.trimsBlankLines(), follow: r.Follow && s.grows(),
 		chunks: make(chan chunk), readBytes: in.readBytes,
 	}
 	if d.limit < 0 {
@@ -76,15 +74,22 @@ func (d *decoder) run() {
 	} else {
 		defer file.close()
 		for d.err == nil {
-			d.err = d.decode(file)
-			for _, text := range d.format.Warnings() {
-				d.warn(notice.InputIncomplete, fmt.Errorf("%s: %s", d.source.path, text))
-			}
+			d.err = d.decodeFile(file)
+			file.left = false
 		}
 	}
 	if _, named := errors.AsType[*os.PathError](d.err); d.err != nil && !named {
 		d.err = fmt.Errorf("%s: %w", d.source.path, d.err)
 	}
+}
+
+// decodeFile decodes one file of a rotated set.
+func (d *decoder) decodeFile(file *growingFile) error {
+	err := d.decode(file)
+	for _, text := range d.format.Warnings() {
+		d.query.warn(notice.InputIncomplete, file.path, text)
+	}
+	return err
 }
 
 func (d *decoder) decode(raw io.Reader) error {

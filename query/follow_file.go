@@ -14,24 +14,44 @@ import (
 // pollPeriod is how often a file is checked without a notification. Writes to a rotated file raise none.
 const pollPeriod = 100 * time.Millisecond
 
-// growingFile reads a file that is still being written and must be decoded as a stream.
-// Read returns io.EOF once the file was rotated and has stopped growing. It then continues
-// in the next file.
+// growingFile reads a file that is still being written and must be decoded as a stream. Read
+// returns io.EOF once the walker has left the file. Clearing left continues in the next one.
 type growingFile struct {
-	*decoder
+	run    *run
+	path   string
 	walker *rotation.Walker
-	read   int64
+	atEnd  func() (rotation.Step, error) // calls next
+	read   int64                         // the byte of the next Read
+	left   bool
 	waiter reader.Waiter
 }
 
+// open starts the walker at a position.
+func (g *growingFile) open(from rotation.Position, opts rotation.Options) (err error) {
+	opts.Settle, opts.Notify = g.run.Follow, func(n *notice.Notice) { g.run.notify(warning(n)) }
+	g.walker, err = rotation.Resume(vfs.OS, g.path, from, opts)
+	return err
+}
+
+// openGrowing returns the file of a follower without a cursor.
 func openGrowing(d *decoder) (*growingFile, error) {
-	opts := rotation.Options{Settle: true, Restart: true, Notify: func(n *notice.Notice) { d.warn(n.Code, n.Err) }}
-	walker, err := rotation.Resume(vfs.OS, d.source.path, rotation.Position{}, opts)
-	return &growingFile{decoder: d, walker: walker}, err
+	g := &growingFile{run: d.query, path: d.source.path}
+	g.atEnd = func() (rotation.Step, error) {
+		if !d.next.caughtUp {
+			d.send(chunk{caughtUp: true})
+			d.next.caughtUp = true
+		}
+		step, err := g.next()
+		if logger := d.source.opts.Logger; g.left && logger != nil {
+			logger.Info("file was replaced; following the new file from the beginning", "path", g.path)
+		}
+		return step, err
+	}
+	return g, g.open(rotation.Position{}, rotation.Options{Restart: true})
 }
 
 func (g *growingFile) Read(p []byte) (int, error) {
-	for {
+	for !g.left {
 		n, err := g.walker.File().ReadAt(p, g.read)
 		if err != nil && err != io.EOF {
 			return 0, err
@@ -40,34 +60,34 @@ func (g *growingFile) Read(p []byte) (int, error) {
 			g.read += int64(n)
 			return n, nil
 		}
-		if !g.next.caughtUp {
-			g.send(chunk{caughtUp: true})
-			g.next.caughtUp = true
+		step, err := g.atEnd()
+		if err == nil && (step == rotation.End || step == rotation.Settling) {
+			err = g.pause(step == rotation.Settling)
 		}
-		switch step, err := g.walker.Next(g.read); {
-		case err != nil:
+		if err != nil {
 			return 0, err
-		case step == rotation.Moved:
-			if logger := g.source.opts.Logger; logger != nil {
-				logger.Info("file was replaced; following the new file from the beginning", "path", g.source.path)
-			}
-			g.read = g.walker.Start()
-			return 0, io.EOF
-		case step != rotation.Again:
-			if err := g.pause(step == rotation.Settling); err != nil {
-				return 0, err
-			}
 		}
 	}
+	return 0, io.EOF
+}
+
+// next moves the walker on, if a file follows. One that an editor saved continues at the same byte.
+func (g *growingFile) next() (rotation.Step, error) {
+	step, err := g.walker.Next(g.read)
+	if step == rotation.Moved {
+		g.read = g.walker.Start()
+		g.left = g.read == 0
+	}
+	return step, err
 }
 
 // pause waits for the file to grow. If it has a successor, that is not idle time.
 func (g *growingFile) pause(rotated bool) error {
 	if rotated {
-		g.rotating.Add(1)
-		defer g.rotating.Add(-1)
+		g.run.busy.Add(1)
+		defer g.run.busy.Add(-1)
 	}
-	return private.Of(&g.waiter).WaitFile(g.ctx, g.source.path, pollPeriod)
+	return private.Of(&g.waiter).WaitFile(g.run.ctx, g.path, pollPeriod)
 }
 
 func (g *growingFile) close() {

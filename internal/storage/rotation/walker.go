@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -54,6 +55,9 @@ type Options struct {
 	// Restart replaces [ErrReplaced] with a notice. The walker then reads the new content from its start.
 	Restart bool
 
+	// Whole keeps the bytes before the position readable, which takes temporary space in a compressed file.
+	Whole bool
+
 	// Fit replaces Position.Byte for a reader that counts lines. Resume calls it to choose between
 	// files. Such a reader must itself compare the chosen file with its offset, and heed State.Rewritten.
 	Fit func(*File) (Fit, error)
@@ -61,10 +65,12 @@ type Options struct {
 
 // ErrReplaced reports another history: the file was edited, truncated or replaced, and no rotated
 // file continues from the position.
-var ErrReplaced = errors.New("the file was truncated or rewritten, and there is no rotated copy")
+var ErrReplaced = fmt.Errorf("%w: %s", position.ErrDiverged, rewrittenText)
+
+const rewrittenText = "the file was truncated or rewritten, and there is no rotated copy"
 
 func lostByRewrite(path string) error {
-	return fmt.Errorf("%s: %v; any records that had not been read are lost", path, ErrReplaced)
+	return fmt.Errorf("%s: %s; any records that had not been read are lost", path, rewrittenText)
 }
 
 // Doubt is the cause of a notice about ambiguous evidence. In the likelier case, nothing was missed.
@@ -132,7 +138,11 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	if err := l.moved(); err != nil {
 		return nil, err
 	}
-	file, err := openFile(fsys, l.path, s, mark, max(0, p.Byte-checkBytes))
+	var floor int64
+	if !opts.Whole {
+		floor = max(0, p.Byte-checkBytes)
+	}
+	file, err := openFile(fsys, l.path, s, mark, floor)
 	if err != nil {
 		return nil, err
 	}
