@@ -67,8 +67,8 @@ func TestRepairDerivedFiles(t *testing.T) {
 						continue
 					}
 					require.Empty(t, report.Left, what)
-					// A checksum file without entries looks like that of an earlier version.
-					if !strings.HasSuffix(name, ".json") && (!strings.HasSuffix(name, ".crc") || strings.HasPrefix(kind, "bad")) {
+					// A checksum file without entries looks like that of an earlier version. An ID cannot be derived.
+					if name != filename.ID && !strings.HasSuffix(name, ".json") && (!strings.HasSuffix(name, ".crc") || strings.HasPrefix(kind, "bad")) {
 						require.Equal(t, intact[name], c.read(ledgerFile(name)), what)
 					}
 					if signed {
