@@ -308,6 +308,7 @@ func requestDamaged(t *testing.T, web http.Handler, path string) (r damageResult
 	req.Header.Set("Authorization", "Bearer "+damageToken)
 	web.ServeHTTP(w, req)
 	r.output, r.report = w.Body.String(), strings.Join(w.Header().Values("Jlq-Warning"), "\n")
+	r.output = regexp.MustCompile(`(\d:\d+)\.[0-9a-f]{16}`).ReplaceAllString(r.output, "$1.ID") // each log has its own
 	if result, warnings, found := strings.Cut(r.output, `,"warnings":`); found {
 		r.output = strings.ReplaceAll(result, `,"suspect":true`, "") + "}\n"
 		r.report = warnings
