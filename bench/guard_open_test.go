@@ -16,7 +16,7 @@ func openGuards() []guard {
 			_, next := log.Bounds()
 			return mustBe(int(next), set.Len())
 		})},
-		{"open to read, the last 10", 130, 38, 10, opening(records, func(log jlqStore, _ *Set) error {
+		{"open to read, the last 10", 140, 42, 10, opening(records, func(log jlqStore, _ *Set) error {
 			return counted(log.Log().Tail(10).Records(), 10)
 		})},
 		{"open to read, get one", 104, 29, 10, opening(records, func(log jlqStore, set *Set) error {
@@ -25,7 +25,7 @@ func openGuards() []guard {
 		})},
 		{"open to write and close", 315, 221, 10, openingToWrite(records, 0)},
 		{"open to write, append one, close", 390, 246, 10, openingToWrite(records, 1)},
-		{"open to read among 1,000 segments", 6450, 232, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
+		{"open to read among 1,000 segments", 6450, 242, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
 			manySegments(t, dir, JSON(1000), 1000)
 			return func() error { return openRead(dir, 1000, fs) }
 		}},

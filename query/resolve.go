@@ -98,6 +98,28 @@ func (r *run) reportUntimed() error {
 	return nil
 }
 
+// reportTrimmed warns of a range that starts in trimmed records, unless offset 0 may just mean
+// the start. It follows the first read, which has found the start of each log.
+func (r *run) reportTrimmed() {
+	for _, in := range r.inputs {
+		from, to := in.bounds()
+		if from.Kind != AtOffset || in.source.plain || r.Follow || r.Cursor != nil {
+			continue
+		}
+		start, end := private.Of(in.log).KnownStart(), uint64(unlimited)
+		if to.Kind == AtOffset {
+			end = to.N
+		}
+		// If the bounds cannot be loaded, the read reports the cause.
+		if from.N < min(start, end) && (from.N > 0 || end <= start) && in.loadBounds() == nil {
+			gone := &partition.RangeError{Offset: from.N, Start: start, Next: in.next}
+			lost := notice.Newf(notice.RecordsTrimmed, in.path, "%w", gone)
+			lost.From, lost.To = from.N, min(start, end)
+			r.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: lost})
+		}
+	}
+}
+
 // reportBeyondEnd warns of a range that starts after the next offset, which no reader of this log
 // can have reached. It follows a read without matches, because the end of a file is costly to find.
 func (r *run) reportBeyondEnd() {
@@ -199,13 +221,6 @@ func (in *input) resolve(n need) (err error) {
 		if span.To, err = in.offset(to); err != nil {
 			return err
 		}
-	}
-	// If the bounds cannot be loaded, the read reports the cause. Offset 0 often just means the start.
-	if from.Kind == AtOffset && from.N < span.To && !in.source.plain && in.loadBounds() == nil && (span.To <= in.start || 0 < from.N && from.N < in.start) {
-		gone := &partition.RangeError{Offset: from.N, Start: in.start, Next: in.next}
-		lost := notice.Newf(notice.RecordsTrimmed, in.path, "%w", gone)
-		lost.From, lost.To = from.N, min(span.To, in.start)
-		r.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: lost})
 	}
 	switch {
 	case r.timed():

@@ -192,7 +192,12 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 			rows = s.apply(rows)
 		}
 	}
+	started := false
 	err = rows(func(row *row) error {
+		if !started {
+			started = true
+			r.reportTrimmed()
+		}
 		if n := max(row.count, 1); r.JQ == nil { // jq also counts the matches that have no result
 			if r.stats.Results += n; !row.Context {
 				r.stats.Matched += n
@@ -200,7 +205,11 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 		}
 		return deliver(row)
 	})
+	if err == nil && !started {
+		r.reportTrimmed()
+	}
 	if err == nil && !r.Follow {
+		r.reportBeyondEnd()
 		err = r.reportUnread()
 	}
 	r.cancel(nil)
@@ -210,9 +219,6 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	}
 	if err == nil && !r.Follow { // a follower reads on into the loss
 		err = r.reportLost()
-	}
-	if err == nil && !r.Follow {
-		r.reportBeyondEnd()
 	}
 	if err == nil && r.sequential {
 		if err = r.reportUntimed(); !r.Follow {

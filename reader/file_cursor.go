@@ -26,11 +26,14 @@ type fileCursor struct {
 	scannedTo int64  // end of the previous block of a compressed segment
 	uncovered gap    // in the current segment
 	suspect   bool   // the size of that segment disagrees with its index
+
+	lead   int    // how many bytes before the newline that precedes a block are read with it
+	before []byte // those bytes, as far as the file has them
 }
 
 func (r *fileCursor) init(l *fileSource, cursor blockCursor, pool *sync.Pool, pooled bool) {
 	r.Reader.init(&l.Log, cursor, pool)
-	r.files, r.segEnd, r.indexed, r.scannedTo = l, 0, 0, 0
+	r.files, r.segEnd, r.indexed, r.scannedTo, r.lead = l, 0, 0, 0, 0
 	if r.lease == nil {
 		r.lease = new(lease)
 	}
@@ -205,14 +208,19 @@ func (r *fileCursor) readBlock(positions []int64, c coverage, final bool) error 
 // readBytes reads positions [start, end) and the byte before.
 func (r *fileCursor) readBytes(seg *openSegment, start, end int64) (err error) {
 	at := max(start-1, 0)
-	buf := r.bytes(int(end-at), at, r.log.opts.Retain)
+	var lead int64
+	if seg.Frames == nil && end-start <= followBytes/2 { // a larger block makes a second read negligible
+		lead = min(int64(r.lead), at)
+	}
+	buf := r.bytes(int(lead+end-at), at-lead, r.log.opts.Retain)
 	var got int
 	if seg.Frames != nil {
 		got, err = seg.readFrames(buf, at, start)
 	} else {
-		got, err = r.readRecords(seg, buf, at)
+		got, err = r.readRecords(seg, buf, at-lead)
 	}
-	r.block.buf, r.block.at = buf[:got], at
+	lead = min(lead, int64(got))
+	r.before, r.block.buf, r.block.at = buf[:lead], buf[lead:got], at
 	return err
 }
 

@@ -64,6 +64,14 @@ func (l *privateLog) Files() []segment.Pair {
 	return pairs
 }
 
+// KnownStart returns the first retained offset as the latest read found it. It does no I/O.
+func (l *privateLog) KnownStart() uint64 {
+	if s, ok := l.source.(*backendSource); ok {
+		return s.start.Load()
+	}
+	return l.source.files().layout.Load().start
+}
+
 // Remote returns the backend's log, or nil if l reads files.
 func (l *privateLog) Remote() store.Log {
 	if s, ok := l.source.(*backendSource); ok {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/position"
 )
 
@@ -20,7 +21,7 @@ type landmark struct {
 	offset     uint64 // after the last block that was loaded; 0 if there was none
 	record     []byte // the start of the record before offset; empty if it is unknown
 
-	seg     *openSegment // held that record; only compared, so it needs no reference
+	seg     *openSegment // held that record; never read, so it needs no reference
 	at      int64        // the record's position in seg
 	scratch []byte
 }
@@ -32,13 +33,17 @@ func (r *segmentCursor) forward() (err error) {
 		return r.loadForward()
 	}
 	m := &r.landmark
-	if !m.identified {
+	first := !m.identified
+	if first {
 		if m.log, err = r.source.id(r.ctx); err != nil {
 			return err
 		}
 		m.identified = true
 	}
-	if err = r.loadForward(); r.disturbed(err) {
+	r.lead = len(m.record)
+	err = r.loadForward()
+	disturbed := !first && r.disturbed(err)
+	if r.before = nil; disturbed {
 		if result, failed := r.resume(); failed != nil || result.Diverged() {
 			r.block.n, r.bad = 0, badRange{}
 			if err == io.EOF {
@@ -64,16 +69,21 @@ func (r *segmentCursor) forward() (err error) {
 }
 
 // disturbed reports whether the landmark must be compared with the files at the log's path, after
-// a read that returned err. It need not be while the same open file has the same bytes.
+// a read that returned err. It need not be while its file is unchanged, or is open and has the same bytes.
 func (r *segmentCursor) disturbed(err error) bool {
 	m, seg := &r.landmark, r.lease.seg
 	switch {
 	case err == io.EOF:
 		return seg != nil && seg.slot.seg.Load() != seg
-	case err != nil || seg == nil || seg != m.seg:
+	case err != nil || m.seg == nil:
 		return true
+	case seg != m.seg:
+		now, err := vfs.StampFile(r.log.opts.FS, m.seg.Path())
+		return err != nil || m.seg.RecInfo.Stamp().Compare(now) < vfs.TooRecent
 	case seg.IsCompressed:
 		return false
+	case r.block.at-int64(len(r.before)) == m.at:
+		return !bytes.Equal(r.before, m.record)
 	}
 	m.scratch = grown(m.scratch, len(m.record))
 	n, err := seg.readAt(m.scratch, m.at)

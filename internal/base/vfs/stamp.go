@@ -11,7 +11,7 @@ import (
 var TimestampTick = 2 * time.Second
 
 // Stamp answers whether a file has changed, without reading it. Take the stamp before reading
-// what it is to vouch for. The zero Stamp describes a missing file.
+// the file. The zero Stamp describes a missing file.
 //
 // Stamps that are not [Stamp.Recent] may also be compared with ==, or printed into a hash.
 type Stamp struct {
