@@ -80,5 +80,5 @@ func (c *cursor) reached() position.Position {
 	if c.lastEnd == 0 {
 		return position.Position{}
 	}
-	return position.Position{Log: c.claim.id, Offset: c.lastEnd, Check: c.claim.checkOf(c.last)}
+	return position.Position{Log: c.claim.id, Offset: c.lastEnd, Check: private.Of(c.claim.log).CheckOf(c.last)}
 }

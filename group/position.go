@@ -1,7 +1,6 @@
 package group
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -80,21 +79,13 @@ func (c *claim) recheck(p position.Position) (string, error) {
 	outside, isOutside := errors.AsType[*partition.RangeError](err)
 	switch {
 	case err == nil:
-		now.Check = c.checkOf(data)
+		now.Check = private.Of(c.log).CheckOf(data)
 	case isOutside && !c.inCopy():
 		now.Start, now.Next = outside.Start, outside.Next
 	case !unreadable(err):
 		return "", err
 	}
 	return now.Check, c.diverged(p.Resume(now))
-}
-
-// checkOf returns the check of a record. One that a repair has blanked has none.
-func (c *claim) checkOf(record []byte) string {
-	if !c.g.src.place.Bare && len(bytes.TrimLeft(record, " ")) == 0 {
-		return ""
-	}
-	return position.Check(record)
 }
 
 // restorable reports whether other files can take the place of the log's without a failed read.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"math"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -67,10 +66,19 @@ func (l *privateLog) Confirm(ctx context.Context, saved position.Position) error
 // path hold it now. It returns "" if that record is absent or damaged, or if a repair has blanked it.
 func (l *privateLog) CheckBefore(offset uint64) (string, error) {
 	record, err := (*Log)(l).recordBefore([]byte{}, offset, math.MaxInt)
-	if record != nil && l.Place().Bare { // there, a blank line is a record like any other
-		return position.Check(record), nil
+	if record == nil {
+		return "", err
 	}
-	return checkOfStored(record), err
+	return l.CheckOf(record), nil
+}
+
+// CheckOf returns the check of one of the log's records, or "" if a repair has blanked it.
+func (l *privateLog) CheckOf(record []byte) string {
+	check := checkOfStored(record)
+	if check == "" && l.Place().Bare { // in a plain file, a blank line is a record like any other
+		return position.Check(record)
+	}
+	return check
 }
 
 // checkOfStored returns the check of a partition's record, or "" if it is nil or blank.
@@ -129,11 +137,7 @@ func (l *fileSource) id(context.Context) (position.ID, error) {
 	if l.bare {
 		return "", nil
 	}
-	id, err := position.ReadID(l.opts.FS, l.path)
-	if errors.Is(err, fs.ErrPermission) { // access may have been granted for each file, before this one existed
-		return "", nil
-	}
-	return id, err
+	return position.VisibleID(l.opts.FS, l.path)
 }
 
 func (l *backendSource) id(ctx context.Context) (position.ID, error) {

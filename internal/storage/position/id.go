@@ -51,6 +51,16 @@ func ReadID(fsys vfs.FS, dir string) (ID, error) {
 	return "", err
 }
 
+// VisibleID is [ReadID] for readers, to whom a file that they may not open also means no ID.
+// Their access may have been granted file by file, before this one existed.
+func VisibleID(fsys vfs.FS, dir string) (ID, error) {
+	id, err := ReadID(fsys, dir)
+	if errors.Is(err, fs.ErrPermission) {
+		return "", nil
+	}
+	return id, err
+}
+
 // WriteID atomically and durably sets the ID of the partition in dir. The caller must hold the
 // partition's lock. If perm is 0, the file gets the owner and mode of partition.json.
 func WriteID(fsys vfs.FS, dir string, id ID, perm fs.FileMode) error {

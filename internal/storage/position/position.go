@@ -2,7 +2,7 @@
 //
 // An offset means something only in one history. A [Position] therefore adds the log's [ID] and
 // a check of the record before the offset. Neither replaces the other. A restored copy has the same
-// ID and another future, and the record may be trimmed, or equal by chance.
+// ID but can get other records, and the record may be trimmed, or equal by chance.
 //
 // Every holder of a position asks [Position.Resume], usually through the Resume method of a reader.
 package position
@@ -110,7 +110,7 @@ func (r Result) Err(log string) error {
 	return &Error{log, r}
 }
 
-// ErrDiverged is matched by every error that reports a position in another history.
+// ErrDiverged is matched by the errors that report a position in another history.
 var ErrDiverged = errors.New("the position belongs to another history of the log")
 
 // Error states why a position cannot be continued. The holder adds the remedy.

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -155,7 +156,7 @@ func (f *File) isCurrent() bool {
 // fit compares s with the furthest line that was read.
 func (f *File) fit(s *Sibling) Fit {
 	n := int64(len(f.tail))
-	return fitOf(s.read(f.tailEnd-n, n), n, sum(f.tail))
+	return fitOf(s.read(f.tailEnd-n, n), n, position.Check(f.tail))
 }
 
 // useCopy switches to the rotated copy of the file, if there is one. replaced says that the file itself

@@ -2,12 +2,11 @@ package rotation
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
 	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/position"
 )
 
 // MaxHeadBytes limits the part of a file that identifies it.
@@ -16,7 +15,7 @@ const MaxHeadBytes = 1024
 // Mark identifies a file after it was renamed, copied or compressed.
 type Mark struct {
 	Inode     uint64 `json:"inode"`
-	Head      string `json:"head"` // first 16 hex digits of the SHA-256 of the first HeadBytes bytes
+	Head      string `json:"head"` // the position.Check of the first HeadBytes bytes
 	HeadBytes int    `json:"head_bytes"`
 	Modified  int64  `json:"modified"` // in Unix nanoseconds
 
@@ -55,7 +54,7 @@ func (m Mark) previousHead() Mark {
 }
 
 func (m *Mark) setHead(head []byte) {
-	m.Head, m.HeadBytes, m.First, m.Empty = sum(head), len(head), sum(firstLine(head)), false
+	m.Head, m.HeadBytes, m.First, m.Empty = position.Check(head), len(head), position.Check(firstLine(head)), false
 }
 
 func firstLine(head []byte) []byte { return head[:bytes.IndexByte(head, '\n')+1] }
@@ -68,14 +67,9 @@ func wholeLines(head []byte) []byte {
 	return head[:bytes.LastIndexByte(head, '\n')+1]
 }
 
-func sum(p []byte) string {
-	sum := sha256.Sum256(p)
-	return hex.EncodeToString(sum[:8])
-}
-
 // matchesHead reports whether head starts with the marked bytes.
 func (m Mark) matchesHead(head []byte) bool {
-	return m.HeadBytes > 0 && len(head) >= m.HeadBytes && sum(head[:m.HeadBytes]) == m.Head
+	return m.HeadBytes > 0 && len(head) >= m.HeadBytes && position.Check(head[:m.HeadBytes]) == m.Head
 }
 
 // matches reports whether s starts with the marked bytes. An older release included a hole in them.
@@ -89,7 +83,7 @@ func (m Mark) matches(s *Sibling) bool {
 // beginsWith reports whether s is shorter than the marked bytes, and has their first line.
 func (m Mark) beginsWith(s *Sibling) bool {
 	line := firstLine(s.head())
-	return len(s.head()) < m.HeadBytes && len(line) > 0 && sum(line) == m.First
+	return len(s.head()) < m.HeadBytes && len(line) > 0 && position.Check(line) == m.First
 }
 
 // mayBeHeader reports whether the marked bytes are just the first line of s, which all files may share.
@@ -108,7 +102,7 @@ func (m Mark) is(s *Sibling) bool {
 // EmptyAt returns a mark that leads to the first file that was written after t. current is the file
 // at the log's path.
 func EmptyAt(current vfs.Info, t time.Time) Mark {
-	return Mark{Inode: current.Ino, Head: sum(nil), Modified: t.UnixNano(), Empty: true}
+	return Mark{Inode: current.Ino, Head: position.Check(nil), Modified: t.UnixNano(), Empty: true}
 }
 
 // mark returns the mark of a file of the log.
@@ -128,7 +122,7 @@ func (l *listing) mark(s *Sibling) Mark {
 		}
 		b.Modified = max(b.Modified, o.modified())
 		if b.HeadBytes == 0 && len(o.head()) > 0 {
-			b.Inode, b.Head, b.HeadBytes = o.Info.Ino, sum(o.head()), len(o.head())
+			b.Inode, b.Head, b.HeadBytes = o.Info.Ino, position.Check(o.head()), len(o.head())
 		}
 	}
 	if s != l.current {

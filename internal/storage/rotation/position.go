@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
+	"example.com/jlq/internal/storage/position"
 )
 
 const (
@@ -44,7 +45,7 @@ func fitOf(text []byte, n int64, check string) Fit {
 	switch {
 	case int64(len(text)) < n:
 		return Short
-	case check == "" || sum(text) == check:
+	case check == "" || position.Check(text) == check:
 		return Fits
 	}
 	return Differs
@@ -107,7 +108,7 @@ func (w *Walker) Position(at int64) (Position, error) {
 	case state.Rewritten:
 		p.Check = overwritten
 	case n > 0 && n == len(before): // a copy can end before at
-		p.Check = sum(before)
+		p.Check = position.Check(before)
 	}
 	return p, nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/position"
 )
 
 // numbered returns the lines of the records [from, to).
@@ -123,7 +124,7 @@ func TestLargeHole(t *testing.T) {
 	require.NoError(t, err)
 	end, err := EndOf(vfs.OS, path)
 	require.NoError(t, err)
-	released := Position{Mark: Mark{Inode: start.Inode, Modified: start.Modified, Head: sum(make([]byte, MaxHeadBytes)), HeadBytes: MaxHeadBytes}, Byte: hole + 3}
+	released := Position{Mark: Mark{Inode: start.Inode, Modified: start.Modified, Head: position.Check(make([]byte, MaxHeadBytes)), HeadBytes: MaxHeadBytes}, Byte: hole + 3}
 	for p, want := range map[Position][]string{start: {"r0", "r1"}, released: {"r1"}, end: nil} {
 		c := &client{t: t, fsys: vfs.OS, path: path, saved: p}
 		c.read(-1)

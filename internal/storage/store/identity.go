@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
@@ -46,10 +45,7 @@ func (b local) identify(path string) (id Identity, err error) {
 	}
 	id.Instance = fmt.Sprint(info.Dev, ":", info.Ino)
 	if info.Mode.IsDir() {
-		id.Log, err = position.ReadID(b.fs, path)
-	}
-	if errors.Is(err, fs.ErrPermission) { // the records may be readable without their ID
-		return id, nil
+		id.Log, err = position.VisibleID(b.fs, path)
 	}
 	return id, err
 }
