@@ -6,50 +6,68 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/record/compress"
 )
 
 // IsCopy reports whether the file called original begins with the whole content of the file called
 // name, so that name adds no record. That holds for an empty file, and in both directions for equal
 // files. Either may be compressed, and an archive that is still being written counts as far as it
-// goes. It reads up to the first difference.
+// goes. Unlike a walker, it compares more than the first 64 KiB.
 func IsCopy(fsys vfs.FS, name, original string) (bool, error) {
+	a, errA := describeNamed(fsys, name)
+	b, errB := describeNamed(fsys, original)
+	if err := cmp.Or(ignoreEnd(errA), ignoreEnd(errB)); err != nil {
+		return false, err
+	}
+	text, all := common(a, b)
+	if err := cmp.Or(ignoreEnd(a.err), ignoreEnd(b.err)); err != nil || !all {
+		return false, err
+	}
+	if len(text) < compareBytes {
+		return true, nil
+	}
+	return restMatches(fsys, a, b)
+}
+
+// restMatches continues the comparison of [common] to the end of s.
+func restMatches(fsys vfs.FS, s, original *Sibling) (bool, error) {
 	var texts [2]io.Reader
-	for i, path := range []string{name, original} {
-		file, info, err := vfs.OpenRegular(fsys, path)
+	for i, listed := range []*Sibling{s, original} {
+		file, err := listed.open(fsys)
 		if err != nil {
 			return false, err
 		}
 		defer file.Close() // read-only
-		texts[i] = io.NewSectionReader(file, 0, info.Size)
-		if compress.IsExt(filepath.Ext(path)) {
-			texts[i] = compress.NewReader(texts[i])
+		texts[i], _, err = listed.text(io.NewSectionReader(file, 0, listed.Info.Size), compareBytes)
+		if texts[i] == nil || ignoreEnd(err) != nil {
+			return false, fmt.Errorf("%s: %w", listed.Path, err)
 		}
 	}
 	a, b := make([]byte, 16<<10), make([]byte, 16<<10)
 	for {
 		n, errA := io.ReadFull(texts[0], a)
 		m, errB := io.ReadFull(texts[1], b[:n])
-		if err := cmp.Or(unlessEnd(name, errA), unlessEnd(original, errB)); err != nil || !bytes.Equal(a[:n], b[:m]) {
-			return false, err
-		}
-		if errA != nil {
+		switch {
+		case ignoreEnd(errA) != nil:
+			return false, fmt.Errorf("%s: %w", s.Path, errA)
+		case ignoreEnd(errB) != nil:
+			return false, fmt.Errorf("%s: %w", original.Path, errB)
+		case !bytes.Equal(a[:n], b[:m]):
+			return false, nil
+		case errA != nil:
 			return true, nil
 		}
 	}
 }
 
-// unlessEnd returns err with the name of its file, unless it only reports where the file ends.
-func unlessEnd(name string, err error) error {
-	if err == nil || err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
+// ignoreEnd returns err, unless it only reports where a file or an unfinished archive ends.
+func ignoreEnd(err error) error {
+	if err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil
 	}
-	return fmt.Errorf("%s: %w", name, err)
+	return err
 }
 
 // compareBytes limits the comparison of two listed files. Files that only share a header differ early.
@@ -73,7 +91,7 @@ func common(a, b *Sibling) (text []byte, all bool) {
 	return x[:n], n == len(x)
 }
 
-// isPrefix is [IsCopy] for listed files. An unreadable file is no copy.
+// isPrefix reports whether original begins with s, as far as [common] compares them. An unreadable file is no copy.
 func isPrefix(s, original *Sibling) bool {
 	_, all := common(s, original)
 	return all && s.err == nil
@@ -151,7 +169,7 @@ func resolveTwins(files []*Sibling) []*Sibling {
 	var dropped []*Sibling
 	for _, plain := range filter(files, func(s *Sibling) bool { return !s.Compressed }) {
 		for _, packed := range files {
-			if !packed.Compressed || strings.TrimSuffix(packed.Path, filepath.Ext(packed.Path)) != plain.Path {
+			if !packed.Compressed || plainName(packed.Path) != plain.Path {
 				continue
 			}
 			_, prefix := common(packed, plain)

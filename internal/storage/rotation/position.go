@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"io"
 	"math"
-	"path/filepath"
 
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/storage/position"
 )
 
@@ -72,7 +70,7 @@ func (p Position) fit(s *Sibling) Fit {
 // StartOf returns the position at the start of the file called name, which may be a rotated one. It
 // lists no directory.
 func StartOf(fsys vfs.FS, name string) (Position, error) {
-	s, err := describe(fsys, name, compress.IsExt(filepath.Ext(name)))
+	s, err := describeNamed(fsys, name)
 	if err != nil {
 		return Position{}, err
 	}
@@ -81,7 +79,7 @@ func StartOf(fsys vfs.FS, name string) (Position, error) {
 
 // EndOf is like [StartOf] for the end of the file.
 func EndOf(fsys vfs.FS, name string) (Position, error) {
-	s, err := describe(fsys, name, compress.IsExt(filepath.Ext(name)))
+	s, err := describeNamed(fsys, name)
 	if err != nil {
 		return Position{}, err
 	}

@@ -2,7 +2,6 @@ package rotation
 
 import (
 	"bytes"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -77,25 +76,17 @@ func (c *Copies) examine(fsys vfs.FS, set []string) (files []*setFile) {
 		}
 		f := known[path]
 		if f == nil || f.stamp.Compare(info.Stamp()) != vfs.Unchanged {
-			f = &setFile{path: path, plain: plainName(path), stamp: info.Stamp(), compared: map[string]comparison{}}
-			if f.readHead(fsys) != nil {
+			stamp := info.Stamp()
+			s, err := describeNamed(fsys, path)
+			if ignoreEnd(err) != nil {
 				continue
 			}
+			f = &setFile{path: path, plain: plainName(path), stamp: stamp, head: s.head(), compared: map[string]comparison{}}
 		}
 		c.files[path] = f
 		files = append(files, f)
 	}
 	return files
-}
-
-func (f *setFile) readHead(fsys vfs.FS) error {
-	file, info, err := vfs.OpenRegular(fsys, f.path)
-	if err != nil {
-		return err
-	}
-	defer file.Close() // read-only
-	f.head, err = io.ReadAll(io.LimitReader(compress.NewReader(io.NewSectionReader(file, 0, info.Size)), MaxHeadBytes))
-	return unlessEnd(f.path, err)
 }
 
 func (f *setFile) isCopyOf(fsys vfs.FS, original *setFile) bool {

@@ -136,6 +136,11 @@ func describe(fsys vfs.FS, path string, compressed bool) (*Sibling, error) {
 	return s, s.err
 }
 
+// describeNamed is describe for a file that is compressed if its name says so.
+func describeNamed(fsys vfs.FS, path string) (*Sibling, error) {
+	return describe(fsys, path, plainName(path) != path)
+}
+
 // backupSuffixes are those of the backup files of editors. Such a file shows that the log was
 // edited, not rotated.
 var backupSuffixes = []string{"~", ".bak", ".orig"}
