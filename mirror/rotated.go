@@ -28,7 +28,7 @@ func (l *link) warnOfRotated(ctx context.Context) {
 	}
 	path, examined := l.from.Path(), l.rotated
 	l.rotated = map[rotatedVersion]bool{}
-	var rivals []string
+	var candidates []string
 	siblings, err := rotation.Siblings(l.fs, path)
 	for _, s := range siblings {
 		version := rotatedVersion{s.Info.Size, s.Info.ModTime.UnixNano()}
@@ -36,15 +36,15 @@ func (l *link) warnOfRotated(ctx context.Context) {
 		if examined[version] || l.empty() {
 			continue
 		}
-		rival, readErr := l.continuesOtherwise(ctx, s)
-		if rival {
-			rivals = append(rivals, s.Path)
+		continues, readErr := l.continuesOtherwise(ctx, s)
+		if continues {
+			candidates = append(candidates, s.Path)
 		}
 		err = cmp.Or(err, ignore(readErr, fs.ErrNotExist))
 	}
-	if len(rivals) > 0 {
+	if len(candidates) > 0 {
 		notice.Log(l.Logger, notice.Newf(notice.RecordsMissed, path, "the records of %s are also the first lines of %s; if they were copied before a rotation, the copy lacks the rest of that file, so mirror it to another destination",
-			l.to, strings.Join(rivals, ", ")))
+			l.to, strings.Join(candidates, ", ")))
 	} else if err != nil && ctx.Err() == nil && !l.empty() && l.next <= headerLines {
 		l.warnOnce("cannot tell whether the file was rotated since the last copy", "log", path, "error", err)
 	}
@@ -52,7 +52,7 @@ func (l *link) warnOfRotated(ctx context.Context) {
 
 // continuesOtherwise reports whether s has the lines of the source below l.next, and then others.
 func (l *link) continuesOtherwise(ctx context.Context, s rotation.Sibling) (bool, error) {
-	file, err := rotation.Open(l.fs, l.from.Path(), s, true)
+	file, err := rotation.Open(l.fs, l.from.Path(), s)
 	if err != nil {
 		return false, err
 	}

@@ -125,7 +125,8 @@ func skipHole(r io.Reader) (rest io.Reader, hole int64, err error) {
 		if len(text) == 0 && err != nil && !ended {
 			return nil, 0, err
 		}
-		if hole += int64(n - len(text)); hole < minHole {
+		hole += int64(n - len(text))
+		if hole < minHole {
 			hole, text = 0, buf[:n]
 		}
 		if len(text) > 0 || ended {

@@ -7,9 +7,8 @@
 // one function, listing.route, which file holds a place and which files follow it.
 //
 // A file is identified by its inode, its first kilobyte and the bytes that were read last.
-// The siblings of app.log have a
-// number or date in their names, as in app.log.1, app.log-20260301.gz, app.1.log and
-// app-2026-03-01.log, and are in the same directory.
+// The siblings of app.log have a number or date in their names, as in app.log.1,
+// app.log-20260301.gz, app.1.log and app-2026-03-01.log, and are in the same directory.
 package rotation
 
 import (
@@ -47,11 +46,11 @@ type File struct {
 	notices  []error   // for the walker to report
 }
 
-// Open opens one of the [Siblings] of the log at path. With forward, no read may start before the previous one.
-func Open(fsys vfs.FS, path string, s Sibling, forward bool) (*File, error) {
+// Open opens one of the [Siblings] of the log at path. No read may start before the previous one.
+func Open(fsys vfs.FS, path string, s Sibling) (*File, error) {
 	f, err := openFile(fsys, path, &s, new(listing).mark(&s), 0)
 	if err == nil {
-		f.forward = forward
+		f.forward = true
 	}
 	return f, err
 }
@@ -90,7 +89,7 @@ func (f *File) peek(buf []byte, off int64) ([]byte, error) {
 var scratch = sync.Pool{New: func() any { return new([MaxHeadBytes + checkBytes]byte) }}
 
 // verify checks that blob still has the marked content, and moves to a copy if it does not.
-// shifted reports that an earlier read or stat is void.
+// shifted reports that an earlier read or stat must be repeated.
 func (f *File) verify() (shifted bool, err error) {
 	mark := &f.state.Mark
 	if f.state.Copied || f.state.Rewritten {
@@ -115,7 +114,8 @@ func (f *File) verify() (shifted bool, err error) {
 		return false, err
 	}
 	replaced := !mark.Empty && !mark.matchesHead(head)
-	if head = wholeLines(head); mark.Empty && (info.Size == 0 || bytes.HasPrefix(head, make([]byte, minHole))) {
+	head = wholeLines(head)
+	if mark.Empty && (info.Size == 0 || bytes.HasPrefix(head, make([]byte, minHole))) {
 		head = nil // it was written after the search for a hole
 	}
 	changed := info.ModTime.UnixNano() != mark.Modified || info.Size != f.size || mark.Empty && len(head) > 0
@@ -131,7 +131,8 @@ func (f *File) verify() (shifted bool, err error) {
 		}
 		edited = !bytes.Equal(tail, f.tail)
 	}
-	if replaced = replaced || edited && !f.checked; replaced || suspect && f.isCurrent() {
+	replaced = replaced || edited && !f.checked
+	if replaced || suspect && f.isCurrent() {
 		if err := f.useCopy(replaced); err != nil || f.state.Copied || replaced {
 			return f.state.Copied, err
 		}
@@ -173,7 +174,8 @@ func (f *File) useCopy(replaced bool) error {
 			return err
 		}
 		if r.at == nil || r.at == l.current || r.at.Info.Same(f.opened) {
-			if f.state.Rewritten = replaced; !replaced && r.at != nil && r.at.Info.Same(f.opened) && cmp.Or(r.lost, r.doubt) != nil {
+			f.state.Rewritten = replaced
+			if !replaced && r.at != nil && r.at.Info.Same(f.opened) && cmp.Or(r.lost, r.doubt) != nil {
 				f.notices = append(f.notices, r.lost, r.doubt)
 				f.state.Mark.Before = l.mark(r.at).Before // so that the same files raise no second doubt
 			}

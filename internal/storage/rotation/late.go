@@ -69,8 +69,12 @@ func (w *Walker) openLeft(l *listing) (err error) {
 	left := &w.left
 	r := l.route(place{left.Mark, anyFits})
 	s := r.at
-	switch err = cmp.Or(l.moved(), r.err); {
-	case err != nil, s == nil, s == l.current, s.Info.Same(w.file.opened), s.Compressed && s.modified() <= left.Modified:
+	if err := cmp.Or(l.moved(), r.err); err != nil {
+		return err
+	}
+	switch {
+	case s == nil, s == l.current, s.Info.Same(w.file.opened): // it is gone
+	case s.Compressed && s.modified() <= left.Modified: // it has not grown
 	case left.sameInode(s) || !left.Empty && !left.mayBeHeader(s):
 		left.file, err = openFile(w.fsys, w.path, s, l.mark(s), left.Size)
 	case !w.file.State().Mark.matches(s) && len(s.read(left.Size, 1)) > 0:

@@ -42,7 +42,8 @@ type priorFiles struct {
 
 // includes reports whether s is one of the files.
 func (b priorFiles) includes(s *Sibling) bool {
-	return s.modified() <= b.Modified || s.Info.Ino == b.Inode && !s.Compressed && s.created <= b.Modified && Mark{Head: b.Head, HeadBytes: b.HeadBytes}.matches(s)
+	sameInode := s.Info.Ino == b.Inode && !s.Compressed && s.created <= b.Modified
+	return s.modified() <= b.Modified || sameInode && Mark{Head: b.Head, HeadBytes: b.HeadBytes}.matches(s)
 }
 
 // previousHead returns a mark with the head of the rotated file that preceded m.
@@ -107,7 +108,8 @@ func EmptyAt(current vfs.Info, t time.Time) Mark {
 
 // mark returns the mark of a file of the log.
 func (l *listing) mark(s *Sibling) Mark {
-	m, head, older := EmptyAt(s.Info, s.Info.ModTime), wholeLines(s.head()), l.files
+	m := EmptyAt(s.Info, s.Info.ModTime)
+	head, older := wholeLines(s.head()), l.files
 	if s != l.current {
 		older = filter(older[:max(0, slices.Index(older, s))], s.continues)
 		if len(head) == 0 {
@@ -116,8 +118,12 @@ func (l *listing) mark(s *Sibling) Mark {
 	}
 	b := &m.Before
 	for _, o := range slices.Backward(older) {
+		if o.stray || o.Info.Same(s.Info) {
+			continue
+		}
 		// A copy of the current file may be the first half of its rotation.
-		if o.stray || o.Info.Same(s.Info) || b.Modified == 0 && s == l.current && !o.Compressed && (!o.isEmpty() || o.modified() > m.Modified) && l.copiesCurrent(o) {
+		newestPlain := b.Modified == 0 && !o.Compressed
+		if s == l.current && newestPlain && (!o.isEmpty() || o.modified() > m.Modified) && l.copiesCurrent(o) {
 			continue
 		}
 		b.Modified = max(b.Modified, o.modified())

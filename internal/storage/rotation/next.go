@@ -89,7 +89,8 @@ func (w *Walker) Next(at int64) (Step, error) {
 		w.notify(fmt.Errorf("%s: the last line of %s was not read, because it has no newline", w.path, state.Name))
 	}
 	old := *w
-	if *w = *moved; w.left.Mark == state.Mark {
+	*w = *moved
+	if w.left.Mark == state.Mark {
 		w.left.file = old.file
 		return Moved, old.left.forget()
 	}
@@ -228,7 +229,7 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 		return nil, r.err
 	}
 	// A program that has not written to the new file may still use the old one, unless that was rotated twice.
-	overtaken := r.adrift && r.at == nil && r.rotated || slices.Contains(l.files, r.at) && len(l.after(r.at)) > 0
+	overtaken := r.noSeries && r.at == nil && r.rotated || slices.Contains(l.files, r.at) && len(l.after(r.at)) > 0
 	if next.Sibling == l.current && next.isEmpty() && !state.Copied && !state.Rewritten && !overtaken {
 		return nil, nil
 	}
@@ -238,7 +239,7 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 	switch {
 	case state.Rewritten:
 		next.Missed = lostByRewrite(f.path)
-	case r.adrift && len(r.later) > 0, unwatched && (r.adrift || r.lost != nil), r.adrift && state.Copied:
+	case r.noSeries && len(r.later) > 0, unwatched && (r.noSeries || r.lost != nil), r.noSeries && state.Copied:
 		next.Missed = fmt.Errorf("%s: the old file is not among the rotated files; if the log was rotated more than once since it was last read, records were missed", f.path)
 	}
 	return next, nil

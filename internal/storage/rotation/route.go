@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// This file decides where a reader is and what follows. It uses no file system and no clock, but
-// only a listing.
+// This file decides where a reader is and what follows. It uses only a listing, and neither the
+// file system nor the clock.
 
 // copySlack is how much older than the last write a copy may be. A program keeps writing
 // between the copy and the truncation.
@@ -23,10 +23,10 @@ type place struct {
 
 // route is what remains of a log after a place. The current file comes last.
 type route struct {
-	at      *Sibling   // the file that holds the place, or nil if it is gone
-	later   []*Sibling // the rotated files that follow, without empty files and copies
-	rotated bool       // the log was rotated since
-	adrift  bool       // the place is in no series, so nothing shows whether later is complete
+	at       *Sibling   // the file that holds the place, or nil if it is gone
+	later    []*Sibling // the rotated files that follow, without empty files and copies
+	rotated  bool       // the log was rotated since
+	noSeries bool       // the place is in no series, so nothing shows whether later is complete
 
 	lost  error // records may be missing before at
 	gap   error // records may be missing between at and the next file
@@ -149,7 +149,7 @@ func (l *listing) outsideSeries(p place, versions []*Sibling) route {
 	newer := filter(l.since(max(m.Modified, m.Before.Modified)), func(s *Sibling) bool {
 		return !slices.Contains(versions, s) && !m.Before.includes(s) && (s.isEmpty() || !l.isBackup(s))
 	})
-	r := route{adrift: true, rotated: len(newer) > 0, later: l.distinct(newer)}
+	r := route{noSeries: true, rotated: len(newer) > 0, later: l.distinct(newer)}
 	// With the same head, the file was appended to, saved by an editor or restored, unless all files have that head.
 	same := l.current != nil && m.matches(l.current) && (!slices.ContainsFunc(newer, m.matches) || p.fit(l.current) == Fits)
 	if !same || !m.sameInode(l.current) {
@@ -161,7 +161,7 @@ func (l *listing) outsideSeries(p place, versions []*Sibling) route {
 	if !same {
 		return r
 	}
-	r = route{at: l.current, adrift: true}
+	r = route{at: l.current, noSeries: true}
 	if len(versions) > 0 {
 		r.doubt = doubtf("%s: %s was not read, because it seems to be a backup from before an edit; if it is a rotated file, the rest of it was missed", l.path, versions[0].name())
 	} else if m.mayBeHeader(r.at) && !m.sameInode(r.at) || len(l.since(m.Modified)) > 1 && l.mayHaveExpired(m) {

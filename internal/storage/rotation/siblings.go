@@ -65,7 +65,7 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 	})
 }
 
-// moved returns [ErrMoved] if a file was no longer there when it was read. That voids any conclusion.
+// moved returns [ErrMoved] if a file was no longer there when it was read. The listing is then out of date.
 func (l *listing) moved() error {
 	for _, s := range append([]*Sibling{l.current}, l.files...) {
 		if s != nil && errors.Is(s.err, ErrMoved) {

@@ -59,7 +59,7 @@ type Options struct {
 	Whole bool
 
 	// Fit replaces Position.Byte for a reader that counts lines. Resume calls it to choose between
-	// files. Such a reader must itself compare the chosen file with its offset, and heed State.Rewritten.
+	// files. Such a reader must itself compare the chosen file with its offset, and check State.Rewritten.
 	Fit func(*File) (Fit, error)
 }
 
@@ -148,7 +148,8 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	}
 	file.checked = opts.Fit != nil
 	w := newWalker(file, opts)
-	w.start, w.skipped, w.left.Left = p.Byte, r.at == nil, p.Left
+	w.start, w.left.Left = p.Byte, p.Left
+	w.skipped = r.at == nil
 	if p.Byte > 0 {
 		if _, err := w.Position(p.Byte); err != nil { // the File remembers the bytes that this reads
 			return nil, errors.Join(err, w.Close())
@@ -159,7 +160,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 }
 
 // Adopt returns a walker for a file that was opened at path, and closes blob if it fails. The caller
-// reads only forward, heeds State.Rewritten, and calls [File.Invalidate] if it finds another change.
+// reads only forward, checks State.Rewritten, and calls [File.Invalidate] if it finds another change.
 func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker, err error) {
 	s := &Sibling{Path: path}
 	s.content = &content{load: func(off, n int64) ([]byte, int64, error) { return s.readFrom(blob, off, n) }}
@@ -187,7 +188,8 @@ func Remaining(fsys vfs.FS, path string, m Mark) (files []*Sibling, found bool, 
 	}
 	err = examine(fsys, path, func(l *listing) error {
 		r := l.route(place{m, anyFits})
-		if files, found = r.later, r.at != nil || m.Empty; r.at != nil && r.at != l.current {
+		files, found = r.later, r.at != nil || m.Empty
+		if r.at != nil && r.at != l.current {
 			files = slices.Insert(files, 0, r.at)
 		}
 		files = slices.DeleteFunc(files, (*Sibling).isEmpty)
