@@ -62,7 +62,7 @@ type claim struct {
 
 	// Member.commitMu also guards these.
 	confirmedAt uint64 // the committer's Loads when a commit last called confirm
-	left        bool   // see Member.leaveHistory
+	abandoned   bool   // see Member.leaveHistory
 
 	// held means that the offsets file has the Held mark, so records may be delivered.
 	// See Member.hold.

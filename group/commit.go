@@ -83,7 +83,7 @@ func (m *Member) commitWith(save saver, streams []*stream) error {
 
 func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	c := s.claim
-	if c.left {
+	if c.abandoned {
 		return v, false, nil
 	}
 	held := c.held.Swap(false) // before checking for records in flight; see Member.hold

@@ -48,7 +48,8 @@ func (s *stream) checks(next, end uint64) (check, endCheck string, err error) {
 	s.mu.Lock()
 	read := s.cursor.reached()
 	s.mu.Unlock()
-	if check = read.Check; next != read.Offset {
+	check = read.Check
+	if next != read.Offset {
 		if check, err = c.recheck(position.Position{Offset: next}); err != nil {
 			return "", "", err
 		}
@@ -125,7 +126,7 @@ func (c *claim) diverged(r position.Result) error {
 	}
 }
 
-// truncated returns the error for an offset that the log, which ends at next, no longer leads to.
+// truncated returns the error for a committed offset that is no longer valid in a log that ends at next.
 func (c *claim) truncated(committed, next uint64) error {
 	return &TruncatedError{Group: c.g.name, Path: c.path, Partition: c.number, Committed: committed, Next: next}
 }
@@ -139,7 +140,7 @@ func (m *Member) leaveHistory(s *stream, cause error) {
 	}
 	s.abort()
 	m.commitMu.Lock()
-	c.left = true
+	c.abandoned = true
 	var err error
 	if c.marked { // no consumer has crashed
 		err = m.writeCommit(m.committer.Replace, []commitEntry{{s: s, lost: cause}})

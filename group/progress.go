@@ -55,7 +55,7 @@ func (c *claim) restore(e offsets.Entry, now position.State) error {
 	if err != nil {
 		return err
 	}
-	// In doubt, a second delivery is the safe choice.
+	// If the checks cannot be compared, a second delivery is the safe choice.
 	if result.Diverged() || result.Now.Check != p.Check {
 		c.g.opts.Logger.Warn("the log was truncated or rewritten after the committed offset; all records from that offset will be delivered again",
 			"path", c.path, "group", c.g.name, "committed", c.next)

@@ -56,7 +56,7 @@ func (g *Group) atCurrent(e offsets.Entry) (offsets.Entry, error) {
 	return e, errors.Join(err, w.Close())
 }
 
-// noteMissed warns of a doubt of the walker, and keeps any other cause for the member to report as an error.
+// noteMissed logs a [rotation.Doubt] as a warning. It keeps any other cause for the member to report as an error.
 func (c *claim) noteMissed(cause error) {
 	if late, ok := errors.AsType[*rotation.LateError](cause); ok {
 		cause = fmt.Errorf("%s: missed records that were written to %s after group %s had moved to the next file; read them with 'jlq cat -o %d: %[2]s'",

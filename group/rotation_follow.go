@@ -74,7 +74,7 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 }
 
 // checkLateWrites reports records that were appended to the previous file after the group left it, and
-// any other loss that the walker has noticed. The work keeps the report from being repeated.
+// any other loss that the walker has noticed. The deferred work saves that it was reported.
 func (s *stream) checkLateWrites(now bool) (work deferred, _ error) {
 	c := s.claim
 	left, err := c.walker.CheckLeft(now)
@@ -96,7 +96,8 @@ func (s *stream) saveLeft(left rotation.Left) deferred {
 		c := s.claim
 		s.m.commitMu.Lock()
 		defer s.m.commitMu.Unlock()
-		if c.fileState.Left.Size = left.Size; left.Head == "" {
+		c.fileState.Left.Size = left.Size
+		if left.Head == "" {
 			c.fileState.Left = offsets.LeftFile{}
 		}
 		return nil, s.m.updateEntry(c, c.identify)

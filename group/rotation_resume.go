@@ -15,7 +15,8 @@ import (
 func (c *claim) openFile(ctx context.Context, e offsets.Entry) error {
 	src := c.g.src
 	err := c.closeLog()
-	if c.log, c.file = nil, nil; err != nil {
+	c.log, c.file = nil, nil
+	if err != nil {
 		return err
 	}
 	left := rotation.Left{Mark: c.fileState.Left.Mark, Size: c.fileState.Left.Size}
@@ -85,7 +86,8 @@ func (c *claim) resumeFile(ctx context.Context, e offsets.Entry) error {
 	} else if err != nil {
 		return err
 	}
-	if c.skippedFile = c.walker.Skipped(); c.skippedFile {
+	c.skippedFile = c.walker.Skipped()
+	if c.skippedFile {
 		c.missed = fmt.Errorf("%w; its offset in the deleted file was %d", c.missed, e.Next)
 		c.fileState, e = offsets.PlainFile{Rotations: e.File.Rotations + 1}, offsets.Entry{}
 	}

@@ -161,13 +161,14 @@ func (l *link) resume(ctx context.Context) (start, end uint64, err error) {
 	case r.Diverged() && l.next <= end:
 		err = l.differs(ctx, l.next-1)
 	case r.Diverged():
-		err = l.shorter(ctx, end)
+		err = l.explainShortSource(ctx, end)
 	}
 	return start, end, err
 }
 
-// shorter returns the error for a source that ends before the destination, at end.
-func (l *link) shorter(ctx context.Context, end uint64) error {
+// explainShortSource returns the error for a source that ends before the destination, at end.
+// It returns nil if only the index of a plain file is behind.
+func (l *link) explainShortSource(ctx context.Context, end uint64) error {
 	if err := l.source.CheckEnd(); err != nil {
 		return l.source.damaged(err)
 	}

@@ -92,7 +92,8 @@ func (j *job) hold() (stop func()) {
 	}
 	file, _, failed := offsets.Read(place) // failed is the error of the last attempt
 	existed := file.Groups[name] != nil
-	if j.held = file.Groups[name]; !existed && !registers {
+	j.held = file.Groups[name]
+	if !existed && !registers {
 		return stop
 	}
 	existed = existed || failed != nil // it must not be released

@@ -114,11 +114,11 @@ func (s *Server) readPage(c *call) error {
 		return err
 	}
 	finish := maps.Clone(start) // where a page that exhausts the range ends
-	doubtful := position.Set{}
+	toConfirm := position.Set{}
 	for n, span := range q.Spans {
 		saved, named := at[n]
 		if isIssued(saved) || saved.Offset > span.To {
-			doubtful[n] = saved
+			toConfirm[n] = saved
 		}
 		from, wanted := q.Range.From, saved.Offset
 		if from.Kind == query.AtOffset {
@@ -177,7 +177,7 @@ func (s *Server) readPage(c *call) error {
 	}
 	// This comes last, so that it covers a replacement during the read. That can also be why the read failed.
 	if !errors.Is(err, store.ErrUnavailable) {
-		err = cmp.Or(c.confirm(l, doubtful), err)
+		err = cmp.Or(c.confirm(l, toConfirm), err)
 	}
 	if err != nil && err != errPageFull {
 		return err

@@ -228,7 +228,9 @@ func (t *tail) appendPosition(dst []byte) []byte {
 	if !t.at.moved {
 		return dst
 	}
-	return append(append(append(dst, "id: "...), t.at.text()...), "\n\n"...)
+	dst = append(dst, "id: "...)
+	dst = append(dst, t.at.text()...)
+	return append(dst, "\n\n"...)
 }
 
 // appendEvent appends one event. A carriage return ends a line of an event stream, so the

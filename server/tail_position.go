@@ -30,7 +30,7 @@ func newTailPosition(at position.Set) tailPosition {
 	return t
 }
 
-// advance moves past a record of partition n, whose log has an ID.
+// advance moves past a record of partition n, whose ID is log.
 func (t *tailPosition) advance(n int, log position.ID, offset uint64, record []byte) {
 	i, found := slices.BinarySearchFunc(t.parts, n, func(p tailPart, n int) int { return p.number - n })
 	if !found {
@@ -61,7 +61,8 @@ func (t *tailPosition) text() string {
 		if cap(p.last) > pendingBytes {
 			p.last = nil // a large record must not stay in every tail
 		}
-		if at[p.number] = p.Position; i >= maxChecked {
+		at[p.number] = p.Position
+		if i >= maxChecked {
 			at[p.number] = position.Position{Offset: p.Offset}
 		}
 	}

@@ -89,7 +89,7 @@ func (t *tail) onlyPartition(p position.Position) position.Set {
 }
 
 // afterEvent returns the position after the event with an ID. rotated means that a file no longer
-// has that record. This is no error, because the tail would have followed the rotation.
+// has that record. This is not an error, because the tail would have followed the rotation.
 func (t *tail) afterEvent(l *openLog, id string) (at position.Set, rotated bool, err error) {
 	isFile := l.kind == inspect.KindFile
 	number, _, checked := strings.Cut(id, "-")

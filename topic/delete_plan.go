@@ -277,8 +277,7 @@ func unusable(err error) bool {
 }
 
 // measure sets the bounds and size of part. It returns the number of complete lines after
-// the end of the index.
-// It moves the holds of another history to the start.
+// the end of the index. It moves each hold that belongs to another history to the start of the log.
 func (d *deletion) measure(part *DeletedPart, holds []offsets.Hold) (lines uint64, err error) {
 	at := d.partition(part.Partition)
 	if part.Bytes, err = d.backend.size(at); err != nil {

@@ -165,7 +165,8 @@ func (t *Topic) follow(ctx context.Context, next map[int]uint64, ends position.S
 	return err
 }
 
-// pump sends copies of the records of partition i until ctx is done, if it still has the history of seen.
+// pump sends copies of the records of partition i until ctx is done. It sends an error
+// instead if seen belongs to another history of the partition.
 func pump(ctx context.Context, i int, log *reader.Log, seen position.Position, from uint64, skip bool, to chan<- arrival) {
 	send := func(a arrival) error {
 		select {

@@ -116,7 +116,7 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		}
 	}
 	searched := withoutOwnFiles(logs)
-	if !c.summary() { // which is about each file
+	if !c.summary() { // a summary lists every file, even a copy
 		searched = c.withoutCopies(searched)
 	}
 	for group := range slices.Chunk(searched, together) {

@@ -22,7 +22,8 @@ func withoutOwnFiles(logs []string) []string {
 	return logs
 }
 
-// isOwnFile asks for more than the name, because a user may call a log jobs.dead or web.search.
+// isOwnFile reports whether jlq keeps path beside a plain file. The name is not enough,
+// because a user may call a log jobs.dead or web.search.
 func isOwnFile(path string) bool {
 	dir, name := filepath.Split(path)
 	plain, kind := filename.Beside(name)

@@ -82,14 +82,15 @@ func warn(q *query.Query, n *notice.Notice) {
 }
 
 // readFile is readPartitions for a plain file. It finishes a rotated file before it starts the next.
-// path is the newest file of the log with a name.
+// path is the newest file of the log called name.
 func (p *progress) readFile(ctx context.Context, name, path string, framed bool, q *query.Query, skip bool, each func(*query.Record) error) (err error) {
 	if skip {
 		p.Behind = false
 		return p.moveTo(rotation.EndOf(vfs.OS, path))
 	}
 	saved := p.File
-	if saved.Byte = p.Byte; saved == (rotation.Position{}) {
+	saved.Byte = p.Byte
+	if saved == (rotation.Position{}) {
 		if saved, err = rotation.StartOf(vfs.OS, path); err != nil {
 			return err
 		}
@@ -122,7 +123,8 @@ func (p *progress) readFile(ctx context.Context, name, path string, framed bool,
 			return err
 		}
 		at += int64(len(lines))
-		if p.Behind = more; more {
+		p.Behind = more
+		if more {
 			break
 		}
 		if step, err = w.Next(at); err != nil {
