@@ -81,9 +81,10 @@ func (l *privateLog) CheckOf(record []byte) string {
 	return check
 }
 
-// checkOfStored returns the check of a partition's record, or "" if it is nil or blank.
+// checkOfStored returns the check of a partition's record, or "" if it is nil or blank, or has a NUL byte,
+// which no writer stores.
 func checkOfStored(record []byte) string {
-	if len(bytes.TrimLeft(record, " ")) == 0 {
+	if len(bytes.TrimLeft(record, " ")) == 0 || bytes.IndexByte(record, 0) >= 0 {
 		return ""
 	}
 	return position.Check(record)
