@@ -94,8 +94,10 @@ func (r *run) resumeCursor() (err error) {
 	case saved.text != "" && saved.inFile() != s.plain:
 		return fmt.Errorf("%s: %w: only one of the two is a plain file", s.path, position.ErrDiverged)
 	}
-	if !r.Times.Since.IsZero() {
-		r.Range.From, r.Times.Since = Bound{Kind: AtTime, Time: r.Times.Since}, time.Time{}
+	if saved.text != "" {
+		r.Times.Since = time.Time{} // a relative time would skip the records since the last query
+	} else if r.timed() {
+		r.Range.From = Bound{Kind: AtTime, Time: r.Times.Since}
 	}
 	t := &tracker{moved: true}
 	if s.plain {

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"example.com/jlq/internal/base/notice"
@@ -15,7 +16,6 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
-	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -25,6 +25,7 @@ const fileCursorPrefix = "file:"
 
 // fileCursor is the content of a Cursor in a plain file.
 type fileCursor struct {
+	Log    string            `json:"log"` // the base name of the current file
 	File   rotation.Position `json:"file"`
 	Offset uint64            `json:"offset"` // within that file
 
@@ -79,6 +80,12 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ cursorPlace, err error) {
 	if err := p.open(from.File, rotation.Options{Whole: true}); err != nil {
 		return nil, err
 	}
+	// Under another name, only the same file continues. Any other would pass for its successor.
+	if name := p.walker.File().State().Name; saved.text != "" && from.Log != filepath.Base(p.path) &&
+		(p.walker.Skipped() || name != p.path && !rotation.Holds(filepath.Base(name), filepath.Base(p.path))) {
+		p.close()
+		return nil, fmt.Errorf("%s: %w: it was saved in %q", p.path, position.ErrDiverged, from.Log)
+	}
 	if start := p.walker.Start(); start > 0 && from.Check == "" {
 		p.at = lineEnd{byte: start, offset: from.Offset}
 	} else if start > 0 {
@@ -101,7 +108,7 @@ func (r *run) startInFile() (uint64, error) {
 		return 0, err
 	}
 	if from.Kind == AtOffset && from.N > end {
-		return 0, &partition.RangeError{Offset: from.N, Next: end}
+		return 0, beyondEnd(r.source.path, from.N, end)
 	}
 	first, err := r.firstOffsets(q)
 	if r.Follow && errors.Is(err, reader.ErrNoTime) {
@@ -146,7 +153,7 @@ func (p *filePlace) cursor(next *Record) (_ Cursor, err error) {
 }
 
 func (p *filePlace) encode(at lineEnd) (_ Cursor, err error) {
-	c := fileCursor{Offset: at.offset}
+	c := fileCursor{Log: filepath.Base(p.path), Offset: at.offset}
 	if c.File, err = p.walker.Position(at.byte); err != nil {
 		return Cursor{}, err
 	}
@@ -165,7 +172,7 @@ func (p *filePlace) arrivals(yield func(arrival, error) bool) {
 	in := p.run.inputs[0]
 	ctx, stop := context.WithCancelCause(p.run.ctx)
 	defer stop(nil)
-	var err error
+	var err, stopped error
 	for err == nil {
 		d := in.newDecoder(ctx)
 		d.follow, d.trimBlank = true, false
@@ -173,8 +180,8 @@ func (p *filePlace) arrivals(yield func(arrival, error) bool) {
 			if ctx.Err() != nil {
 				return
 			}
-			if err := p.deliver(in, c, yield); err != nil {
-				stop(err)
+			if stopped = p.deliver(in, c, yield); stopped != nil {
+				stop(stopped)
 			}
 		}
 		if d.source, err = p.beginFile(); err != nil {
@@ -182,11 +189,11 @@ func (p *filePlace) arrivals(yield func(arrival, error) bool) {
 		}
 		d.next.First, d.next.position = p.at.offset, p.read
 		err = cmp.Or(d.decodeFile(&p.growingFile), context.Cause(ctx))
-		if errors.Is(err, errCaughtUp) && !p.decoded && p.read > d.next.position {
+		if errors.Is(err, errCaughtUp) && d.unfinished {
 			in.warn(notice.LineUnfinished, fmt.Errorf("%s: %w", in.path, jsonl.ErrUnterminated))
 		}
 	}
-	if context.Cause(ctx) != errDone && !errors.Is(err, errCaughtUp) {
+	if stopped != errDone && !errors.Is(err, errCaughtUp) {
 		yield(arrival{}, err)
 	}
 }

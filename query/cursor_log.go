@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
+	"example.com/jlq/topic"
 )
 
 // logPlace is the place of a cursor in a partition or a topic.
@@ -43,6 +45,10 @@ func (r *run) resumeLog(saved Cursor) (_ cursorPlace, err error) {
 	for n := range p.at {
 		if s.topic == nil && n != s.log.ID.Partition || s.topic != nil && n >= s.topic.Meta().Partitions {
 			return nil, fmt.Errorf("%s: %w: it includes a partition %d", s.path, position.ErrDiverged, n)
+		}
+		if s.topic != nil && slices.Contains(s.topic.Meta().Deleted, n) {
+			r.warn(notice.RecordsTrimmed, topic.PartitionPath(s.path, n), fmt.Sprintf("the partition was deleted, with any records from offset %d on", p.at[n].Offset))
+			delete(p.at, n)
 		}
 	}
 	r.Spans = map[int]reader.Span{}
@@ -82,7 +88,7 @@ func (r *run) startPositions() (position.Set, error) {
 	}
 	for n, span := range spans {
 		if from := r.Range.From; from.Kind == AtOffset && from.N > span.To {
-			return nil, &partition.RangeError{Offset: from.N, Start: span.From, Next: span.To}
+			return nil, beyondEnd(r.source.path, from.N, span.To)
 		}
 		start[n] = position.Position{Offset: span.From}
 	}
@@ -168,8 +174,9 @@ func (p *logPlace) scan(emit func(*row) error) error {
 		return err
 	}
 	for _, in := range r.inputs {
-		if end, ok := p.end[in.id.Partition]; ok {
-			p.at[in.id.Partition] = end
+		// An end that was reached keeps its check, which the log may no longer supply.
+		if n := in.id.Partition; p.end[n].Offset > p.at[n].Offset {
+			p.at[n] = p.end[n]
 		}
 	}
 	return nil

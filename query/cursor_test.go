@@ -1,6 +1,7 @@
 package query
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -181,6 +182,22 @@ func TestCursorOfAnotherLog(t *testing.T) {
 			require.Empty(t, numbers)
 			require.Equal(t, saved, end)
 		}
+	}
+}
+
+func TestCursorOfACanceledQuery(t *testing.T) {
+	for _, kind := range cursorKinds {
+		l := newGrowingLog(t, kind)
+		l.grow(3)
+		ctx, cancel := context.WithCancel(t.Context())
+		stats, err := open(t, l.path).Run(ctx, &Query{Cursor: new(Cursor), Follow: true}, func(*Record) error {
+			cancel()
+			return nil
+		})
+		require.ErrorIs(t, err, context.Canceled)
+		numbers, _, _, err := l.read(stats.Cursor, Query{}, 0)
+		require.NoError(t, err)
+		require.Equal(t, []int{1, 2}, numbers, kind)
 	}
 }
 

@@ -49,6 +49,8 @@ type decoder struct {
 	chunks  chan chunk  // closed after err and format are set
 	err     error
 	format  frame.Format
+
+	unfinished bool // the input failed within a line
 }
 
 func (in *input) newDecoder(ctx context.Context) *decoder {
@@ -181,6 +183,7 @@ func (d *decoder) split(r *frame.Reader) error {
 		if err == io.EOF {
 			return nil
 		} else if err != nil {
+			d.unfinished = !isBlank(buf)
 			return err
 		}
 	}

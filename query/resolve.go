@@ -135,8 +135,12 @@ func (r *run) reportBeyondEnd() {
 		return // the read has reported any cause that affects it
 	}
 	if from.N > in.next {
-		in.warn(notice.RangeBeyondEnd, fmt.Errorf("%s: the range starts at offset %d, but the log ends at %d; if that offset was saved earlier, the log was replaced or truncated", in.path, from.N, in.next))
+		in.warn(notice.RangeBeyondEnd, beyondEnd(in.path, from.N, in.next))
 	}
+}
+
+func beyondEnd(path string, from, next uint64) error {
+	return fmt.Errorf("%s: the range starts at offset %d, but the log ends at %d; if that offset was saved earlier, the log was replaced or truncated", path, from, next)
 }
 
 // fileSize returns the size of a plain file in bytes.

@@ -25,8 +25,12 @@ the new place in FILE. It works on a partition, a topic, or the current file of 
 and needs no write access to the log. -o, --since and tail's -n apply only if FILE is missing
 or empty. If the log was replaced, truncated or restored to an earlier state, the command prints
 nothing and exits with code 4. Trimmed records and expired files give a warning. The last line
-of a file waits for its newline. After a kill, the next run repeats up to 250 ms of output.
-A record counts as written once a pipe has accepted it; to confirm each one, use 'jlq consume'.`
+of a file waits for its newline. A run without a match exits with code 1, as any filter does,
+and each run of -F csv prints its own table.
+
+A record counts as written once a pipe has accepted it; to confirm each one, use 'jlq consume'.
+After a kill or a failed write, the next run repeats up to 250 ms of output, and the last line
+of the failed run may be incomplete.`
 
 func (f *printFlags) addCursor(cmd *cobra.Command) {
 	cmd.Flags().Var(parsed("FILE", func(text string) error {
@@ -80,12 +84,13 @@ func (a *app) openCursorFile(path string, q *query.Query) (_ *cursorFile, err er
 	if err := c.read(); err != nil {
 		return nil, err
 	}
-	if c.lock, err = offsets.TryLock(vfs.OS, c.path+filename.LockExt, 0o600); err != nil {
+	if c.lock, err = offsets.TryLock(vfs.OS, c.path+filename.LockExt, 0o644); err != nil {
 		return nil, fmt.Errorf("--cursor-file: %w", err)
 	}
 	if err := c.read(); err != nil {
 		return nil, errors.Join(err, c.lock.Close())
 	}
+	a.out.KeepLinesWhole()
 	q.Cursor = new(c.saved)
 	private.Of(q).SetCheckpoint(c.save)
 	return c, nil
@@ -109,6 +114,12 @@ func (c *cursorFile) read() error {
 		return &usageError{fmt.Errorf("--cursor-file %s: %w", c.path, err), "name a new file, or one that --cursor-file wrote"}
 	}
 	return nil
+}
+
+// isCursorFile reports whether --cursor-file has written the file at path.
+func isCursorFile(path string) bool {
+	c := cursorFile{path: path}
+	return exists(path+filename.LockExt) && c.read() == nil && c.saved != query.Cursor{}
 }
 
 // save stores a cursor after the output that precedes it, so that a crash can only repeat records.

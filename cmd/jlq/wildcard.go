@@ -4,6 +4,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/notice"
@@ -16,6 +17,9 @@ import (
 
 // withoutOwnFiles drops the files that jlq keeps beside a plain file, unless nothing else is named.
 func withoutOwnFiles(logs []string) []string {
+	if len(logs) < 2 {
+		return logs
+	}
 	if rest := slices.DeleteFunc(slices.Clone(logs), isOwnFile); len(rest) > 0 {
 		return rest
 	}
@@ -28,7 +32,7 @@ func isOwnFile(path string) bool {
 	dir, name := filepath.Split(path)
 	plain, kind := filename.Beside(name)
 	if plain == "" {
-		return false
+		return isCursorFile(strings.TrimSuffix(path, filename.LockExt))
 	}
 	offsets := dir + plain + "." + filename.Offsets
 	switch {

@@ -40,6 +40,7 @@ type Output struct {
 	escaped []byte // scratch space for writes to a terminal
 	err     error
 	live    bool
+	whole   bool // see KeepLinesWhole
 	timer   *time.Timer
 	delay   time.Duration // of the next use of timer
 	bursts  idle.Bursts
@@ -108,6 +109,9 @@ func (o *Output) write(p []byte, end string) error {
 		o.first()
 		o.first = nil
 	}
+	if o.whole && len(p)+len(end) > o.buf.Available() && o.flush() != nil {
+		return o.err
+	}
 	wasEmpty := o.buf.Buffered() == 0
 	_, err := o.buf.Write(p)
 	if err == nil {
@@ -137,6 +141,13 @@ func (o *Output) Flush() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.flush()
+}
+
+// KeepLinesWhole ends each write to stdout between two lines, so that a kill seldom cuts one.
+func (o *Output) KeepLinesWhole() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.whole = true
 }
 
 // Sync is like Flush, and also makes the output durable if it is a regular file.

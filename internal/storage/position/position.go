@@ -120,7 +120,7 @@ type Error struct {
 }
 
 func (e *Error) Error() string {
-	cause := fmt.Sprintf("the record at offset %d has changed; the log was restored from a backup, edited or replaced", e.Saved.Offset-1)
+	cause := fmt.Sprintf("the record at offset %d has changed; the log was restored from a backup, repaired, edited or replaced", e.Saved.Offset-1)
 	if e.Verdict == Replaced {
 		cause = fmt.Sprintf("the log was replaced; its ID is %s, not %s", e.Now.Log, e.Saved.Log)
 	} else if e.Saved.Offset > e.Now.Next {
