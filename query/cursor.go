@@ -111,7 +111,8 @@ func (r *run) resumeCursor() (err error) {
 	if r.Take.kind == takeLast {
 		r.Take = Take{}
 	}
-	r.tracker, r.Range.From, r.acceptsBulk, r.OptionalOffsets = t, Bound{Kind: AtStart}, false, false
+	r.tracker, r.Range.From = t, Bound{Kind: AtStart}
+	r.acceptsBulk, r.OptionalOffsets = false, false // the tracker needs each record and its offset
 	if r.checkpoint != nil {
 		r.background.Go(func() {
 			if err := t.checkpoints(r.ctx, r.checkpoint); err != nil {
@@ -133,7 +134,8 @@ func (r *run) finishCursor() (Cursor, error) {
 // firstOffsets returns the offset of the first result of q in each partition that has one. It is
 // silent, because the query itself reads those records again.
 func (r *run) firstOffsets(q Query) (map[int]uint64, error) {
-	q.Cursor, q.Follow, q.Explain, q.OptionalOffsets, q.Notify = nil, false, false, false, func(Event) {}
+	q.Cursor, q.Follow, q.OptionalOffsets = nil, false, false
+	q.Notify = func(Event) {}
 	first := map[int]uint64{}
 	_, err := r.source.Run(r.ctx, &q, func(rec *Record) error {
 		if _, found := first[rec.ID.Partition]; !found {
@@ -156,9 +158,11 @@ func (t *tracker) track(rows stream) stream {
 	return func(emit func(*row) error) error {
 		var stored Record // the caller may change the row
 		return rows(func(row *row) error {
-			row.tracker, stored, t.current = t, row.Record, &stored
+			stored = row.Record
+			row.tracker, t.current = t, &stored
 			err := emit(row)
-			if t.current = nil; ignoreDone(err) != nil {
+			t.current = nil
+			if ignoreDone(err) != nil {
 				return err
 			}
 			t.mu.Lock()

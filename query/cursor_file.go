@@ -67,7 +67,8 @@ type lineEnd struct {
 
 // resumeFile opens the file of a cursor.
 func (r *run) resumeFile(t *tracker, saved Cursor) (_ cursorPlace, err error) {
-	p, from := &filePlace{growingFile: growingFile{run: r, path: r.source.path}, tracker: t}, fileCursor{}
+	p := &filePlace{growingFile: growingFile{run: r, path: r.source.path}, tracker: t}
+	var from fileCursor
 	if saved.text != "" {
 		from, err = saved.file()
 	} else {
@@ -212,11 +213,13 @@ func (p *filePlace) beginFile() (*Source, error) {
 	if s.format, err = s.formatOf(file, info.Size); err != nil {
 		return nil, err
 	}
-	if p.decoded = !s.format.Plain(); !p.decoded {
+	p.decoded = !s.format.Plain()
+	if !p.decoded {
 		s.format.Kind = frame.Lines
 	}
 	if p.left {
-		p.at, p.known, p.skip, p.left = lineEnd{}, Cursor{}, position.Position{}, false
+		p.at, p.skip = lineEnd{}, position.Position{}
+		p.known, p.left = Cursor{}, false
 	} else if p.decoded && p.at.offset > 0 {
 		// The first lines did not show the format yet.
 		p.at, p.skip = lineEnd{}, position.Position{Offset: p.at.offset}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 
@@ -59,12 +60,12 @@ func (r *run) resumeLog(saved Cursor) (_ cursorPlace, err error) {
 		if err = cmp.Or(err, result.Err(in.Path)); err != nil {
 			return nil, err
 		}
-		switch now := result.Now; {
+		switch now, doubt := result.Now, result.Doubt(in.Path); {
 		case saved.text == "":
 		case result.Verdict == position.Trimmed:
 			r.notifyTrimmed(in.Path, in.ID, &partition.RangeError{Offset: from.Offset, Start: now.Start, Next: now.Next})
-		case result.Verdict == position.Unknown && from.Check != "" && from.Offset > now.Start:
-			r.warn(notice.PositionUnverified, in.Path, fmt.Sprintf("continuing at offset %d, although the record before it can no longer be read", from.Offset))
+		case doubt != nil:
+			r.notify(warning(doubt))
 		}
 		p.at[n] = result.At()
 		if p.end[n], err = log.PositionAt(r.ctx, result.Now.Next); err != nil {
@@ -162,7 +163,7 @@ func (p *logPlace) scan(emit func(*row) error) error {
 			p.at, p.pending = p.start, false
 			return changed
 		}
-		if changed != nil && ignoreDone(err) == nil {
+		if changed != nil && ignoreDone(err) == nil && !errors.Is(changed, fs.ErrNotExist) { // the log may have been moved
 			err = changed
 		}
 	}

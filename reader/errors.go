@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// ErrDiverged is matched by the error for a position that belongs to another history of its log.
+// ErrDiverged is matched by the error of a reader or a cursor whose position belongs to another history.
 // The log was deleted and created again, restored from an older backup, truncated or edited.
 var ErrDiverged = position.ErrDiverged
 

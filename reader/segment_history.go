@@ -43,7 +43,8 @@ func (r *segmentCursor) forward() (err error) {
 	r.lead = len(m.record)
 	err = r.loadForward()
 	disturbed := !first && r.disturbed(err)
-	if r.before = nil; disturbed {
+	r.before = nil
+	if disturbed {
 		if result, failed := r.resume(); failed != nil || result.Diverged() {
 			r.block.n, r.bad = 0, badRange{}
 			if err == io.EOF {
@@ -79,7 +80,8 @@ func (r *segmentCursor) disturbed(err error) bool {
 		return true
 	case seg != m.seg:
 		now, err := vfs.StampFile(r.log.opts.FS, m.seg.Path())
-		return err != nil || m.seg.RecInfo.Stamp().Compare(now) < vfs.TooRecent
+		change := m.seg.RecInfo.Stamp().Compare(now)
+		return err != nil || change == vfs.Replaced || change == vfs.Grown
 	case seg.IsCompressed:
 		return false
 	case r.block.at-int64(len(r.before)) == m.at:

@@ -144,7 +144,8 @@ func TestIdleTailHasSentItsPosition(t *testing.T) {
 	for _, size := range []int{1, 3 << 10, 2 * pendingBytes} {
 		f.post("orders/records?partition=2", `"`+strings.Repeat("x", size)+`"`)
 		tail.next()
-		require.Equal(t, "id: "+decode[page](t, f.get("orders/page")).EndPosition+"\n", tail.block())
+		require.Equal(t, "event: position\nid: "+decode[page](t, f.get("orders/page")).EndPosition+"\ndata:{}\n", tail.block())
+		require.NotContains(t, f.get("orders/records?follow=true&offset=start&limit=1&positions=false"), "position")
 	}
 }
 

@@ -141,7 +141,7 @@ paths:
         the log unless `offset`, `since`, `cursor` or `Last-Event-ID` is set. Each record is an unnamed event. Its ID is the
         record's offset, with a checksum in a plain file, or a cursor in a topic. The named events have JSON data: `ready` comes first, `warning` has
         a Notice in `notice` and its message in `warning`, `end` follows the last of `limit` records, and `error` ends the stream.
-        Between events, a block with only an `id` has the position, which an EventSource sends back when it reconnects.
+        After each batch, the ID of a `position` event is the position, which an EventSource sends back when it reconnects.
       parameters:
         - {$ref: "#/components/parameters/offset"}
         - {$ref: "#/components/parameters/where"}
@@ -165,7 +165,7 @@ paths:
         - {name: limit, in: query, description: The maximum number of records to return. The default is all., schema: {type: integer, minimum: 0}}
         - {name: follow, in: query, description: Wait for new records and send events., schema: {type: boolean}}
         - {name: cursor, in: query, description: Where to start following. It replaces `since` and the start of `offset`., schema: {type: string}}
-        - {name: positions, in: query, description: Make the ID of each event a position., schema: {type: boolean}}
+        - {name: positions, in: query, description: "If true, the ID of each event is a position. With either value, there are no `position` events.", schema: {type: boolean}}
         - {name: entries, in: query, description: Make the data of each event an Entry instead of the stored line., schema: {type: boolean}}
         - {$ref: "#/components/parameters/truncate"}
         - {name: Last-Event-ID, in: header, description: Resume after this event. It replaces `cursor`., schema: {type: string}}

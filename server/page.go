@@ -219,6 +219,9 @@ func (c *call) confirm(l *openLog, at position.Set) error {
 			c.selected.Notify(warningEvent(notice.RangeBeyondEnd, "the cursor is at offset %d, but %s ends at %d; it may have been truncated or replaced",
 				at[n].Offset, l.partitionName(n), result.Now.Next))
 		}
+		if doubt := result.Doubt(l.partitionName(n)); doubt != nil {
+			c.selected.Notify(warningEvent(doubt.Code, "%w", doubt.Err))
+		}
 	}
 	return nil
 }

@@ -186,7 +186,7 @@ func (e *events) next() string {
 	}
 }
 
-// block is like next, but also returns a block without data.
+// block is like next, but also returns a position event.
 func (e *events) block() (event string) {
 	for {
 		line, err := e.ReadString('\n')

@@ -221,16 +221,15 @@ func (t *tail) flushPending() error {
 	return t.flush()
 }
 
-// appendPosition appends a block with only an ID, unless the client has the position. An EventSource
-// dispatches no event for it, but sends it back when it reconnects. The caller holds t.mu.
+// appendPosition appends an event whose ID is the position, unless the client has that. Libraries drop
+// an event without data, or take one without a name for a record. No space follows "data:", so that
+// scripts that select records by "data: " pass over it. The caller holds t.mu.
 func (t *tail) appendPosition(dst []byte) []byte {
 	t.delayed = false
-	if !t.at.moved {
+	if !t.at.moved || t.has("positions") {
 		return dst
 	}
-	dst = append(dst, "id: "...)
-	dst = append(dst, t.at.text()...)
-	return append(dst, "\n\n"...)
+	return fmt.Appendf(dst, "event: position\nid: %s\ndata:{}\n\n", t.at.text())
 }
 
 // appendEvent appends one event. A carriage return ends a line of an event stream, so the

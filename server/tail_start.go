@@ -68,6 +68,9 @@ func (t *tail) start(l *openLog) (at position.Set, warnings []query.Event, err e
 		case result.Verdict == position.Trimmed:
 			warnings = append(warnings, trimmedEvent(n, p.Offset, result.Now.Start))
 		}
+		if doubt := result.Doubt(l.partitionName(n)); doubt != nil {
+			warnings = append(warnings, warningEvent(doubt.Code, "%w", doubt.Err))
+		}
 		at[n] = result.At()
 	}
 	if err := l.identify(t.ctx, t.Spans, at); err != nil {

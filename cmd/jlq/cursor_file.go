@@ -34,9 +34,10 @@ of the failed run may be incomplete.`
 
 func (f *printFlags) addCursor(cmd *cobra.Command) {
 	cmd.Flags().Var(parsed("FILE", func(text string) error {
-		if f.cursorFile = text; text == "" || text == stdinArg {
+		if text == "" || text == stdinArg {
 			return errors.New("expected the path of a file")
 		}
+		f.cursorFile = text
 		return nil
 	}), "cursor-file", "continue after the place that is saved in `FILE`, and save the new one (see 'jlq help cat')")
 }
@@ -140,7 +141,10 @@ func (c *cursorFile) save(at query.Cursor) error {
 // finish saves the cursor of a query that ended with err, releases the file, and returns the result.
 func (c *cursorFile) finish(at query.Cursor, err error) error {
 	if failed := errors.Join(c.save(at), c.lock.Close()); failed != nil {
-		return failed
+		if quiet(err) || errors.Is(failed, err) {
+			return failed
+		}
+		return errors.Join(err, failed)
 	}
 	if errors.Is(err, reader.ErrDiverged) {
 		return &codeError{exitInvalid, &usageError{err, fmt.Sprintf(

@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -110,6 +111,20 @@ func (r Result) Err(log string) error {
 	return &Error{log, r}
 }
 
+// Doubt returns a notice for the log with this name if the position has an ID or a check that
+// should have confirmed it, and otherwise nil. A bare offset and a trimmed record give none.
+func (r Result) Doubt(log string) *notice.Notice {
+	const layout = "continuing at offset %d, although %s"
+	switch saved := r.Saved; {
+	case r.Verdict != Unknown:
+	case saved.Log != "" && saved.Log != r.Now.Log:
+		return notice.Newf(notice.PositionUnverified, log, layout, saved.Offset, "the log's ID has changed and no record shows that it is the same log")
+	case saved.Check != "" && saved.Offset > r.Now.Start:
+		return notice.Newf(notice.PositionUnverified, log, layout, saved.Offset, "the record before it can no longer be read")
+	}
+	return nil
+}
+
 // ErrDiverged is matched by the errors that report a position in another history.
 var ErrDiverged = errors.New("the position belongs to another history of the log")
 
@@ -124,7 +139,7 @@ func (e *Error) Error() string {
 	if e.Verdict == Replaced {
 		cause = fmt.Sprintf("the log was replaced; its ID is %s, not %s", e.Now.Log, e.Saved.Log)
 	} else if e.Saved.Offset > e.Now.Next {
-		cause = fmt.Sprintf("the log ends at %d; it was restored from a backup, truncated or replaced", e.Now.Next)
+		cause = fmt.Sprintf("the log ends at %d; it was restored from a backup, truncated or replaced, or is a copy that has not caught up", e.Now.Next)
 	}
 	return fmt.Sprintf("%s: cannot continue at offset %d, because %s", e.Log, e.Saved.Offset, cause)
 }

@@ -50,6 +50,7 @@ func TestResume(t *testing.T) {
 			result := c.saved.Resume(c.now)
 			require.Equal(t, c.want.String(), result.Verdict.String())
 			require.Equal(t, c.at, result.At())
+			require.Equal(t, c.want == Unknown && c.saved != bare, result.Doubt("log") != nil)
 			if err := result.Err("log"); c.want == Truncated || c.want == Replaced {
 				require.ErrorIs(t, err, ErrDiverged)
 				require.ErrorIs(t, err, segment.ErrReplaced)

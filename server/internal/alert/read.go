@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
 
@@ -50,9 +51,9 @@ func (p *progress) readPartitions(ctx context.Context, l Log, s *query.Source, q
 		}
 		from, end := result.At(), min(e.Next, result.Now.Next)
 		if result.Diverged() {
-			warn(&q, notice.Newf(notice.RecordsMissed, log.Path(), "%v; an alert rule reads it from its start", result.Err(log.Path())))
+			warn(&q, notice.New(notice.RecordsMissed, log.Path(), fmt.Errorf("%w; an alert rule reads it from its start", result.Err(log.Path()))))
 		} else if known && result.Verdict == position.Trimmed {
-			warn(&q, notice.Newf(notice.RecordsTrimmed, log.Path(), "%s: offsets %d to %d were trimmed before an alert rule read them", log.Path(), saved.Offset, from.Offset-1))
+			warn(&q, notice.Newf(notice.RecordsTrimmed, log.Path(), "offsets %d to %d were trimmed before an alert rule read them", saved.Offset, from.Offset-1))
 		}
 
 		to := from
