@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
@@ -99,9 +100,10 @@ func TestRequestsDoNotGrow(t *testing.T) {
 			small, large := least[kind+"-small "+request], least[kind+"-large "+request]
 			t.Logf("%s %s: %d calls with one segment, %d with 300", kind, request, small, large)
 			require.Positive(t, large, request)
-			const firstSegment = 8 // each refresh of a reader also checks the first segment, if that is not the last
-			require.LessOrEqual(t, large, small+firstSegment, "%s %s", kind, request)
-			require.LessOrEqual(t, large, requestLimits[kind+" "+request], "%s %s", kind, request)
+			// Each refresh of a reader also checks the first segment, and a position the one before it.
+			const otherSegments = 10
+			assert.LessOrEqual(t, large, small+otherSegments, "%s %s", kind, request)
+			assert.LessOrEqual(t, large, requestLimits[kind+" "+request], "%s %s", kind, request)
 		}
 	}
 }

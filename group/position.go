@@ -58,7 +58,11 @@ func (s *stream) checks(next, end uint64) (check, endCheck string, err error) {
 		return "", "", err
 	}
 	// The known positions come last, so that they also reveal a change during this call.
-	for _, known := range []position.Position{{Offset: c.committed, Check: c.check}, c.progress.Position(c.id), read} {
+	furthest := position.Position{Offset: c.committed, Check: c.check}
+	if read.Check != "" && read.Offset >= c.committed {
+		furthest = read
+	}
+	for _, known := range []position.Position{c.progress.Position(c.id), furthest} {
 		if _, err := c.recheck(known); err != nil {
 			return "", "", err
 		}

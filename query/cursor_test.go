@@ -201,6 +201,16 @@ func TestCursorOfACanceledQuery(t *testing.T) {
 	}
 }
 
+func TestGoldenCursor(t *testing.T) {
+	dir := testplan.Path("testdata/cursor-v1")
+	for _, name := range []string{"lines.txt", "prefixed.txt"} {
+		saved := must(ParseCursor(strings.TrimSpace(string(must(os.ReadFile(filepath.Join(dir, name+".cursor")))))))
+		numbers, _, _, err := (&growingLog{t: t, path: filepath.Join(dir, name)}).read(saved, Query{}, 0)
+		require.NoError(t, err)
+		require.Equal(t, []int{2, 3}, numbers, name)
+	}
+}
+
 func FuzzParseCursor(f *testing.F) {
 	for _, text := range []string{"", "0:5", "0:1.1234567890abcdef.1234567890abcdef,2:0", "file:", "file:e30", "{}"} {
 		f.Add(text)

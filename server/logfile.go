@@ -46,7 +46,7 @@ func (f *logFile) continues(old *logFile) bool {
 	case vfs.Grown:
 		return f.format.Plain() && (f.head == old.head || old.empty)
 	case vfs.Replaced: // a rotation renames every archive, and counting them again would take long
-		return f.path != old.path && f.info.Size() == old.info.Size() && f.head == old.head
+		return f.path != old.path && f.info.Size() == old.info.Size() && f.info.ModTime().Equal(old.info.ModTime()) && f.head == old.head
 	}
 	return f.head == old.head
 }
@@ -55,7 +55,7 @@ func (f *logFile) continues(old *logFile) bool {
 // not changed. In doubt, it is not. named means that it has the name of a log.
 func examine(path string, named bool, known []*logFile, opts *Options) *logFile {
 	f := &logFile{path: path, counted: new(atomic.Pointer[recordCount])}
-	// The stamp comes first, so that it never vouches for more than was examined.
+	// The stamp comes first, so that it shows any change after the examination.
 	before, err := vfs.OS.Lstat(path)
 	if err != nil {
 		f.err = err
