@@ -115,10 +115,10 @@ func (l *link) detachGroups() error {
 	return err
 }
 
-// confirmSource fails if the records that were just read may be from another history. Segments are
+// confirmSource fails if the records that were just read may be from another history. Files are
 // opened by name, whereas other backends check each read.
 func (l *link) confirmSource(ctx context.Context) error {
-	if !l.source.segmented {
+	if !l.source.segmented && !l.source.plain {
 		return nil
 	}
 	r, err := private.Of(l.source.Log).Resume(ctx, position.Position{Log: l.identity.Log, Offset: l.next, Check: l.last})

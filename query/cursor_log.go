@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"time"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
@@ -149,21 +150,41 @@ func (p *logPlace) advance(set position.Set, rec *Record) error {
 	return nil
 }
 
+// confirmPeriod is how long a scan delivers a partition's records before it confirms its history
+// again. A scan that was held up can have continued in the segments of another one.
+const confirmPeriod = 100 * time.Millisecond
+
 // scan reads the records up to the end that the log had when the query began.
 func (p *logPlace) scan(emit func(*row) error) error {
-	r := p.run
-	err := r.tracker.track(r.screen(r.forward))(emit)
+	r, began := p.run, time.Now()
+	confirmed := map[int]time.Duration{} // since began, by partition
+	confirm := func(in *input) error {
+		err := private.Of(in.log).Confirm(r.ctx, p.end[in.id.Partition])
+		confirmed[in.id.Partition] = time.Since(began)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // the log was moved, and its open files remain valid
+		}
+		return err
+	}
+	err := r.tracker.track(r.screen(r.forward))(func(row *row) error {
+		if n := row.ID.Partition; time.Since(began)-confirmed[n] > confirmPeriod {
+			i := slices.IndexFunc(r.inputs, func(in *input) bool { return in.id.Partition == n })
+			if err := confirm(r.inputs[i]); err != nil {
+				return err
+			}
+		}
+		return emit(row)
+	})
 
 	r.tracker.mu.Lock()
 	defer r.tracker.mu.Unlock()
-	// A scan that was held up for long can have continued in the segments of another history.
 	for _, in := range r.inputs {
-		changed := private.Of(in.log).Confirm(r.ctx, p.end[in.id.Partition])
+		changed := confirm(in)
 		if errors.Is(changed, position.ErrDiverged) {
-			p.at, p.pending = p.start, false
+			p.at, p.pending = p.start, false // the last records may have been of the other history
 			return changed
 		}
-		if changed != nil && ignoreDone(err) == nil && !errors.Is(changed, fs.ErrNotExist) { // the log may have been moved
+		if changed != nil && ignoreDone(err) == nil {
 			err = changed
 		}
 	}

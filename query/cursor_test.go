@@ -201,6 +201,21 @@ func TestCursorOfACanceledQuery(t *testing.T) {
 	}
 }
 
+func TestCursorOfAScanThatWasHeldUp(t *testing.T) {
+	l := newGrowingLog(t, "partition")
+	l.grow(30)
+	stats, err := open(t, l.path).Run(t.Context(), &Query{Cursor: new(Cursor)}, func(rec *Record) error {
+		require.Zero(t, rec.ID.Offset)
+		require.NoError(t, os.RemoveAll(l.path))
+		l.grow(30)
+		time.Sleep(confirmPeriod) // any longer pause has the same effect
+		return nil
+	})
+	require.ErrorIs(t, err, reader.ErrDiverged)
+	_, _, _, err = l.read(stats.Cursor, Query{}, 0)
+	require.ErrorIs(t, err, reader.ErrDiverged)
+}
+
 func TestGoldenCursor(t *testing.T) {
 	dir := testplan.Path("testdata/cursor-v1")
 	for _, name := range []string{"lines.txt", "prefixed.txt"} {

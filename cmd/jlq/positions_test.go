@@ -26,7 +26,6 @@ var (
 
 // positionFaults matches the names of the cells that are skipped because of a KNOWN FAULT.
 var positionFaults = map[string]string{
-	`^file/rotate.*/mirror-f/running`:                 "a rotation during a pass can put records of the new file into the copy",
 	`^file/copy/(tail|live-tail)/`:                    "a follower repeats a file that was replaced by a copy of itself",
 	`^(partition|topic)/recreate.*/consume/suspended`: "the consumer may blame a missing group instead of the new log",
 }
