@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/offsets"
@@ -309,4 +311,19 @@ func TestFrequentRotations(t *testing.T) {
 		require.NoError(t, errors.Join(err, m.Close()))
 		require.Equal(t, a.written, got)
 	})
+}
+
+func TestLinkSwitchedBetweenRuns(t *testing.T) {
+	link := filepath.Join(t.TempDir(), "app.log")
+	var warnings []string
+	for _, target := range []string{link + ".20260301", link + ".20260302"} {
+		require.NoError(t, os.WriteFile(target, []byte("{}\n"), 0o600))
+		if err := os.Symlink(target, link); err != nil {
+			t.Skip(err)
+		}
+		_, err := consumeOnce(t, open(t, vfs.OS, link, Options{Notify: func(n notice.Notice) { warnings = append(warnings, n.Error()) }}))
+		require.NoError(t, errors.Join(err, os.Remove(link)))
+	}
+	require.Len(t, warnings, 1)
+	require.Contains(t, warnings[0], "app.log.20260301 has its own offsets")
 }

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/rotation"
@@ -65,6 +67,11 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 		return c.validate(ctx, e)
 	}
 	c.fileState = e.File
+	if e.Next == 0 && e.File.Rotations == 0 {
+		if err := c.warnOfSwitchedLink(); err != nil {
+			return nil, err
+		}
+	}
 	if e.File.Head == "" && e.Next <= 1 {
 		guess := e
 		var err error
@@ -76,6 +83,23 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 		}
 	}
 	return nil, c.resumeFile(ctx, e)
+}
+
+// warnOfSwitchedLink warns a group that starts in the target of a symbolic link, if an earlier
+// target has offsets of its own.
+func (c *claim) warnOfSwitchedLink() error {
+	src := c.g.src
+	if src.loc.Path() == src.place.Path {
+		return nil
+	}
+	set, err := rotation.Siblings(src.fs, src.loc.Path())
+	for _, s := range slices.Backward(set) {
+		if _, err := src.fs.Stat(s.Path + "." + filename.Offsets); err == nil {
+			c.g.warnOfMissed(src.loc.Path(), fmt.Sprintf("%s has its own offsets; if the link led there before, consume the rest of it by that name", s.Path))
+			break
+		}
+	}
+	return err
 }
 
 // resumeFile is resume for a plain file.

@@ -156,9 +156,10 @@ func (f *folder) withoutCopies(base string, files []*logFile) (distinct []*logFi
 	}
 	copies := f.copies[base].Find(vfs.OS, filepath.Join(f.path, base), logs)
 	for _, file := range files {
-		if doubt, isCopy := copies[file.path]; !isCopy {
+		if !copies[file.path].Omit {
 			distinct = append(distinct, file)
-		} else if doubt != nil {
+		}
+		if doubt := copies[file.path].Notice; doubt != nil {
 			warnings = append(warnings, warningEvent(doubt.Code, "%w", errors.Unwrap(doubt.Err))) // without the path
 		}
 	}

@@ -302,7 +302,7 @@ func TestSetReadsEachCopyOnce(t *testing.T) {
 		"app.log.2": line(0), "app.log.2.gz": gzipped(t, line(1)), "app.log.1": line(2), "app.log.1.gz": gzipped(t, line(2)), "app.log": line(3),
 		"web.log.1": line(0), "web.log": line(0) + line(1),
 	}), discovering)
-	require.Equal(t, map[string]int{"app.log": 4, "web.log": 2}, f.counts())
+	require.Equal(t, map[string]int{"app.log": 4, "web.log": 3}, f.counts())
 	require.Empty(t, f.setPage("app.log/page").Warnings)
-	require.Equal(t, []string{"web.log.1 is left out as a copy, because web.log begins with all its lines"}, f.setPage("web.log/page").Warnings)
+	require.Equal(t, []string{"web.log begins with all the lines of web.log.1; if that is a copy, they are read twice"}, f.setPage("web.log/page").Warnings)
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/rotation"
@@ -54,10 +53,12 @@ func (a *app) withoutCopies(logs []string) []string {
 		dir, name := filepath.Split(path)
 		names[dir] = append(names[dir], name)
 	}
-	copies := map[string]*notice.Notice{}
+	copies := map[string]rotation.Finding{}
 	for dir, names := range names {
 		slices.Sort(names)
-		for log, set := range rotation.Sets(slices.Compact(names), func(string) bool { return false }) {
+		names = slices.Compact(names)
+		for log, set := range rotation.Sets(names, func(string) bool { return false }) {
+			set = append(rotation.Backups(log, names), set...)
 			for i, name := range set {
 				set[i] = dir + name
 			}
@@ -65,10 +66,9 @@ func (a *app) withoutCopies(logs []string) []string {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(logs), func(path string) bool {
-		doubt, isCopy := copies[path]
-		if doubt != nil {
+		if doubt := copies[path].Notice; doubt != nil {
 			a.ui.Warn(doubt)
 		}
-		return isCopy
+		return copies[path].Omit
 	})
 }

@@ -98,17 +98,9 @@ func isPrefix(s, original *Sibling) bool {
 }
 
 // resembles reports whether s may have been copied from o: it is not compressed, and they share more
-// than a header line.
+// than one line.
 func resembles(s, o *Sibling) bool {
-	if s.Compressed {
-		return false
-	}
-	text, _ := common(s, o)
-	return bytes.Count(text, []byte("\n")) > 1
-}
-
-func (l *listing) resemblesCurrent(s *Sibling) bool {
-	return l.current != nil && resembles(s, l.current)
+	return !s.Compressed && lineCount(sharedLines(s, o)) > 1
 }
 
 // isBackup reports whether the current file still begins with the content of s. A person made s, or
@@ -134,7 +126,7 @@ func (l *listing) hasOwnRecords(s *Sibling) bool {
 // distinct returns the files of a series that have records of their own.
 func (l *listing) distinct(files []*Sibling) (kept []*Sibling) {
 	for _, s := range slices.Backward(files) {
-		if l.hasOwnRecords(s) && (len(kept) == 0 || !supersedes(kept[0], s)) {
+		if l.hasOwnRecords(s) && (len(kept) == 0 || !l.supersedes(kept[0], s)) {
 			kept = slices.Insert(kept, 0, s)
 		}
 	}
@@ -143,20 +135,23 @@ func (l *listing) distinct(files []*Sibling) (kept []*Sibling) {
 
 // supersedes reports whether s seems to be a backup of o. Within a series, only a date can be the
 // choice of a person, and a file that is a header or equal to o is a generation of its own.
-func supersedes(o, s *Sibling) bool {
+func (l *listing) supersedes(o, s *Sibling) bool {
 	if s.series == o.series {
-		return s.number() < 0 && resembles(s, o) && isPrefix(s, o) && (o.Compressed || s.Info.Size < o.Info.Size)
+		return s.number() < 0 && resembles(s, o) && isPrefix(s, o) && (o.Compressed || s.Info.Size < o.Info.Size) && !repetitive(s) && !l.isHeader(s, o)
 	}
 	// Of two equal files, the rotated one has a count, or else the longer series, or else it was copied later.
 	rank := cmp.Or(cmp.Compare(min(o.number(), 0), min(s.number(), 0)), cmp.Compare(o.peers, s.peers), cmp.Compare(o.modified(), s.modified()))
-	return isPrefix(s, o) && (rank > 0 || !isPrefix(o, s))
+	if isPrefix(o, s) {
+		return rank > 0 && isPrefix(s, o)
+	}
+	return isPrefix(s, o) || rank > 0 && isVersion(s, o)
 }
 
 // oldestOriginal returns the first file that is no backup of another, or nil. The oldest is the safe
 // choice, because it skips no record.
-func oldestOriginal(files []*Sibling) *Sibling {
+func (l *listing) oldestOriginal(files []*Sibling) *Sibling {
 	for _, s := range files {
-		if !slices.ContainsFunc(files, func(o *Sibling) bool { return o != s && supersedes(o, s) }) {
+		if !slices.ContainsFunc(files, func(o *Sibling) bool { return o != s && l.supersedes(o, s) }) {
 			return s
 		}
 	}

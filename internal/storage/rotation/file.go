@@ -160,6 +160,13 @@ func (f *File) fit(s *Sibling) Fit {
 	return fitOf(s.read(f.tailEnd-n, n), n, position.Check(f.tail))
 }
 
+// endsWithinLine reports whether the bytes that were read up to end stop before a newline.
+func (f *File) endsWithinLine(end int64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return end > f.tailEnd+1 && !f.state.Rewritten // in UTF-16, a NUL can follow the newline
+}
+
 // useCopy switches to the rotated copy of the file, if there is one. replaced says that the file itself
 // has lost its content.
 func (f *File) useCopy(replaced bool) error {

@@ -38,6 +38,9 @@ type priorFiles struct {
 	Inode     uint64 `json:"inode"`
 	Head      string `json:"head"`
 	HeadBytes int    `json:"head_bytes"`
+
+	// Descending reports that the log had several numbered files, and the lowest number was the newest.
+	Descending bool `json:"descending,omitempty"`
 }
 
 // includes reports whether s is one of the files.
@@ -117,6 +120,9 @@ func (l *listing) mark(s *Sibling) Mark {
 		}
 	}
 	b := &m.Before
+	if counted := filter(l.files, (*Sibling).counted); len(counted) > 1 {
+		b.Descending = counted[0].peers >= len(counted) && !countsUp(counted)
+	}
 	for _, o := range slices.Backward(older) {
 		if o.stray || o.Info.Same(s.Info) {
 			continue

@@ -95,6 +95,7 @@ type setup struct {
 	copytruncate, compress, delaycompress, dateext bool
 
 	header, padding int  // the sizes of the first line of each file, and of the others
+	banner          bool // two more lines follow the first
 	holes           bool // the program does not write in append mode
 	backups         bool // a person copies the log
 	harm            string
@@ -168,6 +169,9 @@ func (m *model) begin() {
 	m.rotatedLines = m.lines
 	if m.header > 0 {
 		m.print(strings.Repeat("#", m.header))
+		if m.banner {
+			m.print("#version\n#fields")
+		}
 	}
 }
 
@@ -272,20 +276,51 @@ func (m *model) advance(n int) {
 	}
 }
 
+// stored is like name, with the extension that the file has.
+func (m *model) stored(n int) string {
+	if m.exists(m.name(n)) {
+		return m.name(n)
+	}
+	return m.name(n) + ".gz"
+}
+
+// rewrite gives a file a new inode and time.
+func (m *model) rewrite(name string) {
+	time.Sleep(time.Millisecond)
+	data, _ := m.get(name)
+	m.must(vfs.ReplaceFile(m.fsys, name, data, 0o600))
+}
+
 // meddle does what a person might do between two rotations.
-func (m *model) meddle() {
+func (m *model) meddle(stopped bool) {
 	switch archive := m.name(2) + ".gz"; {
 	case len(m.steps) > 0:
 	case m.harm == "gunzip" && m.exists(archive) && !m.exists(m.name(2)):
 		data, modified := m.get(archive)
 		m.put(m.name(2), m.texts[string(data)], modified)
 		m.must(m.fsys.Remove(archive))
+	case m.harm == "touch" && m.count > 1 && m.exists(m.stored(2)):
+		m.rewrite(m.stored(2))
+	case m.harm == "copy of the directory" && stopped:
+		names, err := m.fsys.List(".")
+		m.must(err)
+		for _, name := range slices.Sorted(slices.Values(names)) {
+			m.rewrite(name)
+		}
+		m.out, err = m.fsys.Open("app.log", os.O_WRONLY, 0)
+		m.must(err)
+	case m.harm == "backup of an archive" && m.exists(m.name(1)) && !m.exists("app.log_20260301"):
+		text, _ := m.get(m.name(1))
+		m.put("app.log_20260301", text, time.Now())
 	case m.backups && m.count > 0 && m.lines > m.rotatedLines: // an earlier one looks like the survivor of an expiry
 		text, _ := m.get("app.log")
 		m.put(fmt.Sprint("app.log.2026-03-", 10+m.lines), text, time.Now())
 		m.backups = !m.dateext // of two series of dates, either could be the rotated files
 	}
 }
+
+// mishaps are the harms that destroy evidence, but no line.
+var mishaps = []string{"touch", "copy of the directory", "backup of an archive"}
 
 func randomSetup(rng *rand.Rand) setup {
 	coin := func() bool { return rng.IntN(2) == 0 }
@@ -294,7 +329,10 @@ func randomSetup(rng *rand.Rand) setup {
 	s.header, s.padding = []int{0, 0, 10, 1500}[rng.IntN(4)], 400*rng.IntN(2)
 	if coin() {
 		s.harm = []string{"expiry", "gunzip", "pause after renumbering", "writes in the window"}[rng.IntN(4)]
+	} else if coin() {
+		s.harm, s.backups = mishaps[rng.IntN(len(mishaps))], false
 	}
+	s.banner = coin()
 	return s
 }
 
@@ -334,7 +372,7 @@ func runHistory(t *testing.T, rng *rand.Rand) {
 		case "rotate":
 			m.advance(whole)
 		case "meddle":
-			m.meddle()
+			m.meddle(c.w == nil)
 		case "read":
 			c.read(1)
 		case "drain":
@@ -356,6 +394,12 @@ func runHistory(t *testing.T, rng *rand.Rand) {
 	want := m.written
 	if len(c.notices) > 0 && (m.harm == "expiry" || m.harm == "gunzip") {
 		want = slices.DeleteFunc(slices.Clone(want), func(id string) bool { return !slices.Contains(got, id) })
+	}
+	if len(c.notices) > 0 && slices.Contains(mishaps, m.harm) {
+		return
+	}
+	if m.banner { // until a third file has it, a header of several lines looks like a restored copy
+		c.notices = slices.DeleteFunc(c.notices, func(text string) bool { return strings.Contains(text, "restored from a copy") })
 	}
 	if !slices.Equal(want, got) || m.harm == "" && len(c.notices) > 0 {
 		t.Fatalf("%+v\nnotices %q\nwant %v\ngot  %v\n%s", m.setup, c.notices, want, got, strings.Join(trace, "\n"))

@@ -87,6 +87,8 @@ func (w *Walker) Next(at int64) (Step, error) {
 	}
 	if unread && moved.start == 0 {
 		w.notify(fmt.Errorf("%s: the last line of %s was not read, because it has no newline", w.path, state.Name))
+	} else if moved.start == 0 && w.file.endsWithinLine(at) {
+		w.notify(doubtf("%s: the last line of %s has no newline; if the rotation split it, its parts are read as two records", w.path, state.Name))
 	}
 	old := *w
 	*w = *moved
@@ -107,7 +109,7 @@ type Successor struct {
 	Rotated bool
 	// Settled reports that no program seems to write to the old file any more.
 	Settled bool
-	// Missed describes the records that may lie between the two files, or is nil.
+	// Missed describes the records that may lie between the two files or be in both, or is nil.
 	Missed error
 }
 
@@ -241,6 +243,17 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 		next.Missed = lostByRewrite(f.path)
 	case r.noSeries && len(r.later) > 0, unwatched && (r.noSeries || r.lost != nil), r.noSeries && state.Copied:
 		next.Missed = fmt.Errorf("%s: the old file is not among the rotated files; if the log was rotated more than once since it was last read, records were missed", f.path)
+		if r.at != nil && r.at != l.current {
+			next.Missed = fmt.Errorf("%w after %s", next.Missed, r.at.name())
+		}
+	}
+	if r.at != nil && r.at != l.current && r.at != next.Sibling && l.repeats(r.at, next.Sibling) {
+		text := fmt.Sprintf("%s begins with the same lines as %s; if it was edited or restored from a copy, records are repeated", next.name(), r.at.name())
+		if next.Missed == nil {
+			next.Missed = doubtf("%s: %s", f.path, text)
+		} else {
+			next.Missed = fmt.Errorf("%w; %s", next.Missed, text)
+		}
 	}
 	return next, nil
 }

@@ -36,6 +36,8 @@ type route struct {
 
 // route finds the file of a place, and the files after it.
 func (l *listing) route(p place) (r route) {
+	descending, doubt := l.orient(p)
+	l = l.withoutBystanders(p.Mark)
 	var versions []*Sibling
 	if i := slices.IndexFunc(l.files, func(s *Sibling) bool { return p.sameInode(s) && p.matches(s) }); i >= 0 {
 		r.at = l.files[i]
@@ -54,8 +56,9 @@ func (l *listing) route(p place) (r route) {
 		}
 	} else if r.at != nil && r.at != l.current {
 		r.rotated, r.later = true, l.distinct(l.after(r.at))
-		r.gap = l.gapAfter(r.at, r.later)
+		r.gap = l.gapAfter(r.at, r.later, descending)
 	}
+	r.doubt = cmp.Or(r.doubt, doubt)
 	return r
 }
 
@@ -75,10 +78,10 @@ func (l *listing) newestFit(p place) *Sibling {
 func (l *listing) firstWritten(m Mark) (r route) {
 	previous := l.predecessor(m)
 	files := filter(l.files, func(s *Sibling) bool {
-		older := s.modified() < m.Modified || previous != nil && s.continues(previous) && !slices.Contains(l.after(previous), s)
+		older := s.modified() < m.Modified || m.Before.Modified > m.Modified && s.modified() <= m.Before.Modified || l.upTo(previous, s)
 		return m.sameInode(s) || !s.stray && !older && l.hasOwnRecords(s)
 	})
-	r.at = cmp.Or(oldestOriginal(files), l.current)
+	r.at = cmp.Or(l.oldestOriginal(files), l.current)
 	// A compressed file has a new inode, so only its time is compared.
 	kept := l.current != nil && m.sameInode(l.current) || slices.ContainsFunc(l.files, func(s *Sibling) bool {
 		return m.sameInode(s) || s.Compressed && !s.stray && s.Info.ModTime.Unix() >= m.Modified/int64(time.Second)
@@ -86,15 +89,35 @@ func (l *listing) firstWritten(m Mark) (r route) {
 	if !kept || l.mayHaveExpired(m) {
 		r.lost = fmt.Errorf("%s: the file was empty when it was last read, and has since been replaced; if a file with later records was deleted or moved away, they were missed", l.path)
 	}
+	if r.lost == nil && r.at != l.current && !m.sameInode(r.at) && previous == nil && m.HeadBytes > 0 {
+		r.doubt = l.mayBeOlder(r.at)
+	}
 	return r
 }
 
+func (l *listing) mayBeOlder(s *Sibling) error {
+	return doubtf("%s: %s is read as a new rotated file; if it is an older one that was changed, records are repeated", l.path, s.name())
+}
+
 // findCopy finds the rotated file that has the content of a place under another inode. versions are
-// the files that have it too, but seem to be backups from before an edit of the current file.
+// the files that have it too, but seem to be backups of the current file.
 func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 	inPlace := l.current != nil && p.sameInode(l.current)
 	sameHead := l.current != nil && p.matches(l.current)
 	stays := sync.OnceValue(func() bool { return sameHead && p.fit(l.current) == Fits })
+	previous := sync.OnceValue(func() *Sibling { return l.predecessor(p.Mark) })
+	prior := func(s *Sibling) bool { return p.Before.includes(s) || l.upTo(previous(), s) }
+	predatesEdit := func(s *Sibling) bool {
+		if l.current == nil {
+			return false
+		}
+		// A rotation seldom both copies a file and replaces it.
+		byHand := s.lone() && !inPlace && resembles(s, l.current)
+		if isVersion(s, l.current) {
+			return byHand || stays() && !isPrefix(l.current, s)
+		}
+		return byHand && stays()
+	}
 	var whole, short []*Sibling
 	for _, s := range l.files {
 		if s.modified() < p.Modified-int64(copySlack) || s.stray && sameHead {
@@ -103,12 +126,16 @@ func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 		fit := Differs
 		switch {
 		case !p.matches(s):
-			if inPlace && p.beginsWith(s) && s.modified() <= p.Modified && !l.isBackup(s) {
+			if inPlace && !p.Before.includes(s) && p.beginsWith(s) && s.modified() <= p.Modified && !l.isBackup(s) {
 				fit = Short
 			}
 		case p.is(s) && !inPlace:
 			fit = Fits
-		case l.isBackup(s), p.Before.includes(s) && stays():
+		case l.isBackup(s):
+			if !s.lone() && repetitive(s) && p.Modified < s.modified() && s.modified() < l.current.modified() {
+				versions = append(versions, s) // the program may have written the same lines again
+			}
+		case prior(s) && stays():
 		default:
 			fit = p.fit(s)
 		}
@@ -117,27 +144,30 @@ func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 		}
 		switch {
 		case fit == Differs:
-		case l.resemblesCurrent(s) && (!inPlace || stays() && !isPrefix(l.current, s)):
-			// No rotation both copies a file and replaces it, or leaves its lines in place.
+		case predatesEdit(s):
 			versions = append(versions, s)
 		case fit == Fits:
 			whole = append(whole, s)
-		case !p.Before.includes(s) && (s.modified() <= p.Modified || !sameHead) && !stays():
+		case !prior(s) && (s.modified() <= p.Modified || !sameHead) && !stays():
 			short = append(short, s) // it lacks the lines that were written just before the truncation
 		}
 	}
 
-	previous := sync.OnceValue(func() *Sibling { return l.predecessor(p.Mark) })
 	whole = prefer(whole, func(s *Sibling) bool { return s.modified() >= p.Modified })
-	whole = prefer(whole, func(s *Sibling) bool { return p.is(s) || !p.Before.includes(s) && s != previous() })
-	if r.at = cmp.Or(oldestOriginal(whole), oldestOriginal(short)); r.at == nil || p.is(r.at) {
+	whole = prefer(whole, func(s *Sibling) bool { return p.is(s) || !prior(s) })
+	if regular := slices.IndexFunc(whole, func(s *Sibling) bool { return !s.lone() }); regular >= 0 && !stays() {
+		whole = filter(whole, func(s *Sibling) bool { return !s.lone() || isPrefix(whole[regular], s) })
+	}
+	if r.at = cmp.Or(l.oldestOriginal(whole), l.oldestOriginal(short)); r.at == nil || p.is(r.at) {
 		return r, versions
 	}
 	// If only a header identifies the file, a later one can be mistaken for it.
 	if weak := len(whole) != 1 || p.mayBeHeader(r.at) || stays(); weak && l.mayHaveExpired(p.Mark) {
 		r.lost = fmt.Errorf("%s: %s begins like the file that was last read; if that was rotated and deleted, its other records were missed", l.path, r.at.name())
-	} else if l.resemblesCurrent(r.at) {
-		r.doubt = doubtf("%s: the file begins with the same lines as %s, which is read as a rotated file; if it is a backup, records are repeated", l.path, r.at.name())
+	} else if weak && previous() == nil && p.Before.HeadBytes > 0 || len(whole) > 1 && whole[0].modified() > whole[1].modified() {
+		r.doubt = l.mayBeOlder(r.at)
+	} else if r.at.lone() && !r.at.Compressed && !inPlace {
+		r.doubt = doubtf("%s: the file that was last read is gone, so its copy %s is read; if that is a backup, records may be missed or repeated", l.path, r.at.name())
 	}
 	return r, versions
 }
@@ -146,9 +176,13 @@ func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 // file, it has an unknown name, or it is gone.
 func (l *listing) outsideSeries(p place, versions []*Sibling) route {
 	m := p.Mark
+	previous := l.predecessor(m)
 	newer := filter(l.since(max(m.Modified, m.Before.Modified)), func(s *Sibling) bool {
-		return !slices.Contains(versions, s) && !m.Before.includes(s) && (s.isEmpty() || !l.isBackup(s))
+		return !slices.Contains(versions, s) && !m.Before.includes(s) && !l.upTo(previous, s) && (s.isEmpty() || !l.isBackup(s))
 	})
+	if l.wentBack(m) {
+		newer = nil
+	}
 	r := route{noSeries: true, rotated: len(newer) > 0, later: l.distinct(newer)}
 	// With the same head, the file was appended to, saved by an editor or restored, unless all files have that head.
 	same := l.current != nil && m.matches(l.current) && (!slices.ContainsFunc(newer, m.matches) || p.fit(l.current) == Fits)
@@ -162,38 +196,20 @@ func (l *listing) outsideSeries(p place, versions []*Sibling) route {
 		return r
 	}
 	r = route{at: l.current, noSeries: true}
+	sharesHead := func(s *Sibling) bool { return !s.lone() && !s.stray && m.matches(s) }
 	if len(versions) > 0 {
-		r.doubt = doubtf("%s: %s was not read, because it seems to be a backup from before an edit; if it is a rotated file, the rest of it was missed", l.path, versions[0].name())
-	} else if m.mayBeHeader(r.at) && !m.sameInode(r.at) || len(l.since(m.Modified)) > 1 && l.mayHaveExpired(m) {
+		r.doubt = doubtf("%s: %s was not read, because it seems to be a backup; if it is a rotated file, the rest of it was missed", l.path, versions[0].name())
+	} else if !m.sameInode(r.at) && (m.mayBeHeader(r.at) || slices.ContainsFunc(l.files, sharesHead)) || len(l.since(m.Modified)) > 1 && l.mayHaveExpired(m) {
 		r.doubt = doubtf("%s: the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed", l.path)
 	}
 	return r
-}
-
-// predecessor returns the file that was the newest rotated one when m was made, or nil.
-func (l *listing) predecessor(m Mark) *Sibling {
-	head := m.previousHead()
-	var alike []*Sibling
-	for _, s := range slices.Backward(l.files) {
-		if head.matches(s) {
-			if m.Before.includes(s) {
-				return s
-			}
-			alike = append(alike, s)
-		}
-	}
-	// A late write or a compression has changed its time. Its head identifies it, unless that is a header.
-	if len(alike) != 1 || head.mayBeHeader(alike[0]) && m.matches(alike[0]) || l.current != nil && head.matches(l.current) {
-		return nil
-	}
-	return alike[0]
 }
 
 // mayHaveExpired reports whether files that were rotated after m may have been deleted. The oldest
 // expire first, so none has while the marked file or its predecessor exists.
 func (l *listing) mayHaveExpired(m Mark) bool {
 	newer := filter(l.files, func(s *Sibling) bool { return s.modified() > m.Modified && !s.stray })
-	if len(newer) == 0 || m.Before.Modified == 0 && m.previousHead().HeadBytes == 0 || slices.ContainsFunc(l.files, m.is) {
+	if len(newer) == 0 || m.Before == (priorFiles{}) && m.previousHead().HeadBytes == 0 || slices.ContainsFunc(l.files, m.is) {
 		return false
 	}
 	previous := l.predecessor(m)
@@ -206,7 +222,8 @@ func (l *listing) mayHaveExpired(m Mark) bool {
 }
 
 // gapAfter describes the records that may lie between the rotated file at and the first of later.
-func (l *listing) gapAfter(at *Sibling, later []*Sibling) error {
+// ordered says that the order of numbered files is certain, whatever their ages.
+func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 	after := l.after(at)
 	for _, s := range append([]*Sibling{at}, after...) {
 		if slices.Contains(later, s) {
@@ -220,7 +237,7 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling) error {
 	for _, s := range l.files {
 		newer := !s.stray && s.modified() > at.modified()
 		if s.continues(at) {
-			newer = s.number() >= 0 && s.series == at.series && s.Compressed == at.Compressed && byAge(*s, *at) > 0 && !slices.Contains(after, s)
+			newer = !ordered && s.number() >= 0 && s.series == at.series && s.Compressed == at.Compressed && byAge(*s, *at) > 0 && !slices.Contains(after, s)
 		}
 		copies := func(o *Sibling) bool { return o != s && o.continues(at) && isPrefix(s, o) }
 		// If s is in a longer series, at may itself be a backup that has outlived its original.

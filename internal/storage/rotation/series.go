@@ -161,7 +161,7 @@ func (l *listing) after(s *Sibling) []*Sibling {
 
 // since returns the oldest file that was modified after a time, and the rest of its series.
 func (l *listing) since(nanos int64) []*Sibling {
-	s := oldestOriginal(filter(l.files, func(s *Sibling) bool { return s.modified() > nanos && !s.stray && !(s.infix && s.number() >= 0) }))
+	s := l.oldestOriginal(filter(l.files, func(s *Sibling) bool { return s.modified() > nanos && !s.stray && !(s.infix && s.number() >= 0) }))
 	if s == nil {
 		return nil
 	}

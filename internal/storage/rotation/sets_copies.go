@@ -2,6 +2,7 @@ package rotation
 
 import (
 	"bytes"
+	"cmp"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,48 +21,91 @@ type Copies struct {
 // setFile is one version of a file of a set.
 type setFile struct {
 	path     string
-	plain    string // see plainName
+	plain    string  // see plainName
+	name     Sibling // what its name tells
 	stamp    vfs.Stamp
 	head     []byte                // the first decompressed bytes, which rule out most pairs
 	compared map[string]comparison // by the path of the other file
 }
 
-// comparison is a result of [IsCopy].
+// overlap is what a file has in common with another.
+type overlap int
+
+const (
+	separate  overlap = iota
+	edited            // the other seems to be a later version
+	contained         // the other begins with all its lines, which a program may have written twice
+	copied            // like contained, but their content and ages make that unlikely
+)
+
 type comparison struct {
 	original vfs.Stamp
-	isCopy   bool
+	overlap  overlap
 }
 
-// Find returns the copies among the files of the log at path, which are oldest first. The file at
-// path is never one. A copy has no notice if it is the compressed or decompressed form of its
-// original. Any other has one, because a program may have written the same lines twice.
-func (c *Copies) Find(fsys vfs.FS, path string, set []string) map[string]*notice.Notice {
+// Finding describes a file whose records may be in another file too.
+type Finding struct {
+	Omit   bool           // it is a copy; in doubt, a file is read
+	Notice *notice.Notice // nil for the compressed or decompressed form of another file
+}
+
+// Find returns the findings for the files of the log at path, which are oldest first. The file at
+// path has none.
+func (c *Copies) Find(fsys vfs.FS, path string, set []string) map[string]Finding {
 	if len(set) < 2 {
 		return nil
 	}
 	files := c.examine(fsys, set)
-	copies := map[string]*notice.Notice{}
+	series := map[string]int{}
+	for _, f := range files {
+		f.name, _ = parseName(path, f.path) // a backup has no tag
+		series[f.name.series]++
+	}
+	for _, f := range files {
+		f.name.peers = series[f.name.series]
+	}
+	found := map[string]Finding{}
 	// Of two equal forms, the plain one stays, because the archive may lack its trailer.
 	for _, f := range slices.Backward(files) {
 		for _, original := range files {
-			if _, gone := copies[original.path]; !gone && f != original && f.plain == original.plain && f.isCopyOf(fsys, original) {
-				copies[f.path] = nil
+			if !found[original.path].Omit && f != original && f.plain == original.plain && f.compare(fsys, original, false) >= contained {
+				found[f.path] = Finding{Omit: true}
 			}
 		}
 	}
 	for _, f := range files {
-		if _, gone := copies[f.path]; gone || f.path == path || len(f.head) == 0 {
-			continue
-		}
 		for _, original := range slices.Backward(files) {
-			if _, gone := copies[original.path]; !gone && f != original && f.isCopyOf(fsys, original) {
-				copies[f.path] = notice.Newf(notice.InputAmbiguous, path, "%s is left out as a copy, because %s begins with all its lines",
-					filepath.Base(f.path), filepath.Base(original.path))
+			if found[f.path] != (Finding{}) || f.path == path || len(f.head) == 0 {
 				break
+			}
+			if f != original && found[original.path] == (Finding{}) {
+				if finding, ok := f.judge(fsys, path, original); ok {
+					found[f.path] = finding
+				}
 			}
 		}
 	}
-	return copies
+	return found
+}
+
+// judge returns the finding for f, if it overlaps another file of the log at path.
+func (f *setFile) judge(fsys vfs.FS, path string, original *setFile) (finding Finding, ok bool) {
+	current := original.path == path
+	mayBeBackup := f.name.tag == "" || f.name.lone() || f.name.number() < 0 && current
+	var layout string
+	switch overlap := f.compare(fsys, original, mayBeBackup); {
+	case overlap == separate:
+		return finding, false
+	case overlap == edited:
+		layout = "%s shares many lines with %s; if it is a backup, they are read twice"
+	case overlap == copied && (current || f.name.lone()) && f.name.tag != "":
+		finding.Omit = true
+		layout = "%s is left out as a copy, because %s begins with all its lines"
+	default:
+		layout = "%[2]s begins with all the lines of %[1]s; if that is a copy, they are read twice"
+	}
+	finding.Notice = notice.Newf(notice.InputAmbiguous, path, layout, filepath.Base(f.path), filepath.Base(original.path))
+	return finding, true
 }
 
 // examine describes the regular files of a set. It omits those that it cannot read, whose
@@ -89,20 +133,53 @@ func (c *Copies) examine(fsys vfs.FS, set []string) (files []*setFile) {
 	return files
 }
 
-func (f *setFile) isCopyOf(fsys vfs.FS, original *setFile) bool {
-	if !bytes.HasPrefix(original.head, f.head) {
-		return false
+// compare returns what f has in common with original. It looks for an edit only if edits is set.
+func (f *setFile) compare(fsys vfs.FS, original *setFile, edits bool) overlap {
+	start := f.head
+	if line := firstLine(start); edits && len(line) > 0 {
+		start = line
+	}
+	if !bytes.HasPrefix(original.head, start) {
+		return separate
 	}
 	last := f.compared[original.path]
-	if change := last.original.Compare(original.stamp); change == vfs.Unchanged || change == vfs.Grown && last.isCopy {
-		return last.isCopy
+	if change := last.original.Compare(original.stamp); change == vfs.Unchanged || change == vfs.Grown && last.overlap != separate {
+		return last.overlap
 	}
 	isCopy, err := IsCopy(fsys, f.path, original.path)
-	if err != nil {
-		return false // both files are read, which reports the error
+	s, errCopy := describeNamed(fsys, f.path)
+	o, errOriginal := describeNamed(fsys, original.path)
+	if cmp.Or(err, ignoreEnd(errCopy), ignoreEnd(errOriginal)) != nil {
+		return separate // both files are read, which reports the error
 	}
-	f.compared[original.path] = comparison{original.stamp, isCopy}
-	return isCopy
+	result := separate
+	switch {
+	case isCopy && !repetitive(o) && (f.name.lone() && original.name.tag != "" || copiedLater(s, o, f.name.lone())):
+		result = copied
+	case isCopy:
+		result = contained
+	case edits && isVersion(s, o):
+		result = edited
+	}
+	f.compared[original.path] = comparison{original.stamp, result}
+	return result
+}
+
+// copiedLater reports whether s, with which the current file begins, was copied from it. A rotation
+// would have changed the current file afterwards.
+func copiedLater(s, current *Sibling, lone bool) bool {
+	untouched := s.modified() > current.modified() && lineCount(s.head()) > 1
+	return (&listing{current: current}).copiesCurrent(s) && (lone || untouched || isVersion(s, current))
+}
+
+// Backups returns those of some sorted names that an editor or a person gives to a backup of log.
+func Backups(log string, names []string) (backups []string) {
+	for _, suffix := range backupSuffixes {
+		if _, ok := slices.BinarySearch(names, log+suffix); ok {
+			backups = append(backups, log+suffix)
+		}
+	}
+	return backups
 }
 
 // plainName returns a name without the extension of a compression format.

@@ -30,17 +30,21 @@ func TestCopies(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		files files
-		want  string // with a ! for each notice
+		want  string // the files that are left out, and a ! for each notice
 	}{
 		{"compressed", files{"x.log.1": "a\n", "x.log.1.gz": archive("a\n")}, "x.log.1.gz"},
 		{"just created", files{"x.log.1": "a\n", "x.log.1.gz": ""}, "x.log.1.gz"},
 		{"being compressed", files{"x.log.1": header, "x.log.1.gz": archive(header)[:40]}, "x.log.1.gz"},
 		{"being decompressed", files{"x.log.1": "a\n", "x.log.1.gz": archive("a\nb\n")}, "x.log.1"},
 		{"stale", files{"x.log.1": "a\n", "x.log.1.gz": archive("b\n")}, ""},
-		{"not yet truncated", files{"x.log": "a\n", "x.log.1": "a\n"}, "x.log.1!"},
+		{"not yet truncated", files{"x.log": string(numbered(0, 99)), "x.log.1": string(numbered(0, 99))}, "x.log.1!"},
+		{"same lines again", files{"x.log": header + header, "x.log.1": header}, "!"},
+		{"same first line", files{"x.log": "a\nb\n", "x.log.1": "a\n"}, "!"},
+		{"backup", files{"x.log": "a\nb\n", "x.log.20260301": "a\n"}, "x.log.20260301!"},
+		{"backup and edit", files{"x.log": "a\nB\nc\n", "x.log.20260301": "a\nb\nc\n"}, "!"},
 		{"same header", files{"x.log": header + "b\n", "x.log.1": header + "a\n"}, ""},
 		{"only the header", files{"x.log": header, "x.log.1": header + "a\n", "x.log.2": ""}, ""},
-		{"unpacked earlier", files{"x.log.1": "a\n", "x.log.2.gz": archive("a\n")}, "x.log.2.gz!"},
+		{"unpacked earlier", files{"x.log.1": "a\n", "x.log.2.gz": archive("a\n")}, "!"},
 	} {
 		for name, text := range c.files {
 			require.NoError(t, vfs.ReplaceFile(mem, name, []byte(text), 0o600))
@@ -48,8 +52,11 @@ func TestCopies(t *testing.T) {
 		set := Sets(slices.Sorted(maps.Keys(c.files)), func(string) bool { return false })["x.log"]
 		require.Len(t, set, len(c.files), c.name)
 		got := ""
-		for name, doubt := range copies.Find(mem, "x.log", set) {
-			if got += name; doubt != nil {
+		for name, finding := range copies.Find(mem, "x.log", set) {
+			if finding.Omit {
+				got += name
+			}
+			if finding.Notice != nil {
 				got += "!"
 			}
 		}

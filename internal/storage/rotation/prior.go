@@ -1,0 +1,151 @@
+package rotation
+
+import (
+	"cmp"
+	"slices"
+
+	"example.com/jlq/internal/storage/position"
+)
+
+// This file relates a listing to the rotated files that existed when a mark was made. Their content
+// counts for more than their times, which an edit or a copy of the directory changes.
+
+// orient corrects the direction of each numbered series by what p knows. It reports whether that
+// shows the lowest number to be the newest.
+func (l *listing) orient(p place) (descending bool, doubt error) {
+	series := map[string][]*Sibling{}
+	for _, s := range filter(l.files, (*Sibling).counted) {
+		series[s.series] = append(series[s.series], s)
+	}
+	for _, files := range series {
+		if len(files) < 2 {
+			continue
+		}
+		upward, known := p.direction(files)
+		descending = descending || known && !upward
+		if upward == countsUp(files) {
+			continue
+		}
+		if !known {
+			doubt = doubtf("%s: %s was not read, because its number is that of an older file; if the numbers count upward, its records were missed", l.path, files[len(files)-1].name())
+		}
+		rest := len(files)
+		for i, s := range l.files {
+			if slices.Contains(files, s) {
+				rest--
+				l.files[i] = files[rest]
+			}
+		}
+	}
+	return descending, doubt
+}
+
+// counted reports whether a rotation count tells the place of s.
+func (s *Sibling) counted() bool { return s.number() >= 0 && !s.stray && !s.displaced }
+
+func countsUp(series []*Sibling) bool { return series[0].number() < series[len(series)-1].number() }
+
+// direction reports whether a series counts upward. The files are in the order that their ages suggest.
+func (p place) direction(files []*Sibling) (upward, known bool) {
+	if upward = countsUp(files); !upward && p.Before.Descending {
+		return false, true
+	}
+	holders := prefer(filter(files, func(s *Sibling) bool { return p.matches(s) || p.Empty && p.sameInode(s) }), p.is)
+	if upward && len(holders) > 1 {
+		holders = filter(holders, func(s *Sibling) bool { return p.fit(s) == Fits })
+	}
+	at, previous := only(holders), only(filter(files, p.previousHead().matches))
+	switch {
+	case at != nil && previous != nil && at != previous:
+		return previous.number() < at.number(), true
+	case !upward || p.Before.Descending:
+		return false, p.Before.Descending
+	case at == files[0] && at.number() <= 1 && p.Before.HeadBytes > 0:
+		return false, false // no number would be left for its predecessor
+	}
+	// If the series counts upward, the lower numbers were finished before the mark.
+	lower := files[:max(0, slices.Index(files, cmp.Or(at, previous)))]
+	known = slices.ContainsFunc(lower, func(s *Sibling) bool { return s.modified() > max(p.Modified, p.Before.Modified) })
+	return !known, known
+}
+
+// only returns the single element of files, or nil.
+func only(files []*Sibling) *Sibling {
+	if len(files) != 1 {
+		return nil
+	}
+	return files[0]
+}
+
+// predecessor returns the file that was the newest rotated one when m was made, or nil.
+func (l *listing) predecessor(m Mark) *Sibling {
+	head := m.previousHead()
+	var alike []*Sibling
+	for _, s := range slices.Backward(l.files) {
+		if head.matches(s) {
+			if m.Before.includes(s) {
+				return s
+			}
+			alike = append(alike, s)
+		}
+	}
+	if len(alike) == 0 && m.Before.Descending {
+		return l.editedPredecessor(m)
+	}
+	// Its time has changed. Its head identifies it, unless that is a header.
+	s := only(prefer(alike, func(s *Sibling) bool { return !s.lone() }))
+	if s == nil || m.matches(s) || l.current != nil && head.matches(l.current) {
+		return nil
+	}
+	return s
+}
+
+// editedPredecessor finds a predecessor that has lost its head. It cannot have expired before an older
+// file, so it has the next number.
+func (l *listing) editedPredecessor(m Mark) *Sibling {
+	for _, older := range slices.Backward(filter(l.files, (*Sibling).counted)) {
+		if older.modified() > m.Before.Modified {
+			continue
+		}
+		s := cmp.Or(l.after(older)...)
+		if s == nil || older.modified() == m.Before.Modified || l.nextIsMissing(older) || s.Compressed && !older.Compressed || m.matches(s) || m.is(s) {
+			return nil
+		}
+		return s
+	}
+	return nil
+}
+
+// upTo reports whether s is last, which may be nil, or an older file of its series.
+func (l *listing) upTo(last, s *Sibling) bool {
+	return last != nil && s.continues(last) && slices.Index(l.files, s) <= slices.Index(l.files, last)
+}
+
+// withoutBystanders returns l without the files that have appeared since m, but are no new part of the
+// log: backups of older files, and other logs with names like app.2.log.
+func (l *listing) withoutBystanders(m Mark) *listing {
+	view := *l
+	view.files = filter(l.files, func(s *Sibling) bool {
+		if s.modified() <= max(m.Modified, m.Before.Modified) || m.sameInode(s) {
+			return true
+		}
+		prior := filter(l.files, m.Before.includes)
+		if len(prior) == 0 || s.isEmpty() {
+			return true
+		}
+		if s.infix && s.number() >= 0 && m.Empty && !slices.ContainsFunc(prior, func(o *Sibling) bool { return o.infix || o.lone() }) {
+			return false
+		}
+		return s.number() >= 0 || !slices.ContainsFunc(prior, func(o *Sibling) bool {
+			return !s.continues(o) && l.supersedes(o, s) && isPrefix(o, s)
+		})
+	})
+	return &view
+}
+
+// wentBack reports whether the current file is the predecessor of m, as in an older copy of the directory.
+func (l *listing) wentBack(m Mark) bool {
+	head := m.previousHead()
+	return l.current != nil && head.matches(l.current) && m.First != "" && position.Check(firstLine(l.current.head())) != m.First &&
+		!slices.ContainsFunc(l.files, head.matches)
+}

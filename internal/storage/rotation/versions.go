@@ -1,0 +1,82 @@
+package rotation
+
+import (
+	"bytes"
+	"slices"
+)
+
+// Two files that begin alike are either versions of one file, or generations with the same header.
+// This file tells them apart.
+
+// maxHeaderLines is the number of different first lines that two generations may share.
+const maxHeaderLines = 50
+
+// lone reports whether s is the only file with such a date in its name, which a person may have chosen.
+func (s *Sibling) lone() bool { return s.number() < 0 && s.peers <= 1 }
+
+// sharedLines returns the whole lines with which both files begin.
+func sharedLines(a, b *Sibling) []byte {
+	text, _ := common(a, b)
+	return text[:bytes.LastIndexByte(text, '\n')+1]
+}
+
+func lineCount(text []byte) int { return bytes.Count(text, []byte("\n")) }
+
+// tally counts how often each line occurs.
+func tally(text []byte) map[string]int {
+	counts := map[string]int{}
+	for line := range bytes.Lines(text) {
+		counts[string(line)]++
+	}
+	return counts
+}
+
+// repetitive reports whether most lines of s are repeats, so that its content does not identify it.
+func repetitive(s *Sibling) bool {
+	return lineCount(s.head()) >= 2*max(1, len(tally(s.head())))
+}
+
+// isVersion reports whether o seems to be s after an edit. Generations have nothing in common after
+// their header, whereas versions agree again after the first difference.
+func isVersion(s, o *Sibling) bool {
+	shared := sharedLines(s, o)
+	if len(shared) == 0 {
+		return false
+	}
+	rest := s.read(int64(len(shared)), compareBytes)
+	others, kept := tally(o.read(int64(len(shared)), compareBytes)), 0
+	for line, n := range tally(rest) {
+		if n == 1 && others[line] == 1 {
+			kept++
+		}
+	}
+	return kept > 0 && 2*kept >= lineCount(rest) || len(tally(shared)) > maxHeaderLines
+}
+
+// repeats reports whether next seems to begin with records of s, because it was edited or restored.
+// The other rotated files show which lines are a header.
+func (l *listing) repeats(s, next *Sibling) bool {
+	shared := sharedLines(s, next)
+	if len(shared) == 0 {
+		return false
+	}
+	witnesses := filter(l.files, func(o *Sibling) bool {
+		return o != s && o != next && (o.continues(s) || o.counted()) && !o.isEmpty()
+	})
+	isHeader := slices.ContainsFunc(witnesses, func(o *Sibling) bool {
+		return bytes.HasPrefix(shared, o.read(0, int64(len(shared))))
+	})
+	if isHeader && s.number() >= 0 {
+		return false
+	}
+	return isVersion(s, next) || !isHeader && len(tally(shared)) > 1 && (len(witnesses) > 0 || isPrefix(next, s))
+}
+
+// isHeader reports whether s, with which o begins, is also the beginning of a third generation.
+func (l *listing) isHeader(s, o *Sibling) bool {
+	text := s.read(0, compareBytes)
+	return slices.ContainsFunc(append([]*Sibling{l.current}, l.files...), func(third *Sibling) bool {
+		return third != nil && third != s && third != o && bytes.Equal(text, third.read(0, int64(len(text)))) &&
+			(third == l.current || len(sharedLines(third, o)) <= len(text))
+	})
+}
