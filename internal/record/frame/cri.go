@@ -42,8 +42,10 @@ type criLines struct {
 	header  criHeader // of the current line
 	midLine bool      // in a line longer than the window
 	held    [3][]byte // by stream
+	split   [3]bool   // by stream: its last line was partial, and did not end an object
 	writing *[]byte   // the element of held whose record is partly written
 
+	found  *Format // for Unfinished
 	mark   marker
 	starts [3][]Mark // of the records that begin in held, by their position there
 }
@@ -58,11 +60,14 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 			dst = append(dst, '\n')
 		}
 		for i, rest := range l.held {
+			if l.split[i] {
+				l.found.Unfinished++
+			}
 			if len(rest) > 0 {
 				dst = append(l.release(dst, i, len(bytes.TrimSuffix(rest, newline))), '\n')
 			}
 		}
-		*l = criLines{mark: l.mark}
+		*l = criLines{found: l.found, mark: l.mark}
 		return dst, 0, nil
 	}
 
@@ -80,6 +85,9 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		line = bytes.TrimSuffix(line, []byte("\r"))
 	}
 	held, complete := &l.held[l.header.stream], ended && !l.header.partial
+	if last := bytes.TrimRight(line, "\r"); len(last) > 0 || !l.header.partial {
+		l.split[l.header.stream] = l.header.partial && !bytes.HasSuffix(last, []byte("}"))
+	}
 	if *held = append(*held, line...); complete {
 		*held = append(*held, '\n')
 	}

@@ -111,6 +111,12 @@ func TestEnvelopes(t *testing.T) {
 	}
 }
 
+func TestUnfinishedCRIMessage(t *testing.T) {
+	_, f, err := read(t, "2026-03-01T08:00:00Z stdout P {\"n\":\n", Options{Kind: CRI}, 1)
+	require.NoError(t, err)
+	require.EqualValues(t, 1, f.Unfinished)
+}
+
 func TestUnclearList(t *testing.T) {
 	for _, in := range []string{
 		`{"features":[{}],"events":[]}`, `{"features":[{}],"meta":{"logs":[]}}`,

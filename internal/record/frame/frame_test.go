@@ -114,6 +114,7 @@ func read(t *testing.T, in string, opts Options, size int) (out string, f Format
 		if opts == (Options{}) && err == nil {
 			detected, err := Detect(strings.NewReader(in), int64(len(in)))
 			require.NoError(t, err)
+			detected.Unfinished = f.Unfinished // only a Reader counts them
 			require.Equal(t, f, detected, "%.500q", in)
 		}
 	})

@@ -171,6 +171,6 @@ func (r *Reader) begin() {
 	case Prefixed:
 		p.convert = (&prefixedLines{mark: mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected}).convert
 	case CRI:
-		p.convert = (&criLines{mark: mark}).convert
+		p.convert = (&criLines{found: &r.found, mark: mark}).convert
 	}
 }
