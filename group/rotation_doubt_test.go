@@ -321,7 +321,7 @@ func TestLinkSwitchedBetweenRuns(t *testing.T) {
 		if err := os.Symlink(target, link); err != nil {
 			t.Skip(err)
 		}
-		_, err := consumeOnce(t, open(t, vfs.OS, link, Options{Notify: func(n notice.Notice) { warnings = append(warnings, n.Error()) }}))
+		_, err := consumeOnce(t, open(t, vfs.OS, link, Options{Notify: func(n *notice.Notice) { warnings = append(warnings, n.Error()) }}))
 		require.NoError(t, errors.Join(err, os.Remove(link)))
 	}
 	require.Len(t, warnings, 1)

@@ -23,6 +23,9 @@ func (l *listing) orient(p place) (descending bool, doubt error) {
 		}
 		upward, known := p.direction(files)
 		descending = descending || known && !upward
+		if upward && !known && files[0].modified() > p.Modified && len(filter(files, p.matches)) > 1 && !p.is(files[0]) {
+			doubt = doubtf("%s: only file times show that %s is the oldest file; if they were changed, records may be missed or repeated", l.path, files[0].name())
+		}
 		if upward == countsUp(files) {
 			continue
 		}
@@ -118,7 +121,12 @@ func (l *listing) editedPredecessor(m Mark) *Sibling {
 
 // upTo reports whether s is last, which may be nil, or an older file of its series.
 func (l *listing) upTo(last, s *Sibling) bool {
-	return last != nil && s.continues(last) && slices.Index(l.files, s) <= slices.Index(l.files, last)
+	if last == nil || !s.continues(last) {
+		return false
+	}
+	// A decompressed file keeps its number while newer archives pass it.
+	passed := last.number() > 1 && !last.Compressed && s.Compressed && s.modified() > last.modified()
+	return !passed && slices.Index(l.files, s) <= slices.Index(l.files, last)
 }
 
 // withoutBystanders returns l without the files that have appeared since m, but are no new part of the
@@ -137,7 +145,7 @@ func (l *listing) withoutBystanders(m Mark) *listing {
 			return false
 		}
 		return s.number() >= 0 || !slices.ContainsFunc(prior, func(o *Sibling) bool {
-			return !s.continues(o) && l.supersedes(o, s) && isPrefix(o, s)
+			return !s.continues(o) && s.peers <= o.peers && isPrefix(s, o) && isPrefix(o, s)
 		})
 	})
 	return &view

@@ -161,10 +161,17 @@ func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 	if r.at = cmp.Or(l.oldestOriginal(whole), l.oldestOriginal(short)); r.at == nil || p.is(r.at) {
 		return r, versions
 	}
-	// If only a header identifies the file, a later one can be mistaken for it.
+	// If only a header identifies the file, a later one can be mistaken for it. So can a changed predecessor.
+	changed := func() bool {
+		s := previous()
+		if s == nil {
+			return p.Before.HeadBytes > 0
+		}
+		return s.modified() < p.Before.Modified && inPlace && p.previousHead().matches(r.at)
+	}
 	if weak := len(whole) != 1 || p.mayBeHeader(r.at) || stays(); weak && l.mayHaveExpired(p.Mark) {
 		r.lost = fmt.Errorf("%s: %s begins like the file that was last read; if that was rotated and deleted, its other records were missed", l.path, r.at.name())
-	} else if weak && previous() == nil && p.Before.HeadBytes > 0 || len(whole) > 1 && whole[0].modified() > whole[1].modified() {
+	} else if weak && changed() || len(whole) > 1 && whole[0].modified() > whole[1].modified() {
 		r.doubt = l.mayBeOlder(r.at)
 	} else if r.at.lone() && !r.at.Compressed && !inPlace {
 		r.doubt = doubtf("%s: the file that was last read is gone, so its copy %s is read; if that is a backup, records may be missed or repeated", l.path, r.at.name())
