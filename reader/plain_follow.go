@@ -256,7 +256,8 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 	}
 	if info, err := old.file.Stat(); err == nil && (state.Copied || !inPlace) && !state.Rewritten && info.Size > old.r.line.pos {
 		attrs = append(attrs, "unfinished", info.Size-old.r.line.pos) // bytes after the last newline of the old file
-		if state.Copied { // in a renamed file, the line may yet be finished
+		// In a renamed file, the line may yet be finished.
+		if state.Copied {
 			l.notify(*notice.Newf(notice.LineUnfinished, l.path, "the last line of %s was not read, because it has no newline", filepath.Base(state.Name)))
 		}
 	}

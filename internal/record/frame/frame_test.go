@@ -126,7 +126,7 @@ func TestReader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			got, f, err := read(t, expand(c.in), c.opts, 1)
 			require.NoError(t, err)
-			f.Omitted = "" // TestEnvelopes checks it
+			f.Omitted, f.Unfinished = "", 0 // TestEnvelopes and TestUnfinishedCRIMessage check them
 			require.Equal(t, Format{Kind: cmp.Or(c.kind, c.opts.Kind, Lines), Maybe: c.maybe}, f)
 			require.Equal(t, expand(cmp.Or(c.want, c.in)), got)
 		})
