@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
 )
 
@@ -15,7 +16,7 @@ func TestPlainFileFirstLine(t *testing.T) {
 	require.NoError(t, err)
 	f, err := decode(golden)
 	require.NoError(t, err)
-	require.Equal(t, Check([]byte("1\n")), f.Groups["g"]["0"].File.First)
+	require.Equal(t, position.Check([]byte("1\n")), f.Groups["g"]["0"].File.First)
 }
 
 func TestPlainFileGolden(t *testing.T) {
