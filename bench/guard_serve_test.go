@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/group"
@@ -102,8 +101,8 @@ func TestRequestsDoNotGrow(t *testing.T) {
 			require.Positive(t, large, request)
 			// Each refresh of a reader also checks the first segment, and a position the one before it.
 			const otherSegments = 10
-			assert.LessOrEqual(t, large, small+otherSegments, "%s %s", kind, request)
-			assert.LessOrEqual(t, large, requestLimits[kind+" "+request], "%s %s", kind, request)
+			require.LessOrEqual(t, large, small+otherSegments, "%s %s", kind, request)
+			require.LessOrEqual(t, large, requestLimits[kind+" "+request], "%s %s", kind, request)
 		}
 	}
 }

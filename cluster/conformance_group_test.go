@@ -287,6 +287,8 @@ func testGroupDead(t *testing.T, host newHost) {
 		{Offset: 6, Attempts: 2, Error: "declined", Record: record(6)},
 	} {
 		want.Time, want.Group, want.Partition = letters[i].Time, "billing", "group-dead.v1-0"
+		require.NotEmpty(t, letters[i].LogID)
+		want.LogID = letters[0].LogID
 		require.Equal(t, want, letters[i].Letter)
 	}
 	require.Len(t, contents(t, openReader(t, admin.DeadPath(0), nil)), 2)

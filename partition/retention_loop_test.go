@@ -18,6 +18,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/segment"
@@ -225,7 +226,7 @@ func TestRetentionGoesOn(t *testing.T) {
 		fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			mu.Lock()
 			defer mu.Unlock()
-			if op.Kind == vfstest.OpRemove {
+			if op.Kind == vfstest.OpRemove && filepath.Base(op.Path) != filename.ID {
 				return refuse
 			}
 			return nil

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
@@ -154,7 +153,7 @@ func (f *folder) withoutCopies(base string, files []*logFile) (distinct []*logFi
 			logs = append(logs, file.path)
 		}
 	}
-	copies := f.copies[base].Find(vfs.OS, filepath.Join(f.path, base), logs)
+	copies := f.copies[base].Find(store.Local(nil, f.path).FS(), filepath.Join(f.path, base), logs)
 	for _, file := range files {
 		if !copies[file.path].Omit {
 			distinct = append(distinct, file)

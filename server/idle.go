@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/store"
 )
 
 // closeIdle closes the least recently used log that has no request or consumer, if that is needed
@@ -47,8 +47,7 @@ func stampOf(path string) uint64 {
 	offsets := path + "." + filename.Offsets
 	for _, root := range []string{path, filename.IndexOf(path), offsets, offsets + filename.JournalExt} {
 		_ = filepath.WalkDir(root, func(path string, _ fs.DirEntry, _ error) error { // a missing file changes the sum
-			if info, err := vfs.OS.Lstat(path); err == nil {
-				stamp := info.Stamp()
+			if stamp, err := store.StampOf(path); err == nil {
 				fmt.Fprint(sum, path, stamp)
 				recent = recent || stamp.Recent()
 			}

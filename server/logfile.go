@@ -14,18 +14,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/otlp"
+	"example.com/jlq/internal/storage/store"
 )
 
 // logFile is what the start of a file shows about it.
 type logFile struct {
 	path         string
 	info         fs.FileInfo
-	stamp        vfs.Stamp
+	stamp        store.Stamp
 	err          error
 	isLog, empty bool
 	format       frame.Format
@@ -43,9 +43,9 @@ func (f *logFile) continues(old *logFile) bool {
 		return false
 	}
 	switch old.stamp.Compare(f.stamp) {
-	case vfs.Grown:
+	case store.Grown:
 		return f.format.Plain() && (f.head == old.head || old.empty)
-	case vfs.Replaced: // a rotation renames every archive, and counting them again would take long
+	case store.Replaced: // a rotation renames every archive, and counting them again would take long
 		return f.path != old.path && f.info.Size() == old.info.Size() && f.info.ModTime().Equal(old.info.ModTime()) && f.head == old.head
 	}
 	return f.head == old.head
@@ -56,16 +56,13 @@ func (f *logFile) continues(old *logFile) bool {
 func examine(path string, named bool, known []*logFile, opts *Options) *logFile {
 	f := &logFile{path: path, counted: new(atomic.Pointer[recordCount])}
 	// The stamp comes first, so that it shows any change after the examination.
-	before, err := vfs.OS.Lstat(path)
-	if err != nil {
-		f.err = err
+	if f.stamp, f.err = store.StampOf(path); f.err != nil {
 		return f
 	}
-	f.stamp = before.Stamp()
 	if f.info, f.err = os.Lstat(path); f.err != nil || !f.info.Mode().IsRegular() {
 		return f
 	}
-	unchanged := func(old *logFile) bool { return old.err == nil && old.stamp.Compare(f.stamp) == vfs.Unchanged }
+	unchanged := func(old *logFile) bool { return old.err == nil && old.stamp.Compare(f.stamp) == store.Unchanged }
 	if i := slices.IndexFunc(known, unchanged); i >= 0 {
 		*f = *known[i]
 		f.path = path

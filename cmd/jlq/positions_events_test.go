@@ -234,6 +234,12 @@ func (c *positionCell) copy(from, to string) {
 		} else if err != nil {
 			return err
 		}
-		return errors.Join(os.WriteFile(target, data, 0o600), os.Chtimes(target, info.ModTime(), info.ModTime()))
+		if err := os.WriteFile(target, data, 0o600); err != nil {
+			return err
+		}
+		if err := os.Chtimes(target, info.ModTime(), info.ModTime()); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil // a running consumer has released its claim
 	}))
 }

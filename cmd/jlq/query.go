@@ -132,15 +132,11 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 			style := render.Grep{Lines: render.NewLines(ctx, s.inputs), ShowPath: true, Column: true, Escape: a.out.Terminal}
 			p.Prefix = style.Prefix
 		}
-		var cursor *cursorFile
+		var stats query.Stats
 		if f.cursorFile != "" {
-			if cursor, err = a.openCursorFile(f.cursorFile, q); err != nil {
-				return err
-			}
-		}
-		stats, err := s.print(ctx, q, p)
-		if cursor != nil {
-			err = cursor.finish(stats.Cursor, err)
+			stats, err = s.printFromCursor(ctx, f.cursorFile, q, p)
+		} else {
+			stats, err = s.print(ctx, q, p)
 		}
 		if err == nil && stats.Results == 0 && (q.Filter != nil || q.JQ != nil) {
 			return silent(exitMissing)

@@ -25,10 +25,10 @@ partition. A record ID, such as orders-0@42, gives the partition and the offset.
 You can use a partition wherever a LOG is expected, as in 'jlq cat orders/0'.
 
 If the directory of a partition is empty or missing, writers fail instead of starting it again.
-Mount its disk, or restore it with 'jlq mirror COPY/1 TOPIC/1'. If its records are gone for good,
-create an empty file there, such as TOPIC/1/00000000000001000000.jsonl. Its 20 digits become the
-next offset. Choose one above the lost records, so that no record ID is used twice. In an audit
-topic, delete the partition instead.`
+Mount its disk, or restore it with 'jlq mirror COPY/1 TOPIC/1'. If its records are gone for
+good, create an empty file there, such as TOPIC/1/00000000000001000000.jsonl. Its 20 digits
+become the next offset. Choose one above the lost records, so that no record ID is used twice.
+Readers report the gap as trimmed. In an audit topic, delete the partition instead.`
 
 func (a *app) topicCmd() *cobra.Command {
 	return a.withCommands(&cobra.Command{

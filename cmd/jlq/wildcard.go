@@ -2,14 +2,15 @@ package main
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/service/cursorfile"
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/internal/storage/store"
 )
 
 // The shell expands a pattern such as app.log*, so any list of several LOGs may come from one.
@@ -31,15 +32,15 @@ func isOwnFile(path string) bool {
 	dir, name := filepath.Split(path)
 	plain, kind := filename.Beside(name)
 	if plain == "" {
-		return isCursorFile(strings.TrimSuffix(path, filename.LockExt))
+		return cursorfile.Owns(path)
 	}
 	offsets := dir + plain + "." + filename.Offsets
 	switch {
 	case kind.Kind == filename.Search:
 		return skipindex.IsSidecar(path)
 	case name == plain+"."+filename.Dead, name == plain+"."+filename.Groups:
-		info, err := vfs.OS.Stat(path)
-		return err == nil && info.Mode.IsDir() && exists(offsets)
+		info, err := os.Stat(path)
+		return err == nil && info.IsDir() && exists(offsets)
 	case kind.Kind == filename.Index && exists(dir+plain+filename.LegacyRecordsExt):
 		return true
 	}
@@ -62,7 +63,7 @@ func (a *app) withoutCopies(logs []string) []string {
 			for i, name := range set {
 				set[i] = dir + name
 			}
-			maps.Copy(copies, new(rotation.Copies).Find(vfs.OS, dir+log, set))
+			maps.Copy(copies, new(rotation.Copies).Find(store.Local(nil, dir).FS(), dir+log, set))
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(logs), func(path string) bool {

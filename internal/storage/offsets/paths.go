@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strconv"
+	"syscall"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -103,6 +104,8 @@ func Locate(log store.Location) (Place, error) {
 			if set, err := rotation.Siblings(fsys, path); err == nil && len(set) > 0 {
 				return place, nil
 			}
+		} else if errors.Is(err, syscall.EIO) {
+			return Place{}, err
 		}
 	}
 	switch {

@@ -44,6 +44,22 @@ func (b local) Update(name string, perm fs.FileMode, change func(old []byte) ([]
 // OpenLimit returns how many local files this process may have open, or 0 if that is unknown.
 func OpenLimit() int { return vfs.OpenLimit() }
 
+// Stamp tells whether a local file has changed.
+type Stamp = vfs.Stamp
+
+// These are results of [vfs.Stamp.Compare].
+const (
+	Replaced  = vfs.Replaced
+	Grown     = vfs.Grown
+	Unchanged = vfs.Unchanged
+)
+
+// StampOf returns the stamp of a local file. It does not follow a symbolic link.
+func StampOf(path string) (Stamp, error) {
+	info, err := vfs.OS.Lstat(path)
+	return info.Stamp(), err
+}
+
 // Fence is a set of local paths within which no symbolic link is followed.
 type Fence = vfs.Fence
 

@@ -1,0 +1,83 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/service/cursorfile"
+	"example.com/jlq/internal/service/render"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+const cursorHelp = `--cursor-file FILE continues after the last record that an earlier run wrote out, and saves
+the new place in FILE. It works on a partition, a topic, or the current file of a rotated set,
+and needs no write access to the log. -o, --since and tail's -n apply only if FILE is missing
+or empty. If the log was replaced, truncated or restored to an earlier state, the command prints
+nothing and exits with code 4. Trimmed records and expired files give a warning. The last line
+of a file waits for its newline. A run without a match exits with code 1, as any filter does,
+and each run of -F csv prints its own table.
+
+A record counts as written once a pipe has accepted it; to confirm each one, use 'jlq consume'.
+After a kill or a failed write, the next run repeats up to 250 ms of output, and the last line
+of the failed run may be incomplete.`
+
+func (f *printFlags) addCursor(cmd *cobra.Command) {
+	cmd.Flags().Var(parsed("FILE", func(text string) error {
+		if text == "" || text == stdinArg {
+			return errors.New("expected the path of a file")
+		}
+		f.cursorFile = text
+		return nil
+	}), "cursor-file", "continue after the place that is saved in `FILE`, and save the new one (see 'jlq help cat')")
+}
+
+// checkCursor rejects the flags with which the output is not a run of consecutive matches.
+func (f *printFlags) checkCursor(cmd *cobra.Command) error {
+	for _, conflict := range []struct {
+		given bool
+		name  string
+	}{
+		{f.reverse, "-r"},
+		{f.sort != nil, "--sort"},
+		{f.related != "", "--related"},
+		{f.step > 1, "--step"},
+		{f.context.largest() > 0, "-A, -B or -C"},
+		{f.vimgrep, "--vimgrep"},
+		{f.until.text != "" || f.offsets.To.Kind != query.AtEnd, "--until or a range that has an end"},
+		{f.since.text != "" && f.offsets.From.Kind != query.AtStart, "both -o and --since"},
+	} {
+		if conflict.given {
+			return badUsage(cmd, "--cursor-file cannot be combined with %s", conflict.name)
+		}
+	}
+	return nil
+}
+
+// printFromCursor is like print for the records after the cursor in the file at path.
+func (s *source) printFromCursor(ctx context.Context, path string, q *query.Query, p *render.Printer) (query.Stats, error) {
+	file, err := cursorfile.Open(path, p.Console.Out.Sync)
+	if err != nil {
+		return query.Stats{}, fmt.Errorf("--cursor-file: %w", err)
+	}
+	p.Console.Out.KeepLinesWhole()
+	q.Cursor = new(file.Cursor)
+	private.Of(q).SetCheckpoint(file.Save)
+
+	stats, err := s.print(ctx, q, p)
+	switch failed := errors.Join(file.Save(stats.Cursor), file.Close()); {
+	case failed != nil && (quiet(err) || errors.Is(failed, err)):
+		err = failed
+	case failed != nil:
+		err = errors.Join(err, failed)
+	case errors.Is(err, reader.ErrDiverged):
+		err = &codeError{exitInvalid, &usageError{err, fmt.Sprintf(
+			"put the earlier log back, or run 'rm %s' to start again; -o or --since then selects the start", human.ShellQuote(file.Path))}}
+	}
+	return stats, err
+}
