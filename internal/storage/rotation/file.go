@@ -119,9 +119,9 @@ func (f *File) verify() (shifted bool, err error) {
 		head = nil // it was written after the search for a hole
 	}
 	changed := info.ModTime.UnixNano() != mark.Modified || info.Size != f.size || mark.Empty && len(head) > 0
-	// A matching head does not rule out new content if the head is short, the file has shrunk, or
+	// A matching head does not rule out new content if the head is short, the file has not grown, or
 	// there was time to refill it.
-	suspect := changed && (mark.Empty || mark.HeadBytes < MaxHeadBytes || info.Size < f.size || time.Since(f.verified) > maxUnwatched)
+	suspect := changed && (mark.Empty || mark.HeadBytes < MaxHeadBytes || info.Size <= f.size || time.Since(f.verified) > maxUnwatched)
 	f.size, f.verified = info.Size, time.Now()
 	edited := false
 	if suspect || changed && !f.checked {

@@ -61,6 +61,7 @@ func TestChangedDirectory(t *testing.T) {
 		{"restored and continued", "f.1=z f=abc", "f.1>f.2 f>f.1 f=abd", "abd", "restored"},
 		{"restored directory", "f.1=a f=bcd", "f=bc f.1=a", replaced, ""},
 		{"restored to before a rotation", "f.2=a f.1=b f=c", "f.1>gone f.2>gone f=b f.1=a", replaced, ""},
+		{"equal files, changed after an empty one", "f=z", "f>f.20260301 f.20260302=a f.20260304= f= f.20260303=a", "aa", ""},
 		{"identical lines", "f=aa", "f.1=aaa f:aaaa", "aa", "f.1 was not read"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

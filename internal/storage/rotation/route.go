@@ -76,6 +76,10 @@ func (l *listing) newestFit(p place) *Sibling {
 
 // firstWritten finds the oldest file that was written after a log was marked as empty.
 func (l *listing) firstWritten(m Mark) (r route) {
+	// A file that was never written has no copy, whatever times a later compression gave the older files.
+	if i := slices.IndexFunc(l.files, func(s *Sibling) bool { return m.sameInode(s) && s.modified() == m.Modified && s.isEmpty() }); i >= 0 {
+		return route{at: l.files[i]}
+	}
 	previous := l.predecessor(m)
 	files := filter(l.files, func(s *Sibling) bool {
 		older := s.modified() < m.Modified || m.Before.Modified > m.Modified && s.modified() <= m.Before.Modified || l.upTo(previous, s)
@@ -89,7 +93,7 @@ func (l *listing) firstWritten(m Mark) (r route) {
 	if !kept || l.mayHaveExpired(m) {
 		r.lost = fmt.Errorf("%s: the file was empty when it was last read, and has since been replaced; if a file with later records was deleted or moved away, they were missed", l.path)
 	}
-	if r.lost == nil && r.at != l.current && !m.sameInode(r.at) && previous == nil && m.HeadBytes > 0 {
+	if r.lost == nil && r.at != l.current && !m.sameInode(r.at) && previous == nil && m.HeadBytes > 0 && !r.at.isEmpty() {
 		r.doubt = l.mayBeOlder(r.at)
 	}
 	return r
