@@ -152,7 +152,7 @@ func (c *positionCell) judge(effect eventEffect) string {
 	got, want, alarms := c.delivered()[savedOffset:], c.written[savedOffset:], c.alarms()
 	// While a callback blocks, other goroutines still follow the partitions of a topic.
 	awake := c.mode == "running" || c.mode == "suspended" && c.process == nil && c.shape == "topic"
-	interrupted := awake && c.event.breaks && alarms != "" // it saw the log in the middle of the event
+	interrupted := awake && (c.event.breaks || effect == harmful) && alarms != "" // it saw the log in the middle of the event
 	distinct := slices.Compact(slices.Sorted(slices.Values(got)))
 	distinct = slices.DeleteFunc(distinct, func(id string) bool { return !slices.Contains(want, id) })
 	if effect == harmful || interrupted { // the holder may start again, and so repeat records
