@@ -225,6 +225,9 @@ func (p *filePlace) beginFile() (*Source, error) {
 		p.at, p.skip = lineEnd{}, position.Position{Offset: p.at.offset}
 	}
 	p.read = p.at.byte
+	if !p.run.Follow { // a faster writer must not keep the query from ending
+		p.limit = info.Size
+	}
 	return s, nil
 }
 

@@ -216,6 +216,21 @@ func TestCursorOfAScanThatWasHeldUp(t *testing.T) {
 	require.ErrorIs(t, err, reader.ErrDiverged)
 }
 
+func TestCursorStopsAtTheEndThatItFound(t *testing.T) {
+	for _, kind := range cursorKinds {
+		l := newGrowingLog(t, kind)
+		l.grow(2)
+		stats, err := open(t, l.path).Run(t.Context(), &Query{Cursor: new(Cursor), Take: First(9)}, func(*Record) error {
+			l.grow(1)
+			return nil
+		})
+		require.NoError(t, err)
+		numbers, _, _, err := l.read(stats.Cursor, Query{}, 0)
+		require.NoError(t, err)
+		require.Equal(t, []int{2, 3}, numbers, kind)
+	}
+}
+
 func TestGoldenCursor(t *testing.T) {
 	dir := testplan.Path("testdata/cursor-v1")
 	for _, name := range []string{"lines.txt", "prefixed.txt"} {

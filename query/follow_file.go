@@ -2,6 +2,7 @@ package query
 
 import (
 	"io"
+	"math"
 	"time"
 
 	"example.com/jlq/internal/base/notice"
@@ -22,12 +23,14 @@ type growingFile struct {
 	walker *rotation.Walker
 	atEnd  func() (rotation.Step, error) // calls next
 	read   int64                         // the byte of the next Read
+	limit  int64                         // the byte at which the file counts as ended, unless another follows
 	left   bool
 	waiter reader.Waiter
 }
 
 // open starts the walker at a position.
 func (g *growingFile) open(from rotation.Position, opts rotation.Options) (err error) {
+	g.limit = math.MaxInt64
 	opts.Settle, opts.Notify = g.run.Follow, func(n *notice.Notice) { g.run.notify(warning(n)) }
 	g.walker, err = rotation.Resume(vfs.OS, g.path, from, opts)
 	return err
@@ -52,7 +55,7 @@ func openGrowing(d *decoder) (*growingFile, error) {
 
 func (g *growingFile) Read(p []byte) (int, error) {
 	for !g.left {
-		n, err := g.walker.File().ReadAt(p, g.read)
+		n, err := g.walker.File().ReadAt(p[:min(int64(len(p)), max(0, g.limit-g.read))], g.read)
 		if err != nil && err != io.EOF {
 			return 0, err
 		}
@@ -74,6 +77,9 @@ func (g *growingFile) Read(p []byte) (int, error) {
 // next moves the walker on, if a file follows. One that an editor saved continues at the same byte.
 func (g *growingFile) next() (rotation.Step, error) {
 	step, err := g.walker.Next(g.read)
+	if step != rotation.End {
+		g.limit = math.MaxInt64
+	}
 	if step == rotation.Moved {
 		g.read = g.walker.Start()
 		g.left = g.read == 0
