@@ -109,11 +109,17 @@ func (s *Server) watchLeases(key consumerKey, con *consumer) {
 			delete(s.consumers.byKey, key)
 		}
 		s.consumers.mu.Unlock()
-		if m != nil && (idle || key.log != nil && key.log.dropped.Err() != nil) {
-			if err := con.leaveIf(m); err != nil {
-				s.opts.Logger.Warn("cannot leave the group", "log", key.path, "group", key.group, "error", err)
-			}
+		if m != nil && (idle || key.logIsGone()) {
+			s.leaveOrWarn(key, con, m)
 		}
+	}
+}
+
+func (k consumerKey) logIsGone() bool { return k.log != nil && k.log.dropped.Err() != nil }
+
+func (s *Server) leaveOrWarn(key consumerKey, con *consumer, m *membership) {
+	if err := con.leaveIf(m); err != nil {
+		s.opts.Logger.Warn("cannot leave the group", "log", key.path, "group", key.group, "error", err)
 	}
 }
 

@@ -234,7 +234,10 @@ func (s *Server) shutDown() error {
 	s.requests.Wait()
 	s.background.Wait()
 	var err error
-	for _, con := range s.consumers.byKey { // no other goroutine remains, so this needs no locks
+	for key, con := range s.consumers.byKey { // no other goroutine remains, so this needs no locks
+		if key.logIsGone() { // its last commit has no place, which is no failure of the shutdown
+			s.leaveOrWarn(key, con, con.membership)
+		}
 		err = errors.Join(err, con.leave())
 	}
 	for _, l := range s.catalog.logs {
