@@ -165,11 +165,20 @@ func recordHistory(t *testing.T, path string, rounds int) *history {
 	}
 	require.NoError(t, mustOpen(t, path, nil).Close())
 	h.settle(pending)
+	for !h.hasRead("get") || !h.hasRead("bounds") { // under load, the readers may have only just started
+		readers[0].waitFor(t, 1)
+	}
 	for _, r := range readers {
 		r.kill(t) // a read that was under way says nothing
 	}
 	h.finalScan(t, path)
 	return h
+}
+
+func (h *history) hasRead(kind string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return lastOf(h.ops, kind) >= 0
 }
 
 // settle ends the operations of a killed writer: the next one has recovered
