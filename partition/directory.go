@@ -61,7 +61,7 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 			return nil, 0, RecoveryReport{}, err
 		}
 	}
-	a, next, report, err := segment.RecoverChain(p.opts.FS, p.place.Path, chain, opts)
+	a, next, report, err := p.recoverChain(chain, opts)
 	if err != nil {
 		return nil, 0, RecoveryReport{}, err
 	}

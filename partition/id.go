@@ -26,9 +26,11 @@ func (p *Partition) identifyNew() error {
 	if p.opts.mirror.on {
 		id = cmp.Or(p.opts.mirror.id, position.NewProvisionalID())
 	}
-	// Replacing the ID of a deleted log would keep that file's owner and mode.
-	if err := ignoreMissing(p.opts.FS.Remove(filepath.Join(p.place.Path, filename.ID))); err != nil {
-		return err
+	// Replacing the ID of a deleted log would keep that file's owner and mode. Its keys must not count either.
+	for _, name := range []string{filename.ID, filename.Batches} {
+		if err := ignoreMissing(p.opts.FS.Remove(filepath.Join(p.place.Path, name))); err != nil {
+			return err
+		}
 	}
 	return position.WriteID(p.opts.FS, p.place.Path, id, p.opts.Mode.Perm())
 }

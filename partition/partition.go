@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/codec"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
@@ -53,7 +54,7 @@ type Damage = reader.Damage
 //	WasChecked     string // the previous validation mode, if the new one is stricter
 //	NewlineAdded   bool   // a newline was added to the last line of a plain file
 //	IncompleteTail bool   // that line is not complete JSON
-//	Warning        string // the I/O errors that did not stop recovery; for display
+//	Warning        string // the problems that did not stop recovery; for display
 //
 //	Lines() []string // one sentence for each event that is not routine
 type RecoveryReport = segment.Report
@@ -75,7 +76,8 @@ type Partition struct {
 
 	// These fields are set only with a fileAppender.
 	live         *segment.Live
-	meta         *metaWriter // also nil for a plain file
+	meta         *metaWriter      // also nil for a plain file
+	journal      *batches.Journal // also nil for a plain file
 	locks        segment.Locks
 	handoff      *handoff
 	turnMeta     segment.MetaReader // for the turns of a shared writer
@@ -123,8 +125,8 @@ func (p *Partition) AppendBatch(data [][]byte) (first uint64, err error) {
 }
 
 // AppendAt stores records only if the log's next offset is expect. Otherwise it
-// stores nothing and returns a [*ConflictError]. This makes it safe to retry an
-// append whose outcome is unknown.
+// stores nothing and returns a [*ConflictError]. A crash can leave some of the
+// records; [Partition.AppendAtomic] prevents that.
 func (p *Partition) AppendAt(expect uint64, data ...[]byte) error {
 	_, _, err := p.appender.append(context.Background(), &expect, data, true)
 	return err

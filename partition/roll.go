@@ -59,7 +59,7 @@ func (p *Partition) owner() hooks.Owner {
 	if p.place.Bare {
 		return o
 	}
-	o.Admit = p.admitAudit
+	o.Admit, o.Journal = p.admitAudit, p.openJournal
 	if p.signing != nil {
 		o.Storing, o.Stored = p.signing.markOpen, p.signing.add
 	}
@@ -100,6 +100,9 @@ func (p *Partition) save(position int64, created time.Time) error {
 // and releases the old segment.
 func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Active, error) {
 	if err := p.signing.sign(); err != nil {
+		return nil, err
+	}
+	if err := p.syncJournal(base); err != nil {
 		return nil, err
 	}
 	// Remove the files of failed rolls. After a successful roll, recovery would not find

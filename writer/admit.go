@@ -14,7 +14,11 @@ func (w *Writer) admit(exclusive bool) error {
 		case w.publishErr != nil:
 			return w.publishErr
 		case w.tickets.busy() && !exclusive:
+			w.excluded++
 			w.changed.Wait()
+			if w.excluded--; w.excluded == 0 && len(w.atomics) > 0 && !w.tickets.busy() {
+				w.changed.Broadcast() // see runAtomic
+			}
 		case !w.shared() && w.backlogFull():
 			// A shared writer calls syncBacklog under its locks instead, because its
 			// background sync would have to wait for exclusive access.

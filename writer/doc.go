@@ -34,6 +34,9 @@
 // SyncBuffered also defers step 1. The writer of a shared log defers no step, because
 // it gives up the lock after each batch, and so it cannot use SyncBuffered.
 //
+// An atomic append runs all steps in every mode. Before step 1 it syncs its intent to the batch
+// journal, from which recovery knows to drop an incomplete write.
+//
 // The index is derived from the records and is never synced before them. Every 64
 // MiB, a background sync makes the records, the index and partition.json durable.
 // Appends block once 256 MiB are unsynced, which bounds the data that recovery

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -15,6 +16,10 @@ type group struct {
 	ends   []int64   // where each record ends in buf; commit converts them to file positions
 	since  time.Time // when the first caller joined
 	result result    // of the whole group; valid once done is closed
+
+	// Only a group of atomic appends has these.
+	journal *batches.Journal
+	entries []batches.Entry
 
 	// The first caller that has to wait makes these, so a lone caller needs neither.
 	done chan struct{}
@@ -90,7 +95,7 @@ func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
 			w.forming = w.newGroup()
 		}
 		g = w.forming
-		if len(g.buf) == 0 || w.fits(g, len(data), size) {
+		if len(g.buf) == 0 || w.fits(len(g.ends)+len(data), int64(len(g.buf))+size) {
 			break
 		}
 		w.changed.Wait()
@@ -100,10 +105,10 @@ func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
 	return g, at, nil
 }
 
-// fits reports whether g has room for more records of size bytes in total.
-func (w *Writer) fits(g *group, records int, size int64) bool {
+// fits reports whether a group has room for a number of records of size bytes in total.
+func (w *Writer) fits(records int, size int64) bool {
 	limit := w.opts.SegmentRecords
-	return int64(len(g.buf))+size <= w.batch && (limit == 0 || uint64(len(g.ends)+records) <= limit)
+	return size <= w.batch && (limit == 0 || uint64(records) <= limit)
 }
 
 // commitForming closes g to further callers and commits it. It then makes one caller of the next
@@ -161,16 +166,24 @@ func (w *Writer) commit(g *group) {
 		g.result = result{err: err}
 		return
 	}
+	store := w.store
+	if g.journal != nil {
+		store = w.storeAtomic
+		w.tasks.syncMu.Lock()
+	}
 	w.committing.Lock()
 	stored, err := 0, w.Err() // checkFiles may have stopped the writer meanwhile
 	if err == nil {
-		stored, err = w.store(g.buf, g.ends)
+		stored, err = store(g)
 	}
 	if stored > 0 && w.owner.Stored != nil {
 		w.owner.Stored(w.active.Base, g.buf[:g.ends[stored-1]-start])
 	}
 	w.finishGroup(g, stored, err)
 	w.committing.Unlock()
+	if g.journal != nil {
+		w.tasks.syncMu.Unlock()
+	}
 	if err := w.saveAge(); err != nil && g.result.err == nil {
 		// The records are stored, but the caller must learn that the writer is poisoned.
 		g.result.unknown, g.result.err = true, err
@@ -219,12 +232,12 @@ func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 
 // store runs steps 1 to 4 of the write path for one batch, and returns the number of records
 // stored. If the error matches [segment.ErrUncertain], more may have been stored.
-func (w *Writer) store(buf []byte, ends []int64) (stored int, err error) {
-	a := w.active
+func (w *Writer) store(g *group) (stored int, err error) {
+	a, buf, ends := w.active, g.buf, g.ends
 	if err := a.Write(buf); err != nil {
-		return 0, w.syncRollback(err)
+		return 0, w.syncRollback(g, err)
 	}
-	if err := w.syncBatch(buf); err != nil {
+	if err := w.syncBatch(g); err != nil {
 		return 0, err
 	}
 	// From here the batch survives a power loss, but no other process sees it. Another program may
@@ -236,15 +249,21 @@ func (w *Writer) store(buf []byte, ends []int64) (stored int, err error) {
 	if err == nil {
 		return k, nil
 	}
-	return k, w.rollBackUnpublished(ends, k, err)
+	if g.journal != nil && k > 0 { // readers may have seen a part, so recovery must publish the rest
+		return 0, segment.Uncertain(err)
+	}
+	return k, w.syncRollback(g, w.rollBackUnpublished(ends, k, err))
 }
 
-// syncBatch makes a written batch durable under SyncAlways.
-func (w *Writer) syncBatch(buf []byte) error {
-	if w.opts.Sync != SyncAlways {
+// syncs reports whether g must be durable before it is published.
+func (w *Writer) syncs(g *group) bool { return w.opts.Sync == SyncAlways || g.journal != nil }
+
+// syncBatch makes a written batch durable, if it must be.
+func (w *Writer) syncBatch(g *group) error {
+	if !w.syncs(g) {
 		return nil
 	}
-	if err := w.reconcile(w.active.CheckRecords(int64(len(buf))), buf); err != nil {
+	if err := w.reconcile(w.active.CheckRecords(int64(len(g.buf))), g.buf); err != nil {
 		return err
 	}
 	if err := w.fsync(); err != nil {
@@ -256,8 +275,8 @@ func (w *Writer) syncBatch(buf []byte) error {
 
 // syncRollback syncs the truncation after the failure err, and returns err. Otherwise a power loss
 // could restore the failed write after records that were acknowledged later.
-func (w *Writer) syncRollback(err error) error {
-	if errors.Is(err, segment.ErrUncertain) || w.opts.Sync != SyncAlways {
+func (w *Writer) syncRollback(g *group, err error) error {
+	if errors.Is(err, segment.ErrUncertain) || !w.syncs(g) {
 		return err
 	}
 	if syncErr := w.fsync(); syncErr != nil {
@@ -279,5 +298,5 @@ func (w *Writer) rollBackUnpublished(ends []int64, k int, err error) error {
 	if truncateErr := w.active.CutTo(ends[len(ends)-1]-w.active.End(), keep); truncateErr != nil {
 		return errors.Join(err, truncateErr)
 	}
-	return w.syncRollback(err)
+	return err
 }

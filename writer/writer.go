@@ -35,11 +35,13 @@ type Writer struct {
 	changed    *sync.Cond // wakes callers that wait for exclusive access, space or a sync
 	active     *segment.Active
 	stats      counts
-	err        error   // why the writer is poisoned or closed; sticky
-	publishErr error   // the last index write failed; the next append retries it
-	tickets    tickets // the queue for exclusive access
-	leading    bool    // a leader is committing a group
-	forming    *group  // the group that appends join; nil if there is none
+	err        error         // why the writer is poisoned or closed; sticky
+	publishErr error         // the last index write failed; the next append retries it
+	tickets    tickets       // the queue for exclusive access
+	excluded   int           // the appends that wait for exclusive access to end
+	atomics    []*atomicCall // the queue of atomic appends
+	leading    bool          // a leader is committing a group
+	forming    *group        // the group that appends join; nil if there is none
 	spare      groupBuffers
 	buf        []byte    // encodes a direct batch that does not fit in the tail cache
 	ends       []int64   // the end position of each record of a direct batch

@@ -129,6 +129,8 @@ var table = []row{
 	{false, Partition + BadExt, isCopy, Other, OfPartition, Salvaged, 0, beforePartition},
 	{false, ID, nil, Other, OfPartition, Metadata, 0, reserved | beforePartition},
 	{false, ID, isTemp, Other, OfPartition, Transient, 0, beforePartition},
+	{false, Batches, nil, Other, OfPartition, Metadata, 0, reserved | beforePartition},
+	{false, Batches, isTemp, Other, OfPartition, Transient, 0, beforePartition},
 	{false, DirLock, nil, Other, OfPartition, Transient, 0, beforePartition},
 
 	// A topic can be deleted again until topic.json is gone. Its locks outlive that file.

@@ -14,6 +14,7 @@ import (
 const (
 	Partition = "partition.json"
 	ID        = Partition + ".id" // older releases can create a log beside a file with this prefix
+	Batches   = Partition + ".batches"
 	Topic     = "topic.json"
 	TopicLock = Topic + LockExt   // is created before topic.json, and stays
 	Config    = "jlq-config.json" // users may keep their own config.json with a log

@@ -14,6 +14,9 @@ type Batch struct {
 	// Keys is nil, or has an element for each record. One that is not nil selects the
 	// partition of a topic in place of the Key field.
 	Keys [][]byte
+	// Sources is nil, or has an element for each record. One that is not nil is compared in place of the
+	// record when an append is repeated, because the record has a part that varies, such as the current time.
+	Sources [][]byte
 	Routing
 	NoIDs bool // the caller does not need IDs, so Append may omit them
 
@@ -53,6 +56,14 @@ type Routing struct {
 	// Expect, if set, is the offset that the first record must get. Otherwise nothing is
 	// stored, and the error is a *partition.ConflictError.
 	Expect *uint64
+
+	// Atomic stores all records or none. They must go to one partition, and fit in one atomic batch.
+	// Otherwise nothing is stored, and the error matches partition.ErrNotAtomic.
+	Atomic bool
+	// IdempotencyKey, if set, names the records of one [Destination.Append], or all input of an
+	// [Appender]. A repeat stores only those that are missing, and reports the IDs of all. Other records
+	// under the same key fail with an error that matches partition.ErrKeyReused.
+	IdempotencyKey string
 }
 
 // The errors of a [Routing] that does not suit its destination.
@@ -64,8 +75,9 @@ var (
 
 // Result counts the records of any number of appends.
 type Result struct {
-	Stored  uint64
-	Unknown bool // a failed append may have stored more; reopening the log decides
+	Stored   uint64
+	Repeated uint64 // those of them that an earlier append with the same idempotency key had stored
+	Unknown  bool   // a failed append may have stored more; reopening the log decides
 
 	// For one partition: the stored records are in [First, Next), possibly among those
 	// of other writers.

@@ -4,6 +4,7 @@ package hooks
 import (
 	"time"
 
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -40,6 +41,10 @@ type Owner struct {
 	// base. They are durable, and valid only during the call. It may be nil, and it may
 	// be called concurrently with Save.
 	Stored func(base uint64, lines []byte)
+
+	// Journal opens the batch journal of a log that ends at offset next. The writer closes it before
+	// it gives up exclusive access. Journal is nil for a plain file, and may be called concurrently with Save.
+	Journal func(next uint64) (*batches.Journal, error)
 
 	// Relock moves the lock of the records file to the file that has replaced it.
 	// It may be nil.

@@ -35,6 +35,7 @@ type Active struct {
 	idxInfo vfs.Info
 	end     int64        // of the records that were accepted
 	idxEnd  int64        // of the entries that were written
+	marked  int          // bytes of the next entry that are written; see Intent
 	scratch []byte       // buffer for encoding entries
 	sums    *unsavedSums // nil for a plain file
 
@@ -149,7 +150,7 @@ func (a *Active) Check(ahead int64) error {
 	if err := a.CheckRecords(ahead); err != nil {
 		return err
 	}
-	return a.check(a.Index, a.idxInfo, a.idxEnd)
+	return a.check(a.Index, a.idxInfo, a.idxEnd+int64(a.marked))
 }
 
 // CheckRecords is Check for the records file alone.
@@ -201,22 +202,25 @@ func (a *Active) check(name string, opened vfs.Info, size int64) error {
 }
 
 // Publish appends entries to the index, which makes their records visible to every process. k
-// is the number of entries written. On failure it removes a partial entry.
+// is the number of entries written. On failure it removes a partial entry, except for a mark.
 func (a *Active) Publish(ends []int64) (k int, err error) {
 	a.scratch = a.scratch[:0]
 	for _, end := range ends {
 		a.scratch = index.AppendEntry(a.scratch, end)
 	}
-	n, err := a.idx.Write(a.scratch)
+	n, err := a.idx.Write(a.scratch[a.marked:])
+	if n += a.marked; n >= index.EntrySize {
+		a.marked = 0
+	}
 	if err == nil {
 		a.idxEnd += int64(n)
 		return len(ends), nil
 	}
 	whole := int64(n / index.EntrySize)
 	a.idxEnd += whole * index.EntrySize
-	if n%index.EntrySize != 0 {
+	if n%index.EntrySize != a.marked {
 		// Readers ignore a partial entry, but it would misalign all later ones.
-		if cutErr := cut(a.idx, a.idxEnd+int64(n%index.EntrySize), a.idxEnd); cutErr != nil {
+		if cutErr := cut(a.idx, a.idxEnd+int64(n%index.EntrySize), a.idxEnd+int64(a.marked)); cutErr != nil {
 			return int(whole), uncertain{errors.Join(err, cutErr)}
 		}
 	}

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -19,6 +20,9 @@ type RecoverOptions struct {
 	Strict  func([]byte) error // validates a record in strict mode
 	MaxLine int                // bytes of the largest record
 	Perm    fs.FileMode        // of new files; 0 means that of the log, so create them through [vfs.Like]
+
+	Intent Intent       // the atomic write that was in progress, if any
+	Void   func() error // durably voids Intent
 }
 
 // Recover prepares a segment of dir for appending, and returns it with the offset of its next
@@ -31,6 +35,7 @@ type RecoverOptions struct {
 //	discard the search index  nothing has changed
 //	quarantine the torn tail  the same, without a search index
 //	truncate it               the next recovery reuses the identical copy
+//	void a dropped intent     the next recovery finds none of its bytes, and voids it
 //	rewrite and sync          the same as after the original crash
 //	repair the index          the next recovery derives it again
 //	sync, if no step has      a killed recovery's truncation may be undone, and is repeated
@@ -115,7 +120,7 @@ func (r *recovery) survey() error {
 		return err
 	}
 	defer rec.Close()
-	s := surveyor{pair: r.pair, rec: rec, meta: r.opts.Meta, strict: r.opts.Strict, limit: r.opts.MaxLine}
+	s := surveyor{pair: r.pair, rec: rec, meta: r.opts.Meta, strict: r.opts.Strict, limit: r.opts.MaxLine, intent: r.opts.Intent}
 	s.recSize, r.rec = recInfo.Size, recInfo
 	idx, idxInfo, err := openAppend(r.fsys, r.pair.Index)
 	switch {
@@ -167,9 +172,9 @@ func (r *recovery) repair() error {
 			return err
 		}
 	}
-	steps := []func() error{r.truncateTail, r.rewriteUnsynced, r.repairIndex, r.saveMeta}
+	steps := []func() error{r.truncateTail, r.voidIntent, r.rewriteUnsynced, r.repairIndex, r.saveMeta}
 	if r.sealed {
-		steps[3] = r.syncTruncation
+		steps[len(steps)-1] = r.syncTruncation
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -185,6 +190,10 @@ func (r *recovery) fillReport() {
 	base := r.pair.Base
 	if m := r.opts.Meta; m != nil && f.end.n > 0 && r.opts.Mode.Validate == ValidateStrictName && m.Validate != ValidateStrictName {
 		r.report.WasChecked = m.Validate
+	}
+	if f.overtaken {
+		r.report.warn(fmt.Sprintf("kept the records from offset %d on, which an older release may have acknowledged", r.opts.Intent.First),
+			fmt.Errorf("%w there, and they may include a part of it", errUnfinished))
 	}
 	if f.rebuild != "" {
 		r.report.IndexRebuilt, r.report.IndexReason = true, f.rebuild

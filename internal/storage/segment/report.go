@@ -43,7 +43,7 @@ type Report struct {
 	NewlineAdded   bool // a newline was added to the last line of a plain file
 	IncompleteTail bool // and that line is not complete JSON
 
-	Warning string // the I/O errors that did not stop recovery; for display
+	Warning string // the problems that did not stop recovery; for display
 }
 
 // warn records an error that recovery worked around.

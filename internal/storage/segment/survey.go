@@ -37,6 +37,9 @@ type survey struct {
 	end      mark   // the end of the valid records
 	rebuild  string // why the index must be rebuilt, or ""
 	bad      error  // what is wrong with the line after end, or nil
+
+	unfinished bool // the write of the intent is incomplete, and must be dropped
+	overtaken  bool // it is incomplete, but the lines in its place may have been acknowledged
 }
 
 // mark is a line end: the number of records before it, and its position.
@@ -54,6 +57,7 @@ type surveyor struct {
 	meta   *Meta // nil if partition.json is missing
 	strict func([]byte) error
 	limit  int
+	intent Intent
 	match  indexMatch
 }
 
@@ -67,6 +71,9 @@ func (s *surveyor) run() error {
 	}
 	s.setDurable(highest.pos)
 	if err := s.checkSynced(); err != nil {
+		return err
+	}
+	if err := s.checkIntent(highest.pos); err != nil {
 		return err
 	}
 	if err := s.findAnchor(); err != nil {
@@ -223,6 +230,8 @@ func (s *surveyor) scan() error {
 // checkLine returns the reason why l is not a valid record, or nil.
 func (s *surveyor) checkLine(l Line) error {
 	switch {
+	case s.unfinished && l.Start >= s.intent.Start:
+		return errUnfinished
 	case l.NUL() && (s.meta != nil || !l.Whole || l.Start >= s.checkFrom):
 		return errNUL
 	case !l.Whole:

@@ -1,0 +1,25 @@
+// Package batches answers whether a batch was stored. It defines the atomic append that every
+// writable backend implements, and the journal with which a local partition does so.
+//
+// A backend stores a [Request] whole or not at all. If the request has a key, the backend keeps an
+// [Entry] for it, on the condition that the key's last entry is the one that the caller expects.
+// Callers decide what a repeat is, so that rule is the same for all backends.
+//
+// # Crash table
+//
+// A local writer stores the requests of concurrent callers with one write to one segment:
+//
+//	a crash before this step       leaves                          recovery
+//	1 mark the index               nothing                         does nothing
+//	2 write and sync the journal   a mark, maybe an intent         removes both
+//	3 write and sync the records   an intent and some of the bytes quarantines them, voids the intent
+//	4 publish the records          an intent and all of the bytes  publishes them, commits the entries
+//	5 commit the entries           the same, published             commits the entries
+//
+// Step 5 is not synced, because the records prove the outcome. A roll syncs it, before a trim can
+// remove that proof. [segment.Intent] explains the mark, and what recovery does if an older release
+// has opened the log first.
+//
+// The records can be lost later, in a repair or a restore. An entry therefore has a hash of its
+// records, and a repeat counts only if the log still has them or has trimmed them.
+package batches

@@ -1,0 +1,212 @@
+package batches
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// MaxPending limits the entries of one call of [Journal.Begin].
+const MaxPending = 4096
+
+// growBytes is the step in which the file grows. A sync is cheaper if the size stays the same.
+const growBytes = 16 << 10
+
+// ErrDamaged is matched by the error for a journal that cannot be read whole.
+var ErrDamaged = errors.New("the batch journal is damaged, so a repeated append could store duplicates; run 'jlq repair' on the log")
+
+// Journal is the file in which a partition keeps its keys, and the intent of the write in progress.
+// The first atomic append creates it. It is not safe for concurrent use.
+//
+// The caller holds the writer's locks from Open to Close. Other processes may change the file
+// before the next Open, which keeps what is still valid of the table of keys.
+type Journal struct {
+	fsys vfs.FS
+	path string
+	perm fs.FileMode
+
+	file    vfs.File // nil if the journal is closed or does not exist
+	header  header
+	written []Entry // by the last Begin
+	table   table
+}
+
+// NewJournal returns the journal of the partition in dir. It does no I/O. A perm of 0 gives a new
+// file the mode of the log.
+func NewJournal(fsys vfs.FS, dir string, perm fs.FileMode) *Journal {
+	return &Journal{fsys: vfs.Like(fsys, filepath.Join(dir, filename.Partition)), path: filepath.Join(dir, filename.Batches), perm: perm}
+}
+
+// Open reads the header. A missing file is an empty journal. After an error, the journal is closed
+// and has no intent.
+func (j *Journal) Open() error {
+	j.header = header{}
+	file, err := j.fsys.Open(j.path, os.O_RDWR, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	j.file = file
+	b := make([]byte, EntrySize)
+	n, err := file.ReadAt(b, 0)
+	if err != nil && err != io.EOF {
+		return errors.Join(err, j.Close())
+	}
+	if j.header, err = parseHeader(b[:n]); err != nil {
+		return errors.Join(&fs.PathError{Op: "read", Path: j.path, Err: err}, j.Close())
+	}
+	return nil
+}
+
+// Close closes the file, if it is open.
+func (j *Journal) Close() error {
+	file := j.file
+	if j.file = nil; file == nil {
+		return nil
+	}
+	return file.Close()
+}
+
+// Intent returns the write that was begun and neither committed nor aborted, or the zero value.
+func (j *Journal) Intent() segment.Intent { return j.header.intent }
+
+// Begin durably stores the intent to write the records that end at offset next, with the entries of
+// their keys. After an error the journal has neither, unless the error matches [segment.ErrUncertain].
+func (j *Journal) Begin(intent segment.Intent, next uint64, entries []Entry) error {
+	if j.file == nil || int(j.header.committed)+len(entries) > maxEntries {
+		if err := j.compact(); err != nil {
+			return err
+		}
+	}
+	if len(entries) > 0 {
+		b := make([]byte, 0, len(entries)*EntrySize)
+		for _, e := range entries {
+			b = e.Append(b)
+		}
+		start := position(j.header.committed)
+		if end := start + int64(len(b)); start == EntrySize || start/growBytes != end/growBytes {
+			b = append(b, make([]byte, growBytes-end%growBytes)...)
+		}
+		if _, err := j.file.WriteAt(b, start); err != nil {
+			return err
+		}
+	}
+	j.written = entries
+	j.header = header{committed: j.header.committed, pending: uint32(len(entries)), next: next, intent: intent}
+	return j.Sync()
+}
+
+// Commit makes the entries of the last Begin count. Their records must be durable. After an error
+// or a power loss, [Journal.Settle] has the same result.
+func (j *Journal) Commit() error {
+	committed := header{committed: j.header.committed + j.header.pending, next: j.header.next}
+	if _, err := j.file.WriteAt(committed.encode(), 0); err != nil {
+		return err
+	}
+	j.header = committed
+	if len(j.written) > 0 && j.table.len()+uint32(len(j.written)) == committed.committed {
+		for _, e := range j.written {
+			j.table.add(e)
+		}
+		j.table.header = committed
+	}
+	return nil
+}
+
+// Abort durably voids the intent and its entries. No power loss may bring back any of its records.
+// An error matches [segment.ErrUncertain].
+func (j *Journal) Abort() error {
+	j.header = header{committed: j.header.committed, next: j.header.intent.First}
+	return j.Sync()
+}
+
+// Sync writes the header, and makes the journal durable. An error matches [segment.ErrUncertain].
+func (j *Journal) Sync() error {
+	if j.file == nil {
+		return nil
+	}
+	_, err := j.file.WriteAt(j.header.encode(), 0)
+	if err == nil {
+		err = j.file.Sync()
+	}
+	if err != nil {
+		return segment.Uncertain(err)
+	}
+	return nil
+}
+
+// Settle makes the journal agree with a recovered log that ends at offset next. It decides the
+// entries of an intent that a crash has left, and removes those of records that were truncated.
+// found reports whether the log has the records of an entry. Usually Settle does no I/O.
+func (j *Journal) Settle(next uint64, found func(Entry) (bool, error)) error {
+	h := j.header
+	if h.intent == (segment.Intent{}) && h.next <= next {
+		return nil
+	}
+	keep := h.committed + h.pending
+	for i := keep; i > 0; i-- {
+		e, err := j.entry(i - 1)
+		pending := i > h.committed
+		// Unless Begin returned, the place of a pending entry can hold anything.
+		unwritten := pending && (errors.Is(err, ErrDamaged) || err == nil && e.First < h.intent.First)
+		if unwritten || err == nil && e.First >= next {
+			keep = i - 1
+			continue
+		} else if err != nil {
+			return err
+		} else if !pending && e.Next() <= next {
+			break
+		}
+		if ok, err := found(e); err != nil {
+			return err
+		} else if ok {
+			continue
+		}
+		e.Lost = true
+		if _, err := j.file.WriteAt(e.Append(nil), position(i-1)); err != nil {
+			return err
+		}
+		if err := j.Sync(); err != nil { // before the header commits the entry
+			return err
+		}
+	}
+	j.header = header{committed: keep, next: next}
+	return j.Sync()
+}
+
+// position returns where entry i starts.
+func position(i uint32) int64 { return (int64(i) + 1) * EntrySize }
+
+func (j *Journal) entry(i uint32) (e Entry, err error) {
+	err = j.scan(i, i+1, func(read Entry) { e = read })
+	return e, err
+}
+
+// scan calls visit for the entries [from, to).
+func (j *Journal) scan(from, to uint32, visit func(Entry)) error {
+	const perRead = 1024
+	buf := make([]byte, min(to-from, perRead)*EntrySize)
+	for from < to {
+		b := buf[:min(to-from, perRead)*EntrySize]
+		n, err := j.file.ReadAt(b, position(from))
+		if err != nil && err != io.EOF {
+			return err
+		}
+		for clear(b[n:]); len(b) > 0; b = b[EntrySize:] {
+			e, ok := ParseEntry(b[:EntrySize])
+			if !ok {
+				return &fs.PathError{Op: "read", Path: j.path, Err: ErrDamaged}
+			}
+			visit(e)
+			from++
+		}
+	}
+	return nil
+}

@@ -1,0 +1,71 @@
+package batches
+
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// table finds the committed entries of a key. It holds only their numbers, counted from 1, in one
+// chain for each prefix of a key. The first lookup builds it, so a writer without keys has none.
+type table struct {
+	newest   map[uint32]uint32 // the start of each chain
+	previous []uint32          // for each entry, the one before it in its chain, or 0
+	last     Entry             // the entry that was added last
+	header   header            // of the journal when the table was last complete
+}
+
+func (k Key) prefix() uint32 { return binary.BigEndian.Uint32(k[:]) }
+
+func (t *table) len() uint32 { return uint32(len(t.previous)) }
+
+func (t *table) add(e Entry) {
+	if t.newest == nil {
+		t.newest = make(map[uint32]uint32, cap(t.previous))
+	}
+	t.previous = append(t.previous, t.newest[e.Key.prefix()])
+	t.newest[e.Key.prefix()], t.last = t.len(), e
+}
+
+// load brings the table up to date with the file.
+func (j *Journal) load() error {
+	t := &j.table
+	if t.header == j.header {
+		return nil
+	}
+	// Removing an entry moves all later ones, so the last one shows whether the table is still valid.
+	valid := t.len() > 0 && t.len() <= j.header.committed
+	if valid {
+		e, err := j.entry(t.len() - 1)
+		if err != nil {
+			return err
+		}
+		valid = e.Same(t.last)
+	}
+	if !valid {
+		*t = table{previous: make([]uint32, 0, j.header.committed)}
+	}
+	if err := j.scan(t.len(), j.header.committed, t.add); err != nil {
+		*t = table{}
+		return err
+	}
+	t.header = j.header
+	return nil
+}
+
+// Entries returns up to limit of the latest committed entries of a key, oldest first.
+func (j *Journal) Entries(key Key, limit int) (entries []Entry, err error) {
+	if err := j.load(); err != nil {
+		return nil, err
+	}
+	for n := j.table.newest[key.prefix()]; n > 0 && len(entries) < limit; n = j.table.previous[n-1] {
+		e, err := j.entry(n - 1)
+		if err != nil {
+			return nil, err
+		}
+		if e.Key == key {
+			entries = append(entries, e)
+		}
+	}
+	slices.Reverse(entries)
+	return entries, nil
+}

@@ -1,0 +1,96 @@
+package segment
+
+import (
+	"errors"
+	"hash/crc32"
+	"io"
+
+	"example.com/jlq/index"
+)
+
+// Intent announces a write that recovery must keep whole or drop whole. Package batches stores it.
+//
+// Older releases ignore it. After a crash, one of them can acknowledge other records in its place,
+// or even some of the same ones, and a power loss can then unpublish those. An intent therefore
+// applies only until the next recovery by any release. Every recovery leaves two durable traces: it
+// moves the watermark to the end of the records, and it removes a partial entry from the index.
+//
+// So the writer first marks the index with one byte of the next entry, which is always 0. It syncs
+// that mark if the watermark is already at the end. The mark also makes the next shared writer run
+// recovery, even if no record was written.
+type Intent struct {
+	Base       uint64 // of the segment
+	First      uint64 // the offset of the first record
+	Start, End int64  // the positions of the lines
+	CRC        uint32 // their CRC32C
+}
+
+// markBytes is the length of the mark in the index.
+const markBytes = 1
+
+var errUnfinished = errors.New("an atomic batch was interrupted")
+
+// Announce marks the index, and returns the intent to write lines from offset first on. With
+// durable, it syncs the mark. Publish completes the mark, and Withdraw removes it.
+func (a *Active) Announce(first uint64, lines []byte, durable bool) (Intent, error) {
+	n, err := a.idx.Write(make([]byte, markBytes))
+	if a.marked = n; err != nil {
+		return Intent{}, err
+	}
+	if durable {
+		if err := a.idx.Sync(); err != nil {
+			return Intent{}, uncertain{err}
+		}
+	}
+	return Intent{a.Base, first, a.end, a.end + int64(len(lines)), crc32.Checksum(lines, castagnoli)}, nil
+}
+
+// Withdraw removes the mark of Announce. The intent must be void. An error matches [ErrUncertain].
+func (a *Active) Withdraw() error {
+	if err := cut(a.idx, a.idxEnd+int64(a.marked), a.idxEnd); err != nil {
+		return uncertain{err}
+	}
+	a.marked = 0
+	return nil
+}
+
+// checkIntent finds what has become of s.intent. published is the position of the highest valid entry.
+func (s *surveyor) checkIntent(published int64) error {
+	in := s.intent
+	if in == (Intent{}) || in.Base != s.pair.Base || s.recSize < in.Start {
+		return nil
+	}
+	whole := false
+	if s.recSize >= in.End {
+		crc := crc32.New(castagnoli)
+		if _, err := io.Copy(crc, io.NewSectionReader(s.rec, in.Start, in.End-in.Start)); err != nil {
+			return err
+		}
+		whole = crc.Sum32() == in.CRC
+	}
+	startsLine, err := s.atLineStart(in.Start)
+	if err != nil {
+		return err
+	}
+	marked := s.idxSize == int64(in.First-in.Base+1)*index.EntrySize+markBytes
+	unrecovered := marked && s.synced() <= in.Start || s.meta != nil && s.synced() < in.Start
+	if unrecovered && startsLine && published <= in.Start && s.recSize <= in.End {
+		s.unfinished = !whole
+		s.durable = min(s.durable, in.Start) // the write may exceed the size of an ordinary batch
+	} else {
+		s.overtaken = !whole && s.recSize > in.Start
+	}
+	return nil
+}
+
+// voidIntent voids the intent of a write that was dropped. It precedes the repair of the index,
+// because the mark keeps shared writers from appending under the intent.
+func (r *recovery) voidIntent() error {
+	if !r.found.unfinished {
+		return nil
+	}
+	if err := r.syncTruncation(); err != nil {
+		return err
+	}
+	return r.opts.Void()
+}

@@ -1,0 +1,167 @@
+package partition
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/batches"
+)
+
+// MaxAtomicBytes limits the records of one [Partition.AppendAtomic], counting a newline for each.
+// A single record is limited only by [Options.MaxRecordBytes].
+const MaxAtomicBytes = batches.MaxBytes
+
+var (
+	// ErrKeyReused means that an idempotency key was already used for other records.
+	ErrKeyReused = batches.ErrKeyReused
+	// ErrNotAtomic means that a batch is too large to be stored atomically, or that its log cannot
+	// give that guarantee. The message says which. Nothing was stored.
+	ErrNotAtomic = batches.ErrNotAtomic
+)
+
+// AppendOptions are the conditions of [Partition.AppendAtomic]. The zero value has none.
+type AppendOptions struct {
+	// Key, unless it is empty, makes the append safe to repeat. If the partition has stored the same
+	// records with this key, the call stores nothing and returns their first offset. If it has stored
+	// others, the error matches [ErrKeyReused].
+	//
+	// A partition remembers at least its last 100,000 keys, even if their records are trimmed. It
+	// forgets a key if it loses any of the records, as in a repair or a restore.
+	Key string
+
+	// Expect, if not nil, is the offset that the first record must get. Otherwise nothing is stored,
+	// and the error is a [*ConflictError]. A repeat of a Key succeeds whatever Expect is.
+	Expect *uint64
+}
+
+// AppendAtomic stores all records at consecutive offsets, or none of them, and returns the first
+// offset. That holds after any crash, and no reader gets a record of a batch that is later dropped.
+// The batch is durable when the call returns, in every sync mode, and concurrent calls share their
+// fsyncs. It goes into one segment, even if it exceeds the segment limits. AppendAtomic does not
+// retain data, and opts may be nil. An empty batch tests the conditions, and does not use up its key.
+//
+// An error is a [*ConflictError] or a [*BatchError]. Nothing was stored, unless the latter has Unknown
+// set. In that case, open the log again and repeat the call with the same key. The error matches
+// [ErrNotAtomic] for a plain file, and for more than [MaxAtomicBytes].
+func (p *Partition) AppendAtomic(data [][]byte, opts *AppendOptions) (first uint64, err error) {
+	opts = cmp.Or(opts, &AppendOptions{})
+	internal, ctx := private.Of(p), context.Background()
+	if data, err = internal.PrepareAtomic(data); err != nil {
+		return 0, err
+	}
+	r := batches.Request{Records: data, Expect: opts.Expect}
+	if opts.Key != "" {
+		r.Input = batches.Input{Key: batches.NewKey(opts.Key), To: uint64(len(data)), Final: true}
+		for _, record := range data {
+			r.Digest = r.Digest.Add(record)
+		}
+	}
+	for {
+		if len(data) > 0 {
+			stored, err := internal.StoreAtomic(r)
+			if err == nil && r.After.Count > 0 {
+				p.warn(fmt.Sprintf("stored a repeated batch again at offset %d, because the log has lost some of the records that its key stored", stored.First))
+			}
+			if !errors.Is(err, batches.ErrStale) {
+				return stored.First, err
+			}
+		}
+		entries, err := internal.Entries(ctx, r.Key)
+		if err != nil {
+			return 0, err
+		}
+		if r.After = batches.Last(entries); r.After.Count > 0 && !r.After.Lost {
+			if e := r.After; e.To != r.To || e.Digest != r.Digest || uint64(e.Count) != r.To {
+				return 0, &BatchError{Err: p.loc.Error("append", fmt.Errorf("%w, at offset %d; use a new key for new records", ErrKeyReused, e.First))}
+			}
+			return r.After.First, nil
+		}
+		if len(data) == 0 {
+			head, _, err := p.appender.append(ctx, r.Expect, nil, true)
+			return head.first, err
+		}
+	}
+}
+
+// PrepareAtomic validates records, and returns them as they are to be stored. An error is a [*BatchError].
+func (p *privatePartition) PrepareAtomic(data [][]byte) ([][]byte, error) {
+	log, err := p.atomicLog()
+	if err != nil {
+		return nil, err
+	}
+	if data, err = log.Prepare(data); err != nil {
+		return nil, &BatchError{Err: err}
+	}
+	return data, nil
+}
+
+// StoreAtomic stores a request whose records are valid. The error is [batches.ErrStale], or one of
+// those of [Partition.AppendAtomic].
+func (p *privatePartition) StoreAtomic(r batches.Request) (batches.Entry, error) {
+	log, err := p.atomicLog()
+	if err != nil {
+		return batches.Entry{}, err
+	}
+	if batches.Fit(r.Records) < len(r.Records) {
+		return batches.Entry{}, &BatchError{Err: p.loc.Error("append", batches.ErrTooLarge)}
+	}
+	return log.AppendAtomic(r)
+}
+
+// FitAtomic returns how many leading records of a long input should form its next request, so that it
+// respects the limits of the backend and of a segment. That is at least one.
+func (p *privatePartition) FitAtomic(data [][]byte) int {
+	log, err := p.atomicLog()
+	if err != nil {
+		return len(data) // StoreAtomic returns the error
+	}
+	return batches.Fit(data[:log.Fit(data)])
+}
+
+// Entries returns the batches that were stored with a key, oldest first. The earliest ones of a long
+// input may be forgotten. It reads their records to set Lost. An error is a [*BatchError].
+func (p *privatePartition) Entries(ctx context.Context, key batches.Key) ([]batches.Entry, error) {
+	log, err := p.atomicLog()
+	if err != nil || key == (batches.Key{}) {
+		return nil, err
+	}
+	entries, err := log.Entries(key)
+	if err != nil {
+		return nil, err
+	}
+	for i, e := range entries {
+		if e.Lost {
+			continue
+		}
+		found, trimmed, err := private.Of(p.log).HasBatch(ctx, e)
+		if err != nil {
+			return nil, &BatchError{Err: fmt.Errorf("cannot check the records that the idempotency key stored: %w", err)}
+		}
+		entries[i].Lost = !found && !trimmed
+	}
+	return entries, nil
+}
+
+// atomicLog is the part of an appender that stores atomic batches. The writer documents its methods.
+type atomicLog interface {
+	Prepare(data [][]byte) ([][]byte, error)
+	Fit(data [][]byte) int
+	AppendAtomic(r batches.Request) (batches.Entry, error)
+	Entries(key batches.Key) ([]batches.Entry, error)
+}
+
+func (p *privatePartition) atomicLog() (atomicLog, error) {
+	switch a := p.appender.(type) {
+	case fileAppender:
+		if p.place.Bare {
+			return nil, &BatchError{Err: p.loc.Error("append", batches.ErrPlainFile)}
+		}
+		return private.Of(a.Writer), nil
+	case atomicLog:
+		return a, nil
+	}
+	return nil, &BatchError{Err: ErrReadOnly}
+}

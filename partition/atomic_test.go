@@ -1,0 +1,185 @@
+package partition
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs/vfstest"
+)
+
+// command returns the three events of command n.
+func command(n int) (events [][]byte) {
+	for i := range 3 {
+		events = append(events, fmt.Appendf(nil, `{"command":%d,"event":%d}`, n, i))
+	}
+	return events
+}
+
+// requireCommand appends command n under its own key, and checks its first offset.
+func requireCommand(t *testing.T, p *Partition, n int, want uint64) {
+	t.Helper()
+	first, err := p.AppendAtomic(command(n), &AppendOptions{Key: fmt.Sprint(n)})
+	require.NoError(t, err)
+	require.Equal(t, want, first)
+}
+
+// withLog runs do on an open log.
+func withLog(t *testing.T, path string, opts *Options, do func(*Partition)) {
+	t.Helper()
+	p, err := Open(path, opts)
+	require.NoError(t, err)
+	defer func() { require.NoError(t, p.Close()) }()
+	do(p)
+}
+
+var atomicModes = []Options{{}, {Sync: SyncInterval}, {Sync: SyncOS}, {Sync: SyncBuffered}, {Shared: true}, {Shared: true, Sync: SyncOS}}
+
+func TestAppendAtomic(t *testing.T) {
+	for _, opts := range atomicModes {
+		opts.FS, opts.SegmentRecords = vfstest.NewMem(), 2
+		withLog(t, "/p", &opts, func(p *Partition) {
+			_, err := p.Append([]byte(`0`))
+			require.NoError(t, err)
+			requireCommand(t, p, 1, 1)
+			require.EqualValues(t, 4, p.Durable())
+			requireCommand(t, p, 1, 1)
+
+			for _, other := range [][][]byte{command(2), command(1)[:2], append(command(1), []byte(`0`)), nil} {
+				_, err = p.AppendAtomic(other, &AppendOptions{Key: "1"})
+				require.ErrorIs(t, err, ErrKeyReused)
+			}
+			for _, data := range [][][]byte{command(2), nil} {
+				_, err = p.AppendAtomic(data, &AppendOptions{Key: "2", Expect: new(uint64(1))})
+				require.Equal(t, &ConflictError{Expect: 1, Next: 4}, err)
+			}
+			_, err = p.AppendAtomic([][]byte{[]byte(`1`), []byte(`{`)}, &AppendOptions{Key: "2"})
+			require.ErrorAs(t, err, new(*RecordError))
+			for range 2 {
+				first, err := p.AppendAtomic(command(2), &AppendOptions{Key: "2", Expect: new(uint64(4))})
+				require.NoError(t, err)
+				require.EqualValues(t, 4, first)
+			}
+			for _, want := range []uint64{7, 10} {
+				first, err := p.AppendAtomic(command(2), nil)
+				require.NoError(t, err)
+				require.Equal(t, want, first)
+			}
+		})
+	}
+}
+
+func TestAppendAtomicRefusals(t *testing.T) {
+	opts := &Options{FS: vfstest.NewMem(), Validate: Frame}
+	half := bytes.Repeat([]byte("x"), MaxAtomicBytes/2-1)
+	for path, data := range map[string][][]byte{"/plain.jsonl": command(0), "/p": {half, half, []byte("x")}} {
+		withLog(t, path, opts, func(p *Partition) {
+			_, err := p.AppendAtomic(data, nil)
+			require.ErrorIs(t, err, ErrNotAtomic)
+			require.Zero(t, p.Writer().Next())
+		})
+	}
+	withLog(t, "/p", opts, func(p *Partition) {
+		_, err := p.AppendAtomic([][]byte{half, half}, nil)
+		require.NoError(t, err)
+	})
+	p, err := OpenReader("/p", opts)
+	require.NoError(t, err)
+	_, err = p.AppendAtomic(command(0), nil)
+	require.ErrorIs(t, err, ErrReadOnly)
+	require.NoError(t, p.Close())
+}
+
+func TestKeysOutliveSegments(t *testing.T) {
+	dir, opts := t.TempDir(), &Options{SegmentRecords: 3, Compress: true}
+	for _, before := range []uint64{0, 3, 12, 12} {
+		withLog(t, dir, opts, func(p *Partition) {
+			for n := range 4 {
+				requireCommand(t, p, n, uint64(3*n))
+			}
+			require.NoError(t, p.Trim(before))
+		})
+	}
+}
+
+// A backup that is copied over a log, or that was made while it grew, has a journal that is ahead of its records.
+func TestKeysOfLostRecords(t *testing.T) {
+	for _, olderRelease := range []bool{false, true} {
+		dir, backup := t.TempDir(), t.TempDir()
+		withLog(t, dir, nil, func(p *Partition) { requireCommand(t, p, 0, 0) })
+		require.NoError(t, os.CopyFS(backup, os.DirFS(dir)))
+		withLog(t, dir, nil, func(p *Partition) { requireCommand(t, p, 1, 3) })
+
+		grow := func(p *Partition) {
+			_, err := p.AppendBatch(command(9))
+			require.NoError(t, err)
+		}
+		if olderRelease { // it does not see the journal
+			withLog(t, backup, nil, grow)
+		}
+		require.NoError(t, os.Rename(filepath.Join(dir, filename.Batches), filepath.Join(backup, filename.Batches)))
+		var warnings strings.Builder
+		withLog(t, backup, &Options{Logger: slog.New(slog.NewTextHandler(&warnings, nil))}, func(p *Partition) {
+			if !olderRelease {
+				grow(p)
+				require.NoError(t, p.Trim(6))
+			}
+			requireCommand(t, p, 0, 0)
+			requireCommand(t, p, 1, 6)
+			requireCommand(t, p, 1, 6)
+		})
+		require.Equal(t, olderRelease, strings.Contains(warnings.String(), "stored a repeated batch again"))
+	}
+}
+
+// Every caller sends every command, between ordinary appends.
+func TestAppendAtomicConcurrently(t *testing.T) {
+	const callers, commands = 6, 30
+	for _, opts := range atomicModes {
+		opts.FS, opts.SegmentRecords = vfstest.NewMem(), 50
+		withLog(t, "/p", &opts, func(p *Partition) {
+			writers := []*Partition{p, p}
+			if opts.Shared {
+				second, err := Open("/p", &opts)
+				require.NoError(t, err)
+				defer func() { require.NoError(t, second.Close()) }()
+				writers[1] = second
+			}
+			var firsts [callers][commands]uint64
+			var errs [callers]error
+			var wg sync.WaitGroup
+			for c := range callers {
+				wg.Go(func() {
+					for n := range commands {
+						first, err := writers[c%2].AppendAtomic(command(n), &AppendOptions{Key: fmt.Sprint(n)})
+						_, plainErr := writers[c%2].Append([]byte(`0`))
+						firsts[c][n], errs[c] = first, errors.Join(errs[c], err, plainErr)
+					}
+				})
+			}
+			wg.Wait()
+			require.NoError(t, errors.Join(errs[:]...))
+			for c := range callers {
+				require.Equal(t, firsts[0], firsts[c])
+			}
+			for n, first := range firsts[0] {
+				for i, want := range command(n) {
+					got, err := p.Get(first + uint64(i))
+					require.NoError(t, err)
+					require.Equal(t, want, got)
+				}
+			}
+			_, next := p.Bounds()
+			require.EqualValues(t, (3+callers)*commands, next)
+		})
+	}
+}

@@ -1,0 +1,38 @@
+package reader
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"github.com/cespare/xxhash/v2"
+
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// HasBatch reports whether the log has the records that e describes, or else whether a trim has
+// dropped any of them. An error means that they cannot be read.
+func (l *privateLog) HasBatch(ctx context.Context, e batches.Entry) (found, trimmed bool, err error) {
+	log := (*Log)(l)
+	if err := log.reopenAt(e.First); err != nil {
+		return false, false, err
+	}
+	r := log.View(ctx, ViewOptions{}).borrow()
+	defer r.recycle()
+	r.onMismatch = MismatchIgnore // other records of the same blocks do not matter
+	sum := xxhash.New()
+	for r.next, r.limit = e.First, e.Next(); r.next < e.Next(); {
+		record, err := r.Next()
+		if outside, ok := errors.AsType[*segment.RangeError](err); ok {
+			return false, outside.Gone() > 0, nil
+		} else if err == io.EOF {
+			return false, false, nil
+		} else if err != nil {
+			return false, false, err
+		}
+		sum.Write(record.Data) // it never fails
+		sum.Write(newline)
+	}
+	return sum.Sum64() == e.Sum, false, nil
+}
