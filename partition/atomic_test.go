@@ -183,3 +183,17 @@ func TestAppendAtomicConcurrently(t *testing.T) {
 		})
 	}
 }
+
+// TestGoldenJournal opens a log whose writer was killed within its third batch.
+func TestGoldenJournal(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join("..", "testdata", "batches-v1"))))
+	withLog(t, dir, nil, func(p *Partition) {
+		require.EqualValues(t, len(command(2)[0])+1, p.Recovery().TornBytes)
+		require.EqualValues(t, 6, p.Durable())
+		for n := range 3 {
+			requireCommand(t, p, n, uint64(3*n))
+		}
+		require.EqualValues(t, 9, p.Durable())
+	})
+}

@@ -27,8 +27,9 @@
 //
 // In these loops, rec.Data is valid only until the next iteration; see [Record].
 // [Partition.AppendValue] stores a Go value, and [Partition.AppendBatch] stores many
-// records with one fsync. A process that only reads calls [OpenReader] instead of
-// Open, and so leaves the lock to the writer.
+// records with one fsync. [Partition.AppendAtomic] stores all of them or none, and can
+// be safe to repeat. A process that only reads calls [OpenReader] instead of Open, and so
+// leaves the lock to the writer.
 //
 // The rest of the package limits the size of a log ([Retention], [Compress]), stores
 // its settings ([UpdateConfig]) and repairs it ([Repair]).

@@ -46,7 +46,7 @@ func NewJournal(fsys vfs.FS, dir string, perm fs.FileMode) *Journal {
 // Open reads the header. A missing file is an empty journal. After an error, the journal is closed
 // and has no intent.
 func (j *Journal) Open() error {
-	j.header = header{}
+	j.header, j.table.current = header{}, false
 	file, err := j.fsys.Open(j.path, os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -111,11 +111,10 @@ func (j *Journal) Commit() error {
 		return err
 	}
 	j.header = committed
-	if len(j.written) > 0 && j.table.len()+uint32(len(j.written)) == committed.committed {
+	if j.table.current {
 		for _, e := range j.written {
 			j.table.add(e)
 		}
-		j.table.header = committed
 	}
 	return nil
 }
@@ -177,7 +176,7 @@ func (j *Journal) Settle(next uint64, found func(Entry) (bool, error)) error {
 			return err
 		}
 	}
-	j.header = header{committed: keep, next: next}
+	j.header, j.table.current = header{committed: keep, next: next}, false
 	return j.Sync()
 }
 

@@ -11,7 +11,7 @@ type table struct {
 	newest   map[uint32]uint32 // the start of each chain
 	previous []uint32          // for each entry, the one before it in its chain, or 0
 	last     Entry             // the entry that was added last
-	header   header            // of the journal when the table was last complete
+	current  bool              // it has all entries of the open file
 }
 
 func (k Key) prefix() uint32 { return binary.BigEndian.Uint32(k[:]) }
@@ -29,7 +29,7 @@ func (t *table) add(e Entry) {
 // load brings the table up to date with the file.
 func (j *Journal) load() error {
 	t := &j.table
-	if t.header == j.header {
+	if t.current {
 		return nil
 	}
 	// Removing an entry moves all later ones, so the last one shows whether the table is still valid.
@@ -48,7 +48,7 @@ func (j *Journal) load() error {
 		*t = table{}
 		return err
 	}
-	t.header = j.header
+	t.current = true
 	return nil
 }
 
