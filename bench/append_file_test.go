@@ -24,6 +24,9 @@ func BenchmarkAppendFile(b *testing.B) {
 		b.Run(s.name+"/jlq", func(b *testing.B) {
 			runAppendFile(b, d, f.jlq(b), func(dir string) []string { return []string{"append", dir, d.file(b)} })
 		})
+		b.Run(s.name+"/jlq-keyed", func(b *testing.B) {
+			runAppendFile(b, d, f.jlq(b), func(dir string) []string { return []string{"append", "--idempotency-key", "k", dir, d.file(b)} })
+		})
 	}
 }
 

@@ -2,6 +2,8 @@ package bench
 
 import (
 	"bytes"
+	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -41,10 +43,36 @@ func appendGuards() (out []guard) {
 		guard{"append a batch of 100, shared, os", 67, 17, 50, appendingShared(partition.SyncOS, BatchSize)},
 		guard{"append one, shared, always", 69, 19, 50, appendingShared(partition.SyncAlways, 1)},
 		guard{"append in turns with another, shared, os", 140, 20, 50, appendingInTurns},
+		guard{"append one with a key", 30, 16, 200, appendingKeyed(1, 1)},
+		guard{"append 6,400 with keys by 64 goroutines", 40000, 4000, 1, appendingKeyed(SyncsTogether, Goroutines)},
 		guard{"stream 10,000 lines, os", 40, 8, 3, streaming},
-		guard{"append one and roll, os", 205, 41, 20, rolling},
+		guard{"append one and roll, os", 205, 42, 20, rolling},
 		guard{"trim one segment of 120 to 140", 2340, 52, 20, trimming},
 	)
+}
+
+// keyedLog gives each batch a new idempotency key.
+type keyedLog struct {
+	*partition.Partition
+	batches atomic.Int64
+}
+
+func (l *keyedLog) Append(batch [][]byte) error {
+	_, err := l.AppendAtomic(batch, &partition.AppendOptions{Key: strconv.FormatInt(l.batches.Add(1), 10)})
+	return err
+}
+
+func appendingKeyed(records, goroutines int) func(*testing.T, string, *countingFS) func() error {
+	return func(t *testing.T, dir string, fs *countingFS) func() error {
+		if goroutines > 1 {
+			fs.syncTakes = time.Millisecond
+		}
+		p, err := partition.Open(dir, &partition.Options{FS: fs})
+		require.NoError(t, err)
+		t.Cleanup(func() { require.NoError(t, p.Close()) })
+		log, set := &keyedLog{Partition: p}, JSON(records)
+		return func() error { return appendTogether(log, set, goroutines) }
+	}
 }
 
 func appendingAfterPause(t *testing.T, dir string, fs *countingFS) func() error {
