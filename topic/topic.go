@@ -20,6 +20,8 @@ var errClosed = fmt.Errorf("topic: %w", fs.ErrClosed)
 // Topic is a topic opened by [Open] or [OpenReader]. It is safe for concurrent use
 // and must be closed.
 type Topic struct {
+	topicKey //lint:ignore U1000 private.Of uses it
+
 	dir    store.Location
 	opts   Options
 	writes bool

@@ -16,6 +16,7 @@ type Batch struct {
 	Keys [][]byte
 	// Sources is nil, or has an element for each record. One that is not nil is compared in place of the
 	// record when an append is repeated, because the record has a part that varies, such as the current time.
+	// With an idempotency key, the Key field is also read from it.
 	Sources [][]byte
 	Routing
 	NoIDs bool // the caller does not need IDs, so Append may omit them
@@ -26,6 +27,23 @@ type Batch struct {
 
 	keyed []topic.Keyed
 	valid bool // Records have passed the validation of the log
+
+	// An [Appender] passes one input in several calls. IDs then receives those of the records that
+	// the sequence has released, which can belong to earlier calls.
+	sequence  *sequence
+	more      bool // the input continues after Records
+	noOffsets bool // IDs only has to show which records are stored
+}
+
+// partitionKey returns the key that routes record i, whose content is data, or nil if it has none.
+func (b *Batch) partitionKey(i int, data []byte) (key []byte) {
+	if b.Keys != nil && b.Keys[i] != nil {
+		return b.Keys[i]
+	}
+	if b.Key != "" {
+		key, _ = topic.FieldKey(data, b.Key) // nil if the field is missing
+	}
+	return key
 }
 
 // KeepTogether sets Keys so that the records of a split line go to one partition of a topic,
@@ -65,6 +83,9 @@ type Routing struct {
 	// under the same key fail with an error that matches partition.ErrKeyReused.
 	IdempotencyKey string
 }
+
+// sequenced reports whether the records are stored through a [sequence].
+func (r *Routing) sequenced() bool { return r.Atomic || r.IdempotencyKey != "" }
 
 // The errors of a [Routing] that does not suit its destination.
 var (

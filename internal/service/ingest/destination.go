@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -14,8 +15,11 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -46,6 +50,7 @@ type Destination struct {
 	open    *session     // nil while it is closed
 	opening func() error // opens it once for all calls that are waiting; nil if none is
 
+	keys   sync.Map // see lockKey
 	counts counts
 	recent atomic.Pointer[recentConfig] // see settings
 	expiry atomic.Int64                 // when Expire is due, in Unix nanoseconds; 0 if it is not
@@ -67,14 +72,25 @@ func NewDestination(loc store.Location, opts Options) *Destination {
 // counts the records of b. An append that has begun may outlast ctx.
 func (d *Destination) Append(ctx context.Context, b *Batch, total *Result) (stored int, err error) {
 	b.IDs = b.IDs[:0]
-	if err := cmp.Or(d.CheckRouting(b.Routing), context.Cause(ctx)); err != nil {
+	if err := cmp.Or(d.CheckRouting(b.Routing), context.Cause(ctx), d.CheckLog(b.Routing)); err != nil {
 		return 0, err
+	}
+	if b.IdempotencyKey != "" {
+		unlock, err := d.lockKey(ctx, b.IdempotencyKey)
+		if err != nil {
+			return 0, err
+		}
+		defer unlock()
 	}
 	write := func(t target) (err error) {
 		if t, err = t.route(b.Routing); err != nil {
 			return err
 		}
 		b.IDs = b.IDs[:0] // a failed attempt may have set them
+		if b.sequenced() {
+			stored, err = d.appendSequence(ctx, t, b, total)
+			return err
+		}
 		stored, err = t.append(ctx, b, total)
 		// The log validates a whole batch before it stores any of it, so records are
 		// checked here only after a failure.
@@ -85,7 +101,7 @@ func (d *Destination) Append(ctx context.Context, b *Batch, total *Result) (stor
 		}
 		return err
 	}
-	if err = d.use(write); d.needsReopen(err) && stored == 0 && !total.Unknown {
+	if err = d.use(write); d.needsReopen(err) && stored == 0 && !total.Unknown && b.sequence == nil {
 		err = d.use(write)
 	}
 	total.Stored += uint64(stored)
@@ -101,6 +117,19 @@ func (d *Destination) CheckRouting(r Routing) error {
 		return ErrNeedsPartition
 	}
 	return nil
+}
+
+// CheckLog returns an error that matches [partition.ErrNotAtomic] if r needs a partition, and opening
+// the destination would create or change a plain file. An open log refuses such an append itself.
+func (d *Destination) CheckLog(r Routing) error {
+	if !r.sequenced() || d.opts.Topic || !d.loc.Can(store.Segments) || d.current() != nil {
+		return nil
+	}
+	place, err := segment.Locate(d.loc.FS(), d.loc.Path())
+	if err == nil && place.Bare || errors.Is(err, fs.ErrNotExist) && foreign.LinesName(d.loc.Path()) {
+		return d.loc.Error("append", batches.ErrPlainFile)
+	}
+	return nil // opening the log reports any other error
 }
 
 // CheckRecords returns the [*InvalidError] that Append would, or nil. It does no I/O.
@@ -119,6 +148,9 @@ func (d *Destination) check(record []byte) error {
 
 // Create creates the log without records, unless r expects it to have some.
 func (d *Destination) Create(r Routing) error {
+	if err := d.CheckLog(r); err != nil {
+		return err
+	}
 	if r.Expect != nil && *r.Expect != 0 {
 		return &partition.ConflictError{Expect: *r.Expect}
 	}

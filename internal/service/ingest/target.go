@@ -24,6 +24,10 @@ type target interface {
 	append(ctx context.Context, b *Batch, total *Result) (stored int, err error)
 	// partitions returns those that can be opened, and the first error.
 	partitions(hidden bool) ([]*partition.Partition, error)
+	// numbers returns those of the existing partitions, which are below count. A single log is number 0.
+	numbers() (existing []int, count int)
+	// with calls f with a partition that is open for appending. hidden permits one that is hidden from producers.
+	with(number int, hidden bool, f func(*partition.Partition) error) error
 	Close() error
 }
 
@@ -36,6 +40,12 @@ func (l *logTarget) route(Routing) (target, error) { return l, nil }
 
 func (l *logTarget) partitions(bool) ([]*partition.Partition, error) {
 	return []*partition.Partition{l.Partition}, nil
+}
+
+func (l *logTarget) numbers() ([]int, int) { return []int{0}, 1 }
+
+func (l *logTarget) with(_ int, _ bool, f func(*partition.Partition) error) error {
+	return f(l.Partition)
 }
 
 func (l *logTarget) append(ctx context.Context, b *Batch, total *Result) (stored int, err error) {
@@ -82,17 +92,23 @@ func (t *topicTarget) route(r Routing) (target, error) {
 	return &logTarget{p, topic.ID{Topic: meta.Name, Partition: *r.Partition}}, err
 }
 
+func (t *topicTarget) numbers() ([]int, int) {
+	meta := t.Meta()
+	return meta.All(), meta.Partitions
+}
+
+func (t *topicTarget) with(number int, hidden bool, f func(*partition.Partition) error) error {
+	if !hidden && private.Of(t.Topic).Hidden(number) {
+		return fmt.Errorf("partition %d is %w", number, ErrHidden)
+	}
+	return private.Of(t.Topic).WithWriter(number, f)
+}
+
 // After an error, the records that append stored need not be a prefix of b.
 func (t *topicTarget) append(_ context.Context, b *Batch, total *Result) (stored int, err error) {
 	b.keyed = slices.Grow(b.keyed[:0], len(b.Records))
 	for i, data := range b.Records {
-		record := topic.Keyed{Data: data}
-		if b.Keys != nil && b.Keys[i] != nil {
-			record.Key = b.Keys[i]
-		} else if b.Key != "" {
-			record.Key, _ = topic.FieldKey(data, b.Key) // nil if the field is missing
-		}
-		b.keyed = append(b.keyed, record)
+		b.keyed = append(b.keyed, topic.Keyed{Key: b.partitionKey(i, data), Data: data})
 	}
 	ids, err := t.AppendBatch(b.keyed)
 	if batch, ok := errors.AsType[*topic.BatchError](err); ok {

@@ -49,6 +49,11 @@ func (w Wrapper) Next(text []byte, partial bool) (record, rest []byte) {
 	return append(record, wrapEnd...), nil
 }
 
+// Source returns a record of Next without its time, for [Batch.Sources].
+func (w Wrapper) Source(record []byte) []byte {
+	return slices.Concat(record[:1], record[len(`{"time":"`+wrapTime+`",`):])
+}
+
 // wrapText replaces the items that are not JSON by records that hold their text. The result
 // is valid until the next call.
 func (a *Appender) wrapText(name string, items []item) []item {

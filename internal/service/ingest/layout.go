@@ -1,0 +1,71 @@
+package ingest
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/cespare/xxhash/v2"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// layoutHashBits is the size of the hash in a layout's code. The number of partitions precedes it.
+const layoutHashBits = 40
+
+var errLayout = fmt.Errorf("%w, or with other routing: a repeat needs the same key field, and the same partitions visible to producers", partition.ErrKeyReused)
+
+// layout divides a sequence among partitions in the same way in every attempt. Stored entries
+// depend on its formulas, so they are part of the format.
+type layout struct {
+	id      topic.ID // the fields that all IDs share
+	code    uint64   // see [batches.Input.Layout]
+	targets []int    // the partitions that receive records; nil for a single log
+	start   uint64   // where round-robin starts
+	byKey   func(key []byte) int
+}
+
+func (l *layout) spread() bool { return l.targets != nil }
+
+// route returns the partition of the record with the given number.
+func (l *layout) route(key []byte, number uint64) int {
+	if key != nil {
+		return l.byKey(key)
+	}
+	return l.targets[(l.start+number)%uint64(len(l.targets))]
+}
+
+// chooseLayout selects the layout of the earlier entries, or else one for the first count partitions.
+func (s *sequence) chooseLayout(t target, count int, earlier []batches.Entry) (err error) {
+	switch t := t.(type) {
+	case *logTarget:
+		s.id = t.id
+	case *topicTarget:
+		if len(earlier) > 0 {
+			count = min(count, int(earlier[0].Layout>>layoutHashBits))
+		}
+		if s.targets, s.byKey, err = private.Of(t.Topic).Router(count); err != nil {
+			return err
+		} else if len(s.targets) == 0 {
+			return s.fail(errLayout)
+		}
+		var text []byte
+		for _, i := range s.targets {
+			text = binary.BigEndian.AppendUint32(text, uint32(i))
+		}
+		s.code = uint64(count)<<layoutHashBits | xxhash.Sum64(append(text, s.Key...))>>(64-layoutHashBits)
+		s.id.Topic, s.start = t.Meta().Name, uint64(binary.BigEndian.Uint32(s.key[:]))
+		if s.IdempotencyKey == "" {
+			s.start = uint64(rand.Uint32())
+		}
+	}
+	for _, e := range earlier {
+		if e.Layout != s.code {
+			return s.fail(errLayout)
+		}
+	}
+	return nil
+}

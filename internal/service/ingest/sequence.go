@@ -1,0 +1,309 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// maxHeldBytes is the memory above which a repeat stops waiting for the last comparison with the
+// earlier input, and stores the missing records that have passed an earlier one.
+var maxHeldBytes = 64 << 20
+
+// ErrSpread reports an atomic append to several partitions.
+var ErrSpread = fmt.Errorf("%w: they go to several partitions of the topic", partition.ErrNotAtomic)
+
+// sequence is one attempt to store an input that is atomic or has an idempotency key. It numbers
+// the valid records, because the boundaries of batches differ between attempts. Each partition
+// stores its share in order, so what it lacks is always the end of that share.
+//
+// A record passes through add, flush and release. It is held between those until the input is known
+// to be that of the earlier attempts, or until an atomic input ends. Any error ends the attempt.
+type sequence struct {
+	Routing
+	to      *Destination
+	key     batches.Key
+	needIDs bool
+	layout
+	history
+
+	count  uint64         // the records that were added
+	digest batches.Digest // of those
+	size   int64          // of their lines
+
+	held    []slot // the last of those records, which are not released
+	copied  int    // held[:copied] do not refer to the caller's memory
+	missing int    // the size of the lines in held that no earlier attempt stored
+}
+
+// slot is a record of a sequence.
+type slot struct {
+	data      []byte         // nil if it is repeated
+	digest    batches.Digest // of the input up to and including it
+	offset    uint64         // if it is stored
+	partition int32
+	stored    bool
+	repeated  bool // an earlier attempt stored it
+	forgotten bool // it is repeated, but its offset is unknown
+	keyless   bool // it was routed round-robin
+}
+
+const slotBytes = 48
+
+// add takes the next records of the input, which must be valid.
+func (s *sequence) add(t target, b *Batch) error {
+	s.held = slices.Grow(s.held, len(b.Records))
+	for i, data := range b.Records {
+		source := data
+		if b.Sources != nil && b.Sources[i] != nil && s.IdempotencyKey != "" {
+			source = b.Sources[i]
+		}
+		s.digest = s.digest.Add(source)
+		s.size += int64(len(data)) + 1
+		s.held = append(s.held, slot{digest: s.digest})
+		record := &s.held[len(s.held)-1]
+		if s.spread() {
+			key := b.partitionKey(i, source)
+			record.partition, record.keyless = int32(s.route(key, s.count)), key == nil
+		}
+		if s.Atomic && s.count > 0 {
+			if s.size > batches.MaxBytes {
+				return s.fail(batches.ErrTooLarge)
+			}
+			if first := &s.held[0]; len(s.targets) > 1 && (first.partition != record.partition || first.keyless || record.keyless) {
+				return s.fail(ErrSpread)
+			}
+		}
+		if s.known {
+			if err := cmp.Or(s.compare(), s.find(t, record, data, source)); err != nil {
+				return err
+			}
+		}
+		if !record.repeated {
+			record.data = data
+			s.missing += len(data) + 1
+		}
+		s.count++
+	}
+	return nil
+}
+
+// flush stores the records that need not be held any longer, and returns their number for release.
+// end means that the input is complete. A stream has then stored everything already, so it never
+// marks an entry as final: its producer may have died.
+func (s *sequence) flush(t target, end bool, total *Result) (n int, err error) {
+	base := s.count - uint64(len(s.held))
+	full := s.missing+len(s.held)*slotBytes > maxHeldBytes
+	switch {
+	case end && s.count < s.horizon:
+		return 0, s.reused("the earlier input had at least %s, and this one has %d", segment.Plural(s.horizon, "record"), s.count)
+	case s.Atomic && !end:
+	case s.count >= s.horizon, full && s.missing == 0 && !s.needIDs:
+		n = len(s.held)
+	case full || s.missing == 0:
+		n = int(max(s.verified, base) - base)
+	}
+	if s.needIDs && (n > 0 || full) && slices.ContainsFunc(s.held[:cmp.Or(n, len(s.held))], func(r slot) bool { return r.forgotten }) {
+		return 0, s.fail(ErrForgotten)
+	}
+
+	var active []int
+	for i := range s.held[:n] {
+		if record := &s.held[i]; !record.stored {
+			share := &s.shares[record.partition]
+			if len(share.records) == 0 {
+				active = append(active, int(record.partition))
+				share.records = slices.Grow(share.records, n/len(s.shares))
+				share.slots = slices.Grow(share.slots, n/len(s.shares))
+			}
+			share.records, share.slots = append(share.records, record.data), append(share.slots, i)
+			s.missing -= len(record.data) + 1
+		}
+	}
+	unknown, err := eachPartition(t, active, false, func(i int, p *partition.Partition) error {
+		return s.storeShare(p, &s.shares[i], base, n, end)
+	})
+	total.Unknown = total.Unknown || unknown
+	return n, err
+}
+
+// storeShare stores a partition's share of held[:n]. base is the number of held[0] in the input.
+func (s *sequence) storeShare(p *partition.Partition, share *share, base uint64, n int, end bool) error {
+	records, slots := share.records, share.slots
+	share.records, share.slots = records[:0], slots[:0]
+	for len(records) > 0 {
+		fit, to := len(records), n
+		if !s.Atomic {
+			fit = private.Of(p).FitAtomic(records)
+		}
+		if fit < len(records) {
+			to = slots[fit]
+		}
+		from := base + uint64(slots[0])
+		r := batches.Request{Records: records[:fit], After: share.last}
+		if from == 0 {
+			r.Expect = s.Expect
+		}
+		if s.IdempotencyKey != "" {
+			r.Input = batches.Input{Key: s.key, From: from, To: base + uint64(to), Digest: s.held[to-1].digest, Layout: s.code, Final: end && to == n}
+		}
+		entry, err := private.Of(p).StoreAtomic(r)
+		if err != nil {
+			return err
+		}
+		if logger := s.to.opts.Log.Logger; from < share.last.To && logger != nil {
+			logger.Warn(fmt.Sprintf("storing the input again from its record %d at offset %d, because the log has lost some of the records that its key stored",
+				from+1, entry.First), "log", p.Path())
+		}
+		for k, i := range slots[:fit] {
+			s.held[i].offset, s.held[i].stored = entry.First+uint64(k), true
+		}
+		share.last, records, slots = entry, records[fit:], slots[fit:]
+	}
+	return nil
+}
+
+// release reports held[:n] as [target.append] does, and copies the records that are still held.
+func (s *sequence) release(n int, b *Batch, total *Result) (stored int) {
+	if s.spread() && total.PerPartition == nil {
+		total.PerPartition = map[int]uint64{}
+	}
+	for i := range s.held[:n] {
+		record, id := &s.held[i], s.id
+		switch id.Offset = record.offset; {
+		case !record.stored:
+			id = NotStored
+		case s.spread():
+			id.Partition = int(record.partition)
+			total.PerPartition[id.Partition]++
+			if record.keyless && s.Key != "" {
+				total.Keyless++
+			}
+		default:
+			if stored == 0 && total.Stored == 0 {
+				total.First = id.Offset
+			}
+			total.Next = id.Offset + 1
+		}
+		if record.stored {
+			stored++
+		}
+		if record.repeated {
+			total.Repeated++
+		}
+		if !b.NoIDs && (record.stored || s.spread()) {
+			b.IDs = append(b.IDs, id)
+		}
+	}
+
+	fresh, size := s.held[max(n, s.copied):], 0
+	for i := range fresh {
+		size += len(fresh[i].data)
+	}
+	buf := make([]byte, 0, size)
+	for i := range fresh {
+		buf = append(buf, fresh[i].data...)
+		fresh[i].data = buf[len(buf)-len(fresh[i].data):]
+	}
+	s.held = slices.Delete(s.held, 0, n)
+	s.copied = len(s.held)
+	return stored
+}
+
+func (s *sequence) fail(err error) error { return s.to.loc.Error("append", err) }
+
+func (s *sequence) reused(format string, args ...any) error {
+	return s.fail(fmt.Errorf("%w: %s; use a new key for new records", partition.ErrKeyReused, fmt.Sprintf(format, args...)))
+}
+
+// eachPartition calls [target.with] concurrently. unknown means that a failed call may have stored records.
+func eachPartition(t target, numbers []int, hidden bool, f func(int, *partition.Partition) error) (unknown bool, err error) {
+	errs := make([]error, len(numbers))
+	var wg sync.WaitGroup
+	for k, i := range numbers {
+		call := func() {
+			errs[k] = t.with(i, hidden, func(p *partition.Partition) error { return f(i, p) })
+		}
+		if k < len(numbers)-1 {
+			wg.Go(call)
+		} else {
+			call()
+		}
+	}
+	wg.Wait()
+	var stale error // it invites another attempt, so it must not hide a failure
+	for k, err := range errs {
+		if batch, ok := errors.AsType[*partition.BatchError](err); ok {
+			unknown, errs[k] = unknown || batch.Unknown, batch.Err
+		} else if errors.Is(err, batches.ErrStale) {
+			stale, errs[k] = err, nil
+		}
+	}
+	return unknown, cmp.Or(errors.Join(errs...), stale)
+}
+
+// appendSequence is [target.append] for a batch that is atomic or has an idempotency key.
+func (d *Destination) appendSequence(ctx context.Context, t target, b *Batch, total *Result) (stored int, err error) {
+	// An invalid record must not be counted, so the log would find it too late.
+	if valid := b.valid || d.loc.Can(store.Segments) && private.Of(&d.opts.Log).Valid(b.Records); !valid {
+		if err := d.CheckRecords(b.Records); err != nil {
+			return 0, err
+		}
+	}
+	// One partition tests the key as it stores. In a topic, any other partition could have it.
+	_, spread := t.(*topicTarget)
+	for lookup := spread || b.more || len(b.Records) == 0; ; lookup = true {
+		s := b.sequence
+		if s == nil {
+			s = &sequence{Routing: b.Routing, to: d, key: batches.NewKey(b.IdempotencyKey), needIDs: !b.NoIDs && !b.noOffsets}
+			if err := s.recall(ctx, t, lookup && b.IdempotencyKey != ""); err != nil {
+				return 0, err
+			}
+		}
+		if b.more {
+			b.sequence = s
+		}
+		if err := s.add(t, b); err != nil {
+			return 0, err
+		}
+		n, err := s.flush(t, !b.more, total)
+		switch {
+		case errors.Is(err, batches.ErrStale) && b.sequence == nil:
+			continue // b is the whole input, so it can be compared from its start
+		case errors.Is(err, batches.ErrStale):
+			err = s.fail(ErrKeyBusy)
+		case err == nil && s.count == 0 && b.Expect != nil:
+			return t.append(ctx, b, total)
+		}
+		return s.release(n, b, total), err
+	}
+}
+
+// lockKey waits until no other call uses an idempotency key. Otherwise two different inputs could
+// each take some partitions of a topic.
+func (d *Destination) lockKey(ctx context.Context, key string) (unlock func(), err error) {
+	done := make(chan struct{})
+	for {
+		other, busy := d.keys.LoadOrStore(key, done)
+		if !busy {
+			return func() {
+				d.keys.Delete(key)
+				close(done)
+			}, nil
+		}
+		select {
+		case <-other.(chan struct{}):
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+}
