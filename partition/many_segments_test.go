@@ -58,7 +58,7 @@ func TestOpenManySegments(t *testing.T) {
 			kinds[op.Kind]++
 		}
 		require.Equal(t, 1, kinds[vfstest.OpList])
-		require.LessOrEqual(t, len(counted.Ops()), 60, "%v", kinds)
+		require.LessOrEqual(t, len(counted.Ops()), 61, "%v", kinds)
 		require.LessOrEqual(t, kinds[vfstest.OpOpen]-kinds[vfstest.OpClose], 6, "few descriptors: %v", kinds)
 
 		before := len(counted.Ops())

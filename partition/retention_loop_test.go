@@ -226,7 +226,7 @@ func TestRetentionGoesOn(t *testing.T) {
 		fsys := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			mu.Lock()
 			defer mu.Unlock()
-			if op.Kind == vfstest.OpRemove && filepath.Base(op.Path) != filename.ID {
+			if op.Kind == vfstest.OpRemove && filename.Classify(filepath.Base(op.Path)).IsSegment() {
 				return refuse
 			}
 			return nil
