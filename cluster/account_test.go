@@ -93,6 +93,10 @@ func TestDomains(t *testing.T) {
 	p := open(t, connect(t, hub.Address(), cluster.Options{}).Path("orders"), nil)
 	fill(t, p, 5, 7)
 	require.Equal(t, records(0, 7), contents(t, p))
+	_, end := p.Bounds()
+	for range 2 {
+		appendOnce(t, p, "job", records(0, 2), int(end))
+	}
 	mustDelete(t, p.Path(), topic.Deletion{Log: true, Force: true})
 	require.Equal(t, records(0, 3), contents(t, openReader(t, connect(t, hub.Address(), cluster.Options{Domain: "leaf"}).Path("orders"), nil)))
 }

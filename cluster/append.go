@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -46,11 +47,15 @@ type lane struct {
 	stored time.Time // when this writer stored the message at last; zero if it did not
 }
 
+func randomLane() string { return "." + strconv.Itoa(mathrand.N(lanes)) }
+
 // batch is one call of Append. The package comment describes the protocol.
 type batch struct {
 	*log
 	lane
-	exact    bool // lane.last refers to the whole stream
+	exact    bool    // lane.last refers to the whole stream
+	whole    bool    // the records must not be divided into parts
+	end      *uint64 // if not nil, a second condition: the last sequence number of the stream
 	id       string
 	records  [][]byte
 	stored   int            // the leading records that are known to be stored; they end at lane.last
@@ -64,24 +69,24 @@ type batch struct {
 var errUntraceable = errors.New("the reply was lost, and retention has dropped the records that would show whether the batch was stored")
 
 func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int, err error) {
+	return l.append(expect, records, false)
+}
+
+func (l *log) append(expect *uint64, records [][]byte, whole bool) (first uint64, stored int, err error) {
 	l.protectBucket()
 	ctx := context.Background()
 	free, timeout, err := take(ctx, l.backend, l.appends, l.opts.Timeout)
 	if err != nil {
 		return 0, 0, err
 	}
-	b := &batch{log: l, lane: free, id: rand.Text(), records: records, attempts: map[string]int{}}
+	b := &batch{log: l, lane: free, whole: whole, id: rand.Text(), records: records, attempts: map[string]int{}}
 	defer func() { l.appends <- free }()
 	if expect != nil {
 		b.lane, b.exact = lane{suffix: ".at", last: *expect}, true
 	}
-	limit := firstAttempt
-	for _, record := range records {
-		limit += time.Duration(len(record)) * time.Microsecond // allows for disks that write 1 MB/s
-	}
 	// The server's limit for a batch may divide the records into parts.
 	for ; err == nil && b.stored < len(records); timeout = l.opts.Timeout {
-		err = l.retryFor(ctx, timeout, limit, b.attempt)
+		err = l.retryFor(ctx, timeout, attemptTime(records), b.attempt)
 	}
 
 	// A stream with one replica also refuses a batch after it has stored all but the last record.
@@ -105,6 +110,15 @@ func (l *log) Append(expect *uint64, records [][]byte) (first uint64, stored int
 	return b.last - uint64(b.stored), b.stored, err
 }
 
+// attemptTime returns the time limit of the first attempt to store records.
+func attemptTime(records [][]byte) time.Duration {
+	limit := firstAttempt
+	for _, record := range records {
+		limit += time.Duration(len(record)) * time.Microsecond // allows for disks that write 1 MB/s
+	}
+	return limit
+}
+
 // attempt tries once to store the next part of the batch.
 func (b *batch) attempt(ctx context.Context) error {
 	if b.sent {
@@ -117,22 +131,48 @@ func (b *batch) attempt(ctx context.Context) error {
 			return err
 		}
 	}
+	return b.try(ctx)
+}
+
+// try sends the next part on the current condition, and notes what a failure means for the next attempt.
+func (b *batch) try(ctx context.Context) error {
 	b.sent = true
 	err := b.send(ctx)
 	b.unknown = b.unknown || mayBeStored(err)
-	switch e, _ := errors.AsType[*jetstream.APIError](err); {
+	switch {
 	case err == store.ErrConflict:
 		return transient{err} // the server also counts writes in progress, which may still fail
 	case hasCode(err, codeIncompleteBatch):
 		b.verbose = true
-	case hasCode(err, codeBatchTooLarge):
-		// Only the text gives the limit.
-		limit, _ := strconv.Atoi(e.Description[strings.LastIndexByte(e.Description, ' ')+1:])
-		if old := min(int(b.maxBatch.Load()), len(b.records)-b.stored); limit < 1 || limit > old {
-			limit = max(old/2, 1)
-		}
-		b.maxBatch.Store(int64(limit))
-		return transient{e}
+	case b.lowerMaxBatch(err, len(b.records)-b.stored):
+		return transient{errors.Unwrap(err)}
+	}
+	return err
+}
+
+// lowerMaxBatch reports whether err refuses a batch of up to count records as too large, and notes the limit.
+func (s *backend) lowerMaxBatch(err error, count int) bool {
+	e, ok := errors.AsType[*jetstream.APIError](err)
+	if !ok || e.ErrorCode != codeBatchTooLarge {
+		return false
+	}
+	// Only the text gives the limit.
+	limit, _ := strconv.Atoi(e.Description[strings.LastIndexByte(e.Description, ' ')+1:])
+	if old := min(int(s.maxBatch.Load()), count); limit < 1 || limit > old {
+		limit = max(old/2, 1)
+	}
+	s.maxBatch.Store(int64(limit))
+	return true
+}
+
+// checkBatches refuses an older server, which would ignore the headers of a batch, and could store part of one.
+func (b *batch) checkBatches(info *streamInfo) error {
+	if info.Config.AllowAtomicPublish || len(b.records) == 1 {
+		return nil
+	}
+	err := fmt.Errorf("stream %s does not allow atomic batches, which need nats-server 2.12 or later", b.stream)
+	if b.whole {
+		return fmt.Errorf("%w: %w", batches.ErrNotAtomic, err)
 	}
 	return err
 }
@@ -142,7 +182,7 @@ func (b *batch) attempt(ctx context.Context) error {
 // false in any other stream.
 func (b *batch) prepare(ctx context.Context) error {
 	if b.suffix == "" {
-		suffix := "." + strconv.Itoa(mathrand.N(lanes))
+		suffix := randomLane()
 		m, err := b.get(ctx, b.stream, query{LastOn: b.subject + suffix})
 		if err != nil && err != errNoMessage {
 			return err
@@ -150,13 +190,14 @@ func (b *batch) prepare(ctx context.Context) error {
 		b.lane = lane{suffix: suffix, last: m.Sequence}
 	}
 	if time.Since(b.lane.stored) > time.Second {
-		switch info, err := b.identify(ctx); {
-		case err != nil:
+		info, err := b.identify(ctx)
+		if err != nil {
 			return err
-		case !info.Config.AllowAtomicPublish && len(b.records) > 1:
-			// An older server would ignore the headers of a batch, and could store part of one.
-			return fmt.Errorf("stream %s does not allow atomic batches, which need nats-server 2.12 or later", b.stream)
-		case b.exact && info.State.LastSeq > b.last:
+		}
+		if err := b.checkBatches(info); err != nil {
+			return err
+		}
+		if b.exact && info.State.LastSeq > b.last {
 			return store.ErrConflict
 		}
 	}
@@ -250,10 +291,16 @@ func (b *batch) send(ctx context.Context) error {
 		condition = jetstream.ExpectedLastSeqHeader
 	}
 	part := b.records[b.stored:min(len(b.records), b.stored+int(b.maxBatch.Load()))]
+	if b.whole && b.stored+len(part) < len(b.records) {
+		return fmt.Errorf("%w: they exceed the limit of %d records for a batch on this cluster", batches.ErrNotAtomic, len(part))
+	}
 	msg := &nats.Msg{Subject: b.inlet + b.suffix, Data: part[0], Header: nats.Header{
 		writeHeader: {b.id + "." + strconv.Itoa(b.stored)},
 		condition:   {strconv.FormatUint(b.last, 10)},
 	}}
+	if b.end != nil {
+		msg.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.FormatUint(*b.end, 10))
+	}
 	var awaited int // the records that have asked for a reply and have none yet
 	publish := func(inbox string) error {
 		// The server may still hold part of an earlier attempt under that attempt's ID.
@@ -277,7 +324,8 @@ func (b *batch) send(ctx context.Context) error {
 			}
 			if i == 0 {
 				msg.Header.Del(writeHeader)
-				msg.Header.Del(condition)
+				msg.Header.Del(jetstream.ExpectedLastSubjSeqHeader)
+				msg.Header.Del(jetstream.ExpectedLastSeqHeader)
 			}
 		}
 		return nil

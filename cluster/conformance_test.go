@@ -34,6 +34,9 @@ type newHost func() string
 var conformance = map[string]func(*testing.T, newHost){
 	"append":        testAppend,
 	"append-at":     testAppendAt,
+	"atomic":        testAtomic,
+	"key":           testKey,
+	"key-race":      testKeyRace,
 	"validation":    testValidation,
 	"read-from":     testReadFrom,
 	"open":          testOpen,

@@ -24,6 +24,8 @@ const (
 	smallestShare  = 64 << 10
 )
 
+var errNotReady = errors.New("the new stream is not ready")
+
 func (l *log) config(first uint64, id position.ID) jetstream.StreamConfig {
 	config := jetstream.StreamConfig{
 		Name: l.stream, Subjects: []string{l.subject + ".*"}, Storage: jetstream.FileStorage,
@@ -74,7 +76,7 @@ func (s *backend) CreateLog(name string, first uint64, id position.ID) error {
 		}
 		info, err := s.info(ctx, l.stream, "")
 		if err == fs.ErrNotExist { // another client is creating it, and not every server knows it yet
-			return transient{errors.New("the new stream is not ready")}
+			return transient{errNotReady}
 		}
 		raise(&s.bucket.needed, uint64(info.Config.Replicas))
 		return err
@@ -102,6 +104,8 @@ func (s *backend) createStream(ctx context.Context, config jetstream.StreamConfi
 			return nil
 		case hasCode(err, codeSingleServer) && asked.Replicas == 0 && config.Replicas > 1: // it is behind a leaf node
 			config.Replicas = 1
+		case hasCode(err, codeNeedsMaxBytes) && config.MaxBytes == 0 && config.Discard == jetstream.DiscardOld:
+			config.MaxBytes, asked.MaxBytes = keyStreamBytes, keyStreamBytes // a smaller share would drop keys silently
 		case hasCode(err, codeNeedsMaxBytes) && config.MaxBytes == 0:
 			if config.MaxBytes, err = s.share(ctx, config.Replicas); err != nil {
 				return err

@@ -18,6 +18,7 @@
 //   - A batch is stored in parts of up to 1,000 records, or the server's lower limit. If
 //     another writer appends between two parts, AppendBatch and AppendAt stop with a
 //     *partition.BatchError.
+//   - AppendAtomic refuses more records than one such part.
 //   - A record cannot exceed the server's max_payload, or its stream's max_msg_size.
 //   - Records have no byte position, so Record.Position is negative.
 //   - Segments, compression, search indexes and signing fail with [ErrNeedsFiles]. Retention
@@ -54,6 +55,32 @@
 // stored records by their batch ID, and sends the rest on the condition that they directly
 // follow. If that fails too, BatchError.Stored has the count. Unknown is then set, because a
 // server that restarts stores the rest of the batch if no other message has followed it.
+//
+// AppendAtomic therefore first compares the batch with the free storage of the account. A client
+// cannot see that of the server, so max_file_store can still split the batch.
+//
+// # Failures of an append with a key
+//
+// The server has no transaction across streams. A second stream has one message for each key,
+// which changes only by compare-and-set. A writer first adds its ID and its entry to the key's
+// intent, which names a subject of the log and a floor. Every write of that intent has the
+// condition that it is the first on that subject above the floor. So at most one is stored, nobody
+// waits for a lock, and any client can read the outcome from the log.
+//
+//	failure                             the next client finds        result
+//	killed before the intent            no intent                    it stores a new intent
+//	killed or paused before the batch   nothing above the floor      it joins the intent, and sends its batch
+//	killed after the batch              a write of the intent        that write's entry counts
+//	another writer was first            another write                it stores a new intent
+//	a storage limit split the batch     the first records            the entry counts as lost
+//	the log was created again           no message for the new log   the key is new
+//	a purge passed the floor            no evidence                  the key is refused
+//
+// A lost reply is handled in the same way. To avoid the last row, a trim first stores the outcome
+// of each intent, or raises its floor.
+//
+// A trim can make the condition on an empty subject true again. A batch on such a subject also
+// requires that the log has not grown, until other writers have defeated it three times.
 //
 // docs/format.md describes the streams.
 package cluster

@@ -60,7 +60,7 @@ var transientCodes = map[jetstream.ErrorCode]string{
 var remedies = map[jetstream.ErrorCode]string{
 	codeAccountFull:     "the storage of the account is full; raise its limit, or free space with 'jlq trim'",
 	codeServerFull:      "the storage of the server is full; raise its max_file_store",
-	codeTooManyStreams:  "each partition needs a stream; raise the account's max_streams",
+	codeTooManyStreams:  "each partition needs a stream, and another for idempotency keys; raise the account's max_streams",
 	codeCannotReserve:   "the storage of the account or server is used or reserved; raise its limit, or give the stream a lower size limit",
 	codeMessageTooLarge: "a record exceeds the max_msg_size of the stream",
 	codeNoTier:          "the account does not allow this number of replicas",

@@ -6,8 +6,11 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/storage/batches"
 )
 
 // TestFormat pins the names under which a cluster stores data. A later version that changes
@@ -45,4 +48,24 @@ func TestFormatOfID(t *testing.T) {
 
 	delete(info.Config.Metadata, idKey)
 	require.EqualValues(t, "0fef35bbfec506ba", info.logID(), "saved positions hold the derived ID too")
+}
+
+func TestFormatOfKeys(t *testing.T) {
+	l, err := new(backend).newLog("app.v2/12")
+	require.NoError(t, err)
+	l.home, l.created = "hub", time.Unix(1_800_000_000, 5)
+	e := keyEntry{Input: batches.Input{Key: batches.NewKey("job"), From: 1, To: 4, Digest: 5, Layout: 6, Final: true}, Count: 3, Sum: 7}
+	k := keyState{Intent: &intent{Writes: map[string]keyEntry{"A": e}}}
+	k.complete("A", 8, false)
+	k.Intent = &intent{Lane: ".17", Floor: 11, Writes: map[string]keyEntry{"B": e}}
+	data, err := json.Marshal(k)
+	require.NoError(t, err)
+	config := l.keyConfig(3)
+	got := fmt.Sprintln(config.Name, l.keySubject(config, e.Key), config.Metadata, string(data))
+	want, err := os.ReadFile("testdata/keys1.golden")
+	require.NoError(t, err)
+	require.Equal(t, string(want), got)
+	var parsed keyState
+	require.NoError(t, json.Unmarshal(data, &parsed))
+	require.Equal(t, k, parsed)
 }

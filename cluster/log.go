@@ -37,6 +37,8 @@ type log struct {
 
 	seen     atomic.Uint64 // the end of the log is at least this
 	seenTime atomic.Uint64 // a message up to this time, in Unix nanoseconds, is from this stream
+	settled  atomic.Uint64 // SettleKeys has read the key stream up to this sequence number
+	probed   atomic.Bool   // MaxAtomic has asked the server
 }
 
 // raise sets v to n, unless it is higher.
@@ -109,12 +111,15 @@ func (l *log) Read(ctx context.Context, from, to uint64, maxBytes int) (records 
 	count := min(to-from, maxReadRecords)
 	err = l.retryFor(ctx, timeout, firstAttempt, func(ctx context.Context) error {
 		for ; count > 1; count /= 2 {
-			if records, err = l.readBatch(ctx, from, count, maxBytes); err == nil {
+			var last uint64
+			records, last, err = l.readBatch(ctx, l.stream, from, count, maxBytes)
+			// There is a gap if the server passed over deleted messages, or replies were lost.
+			if err == nil && len(records) > 0 && last == from+uint64(len(records)) {
 				_, err = l.identify(ctx)
 				return err
 			} else if err == errNoMessage {
 				break
-			} else if err != errGap {
+			} else if err != nil {
 				count = 1 // only the leader says that the stream is gone, or allows no direct reads
 				return err
 			}
@@ -153,30 +158,27 @@ func (l *log) confirmMissing(ctx context.Context, offset uint64) error {
 	return store.ErrMissing
 }
 
-// errGap reports that the server passed over deleted messages, or that replies were lost.
-var errGap = errors.New("the messages are not consecutive")
-
-// readBatch reads up to count records from any replica. It returns errNoMessage if there are none.
-func (l *log) readBatch(ctx context.Context, from, count uint64, maxBytes int) (records [][]byte, err error) {
+// readBatch reads up to count messages after the sequence number from, from any replica. last is the
+// sequence number of the last one that the server sent. It returns errNoMessage if there are none.
+func (l *log) readBatch(ctx context.Context, stream string, from, count uint64, maxBytes int) (records [][]byte, last uint64, err error) {
 	size := l.readBytes.Load()
 	// Headers would double the cost. The final message shows whether any record is missing.
 	request, err := json.Marshal(query{Sequence: from + 1, Batch: count, MaxBytes: int(min(int64(maxBytes), size)), NoHeaders: true})
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	subject, begun := l.apiPrefix()+"DIRECT.GET."+l.stream, time.Now()
+	subject, begun := l.apiPrefix()+"DIRECT.GET."+stream, time.Now()
 	send := func(inbox string) error { return l.conn.PublishRequest(subject, inbox, request) }
-	err = l.exchange(ctx, subject, int(count)+1, send, func(m *nats.Msg) (done bool, _ error) {
+	err = l.exchange(ctx, subject, int(count)+1, send, func(m *nats.Msg) (done bool, err error) {
 		switch {
 		case m.Header == nil:
 			records = append(records, m.Data)
 			return false, nil
 		case m.Header.Get("Status") != "204": // 204 ends a batch
 			return true, errNoMessage
-		case len(records) == 0 || m.Header.Get(jetstream.LastSequenceHeader) != strconv.FormatUint(from+uint64(len(records)), 10):
-			return true, errGap
 		}
-		return true, nil
+		last, err = strconv.ParseUint(m.Header.Get(jetstream.LastSequenceHeader), 10, 64)
+		return true, err
 	})
 	switch took := time.Since(begun); {
 	case took > 2*beat:
@@ -185,7 +187,7 @@ func (l *log) readBatch(ctx context.Context, from, count uint64, maxBytes int) (
 		growth := min(int64(beat/max(took, 1))+1, 16)
 		l.readBytes.CompareAndSwap(size, min(size*growth, int64(maxBytes)))
 	}
-	return records, err
+	return records, last, err
 }
 
 func (l *log) Watch(changed func()) (stop func(), err error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/mirror"
@@ -92,3 +93,12 @@ func TestReadOnlyBackend(t *testing.T) {
 
 func (archivedLog) SetID(context.Context, position.ID) error   { return errReadOnly }
 func (archivedLog) Skip(context.Context, uint64, uint64) error { return errors.ErrUnsupported }
+
+func (archivedLog) MaxAtomic() int                   { return store.MaxBatch }
+func (archivedLog) SettleKeys(context.Context) error { return nil }
+
+func (archivedLog) Entries(context.Context, batches.Key) ([]batches.Entry, error) { return nil, nil }
+
+func (archivedLog) AppendAtomic(batches.Request) (batches.Entry, error) {
+	return batches.Entry{}, store.ErrReadOnly
+}

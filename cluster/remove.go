@@ -45,7 +45,7 @@ func (s *backend) ListLogs(name string) (names []string, err error) {
 //	before this step                  state
 //	close the stream of partition 0   unchanged
 //	delete the other streams          the log cannot be opened, appended to or created
-//	purge the small files             likewise; the other streams are gone
+//	remove the small files and keys   likewise; the other streams are gone
 //	delete the stream of partition 0  likewise; a new log will inherit nothing
 //
 // If name is a partition, its small files are purged first, so that [backend.ListLogs] finds
@@ -87,6 +87,10 @@ func (s *backend) Remove(name string) error {
 	if err != nil {
 		return err
 	}
+	keys, err := s.ownStream(l.keyStream())
+	if err != nil {
+		return err
+	}
 	// A purge with a filter keeps the bucket's last sequence number, so no revision is reused.
 	err = s.retry(context.Background(), func(ctx context.Context) error {
 		if err := s.checkNotRecreated(l.stream, info); err != nil {
@@ -97,12 +101,17 @@ func (s *backend) Remove(name string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	if err := s.whileExists(keys, s.deleteStream); err != nil {
+		return err
+	}
 	if partition == "0" {
 		return s.whileExists(info, l.emptyAndSeal)
 	}
-	return s.whileExists(info, func(ctx context.Context, _ *streamInfo) error {
-		return s.api(ctx, "STREAM.DELETE."+l.stream, struct{}{}, &struct{}{})
-	})
+	return s.whileExists(info, s.deleteStream)
+}
+
+func (s *backend) deleteStream(ctx context.Context, info *streamInfo) error {
+	return s.api(ctx, "STREAM.DELETE."+info.Config.Name, struct{}{}, &struct{}{})
 }
 
 // ownStream describes a stream. It returns nil if there is none, or jlq did not create it.

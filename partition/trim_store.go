@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"slices"
+	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/private"
@@ -20,6 +22,7 @@ import (
 // The effect of a crash before each step:
 //
 //	save the measured sizes                 nothing has changed
+//	settle the idempotency keys             nothing has changed
 //	announce the new start in offsets.json  nothing has changed
 //	drop the records                        the log is whole; a new or reset group waits briefly for the drop
 func (p *Partition) trimStore(policy *TrimPolicy) (TrimPlan, error) {
@@ -30,13 +33,20 @@ func (p *Partition) trimStore(policy *TrimPolicy) (TrimPlan, error) {
 			if err != nil || plan.NewStart == plan.Start {
 				return plan, err
 			}
+			// A trim must work on full storage, and for a user who can reach only the log's own stream.
+			log := private.Of(p.log).Remote()
+			if err := log.SettleKeys(ctx); errors.Is(err, syscall.ENOSPC) || errors.Is(err, fs.ErrPermission) {
+				p.warn(fmt.Sprintf("cannot update the idempotency keys before a trim, so the repeat of an interrupted append may be refused: %v", err))
+			} else if err != nil {
+				return plan, p.loc.Error("trim", err)
+			}
 			if policy.Hold == nil && p.opts.Retention.Hold == nil {
 				// Force proceeds without offsets.json, but still reports what a new hold loses.
 				if err := p.announce(&plan, holds); err != nil && (!policy.Force || errors.Is(err, offsets.ErrNewHold)) {
 					return plan, fmt.Errorf("nothing was dropped: %w", err)
 				}
 			}
-			err = private.Of(p.log).Remote().Trim(ctx, plan.NewStart)
+			err = log.Trim(ctx, plan.NewStart)
 			plan.Done = err == nil
 			return plan, p.loc.Error("trim", err)
 		})

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -81,4 +82,13 @@ func (*log) Now(context.Context) (time.Time, error)           { return time.Time
 func (*log) Since(context.Context, time.Time) (uint64, error) { return 0, errors.ErrUnsupported }
 func (*log) StoredAt(context.Context, uint64) (time.Time, error) {
 	return time.Time{}, errors.ErrUnsupported
+}
+
+func (*log) MaxAtomic() int                   { return store.MaxBatch }
+func (*log) SettleKeys(context.Context) error { return nil }
+
+func (*log) Entries(context.Context, batches.Key) ([]batches.Entry, error) { return nil, nil }
+
+func (*log) AppendAtomic(batches.Request) (batches.Entry, error) {
+	return batches.Entry{}, store.ErrReadOnly
 }

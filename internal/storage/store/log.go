@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/position"
 )
 
@@ -38,6 +39,7 @@ const MaxBatch = 1000
 
 // Log is a sequence of records. It holds no resources and needs no Close.
 type Log interface {
+	AtomicLog
 	// State returns the state after every append that was acknowledged before the call.
 	State(ctx context.Context) (State, error)
 	// Read returns consecutive records from offset from, which must be below the end of
@@ -69,6 +71,20 @@ type Log interface {
 	SetID(ctx context.Context, id position.ID) error
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
 	Watch(changed func()) (stop func(), err error)
+}
+
+// AtomicLog is the part of a [Log] that stores atomic batches and their idempotency keys.
+type AtomicLog interface {
+	// MaxAtomic returns the most records that AppendAtomic accepts. It may ask the backend.
+	MaxAtomic() int
+	// AppendAtomic stores all records of r, or none unless the error matches ErrUnknown. A false
+	// condition is [batches.ErrStale] or ErrConflict.
+	AppendAtomic(r batches.Request) (batches.Entry, error)
+	// Entries returns the most recent entries of a key, oldest first.
+	Entries(ctx context.Context, key batches.Key) ([]batches.Entry, error)
+	// SettleKeys records the outcome of interrupted appends, which only their records show. Call
+	// it before a trim, and after the State that the trim is based on.
+	SettleKeys(ctx context.Context) error
 }
 
 // State describes a log.

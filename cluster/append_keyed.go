@@ -1,0 +1,159 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/cespare/xxhash/v2"
+
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/internal/storage/store"
+)
+
+// guardedAttempts is how often a batch in an empty lane loses to other writers before it stops
+// requiring that the log has not grown.
+const guardedAttempts = 3
+
+// keyedBatch is an atomic append with an idempotency key. The package comment describes the protocol.
+type keyedBatch struct {
+	batch
+	want      batches.Request
+	entry     keyEntry
+	key       *keyState // as the latest attempt left it
+	announced bool      // an intent may list this write
+	conflicts int
+	refused   error // the result, unless the log shows that records were stored
+}
+
+func (l *log) appendKeyed(r batches.Request) (batches.Entry, error) {
+	l.protectBucket()
+	ctx := context.Background()
+	free, timeout, err := take(ctx, l.backend, l.appends, l.opts.Timeout)
+	if err != nil {
+		return batches.Entry{}, err
+	}
+	defer func() { l.appends <- free }()
+	sum := xxhash.New()
+	for _, record := range r.Records {
+		sum.Write(record) // it never fails
+		sum.WriteString("\n")
+	}
+	b := &keyedBatch{
+		batch: batch{log: l, lane: free, whole: true, id: rand.Text(), records: r.Records, attempts: map[string]int{}},
+		want:  r,
+		entry: keyEntry{Input: r.Input, Count: uint32(len(r.Records)), Sum: sum.Sum64()},
+	}
+	switch err := l.retryFor(ctx, timeout, attemptTime(r.Records), b.attempt); {
+	case err == nil:
+	case err == errSplit || !b.announced:
+		return batches.Entry{}, err
+	case b.unknown:
+		return batches.Entry{}, fmt.Errorf("%w; %w", err, store.ErrUnknown)
+	default:
+		_ = l.settleKey(ctx, r.Key, b.id) // a write that stays listed is like that of a killed client
+		return batches.Entry{}, err
+	}
+	free = b.lane
+	raise(&l.seen, b.last)
+	_ = l.conn.Publish(l.subject, nil) // followers also poll
+
+	once, stop := l.within(ctx, firstAttempt)
+	defer stop()
+	if l.saveKey(once, b.key) != nil {
+		_ = l.settleKey(ctx, r.Key, "") // the records prove the outcome, and a trim tries again
+	}
+	return b.key.last(), nil
+}
+
+// attempt finds out what the key has stored, and then tries once to store the batch.
+func (b *keyedBatch) attempt(ctx context.Context) error {
+	// The end is read first, so the key accounts for every record before it.
+	info, err := b.identify(ctx)
+	if err != nil {
+		return err
+	}
+	end := info.State.LastSeq
+	k, err := b.loadKey(ctx, b.want.Key)
+	if err == fs.ErrNotExist {
+		return cmp.Or[error](b.createStream(ctx, b.keyConfig(info.Config.Replicas)), transient{errNotReady})
+	} else if err != nil {
+		return err
+	}
+	if err = b.resolve(ctx, k); err == errKeyUntraceable && !b.unknown && len(k.Intent.Writes) == 1 && k.Intent.Writes[b.id] == b.entry {
+		k.Intent = nil // the server has refused its only write
+	} else if err != nil {
+		return err
+	}
+	b.key = k
+	switch last := k.last(); {
+	case k.Write == b.id && last.Lost:
+		return errSplit
+	case k.Write == b.id:
+		b.last = last.Next()
+		return nil
+	case !last.Same(b.want.After):
+		b.unknown = false
+		return batches.ErrStale
+	case b.want.Expect != nil && *b.want.Expect != end:
+		if _, err := b.confirm(ctx, info); err != nil {
+			return err
+		}
+		b.unknown = false
+		return store.ErrConflict
+	case b.refused != nil:
+		return b.refused
+	}
+	if err := b.checkBatches(info); err != nil {
+		return err
+	}
+	if err := b.announce(ctx, end); err != nil {
+		return err
+	}
+	if err := b.checkRoom(ctx, b.records); err != nil {
+		return err
+	}
+	// A trim can empty a lane again, and would then admit a delayed copy. The end never goes back.
+	if b.end = b.want.Expect; b.last == 0 && b.conflicts < guardedAttempts {
+		b.end = &end
+	}
+	err = b.try(ctx)
+	switch _, refused := errors.AsType[refusal](err); {
+	case err == nil:
+		k.complete(b.id, b.last-uint64(len(b.records)), false)
+	case refused: // with one replica, it may have stored all but the last record
+		b.refused = err
+		return transient{err}
+	case errors.Is(err, store.ErrConflict):
+		b.conflicts++
+	}
+	return err
+}
+
+// announce adds the write to the key's intent, or to a new one above end, and takes on its condition.
+func (b *keyedBatch) announce(ctx context.Context, end uint64) error {
+	k := b.key
+	if k.Intent == nil {
+		if b.suffix == "" || b.announced {
+			b.suffix = randomLane()
+		}
+		k.Intent = &intent{Lane: b.suffix, Floor: end}
+	}
+	m, err := b.get(ctx, b.stream, query{LastOn: b.subject + k.Intent.Lane})
+	if err != nil && err != errNoMessage {
+		return err
+	}
+	if m.Sequence > k.Intent.Floor {
+		b.suffix = ""
+		return transient{store.ErrConflict}
+	}
+	b.lane, b.announced = lane{suffix: k.Intent.Lane, last: m.Sequence}, true
+	if k.Intent.Writes == nil {
+		k.Intent.Writes = map[string]keyEntry{}
+	}
+	k.Intent.Writes[b.id] = b.entry
+	return b.saveKey(ctx, k)
+}

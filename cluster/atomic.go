@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strconv"
+	"syscall"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/internal/storage/store"
+)
+
+// errSplit reports the one failure of an atomic append that a client can neither foresee nor undo.
+var errSplit = fmt.Errorf("the server reached a storage limit within the batch, and keeps its first records; free space, and set the account's limit below max_file_store (%w); %w", syscall.ENOSPC, store.ErrUnknown)
+
+func (l *log) AppendAtomic(r batches.Request) (batches.Entry, error) {
+	if r.Key != (batches.Key{}) {
+		return l.appendKeyed(r)
+	}
+	if err := l.retry(context.Background(), func(ctx context.Context) error { return l.checkRoom(ctx, r.Records) }); err != nil {
+		return batches.Entry{}, err
+	}
+	first, stored, err := l.append(r.Expect, r.Records, true)
+	if err != nil && stored > 0 {
+		err = fmt.Errorf("%v; %w", err, store.ErrUnknown) // a conflict would mean that nothing was stored
+		if l.replicas == 1 {
+			err = errSplit
+		}
+	}
+	return batches.Entry{First: first, Count: uint32(stored)}, err
+}
+
+// MaxAtomic sends the last message of a batch that was never begun. The server refuses it, and
+// states its limit if that batch would exceed it.
+func (l *log) MaxAtomic() int {
+	if !l.probed.Load() {
+		probe := &nats.Msg{Subject: l.inlet + ".at", Header: nats.Header{
+			batchIDHeader:                  {rand.Text()},
+			batchSequenceHeader:            {strconv.Itoa(store.MaxBatch)},
+			jetstream.ExpectedStreamHeader: {"none"}, // a server without batches must refuse it too
+		}}
+		err := l.retry(context.Background(), func(ctx context.Context) error {
+			if _, err := l.identify(ctx); err != nil {
+				return err
+			}
+			err := l.request(ctx, probe, &struct{}{})
+			if l.lowerMaxBatch(err, store.MaxBatch) || hasCode(err, codeIncompleteBatch) {
+				return nil
+			}
+			return err
+		})
+		l.probed.Store(err == nil) // the append reports a failure that lasts
+	}
+	return int(l.maxBatch.Load())
+}
+
+// checkRoom refuses records that the account's storage limit would split. The server tests the
+// limits of a stream before it stores a batch, but with one replica it tests this one for each record.
+func (l *log) checkRoom(ctx context.Context, records [][]byte) error {
+	if l.replicas > 1 || len(records) == 1 {
+		return nil
+	}
+	var account jetstream.AccountInfo
+	if err := l.api(ctx, "INFO", struct{}{}, &account); err != nil {
+		return err
+	}
+	tier, ok := account.Tiers["R1"]
+	if !ok {
+		tier = account.Tier
+	}
+	size := int64(tier.Store) + headerBytes
+	for _, record := range records {
+		size += int64(len(record) + len(l.inlet) + headerBytes/2)
+	}
+	if limit := tier.Limits.MaxStore; limit > 0 && size > limit {
+		return fmt.Errorf("%w: they would exceed the account's storage limit of %s (%w); raise it, or free space with 'jlq trim'", batches.ErrNotAtomic, human.Size(limit), syscall.ENOSPC)
+	}
+	return nil
+}

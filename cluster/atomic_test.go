@@ -1,0 +1,171 @@
+package cluster_test
+
+import (
+	"bytes"
+	"context"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/cluster"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/partition"
+	"example.com/jlq/topic"
+)
+
+// keyedSteps has a text from each write of an append with a key.
+var keyedSteps = map[string]string{"intent": `"intent":`, "batch": "Jlq-Write", "commit": "Nats-Batch-Commit", "entry": `"entries":`}
+
+// stallKeyed starts to append records(0, 3) with the key "job", and holds the write of a step in the
+// network. Until resume is called, other clients cannot tell that from a kill.
+func stallKeyed(t *testing.T, node *natstest.Node, name, step string) (resume func() (uint64, error)) {
+	network := startProxy(t, node)
+	p := open(t, connect(t, network.address, cluster.Options{}).Path(name), nil)
+	reached, reach := context.WithCancel(deadline(t))
+	held, release := context.WithCancel(t.Context())
+	network.rule.Store(new(func(frame []byte) verdict {
+		if bytes.Contains(frame, []byte(keyedSteps[step])) {
+			reach()
+			<-held.Done()
+		}
+		return pass
+	}))
+	var first uint64
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		first, err = p.AppendAtomic(records(0, 3), &partition.AppendOptions{Key: "job"})
+		done <- err
+	}()
+	<-reached.Done()
+	require.ErrorIs(t, reached.Err(), context.Canceled)
+	return func() (uint64, error) {
+		release()
+		err := <-done
+		return first, err
+	}
+}
+
+func TestKeyOfStalledClient(t *testing.T) {
+	t.Parallel()
+	node := natstest.Start(t, 1).Nodes[0]
+	for step := range keyedSteps {
+		for _, trim := range []string{"never", "before", "after"} { // the repeat
+			name := step + "-trim-" + trim
+			t.Run(name, func(t *testing.T) {
+				p := open(t, connect(t, node.Address, cluster.Options{}).Path(name), nil)
+				resume := stallKeyed(t, node, name, step)
+				other, err := p.Append(record(-1))
+				require.NoError(t, err)
+				if trim == "before" {
+					require.NoError(t, p.Trim(other+1))
+				}
+				want := 1
+				if step == "entry" {
+					want = 0
+				}
+				appendOnce(t, p, "job", records(0, 3), want)
+				if trim == "after" {
+					require.NoError(t, p.Trim(4))
+				}
+				first, err := resume()
+				require.NoError(t, err)
+				require.EqualValues(t, want, first)
+				fill(t, p, 4, 5)
+			})
+		}
+	}
+}
+
+func TestKeyAfterLostReply(t *testing.T) {
+	testplan.Slow(t)
+	t.Parallel()
+	node := natstest.Start(t, 1).Nodes[0]
+	for name, ack := range map[string]string{"intent": `keys~intent~0","seq":1`, "batch": `jlq~batch~0","seq":3`, "entry": `keys~entry~0","seq":2`} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			network := startProxy(t, node)
+			p := open(t, connect(t, network.address, cluster.Options{}).Path(name), nil)
+			happened := network.once(ack, drop, nil)
+			appendOnce(t, p, "job", records(0, 3), 0)
+			require.True(t, happened())
+			appendOnce(t, p, "job", records(0, 3), 0)
+			require.Equal(t, records(0, 3), contents(t, p))
+		})
+	}
+}
+
+func TestKeyAfterPurgeOfEvidence(t *testing.T) {
+	t.Parallel()
+	servers := natstest.Start(t, 1)
+	resume := stallKeyed(t, servers.Nodes[0], "orders", "entry")
+	require.NoError(t, plainStream(t, plainClient(t, servers), "jlq~orders~0").Purge(deadline(t)))
+	p := open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)
+	_, err := p.AppendAtomic(records(0, 3), &partition.AppendOptions{Key: "job"})
+	require.ErrorContains(t, err, "was interrupted")
+	_, err = resume()
+	require.NoError(t, err)
+	requireBounds(t, p, 3, 3)
+}
+
+func TestKeysLastAsLongAsTheirLog(t *testing.T) {
+	t.Parallel()
+	servers := natstest.Start(t, 1)
+	path := func() string { return connect(t, servers.Address(), cluster.Options{}).Path("orders") }
+	for i := range 3 {
+		appendOnce(t, open(t, path(), nil), "job", records(0, 3), 0)
+		editStream(t, plainClient(t, servers), "jlq~orders~0", func(c *jetstream.StreamConfig) { c.Description = strings.Repeat("x", i) })
+		servers.Nodes[0].Restart()
+		servers.Wait()
+	}
+
+	// Release 0.3.0 deletes only this stream. The old entry must not pass for trimmed.
+	js := plainClient(t, servers)
+	require.NoError(t, js.DeleteStream(deadline(t), "jlq~orders~0"))
+	p := open(t, path(), nil)
+	fill(t, p, 0, 5)
+	require.NoError(t, p.Trim(5))
+	appendOnce(t, p, "job", records(0, 3), 5)
+
+	mustDelete(t, path(), topic.Deletion{Log: true, Force: true})
+	_, err := js.Stream(deadline(t), "jlq-keys~orders~0")
+	require.ErrorIs(t, err, jetstream.ErrStreamNotFound)
+}
+
+func TestAtomicLimits(t *testing.T) {
+	t.Parallel()
+	servers := natstest.Start(t, 1, `jetstream {limits {batch {max_msgs: 70}}}`,
+		`accounts {A {users: [{user: u, password: p}], jetstream {max_file: 500KB}}}`, "no_auth_user: u")
+	host := func() *partition.Partition {
+		return open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)
+	}
+	for _, key := range []string{"", "job"} {
+		for limit, data := range map[string][][]byte{"limit of 70 records": records(0, 71), "storage limit of 500": large(0, 60)} {
+			_, err := host().AppendAtomic(data, &partition.AppendOptions{Key: key})
+			require.ErrorIs(t, err, partition.ErrNotAtomic)
+			require.ErrorContains(t, err, limit)
+		}
+	}
+	require.Zero(t, plainStream(t, plainClient(t, servers), "jlq-keys~orders~0").CachedInfo().State.Msgs)
+	p := host()
+	require.Equal(t, 70, private.Of(p).FitAtomic(records(0, 200)))
+	appendOnce(t, p, "job", records(0, 70), 0)
+}
+
+func TestKeyOfSplitBatchDoesNotCount(t *testing.T) {
+	testplan.Slow(t)
+	s := startFullServer(t)
+	_, err := s.direct.AppendAtomic(large(0, 100), &partition.AppendOptions{Key: "job"})
+	require.ErrorIs(t, err, syscall.ENOSPC)
+	require.True(t, as[*partition.BatchError](t, err).Unknown)
+	part := len(contents(t, s.direct))
+	require.NoError(t, s.free())
+	require.NoError(t, s.direct.Trim(uint64(part)))
+	appendOnce(t, s.direct, "job", large(0, 100), part)
+	s.requireRecords(large(0, 100))
+}

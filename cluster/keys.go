@@ -1,0 +1,268 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strconv"
+	"strings"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+const (
+	// maxKeys leaves room for the keys of appends that are running or were killed.
+	maxKeys = batches.Window + batches.Window/10
+	// maxEntries is the number of most recent entries that a key keeps.
+	maxEntries = 64
+	// keyStreamBytes is the size limit of a key stream in an account that requires one.
+	keyStreamBytes = 64 << 20
+)
+
+// keyState is the message of an idempotency key in the key stream of its log.
+type keyState struct {
+	Entries []keyEntry `json:"entries,omitempty"`
+	Write   string     `json:"write,omitempty"` // the ID of the write that stored the last entry
+	Intent  *intent    `json:"intent,omitempty"`
+
+	subject  string
+	revision uint64 // the sequence number of the message; 0 if there is none
+}
+
+// intent lists the writes that compete to be the first in a lane above the sequence number Floor.
+// None of them can be stored anywhere else.
+type intent struct {
+	Lane   string              `json:"lane"`
+	Floor  uint64              `json:"floor"`
+	Writes map[string]keyEntry `json:"writes"` // by write ID, without First
+}
+
+// keyEntry is stored as in a local journal, in base64.
+type keyEntry batches.Entry
+
+func (e keyEntry) MarshalJSON() ([]byte, error) { return json.Marshal(batches.Entry(e).Append(nil)) }
+
+func (e *keyEntry) UnmarshalJSON(text []byte) error {
+	var data []byte
+	if err := json.Unmarshal(text, &data); err != nil {
+		return err
+	}
+	parsed, ok := batches.ParseEntry(data)
+	if !ok {
+		return errors.New("an entry is damaged")
+	}
+	*e = keyEntry(parsed)
+	return nil
+}
+
+// last returns the zero Entry if the key has none.
+func (k *keyState) last() batches.Entry {
+	if len(k.Entries) == 0 {
+		return batches.Entry{}
+	}
+	return batches.Entry(k.Entries[len(k.Entries)-1])
+}
+
+// complete replaces the intent by the entry of the write that was stored at the offset first.
+func (k *keyState) complete(write string, first uint64, lost bool) {
+	e := k.Intent.Writes[write]
+	e.First, e.Lost = first, lost
+	k.Entries = append(k.Entries[max(len(k.Entries)+1-maxEntries, 0):], e)
+	k.Write, k.Intent = write, nil
+}
+
+func (l *log) keyStream() string { return "jlq-keys~" + strings.TrimPrefix(l.stream, streamPrefix) }
+
+// keyConfig has subjects that the permissions for logs cover, but that no listing of logs matches.
+func (l *log) keyConfig(replicas int) jetstream.StreamConfig {
+	return jetstream.StreamConfig{
+		Name: l.keyStream(), Subjects: []string{l.subjectIn("~"+l.home) + ".*"}, Storage: jetstream.FileStorage,
+		Replicas: replicas, MaxMsgs: maxKeys, MaxMsgsPerSubject: 1, Discard: jetstream.DiscardOld, AllowDirect: true,
+		Metadata: map[string]string{formatKey: strconv.Itoa(format)},
+	}
+}
+
+// keySubject includes the log's time of creation, because release 0.3.0 deletes a log without its keys.
+func (l *log) keySubject(config jetstream.StreamConfig, key batches.Key) string {
+	return fmt.Sprintf("%s%x-%x", strings.TrimSuffix(config.Subjects[0], "*"), l.created.UnixNano(), key[:])
+}
+
+// loadKey returns fs.ErrNotExist if the log has no key stream.
+func (l *log) loadKey(ctx context.Context, key batches.Key) (*keyState, error) {
+	info, err := l.info(ctx, l.keyStream(), "")
+	if err != nil {
+		return nil, err
+	}
+	if version := info.Config.Metadata[formatKey]; version != strconv.Itoa(format) || len(info.Config.Subjects) == 0 {
+		return nil, fmt.Errorf("%w: stream %s has the format %q", partition.ErrNewerFormat, l.keyStream(), version)
+	}
+	k := &keyState{subject: l.keySubject(info.Config, key)}
+	m, err := l.get(ctx, l.keyStream(), query{LastOn: k.subject})
+	if err == errNoMessage {
+		return k, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(m.Data, k); err != nil {
+		return nil, fmt.Errorf("message %d of stream %s is invalid: %w; delete it to forget its idempotency key", m.Sequence, l.keyStream(), err)
+	}
+	k.revision = m.Sequence
+	return k, nil
+}
+
+// saveKey tries once to replace the version of k that was loaded. It never replaces a later one.
+func (l *log) saveKey(ctx context.Context, k *keyState) error {
+	if k.Intent == nil && len(k.Entries) == 0 { // failed appends must not displace keys
+		return l.api(ctx, "STREAM.PURGE."+l.keyStream(), map[string]any{"filter": k.subject, "seq": k.revision + 1}, &struct{}{})
+	}
+	data, err := json.Marshal(k)
+	if err != nil {
+		return err
+	}
+	header := nats.Header{jetstream.ExpectedLastSubjSeqHeader: {strconv.FormatUint(k.revision, 10)}}
+	var ack jetstream.PubAck
+	switch err := l.request(ctx, &nats.Msg{Subject: k.subject, Header: header, Data: data}, &ack); {
+	case err == store.ErrConflict:
+		return transient{err}
+	case err != nil:
+		return err
+	case ack.Stream != l.keyStream():
+		return transient{errStranger}
+	}
+	k.revision = ack.Sequence
+	return nil
+}
+
+var errKeyUntraceable = errors.New("an append with this idempotency key was interrupted, and the records that would show whether it was stored are gone; check what the consumers received, and use a new key for what is missing")
+
+// resolve ends the intent of k, in memory, if its lane shows the outcome.
+func (l *log) resolve(ctx context.Context, k *keyState) error {
+	if k.Intent == nil {
+		return nil
+	}
+	m, err := l.get(ctx, l.stream, query{Sequence: k.Intent.Floor + 1, NextOn: l.subject + k.Intent.Lane})
+	if err != nil && err != errNoMessage {
+		return err
+	}
+	write := strings.TrimSuffix(m.header(writeHeader), ".0")
+	e, stored := k.Intent.Writes[write]
+	split := false
+	if stored && l.replicas == 1 && e.Count > 1 {
+		last, err := l.get(ctx, l.stream, query{Sequence: m.Sequence + uint64(e.Count) - 1})
+		if err != nil && err != errNoMessage {
+			return err
+		}
+		split = last.header(batchIDHeader) != m.header(batchIDHeader)
+	}
+	info, err := l.identify(ctx)
+	if err == nil && !stored {
+		_, err = l.confirm(ctx, info) // a leader that is cut off could hide the records, and a trim
+	}
+	switch {
+	case err != nil:
+		return err
+	case stored && (!split || info.State.FirstSeq <= m.Sequence):
+		k.complete(write, m.Sequence-1, split)
+	case info.State.FirstSeq > k.Intent.Floor+1:
+		// A trim settles the key first, but it may have done so after k was loaded.
+		if now, err := l.get(ctx, l.keyStream(), query{LastOn: k.subject}); err != nil && err != errNoMessage {
+			return err
+		} else if now.Sequence != k.revision {
+			return transient{store.ErrConflict}
+		}
+		return errKeyUntraceable
+	case m.Sequence > 0:
+		k.Intent = nil
+	default: // the floor is past the end if the servers have lost records
+		k.Intent.Floor = min(k.Intent.Floor, info.State.LastSeq)
+	}
+	return nil
+}
+
+func (l *log) Entries(ctx context.Context, key batches.Key) (entries []batches.Entry, err error) {
+	err = l.retry(ctx, func(ctx context.Context) error {
+		k, err := l.loadKey(ctx, key)
+		if err == fs.ErrNotExist {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := l.resolve(ctx, k); err != nil {
+			return err
+		}
+		for _, e := range k.Entries {
+			entries = append(entries, batches.Entry(e))
+		}
+		return nil
+	})
+	return entries, err
+}
+
+// settleKey stores the outcome of a key's intent. If there is none yet, it raises the floor to the
+// end of the log, and withdraws the write refused, which may be "".
+func (l *log) settleKey(ctx context.Context, key batches.Key, refused string) error {
+	end := l.seen.Load()
+	return l.retry(ctx, func(ctx context.Context) error {
+		k, err := l.loadKey(ctx, key)
+		if err != nil || k.Intent == nil {
+			return err
+		}
+		if err := l.resolve(ctx, k); err != nil {
+			return err
+		}
+		if k.Intent != nil {
+			k.Intent.Floor = max(k.Intent.Floor, end)
+			if delete(k.Intent.Writes, refused); len(k.Intent.Writes) == 0 {
+				k.Intent = nil
+			}
+		}
+		return l.saveKey(ctx, k)
+	})
+}
+
+// SettleKeys reads the key stream from where the last call stopped. An intent without an outcome
+// is stored again, so the next call finds it too.
+func (l *log) SettleKeys(ctx context.Context) error {
+	info, err := l.ownStream(l.keyStream())
+	if err != nil || info == nil {
+		return err
+	}
+	for from := l.settled.Load(); from < info.State.LastSeq; from = l.settled.Load() {
+		var page [][]byte
+		var last uint64
+		err := l.retry(ctx, func(ctx context.Context) (err error) {
+			page, last, err = l.readBatch(ctx, l.keyStream(), from, maxReadRecords, 1<<20)
+			if err == errNoMessage { // the replica may be behind
+				var m message
+				m, err = l.get(ctx, l.keyStream(), query{Sequence: from + 1, NextOn: ">"})
+				page, last = [][]byte{m.Data}, m.Sequence
+			}
+			return err
+		})
+		if err == errNoMessage {
+			break
+		} else if err != nil {
+			return err
+		}
+		for _, data := range page {
+			var k struct{ Intent intent }
+			if json.Unmarshal(data, &k) != nil {
+				continue // an append with that key reports it
+			}
+			for _, e := range k.Intent.Writes {
+				if err := l.settleKey(ctx, e.Key, ""); err != nil && err != errKeyUntraceable {
+					return err
+				}
+			}
+		}
+		raise(&l.settled, last)
+	}
+	return nil
+}
