@@ -19,7 +19,11 @@ import (
 const maxBodyLines = 500_000
 
 func (s *Server) appendRecords(c *call) error {
-	batch := &ingest.Batch{Routing: ingest.Routing{Key: c.field("key")}}
+	key, err := c.idempotencyKey()
+	if err != nil {
+		return err
+	}
+	batch := &ingest.Batch{Routing: ingest.Routing{Key: c.field("key"), Atomic: c.flag("atomic"), IdempotencyKey: key}}
 	if expect := c.number("expect", 0, 0, math.MaxInt64); c.has("expect") {
 		batch.Expect = &expect
 	}
@@ -79,7 +83,7 @@ func (s *Server) appendRecords(c *call) error {
 		events.Numbers[i] = i
 	}
 	if wrap {
-		if wrapped, err = c.wrapText(events); err != nil {
+		if wrapped, err = c.wrapText(events, batch); err != nil {
 			return err
 		}
 	}
@@ -99,6 +103,13 @@ func (s *Server) appendRecords(c *call) error {
 	if total.Stored > 0 || total.Unknown || errors.Is(err, store.ErrUnavailable) {
 		e := classify(c.appendError(err))
 		e.Stored, e.Unknown = result, total.Unknown
+		switch {
+		case e.Reason != "": // a repeat would fail in the same way
+		case key != "":
+			e.Message += "; it is safe to repeat the request with the same Idempotency-Key"
+		case total.Stored > 0 || total.Unknown:
+			e.Message += "; the request had no Idempotency-Key, so check the log before you repeat it"
+		}
 		return e
 	}
 	return c.appendError(err)

@@ -11,22 +11,33 @@ import (
 )
 
 // wrapText replaces the lines that are not JSON by records that hold their text, and counts them.
-func (c *call) wrapText(events *protocol.Events) (wrapped int, err error) {
+// It sets b.Sources, because those records have another time in a repeated request.
+func (c *call) wrapText(events *protocol.Events, b *ingest.Batch) (wrapped int, err error) {
 	lines, limit := events.Records, c.recordLimit()
 	wrapper := ingest.NewWrapper(limit)
 	events.Records, events.Numbers = nil, events.Numbers[:0]
+	add := func(n int, record, source []byte) {
+		events.Records, events.Numbers = append(events.Records, record), append(events.Numbers, n)
+		if b.IdempotencyKey != "" {
+			b.Sources = append(b.Sources, source)
+		}
+	}
 	for n, line := range lines {
 		if jsonl.CheckStrict(line, limit) == nil || !wrapper.Usable() {
-			events.Records, events.Numbers = append(events.Records, line), append(events.Numbers, n)
+			add(n, line, nil)
 			continue
 		}
 		wrapped++
 		for text := bytes.TrimSuffix(line, []byte("\r")); text != nil; {
 			line, text = wrapper.Next(text, false)
-			if err := events.Reserve(cap(line)); err != nil {
+			var source []byte
+			if b.IdempotencyKey != "" {
+				source = wrapper.Source(line)
+			}
+			if err := events.Reserve(cap(line) + cap(source)); err != nil {
 				return 0, err
 			}
-			events.Records, events.Numbers = append(events.Records, line), append(events.Numbers, n)
+			add(n, line, source)
 		}
 	}
 	return wrapped, nil

@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -68,6 +69,9 @@ func (c *catalog) create(name string, b *ingest.Batch, maxLogs int) (*openLog, e
 	}
 	if err := d.CheckRecords(b.Records); err != nil {
 		return nil, err
+	}
+	if b.Atomic && batches.Fit(b.Records) < len(b.Records) {
+		return nil, batches.ErrTooLarge
 	}
 	c.space.Lock()
 	defer c.space.Unlock()

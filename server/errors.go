@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/group"
 	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -24,7 +25,7 @@ import (
 type apiError struct {
 	status    int
 	Message   string   `json:"error"`
-	Reason    string   `json:"reason,omitempty"` // why a position cannot be continued
+	Reason    string   `json:"reason,omitempty"` // a stable code, where the status has several causes
 	Parameter string   `json:"parameter,omitempty"`
 	Line      int      `json:"line,omitempty"`
 	Column    int      `json:"column,omitempty"`
@@ -71,6 +72,13 @@ func classify(err error) *apiError {
 		e.status = statusClientClosed
 	case errors.Is(err, store.ErrUnavailable):
 		e.status = http.StatusServiceUnavailable
+	case errors.Is(err, partition.ErrKeyReused):
+		e.status, e.Reason = http.StatusUnprocessableEntity, "key_reused"
+	case errors.Is(err, partition.ErrNotAtomic) && !errors.Is(err, syscall.ENOSPC):
+		e.status, e.Reason = http.StatusBadRequest, "not_atomic"
+		if errors.Is(err, batches.ErrTooLarge) || errors.Is(err, store.ErrTooLarge) {
+			e.status = http.StatusRequestEntityTooLarge
+		}
 	case errors.Is(err, errNoLog):
 		return with(http.StatusNotFound, "GET /v1/logs lists the topics, partitions and JSON-lines files")
 	case errors.Is(err, store.ErrLink), errors.Is(err, store.ErrReadOnly):
@@ -107,7 +115,7 @@ func classify(err error) *apiError {
 		return with(http.StatusConflict, "start the server with the log's --signing-key")
 	case hasType[*topic.RefusedError](err), errors.Is(err, topic.ErrNoPartition), errors.Is(err, audit.ErrUnsigned),
 		errors.Is(err, group.ErrLogTruncated), errors.Is(err, group.ErrNoRecord), errors.Is(err, ingest.ErrHidden), errors.Is(err, errNameTaken),
-		errors.Is(err, errTooManyLogs), errors.Is(err, position.ErrDiverged):
+		errors.Is(err, errTooManyLogs), errors.Is(err, position.ErrDiverged), errors.Is(err, ingest.ErrForgotten):
 		e.status = http.StatusConflict
 	case errors.Is(err, syscall.ENOSPC):
 		e.status = http.StatusInsufficientStorage

@@ -59,10 +59,15 @@ func (c *call) store(events *protocol.Events, b *ingest.Batch, skip bool, total 
 		slices.SortStableFunc(events.Refused, func(a, b protocol.Refusal) int { return a.Number - b.Number })
 		err = write()
 	}
-	if err == nil {
-		s.refusals.events(c, events.Refused)
+	if err != nil {
+		return err
 	}
-	return err
+	if total.Repeated > 0 && total.Repeated == total.Stored {
+		c.Header().Set("Idempotent-Replayed", "true")
+		return nil // the first request has reported the refusals
+	}
+	s.refusals.events(c, events.Refused)
+	return nil
 }
 
 // recordLimit returns the size of the largest record that the log of the request accepts.

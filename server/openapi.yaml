@@ -189,7 +189,15 @@ paths:
         On a cluster, a new log is always a partition, and only each batch of up to 1,000 records is atomic. The records
         of other producers can come between batches; see `runs`. A record above the cluster's `max_payload` gives 413.
       parameters:
-        - {name: expect, in: query, description: Store nothing and return 409 unless the first record gets this offset. A topic also requires `partition`., schema: {type: integer, minimum: 0}}
+        - name: Idempotency-Key
+          in: header
+          description: |
+            Makes the request safe to repeat. A repeat stores only the records that are missing, and returns the offsets of all.
+            Other records under the same key give 422. The key has 1 to 255 bytes, and may be a quoted string. A partition
+            remembers at least its last 100,000 keys. A plain file gives 400.
+          schema: {type: string, minLength: 1}
+        - {name: atomic, in: query, description: "Store all records at consecutive offsets or none, even after a crash. More than 32 MiB of records give 413. A plain file, or records for several partitions, give 400.", schema: {type: boolean}}
+        - {name: expect, in: query, description: Store nothing and return 409 unless the first record gets this offset. A repeat of an `Idempotency-Key` succeeds anyway. A topic also requires `partition`., schema: {type: integer, minimum: 0}}
         - {name: key, in: query, description: The field whose value selects the partition of a topic. The default is round-robin. It cannot be combined with `partition` or `expect`., schema: {type: string}}
         - {name: partition, in: query, description: The partition of a topic that receives all records., schema: {type: integer, minimum: 0}}
         - {name: input, in: query, description: "`array` stores the elements of a JSON array, which may be the only member of an object, as in `{\"logs\":[…]}`. `lines` stores each line as one record. So does the default, which also warns if the first line holds an array of objects.", schema: {type: string, enum: [lines, array]}}
@@ -197,7 +205,11 @@ paths:
         - {name: wrap_text, in: query, description: "Store a line that is not JSON as `{\"time\":…,\"msg\":…}`, as `jlq append --wrap-text` does.", schema: {type: boolean}}
       requestBody: {required: true, content: {application/x-ndjson: {}, application/json: {}}}
       responses:
-        "200": {description: The records are durable., content: {application/json: {schema: {$ref: "#/components/schemas/Stored"}}}}
+        "200":
+          description: The records are durable.
+          headers:
+            Idempotent-Replayed: {description: Present if earlier requests with the same `Idempotency-Key` had stored all records., schema: {type: boolean, enum: [true]}}
+          content: {application/json: {schema: {$ref: "#/components/schemas/Stored"}}}
         default: {$ref: "#/components/responses/Error"}
   /v1/logs/{log}/page:
     parameters: [{$ref: "#/components/parameters/log"}]
@@ -677,7 +689,7 @@ components:
       description: |
         400 invalid request or record, 401 no valid token, 403 change or origin not allowed or log read-only, 404 not found,
         408 the client was too slow, 409 conflict or locked, 410 records were trimmed, 413 body or record too large,
-        415 unknown content encoding, 422 the log's records do not allow the request or it needs local files,
+        415 unknown content encoding, 422 reused idempotency key, or the log's records do not allow the request, or it needs local files,
         429 too many requests, 500 damage, I/O error or denial by the object store,
         503 shutting down, or cluster or object store unavailable, 507 disk full.
       content:
@@ -687,14 +699,14 @@ components:
             required: [error]
             properties:
               error: {type: string, description: A message for people. Its wording can change.}
-              reason: {type: string, description: "Why a position cannot be continued: `replaced` or `truncated`."}
+              reason: {type: string, description: "A stable code: `replaced` or `truncated` for a position that cannot be continued, and `key_reused` or `not_atomic` for an append."}
               parameter: {type: string, description: The invalid query parameter.}
               line: {type: integer, description: "The invalid line of the body, from 1."}
               column: {type: integer, description: "The invalid character of that line, `where` or `share`, from 1."}
               next: {type: integer, description: The log's next offset if `expect` differs from it.}
               expired: {type: array, items: {type: string}, description: The receipts whose lease had ended.}
               stored: {$ref: "#/components/schemas/Stored"}
-              unknown: {type: boolean, description: A failed append may have stored more than `stored`.}
+              unknown: {type: boolean, description: A failed append may have stored more than `stored`. It is safe to repeat if it had an `Idempotency-Key`.}
   schemas:
     Notes:
       type: object
@@ -723,6 +735,7 @@ components:
       properties:
         first: {type: integer, description: The offset of the first record. Omitted for a topic.}
         count: {type: integer}
+        repeated: {type: integer, description: Those of `count` that earlier requests with the same `Idempotency-Key` had stored.}
         keyless: {type: integer, description: The records that lacked the field `key` and were distributed round-robin.}
         skipped: {type: integer, description: The invalid lines that `on_bad=skip` did not store.}
         wrapped: {type: integer, description: The lines that `wrap_text` stored as text.}
@@ -745,7 +758,7 @@ components:
               runs: {$ref: "#/components/schemas/Runs"}
     Runs:
       type: array
-      description: The ranges of offsets that the records got, in order. Omitted if there is only one, as always in a local log.
+      description: The ranges of offsets that the records got, in order. Omitted if there is only one, as always in a local log without an `Idempotency-Key`.
       items:
         type: object
         required: [first, count]

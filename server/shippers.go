@@ -39,7 +39,11 @@ func (s *Server) handleShippers() {
 // ship stores the events of a shipper's request. Unknown parameters are ignored, because
 // shippers add their own.
 func (c *call) ship() error {
-	batch := &ingest.Batch{Routing: ingest.Routing{Key: c.field("key")}, NoIDs: true}
+	// The records can depend on the time of arrival, so a repeat could not be compared with them.
+	if c.req.Header[keyHeader] != nil {
+		return failure(http.StatusBadRequest, "this route does not support Idempotency-Key; nothing was stored; remove the header, or use POST /v1/logs/NAME/records")
+	}
+	batch := &ingest.Batch{Routing: ingest.Routing{Key: c.field("key"), Atomic: c.flag("atomic")}, NoIDs: true}
 	if c.invalid != nil {
 		return c.invalid
 	}

@@ -12,6 +12,7 @@ type stored struct {
 	Partition  *int     `json:"partition,omitempty"`
 	First      *uint64  `json:"first,omitempty"`
 	Count      uint64   `json:"count"`
+	Repeated   uint64   `json:"repeated,omitempty"` // those of Count that an earlier request had stored
 	Keyless    uint64   `json:"keyless,omitempty"`
 	Partitions []stored `json:"partitions,omitempty"`
 	Runs       []run    `json:"runs,omitempty"`          // nil if the offsets are consecutive
@@ -31,7 +32,7 @@ type run struct {
 // newStored describes the result of an append. The IDs of one partition must be in order.
 // lines has the line of each, from 0.
 func newStored(ids []topic.ID, lines []int, total *ingest.Result) *stored {
-	s := &stored{Keyless: total.Keyless}
+	s := &stored{Repeated: total.Repeated, Keyless: total.Keyless}
 	for n := 0; n < len(ids) && total.Stored > 0; n++ {
 		switch id := ids[n]; {
 		case id == ingest.NotStored:
@@ -50,8 +51,8 @@ func newStored(ids []topic.ID, lines []int, total *ingest.Result) *stored {
 	return s
 }
 
-// addOffset counts a record of one partition. On a cluster, the records of other producers
-// can come between the batches of one request.
+// addOffset counts a record of one partition. On a cluster or with an idempotency key, the records
+// of other producers can come between the batches of one request.
 func (s *stored) addOffset(offset uint64) {
 	if s.First == nil {
 		s.First = new(offset)

@@ -42,7 +42,8 @@ holds at least 16 ASCII characters.
 Without --write, the server changes no log. With it, clients can append, create logs,
 consume, reset groups and change partitions. The server appends as a --shared writer, with
 an fsync before each response. With --signing-key it can append to audit logs, and new logs
-become audit logs.
+become audit logs. A POST to /v1/logs/NAME/records is safe to repeat if it has an
+Idempotency-Key header. With atomic=true, it stores all of its records or none.
 
 Shippers can send OTLP/HTTP logs, Loki pushes and Elasticsearch bulk requests to the URL,
 for the log inbox, or to URL/ingest/NAME. Each line of --append-token-file holds a token

@@ -46,13 +46,16 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	require.NoError(t, err)
 	defer func() { require.NoError(t, s.Close()) }()
 
-	call := func(status int, request, body string) string {
+	call := func(status int, request, body string, keys ...string) string {
 		method, path, _ := strings.Cut(request, " ")
 		if path[0] != '/' {
 			path = "/v1/logs/" + path
 		}
 		req := httptest.NewRequest(method, "http://localhost"+path, strings.NewReader(body))
 		req.Header.Set("Authorization", "Bearer "+token)
+		for _, key := range keys {
+			req.Header.Add("Idempotency-Key", key)
+		}
 		if req.Header.Set("Content-Type", "application/json"); strings.Contains(path, "/records") {
 			req.Header.Set("Content-Type", "application/x-ndjson")
 		}
@@ -82,6 +85,10 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 	records := strings.Repeat(`{"ts":"2026-01-02T12:00:00Z","level":"warn","msg":"m"}`+"\n", 4)
 	call(200, "POST ledger/records?expect=0", records)
 	call(409, "POST ledger/records?expect=0", records)
+	call(200, "POST ledger/records?atomic=true", records, "k")
+	require.Contains(t, call(200, "POST ledger/records?atomic=true", records, `"k"`), `"repeated":4`)
+	call(422, "POST ledger/records", "1", "k")
+	call(400, "POST plain.jsonl/records?atomic=true", records)
 	call(400, "POST ledger/records", "x")
 	call(200, "POST orders/records?key=msg", records+"null")
 	call(400, "GET orders/count?where=.a==", "")
