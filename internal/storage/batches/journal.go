@@ -119,10 +119,12 @@ func (j *Journal) Commit() error {
 	return nil
 }
 
-// Abort durably voids the intent and its entries. No power loss may bring back any of its records.
+// Abort durably voids any intent and its entries. No power loss may bring back any of its records.
 // An error matches [segment.ErrUncertain].
 func (j *Journal) Abort() error {
-	j.header = header{committed: j.header.committed, next: j.header.intent.First}
+	if h := j.header; h.intent != (segment.Intent{}) {
+		j.header = header{committed: h.committed, next: h.intent.First}
+	}
 	return j.Sync()
 }
 

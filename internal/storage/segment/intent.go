@@ -57,6 +57,7 @@ func (a *Active) Withdraw() error {
 // checkIntent finds what has become of s.intent. published is the position of the highest valid entry.
 func (s *surveyor) checkIntent(published int64) error {
 	in := s.intent
+	s.unclean = s.idxSize%index.EntrySize != 0 || s.synced() < s.recSize
 	if in == (Intent{}) || in.Base != s.pair.Base || s.recSize < in.Start {
 		return nil
 	}
@@ -86,7 +87,11 @@ func (s *surveyor) checkIntent(published int64) error {
 // voidIntent voids the intent of a write that was dropped. It precedes the repair of the index,
 // because the mark keeps shared writers from appending under the intent.
 func (r *recovery) voidIntent() error {
-	if !r.found.unfinished {
+	f := &r.found
+	if r.opts.Void != nil && r.opts.Intent == (Intent{}) && f.unclean {
+		return r.opts.Void() // a killed process may have voided an intent without syncing that
+	}
+	if !f.unfinished {
 		return nil
 	}
 	if err := r.syncTruncation(); err != nil {

@@ -22,7 +22,7 @@ type RecoverOptions struct {
 	Perm    fs.FileMode        // of new files; 0 means that of the log, so create them through [vfs.Like]
 
 	Intent Intent       // the atomic write that was in progress, if any
-	Void   func() error // durably voids Intent
+	Void   func() error // makes it durable that there is no Intent
 }
 
 // Recover prepares a segment of dir for appending, and returns it with the offset of its next
