@@ -1,0 +1,388 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
+)
+
+// atomicScenario is one row of the crash matrix of atomic appends.
+type atomicScenario struct {
+	name  string
+	limit uint64       // records of a segment
+	steps []atomicStep // only the last one meets a fault
+}
+
+var atomicScenarios = []atomicScenario{
+	{"first", 0, []atomicStep{sendKeyed}},
+	{"later", 0, []atomicStep{sendKeyed, sendKeyed}},
+	{"mixed", 0, []atomicStep{sendKeyed, sendOrdinary, sendKeyed}},
+	{"synced", 0, []atomicStep{sendKeyed, syncBatches, sendKeyed}},
+	{"large", 0, []atomicStep{sendOrdinary, sendLarge}},
+	{"group", 0, []atomicStep{sendKeyed, sendKeyed, sendKeyed, sendGroup}}, // its entries span sectors
+	{"roll", 4, []atomicStep{sendKeyed, sendKeyed}},
+	{"trim", 0, []atomicStep{sendKeyed, trimBatches}},
+}
+
+// atomicRun is a run of a scenario, up to the crash.
+type atomicRun struct {
+	atomicState
+	p        *Partition
+	survivor *Partition    // a second shared writer, which meets no fault
+	gate     chan struct{} // operations on the journal wait until it is closed
+	ops      []vfstest.Op  // of the last step
+}
+
+type atomicStep func(*atomicRun) error
+
+func (r *atomicRun) add(count int, atomic, keyed bool) *sentBatch {
+	b := sentBatch{id: len(r.sent), count: count, atomic: atomic}
+	if keyed {
+		b.key = fmt.Sprint(b.id)
+	}
+	r.sent = append(r.sent, b)
+	return &r.sent[b.id]
+}
+
+func sendOrdinary(r *atomicRun) error { return r.add(1, false, false).send(r.p) }
+func sendKeyed(r *atomicRun) error    { return r.add(3, true, true).send(r.p) }
+func sendLarge(r *atomicRun) error    { return r.add(10, true, false).send(r.p) } // exceeds crashBatch
+func syncBatches(r *atomicRun) error  { return r.p.Sync() }
+
+func trimBatches(r *atomicRun) error {
+	r.trimmed = r.p.Writer().Next()
+	return r.p.Trim(r.trimmed)
+}
+
+// sendGroup holds up one caller, so that the others form a group. The last one repeats a key of that group.
+func sendGroup(r *atomicRun) error {
+	counts := []int{1, 2, 1, 1, 0}
+	r.gate, r.sent = make(chan struct{}), slices.Grow(r.sent, len(counts))
+	errs := make([]error, len(counts))
+	var callers sync.WaitGroup
+	var twin sentBatch
+	for i, count := range counts {
+		b := &twin
+		if count > 0 {
+			b = r.add(count, true, i != 2)
+			twin = *b
+		}
+		callers.Go(func() { errs[i] = b.send(r.p) })
+		synctest.Wait()
+	}
+	close(r.gate)
+	callers.Wait()
+	if b := &r.sent[twin.id]; twin.stored || b.refused {
+		*b = twin // it knows more about the batch
+	}
+	return errors.Join(errs...)
+}
+
+// atomicCase is a scenario in one mode.
+type atomicCase struct {
+	atomicScenario
+	opts Options
+	base atomicState // an empty log
+}
+
+func newAtomicCase(t *testing.T, scenario atomicScenario, opts Options) atomicCase {
+	opts.SegmentRecords = scenario.limit
+	base := atomicState{t: t, seen: newSeen(), key: opts.SigningKey, mem: vfstest.NewMem()}
+	p, err := base.open(base.mem, opts)
+	require.NoError(t, err)
+	require.NoError(t, p.Close())
+	return atomicCase{scenario, opts, base}
+}
+
+// eachAtomicCase calls test for each scenario and mode, on a fake clock.
+func eachAtomicCase(t *testing.T, test func(*testing.T, atomicCase)) {
+	testplan.Slow(t)
+	modes := []struct {
+		name string
+		opts Options
+	}{
+		{"always", Options{}},
+		{"os", Options{Sync: SyncOS}},
+		{"shared", Options{Shared: true}},
+		{"interval", Options{Sync: SyncInterval}},
+		{"buffered", Options{Sync: SyncBuffered}},
+		{"shared-os", Options{Shared: true, Sync: SyncOS}},
+		{"audit", Options{SigningKey: newSignedLog(t).key}},
+		{"shared-audit", Options{Shared: true, SigningKey: newSignedLog(t).key}},
+	}
+	for _, scenario := range testplan.Sample(t, atomicScenarios, 3) {
+		t.Run(scenario.name, func(t *testing.T) {
+			t.Parallel()
+			for _, mode := range testplan.Sample(t, modes, 1) {
+				t.Run(mode.name, func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { test(t, newAtomicCase(t, scenario, mode.opts)) })
+				})
+			}
+		})
+	}
+}
+
+// atomicFault is how one operation, and maybe those after it, fail.
+type atomicFault struct {
+	name string
+	op   vfstest.Op
+	err  error
+	fail func(*faulty, vfstest.Op) error
+}
+
+func killed(*faulty, vfstest.Op) error { return vfstest.ErrCrashed }
+
+func killedInWrite(f *faulty, op vfstest.Op) error {
+	if f.hit == nil && divisible(op) {
+		return short(f, op)
+	}
+	return vfstest.ErrCrashed
+}
+
+func isJournal(op vfstest.Op) bool { return filepath.Base(op.Path) == filename.Batches }
+
+// divisible reports whether op is a write that can be short. The header of the journal overwrites
+// bytes of one sector, which a kernel does whole or not at all.
+func divisible(op vfstest.Op) bool {
+	return op.Kind == vfstest.OpWrite || op.Kind == vfstest.OpWriteAt && !(isJournal(op) && op.Off == 0)
+}
+
+var noAtomicFault = atomicFault{name: "no fault", fail: once}
+
+// kills returns a kill before each change of the last step, within each write, and after the step.
+func (c atomicCase) kills() []atomicFault {
+	faults := []atomicFault{noAtomicFault}
+	for _, op := range c.run(noAtomicFault).ops {
+		if op.Kind.Changes() {
+			faults = append(faults, atomicFault{"kill", op, vfstest.ErrCrashed, killed})
+		}
+		if divisible(op) {
+			faults = append(faults, atomicFault{"partial write", op, vfstest.ErrCrashed, killedInWrite})
+		}
+	}
+	return faults
+}
+
+// run performs the scenario with a fault, and then more steps. The survivor takes those, if there is one.
+func (c atomicCase) run(fault atomicFault, more ...atomicStep) *atomicRun {
+	r := &atomicRun{atomicState: c.base.kill()}
+	r.what = fmt.Sprintf("%s at %+v, and %d more steps", fault.name, fault.op, len(more))
+	f := &faulty{n: fault.op.N, err: fault.err, fail: fault.fail}
+	fsys := vfstest.NewFault(r.mem, func(op vfstest.Op) error {
+		if isJournal(op) && r.gate != nil {
+			<-r.gate
+		}
+		return f.hook(op)
+	})
+	var err error
+	r.p, err = r.open(fsys, c.opts)
+	require.NoError(r.t, err)
+	defer r.p.Close() // it fails, because the disk is gone by then
+	if c.opts.Shared {
+		r.survivor, err = r.open(r.mem, c.opts)
+		require.NoError(r.t, err)
+		defer r.survivor.Close()
+	}
+	do := func(step atomicStep) {
+		if err := step(r); err != nil {
+			require.ErrorIs(r.t, err, fault.err, r.what)
+		}
+		synctest.Wait()
+	}
+	for _, step := range c.steps {
+		before := len(fsys.Ops())
+		do(step)
+		r.ops = fsys.Ops()[before:]
+	}
+	r.watch()
+	if r.survivor != nil {
+		r.p, fault.err = r.survivor, nil
+	}
+	for _, step := range more {
+		do(step)
+		r.watch()
+	}
+	r.mem = r.mem.Kill()
+	return r
+}
+
+// laterSteps are what a writer does after a fault. An ordinary append does not open the journal.
+var laterSteps = [][]atomicStep{{sendOrdinary}, {sendKeyed}, {sendOrdinary, trimBatches}}
+
+// atomicCuts are the power losses that separate the journal, the records and the index.
+func atomicCuts(seed uint64) []cut {
+	losses := []cut{{name: "all lost"}, {"any subset", vfstest.CrashConfig{Data: vfstest.DataSubset, Names: vfstest.NamesSubset, Seed: seed}}}
+	for _, data := range []vfstest.DataLoss{vfstest.DataKept, vfstest.DataTorn} {
+		file := func(name string) vfstest.DataLoss {
+			if filepath.Ext(name) == ".jsonl" {
+				return data
+			}
+			return vfstest.DataLost
+		}
+		losses = append(losses, cut{fmt.Sprintf("records %v, others lost", data), vfstest.CrashConfig{Seed: seed, File: file}})
+	}
+	return losses
+}
+
+// TestCrashAtomic kills the writer or cuts the power at every change. A second shared writer continues.
+func TestCrashAtomic(t *testing.T) {
+	eachAtomicCase(t, func(t *testing.T, c atomicCase) {
+		for _, kill := range testplan.Sample(t, c.kills(), 6) {
+			seed := testplan.Seed(t) + uint64(kill.op.N)
+			c.run(kill).checkCrashes(append(cuts(seed), atomicCuts(seed)...))
+			if c.opts.Shared {
+				for _, more := range laterSteps {
+					c.run(kill, more...).checkCrashes(atomicCuts(seed))
+				}
+			}
+		}
+	})
+}
+
+// TestFaultAtomic fails every operation. The crash follows at once, or after more appends.
+func TestFaultAtomic(t *testing.T) {
+	eachAtomicCase(t, func(t *testing.T, c atomicCase) {
+		var faults []atomicFault
+		for _, op := range c.run(noAtomicFault).ops {
+			faults = append(faults, atomicFault{"EIO", op, syscall.EIO, once})
+			if op.Kind.Changes() {
+				faults = append(faults, atomicFault{"ENOSPC", op, syscall.ENOSPC, once}, atomicFault{"full disk", op, syscall.ENOSPC, forGood})
+			}
+			if divisible(op) {
+				faults = append(faults, atomicFault{"short write", op, syscall.ENOSPC, short})
+			}
+		}
+		for _, fault := range testplan.Sample(t, faults, 6) {
+			losses := atomicCuts(testplan.Seed(t) + uint64(fault.op.N))
+			c.run(fault).checkCrashes(losses)
+			for _, more := range laterSteps {
+				c.run(fault, more...).checkCrashes(losses)
+			}
+		}
+	})
+}
+
+// eachAtomicCrash calls test with the states that the crashes of each case leave.
+func eachAtomicCrash(t *testing.T, test func(c atomicCase, crashed atomicState, losses []cut)) {
+	eachAtomicCase(t, func(t *testing.T, c atomicCase) {
+		for _, kill := range testplan.Sample(t, c.kills(), 2) {
+			losses := atomicCuts(testplan.Seed(t) + uint64(kill.op.N))
+			for _, crashed := range c.run(kill).crashes("first", losses) {
+				test(c, crashed, losses)
+			}
+		}
+	})
+}
+
+// TestCrashAtomicTwice also crashes the recovery. A third writer may then append and crash.
+func TestCrashAtomicTwice(t *testing.T) {
+	eachAtomicCrash(t, func(c atomicCase, crashed atomicState, losses []cut) {
+		for at, recovered := 1, false; !recovered; at++ {
+			s, point := crashed.kill(), &crashPoint{at: at}
+			s.what += fmt.Sprint("; recovery stops before change ", at)
+			p, err := s.open(vfstest.NewFault(s.mem, point.hook), c.opts)
+			point.halt()
+			if recovered = err == nil; recovered {
+				defer p.Close()
+			} else {
+				require.ErrorIs(s.t, err, vfstest.ErrCrashed, s.what)
+			}
+			s.watch()
+			for _, s := range s.crashes("second", nil) {
+				s.checkCrashes(losses)
+				s.resume(c.opts, sentBatch{id: 50, count: 1}).checkCrashes(losses[:1])
+			}
+		}
+	})
+}
+
+// TestCrashAtomicOlderRelease lets a writer that ignores the journal recover the log. What it
+// acknowledges in the place of the batch must stay, even if that is the start of the same batch.
+func TestCrashAtomicOlderRelease(t *testing.T) {
+	eachAtomicCrash(t, func(c atomicCase, crashed atomicState, losses []cut) {
+		last := crashed.sent[len(crashed.sent)-1]
+		crashed.older = true
+		for _, mode := range []SyncMode{SyncAlways, SyncOS} {
+			for _, b := range []sentBatch{{id: 50, count: 2}, {id: 50, count: 4}, {id: last.id, count: last.count - 1}} {
+				if mode == SyncAlways || crashed.key == nil {
+					crashed.resume(Options{Sync: mode}, b).checkCrashes(losses[:2])
+				}
+			}
+		}
+	})
+}
+
+// TestCrashAtomicLostKey crashes the recovery that finds the records of an older release in the place
+// of a batch. The entry of that batch and the header of the journal are in different sectors.
+func TestCrashAtomicLostKey(t *testing.T) {
+	testplan.Slow(t)
+	synctest.Test(t, func(t *testing.T) {
+		c := newAtomicCase(t, atomicScenario{steps: slices.Repeat([]atomicStep{sendKeyed}, 7)}, Options{})
+		var losses []cut
+		for seed := range uint64(16) {
+			losses = append(losses, cut{fmt.Sprint("subset ", seed), vfstest.CrashConfig{Data: vfstest.DataSubset, Seed: seed}})
+		}
+		syncsJournal := func(op vfstest.Op) bool { return op.Kind == vfstest.OpSync && isJournal(op) }
+		kills := c.kills()
+		s := c.run(kills[slices.IndexFunc(kills, func(f atomicFault) bool { return syncsJournal(f.op) })]).atomicState
+		s.older = true
+		for _, s := range s.crashes("first", losses) {
+			s = s.resume(Options{}, sentBatch{id: 50, count: 4})
+			p, err := s.open(vfstest.NewFault(s.mem, func(op vfstest.Op) error {
+				if syncsJournal(op) {
+					return vfstest.ErrCrashed
+				}
+				return nil
+			}), Options{})
+			if !errors.Is(err, vfstest.ErrCrashed) {
+				require.NoError(t, err)
+				require.NoError(t, p.Close())
+			}
+			s.checkCrashes(losses)
+		}
+	})
+}
+
+// A write that finds the disk full must not stop the writer.
+func TestAppendAtomicAfterFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newAtomicCase(t, atomicScenario{steps: []atomicStep{sendKeyed}}, Options{})
+		for _, op := range c.run(noAtomicFault).ops {
+			if divisible(op) {
+				r := c.run(atomicFault{"ENOSPC", op, syscall.ENOSPC, once}, sendKeyed)
+				require.True(t, r.sent[1].stored, r.what)
+			}
+		}
+	})
+}
+
+// resume returns the state after another writer has recovered the log, appended b and been killed.
+func (s atomicState) resume(opts Options, b sentBatch) atomicState {
+	s = s.kill()
+	s.what += fmt.Sprintf("; a writer in mode %v appends %+v", opts.Sync, b)
+	p, err := s.open(vfstest.NewFault(s.mem, func(op vfstest.Op) error {
+		if s.older && isJournal(op) {
+			return fs.ErrNotExist
+		}
+		return nil
+	}), opts)
+	require.NoError(s.t, err, s.what)
+	defer p.Close()
+	start, _ := p.Bounds()
+	s.adopted = read(s.t, p, start)
+	require.NoError(s.t, b.send(p), s.what)
+	s.sent = append(s.sent, b)
+	return s.kill()
+}
