@@ -52,9 +52,9 @@ with "partial":true. If --on-bad is set, it receives the lines longer than that 
 
 After a signal, append reads a pipe until it closes, for at most --drain, so the last records
 of a program that received the same signal are stored. A second signal stops it at once. The
-exit code is 128 plus the signal's number. If the interrupted input ends without a newline,
-its last line is stored only if it is a whole object or array. Otherwise it is reported and
-written to an --on-bad FILE, or --wrap-text stores it as text with "partial":true.
+exit code is 128 plus the signal's number. A line that append has not read to its end is not
+stored. If the pipe closes within a line, that is stored only if it is a whole object or array.
+Otherwise it goes to an --on-bad FILE, or --wrap-text stores it as text with "partial":true.
 
 --ack prints one line for each input record, in input order: its offset, or - if it was
 skipped or not confirmed as stored. For JSON lines, output line N therefore belongs to input
@@ -69,12 +69,16 @@ the output ends early, and the remaining records are not acknowledged. A line th
   os        A process crash. A power loss can lose all records of this run, up to
             the last 64 to 256 MiB.
 
-To resume after a crash, run recovery and then skip the lines that are already stored.
-If the log was not empty at the start, subtract its earlier records in the tail command:
+--idempotency-key makes the command safe to repeat. Run it with the same key, flags and input
+until it succeeds, and each record is stored once, in order. A repeat skips the stored records,
+and --ack prints their original offsets. Longer input continues after them. Other or shorter
+input fails with exit code 1. In a pipe, the last line needs a newline unless it is an object
+or array. --expect-offset applies only if the key has stored nothing.
 
-  jlq append LOG </dev/null
-  n=$(jlq count --next LOG)
-  tail -n +$((n+1)) input.jsonl | jlq append --expect-offset $n LOG
+--atomic stores all input or none of it, up to 32 MiB in one partition. It stores at the end of
+the input, so an error or a signal before then stores nothing. A pipe whose writer fails looks
+complete, so prefer a FILE. With both flags, longer input fails too. Either flag syncs every
+batch, and refuses a plain file.
 
 Recovery never truncates a plain file, so a partial line from a crash stays in it. Run
 'jlq repair --execute FILE' first to quarantine that line.
@@ -146,7 +150,9 @@ func (a *app) appendCmd() *cobra.Command {
   jlq append --on-bad bad.lines orders old.jsonl.gz more.jsonl
   jlq append --compact app.jsonl pretty.json
   app | jlq append --segment-bytes 64M --segment-age 24h orders
-  app | jlq append --key customer topic`,
+  app | jlq append --key customer topic
+  jlq append --idempotency-key 2026-03-01 orders day.jsonl
+  jlq append --atomic orders events.jsonl`,
 		Args: wantArgs(1, -1, "a LOG"),
 		RunE: c.run,
 	}
@@ -159,6 +165,8 @@ func (a *app) appendCmd() *cobra.Command {
 	f.StringVar(&c.onBad, "on-bad", "fail", "action for an invalid line: `fail|skip|FILE`; FILE receives the line unchanged")
 	f.Var(&c.max, "max-record", maxRecordUsage)
 	f.StringVar(&c.expect, "expect-offset", "", "store nothing and exit with code 1 unless the first record gets offset `N`")
+	f.BoolVar(&c.Atomic, "atomic", false, "store all of the input or none of it")
+	f.StringVar(&c.IdempotencyKey, "idempotency-key", "", "name the input `KEY`, so that a repeat stores only the records that are missing")
 	f.BoolVar(&c.opts.Shared, "shared", false, "lock the log per batch, so that other --shared writers can append")
 	c.key.add(cmd, "key", "select the partition of a topic by the value of `FIELD`")
 	f.BoolVar(&c.ack, "ack", false, "print the offset of each record once it is as durable as --sync requires, or - if it is not stored")
@@ -195,6 +203,12 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 	rejects, err := c.openOutputs()
 	for i := 0; i < len(files) && err == nil; i++ {
 		err = c.appendFile(cmd.Context(), files[i], pipes[i])
+	}
+	if err == nil && c.Atomic {
+		err, _ = c.shutdown.poll() // the signal may be what ended the input
+	}
+	if err == nil {
+		err = c.Finish()
 	}
 	for _, closeErr := range []error{c.To.Close(), closeRejects(rejects)} {
 		// A failure to make data durable outranks the error that ended the input.
@@ -305,6 +319,9 @@ func (c *appendCommand) openDestination(path string) (err error) {
 		return &usageError{err: fmt.Errorf("append --expect-offset: %s is a topic", path), hint: "specify one of its partitions, such as " + topic.PartitionPath(path, 0)}
 	case ingest.ErrNeedsTopic:
 		return &usageError{err: fmt.Errorf("append: --key requires a topic, and %s is not one", path), hint: "run 'jlq topic create " + path + "' to create a topic"}
+	}
+	if err := c.To.CheckLog(c.Routing); err != nil {
+		return err
 	}
 	if c.logs, err = c.To.Partitions(); err != nil && c.isTopic {
 		return topicError(path, errors.Join(err, c.To.Close()))

@@ -79,6 +79,11 @@ func (c *appendCommand) reportFailure(err error) {
 	invalid, ok := errors.AsType[*ingest.InvalidError](err)
 	if !ok {
 		c.complain(err)
+		if errors.Is(err, ingest.ErrSpread) {
+			c.hint("give all records the same value of --key, or specify a partition, such as " + topic.PartitionPath(c.loc.String(), 0))
+		} else if errors.Is(err, ingest.ErrForgotten) {
+			c.hint("repeat the command without --ack")
+		}
 		return
 	}
 	c.report("%s", invalidLineText(invalid))
@@ -141,6 +146,8 @@ func (c *appendCommand) reportResult(path string) {
 	var where string
 	switch {
 	case r.Stored == 0:
+	case r.Repeated > 0:
+		where = fmt.Sprintf(", %d by an earlier run and %d by this one", r.Repeated, r.Stored-r.Repeated)
 	case len(r.PerPartition) > partitionsShown:
 		counts := slices.Collect(maps.Values(r.PerPartition))
 		where = fmt.Sprintf(" in %d partitions, %d to %d in each", len(counts), slices.Min(counts), slices.Max(counts))
@@ -159,7 +166,11 @@ func (c *appendCommand) reportResult(path string) {
 	if r.Uncertain != "" {
 		c.report("%s: any of these records may be stored or missing; all earlier ones are stored, and no later ones", r.Uncertain)
 	}
-	if r.Unknown && c.loc.Can(store.Segments) { // only files are recovered
+	if r.Unknown && c.IdempotencyKey != "" {
+		c.report("%s: more records may have been stored; repeat the command to store the rest", path)
+	} else if r.Unknown && c.Atomic {
+		c.report("%s: the whole input may have been stored; check the log before you repeat the command", path)
+	} else if r.Unknown && c.loc.Can(store.Segments) { // only files are recovered
 		c.report("%s: more records may have been stored; the count is known once the log is reopened for appending", path)
 	}
 	if r.Keyless > 0 {

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -108,12 +109,12 @@ func exitCode(err error) int {
 		return exitInvalid
 	case errors.Is(err, partition.ErrIndexMismatch):
 		return exitIndex
-	case hasType[*partition.RangeError](err), hasType[*partition.ConflictError](err),
+	case hasType[*partition.RangeError](err), hasType[*partition.ConflictError](err), errors.Is(err, partition.ErrKeyReused),
 		hasType[*topic.PartitionError](err), errors.Is(err, reader.ErrNoTime), errors.Is(err, audit.ErrUnsigned):
 		return exitMissing
 	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed):
 		return exitInvalid
-	case errors.Is(err, partition.ErrLocked), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, store.ErrUnavailable):
+	case errors.Is(err, partition.ErrLocked), errors.Is(err, ingest.ErrKeyBusy), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, store.ErrUnavailable):
 		return exitLocked
 	}
 	return exitUsage

@@ -39,7 +39,7 @@ func (a *app) warnOfRepeats(cmd *cobra.Command, args []string) error {
 // An empty value usually comes from an unset shell variable or a missing secret. For these
 // flags, it would turn off a protection.
 var (
-	neverEmpty = []string{"checkpoint", "expect-offset", "public-key", "retained-from", "signed-within", "signing-key"}
+	neverEmpty = []string{"checkpoint", "expect-offset", "idempotency-key", "public-key", "retained-from", "signed-within", "signing-key"}
 	// These have a safe default, or another check that prevents the worst.
 	warnIfEmpty = []string{"alerts", "tls-cert", "tls-key", "tlsca", "token-file"}
 )

@@ -115,6 +115,6 @@ type Result struct {
 
 	// Uncertain names the input of a failed batch that may be stored in part, such as
 	// "stdin:7 to 12". All earlier records are stored, and no later ones. It is "" if the
-	// stored records are known to be a prefix of the input.
+	// stored records are known to be a prefix of the input, and for an atomic or repeatable input.
 	Uncertain string
 }

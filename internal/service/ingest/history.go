@@ -117,7 +117,10 @@ func (s *sequence) find(t target, record *slot, data, source []byte) error {
 		return nil
 	}
 	span := &share.spans[0]
-	if s.count < span.From {
+	if s.count < span.From && s.count >= s.horizon {
+		share.spans = nil // only lost entries follow, so nothing shows that it was stored
+		return nil
+	} else if s.count < span.From {
 		// Its entry is forgotten, or this is other input, which a comparison will show.
 		record.stored, record.repeated, record.forgotten = true, true, true
 		return nil

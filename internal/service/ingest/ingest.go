@@ -32,6 +32,9 @@ import (
 // Appender decompresses streams, splits them into records and appends those in batches. A
 // batch ends when the input pauses or reaches about 1 MiB, or 4 MiB in a large file. An Appender
 // is not safe for concurrent use, but several may share a destination.
+//
+// With Atomic or IdempotencyKey, all calls of Append form one input, which [Appender.Finish] ends.
+// Such an Appender must not be used after an error.
 type Appender struct {
 	To      *Destination // the caller closes it
 	Routing              // Expect applies only to the first record
@@ -64,7 +67,9 @@ type Appender struct {
 	reframed  bool // see InvalidError
 	wrapped   []item
 	suggested []string // the values of Input that wrapText has suggested
-	splitRune []byte   // the start of a character that continues in the next fragment
+	unwrapped []byte   // the text of a long line that waits for its next fragment
+	waiting   []mark   // the items that are not acknowledged, if Ack or WrapText is set
+	acks      []topic.ID
 	batch     Batch
 }
 
@@ -98,13 +103,12 @@ func (e *InvalidError) Unwrap() error { return e.Err }
 // identifies r in messages. progress, if not nil, is called after each batch with
 // the bytes read and the size of r, or -1 if r is not a regular file.
 //
-// A final line without a newline is a record. If r failed or ctx was canceled, it may be
-// incomplete, so it is stored only if it is a whole object or array, or with WrapText.
+// A final line without a newline is a record, unless it may be incomplete; see storeUnterminated.
 // Blank lines at the end of r are not an error.
 // Append does not wait for a blocked Read: after an error, one may still be in
 // progress until the caller closes r.
 func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progress func(done, total int64)) error {
-	if err := a.To.CheckRouting(a.Routing); err != nil {
+	if err := cmp.Or(a.To.CheckRouting(a.Routing), a.To.CheckLog(a.Routing)); err != nil {
 		return err
 	}
 	if a.WrapText && a.Compact {
@@ -116,8 +120,14 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 			size = info.Size()
 		}
 	}
+	// A file is read beyond a cancellation, to the end of a line that is stored in part.
+	reading, stopReading := context.WithCancel(context.WithoutCancel(ctx))
+	defer stopReading()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if size < 0 {
+		reading = ctx
+	}
 	counted := &countingReader{r: r}
 	kind := a.Input
 	// These modes define a result for every line, which a guess must not change.
@@ -126,13 +136,21 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	}
 	framing := frame.Options{Kind: kind, Stored: size >= 0, Text: a.WrapText, AddTime: true, Origins: true, MaxBytes: opts.MaxRecordBytes}
 	framing.Batches = new(otlp.Reader)
-	in := &decoder{r: frame.NewReader(compress.NewReader(counted), framing)}
+	var text io.Reader = compress.NewReader(counted)
+	wholeLines := a.IdempotencyKey != "" && size < 0
+	if wholeLines && (kind == frame.Logfmt || kind == frame.CRI) { // their conversion completes any fragment
+		text = &terminated{r: text, err: errUnterminated}
+	}
+	in := &decoder{r: frame.NewReader(text, framing)}
+	if text = in; wholeLines {
+		text = &terminated{r: in, err: errMidLine}
+	}
 	in.format.Store(new(frame.Format))
 	blanks := blankLines{validate: opts.Validate}
 	if a.WrapText {
 		blanks.validate = partition.Strict
 	}
-	s := newScanner(ctx, in, jsonl.Splitter{Values: a.Compact}, opts.MaxRecordBytes)
+	s := newScanner(reading, text, jsonl.Splitter{Values: a.Compact}, opts.MaxRecordBytes)
 	next := s.next
 	if size >= 0 {
 		var stop func()
@@ -152,6 +170,15 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 		a.reframed = in.reframed()
 		if first && s.split.SkippedBOM {
 			notice(opts, "%s: skipped the leading byte order mark", name)
+		}
+		if err == errMidLine {
+			rest := s.buf[s.pos:]
+			if !s.oversized && (jsonl.Complete(rest) || isBlank(rest) && blanks.validate.Check(rest, 0) != nil) {
+				s.err = io.EOF
+				items, err = next(ctx)
+			} else {
+				err = errUnterminated
+			}
 		}
 		if err == io.EOF {
 			// Conversion drops prefixes, so it is reported.
@@ -181,13 +208,33 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	}
 }
 
-// storeUnterminated handles the input after the last newline, when the input has failed.
-func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines) error {
-	rest := s.buf[s.pos:]
-	if len(rest) == 0 && !s.oversized {
+// Finish ends the input, after every call of Append has succeeded. It stores an atomic input, and
+// fails if the idempotency key has stored a longer one.
+func (a *Appender) Finish() error {
+	if !a.sequenced() {
 		return nil
 	}
-	if a.WrapText || s.oversized || jsonl.Complete(rest) {
+	_, err := a.write(nil, false)
+	return cmp.Or(err, a.acknowledge(a.batch.IDs))
+}
+
+// storeUnterminated handles the input after the last newline, when the input has failed or was
+// canceled. If this is all that will ever arrive of the line, it is kept: as a record if it is a whole
+// object or array, and otherwise as text or in Rejects. If the rest is unread, or a repeat can bring
+// it, then the fragment must not take the place of its line.
+func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines) error {
+	rest := s.buf[s.pos:]
+	if len(rest) == 0 && !s.oversized || s.canceled && s.fullBatches {
+		return nil
+	}
+	last := !s.canceled && !a.sequenced()
+	keep := last && (a.WrapText || jsonl.Complete(rest))
+	if s.oversized { // its start is stored or rejected already
+		keep = !a.sequenced() || a.Skip != nil
+	} else if !a.sequenced() && !a.WrapText && blanks.validate == partition.Strict {
+		keep = jsonl.Complete(rest) // only whitespace could follow in a valid line
+	}
+	if keep {
 		s.add(rest, false)
 		if n := len(s.items); n > 0 {
 			s.items[n-1].cut = !jsonl.Complete(rest)
@@ -195,7 +242,7 @@ func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines
 		return a.store(name, blanks.filter(s.items))
 	}
 	notice(&a.To.opts.Log, "%s: the incomplete last record (%s) was not stored", location(name, s.line, a.reframed), segment.Plural(uint64(len(rest)), "byte"))
-	if a.Rejects == nil {
+	if a.Rejects == nil || !last {
 		return nil
 	}
 	a.Result.Skipped++
@@ -220,7 +267,7 @@ func (a *Appender) store(name string, items []item) error {
 			items = items[1:]
 			continue
 		}
-		stored, err := a.write(items[:n])
+		stored, err := a.write(items[:n], true)
 		if invalid, ok := errors.AsType[*InvalidError](err); ok {
 			for i := invalid.Line - 1; i < n; i++ {
 				items[i].err = a.To.check(items[i].data)
@@ -228,21 +275,21 @@ func (a *Appender) store(name string, items []item) error {
 			continue
 		}
 		spread := a.To.opts.Topic && a.Partition == nil
-		if first := stored; err != nil && (a.Result.Unknown || spread && stored > 0) {
+		if first := stored; err != nil && !a.sequenced() && (a.Result.Unknown || spread && stored > 0) {
 			if spread {
 				first = 0 // the partitions fail separately
 			}
 			a.Result.Uncertain = fmt.Sprintf("%s to %d", location(name, items[min(first, n-1)].line, a.reframed), items[n-1].line)
 		}
 		// The stored records are acknowledged even if others failed.
-		ids := a.batch.IDs
-		if a.WrapText {
-			ids = a.idsOfLines(items[:n])
+		for i := 0; i < n && !a.batch.NoIDs; i++ {
+			a.waiting = append(a.waiting, mark{more: items[i].more, continued: items[i].continued, wrapped: items[i].wrapped})
 		}
-		if stored > 0 && a.Ack != nil && len(ids) > 0 {
-			err = cmp.Or(err, a.Ack(ids))
+		if stored > 0 {
+			err = cmp.Or(err, a.acknowledge(a.batch.IDs))
 		}
 		if err != nil {
+			a.waiting = nil
 			return err
 		}
 		items = items[n:]
@@ -250,12 +297,13 @@ func (a *Appender) store(name string, items []item) error {
 	return nil
 }
 
-// write appends items as one batch.
-func (a *Appender) write(items []item) (stored int, err error) {
+// write appends items as one batch. more means that the input may continue.
+func (a *Appender) write(items []item, more bool) (stored int, err error) {
 	b := &a.batch
 	b.Records = slices.Grow(b.Records[:0], len(items))
 	b.Keys, b.Routing, b.NoIDs = nil, a.Routing, a.Ack == nil && !a.WrapText
-	if a.Result.Stored > 0 {
+	b.Sources, b.more, b.noOffsets = nil, more, a.Ack == nil
+	if a.Result.Stored > 0 || len(items) == 0 {
 		b.Expect = nil
 	}
 	b.valid = true
@@ -266,6 +314,12 @@ func (a *Appender) write(items []item) (stored int, err error) {
 				b.Keys = make([][]byte, len(items))
 			}
 			b.Keys[i] = splitKey
+		}
+		if items[i].wrapped && a.IdempotencyKey != "" {
+			if b.Sources == nil {
+				b.Sources = make([][]byte, len(items))
+			}
+			b.Sources[i] = Wrapper{}.Source(items[i].data)
 		}
 	}
 	// Records that were read are stored even after a cancellation.
@@ -295,7 +349,8 @@ func (a *Appender) reject(name string, it *item) error {
 	if a.Result.Skipped++; a.Ack == nil {
 		return nil
 	}
-	return a.Ack([]topic.ID{NotStored})
+	a.waiting = append(a.waiting, mark{skipped: true})
+	return a.acknowledge(nil)
 }
 
 func notice(opts *partition.Options, format string, args ...any) {

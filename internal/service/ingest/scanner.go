@@ -55,8 +55,9 @@ type scanner struct {
 	batch       int  // bytes at which fill stops reading
 	fullBatches bool // the input never pauses, so waiting for more delays nothing
 
-	blocks chan block
-	free   chan []byte
+	blocks  chan block
+	free    chan []byte
+	stopped <-chan struct{} // closed when the goroutine must stop reading
 
 	buf       []byte
 	pos       int // buf[:pos] is consumed
@@ -65,6 +66,7 @@ type scanner struct {
 	items     []item
 	oversized bool  // inside a record that exceeds limit
 	err       error // why no more input will arrive
+	canceled  bool  // err is a cancellation, so the input itself may continue
 
 	previous *buffers // for a file, those of the previous batch; otherwise nil
 	bufInUse bool     // the previous batch refers to buf
@@ -94,6 +96,7 @@ func newScanner(ctx context.Context, r io.Reader, split jsonl.Splitter, limit in
 		limit = 4 * min(limit, math.MaxInt/4) // Whitespace is not stored, but it must be bounded.
 	}
 	s := &scanner{split: split, limit: limit, batch: batchBytes, line: 1, blocks: make(chan block, readAhead), free: make(chan []byte, readAhead)}
+	s.stopped = ctx.Done()
 	for range readAhead {
 		s.free <- make([]byte, blockBytes)
 	}
@@ -139,7 +142,7 @@ func (s *scanner) next(ctx context.Context) ([]item, error) {
 		switch pending := len(data) - start; {
 		case ok:
 			s.add(data[start:end], false)
-		case s.err == nil && pending > 0 && (s.oversized || pending > s.limit):
+		case s.err == nil && pending > 0 && (s.oversized || pending > s.limit && ctx.Err() == nil):
 			s.split.Discard()
 			s.add(data[start:], true)
 		case len(s.items) > 0:
@@ -188,16 +191,23 @@ func (s *scanner) fill(ctx context.Context) {
 	if s.batch > batchBytes { // growing in steps would leave several times as much garbage
 		s.buf = slices.Grow(s.buf, max(0, s.batch+blockBytes-len(s.buf)))
 	}
+	done := ctx.Done()
+	if file := s.previous != nil; file && s.oversized {
+		done = s.stopped // a part of this line may be stored, and its rest is at hand
+	} else if file && ctx.Err() != nil {
+		s.err, s.canceled = context.Cause(ctx), true
+		return
+	}
 	for {
 		select {
 		case b := <-s.blocks:
 			s.buf, s.err = append(s.buf, b.data...), b.err
 			s.free <- b.data[:blockBytes]
-		case <-ctx.Done():
+		case <-done:
 			if len(s.blocks) > 0 {
 				continue // Input that was already read is still stored.
 			}
-			s.err = context.Cause(ctx)
+			s.err, s.canceled = context.Cause(ctx), true
 		}
 		if s.err != nil || len(s.buf) >= s.batch || !s.fullBatches && len(s.blocks) == 0 {
 			return

@@ -10,7 +10,6 @@ import (
 
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
-	"example.com/jlq/topic"
 )
 
 const (
@@ -50,7 +49,7 @@ func (w Wrapper) Next(text []byte, partial bool) (record, rest []byte) {
 }
 
 // Source returns a record of Next without its time, for [Batch.Sources].
-func (w Wrapper) Source(record []byte) []byte {
+func (Wrapper) Source(record []byte) []byte {
 	return slices.Concat(record[:1], record[len(`{"time":"`+wrapTime+`",`):])
 }
 
@@ -78,51 +77,23 @@ func (a *Appender) wrapText(name string, items []item) []item {
 			notice(opts, "%s: storing the line as text (%s); --input %s reads such lines as JSON", location(name, it.line, false), jsonl.Cause(invalid), kind)
 		}
 		text := it.data
-		if len(a.splitRune) > 0 {
-			text, a.splitRune = append(a.splitRune, text...), nil
+		if it.continued {
+			a.unwrapped = append(a.unwrapped, text...)
+			text = a.unwrapped
 		}
 		if !it.more {
 			text = bytes.TrimSuffix(text, []byte("\r"))
-		} else if n := incompleteRune(text); n > 0 {
-			text, a.splitRune = text[:len(text)-n], bytes.Clone(text[len(text)-n:])
 		}
-		for more := true; more; it.continued = true {
+		// Text waits until it overfills a record, so that splits do not depend on the sizes of reads.
+		for more := true; more && (!it.more || len(text)-utf8.UTFMax > wrapper.room); it.continued = true {
 			part := item{raw: it.raw, line: it.line, continued: it.continued, wrapped: true}
-			part.data, text = wrapper.Next(text, it.more || it.cut)
+			part.data, text = wrapper.Next(text, it.cut)
 			more = len(text) > 0
-			part.more = more || it.more
+			part.more = more
 			out = append(out, part)
 		}
+		a.unwrapped = append(a.unwrapped[:0], text...)
 	}
 	a.wrapped = out
 	return out
-}
-
-// idsOfLines reduces a.batch.IDs, which belong to items, to one ID for each line, and counts the
-// wrapped lines. A partition stores a prefix of its batch, so a line whose last record is
-// stored is complete.
-func (a *Appender) idsOfLines(items []item) []topic.ID {
-	ids := a.batch.IDs[:0]
-	for i, id := range a.batch.IDs {
-		it := &items[i]
-		if it.more {
-			continue
-		}
-		if ids = append(ids, id); it.wrapped && id != NotStored {
-			if a.Result.Wrapped++; it.continued {
-				a.Result.Split++
-			}
-		}
-	}
-	return ids
-}
-
-// incompleteRune returns the length of the unfinished UTF-8 sequence at the end of text.
-func incompleteRune(text []byte) int {
-	for n := 1; n < utf8.UTFMax && n <= len(text); n++ {
-		if end := text[len(text)-n:]; utf8.RuneStart(end[0]) && !utf8.FullRune(end) {
-			return n
-		}
-	}
-	return 0
 }

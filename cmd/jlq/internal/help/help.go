@@ -45,7 +45,7 @@ var (
 		{"Retries", "max-attempts retry-delay"},
 		{"Network and access", "listen discover write token-file read-token-file append-token-file tls-cert tls-key allow-http allow-host"},
 		{"Limits", "max-body max-logs max-queries max-waiting client-timeout"},
-		{"Writing", "sync validate compact expect-offset shared key mode allow-network"},
+		{"Writing", "sync validate compact atomic idempotency-key expect-offset shared key mode allow-network"},
 		{"Segments and retention", "compress search-index segment-bytes segment-records segment-age keep-bytes keep-records keep-segments " +
 			"max-age max-held-bytes max-held-age new-keep-bytes new-max-age"},
 		{"Cluster (for every command; see 'jlq help cluster')", "creds nkey tlsca tlscert tlskey tlsfirst js-domain replicas max-stream-bytes cluster-timeout lease"},

@@ -1,0 +1,281 @@
+package ingest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/iotest"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// attempt runs a copy of a over one input, and returns its result and the IDs that it acknowledged.
+func attempt(t *testing.T, a Appender, r io.Reader) (_ Result, ids []topic.ID, err error) {
+	a.Ack = func(batch []topic.ID) error {
+		ids = append(ids, batch...)
+		return nil
+	}
+	if err = a.Append(t.Context(), "in", r, nil); err == nil {
+		err = a.Finish()
+	}
+	return a.Result, ids, err
+}
+
+// contents returns the records of each partition that has any, without times and the record "other".
+func contents(t *testing.T, d *Destination) map[int][]string {
+	logs, err := d.Partitions()
+	require.NoError(t, err)
+	all := map[int][]string{}
+	for i, p := range logs {
+		for record, err := range p.Records(reader.Earliest) {
+			require.NoError(t, err)
+			if text := string(record.Data); strings.HasPrefix(text, `{"time"`) {
+				all[i] = append(all[i], string(Wrapper{}.Source(record.Data)))
+			} else if text != `"other"` {
+				all[i] = append(all[i], text)
+			}
+		}
+	}
+	return all
+}
+
+// inPieces returns a reader of text with short reads that ends with err.
+func inPieces(rng *rand.Rand, text string, err error) io.Reader {
+	var pieces []io.Reader
+	for piece := range slices.Chunk([]byte(text), 20+rng.IntN(150)) {
+		pieces = append(pieces, strings.NewReader(string(piece)))
+	}
+	return io.MultiReader(append(pieces, iotest.ErrReader(err))...)
+}
+
+// Any series of interrupted runs ends with the log of a single run, and no acknowledged ID changes.
+func TestInterruptedRuns(t *testing.T) {
+	rng := testplan.Rand(t)
+	defer func(limit int) { maxHeldBytes = limit }(maxHeldBytes)
+	for round := range testplan.Count(16, 400) {
+		open := []func(*testing.T) *Appender{toPartition, toTopic}[round%2]
+		a := *open(t)
+		a.IdempotencyKey, a.WrapText = fmt.Sprint("key", round), round&2 != 0
+		if !a.WrapText {
+			a.Skip = func(*InvalidError) {}
+		}
+		if a.To.opts.Topic {
+			a.Key = []string{"", "k", "time"}[rng.IntN(3)]
+		}
+		if round&4 != 0 {
+			a.To.opts.Log.SegmentRecords = 15
+		}
+		maxHeldBytes = []int{1, 1 << 20}[rng.IntN(2)]
+		input := "0\n"
+		for i := range 30 {
+			object := fmt.Sprintf(`{"k":%d,"n":%d}`, rng.IntN(5), i)
+			input += []string{object, object, object, "1234567", "text\r", strings.Repeat("é\"x", rng.IntN(80)+1)}[rng.IntN(6)] + "\n"
+		}
+		model := a
+		model.To = open(t).To
+		want, _, err := attempt(t, model, strings.NewReader(input))
+		require.NoError(t, err)
+
+		var acked [][]topic.ID
+		for range 3 {
+			logs, err := a.To.Partitions()
+			require.NoError(t, err)
+			p := logs[rng.IntN(len(logs))]
+			_, err = p.Append([]byte(`"other"`))
+			require.NoError(t, err)
+			run, failAt := a, rng.IntN(40)
+			var ids []topic.ID
+			run.Ack = func(batch []topic.ID) error {
+				before := len(ids)
+				if ids = append(ids, batch...); before <= failAt && failAt < len(ids) {
+					return p.Close() // the other partitions get ahead
+				}
+				return nil
+			}
+			end := []error{io.EOF, io.ErrClosedPipe}[rng.IntN(2)]
+			err = run.Append(t.Context(), "in", inPieces(rng, input[:2+rng.IntN(len(input)-2)], end), nil)
+			require.NotErrorIs(t, err, partition.ErrKeyReused)
+			acked = append(acked, ids)
+			if err := a.To.Close(); err != nil {
+				require.ErrorIs(t, err, os.ErrClosed)
+			}
+			if a.To.opts.Topic && rng.IntN(4) == 0 {
+				_, err := topic.AddPartitions(a.To.loc.Path(), 1, nil)
+				require.NoError(t, err)
+			}
+		}
+		before := contents(t, a.To)
+		_, ids, err := attempt(t, a, strings.NewReader("1"+input))
+		require.ErrorIs(t, err, partition.ErrKeyReused)
+		require.Empty(t, ids)
+		require.Equal(t, before, contents(t, a.To))
+
+		_, ids, err = attempt(t, a, inPieces(rng, input, io.EOF))
+		require.NoError(t, err)
+		require.Len(t, ids, 31)
+		got, again, err := attempt(t, a, strings.NewReader(input))
+		require.NoError(t, err)
+		require.Equal(t, ids, again)
+		require.Equal(t, want.Stored, got.Repeated)
+		require.Equal(t, contents(t, model.To), contents(t, a.To))
+		for _, earlier := range acked {
+			for i, id := range earlier {
+				require.Contains(t, []topic.ID{NotStored, ids[i]}, id)
+			}
+		}
+		require.NoError(t, cmp.Or(a.To.Close(), model.To.Close()))
+	}
+}
+
+func TestConcurrentCallsWithOneKey(t *testing.T) {
+	for _, a := range []*Appender{toPartition(t), toTopic(t)} {
+		a.To.opts.Log.Shared = true
+		other := NewDestination(a.To.loc, a.To.opts)
+		defer other.Close()
+		calls, errs := make([]Batch, 6), make([]error, 6)
+		var wg sync.WaitGroup
+		for i := range calls {
+			calls[i] = Batch{Records: Lines([]byte("1\n2\n3")), Routing: Routing{IdempotencyKey: "k"}}
+			wg.Go(func() { _, errs[i] = []*Destination{a.To, other}[i%2].Append(t.Context(), &calls[i], new(Result)) })
+		}
+		wg.Wait()
+		for i := range calls {
+			require.NoError(t, errs[i])
+			require.Len(t, calls[i].IDs, 3)
+			require.Equal(t, calls[0].IDs, calls[i].IDs)
+		}
+	}
+}
+
+func TestOverlappingStreams(t *testing.T) {
+	a := toPartition(t)
+	a.IdempotencyKey = "k"
+	other := *a
+	require.NoError(t, appendText(t, a, "1\n"))
+	require.NoError(t, appendText(t, &other, "1\n2\n"))
+	require.ErrorIs(t, appendText(t, a, "2\n"), ErrKeyBusy)
+	require.Equal(t, []string{"1", "2"}, contents(t, a.To)[0])
+}
+
+func TestKeyIsThatOfAppendAtomic(t *testing.T) {
+	a := toPartition(t)
+	logs, err := a.To.Partitions()
+	require.NoError(t, err)
+	a.IdempotencyKey = "stream"
+	require.NoError(t, appendText(t, new(*a), "1\n2\n"))
+	for _, key := range []string{"stream", "go"} {
+		_, err = logs[0].AppendAtomic(Lines([]byte("1\n2")), &partition.AppendOptions{Key: key})
+		require.NoError(t, err)
+	}
+	a.IdempotencyKey = "go"
+	require.NoError(t, appendText(t, a, "1\n2\n"))
+	require.Equal(t, Result{Stored: 2, Repeated: 2, First: 2, Next: 4}, a.Result)
+	require.ErrorIs(t, appendText(t, a, "3\n"), partition.ErrKeyReused)
+}
+
+func TestRepeatAfterLoss(t *testing.T) {
+	for atomic, want := range map[bool]string{false: "1 9 3 2 3", true: "1 9 3 1 2 3"} {
+		a := toPartition(t)
+		a.IdempotencyKey, a.Atomic = "k", atomic
+		for run := range 3 {
+			_, _, err := attempt(t, *a, strings.NewReader("1\n2\n3\n"))
+			require.NoError(t, cmp.Or(err, a.To.Close()))
+			if run == 0 {
+				require.NoError(t, os.WriteFile(filepath.Join(a.To.loc.Path(), "00000000000000000000.jsonl"), []byte("1\n9\n3\n"), 0o600))
+			}
+		}
+		data, err := os.ReadFile(filepath.Join(a.To.loc.Path(), "00000000000000000000.jsonl"))
+		require.NoError(t, err)
+		require.Equal(t, strings.Fields(want), strings.Fields(string(data)))
+	}
+}
+
+func TestForgottenEntries(t *testing.T) {
+	a := toPartition(t)
+	a.IdempotencyKey = "k"
+	logs, err := a.To.Partitions()
+	require.NoError(t, err)
+	second := batches.Input{Key: batches.NewKey("k"), From: 1, To: 2, Digest: batches.Digest(0).Add([]byte("1")).Add([]byte("2"))}
+	_, err = private.Of(logs[0]).StoreAtomic(batches.Request{Records: Lines([]byte("2")), Input: second})
+	require.NoError(t, err)
+	_, _, err = attempt(t, *a, strings.NewReader("1\n2\n3\n"))
+	require.ErrorIs(t, err, ErrForgotten)
+	require.NoError(t, appendText(t, a, "1\n2\n3\n"))
+	require.Equal(t, []string{"2", "3"}, contents(t, a.To)[0])
+}
+
+func TestFragmentDoesNotUseUpKey(t *testing.T) {
+	for _, test := range []struct {
+		a          Appender
+		cut, whole string
+	}{
+		{Appender{}, "1\n2", "1\n23\n{}"},
+		{Appender{Compact: true}, "1 2", "1 23 {}"},
+		{Appender{Input: frame.Logfmt}, "a=1\na=2", "a=1\na=23\na=4\n"},
+		{Appender{WrapText: true}, "a\n  ", "a\n  b\n[]"},
+	} {
+		a := test.a
+		a.To, a.IdempotencyKey = toPartition(t).To, "k"
+		got, _, err := attempt(t, a, strings.NewReader(test.cut))
+		require.EqualValues(t, 1, got.Stored, "%q: %v", test.cut, err)
+		got, _, err = attempt(t, a, strings.NewReader(test.whole))
+		require.NoError(t, err)
+		require.EqualValues(t, 3, got.Stored)
+	}
+}
+
+func TestAtomicLimit(t *testing.T) {
+	a := toPartition(t)
+	a.Atomic, a.To.opts.Log.MaxRecordBytes = true, 0
+	line := `"` + strings.Repeat("x", 1<<20-3) + "\"\n"
+	require.NoError(t, appendText(t, a, strings.Repeat(line, partition.MaxAtomicBytes>>20)))
+	require.ErrorIs(t, appendText(t, a, "1\n"), partition.ErrNotAtomic)
+	require.Empty(t, contents(t, a.To))
+}
+
+// A cancellation ends a file between two lines, even if they need several records.
+func TestCancelStoresNoFragment(t *testing.T) {
+	for _, size := range []int{1001, 700_001} {
+		path := filepath.Join(t.TempDir(), "in")
+		require.NoError(t, os.WriteFile(path, []byte(strings.Repeat(strings.Repeat("x", size)+"\n", 8*batchBytes/size)), 0o600))
+		f, err := os.Open(path)
+		require.NoError(t, err)
+		defer f.Close()
+		a := toPartition(t)
+		a.WrapText, a.To.opts.Log.MaxRecordBytes = true, 2000
+		ctx, cancel := context.WithCancel(t.Context())
+		require.ErrorIs(t, a.Append(ctx, "in", f, func(_, _ int64) { cancel() }), context.Canceled)
+		require.EqualValues(t, a.Result.Wrapped*uint64(size), strings.Count(strings.Join(contents(t, a.To)[0], ""), "x"))
+	}
+}
+
+func TestKeyInHiddenPartition(t *testing.T) {
+	a := *toTopic(t)
+	a.IdempotencyKey = "k"
+	_, ids, err := attempt(t, a, strings.NewReader("1\n"))
+	require.NoError(t, cmp.Or(err, a.To.Close()))
+	for _, audience := range []topic.Audience{topic.Producers, topic.Consumers} {
+		_, err = topic.Hide(a.To.loc.Path(), ids[0].Partition, audience, nil)
+		require.NoError(t, err)
+		require.ErrorIs(t, appendText(t, new(a), "1\n"), errLayout)
+		require.NoError(t, a.To.Close())
+	}
+	a.IdempotencyKey = "new"
+	require.NoError(t, appendText(t, &a, "1\n2\n"))
+}
