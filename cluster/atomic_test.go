@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
 )
@@ -168,4 +169,25 @@ func TestKeyOfSplitBatchDoesNotCount(t *testing.T) {
 	require.NoError(t, s.direct.Trim(uint64(part)))
 	appendOnce(t, s.direct, "job", large(0, 100), part)
 	s.requireRecords(large(0, 100))
+}
+
+func TestLongInputTakesOneKey(t *testing.T) {
+	t.Parallel()
+	servers := natstest.Start(t, 1,
+		`accounts {A {users: [{user: u, password: p}], jetstream {max_file: 100MB, max_bytes_required: true}}}`, "no_auth_user: u")
+	p := private.Of(open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil))
+	key := batches.NewKey("job")
+	var stored []batches.Entry
+	for n := range uint64(66) {
+		e, err := p.StoreAtomic(batches.Request{Records: records(0, 1), Input: batches.Input{Key: key, From: n, To: n + 1}, After: batches.Last(stored)})
+		require.NoError(t, err)
+		stored = append(stored, e)
+	}
+	entries, err := p.Entries(deadline(t), key)
+	require.NoError(t, err)
+	require.Equal(t, stored[2:], entries)
+	info := plainStream(t, plainClient(t, servers), "jlq-keys~orders~0").CachedInfo()
+	require.EqualValues(t, 1, info.State.Msgs)
+	require.Greater(t, info.Config.MaxMsgs, int64(batches.Window))
+	require.EqualValues(t, 64<<20, info.Config.MaxBytes)
 }
