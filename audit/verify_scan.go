@@ -129,6 +129,10 @@ func (s *scanner) report(p integrity.Problem) bool {
 		p.Note = unsigned && p.Position >= s.durable
 	case partition.KindRecord, partition.KindNUL, partition.KindTail:
 		p.Note = unsigned && p.Position >= s.durable
+		if unsigned && strings.HasPrefix(p.Reason, integrity.Unfinished) {
+			// Its lines were not counted. The journal is not signed, and must not hide any that readers get.
+			p.Note, s.end = true, max(s.end, s.indexed)
+		}
 		if p.Note && s.v.head != nil && s.v.head.Closed {
 			s.v.stray = true
 			p.Reason, _, _ = strings.Cut(p.Reason, "; this torn tail is harmless")

@@ -63,6 +63,9 @@ type RepairReport struct {
 // match the records is rebuilt. Valid records that do not match their checksums are
 // accepted and get new checksums. A repaired segment loses its search index.
 //
+// A partly written atomic batch is dropped, as in recovery. The idempotency keys of lost,
+// changed or renumbered records are forgotten, as are those in damaged parts of their journal.
+//
 // A compressed segment whose records must change is decompressed first, and the original
 // is kept as <base>.zst.bad. One with a damaged seek table is left unchanged. An
 // incomplete plain file beside the intact compressed one is removed.
@@ -129,6 +132,7 @@ const (
 	ActionHashes   = "hashes"   // rebuild stored hashes of an audit log from its records
 	ActionRewind   = "rewind"   // return an audit log to the checkpoint that ends before Offset
 	ActionGroup    = "group"    // move a consumer group back to Offset
+	ActionBatches  = "batches"  // forget idempotency keys whose records or journal entries are lost
 	ActionSearch   = "search"   // rebuild a file of the search index
 )
 
@@ -185,6 +189,8 @@ func (a RepairAction) String() string {
 	case ActionRewind:
 		text = fmt.Sprintf("%s; %s the checkpoint in %s and %s to the one that ends at offset %d, which leaves %s unsigned",
 			a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("return", "returned"), a.Offset, segment.Plural(a.Records, "record"))
+	case ActionBatches:
+		text = fmt.Sprintf("%s; %s the affected idempotency keys, so repeating those appends stores their records again", a.Reason, tense("forget", "forgot"))
 	case ActionGroup:
 		text = fmt.Sprintf("%s; reset the group to offset %d", a.Reason, a.Offset)
 	default:

@@ -26,7 +26,7 @@ type Problem struct {
 const (
 	KindRecord   = "record"   // a line is not a valid record
 	KindNUL      = "nul"      // a line contains NUL bytes
-	KindTail     = "tail"     // the last line has no newline
+	KindTail     = "tail"     // the last line has no newline, or an atomic batch is incomplete
 	KindGap      = "gap"      // a note: Repair replaced lost records with blank lines
 	KindEntry    = "entry"    // index entries do not match the line ends
 	KindSplit    = "split"    // lines were split or joined without changing the file size
@@ -38,6 +38,7 @@ const (
 	KindMeta     = "meta"     // partition.json is missing, damaged, or contradicts the records
 	KindBOM      = "bom"      // a note: a plain file starts with a byte order mark
 	KindChecksum = "checksum" // records do not match their checksum
+	KindBatches  = "batches"  // the journal of atomic batches and idempotency keys is damaged
 	KindObject   = "object"   // an object in object storage is missing, short or changed
 )
 

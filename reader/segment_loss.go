@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -234,43 +235,69 @@ const BehindLimit = 64 << 20
 // ms for which a writer may defer publishing them.
 const settle = 20 * time.Millisecond
 
+// settleAtomic replaces settle during an atomic append, which may have to sync 32 MiB.
+const settleAtomic = 2 * time.Second
+
 // Behind returns the number and total size of the complete lines after the end of
 // the index of a partition's last segment. A crashed writer leaves such lines. They
-// become records when the partition is next opened for writing.
+// become records when the partition is next opened for writing. The lines of a
+// partly written atomic batch never do, and are not counted.
 //
 // If it finds any, Behind waits 20 ms to exclude lines that a running writer is
-// about to publish. If size equals [BehindLimit], there may be more. Both results
+// about to publish, or up to 2 s for those of an atomic batch.
+// If size equals [BehindLimit], there may be more. Both results
 // are 0 for a plain file and in the writer's process.
 func (l *Log) Behind() (lines uint64, size int64, err error) {
-	files, ok := l.external()
+	lines, size, _, err = (*privateLog)(l).Unpublished()
+	return lines, size, err
+}
+
+// Unpublished is [Log.Behind], and also returns the size of a partly written atomic batch.
+func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err error) {
+	files, ok := (*Log)(l).external()
 	if !ok {
-		return 0, 0, nil
+		return 0, 0, 0, nil
 	}
 	if _, _, err := files.watermark(); err != nil && !isMissingSegment(err) {
-		return 0, 0, err
+		return 0, 0, 0, err
 	}
 	s := files.layout.Load().last()
 	if s == nil {
-		return 0, 0, nil
+		return 0, 0, 0, nil
 	}
 	seg, err := files.acquireFresh(s)
 	if err != nil {
-		return 0, 0, err
+		return 0, 0, 0, err
 	}
 	defer seg.release()
 	fileSize, err := seg.size()
 	if err != nil {
-		return 0, 0, err
+		return 0, 0, 0, err
 	}
 	end, err := seg.indexEnd()
 	if err != nil || end >= fileSize {
-		return 0, 0, err
+		return 0, 0, 0, err
 	}
-	time.Sleep(settle)
-	if end, err = seg.indexEnd(); err != nil || end >= fileSize {
-		return 0, 0, err
+	for left, marked := settleAtomic, true; marked && left > 0 && l.ctx.Err() == nil; left -= settle {
+		time.Sleep(settle)
+		if marked, err = seg.Marked(); err != nil {
+			return 0, 0, 0, err
+		}
+		if end, err = seg.indexEnd(); err != nil || end >= fileSize {
+			return 0, 0, 0, err
+		}
 	}
-	from, end := end, min(fileSize, end+BehindLimit)
+	var meta *segment.Meta
+	if m, known, err := files.readMeta(); err != nil {
+		return 0, 0, 0, err
+	} else if known {
+		meta = &m
+	}
+	outcome, err := batches.Predict(l.opts.FS, seg.Handle, fileSize, meta)
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	from, end := end, min(fileSize-outcome.Bytes, end+BehindLimit)
 	err = files.scan(l.ctx, seg, from, end, func(at int64, p []byte) bool {
 		lines += uint64(bytes.Count(p, newline))
 		if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
@@ -281,7 +308,7 @@ func (l *Log) Behind() (lines uint64, size int64, err error) {
 	if end-from == BehindLimit && lines > 0 {
 		size = BehindLimit
 	}
-	return lines, size, err
+	return lines, size, outcome.Bytes, err
 }
 
 // Unindexed reports whether a partition's index ends before the data that its writer

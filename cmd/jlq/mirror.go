@@ -28,6 +28,7 @@ after it is written. The bucket must have Object Lock.
 
 Only durable records are copied. If the writer of FROM does not use --sync always, mirror
 syncs the file itself. The checkpoints of an audit log are copied too, without a key.
+Idempotency keys are not copied, so an append that is repeated in TO is stored again.
 
 With --groups, mirror also copies the offsets, dead letters and redrives of the consumer
 groups, and the stored settings. A later run updates them. A group that was used or changed

@@ -45,6 +45,10 @@ written. repair cannot restore the original: it accepts the current content and
 computes new checksums for the segment. To undo the change, restore the file from a copy.
 Repairing damage also accepts the rest of its checksum block, about 64 KiB.
 
+repair drops a partly written atomic batch, as a writer does. It forgets the idempotency keys
+of lost, changed or renumbered records, and those in the damaged parts of the batch journal,
+partition.json.batches. Repeating such an append stores its records again.
+
 A copy of a live log mixes files from different moments. repair makes the index, checksums,
 search index and partition.json agree with the records. It removes an incomplete .jsonl
 file beside the complete .jsonl.zst file, and resets groups that are past the end of the log.

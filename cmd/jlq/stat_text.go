@@ -150,6 +150,8 @@ func indexStateText(l *inspect.Log) string {
 		return "incomplete: the index of a sealed segment is missing, behind or damaged"
 	case l.Behind > 0 && l.Kind == inspect.KindPartition:
 		return "behind: " + ui.Count(l.Behind, "line") + " not indexed; the next writer will index the valid ones"
+	case l.Unfinished > 0:
+		return l.Index + "; " + integrity.Unfinished + ", and the next writer will quarantine its " + ui.Count(l.Unfinished, "byte")
 	case l.Behind > 0:
 		return "behind: " + ui.Count(l.Behind, "line") + " not indexed; run 'jlq index " + l.Path + "' to update it"
 	case l.Index == "none" && l.Kind == inspect.KindFile:

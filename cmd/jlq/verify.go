@@ -39,9 +39,10 @@ func (a *app) verifyCmd() *cobra.Command {
 		Use:   "verify LOG",
 		Short: "check a log for damage, and an audit log for tampering",
 		Long: `verify reads the whole log and prints each problem with its offset, position, length
-and remedy. It finds invalid records, index mismatches, torn tails, NUL bytes and missing
-segments. The exit code is 4 if there is a problem. A byte order mark and the blank lines
-that 'jlq repair' leaves for lost records are notes, not problems.
+and remedy. It finds invalid records, index mismatches, torn tails, NUL bytes, missing
+segments and a damaged batch journal. A partly written atomic batch is a torn tail. The exit
+code is 4 if there is a problem. A byte order mark and the blank lines that 'jlq repair'
+leaves for lost records are notes, not problems.
 
 verify changes nothing and takes no lock, so a writer can keep running. For a topic it
 checks every partition, including hidden ones. For a file of another format, such as UTF-16
@@ -198,7 +199,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 			length = ui.Count(p.Length, "byte") + " from "
 		}
 		switch {
-		case slices.Contains(strictKinds, p.Kind):
+		case slices.Contains(strictKinds, p.Kind), p.Kind == partition.KindBatches:
 			where = ""
 		case p.Length > 0 || !slices.Contains(auditKinds, p.Kind):
 			where += fmt.Sprintf(", %sposition %d: ", length, p.Position)

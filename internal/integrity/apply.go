@@ -24,6 +24,7 @@ const joinBytes = 4 << 10
 //	interrupted step                what the next repair finds
 //	quarantine the damage           unchanged records; identical copies are reused
 //	newline, fill, truncate, sync   filled lines are known gaps; the rest is still damaged
+//	void a dropped intent           none of its bytes; the mark in the index has it voided again
 //	rewrite unsynced bytes, sync    the same bytes
 //	replace the index               the old index, which is rebuilt
 //	replace the checksums           the old checksums, which still report the change
@@ -49,6 +50,15 @@ func (r *repairer) apply(p *plan) (err error) {
 		if err := r.writeRecords(p, rec); err != nil {
 			return err
 		}
+	}
+	if p.void {
+		// An earlier repair or recovery may have been killed before it synced its truncation.
+		if err := rec.Sync(); err != nil {
+			return err
+		}
+	}
+	if err := r.journal.Void(p.void); err != nil {
+		return err
 	}
 	if p.rewriteFrom >= 0 {
 		if err := segment.RewriteUnsynced(r.FS, rec, src, p.rewriteFrom, p.end, r.limit()); err != nil {

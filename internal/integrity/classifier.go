@@ -39,6 +39,7 @@ type classifier struct {
 	ctx     context.Context
 	h       *segment.Handle
 	active  bool // this is the last segment
+	last    bool // the same, but also set by a repair, which gives no advice about recovery
 	locked  bool // the caller holds the writer's lock
 	anyLine bool // every line without a NUL byte is a record
 
@@ -68,13 +69,14 @@ type classifier struct {
 	pending   []finding // waiting for align.open
 	unindexed Problem   // complete lines after the last entry
 	recovery  recovery
+	outcome   segment.Outcome // of an interrupted atomic append; size excludes its Bytes
 
 	hiddenEdit bool // only the checksums show that lines were inserted or deleted
 }
 
 // newClassifier returns a classifier for h. The caller sets the callbacks.
 func (ly *layout) newClassifier(ctx context.Context, h *segment.Handle, active bool) *classifier {
-	c := &classifier{layout: ly, ctx: ctx, h: h, active: active, block: cmp.Or(ly.block, blockBytes), limit: ly.limit(),
+	c := &classifier{layout: ly, ctx: ctx, h: h, active: active, last: active, block: cmp.Or(ly.block, blockBytes), limit: ly.limit(),
 		indexed: index.Count(h.IdxInfo.Size), watermark: ly.synced(h.Base)}
 	c.quarantined = sync.OnceValues(func() (segment.Quarantined, error) {
 		saved, err := segment.ListQuarantined(ly.FS, h.Pair)
@@ -94,6 +96,11 @@ func (c *classifier) run() error {
 		return err
 	}
 	c.size = info.Size
+	if c.last && !c.Place.Bare {
+		if err := c.excludeUnfinished(); err != nil {
+			return err
+		}
+	}
 	if !c.Place.Bare {
 		if c.sums, err = c.h.OpenChecker(c.FS, func(int64) error { return context.Cause(c.ctx) }); err != nil {
 			return err
@@ -111,6 +118,8 @@ func (c *classifier) run() error {
 		}
 	case size > 0 && size < index.EntrySize:
 		c.align.abandoned, reason = true, "the index has "+bytesText(size)+", less than one entry"
+	case !c.locked && !c.Place.Bare && c.last && segment.EndsInMark(size):
+		// An atomic append can take any time. The lines of an interrupted one are reported below.
 	case size%index.EntrySize != 0 && !c.await(c.Grace, c.resized):
 		reason = "the index ends in a partial entry of " + bytesText(size%index.EntrySize)
 	}
@@ -129,6 +138,10 @@ func (c *classifier) run() error {
 	c.explain(c.align.finish())
 	c.compareChecksums(math.MaxInt64)
 	c.compareEnds()
+	if c.outcome.Bytes > 0 {
+		c.reportLine(c.lines+1, Problem{Kind: kindTail, Position: c.size, Length: c.outcome.Bytes, Reason: Unfinished},
+			"this torn tail is harmless: it was never acknowledged; "+nextWriter+"quarantines it")
+	}
 	return c.err
 }
 
@@ -270,15 +283,17 @@ func (c *classifier) changedRanges(isDamaged func(checksum.Block) bool) checksum
 
 // await reports whether a running writer makes done true within the grace period.
 func (c *classifier) await(grace time.Duration, done func() bool) bool {
-	const poll = 2 * time.Millisecond
-	if c.locked {
-		return false
-	}
-	for ; !done(); grace -= poll {
-		if grace <= 0 || c.ctx.Err() != nil {
+	return !c.locked && poll(c.ctx, grace, done)
+}
+
+// poll reports whether done becomes true within the grace period.
+func poll(ctx context.Context, grace time.Duration, done func() bool) bool {
+	const interval = 2 * time.Millisecond
+	for ; !done(); grace -= interval {
+		if grace <= 0 || ctx.Err() != nil {
 			return false
 		}
-		time.Sleep(poll)
+		time.Sleep(interval)
 	}
 	return true
 }
@@ -291,7 +306,7 @@ func (c *classifier) resized() bool {
 		idx, err = c.h.Idx.Stat()
 	}
 	c.fail(err)
-	return rec.Size != c.size || idx.Size != c.h.IdxInfo.Size
+	return rec.Size != c.size+c.outcome.Bytes || idx.Size != c.h.IdxInfo.Size
 }
 
 // readError reports an unexpected end of file as a concurrent truncation.

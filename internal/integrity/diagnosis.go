@@ -155,7 +155,7 @@ func (c *classifier) compareEnds() {
 	if c.unindexed.Records > 0 {
 		// Give a running writer time to index the lines that it has written.
 		grace := c.Grace
-		if c.active && c.syncsAlways() {
+		if c.active && (c.syncsAlways() || c.marked()) {
 			grace *= syncGrace
 		}
 		caughtUp := c.await(grace, func() bool {

@@ -71,6 +71,7 @@ const (
 	kindMeta     = "meta"
 	kindBOM      = "bom"
 	kindChecksum = "checksum"
+	kindBatches  = "batches"
 	kindObject   = "object"
 )
 

@@ -56,6 +56,7 @@ type plan struct {
 
 	damages     []damage
 	tail        *damage // to truncate
+	void        bool    // the intent of an atomic append is dropped
 	lostTail    uint64  // indexed records after the new end
 	newline     bool    // the last record lacks only its newline
 	indexReason string  // why the index is rebuilt; empty if it is kept
@@ -147,6 +148,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	}
 	p := r.newPlanner(blank, h)
 	p.onLine, p.onFinding, p.onProgress = p.takeLine, p.takeFinding, r.progress
+	p.last = next == 0
 	p.readIndex()
 	if err := p.run(); err != nil {
 		return nil, err
@@ -155,6 +157,10 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 		p.finishSealed(next - p.Base)
 	} else if p.finishActive(); r.meta != nil || r.replacesMeta() {
 		p.rewriteFrom = p.watermark
+	}
+	p.cutUnfinished()
+	if p.unrepairable == "" {
+		r.journal.Compare(p.Base, p.Base+p.records, p.repairedRecords)
 	}
 	p.planIndex()
 	p.planChecksums(r.opts.AddChecksums)

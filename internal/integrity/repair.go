@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -31,6 +32,8 @@ type repairer struct {
 	ctx   context.Context
 	opts  RepairOptions
 	locks segment.Locks
+
+	journal batches.Repair
 
 	audited bool
 	saved   []*merkle.Checkpoint // from opts.Checkpoint
@@ -80,9 +83,15 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 	if opts.Rewind && !r.audited {
 		return report, fmt.Errorf("%s: %w, so it has no checkpoint to rewind", l.Place.Path, merkle.ErrNotAudit)
 	}
+	if !l.Place.Bare {
+		if r.journal, err = batches.NewRepair(l.FS, l.Place.Path, l.Perm); err != nil {
+			return report, err
+		}
+	}
 	if err := r.planLog(); err != nil {
 		return report, err
 	}
+	r.journal.Finish(r.knownEnd())
 	report = r.report(false)
 	apply := opts.Execute && (len(report.Shifts) == 0 || opts.Renumber)
 	if apply {
@@ -188,6 +197,13 @@ func (r *repairer) endsBeforeSynced() (bool, error) {
 // execute applies the plans. It writes partition.json last, because that file may
 // describe only durable records.
 func (r *repairer) execute() error {
+	// The keys come first. After a crash, a log that looks repaired may never be repaired again.
+	if r.journal.Needed() {
+		r.begun = true
+		if err := r.journal.Apply(); err != nil {
+			return err
+		}
+	}
 	for i, p := range r.plans {
 		mustSync := r.replacesMeta() && i == len(r.plans)-1
 		if p.unrepairable != "" || !p.needed() && !mustSync {

@@ -36,6 +36,9 @@ func (r *repairer) report(done bool) Report {
 	for _, base := range r.missing {
 		report.Left = append(report.Left, r.missingError(base).Error())
 	}
+	if r.journal.Needed() {
+		add(r.journalAction())
+	}
 	for _, p := range r.plans {
 		if p.unrepairable != "" {
 			report.Left = append(report.Left, p.path+": "+p.unrepairable)

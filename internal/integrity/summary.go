@@ -33,6 +33,8 @@ type Summary struct {
 	// Diagnosis is why the index of the last segment does not match, if that is known.
 	Diagnosis string
 
+	Unfinished int64 // bytes of an interrupted atomic batch, which Behind excludes
+
 	scans int // of sealed segments
 }
 
@@ -141,7 +143,7 @@ func (s *Summary) readActiveIndex(log *reader.Log, info reader.Info, next uint64
 	seg, state := info.Segments[len(info.Segments)-1], "missing"
 	if !info.Bare {
 		var err error
-		s.Behind, _, err = log.Behind()
+		s.Behind, _, s.Unfinished, err = private.Of(log).Unpublished()
 		s.add(err)
 		s.Ahead, err = log.Ahead()
 		s.add(err)

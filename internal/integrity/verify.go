@@ -50,6 +50,11 @@ func (l *Log) Verify(ctx context.Context, totals *Totals, yield func(Problem) bo
 	if err := v.start(l); err != nil {
 		return err
 	}
+	if !l.Place.Bare {
+		if err := v.checkJournal(); err != nil {
+			return err
+		}
+	}
 	if err := v.segments(); !v.stopped {
 		return err
 	}

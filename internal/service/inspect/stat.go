@@ -111,6 +111,7 @@ type Log struct {
 	Compression
 
 	LastAppend time.Time       `json:"-"` // zero if the log is empty
+	Unfinished int64           `json:"-"` // see [integrity.Summary]
 	Diagnosis  string          `json:"-"` // see [integrity.Summary]
 	MetaErr    error           `json:"-"` // why partition.json is unusable
 	Outside    segment.Outside `json:"-"` // segments restored below Start
@@ -290,7 +291,7 @@ func describe(ctx context.Context, loc store.Location, log *reader.Log, info rea
 	l := &Log{
 		Path: loc.String(), Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},
 		Index: sum.Index, Behind: sum.Behind, Ahead: sum.Ahead, Meta: sum.Meta, MetaErr: sum.MetaErr, Outside: sum.Outside,
-		Diagnosis: sum.Diagnosis,
+		Diagnosis: sum.Diagnosis, Unfinished: sum.Unfinished,
 	}
 	problems := append([]error{info.Err, boundsErr}, sum.Problems...)
 	if info.Bare {

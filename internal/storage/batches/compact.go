@@ -39,10 +39,7 @@ func (j *Journal) compact() error {
 
 // replace atomically makes entries the content of the journal, and opens the new file.
 func (j *Journal) replace(entries []Entry, next uint64) error {
-	b := slices.Grow(header{committed: uint32(len(entries)), next: next}.encode(), len(entries)*EntrySize)
-	for _, e := range entries {
-		b = e.Append(b)
-	}
+	b := header{committed: uint32(len(entries)), next: next}.file(entries)
 	j.table = table{}
 	if err := j.Close(); err != nil {
 		return err

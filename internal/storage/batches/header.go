@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"example.com/jlq/internal/storage/segment"
 )
@@ -31,6 +32,15 @@ func (h header) encode() []byte {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	return appendCRC(b[:EntrySize-4])
+}
+
+// file returns the content of a journal with this header.
+func (h header) file(entries []Entry) []byte {
+	b := slices.Grow(h.encode(), len(entries)*EntrySize)
+	for _, e := range entries {
+		b = e.Append(b)
+	}
+	return b
 }
 
 func parseHeader(b []byte) (header, error) {

@@ -32,6 +32,7 @@ type Journal struct {
 	perm fs.FileMode
 
 	file    vfs.File // nil if the journal is closed or does not exist
+	regular bool     // the file was found not to be a link
 	header  header
 	written []Entry // by the last Begin
 	table   table
@@ -46,8 +47,21 @@ func NewJournal(fsys vfs.FS, dir string, perm fs.FileMode) *Journal {
 // Open reads the header. A missing file is an empty journal. After an error, the journal is closed
 // and has no intent.
 func (j *Journal) Open() error {
+	if err := j.open(os.O_RDWR); err != nil || j.file == nil || j.regular {
+		return err
+	}
+	// Through a link, two logs would share their keys. Checking once keeps appends cheap.
+	if err := segment.RequireRegular(j.fsys, j.path); err != nil {
+		j.header = header{}
+		return errors.Join(err, j.Close())
+	}
+	j.regular = true
+	return nil
+}
+
+func (j *Journal) open(flag int) error {
 	j.header, j.table.current = header{}, false
-	file, err := j.fsys.Open(j.path, os.O_RDWR, 0)
+	file, err := j.fsys.Open(j.path, flag, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

@@ -67,7 +67,7 @@ func openActive(fsys vfs.FS, pair Pair, end int64, n uint64) (*Active, error) {
 // openAppend opens an existing file for appending. It rejects links, through which the file
 // could also be written under another name.
 func openAppend(fsys vfs.FS, name string) (vfs.File, vfs.Info, error) {
-	if err := requireRegular(fsys, name); err != nil {
+	if err := RequireRegular(fsys, name); err != nil {
 		return nil, vfs.Info{}, err
 	}
 	f, err := fsys.Open(name, os.O_RDWR|os.O_APPEND, 0)
@@ -81,8 +81,8 @@ func openAppend(fsys vfs.FS, name string) (vfs.File, vfs.Info, error) {
 	return f, info, nil
 }
 
-// requireRegular rejects symbolic links, files with several hard links, and special files.
-func requireRegular(fsys vfs.FS, name string) error {
+// RequireRegular rejects symbolic links, files with several hard links, and special files.
+func RequireRegular(fsys vfs.FS, name string) error {
 	info, err := fsys.Lstat(name)
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ func TestPlain(t *testing.T) {
 	require.NoError(t, os.Mkdir(name("directory"), 0o700))
 	require.NoError(t, os.WriteFile(name("one"), nil, 0o600))
 	require.NoError(t, os.Link(name("one"), name("two")))
-	require.NoError(t, requireRegular(vfs.OS, name("file")))
+	require.NoError(t, RequireRegular(vfs.OS, name("file")))
 	refused := map[string]string{"two": "hard link", "directory": "not a regular file"}
 	if runtime.GOOS != "windows" { // where links need a privilege
 		require.NoError(t, os.Symlink("file", name("symlink")))
@@ -30,11 +30,11 @@ func TestPlain(t *testing.T) {
 		refused["symlink"], refused["dangling"] = "symbolic link", "symbolic link"
 	}
 	for n, want := range refused {
-		require.ErrorContains(t, requireRegular(vfs.OS, name(n)), want)
+		require.ErrorContains(t, RequireRegular(vfs.OS, name(n)), want)
 		_, _, err := openAppend(vfs.OS, name(n))
 		require.ErrorContains(t, err, want)
 	}
-	require.ErrorIs(t, requireRegular(vfs.OS, name("missing")), fs.ErrNotExist)
+	require.ErrorIs(t, RequireRegular(vfs.OS, name("missing")), fs.ErrNotExist)
 }
 
 // TestRecoverGrownAtTheEnd: what another program appends after recovery has

@@ -143,7 +143,7 @@ func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 func buildIndex(fsys vfs.FS, pair Pair, unsynced int64, opts BareOptions, report *Report) (index.Report, error) {
 	existed, err := exists(fsys, pair.Index)
 	if existed {
-		err = requireRegular(fsys, pair.Index)
+		err = RequireRegular(fsys, pair.Index)
 	}
 	if err != nil {
 		return index.Report{}, err

@@ -81,7 +81,7 @@ func (a *Active) SaveChecksums(sync bool) (err error) {
 	if err := a.CheckIndexName(); err != nil {
 		return err
 	}
-	if err := ignoreMissing(requireRegular(a.fsys, a.Checksums())); err != nil {
+	if err := ignoreMissing(RequireRegular(a.fsys, a.Checksums())); err != nil {
 		return err
 	}
 	f, err := checksum.Create(vfs.Like(a.fsys, a.Records, a.Index), a.Checksums())

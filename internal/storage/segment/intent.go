@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io"
 
@@ -52,6 +53,51 @@ func (a *Active) Withdraw() error {
 	}
 	a.marked = 0
 	return nil
+}
+
+// EndsInMark reports whether an index of this size can end in the mark of [Active.Announce].
+func EndsInMark(size int64) bool { return size > index.EntrySize && size%index.EntrySize == markBytes }
+
+// Marked is [EndsInMark] for the current size of the index.
+func (h *Handle) Marked() (bool, error) {
+	if h.Idx == nil {
+		return false, nil
+	}
+	info, err := h.Idx.Stat()
+	return EndsInMark(info.Size), err
+}
+
+// Outcome is what recovery does about an intent. It is zero if there is none, or its write is whole.
+type Outcome struct {
+	Dropped bool   // recovery drops the write, and voids the intent
+	Bytes   int64  // how many bytes that removes from the end of the records
+	Warning string // not empty if a part of the write may be kept
+}
+
+// Predict returns what recovery would do if h were the last segment, with records of this size.
+// meta is nil if partition.json is missing.
+func (in Intent) Predict(h *Handle, recSize int64, meta *Meta) (o Outcome, err error) {
+	if in == (Intent{}) {
+		return o, nil
+	}
+	s := surveyor{pair: h.Pair, rec: h.Rec, idx: h.Idx, meta: meta, intent: in}
+	if s.recSize = recSize; h.Idx != nil {
+		info, err := h.Idx.Stat()
+		if err != nil {
+			return o, err
+		}
+		s.idxSize, s.indexed = info.Size, index.Count(info.Size)
+	}
+	highest, err := s.highestValid()
+	if err == nil {
+		err = s.checkIntent(highest.pos)
+	}
+	if s.unfinished {
+		o.Dropped, o.Bytes = true, recSize-in.Start
+	} else if s.overtaken {
+		o.Warning = fmt.Sprintf("%v at offset %d, and the records from there on may include a part of it", errUnfinished, in.First)
+	}
+	return o, err
 }
 
 // checkIntent finds what has become of s.intent. published is the position of the highest valid entry.

@@ -12,12 +12,12 @@ import (
 
 // OpenForRepair is like Open, but rejects links, which are never written through.
 func (s Set) OpenForRepair(p Pair) (*Handle, error) {
-	if err := requireRegular(s.FS, p.Records); ignoreMissing(err) != nil {
+	if err := RequireRegular(s.FS, p.Records); ignoreMissing(err) != nil {
 		return nil, err
 	}
 	h, err := s.Open(p)
 	if err == nil && h.Idx != nil {
-		if err := requireRegular(s.FS, p.Index); err != nil {
+		if err := RequireRegular(s.FS, p.Index); err != nil {
 			return nil, errors.Join(err, h.Close())
 		}
 	}

@@ -1,0 +1,129 @@
+package integrity
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"math"
+	"path/filepath"
+	"slices"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// This file applies the batch journal of a partition to its verification and repair.
+
+// Unfinished begins the Reason of a problem or action about a batch that recovery would drop.
+const Unfinished = "an atomic batch was interrupted"
+
+const damagedJournal = "the batch journal is damaged or incomplete"
+
+func (l *Log) journalPath() string { return filepath.Join(l.Place.Path, filename.Batches) }
+
+// checkJournal reports a journal that cannot be read whole.
+func (v *verifier) checkJournal() (err error) {
+	poll(v.ctx, v.Grace, func() bool {
+		err = batches.Check(v.FS, v.Place.Path)
+		return !errors.Is(err, batches.ErrDamaged)
+	})
+	p := Problem{Kind: kindBatches, Path: v.journalPath()}
+	switch {
+	case errors.Is(err, batches.ErrDamaged):
+		p.Reason = damagedJournal + ", so atomic and repeatable appends can fail; " + v.repairAdvice()
+	case errors.Is(err, fs.ErrPermission):
+		p.Note, p.Reason = true, "the batch journal was not checked: permission denied"
+	default:
+		return err
+	}
+	v.report(p)
+	return nil
+}
+
+// excludeUnfinished lowers c.size to exclude a batch that recovery would drop, so that its lines
+// are not taken for records.
+func (c *classifier) excludeUnfinished() error {
+	outcome, err := batches.Predict(c.FS, c.h, c.size, c.meta)
+	if err != nil {
+		return readError(c.h.Records, err)
+	}
+	if outcome.Bytes > 0 && c.await(c.Grace*syncGrace, c.resized) {
+		return nil // its writer is running
+	}
+	c.outcome, c.size = outcome, c.size-outcome.Bytes
+	return nil
+}
+
+// marked reports whether an atomic append is in progress now, or was interrupted.
+func (c *classifier) marked() bool {
+	marked, err := c.h.Marked()
+	c.fail(err)
+	return marked
+}
+
+// cutUnfinished adds a batch that recovery would drop to the tail of the plan.
+func (p *planner) cutUnfinished() {
+	if p.outcome.Warning != "" {
+		p.Warn(p.outcome.Warning)
+	}
+	if p.void = p.outcome.Dropped; p.outcome.Bytes == 0 {
+		return
+	}
+	if p.tail == nil {
+		p.tail = &damage{start: p.size, reason: Unfinished, first: p.records}
+	}
+	p.end, p.tail.end = p.tail.start, p.size+p.outcome.Bytes
+}
+
+// repairedRecords yields the records that the segment has after the repair, with nil for a lost one.
+func (p *planner) repairedRecords(yield func([]byte) bool) {
+	from := int64(0)
+	intact := func(to int64) bool {
+		lines := segment.NewScanner(p.rec, from, to, p.limit)
+		l, err := lines.Next()
+		for ; err == nil; l, err = lines.Next() {
+			if !yield(l.Data) {
+				return false
+			}
+		}
+		if err != io.EOF {
+			p.fail(readError(p.Records, err))
+		}
+		return p.err == nil
+	}
+	for _, d := range p.damages {
+		if !intact(d.start) {
+			return
+		}
+		for s := range p.slots(d) {
+			if !yield(s.record) {
+				return
+			}
+		}
+		from = d.end
+	}
+	intact(min(p.end, p.size))
+}
+
+// knownEnd returns the offset after the repaired log. If later records may yet be restored, it
+// returns the highest offset.
+func (r *repairer) knownEnd() uint64 {
+	if len(r.plans) == 0 {
+		return math.MaxUint64
+	}
+	last := r.plans[len(r.plans)-1]
+	if last.unrepairable != "" || len(r.missing) > 0 && slices.Max(r.missing) > last.Base {
+		return math.MaxUint64
+	}
+	return last.Base + last.records
+}
+
+// journalAction describes the repair of the journal.
+func (r *repairer) journalAction() Action {
+	a := Action{Action: "batches", Path: r.journalPath(), Reason: damagedJournal}
+	if !r.journal.Damaged {
+		a.Reason = "the log has lost or changed records of " + segment.Plural(uint64(r.journal.Forgotten), "keyed append")
+	}
+	return a
+}

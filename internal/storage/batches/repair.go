@@ -1,0 +1,134 @@
+package batches
+
+import (
+	"cmp"
+	"errors"
+	"io/fs"
+	"iter"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// Repair makes a journal agree with the records that a repair of the log will leave. A lookup makes
+// the same comparison, but only until a trim drops the records. The caller holds the writer's lock,
+// and calls Compare for each segment, then Finish, and then Apply.
+//
+// An intent and its pending entries stay as they are, because [Journal.Settle] decides them.
+// The zero value is the repair of a log without a journal.
+type Repair struct {
+	Damaged   bool // the file is damaged, so an unknown number of keys is forgotten
+	Forgotten int  // the number of intact entries whose records are lost or changed
+
+	journal   *Journal
+	header    header
+	headless  bool    // the header is damaged, so the last entries may never have been committed
+	entries   []Entry // the intact ones
+	pending   []Entry
+	unchecked []int // the indexes of the entries that Compare has not reached, by offset
+	confirmed int   // the number of entries up to the last one whose records were found
+}
+
+// NewRepair reads what is intact of the journal of the partition in dir, which need not have one.
+func NewRepair(fsys vfs.FS, dir string, perm fs.FileMode) (Repair, error) {
+	r := Repair{journal: NewJournal(fsys, dir, perm)}
+	if err := segment.RequireRegular(fsys, r.journal.path); errors.Is(err, fs.ErrNotExist) {
+		return Repair{}, nil
+	} else if err != nil {
+		return r, err
+	}
+	b, err := vfs.ReadFile(fsys, r.journal.path, 2*maxEntries*EntrySize)
+	if err != nil {
+		return r, err
+	}
+	at := func(start int64) []byte { return b[min(int(start), len(b)):min(int(start)+EntrySize, len(b))] }
+	if r.header, err = parseHeader(at(0)); errors.Is(err, ErrDamaged) {
+		r.Damaged, r.headless = true, true
+		r.header.committed = uint32(min(len(b)/EntrySize, maxEntries))
+	} else if err != nil {
+		return r, &fs.PathError{Op: "read", Path: r.journal.path, Err: err}
+	}
+	for i := range r.header.committed {
+		e, ok := ParseEntry(at(position(i)))
+		if !ok {
+			r.Damaged = true
+			continue
+		}
+		if !e.Lost {
+			r.unchecked = append(r.unchecked, len(r.entries))
+			r.header.next = max(r.header.next, e.Next())
+		}
+		r.entries = append(r.entries, e)
+	}
+	for i := range r.header.pending {
+		e, ok := ParseEntry(at(position(r.header.committed + i)))
+		if !ok {
+			break // Begin was interrupted
+		}
+		r.pending = append(r.pending, e)
+	}
+	slices.SortFunc(r.unchecked, func(a, b int) int { return cmp.Compare(r.entries[a].First, r.entries[b].First) })
+	return r, nil
+}
+
+// Compare marks the entries of the segment [base, next) as lost, unless they match its records. It
+// reads those at most once, and only if there is such an entry. Segments must come in order.
+func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
+	pull, stop := iter.Pull(records)
+	defer stop()
+	offset, sum, newline := base, xxhash.New(), []byte{'\n'}
+	for ; len(r.unchecked) > 0; r.unchecked = r.unchecked[1:] {
+		e := &r.entries[r.unchecked[0]]
+		if e.First >= next {
+			return
+		} else if e.First < base {
+			continue // its segment is trimmed, or may yet be restored
+		}
+		for sum.Reset(); offset < min(e.Next(), next); offset++ {
+			if record, ok := pull(); ok && offset >= e.First {
+				sum.Write(record) // it never fails
+				sum.Write(newline)
+			}
+		}
+		if e.Lost = sum.Sum64() != e.Sum; e.Lost {
+			r.Forgotten++
+		} else {
+			r.confirmed = max(r.confirmed, r.unchecked[0]+1)
+		}
+	}
+}
+
+// Finish removes the entries that cannot be trusted, and those from offset next on, where the log ends.
+func (r *Repair) Finish(next uint64) {
+	if r.headless {
+		r.entries = r.entries[:r.confirmed]
+	}
+	before := len(r.entries)
+	r.entries = slices.DeleteFunc(r.entries, func(e Entry) bool { return e.First >= next })
+	r.Forgotten += before - len(r.entries)
+}
+
+// Needed reports whether the journal must change.
+func (r *Repair) Needed() bool { return r.Damaged || r.Forgotten > 0 }
+
+// Apply atomically and durably replaces the journal.
+func (r *Repair) Apply() error {
+	r.header.committed, r.header.pending = uint32(len(r.entries)), uint32(len(r.pending))
+	j := r.journal
+	return vfs.ReplaceFile(j.fsys, j.path, r.header.file(append(r.entries, r.pending...)), j.perm)
+}
+
+// Void makes it durable that the journal has no intent, unless it has one that is not dropped. A
+// killed process may have voided one without syncing that.
+func (r *Repair) Void(dropped bool) error {
+	if r.journal == nil || !dropped && r.header.intent != (segment.Intent{}) {
+		return nil
+	}
+	if err := r.journal.Open(); err != nil {
+		return err
+	}
+	return errors.Join(r.journal.Abort(), r.journal.Close())
+}
