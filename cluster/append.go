@@ -292,7 +292,7 @@ func (b *batch) send(ctx context.Context) error {
 	}
 	part := b.records[b.stored:min(len(b.records), b.stored+int(b.maxBatch.Load()))]
 	if b.whole && b.stored+len(part) < len(b.records) {
-		return fmt.Errorf("%w: they exceed the limit of %d records for a batch on this cluster", batches.ErrNotAtomic, len(part))
+		return errTooMany(len(part))
 	}
 	msg := &nats.Msg{Subject: b.inlet + b.suffix, Data: part[0], Header: nats.Header{
 		writeHeader: {b.id + "." + strconv.Itoa(b.stored)},

@@ -18,7 +18,14 @@ import (
 // errSplit reports the one failure of an atomic append that a client can neither foresee nor undo.
 var errSplit = fmt.Errorf("the server reached a storage limit within the batch, and keeps its first records; free space, and set the account's limit below max_file_store (%w); %w", syscall.ENOSPC, store.ErrUnknown)
 
+func errTooMany(limit int) error {
+	return fmt.Errorf("%w: they exceed the limit of %d records for a batch on this cluster", batches.ErrNotAtomic, limit)
+}
+
 func (l *log) AppendAtomic(r batches.Request) (batches.Entry, error) {
+	if len(r.Records) > int(l.maxBatch.Load()) {
+		return batches.Entry{}, errTooMany(l.MaxAtomic()) // the limit may be lower still
+	}
 	if r.Key != (batches.Key{}) {
 		return l.appendKeyed(r)
 	}

@@ -146,7 +146,7 @@ func TestAtomicLimits(t *testing.T) {
 		return open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)
 	}
 	for _, key := range []string{"", "job"} {
-		for limit, data := range map[string][][]byte{"limit of 70 records": records(0, 71), "storage limit of 500": large(0, 60)} {
+		for limit, data := range map[string][][]byte{"limit of 70 records": records(0, 71), "limit of 70": records(0, 1001), "storage limit of 500": large(0, 60)} {
 			_, err := host().AppendAtomic(data, &partition.AppendOptions{Key: key})
 			require.ErrorIs(t, err, partition.ErrNotAtomic)
 			require.ErrorContains(t, err, limit)
