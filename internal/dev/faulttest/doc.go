@@ -10,6 +10,7 @@
 //	matrix_*, workload_*   runs many such cases in parallel
 //	sys_*                  system call errors, limits, full and read-only disks, special files
 //	kill_*, group_*        kills or stops writers and consumers at random times
+//	retry_*                kills producers and the server, and repeats their appends with keys
 //	model_*                random sequences of all operations, compared with a model
 //
 // # Why not strace
