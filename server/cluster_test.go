@@ -53,7 +53,10 @@ func TestCluster(t *testing.T) {
 	require.JSONEq(t, `{"count":4}`, f.get("app/count?level=error"))
 	require.Contains(t, f.get("app/fields"), `"records":10`)
 	require.Contains(t, f.get("app/stat"), `"current_replicas":1`)
-	f.post("v1.2/records", "1")
+	f.expect(http.StatusOK, "POST v1.2/records?atomic=true", "1", keyHeader, "k")
+	require.JSONEq(t, `{"first":0,"count":1,"repeated":1}`, other.expect(http.StatusOK, "POST v1.2/records?atomic=true", "1", keyHeader, "k"))
+	other.expect(http.StatusUnprocessableEntity, "POST v1.2/records", "2", keyHeader, "k")
+	require.Contains(t, f.expect(http.StatusBadRequest, "POST v1.2/records?atomic=true", records(0, 1500)), `"reason":"not_atomic"`)
 	at := decode[page](t, f.get("v1.2/page")).EndPosition
 	other.get("v1.2/page?cursor=" + at)
 	f.refuses("app", at, "replaced")
