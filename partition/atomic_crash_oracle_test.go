@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -62,6 +63,7 @@ type atomicState struct {
 	sent    []sentBatch
 	trimmed uint64   // records below this offset may be gone
 	adopted []string // the records that an earlier recovery kept
+	cut     bool     // the power was lost, so the index may need recovery
 	older   bool     // an older release has opened the log, and may have kept part of a batch
 }
 
@@ -83,7 +85,7 @@ func (s atomicState) crashes(purpose string, losses []cut) (states []atomicState
 	add(s.kill(), "kill", readDisk(s.t, s.mem.Crash(vfstest.CrashConfig{})))
 	for _, loss := range losses {
 		c := s
-		c.mem, c.sent = s.mem.Crash(loss.config), slices.Clone(s.sent)
+		c.mem, c.sent, c.cut = s.mem.Crash(loss.config), slices.Clone(s.sent), true
 		for i, b := range c.sent {
 			c.sent[i].stored = b.durable
 		}
@@ -99,13 +101,14 @@ func (s *atomicState) open(fsys vfs.FS, opts Options) (*Partition, error) {
 
 // watch reads the log as another process does. Any atomic batch that it sees must stay.
 func (s *atomicState) watch() {
-	p, err := OpenReader(dirLog.path, &Options{FS: s.mem})
+	p, err := OpenReader(dirLog.path, &Options{FS: s.mem, Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(s.t, err, s.what)
 	defer func() { require.NoError(s.t, p.Close()) }()
 	start, _ := p.Bounds()
 	for record, err := range p.Records(start) {
 		if err != nil {
-			return // a power loss can leave an index that needs recovery
+			require.True(s.t, s.cut, "%v: %s", err, s.what)
+			return
 		}
 		for i := range s.sent {
 			if b := &s.sent[i]; b.atomic && !b.stored && !s.older && b.lines()[0] == string(record.Data) {
@@ -136,6 +139,7 @@ func (s *atomicState) check() {
 			dirLog.requireSaved(t, now, strings.TrimPrefix(was[name], kept), func() string { return s.what })
 		}
 	}
+	require.True(t, s.cut || !p.Recovery().IndexRebuilt, "the writer has damaged the index: %s", s.what)
 	if !s.older {
 		require.Empty(t, p.Recovery().Warning, s.what)
 	}

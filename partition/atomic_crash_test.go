@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -28,7 +29,7 @@ type atomicScenario struct {
 var atomicScenarios = []atomicScenario{
 	{"first", 0, []atomicStep{sendKeyed}},
 	{"later", 0, []atomicStep{sendKeyed, sendKeyed}},
-	{"mixed", 0, []atomicStep{sendKeyed, sendOrdinary, sendKeyed}},
+	{"mixed", 0, []atomicStep{sendKeyed, sendOrdinary, sendOrdinary, sendKeyed}}, // one is unpublished in mode os
 	{"synced", 0, []atomicStep{sendKeyed, syncBatches, sendKeyed}},
 	{"large", 0, []atomicStep{sendOrdinary, sendLarge}},
 	{"group", 0, []atomicStep{sendKeyed, sendKeyed, sendKeyed, sendGroup}}, // its entries span sectors
@@ -121,6 +122,9 @@ func eachAtomicCase(t *testing.T, test func(*testing.T, atomicCase)) {
 		{"shared-os", Options{Shared: true, Sync: SyncOS}},
 		{"audit", Options{SigningKey: newSignedLog(t).key}},
 		{"shared-audit", Options{Shared: true, SigningKey: newSignedLog(t).key}},
+	}
+	if testplan.Full() && os.Getenv("JLQ_FAULTS") != "all" {
+		modes = modes[:3] // the others take several minutes
 	}
 	for _, scenario := range testplan.Sample(t, atomicScenarios, 3) {
 		t.Run(scenario.name, func(t *testing.T) {
