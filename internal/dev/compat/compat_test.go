@@ -71,6 +71,7 @@ func TestReleases(t *testing.T) {
 			// the latest needs it. The others still have files and flags of their own.
 			found, selected := compareFlags(t, old, current), commands(basicOptions)
 			if release == latest {
+				t.Run("journal", func(t *testing.T) { shareJournal(t, old) })
 				found, selected = append(found, compareAPI(t, tree, root, api)...), fullComparison
 			}
 			output, neverSucceeded := compareOutput(t, old, current, selected, release == latest)
@@ -95,6 +96,7 @@ func TestBinary(t *testing.T) {
 	require.NoError(t, err)
 	selected := slices.DeleteFunc(slices.Clone(fullComparison), func(c string) bool { return !pattern.MatchString(c) })
 	require.NotEmpty(t, selected)
+	t.Run("journal", func(t *testing.T) { shareJournal(t, *baseline) })
 	found, _ := compareOutput(t, *baseline, build(t, root), selected, true)
 	for _, d := range found {
 		t.Errorf("%s\n%s", d.name, d.detail)
