@@ -65,16 +65,23 @@ type modelPartition struct {
 	positions []position.Position // its end after each step
 }
 
+// keyedAppend is a finished append with an idempotency key.
+type keyedAppend struct {
+	args        []string
+	input, acks string
+}
+
 // logState is the part of the model that a backup saves.
 type logState struct {
 	parts []modelPartition
+	keyed []keyedAppend
 	audit bool
 	keep  int  // the stored keep-records, or a lower one that may be stored; 0 if none
 	dirty bool // a command was interrupted, and no writer has recovered the log since
 }
 
 func (s logState) clone() *logState {
-	s.parts = slices.Clone(s.parts)
+	s.parts, s.keyed = slices.Clone(s.parts), slices.Clone(s.keyed)
 	for i := range s.parts {
 		s.parts[i].sent = slices.Clone(s.parts[i].sent)
 		s.parts[i].positions = slices.Clone(s.parts[i].positions)

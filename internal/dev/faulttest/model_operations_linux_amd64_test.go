@@ -26,6 +26,7 @@ type operation struct {
 
 var operations = []operation{
 	{"append", 7, (*model).append},
+	{"repeat", 3, (*model).repeat},
 	{"roll", 2, func(m *model) { m.try("", "roll", m.log) }},
 	{"compress", 3, func(m *model) { m.try("", "compress", pick(m, "--undo=false", "--undo=false", "--undo"), m.log) }},
 	{"search index", 2, func(m *model) {
@@ -94,10 +95,19 @@ func (m *model) append() {
 	if slices.ContainsFunc(m.parts, func(p modelPartition) bool { return len(p.sent) > p.next }) {
 		m.recover()
 	}
-	args := m.signed("append", "--ack", m.log, pick(m, "--shared", "--shared=false", "--shared=false"))
+	args := []string{"append", "--ack", m.log, pick(m, "--shared", "--shared=false", "--shared=false")}
 	if m.topic() {
 		args = append(args, "--key", "key")
 	}
+	atomic, keyed := !m.topic() && m.rand.IntN(3) == 0, m.rand.IntN(5) < 2
+	if atomic {
+		args = append(args, "--atomic")
+	}
+	if keyed { // after a restore, this uses the keys of the lost records for others
+		args = append(args, "--idempotency-key", strconv.Itoa(len(m.keyed)))
+	}
+	repeatArgs := slices.Clone(args)
+	args = m.signed(args...)
 	sync := "always"
 	if !m.audit {
 		sync = pick(m, "always", "always", "interval", "os")
@@ -119,6 +129,12 @@ func (m *model) append() {
 		m.serial++
 	}
 	stdout, finished := m.try(input.String(), args...)
+	if keyed {
+		for !finished {
+			stdout, finished = m.try(input.String(), args...)
+		}
+		m.keyed = append(m.keyed, keyedAppend{repeatArgs, input.String(), stdout})
+	}
 	acks := strings.Fields(stdout)
 	if finished {
 		require.Len(m, acks, len(batch))
@@ -131,10 +147,10 @@ func (m *model) append() {
 			m.parts[p].next = offset + 1
 		}
 	}
-	for i := range m.parts {
-		if m.keep > 0 {
-			m.parts[i].mayTrim(len(m.parts[i].sent) - m.keep)
-		}
+	m.mayRetain()
+	if atomic && !finished {
+		m.recover()
+		require.Contains(m, []int{0, len(batch)}, m.parts[0].next-batch[0].offset, "a part of an atomic batch is stored")
 	}
 	// The other modes acknowledge a record before they publish it, so it may need recovery.
 	if !finished && sync != "always" {
@@ -144,6 +160,27 @@ func (m *model) append() {
 			}
 		}
 	}
+}
+
+// mayRetain allows what the stored retention lets a writer trim.
+func (m *model) mayRetain() {
+	for i := range m.parts {
+		if m.keep > 0 {
+			m.parts[i].mayTrim(len(m.parts[i].sent) - m.keep)
+		}
+	}
+}
+
+// repeat runs an earlier append with a key again. It must store nothing, and print the same offsets.
+func (m *model) repeat() {
+	if len(m.keyed) == 0 {
+		return
+	}
+	earlier := pick(m, m.keyed...)
+	if acks, finished := m.try(earlier.input, m.signed(earlier.args...)...); finished {
+		require.Equal(m, earlier.acks, acks)
+	}
+	m.mayRetain()
 }
 
 func (m *model) trim() {

@@ -308,7 +308,7 @@ func checkPair(pair segment.Pair, want []string) error {
 }
 
 // known are the names of the files of a log; a crash may leave temporary ones.
-var known = regexp.MustCompile(`^(f\.jsonl|\d{20}\.crc|f\.jsonl\.index(\.tmp(-\d+)?)?|\d{20}\.jsonl|\d{20}\.index(\.tmp(-\d+)?)?|\d{20}\.torn-\d+(-\d+)?|partition\.json(\.id)?(\.tmp(-\d+)?)?)$`)
+var known = regexp.MustCompile(`^(f\.jsonl|\d{20}\.crc|f\.jsonl\.index(\.tmp(-\d+)?)?|\d{20}\.jsonl|\d{20}\.index(\.tmp(-\d+)?)?|\d{20}\.torn-\d+(-\d+)?|partition\.json(\.id|\.batches)?(\.tmp(-\d+)?)?)$`)
 
 // knownOptional matches the files that audit logs and compression add.
 var knownOptional = regexp.MustCompile(`^(\d{20}\.(hashes|jsonl\.zst|tmp)|0{20}\.checkpoint(\.tmp)?|audit\.(tiles\d|(checkpoint|history|edge-\d+)(\.tmp)?))$`)

@@ -101,13 +101,14 @@ func (r *traced) wantEnd(f *fault, mode string, s *source) error {
 	return r.wantFailure(f, s)
 }
 
-// putOff reports whether the process warned that a roll, a trim, signing or saving
-// checksums failed, and why.
+// putOff reports whether the process warned that a roll, a trim, signing, committing keys or
+// saving checksums failed, and why.
 func (r *traced) putOff(f *fault) bool {
 	told := strings.Contains(r.stderr, "appends continue in the current one") || strings.Contains(r.stderr, "will retry") ||
 		strings.Contains(r.stderr, "cannot sign the stored records") ||
 		f.errno == unix.ENOSPC && strings.Contains(r.stderr, "cannot sign the clean close") ||
 		f.errno == unix.ENOSPC && strings.Contains(r.stderr, "the durable watermark was not updated") ||
+		f.at.file == filename.Batches && strings.Contains(r.stderr, "which the next append corrects") ||
 		strings.HasSuffix(f.at.file, ".crc") && strings.Contains(r.stderr, "cannot save checksums")
 	return told && strings.Contains(r.stderr, f.errno.Error())
 }

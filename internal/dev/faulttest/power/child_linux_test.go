@@ -21,6 +21,7 @@ type child struct {
 	Epoch    int
 	Givers   int           // goroutines that append
 	Batch    int           // records of one call
+	Atomic   bool          // each call is atomic, and has a key
 	Limit    int           // calls of each goroutine; then it closes the log
 	Pause    time.Duration // between the calls
 	Interval time.Duration
@@ -93,23 +94,33 @@ func (c *child) append() error {
 
 // give is one goroutine that appends and tells what was acknowledged.
 func (c *child) give(p *partition.Partition, g int) error {
-	n := 0
 	for call := 0; c.Limit < 0 || call < c.Limit; call++ {
-		var batch [][]byte
-		for range c.Batch {
-			batch = append(batch, []byte(record{c.Epoch, g, n}.line()))
-			n++
-		}
-		first, err := p.AppendBatch(batch)
+		batch, first, err := c.send(p, g, call)
 		if err != nil {
 			return err
 		}
 		for i, rec := range batch {
 			c.say("ack %d %s", first+uint64(i), rec)
 		}
+		if c.Atomic { // in every sync mode
+			c.say("durable %d", first+uint64(len(batch)))
+		}
 		time.Sleep(c.Pause)
 	}
 	return nil
+}
+
+// send makes one call of goroutine g.
+func (c *child) send(p *partition.Partition, g, call int) (batch [][]byte, first uint64, err error) {
+	for i := range c.Batch {
+		batch = append(batch, []byte(record{c.Epoch, g, call*c.Batch + i}.line()))
+	}
+	if c.Atomic {
+		first, err = p.AppendAtomic(batch, &partition.AppendOptions{Key: fmt.Sprint(c.Epoch, g, call)})
+	} else {
+		first, err = p.AppendBatch(batch)
+	}
+	return batch, first, err
 }
 
 // tellDurable tells what the log calls durable, and syncs it now and then.

@@ -52,6 +52,8 @@ type plug struct {
 	epoch int
 	told  string // what happened since the last check, for messages
 	tally *tally
+
+	atomic []child // the writers of atomic batches since the last check
 }
 
 // newPlug makes a log, of a bare file sometimes, and one that rolls every few
@@ -147,6 +149,10 @@ func (p *plug) startWriter(t *testing.T, mode partition.SyncMode, limit int) *pr
 		Job: "append", Path: p.path, Sync: mode, Epoch: p.epoch, Limit: limit, Pause: pause,
 		Givers: 1 + p.rnd.IntN(4), Batch: 1 + p.rnd.IntN(3), Interval: 10 * time.Millisecond, Segment: p.roll, Keep: p.keep,
 	}
+	if !p.h.bare && p.one(2) {
+		c.Atomic, c.Batch = true, 2+p.rnd.IntN(20) // most span pages
+		p.atomic = append(p.atomic, c)
+	}
 	p.tell("epoch %d: %+v", p.epoch, c)
 	return startChild(t, p.h, c)
 }
@@ -202,6 +208,10 @@ func (p *plug) check(t *testing.T) {
 	stored := records(t, log)
 	p.tally.add(p.h, len(stored), log)
 	require.Empty(t, p.h.complaints(stored), "%s", p.told)
+	for _, c := range p.atomic {
+		stored = p.repeat(t, log, c, stored)
+	}
+	p.atomic = nil
 	p.epoch++
 	more := record{Epoch: p.epoch}.line()
 	offset, err := log.Append([]byte(more))
@@ -213,6 +223,34 @@ func (p *plug) check(t *testing.T) {
 	}
 	p.h.begin(append(stored, more))
 	p.told = ""
+}
+
+// repeat checks that the batches of c are whole. For each goroutine, it then repeats the last stored
+// call, and the one that the cut may have interrupted. It returns the records that the log then has.
+func (p *plug) repeat(t *testing.T, log *partition.Partition, c child, stored []string) []string {
+	for g := range c.Givers {
+		count, end := 0, 0
+		for offset, line := range stored {
+			if r, ok := parseRecord(line); ok && r.Epoch == c.Epoch && r.Giver == g {
+				count, end = r.N+1, offset+1
+			}
+		}
+		require.Zero(t, count%c.Batch, "a part of a batch ends at offset %d\n%s", end, p.told)
+		if count > 0 {
+			_, first, err := c.send(log, g, count/c.Batch-1)
+			require.NoError(t, err, p.told)
+			require.EqualValues(t, end-c.Batch, first, "the key of a stored batch is lost\n%s", p.told)
+		} else if slices.Contains(stored, dropped) {
+			continue // retention may have taken its batches
+		}
+		batch, first, err := c.send(log, g, count/c.Batch)
+		require.NoError(t, err, p.told)
+		require.EqualValues(t, len(stored), first, "the key of a lost batch counts\n%s", p.told)
+		for _, line := range batch {
+			stored = append(stored, string(line))
+		}
+	}
+	return stored
 }
 
 // dropped stands for a record that retention took.
