@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -382,6 +383,13 @@ func (s atomicState) resume(opts Options, b sentBatch) atomicState {
 		}
 		return nil
 	}), opts)
+	large := len(strings.Join(s.sent[len(s.sent)-1].lines(), "\n")) >= crashBatch
+	if s.older && s.cut && large && errors.As(err, new(*CorruptError)) {
+		// An older release refuses a hole that is further from the end than its largest batch.
+		// This one must still recover the log.
+		s.older = false
+		return s
+	}
 	require.NoError(s.t, err, s.what)
 	defer p.Close()
 	start, _ := p.Bounds()
