@@ -321,7 +321,7 @@ func TestCrashAtomicOlderRelease(t *testing.T) {
 		crashed.older = true
 		for _, mode := range []SyncMode{SyncAlways, SyncOS} {
 			for _, b := range []sentBatch{{id: 50, count: 2}, {id: 50, count: 4}, {id: last.id, count: last.count - 1}} {
-				if mode == SyncAlways || crashed.key == nil {
+				if b.count > 0 && (mode == SyncAlways || crashed.key == nil) {
 					crashed.resume(Options{Sync: mode}, b).checkCrashes(losses[:2])
 				}
 			}
