@@ -45,7 +45,8 @@ type AppendOptions struct {
 //
 // An error is a [*ConflictError] or a [*BatchError]. Nothing was stored, unless the latter has Unknown
 // set. In that case, open the log again and repeat the call with the same key. The error matches
-// [ErrNotAtomic] for a plain file, and for more than [MaxAtomicBytes].
+// [ErrNotAtomic] for a plain file, for more than [MaxAtomicBytes], and on a cluster for more than
+// 1,000 records or the server's lower limit.
 func (p *Partition) AppendAtomic(data [][]byte, opts *AppendOptions) (first uint64, err error) {
 	opts = cmp.Or(opts, &AppendOptions{})
 	internal, ctx := private.Of(p), context.Background()

@@ -13,8 +13,8 @@ import (
 //
 // Older releases ignore it. After a crash, one of them can acknowledge other records in its place,
 // or even some of the same ones, and a power loss can then unpublish those. An intent therefore
-// applies only until the next recovery by any release. Every recovery leaves two durable traces: it
-// moves the watermark to the end of the records, and it removes a partial entry from the index.
+// applies only until the next recovery by any release. A complete recovery leaves two durable traces:
+// it moves the watermark to the end of the records, and it removes a partial entry from the index.
 //
 // So the writer first marks the index with one byte of the next entry, which is always 0. It syncs
 // that mark if the watermark is already at the end. The mark also makes the next shared writer run
