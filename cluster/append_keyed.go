@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/cespare/xxhash/v2"
-
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/store"
 )
@@ -37,15 +35,14 @@ func (l *log) appendKeyed(r batches.Request) (batches.Entry, error) {
 		return batches.Entry{}, err
 	}
 	defer func() { l.appends <- free }()
-	sum := xxhash.New()
+	sum := batches.NewSummer()
 	for _, record := range r.Records {
-		sum.Write(record) // it never fails
-		sum.WriteString("\n")
+		sum.Add(record)
 	}
 	b := &keyedBatch{
 		batch: batch{log: l, lane: free, whole: true, id: rand.Text(), records: r.Records, attempts: map[string]int{}},
 		want:  r,
-		entry: keyEntry{Input: r.Input, Count: uint32(len(r.Records)), Sum: sum.Sum64()},
+		entry: keyEntry{Input: r.Input, Count: uint32(len(r.Records)), Sum: sum.Sum()},
 	}
 	switch err := l.retryFor(ctx, timeout, attemptTime(r.Records), b.attempt); {
 	case err == nil:

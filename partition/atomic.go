@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/batches"
 )
@@ -64,7 +66,7 @@ func (p *Partition) AppendAtomic(data [][]byte, opts *AppendOptions) (first uint
 		if len(data) > 0 {
 			stored, err := internal.StoreAtomic(r)
 			if err == nil && r.After.Count > 0 {
-				p.warn(fmt.Sprintf("stored a repeated batch again at offset %d, because the log has lost some of the records that its key stored", stored.First))
+				internal.WarnStoredAgain(stored)
 			}
 			if !errors.Is(err, batches.ErrStale) {
 				return stored.First, err
@@ -134,16 +136,26 @@ func (p *privatePartition) Entries(ctx context.Context, key batches.Key) ([]batc
 		return nil, err
 	}
 	for i, e := range entries {
-		if e.Lost {
+		if e.Cut > 0 {
 			continue
 		}
 		found, trimmed, err := private.Of(p.log).HasBatch(ctx, e)
 		if err != nil {
 			return nil, &BatchError{Err: fmt.Errorf("cannot check the records that the idempotency key stored: %w", err)}
 		}
-		entries[i].Lost = !found && !trimmed
+		entries[i].Lost = !found && (e.Lost || !trimmed) // a restore can bring lost records back
 	}
 	return entries, nil
+}
+
+// WarnStoredAgain reports a batch that has taken the place of records of a lost entry.
+func (p *privatePartition) WarnStoredAgain(e batches.Entry) {
+	logger := p.opts.Logger
+	if logger == notice.NoLogger { // duplicates must not go unnoticed
+		logger = slog.Default()
+	}
+	logger.Warn(fmt.Sprintf("stored records again from offset %d, because the log no longer has them as their idempotency key stored them; "+
+		"readers may get them twice", e.First), "log", p.loc.String())
 }
 
 // atomicLog is the part of an appender that stores atomic batches. The writer documents its methods.

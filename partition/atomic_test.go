@@ -137,7 +137,7 @@ func TestKeysOfLostRecords(t *testing.T) {
 			requireCommand(t, p, 1, 6)
 			requireCommand(t, p, 1, 6)
 		})
-		require.Equal(t, olderRelease, strings.Contains(warnings.String(), "stored a repeated batch again"))
+		require.Equal(t, olderRelease, strings.Contains(warnings.String(), "stored records again"))
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"io"
 
-	"github.com/cespare/xxhash/v2"
-
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -21,7 +19,7 @@ func (l *privateLog) HasBatch(ctx context.Context, e batches.Entry) (found, trim
 	r := log.View(ctx, ViewOptions{}).borrow()
 	defer r.recycle()
 	r.onMismatch = MismatchIgnore // other records of the same blocks do not matter
-	sum := xxhash.New()
+	sum := batches.NewSummer()
 	for r.next, r.limit = e.First, e.Next(); r.next < e.Next(); {
 		record, err := r.Next()
 		if outside, ok := errors.AsType[*segment.RangeError](err); ok {
@@ -31,8 +29,7 @@ func (l *privateLog) HasBatch(ctx context.Context, e batches.Entry) (found, trim
 		} else if err != nil {
 			return false, false, err
 		}
-		sum.Write(record.Data) // it never fails
-		sum.Write(newline)
+		sum.Add(record.Data)
 	}
-	return sum.Sum64() == e.Sum, false, nil
+	return sum.Sum() == e.Sum, false, nil
 }

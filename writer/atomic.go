@@ -6,8 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/cespare/xxhash/v2"
-
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -134,7 +132,7 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 		g.add(c.Records)
 		c.stored = batches.Entry{Input: c.Input, First: next, Count: uint32(len(c.Records))}
 		if next = c.stored.Next(); c.Key != (batches.Key{}) {
-			c.stored.Sum = xxhash.Sum64(g.buf[start:])
+			c.stored.Sum = batches.Sum(g.buf[start:])
 			g.entries = append(g.entries, c.stored)
 		}
 	}

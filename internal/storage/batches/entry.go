@@ -82,14 +82,42 @@ type Entry struct {
 	Count uint32 // its number of records
 	Sum   uint64 // the XXH64 of its lines, including their newlines
 	Lost  bool   // the log no longer has all of those lines, for another reason than a trim
+	Cut   uint32 // how many of its last records were truncated, so that others may have their offsets; implies Lost
 }
+
+// Truncate marks the records of e from offset next on, if it has any.
+func (e *Entry) Truncate(next uint64) {
+	if next < e.Next() {
+		e.Lost, e.Cut = true, max(e.Cut, uint32(e.Next()-max(next, e.First)))
+	}
+}
+
+// Summer computes [Entry.Sum] one record at a time.
+type Summer struct{ hash *xxhash.Digest }
+
+var newline = []byte{'\n'}
+
+// NewSummer returns the Summer of no records.
+func NewSummer() Summer { return Summer{xxhash.New()} }
+
+// Add adds a record without its newline.
+func (s Summer) Add(record []byte) {
+	s.hash.Write(record) // it never fails
+	s.hash.Write(newline)
+}
+
+// Sum returns the result.
+func (s Summer) Sum() uint64 { return s.hash.Sum64() }
+
+// Sum returns the [Entry.Sum] of whole lines.
+func Sum(lines []byte) uint64 { return xxhash.Sum64(lines) }
 
 // Next returns the offset after the batch.
 func (e Entry) Next() uint64 { return e.First + uint64(e.Count) }
 
 // Same reports whether two entries describe the same append.
 func (e Entry) Same(other Entry) bool {
-	e.Lost = other.Lost
+	e.Lost, e.Cut = other.Lost, other.Cut
 	return e == other
 }
 
@@ -113,6 +141,7 @@ type Request struct {
 const (
 	flagFinal = 1 << iota
 	flagLost
+	flagBits = iota // Cut takes the higher bits
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -134,7 +163,7 @@ func (e Entry) Append(b []byte) []byte {
 	for _, v := range []uint64{e.From, e.To, uint64(e.Digest), e.Layout, e.First, uint64(e.Count), e.Sum} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
-	var flags uint32
+	flags := e.Cut << flagBits
 	if e.Final {
 		flags |= flagFinal
 	}
@@ -152,5 +181,5 @@ func ParseEntry(b []byte) (e Entry, ok bool) {
 	at := func(i int) uint64 { return binary.BigEndian.Uint64(b[i:]) }
 	flags := binary.BigEndian.Uint32(b[72:])
 	in := Input{Key: Key(b), From: at(16), To: at(24), Digest: Digest(at(32)), Layout: at(40), Final: flags&flagFinal != 0}
-	return Entry{Input: in, First: at(48), Count: uint32(at(56)), Sum: at(64), Lost: flags&flagLost != 0}, true
+	return Entry{Input: in, First: at(48), Count: uint32(at(56)), Sum: at(64), Lost: flags&flagLost != 0, Cut: flags >> flagBits}, true
 }

@@ -185,6 +185,7 @@ func (j *Journal) Settle(next uint64, found func(Entry) (bool, error)) error {
 			continue
 		}
 		e.Lost = true
+		e.Truncate(next)
 		if _, err := j.file.WriteAt(e.Append(nil), position(i-1)); err != nil {
 			return err
 		}

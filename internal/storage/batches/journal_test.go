@@ -136,7 +136,7 @@ func TestEntryRoundTrip(t *testing.T) {
 	r := testplan.Rand(t)
 	for range 200 {
 		in := Input{NewKey(strconv.Itoa(r.Int())), r.Uint64(), r.Uint64(), Digest(r.Uint64()), r.Uint64(), r.IntN(2) == 0}
-		want := Entry{in, r.Uint64(), r.Uint32(), r.Uint64(), r.IntN(2) == 0}
+		want := Entry{in, r.Uint64(), r.Uint32(), r.Uint64(), r.IntN(2) == 0, r.Uint32N(MaxBytes)}
 		got, ok := ParseEntry(want.Append(nil))
 		require.True(t, ok)
 		require.Equal(t, want, got)

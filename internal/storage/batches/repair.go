@@ -7,8 +7,6 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/cespare/xxhash/v2"
-
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -79,7 +77,7 @@ func NewRepair(fsys vfs.FS, dir string, perm fs.FileMode) (Repair, error) {
 func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
 	pull, stop := iter.Pull(records)
 	defer stop()
-	offset, sum, newline := base, xxhash.New(), []byte{'\n'}
+	offset := base
 	for ; len(r.unchecked) > 0; r.unchecked = r.unchecked[1:] {
 		e := &r.entries[r.unchecked[0]]
 		if e.First >= next {
@@ -87,13 +85,13 @@ func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
 		} else if e.First < base {
 			continue // its segment is trimmed, or may yet be restored
 		}
-		for sum.Reset(); offset < min(e.Next(), next); offset++ {
+		sum := NewSummer()
+		for ; offset < min(e.Next(), next); offset++ {
 			if record, ok := pull(); ok && offset >= e.First {
-				sum.Write(record) // it never fails
-				sum.Write(newline)
+				sum.Add(record)
 			}
 		}
-		if e.Lost = sum.Sum64() != e.Sum; e.Lost {
+		if e.Lost = sum.Sum() != e.Sum; e.Lost {
 			r.Forgotten++
 		} else {
 			r.confirmed = max(r.confirmed, r.unchecked[0]+1)
@@ -109,6 +107,9 @@ func (r *Repair) Finish(next uint64) {
 	before := len(r.entries)
 	r.entries = slices.DeleteFunc(r.entries, func(e Entry) bool { return e.First >= next })
 	r.Forgotten += before - len(r.entries)
+	for i := range r.entries {
+		r.entries[i].Truncate(next)
+	}
 }
 
 // Needed reports whether the journal must change.
@@ -121,8 +122,8 @@ func (r *Repair) Apply() error {
 	return vfs.ReplaceFile(j.fsys, j.path, r.header.file(append(r.entries, r.pending...)), j.perm)
 }
 
-// Void makes it durable that the journal has no intent, unless it has one that is not dropped. A
-// killed process may have voided one without syncing that.
+// Void durably clears an intent that is dropped. It also syncs a journal without an intent, because a
+// killed process may have cleared one without syncing that.
 func (r *Repair) Void(dropped bool) error {
 	if r.journal == nil || !dropped && r.header.intent != (segment.Intent{}) {
 		return nil
