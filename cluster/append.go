@@ -254,21 +254,15 @@ func (b *batch) settle(ctx context.Context) error {
 // for the rest becomes that they directly follow.
 func (b *batch) countStored(ctx context.Context, index int, sequence uint64) error {
 	b.unknown = true // a server that stored only some of them may still store the others
-	// Search for the number of stored records in [low, high]. Usually all are stored.
 	before := sequence - uint64(index) - 1
-	low, high := index+1, len(b.records)
-	for n := high; low < high; n = (low + high + 1) / 2 {
-		m, err := b.get(ctx, b.stream, query{Sequence: before + uint64(n)})
-		if err != nil && err != errNoMessage {
-			return err
-		}
-		if _, ours := b.indexOf(&m); ours {
-			low = n
-		} else {
-			high = n - 1
-		}
+	stored, err := b.countBatch(ctx, before, index+1, len(b.records), func(m *message) bool {
+		_, ours := b.indexOf(m)
+		return ours
+	})
+	if err != nil {
+		return err
 	}
-	b.stored, b.last, b.exact = low, before+uint64(low), true
+	b.stored, b.last, b.exact = stored, before+uint64(stored), true
 	b.floor = b.last
 	return nil
 }

@@ -12,8 +12,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// guardedAttempts is how often a batch in an empty lane loses to other writers before it stops
-// requiring that the log has not grown.
+// guardedAttempts is the number of conflicts after which a batch stops requiring that the log has not grown.
 const guardedAttempts = 3
 
 // keyedBatch is an atomic append with an idempotency key. The package comment describes the protocol.
@@ -30,7 +29,11 @@ type keyedBatch struct {
 func (l *log) appendKeyed(r batches.Request) (batches.Entry, error) {
 	l.protectBucket()
 	ctx := context.Background()
-	free, timeout, err := take(ctx, l.backend, l.appends, l.opts.Timeout)
+	timeout := l.opts.Timeout
+	if l.probeFailed.Swap(false) {
+		timeout = l.timeout() // MaxAtomic may have waited out this outage already
+	}
+	free, timeout, err := take(ctx, l.backend, l.appends, timeout)
 	if err != nil {
 		return batches.Entry{}, err
 	}
@@ -85,6 +88,11 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	if k.Write != b.id {
+		if err := b.recount(ctx, k); err != nil {
+			return err
+		}
+	}
 	b.key = k
 	switch last := k.last(); {
 	case k.Write == b.id && last.Lost:
@@ -92,7 +100,7 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	case k.Write == b.id:
 		b.last = last.Next()
 		return nil
-	case !last.Same(b.want.After):
+	case !last.Same(b.want.After) || last.Cut != b.want.After.Cut:
 		b.unknown = false
 		return batches.ErrStale
 	case b.want.Expect != nil && *b.want.Expect != end:
@@ -113,14 +121,15 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	if err := b.checkRoom(ctx, b.records); err != nil {
 		return err
 	}
-	// A trim can empty a lane again, and would then admit a delayed copy. The end never goes back.
-	if b.end = b.want.Expect; b.last == 0 && b.conflicts < guardedAttempts {
+	// A trim can empty a lane again, and would then admit a delayed copy. A restart can complete a split
+	// batch. The end of the log shows both, because it never goes back.
+	if b.end = b.want.Expect; (b.last == 0 || k.last().Cut > 0) && b.conflicts < guardedAttempts {
 		b.end = &end
 	}
 	err = b.try(ctx)
 	switch _, refused := errors.AsType[refusal](err); {
 	case err == nil:
-		k.complete(b.id, b.last-uint64(len(b.records)), false)
+		k.complete(b.id, b.last-uint64(len(b.records)), 0)
 	case refused: // with one replica, it may have stored all but the last record
 		b.refused = err
 		return transient{err}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strconv"
 	"syscall"
@@ -14,9 +15,6 @@ import (
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/store"
 )
-
-// errSplit reports the one failure of an atomic append that a client can neither foresee nor undo.
-var errSplit = fmt.Errorf("the server reached a storage limit within the batch, and keeps its first records; free space, and set the account's limit below max_file_store (%w); %w", syscall.ENOSPC, store.ErrUnknown)
 
 func errTooMany(limit int) error {
 	return fmt.Errorf("%w: they exceed the limit of %d records for a batch on this cluster", batches.ErrNotAtomic, limit)
@@ -34,10 +32,13 @@ func (l *log) AppendAtomic(r batches.Request) (batches.Entry, error) {
 	}
 	first, stored, err := l.append(r.Expect, r.Records, true)
 	if err != nil && stored > 0 {
-		err = fmt.Errorf("%v; %w", err, store.ErrUnknown) // a conflict would mean that nothing was stored
-		if l.replicas == 1 {
-			err = errSplit
+		if errors.Is(err, store.ErrConflict) { // that would mean that nothing was stored
+			err = errors.New("another writer appended after them")
 		}
+		if !errors.Is(err, store.ErrUnknown) {
+			err = fmt.Errorf("%w; %w", err, store.ErrUnknown)
+		}
+		err = fmt.Errorf("the server keeps the first %d of the batch's %d records: %w", stored, len(r.Records), err)
 	}
 	return batches.Entry{First: first, Count: uint32(stored)}, err
 }
@@ -61,7 +62,8 @@ func (l *log) MaxAtomic() int {
 			}
 			return err
 		})
-		l.probed.Store(err == nil) // the append reports a failure that lasts
+		l.probed.Store(err == nil)
+		l.probeFailed.Store(err != nil) // the append reports a failure that lasts
 	}
 	return int(l.maxBatch.Load())
 }
@@ -85,7 +87,7 @@ func (l *log) checkRoom(ctx context.Context, records [][]byte) error {
 		size += int64(len(record) + len(l.inlet) + headerBytes/2)
 	}
 	if limit := tier.Limits.MaxStore; limit > 0 && size > limit {
-		return fmt.Errorf("%w: they would exceed the account's storage limit of %s (%w); raise it, or free space with 'jlq trim'", batches.ErrNotAtomic, human.Size(limit), syscall.ENOSPC)
+		return fmt.Errorf("the records would exceed the account's storage limit of %s (%w); raise it, or free space with 'jlq trim'", human.Size(limit), syscall.ENOSPC)
 	}
 	return nil
 }

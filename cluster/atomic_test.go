@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"strings"
 	"syscall"
 	"testing"
@@ -148,7 +149,9 @@ func TestAtomicLimits(t *testing.T) {
 	for _, key := range []string{"", "job"} {
 		for limit, data := range map[string][][]byte{"limit of 70 records": records(0, 71), "limit of 70": records(0, 1001), "storage limit of 500": large(0, 60)} {
 			_, err := host().AppendAtomic(data, &partition.AppendOptions{Key: key})
-			require.ErrorIs(t, err, partition.ErrNotAtomic)
+			full := strings.HasPrefix(limit, "storage")
+			require.Equal(t, full, errors.Is(err, syscall.ENOSPC))
+			require.Equal(t, !full, errors.Is(err, partition.ErrNotAtomic))
 			require.ErrorContains(t, err, limit)
 		}
 	}
@@ -158,17 +161,74 @@ func TestAtomicLimits(t *testing.T) {
 	appendOnce(t, p, "job", records(0, 70), 0)
 }
 
-func TestKeyOfSplitBatchDoesNotCount(t *testing.T) {
+func TestKeyOfSplitBatch(t *testing.T) {
 	testplan.Slow(t)
-	s := startFullServer(t)
-	_, err := s.direct.AppendAtomic(large(0, 100), &partition.AppendOptions{Key: "job"})
-	require.ErrorIs(t, err, syscall.ENOSPC)
-	require.True(t, as[*partition.BatchError](t, err).Unknown)
-	part := len(contents(t, s.direct))
-	require.NoError(t, s.free())
-	require.NoError(t, s.direct.Trim(uint64(part)))
-	appendOnce(t, s.direct, "job", large(0, 100), part)
-	s.requireRecords(large(0, 100))
+	t.Parallel()
+	for _, event := range []string{"rival", "restart", "trim"} {
+		t.Run(event, func(t *testing.T) {
+			s := startFullServer(t)
+			p, data, opts := s.direct, large(0, 100), &partition.AppendOptions{Key: "job"}
+			fill(t, p, 0, 1)
+			_, err := p.AppendAtomic(data, opts)
+			require.ErrorIs(t, err, syscall.ENOSPC)
+			require.True(t, as[*partition.BatchError](t, err).Unknown)
+			require.NoError(t, s.free())
+			require.NoError(t, p.Trim(1)) // saves the entry
+			part := len(contents(t, p))
+			entries, err := private.Of(p).Entries(deadline(t), batches.NewKey("job"))
+			require.NoError(t, err)
+			split := batches.Last(entries)
+			require.EqualValues(t, 100-part, split.Cut)
+
+			switch event {
+			case "rival":
+				_, err = p.AppendBatch(data[part:])
+				require.NoError(t, err)
+				entries, err = private.Of(p).Entries(deadline(t), split.Key)
+				require.NoError(t, err)
+				require.Equal(t, split, batches.Last(entries))
+				appendOnce(t, p, "job", data[:2], 101)
+			case "restart":
+				s.servers.Nodes[0].Restart()
+				s.servers.Wait()
+				_, err = private.Of(p).StoreAtomic(batches.Request{Records: data[part:], Input: split.Input, After: split})
+				require.ErrorIs(t, err, batches.ErrStale)
+				appendOnce(t, p, "job", data, 1)
+				s.requireRecords(data)
+			case "trim":
+				require.NoError(t, p.Trim(2))
+				_, err = p.AppendAtomic(data, opts)
+				require.ErrorContains(t, err, "a trim has dropped")
+				s.requireRecords(data[1:part])
+			}
+		})
+	}
+}
+
+func TestTrimSettlesKeyAfterLostReply(t *testing.T) {
+	t.Parallel()
+	node := natstest.Start(t, 1).Nodes[0]
+	network := startProxy(t, node)
+	p := open(t, connect(t, network.address, cluster.Options{}).Path("orders"), nil)
+	resume := stallKeyed(t, node, "orders", "entry")
+	appendOnce(t, p, "later", records(3, 4), 3)
+	happened := network.once(keyedSteps["intent"], drop, nil)
+	require.NoError(t, p.Trim(4))
+	require.True(t, happened())
+	appendOnce(t, p, "job", records(0, 3), 0)
+	_, err := resume()
+	require.NoError(t, err)
+}
+
+func TestLogWithoutKeysNeedsNoKeyPermissions(t *testing.T) {
+	t.Parallel()
+	servers := natstest.Start(t, 1, "no_auth_user: u",
+		`authorization {users: [{user: u, password: p, permissions: {publish: {deny: "$JS.API.*.*.jlq-keys~orders~0"}}}]}`)
+	path := connect(t, servers.Address(), cluster.Options{}).Path("orders")
+	p := open(t, path, nil)
+	fill(t, p, 0, 3)
+	require.NoError(t, private.Of(p.Log()).Remote().SettleKeys(deadline(t)))
+	mustDelete(t, path, topic.Deletion{Log: true, Force: true})
 }
 
 func TestLongInputTakesOneKey(t *testing.T) {

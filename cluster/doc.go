@@ -72,15 +72,15 @@
 //	killed or paused before the batch   nothing above the floor      it joins the intent, and sends its batch
 //	killed after the batch              a write of the intent        that write's entry counts
 //	another writer was first            another write                it stores a new intent
-//	a storage limit split the batch     the first records            the entry counts as lost
+//	a storage limit split the batch     the first records            each lookup counts them again
 //	the log was created again           no message for the new log   the key is new
 //	a purge passed the floor            no evidence                  the key is refused
 //
 // A lost reply is handled in the same way. To avoid the last row, a trim first stores the outcome
-// of each intent, or raises its floor.
+// of each intent, or raises its floor. It misses an intent that arrives later with an older floor.
 //
 // A trim can make the condition on an empty subject true again. A batch on such a subject also
-// requires that the log has not grown, until other writers have defeated it three times.
+// requires that the log has not grown. It drops that condition after three conflicts.
 //
 // docs/format.md describes the streams.
 package cluster

@@ -56,7 +56,7 @@ func TestFormatOfKeys(t *testing.T) {
 	l.home, l.created = "hub", time.Unix(1_800_000_000, 5)
 	e := keyEntry{Input: batches.Input{Key: batches.NewKey("job"), From: 1, To: 4, Digest: 5, Layout: 6, Final: true}, Count: 3, Sum: 7}
 	k := keyState{Intent: &intent{Writes: map[string]keyEntry{"A": e}}}
-	k.complete("A", 8, false)
+	k.complete("A", 8, 0)
 	k.Intent = &intent{Lane: ".17", Floor: 11, Writes: map[string]keyEntry{"B": e}}
 	data, err := json.Marshal(k)
 	require.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -71,14 +72,29 @@ func (k *keyState) last() batches.Entry {
 }
 
 // complete replaces the intent by the entry of the write that was stored at the offset first.
-func (k *keyState) complete(write string, first uint64, lost bool) {
+func (k *keyState) complete(write string, first uint64, cut uint32) {
 	e := k.Intent.Writes[write]
-	e.First, e.Lost = first, lost
+	e.First, e.Cut, e.Lost = first, cut, cut > 0
 	k.Entries = append(k.Entries[max(len(k.Entries)+1-maxEntries, 0):], e)
 	k.Write, k.Intent = write, nil
 }
 
 func (l *log) keyStream() string { return "jlq-keys~" + strings.TrimPrefix(l.stream, streamPrefix) }
+
+// findKeyStream returns nil if the log has no key stream, or the user has no way to see one. It asks
+// for a listing first, because a user without keys may have permissions only for the log's own stream.
+func (l *log) findKeyStream() (*streamInfo, error) {
+	names, err := l.streamNames(strings.Replace(l.subject, ".", ".*.", 1) + ".*")
+	listed := slices.Contains(names, l.keyStream())
+	if !listed && !errors.Is(err, fs.ErrPermission) {
+		return nil, err
+	}
+	info, err := l.ownStream(l.keyStream())
+	if !listed && errors.Is(err, fs.ErrPermission) {
+		return nil, nil
+	}
+	return info, err
+}
 
 // keyConfig has subjects that the permissions for logs cover, but that no listing of logs matches.
 func (l *log) keyConfig(replicas int) jetstream.StreamConfig {
@@ -153,13 +169,11 @@ func (l *log) resolve(ctx context.Context, k *keyState) error {
 	}
 	write := strings.TrimSuffix(m.header(writeHeader), ".0")
 	e, stored := k.Intent.Writes[write]
-	split := false
-	if stored && l.replicas == 1 && e.Count > 1 {
-		last, err := l.get(ctx, l.stream, query{Sequence: m.Sequence + uint64(e.Count) - 1})
-		if err != nil && err != errNoMessage {
+	var cut uint32
+	if stored && l.replicas == 1 {
+		if cut, err = l.countCut(ctx, &m, e.Count); err != nil {
 			return err
 		}
-		split = last.header(batchIDHeader) != m.header(batchIDHeader)
 	}
 	info, err := l.identify(ctx)
 	if err == nil && !stored {
@@ -168,8 +182,8 @@ func (l *log) resolve(ctx context.Context, k *keyState) error {
 	switch {
 	case err != nil:
 		return err
-	case stored && (!split || info.State.FirstSeq <= m.Sequence):
-		k.complete(write, m.Sequence-1, split)
+	case stored && (cut == 0 || info.State.FirstSeq <= m.Sequence):
+		k.complete(write, m.Sequence-1, cut)
 	case info.State.FirstSeq > k.Intent.Floor+1:
 		// A trim settles the key first, but it may have done so after k was loaded.
 		if now, err := l.get(ctx, l.keyStream(), query{LastOn: k.subject}); err != nil && err != errNoMessage {
@@ -195,6 +209,9 @@ func (l *log) Entries(ctx context.Context, key batches.Key) (entries []batches.E
 			return err
 		}
 		if err := l.resolve(ctx, k); err != nil {
+			return err
+		}
+		if err := l.recount(ctx, k); err != nil {
 			return err
 		}
 		for _, e := range k.Entries {
@@ -230,7 +247,7 @@ func (l *log) settleKey(ctx context.Context, key batches.Key, refused string) er
 // SettleKeys reads the key stream from where the last call stopped. An intent without an outcome
 // is stored again, so the next call finds it too.
 func (l *log) SettleKeys(ctx context.Context) error {
-	info, err := l.ownStream(l.keyStream())
+	info, err := l.findKeyStream()
 	if err != nil || info == nil {
 		return err
 	}

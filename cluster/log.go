@@ -38,7 +38,9 @@ type log struct {
 	seen     atomic.Uint64 // the end of the log is at least this
 	seenTime atomic.Uint64 // a message up to this time, in Unix nanoseconds, is from this stream
 	settled  atomic.Uint64 // SettleKeys has read the key stream up to this sequence number
-	probed   atomic.Bool   // MaxAtomic has asked the server
+
+	probed      atomic.Bool // MaxAtomic has asked the server
+	probeFailed atomic.Bool // it got no answer, and no append with a key has followed
 }
 
 // raise sets v to n, unless it is higher.
@@ -158,24 +160,34 @@ func (l *log) confirmMissing(ctx context.Context, offset uint64) error {
 	return store.ErrMissing
 }
 
+var errRepliesLost = errors.New("replies of the server were lost")
+
 // readBatch reads up to count messages after the sequence number from, from any replica. last is the
 // sequence number of the last one that the server sent. It returns errNoMessage if there are none.
 func (l *log) readBatch(ctx context.Context, stream string, from, count uint64, maxBytes int) (records [][]byte, last uint64, err error) {
 	size := l.readBytes.Load()
-	// Headers would double the cost. The final message shows whether any record is missing.
-	request, err := json.Marshal(query{Sequence: from + 1, Batch: count, MaxBytes: int(min(int64(maxBytes), size)), NoHeaders: true})
+	// Headers would double the cost. The final message shows whether any record is missing. But a key
+	// stream has gaps, so it needs the header in which each reply names the one before it.
+	chained := stream != l.stream
+	request, err := json.Marshal(query{Sequence: from + 1, Batch: count, MaxBytes: int(min(int64(maxBytes), size)), NoHeaders: !chained})
 	if err != nil {
 		return nil, 0, err
 	}
 	subject, begun := l.apiPrefix()+"DIRECT.GET."+stream, time.Now()
 	send := func(inbox string) error { return l.conn.PublishRequest(subject, inbox, request) }
 	err = l.exchange(ctx, subject, int(count)+1, send, func(m *nats.Msg) (done bool, err error) {
-		switch {
+		switch status := m.Header.Get("Status"); {
 		case m.Header == nil:
 			records = append(records, m.Data)
 			return false, nil
-		case m.Header.Get("Status") != "204": // 204 ends a batch
+		case status != "204" && (status != "" || !chained): // 204 ends a batch
 			return true, errNoMessage
+		case chained && m.Header.Get(jetstream.LastSequenceHeader) != strconv.FormatUint(last, 10):
+			return true, transient{errRepliesLost}
+		case status == "":
+			records = append(records, m.Data)
+			last, err = strconv.ParseUint(m.Header.Get(jetstream.SequenceHeader), 10, 64)
+			return false, err
 		}
 		last, err = strconv.ParseUint(m.Header.Get(jetstream.LastSequenceHeader), 10, 64)
 		return true, err

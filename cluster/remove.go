@@ -60,6 +60,9 @@ func (s *backend) Remove(name string) error {
 	if err != nil {
 		return err
 	}
+	if _, err := l.findKeyStream(); err != nil { // a user who cannot reach the keys must not begin
+		return err
+	}
 	_, partition, inTopic := strings.Cut(name, "/")
 	if !inTopic || partition == "0" {
 		if err := s.whileExists(info, l.close); err != nil {
@@ -87,7 +90,7 @@ func (s *backend) Remove(name string) error {
 	if err != nil {
 		return err
 	}
-	keys, err := s.ownStream(l.keyStream())
+	keys, err := l.findKeyStream()
 	if err != nil {
 		return err
 	}

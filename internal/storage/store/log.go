@@ -39,7 +39,6 @@ const MaxBatch = 1000
 
 // Log is a sequence of records. It holds no resources and needs no Close.
 type Log interface {
-	AtomicLog
 	// State returns the state after every append that was acknowledged before the call.
 	State(ctx context.Context) (State, error)
 	// Read returns consecutive records from offset from, which must be below the end of
@@ -71,10 +70,7 @@ type Log interface {
 	SetID(ctx context.Context, id position.ID) error
 	// Watch calls changed after most appends, on any goroutine, until stop is called.
 	Watch(changed func()) (stop func(), err error)
-}
 
-// AtomicLog is the part of a [Log] that stores atomic batches and their idempotency keys.
-type AtomicLog interface {
 	// MaxAtomic returns the most records that AppendAtomic accepts. It may ask the backend.
 	MaxAtomic() int
 	// AppendAtomic stores all records of r, or none unless the error matches ErrUnknown. A false
