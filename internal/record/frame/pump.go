@@ -23,8 +23,9 @@ func canGrow(data []byte, atEOF bool) bool { return !atEOF && len(data) < window
 // pump is a reader that applies a converter. It reads its source only when it has no
 // output, so a blocked source never delays a record.
 type pump struct {
-	src     io.Reader
-	convert converter // nil copies the input
+	src       io.Reader
+	convert   converter // nil copies the input
+	dropsRest bool      // input that is unconverted when src fails is not passed on
 
 	buf     []byte
 	in      []byte          // the part of buf that is not yet converted
@@ -59,7 +60,7 @@ func (p *pump) Read(b []byte) (int, error) {
 		if p.drain(); len(p.out) > 0 {
 			break
 		}
-		if p.err != nil && p.err != io.EOF && len(p.in) > 0 && bytes.IndexByte(p.in, '\n') < 0 {
+		if p.err != nil && p.err != io.EOF && !p.dropsRest && len(p.in) > 0 && bytes.IndexByte(p.in, '\n') < 0 {
 			// The caller must be able to report an incomplete line.
 			p.out, p.in = append(p.out, p.in...), nil
 			break

@@ -27,6 +27,10 @@ type Options struct {
 	AddTime      bool // a record without a time gets its envelope's as a member
 	MaxBytes     int  // of an envelope, if above jsonl.DefaultMaxBytes; negative means no limit
 
+	// MayBeCut makes a conversion fail with ErrCut instead of completing the last record, unless that
+	// is a whole object or array. Lines and CR complete nothing, so their caller checks the last line.
+	MayBeCut bool
+
 	Batches Batches // required if Kind is OTLP; one Reader owns it
 }
 
@@ -84,7 +88,7 @@ func (r *Reader) Marks(dst []Mark, base int64) []Mark {
 }
 
 // Read returns an error of the source unchanged, after all complete records. An incomplete
-// record before the error gets no newline. Other errors match [ErrMalformed].
+// record before the error gets no newline. Other errors match [ErrMalformed] or [ErrCut].
 func (r *Reader) Read(b []byte) (int, error) {
 	p := &r.pump
 	if !r.started {
@@ -154,23 +158,29 @@ func (r *Reader) begin() {
 	if r.opts.Origins {
 		mark = p.mark
 	}
+	use := func(f framer) {
+		p.convert = f.convert
+		if r.opts.MayBeCut {
+			p.convert, p.dropsRest = refuseCut(f), true
+		}
+	}
 	switch f.Kind {
 	case Auto:
 		p.in, p.err = nil, fmt.Errorf("%w: the data is %v; extract or convert it to JSON first", ErrMalformed, f)
 	case CR:
 		p.convert = new(crLines).convert
 	case Values, Array:
-		p.convert = (&values{unwrap: f.Kind == Array, found: &r.found, around: listTail{omitted: &r.found.Omitted}}).convert
+		use(&values{unwrap: f.Kind == Array, found: &r.found, around: listTail{omitted: &r.found.Omitted}})
 	case Journald, OTLP: // these may be indented
+		use(new(values))
 		lines := *p
-		lines.convert = new(values).convert
 		*p = pump{src: &lines}
 		fallthrough
 	case Docker, Logfmt:
-		p.convert = newEnvelopes(f.Kind, r.opts, mark, &r.found).convert
+		use(newEnvelopes(f.Kind, r.opts, mark, &r.found))
 	case Prefixed:
-		p.convert = (&prefixedLines{mark: mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected}).convert
+		use(&prefixedLines{mark: mark, anyText: r.opts.Kind == Prefixed && !r.opts.Detected})
 	case CRI:
-		p.convert = (&criLines{found: &r.found, mark: mark}).convert
+		use(&criLines{found: &r.found, mark: mark})
 	}
 }

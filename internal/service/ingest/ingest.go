@@ -103,7 +103,8 @@ func (e *InvalidError) Unwrap() error { return e.Err }
 // identifies r in messages. progress, if not nil, is called after each batch with
 // the bytes read and the size of r, or -1 if r is not a regular file.
 //
-// A final line without a newline is a record, unless it may be incomplete; see storeUnterminated.
+// A final line without a newline is a record. With Atomic or IdempotencyKey, that holds only for a
+// regular file, or a whole object or array. Other input that ends within a record gives [frame.ErrCut].
 // Blank lines at the end of r are not an error.
 // Append does not wait for a blocked Read: after an error, one may still be in
 // progress until the caller closes r.
@@ -136,21 +137,16 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	}
 	framing := frame.Options{Kind: kind, Stored: size >= 0, Text: a.WrapText, AddTime: true, Origins: true, MaxBytes: opts.MaxRecordBytes}
 	framing.Batches = new(otlp.Reader)
-	var text io.Reader = compress.NewReader(counted)
-	wholeLines := a.IdempotencyKey != "" && size < 0
-	if wholeLines && (kind == frame.Logfmt || kind == frame.CRI) { // their conversion completes any fragment
-		text = &terminated{r: text, err: errUnterminated}
-	}
-	in := &decoder{r: frame.NewReader(text, framing)}
-	if text = in; wholeLines {
-		text = &terminated{r: in, err: errMidLine}
-	}
+	// If a fragment were stored under an idempotency key, the whole input would be refused ever after.
+	framing.MayBeCut = a.sequenced() && size < 0
+	in := &decoder{r: frame.NewReader(compress.NewReader(counted), framing)}
 	in.format.Store(new(frame.Format))
 	blanks := blankLines{validate: opts.Validate}
 	if a.WrapText {
 		blanks.validate = partition.Strict
 	}
-	s := newScanner(reading, text, jsonl.Splitter{Values: a.Compact}, opts.MaxRecordBytes)
+	s := newScanner(reading, in, jsonl.Splitter{Values: a.Compact}, opts.MaxRecordBytes)
+	s.mayBeCut = framing.MayBeCut
 	next := s.next
 	if size >= 0 {
 		var stop func()
@@ -171,14 +167,8 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 		if first && s.split.SkippedBOM {
 			notice(opts, "%s: skipped the leading byte order mark", name)
 		}
-		if err == errMidLine {
-			rest := s.buf[s.pos:]
-			if !s.oversized && (jsonl.Complete(rest) || isBlank(rest) && blanks.validate.Check(rest, 0) != nil) {
-				s.err = io.EOF
-				items, err = next(ctx)
-			} else {
-				err = errUnterminated
-			}
+		if err == frame.ErrCut {
+			err = fmt.Errorf("%w, so its producer may have died; if it is complete, end the last line with a newline, or read it from a file", err)
 		}
 		if err == io.EOF {
 			// Conversion drops prefixes, so it is reported.
@@ -219,20 +209,17 @@ func (a *Appender) Finish() error {
 }
 
 // storeUnterminated handles the input after the last newline, when the input has failed or was
-// canceled. If this is all that will ever arrive of the line, it is kept: as a record if it is a whole
-// object or array, and otherwise as text or in Rejects. If the rest is unread, or a repeat can bring
-// it, then the fragment must not take the place of its line.
+// canceled. If a repeat can bring the whole line, the fragment is dropped. Otherwise it is a record
+// if it is a whole object or array, or text whose rest will never arrive. Any other goes to Rejects.
 func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines) error {
 	rest := s.buf[s.pos:]
 	if len(rest) == 0 && !s.oversized || s.canceled && s.fullBatches {
 		return nil
 	}
-	last := !s.canceled && !a.sequenced()
-	keep := last && (a.WrapText || jsonl.Complete(rest))
-	if s.oversized { // its start is stored or rejected already
-		keep = !a.sequenced() || a.Skip != nil
-	} else if !a.sequenced() && !a.WrapText && blanks.validate == partition.Strict {
-		keep = jsonl.Complete(rest) // only whitespace could follow in a valid line
+	// An oversized line ends where its start went, which is the log or Rejects.
+	keep := s.oversized || jsonl.Complete(rest) || a.WrapText && !s.canceled
+	if a.sequenced() {
+		keep = s.oversized && a.Skip != nil
 	}
 	if keep {
 		s.add(rest, false)
@@ -242,7 +229,7 @@ func (a *Appender) storeUnterminated(name string, s *scanner, blanks *blankLines
 		return a.store(name, blanks.filter(s.items))
 	}
 	notice(&a.To.opts.Log, "%s: the incomplete last record (%s) was not stored", location(name, s.line, a.reframed), segment.Plural(uint64(len(rest)), "byte"))
-	if a.Rejects == nil || !last {
+	if a.Rejects == nil || a.sequenced() {
 		return nil
 	}
 	a.Result.Skipped++

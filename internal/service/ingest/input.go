@@ -2,8 +2,6 @@ package ingest
 
 import (
 	"bytes"
-	"errors"
-	"io"
 	"slices"
 	"sync/atomic"
 
@@ -47,30 +45,6 @@ func (d *decoder) untimed(items []item) (n uint64) {
 		}
 	}
 	return n
-}
-
-// errMidLine is the end of converted input, whose last line may still be a whole record.
-var errMidLine = errors.New("the input ends within a line")
-
-var errUnterminated = errors.New("the last line has no newline, so its producer may have died; with an idempotency key, end it with one")
-
-// terminated fails if its input ends within a line. If a fragment were stored
-// under an idempotency key, the whole input would be refused ever after.
-type terminated struct {
-	r       io.Reader
-	err     error // replaces io.EOF
-	midLine bool
-}
-
-func (t *terminated) Read(p []byte) (int, error) {
-	n, err := t.r.Read(p)
-	if text := bytes.TrimRight(p[:n], "\x00"); len(text) > 0 { // a newline in UTF-16 can end with a NUL
-		t.midLine = text[len(text)-1] != '\n'
-	}
-	if err == io.EOF && t.midLine {
-		err = t.err
-	}
-	return n, err
 }
 
 // Lines splits data into records, which alias it. It drops a leading byte order mark and the

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 
+	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -54,6 +55,7 @@ type scanner struct {
 	limit       int  // most input bytes buffered for one record
 	batch       int  // bytes at which fill stops reading
 	fullBatches bool // the input never pauses, so waiting for more delays nothing
+	mayBeCut    bool // the end of the input completes only a whole object or array
 
 	blocks  chan block
 	free    chan []byte
@@ -134,7 +136,7 @@ func (s *scanner) next(ctx context.Context) ([]item, error) {
 	s.items, s.compacted = s.items[:0], s.compacted[:0]
 	for len(s.items) < batchItems {
 		data := s.buf[s.pos:]
-		start, end, ok := s.split.Next(data, s.err == io.EOF)
+		start, end, ok := s.split.Next(data, s.err == io.EOF && !s.mayBeCut)
 		if start > 0 {
 			s.line += bytes.Count(data[:start], newline)
 			s.pos += start
@@ -145,6 +147,11 @@ func (s *scanner) next(ctx context.Context) ([]item, error) {
 		case s.err == nil && pending > 0 && (s.oversized || pending > s.limit && ctx.Err() == nil):
 			s.split.Discard()
 			s.add(data[start:], true)
+		case s.err == io.EOF && s.mayBeCut:
+			s.mayBeCut = false
+			if s.oversized || pending > 0 && !jsonl.Complete(data[start:]) {
+				s.err = frame.ErrCut
+			}
 		case len(s.items) > 0:
 			return s.items, nil
 		case s.err != nil:

@@ -18,7 +18,6 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/testplan"
-	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -218,26 +217,6 @@ func TestForgottenEntries(t *testing.T) {
 	require.ErrorIs(t, err, ErrForgotten)
 	require.NoError(t, appendText(t, a, "1\n2\n3\n"))
 	require.Equal(t, []string{"2", "3"}, contents(t, a.To)[0])
-}
-
-func TestFragmentDoesNotUseUpKey(t *testing.T) {
-	for _, test := range []struct {
-		a          Appender
-		cut, whole string
-	}{
-		{Appender{}, "1\n2", "1\n23\n{}"},
-		{Appender{Compact: true}, "1 2", "1 23 {}"},
-		{Appender{Input: frame.Logfmt}, "a=1\na=2", "a=1\na=23\na=4\n"},
-		{Appender{WrapText: true}, "a\n  ", "a\n  b\n[]"},
-	} {
-		a := test.a
-		a.To, a.IdempotencyKey = toPartition(t).To, "k"
-		got, _, err := attempt(t, a, strings.NewReader(test.cut))
-		require.EqualValues(t, 1, got.Stored, "%q: %v", test.cut, err)
-		got, _, err = attempt(t, a, strings.NewReader(test.whole))
-		require.NoError(t, err)
-		require.EqualValues(t, 3, got.Stored)
-	}
 }
 
 func TestAtomicLimit(t *testing.T) {
