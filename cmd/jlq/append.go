@@ -52,9 +52,9 @@ with "partial":true. If --on-bad is set, it receives the lines longer than that 
 
 After a signal, append reads a pipe until it closes, for at most --drain, so the last records
 of a program that received the same signal are stored. A second signal stops it at once. The
-exit code is 128 plus the signal's number. A line that append has not read to its end is not
-stored. If the pipe closes within a line, that is stored only if it is a whole object or array.
-Otherwise it goes to an --on-bad FILE, or --wrap-text stores it as text with "partial":true.
+exit code is 128 plus the signal's number. If a pipe is then within a line, that line is stored
+if it is a whole object or array, and otherwise goes to an --on-bad FILE. --wrap-text stores it
+with "partial":true if the pipe has closed, or if its start is stored because it is oversized.
 
 --ack prints one line for each input record, in input order: its offset, or - if it was
 skipped or not confirmed as stored. For JSON lines, output line N therefore belongs to input
@@ -72,13 +72,15 @@ the output ends early, and the remaining records are not acknowledged. A line th
 --idempotency-key makes the command safe to repeat. Run it with the same key, flags and input
 until it succeeds, and each record is stored once, in order. A repeat skips the stored records,
 and --ack prints their original offsets. Longer input continues after them. Other or shorter
-input fails with exit code 1. In a pipe, the last line needs a newline unless it is an object
-or array. --expect-offset applies only if the key has stored nothing.
+input fails with exit code 1. --expect-offset applies only if the key has stored nothing.
 
---atomic stores all input or none of it, up to 32 MiB in one partition. It stores at the end of
-the input, so an error or a signal before then stores nothing. A pipe whose writer fails looks
-complete, so prefer a FILE. With both flags, longer input fails too. Either flag syncs every
-batch, and refuses a plain file.
+--atomic stores all input or none of it, up to 32 MiB in one partition, or 1,000 records on a
+cluster. It stores at the end of the input, so an error or a signal before then stores nothing.
+If a key was first stored with --atomic, longer input fails too.
+
+Either flag syncs every batch, and refuses a plain file as LOG. If a pipe ends within a record,
+append drops that record and fails, so the last line needs a newline unless it is an object or
+array. A pipe whose writer fails between records looks complete, so prefer a FILE.
 
 Recovery never truncates a plain file, so a partial line from a crash stays in it. Run
 'jlq repair --execute FILE' first to quarantine that line.
@@ -204,8 +206,8 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 	for i := 0; i < len(files) && err == nil; i++ {
 		err = c.appendFile(cmd.Context(), files[i], pipes[i])
 	}
-	if err == nil && c.Atomic {
-		err, _ = c.shutdown.poll() // the signal may be what ended the input
+	if err == nil && (c.Atomic || c.IdempotencyKey != "") {
+		err = c.shutdown.await(signalGrace) // the signal may be what ended the input
 	}
 	if err == nil {
 		err = c.Finish()

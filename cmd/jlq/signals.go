@@ -28,6 +28,8 @@ const (
 	// timeout(1) signals its command and then its process group, and systemd can follow
 	// SIGTERM with SIGHUP.
 	echoWindow = 50 * time.Millisecond
+	// signalGrace is how long a command waits for a late signal before it takes a pipe as complete.
+	signalGrace = 25 * time.Millisecond
 	// forcedExit is how long a command has to close its files after a second signal.
 	forcedExit = 2 * time.Second
 )
@@ -37,6 +39,7 @@ type shutdown struct {
 	drain   time.Duration
 	stopped <-chan struct{} // closed when the command must stop
 	first   chan os.Signal  // holds the first signal until poll takes it
+	arrived chan struct{}   // closed after the first signal
 
 	mu       sync.Mutex
 	pipes    []*pipeInput // those that are open
@@ -63,7 +66,7 @@ func (s *shutdown) addDrain(cmd *cobra.Command) {
 func (a *app) handleSignals() (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	s, signals := &a.shutdown, make(chan os.Signal, 2)
-	s.stopped, s.first = ctx.Done(), make(chan os.Signal, 1)
+	s.stopped, s.first, s.arrived = ctx.Done(), make(chan os.Signal, 1), make(chan struct{})
 	kinds := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) { // respect nohup
 		kinds = append(kinds, syscall.SIGHUP)
@@ -86,6 +89,7 @@ func (a *app) handleSignals() (ctx context.Context, stop func()) {
 		}
 		echoesEnd := time.Now().Add(echoWindow)
 		cause, draining := s.poll()
+		close(s.arrived)
 		if draining {
 			notice := time.AfterFunc(drainNotice, func() {
 				a.report("reading the input to its end, for at most %v; send the signal again to stop now", human.Age(s.drain))
@@ -143,6 +147,22 @@ func (s *shutdown) poll() (received error, draining bool) {
 		})
 	}
 	return s.received, s.draining
+}
+
+// await returns the first signal, or nil. If a pipe is open, it waits up to grace for one. The processes
+// of a pipeline are signaled one after another, so the pipe can end before the signal gets here.
+func (s *shutdown) await(grace time.Duration) error {
+	s.mu.Lock()
+	piped := len(s.pipes) > 0
+	s.mu.Unlock()
+	if piped {
+		select {
+		case <-s.arrived:
+		case <-time.After(grace):
+		}
+	}
+	received, _ := s.poll()
+	return received
 }
 
 // interrupted returns the signal that started a drain, or nil.

@@ -27,3 +27,15 @@ func TestEchoOfSignalDoesNotEndDrain(t *testing.T) {
 		})
 	}
 }
+
+func TestAwaitLateSignal(t *testing.T) {
+	s := shutdown{first: make(chan os.Signal, 1), arrived: make(chan struct{})}
+	require.NoError(t, s.await(time.Hour), "a file needs no wait")
+	s.pipes = []*pipeInput{{}}
+	require.NoError(t, s.await(0))
+	time.AfterFunc(time.Millisecond, func() {
+		s.first <- syscall.SIGTERM
+		close(s.arrived)
+	})
+	require.Equal(t, signalError{syscall.SIGTERM}, s.await(time.Hour))
+}
