@@ -4,17 +4,22 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/segment"
 )
 
 // command returns the three events of command n.
@@ -195,5 +200,63 @@ func TestGoldenJournal(t *testing.T) {
 			requireCommand(t, p, n, uint64(3*n))
 		}
 		require.EqualValues(t, 9, p.Durable())
+	})
+}
+
+// A lookup cannot check trimmed records, so their loss must be noticed before.
+func TestKeysOfLostAndTrimmedRecords(t *testing.T) {
+	opts := &Options{SegmentRecords: 6, Logger: slog.New(slog.DiscardHandler)}
+	first := func(dir string) string { return segment.PairAt(dir, 0).Records }
+	// trimUnseen trims as an older release does, or as another copy was before it replaced the log.
+	trimUnseen := func(dir string, before uint64) error {
+		journal, aside := filepath.Join(dir, filename.Batches), filepath.Join(t.TempDir(), "journal")
+		require.NoError(t, os.Rename(journal, aside))
+		withLog(t, dir, opts, func(p *Partition) { require.NoError(t, p.Trim(before)) })
+		return os.Rename(aside, journal)
+	}
+	for name, c := range map[string]struct {
+		change func(dir string) error
+		want   []uint64 // the offsets of the repeats
+	}{
+		"missing":        {func(dir string) error { return os.Remove(first(dir)) }, []uint64{9, 12, 6}},
+		"truncated":      {func(dir string) error { return os.Truncate(first(dir), 100) }, []uint64{0, 9, 6}},
+		"partly trimmed": {func(dir string) error { return trimUnseen(dir, 6) }, []uint64{0, 3, 6}},
+		"wholly trimmed": {func(dir string) error { return trimUnseen(dir, 9) }, []uint64{9, 12, 15}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			withLog(t, dir, opts, func(p *Partition) {
+				for n := range 3 {
+					requireCommand(t, p, n, uint64(3*n))
+				}
+			})
+			require.NoError(t, c.change(dir))
+			withLog(t, dir, opts, func(p *Partition) {
+				require.NoError(t, p.Trim(9))
+				for n, want := range c.want {
+					requireCommand(t, p, n, want)
+				}
+			})
+		})
+	}
+}
+
+// fullIndex is a file system on which no space can be reserved.
+type fullIndex struct{ vfs.FS }
+
+type unreservable struct{ vfs.File }
+
+func (f fullIndex) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	file, err := f.FS.Open(name, flag, perm)
+	return unreservable{file}, err
+}
+
+func (unreservable) Reserve(int64, int64) error { return syscall.ENOSPC }
+
+func TestAtomicBatchReservesItsIndex(t *testing.T) {
+	withLog(t, "/p", &Options{FS: fullIndex{vfstest.NewMem()}}, func(p *Partition) {
+		_, err := p.AppendAtomic(slices.Repeat(command(0), 100), &AppendOptions{Key: "0"})
+		require.ErrorIs(t, err, syscall.ENOSPC)
+		requireCommand(t, p, 0, 0)
 	})
 }

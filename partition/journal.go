@@ -3,20 +3,24 @@ package partition
 import (
 	"context"
 	"errors"
+	"fmt"
+	"path/filepath"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 
-// This file keeps the batch journal in agreement with the records. Every function here needs the
-// locks of the log, and excludes appends.
+// This file keeps the batch journal in agreement with the records. The journal is used only under the
+// locks of the log, while no other append runs.
 
 // recoverChain recovers the last segments together with the journal.
 func (p *Partition) recoverChain(chain []segment.Files, opts segment.RecoverOptions) (*segment.Active, uint64, RecoveryReport, error) {
 	if p.journal == nil {
-		p.journal = p.newJournal()
+		p.journal = batches.NewJournal(p.opts.FS, p.place.Path, p.opts.Mode.Perm())
 	}
 	j := p.journal
 	if err := p.tolerateDamage(j.Open()); err != nil {
@@ -27,7 +31,8 @@ func (p *Partition) recoverChain(chain []segment.Files, opts segment.RecoverOpti
 	if err != nil {
 		return nil, 0, RecoveryReport{}, errors.Join(err, j.Close())
 	}
-	if err := errors.Join(p.tolerateDamage(p.settleJournal(j, next)), j.Close()); err != nil {
+	f := &batchFinder{p: p}
+	if err := errors.Join(p.tolerateDamage(j.Settle(next, f.find)), f.close(), j.Close()); err != nil {
 		return nil, 0, RecoveryReport{}, errors.Join(err, a.Close())
 	}
 	return a, next, report, nil
@@ -35,46 +40,71 @@ func (p *Partition) recoverChain(chain []segment.Files, opts segment.RecoverOpti
 
 // openJournal opens the journal for the writer, whose log ends at offset next.
 func (p *Partition) openJournal(next uint64) (*batches.Journal, error) {
-	if err := p.journal.Open(); err != nil {
-		return nil, err
-	}
-	if err := p.settleJournal(p.journal, next); err != nil {
-		return nil, errors.Join(err, p.journal.Close())
-	}
-	return p.journal, nil
+	return p.journal, p.checkJournal(next, nil)
 }
 
-// settleJournal calls [batches.Journal.Settle]. It opens its own reader, because recovery has none yet.
-func (p *Partition) settleJournal(j *batches.Journal, next uint64) error {
-	return j.Settle(next, func(e batches.Entry) (bool, error) {
-		log, err := reader.Open(p.place.Path, p.opts.reader())
-		if err != nil {
-			return false, err
-		}
-		// Trimmed or unreadable records do not show that an interrupted append was completed.
-		found, _, err := private.Of(log).HasBatch(context.Background(), e)
-		if errors.As(err, new(*CorruptError)) || errors.As(err, new(*SegmentAwayError)) {
-			err = nil
-		}
-		return found, errors.Join(err, log.Close())
-	})
-}
-
-// syncJournal makes the outcome of every batch durable, before a roll lets a trim drop its records.
-func (p *Partition) syncJournal(next uint64) error {
-	j := p.newJournal() // the writer's is open if an atomic append has caused the roll
+// checkJournal opens and settles the journal, and releases the segments that end at the offsets ends.
+// After an error, the journal is closed.
+func (p *Partition) checkJournal(next uint64, ends []uint64) error {
+	j, f := p.journal, &batchFinder{p: p}
 	err := j.Open()
 	if err == nil {
-		err = p.settleJournal(j, next)
+		err = j.Settle(next, f.find)
 	}
 	if err == nil {
-		err = j.Sync()
+		err = j.Release(p.meta.current().Start, ends, f.find)
 	}
-	return errors.Join(p.tolerateDamage(err), j.Close())
+	if err = errors.Join(err, f.close()); err != nil {
+		return errors.Join(err, j.Close())
+	}
+	return nil
 }
 
-func (p *Partition) newJournal() *batches.Journal {
-	return batches.NewJournal(p.opts.FS, p.place.Path, p.opts.Mode.Perm())
+// releaseKeys lets the keys of the segments that a trim is about to drop outlive their records.
+// The caller is within [writer.Writer.Alone].
+func (p *Partition) releaseKeys(plan *TrimPlan) error {
+	if _, err := p.opts.FS.Lstat(filepath.Join(p.place.Path, filename.Batches)); err != nil {
+		return ignoreMissing(err)
+	}
+	var ends []uint64
+	for _, s := range plan.Segments[1:plan.dropped()] {
+		ends = append(ends, s.Base)
+	}
+	err := private.Of(p.Writer()).Paused(func(next uint64) error {
+		return errors.Join(p.checkJournal(next, append(ends, plan.NewStart)), p.journal.Close())
+	})
+	if vfs.IsDiskFull(err) { // the trim must make room
+		p.warn(fmt.Sprintf("the idempotency keys of the dropped records may be forgotten: %v", err))
+		return nil
+	}
+	return p.tolerateDamage(err)
+}
+
+// batchFinder opens its own reader when it needs one, because recovery has none yet.
+type batchFinder struct {
+	p   *Partition
+	log *reader.Log
+}
+
+// find is a [batches.Finder]. Records that are trimmed or damaged are not found.
+func (f *batchFinder) find(e batches.Entry) (found bool, err error) {
+	if f.log == nil {
+		if f.log, err = reader.Open(f.p.place.Path, f.p.opts.reader()); err != nil {
+			return false, err
+		}
+	}
+	found, _, err = private.Of(f.log).HasBatch(context.Background(), e)
+	if errors.As(err, new(*CorruptError)) || errors.As(err, new(*SegmentAwayError)) || errors.Is(err, ErrIndexMismatch) {
+		return false, nil
+	}
+	return found, err
+}
+
+func (f *batchFinder) close() error {
+	if f.log == nil {
+		return nil
+	}
+	return f.log.Close()
 }
 
 // tolerateDamage turns a damaged journal into a warning, so that it stops only atomic appends.

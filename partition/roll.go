@@ -102,9 +102,6 @@ func (p *Partition) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	if err := p.signing.sign(); err != nil {
 		return nil, err
 	}
-	if err := p.syncJournal(base); err != nil {
-		return nil, err
-	}
 	// Remove the files of failed rolls. After a successful roll, recovery would not find
 	// them, and readers would take them for the end of the old segment.
 	for _, pair := range p.rollLeftovers {

@@ -42,7 +42,6 @@ func TestRollOrder(t *testing.T) {
 			}
 			want := []string{
 				"sync " + a + ".jsonl", "open " + a + ".crc", "writeat " + a + ".crc", "sync " + a + ".crc", "close " + a + ".crc", "sync " + a + ".index",
-				"open partition.json.batches",
 				"open " + b + ".index", "write " + b + ".index", "open " + b + ".jsonl",
 				"lock " + b + ".jsonl", "syncdir p",
 				"open partition.json.tmp", "write partition.json.tmp", "sync partition.json.tmp", "close partition.json.tmp",

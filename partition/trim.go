@@ -83,6 +83,7 @@ func (p *Partition) checkTrimmable() error {
 // The effect of a power loss before each step:
 //
 //	sync the retained records   nothing has changed
+//	check and sync the keys     nothing has changed
 //	sign the trim, if asked to  nothing has changed
 //	save an audit log's edge    nothing has changed
 //	write the new start offset  the edge file repeats hashes that still exist
@@ -203,6 +204,9 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 	// The path may name another directory by now.
 	if err := turn.CheckNames(); err != nil {
 		return plan, errors.Join(sealErr, err)
+	}
+	if err := p.releaseKeys(&plan); err != nil {
+		return plan, errors.Join(sealErr, fmt.Errorf("nothing was dropped: %w", err))
 	}
 	if policy.Sign {
 		if err := p.signing.signWith(func(s *merkle.Signer) error { return s.AuthorizeTrim(plan.Start, plan.NewStart) }); err != nil {

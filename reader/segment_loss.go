@@ -244,7 +244,7 @@ const settleAtomic = 2 * time.Second
 // partly written atomic batch never do, and are not counted.
 //
 // If it finds any, Behind waits 20 ms to exclude lines that a running writer is
-// about to publish, or up to 2 s for those of an atomic batch.
+// about to publish, or until those of an atomic batch are 2 s old.
 // If size equals [BehindLimit], there may be more. Both results
 // are 0 for a plain file and in the writer's process.
 func (l *Log) Behind() (lines uint64, size int64, err error) {
@@ -278,7 +278,12 @@ func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err er
 	if err != nil || end >= fileSize {
 		return 0, 0, 0, err
 	}
-	for left, marked := settleAtomic, true; marked && left > 0 && l.ctx.Err() == nil; left -= settle {
+	written, err := seg.Rec.Stat()
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	wait := min(max(settleAtomic-time.Since(written.ModTime), settle), settleAtomic)
+	for marked := true; marked && wait > 0 && l.ctx.Err() == nil; wait -= settle {
 		time.Sleep(settle)
 		if marked, err = seg.Marked(); err != nil {
 			return 0, 0, 0, err

@@ -23,6 +23,7 @@ type atomicCall struct {
 	stored  batches.Entry
 	entries []batches.Entry // the result of a lookup
 	err     error
+	decided bool // the result holds even if its group fails
 }
 
 // AppendAtomic durably stores all records of r or none. They must be valid. The error is
@@ -45,6 +46,24 @@ func (w *privateWriter) Prepare(data [][]byte) ([][]byte, error) { return w.opts
 
 // Fit returns how many leading records of data fit in one write and one segment. That is at least one.
 func (w *privateWriter) Fit(data [][]byte) int { return (*Writer)(w).fit(data) }
+
+// Paused calls do with the next offset while no append runs, so that it can use the journal. The
+// caller is within [Writer.Alone].
+func (v *privateWriter) Paused(do func(next uint64) error) error {
+	w := (*Writer)(v)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.shared() { // otherwise Alone has exclusive access
+		w.beginExclusive()
+		defer w.endExclusive()
+	}
+	if w.err != nil { // an intent may be waiting for recovery
+		return w.err
+	}
+	w.mu.Unlock()
+	defer w.mu.Lock()
+	return do(w.live.Next())
+}
 
 // runAtomic queues c, and returns when it has a result.
 func (w *Writer) runAtomic(c *atomicCall) {
@@ -77,7 +96,7 @@ func (w *Writer) runAtomic(c *atomicCall) {
 		w.mu.Lock()
 	}
 	for _, call := range calls {
-		if r.err != nil { // this also replaces a conflict with records that were not stored
+		if r.err != nil && !call.decided { // this also replaces a conflict with records that were not stored
 			call.err = &BatchError{Unknown: r.unknown && call.stored.Count > 0, Err: r.err}
 			call.stored = batches.Entry{}
 		}
@@ -122,6 +141,7 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 	g.journal = journal
 	for _, c := range calls {
 		if c.err = g.checkKey(c); c.err != nil || len(c.Records) == 0 {
+			c.decided = true // after ErrStale, the caller looks the key up
 			continue
 		}
 		if c.Expect != nil && *c.Expect != next {
@@ -177,7 +197,7 @@ func (g *group) checkKey(c *atomicCall) (err error) {
 // watermark stays where it is.
 func (w *Writer) storeAtomic(g *group) (stored int, err error) {
 	first := w.live.Next()
-	intent, err := w.active.Announce(first, g.buf, w.syncedTo().position == w.active.End())
+	intent, err := w.active.Announce(first, g.buf, len(g.ends), w.syncedTo().position == w.active.End())
 	if err == nil {
 		err = g.journal.Begin(intent, first+uint64(len(g.ends)), g.entries)
 	}

@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
@@ -112,7 +113,7 @@ func exitCode(err error) int {
 	case hasType[*partition.RangeError](err), hasType[*partition.ConflictError](err), errors.Is(err, partition.ErrKeyReused),
 		hasType[*topic.PartitionError](err), errors.Is(err, reader.ErrNoTime), errors.Is(err, audit.ErrUnsigned):
 		return exitMissing
-	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed):
+	case hasType[*partition.CorruptError](err), refused(err), errors.Is(err, frame.ErrMalformed), errors.Is(err, batches.ErrDamaged):
 		return exitInvalid
 	case errors.Is(err, partition.ErrLocked), errors.Is(err, ingest.ErrKeyBusy), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, store.ErrUnavailable):
 		return exitLocked

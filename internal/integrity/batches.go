@@ -16,7 +16,7 @@ import (
 // This file applies the batch journal of a partition to its verification and repair.
 
 // Unfinished begins the Reason of a problem or action about a batch that recovery would drop.
-const Unfinished = "an atomic batch was interrupted"
+const Unfinished = segment.Unfinished
 
 const damagedJournal = "the batch journal is damaged or incomplete"
 

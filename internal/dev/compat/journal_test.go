@@ -68,11 +68,13 @@ func shareJournal(t *testing.T, old string) {
 		send(interrupted, 4)
 		require.Equal(t, c.want+"20\n21\n22\n", jlq("cat log"))
 
+		jlq("roll log")
+		send([][]byte{[]byte("40")}, 7) // it shows that the journal belongs to the trimmed log
 		jlq("trim --before 7 --execute log")
 		jlq("append log input")
 		send(complete, 0)
 		send(interrupted, 4)
-		require.Equal(t, c.input, jlq("cat log"))
+		require.Equal(t, "40\n"+c.input, jlq("cat log"))
 		jlq("verify log")
 	}
 }

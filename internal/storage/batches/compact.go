@@ -21,25 +21,28 @@ func (j *Journal) compact() error {
 	if err := j.scan(0, j.header.committed, func(e Entry) { entries = append(entries, e) }); err != nil {
 		return err
 	}
-	keys, earlier, start := make(map[Key]bool, min(len(entries), Window)), 0, len(entries)
+	// keys has the lowest From of the entries that each key keeps.
+	keys, earlier, start := make(map[Key]uint64, min(len(entries), Window)), 0, len(entries)
+	incomplete := map[Key]bool{} // without its lost entry, such a key would count for those records
 	for _, e := range slices.Backward(entries) {
+		from, kept := keys[e.Key]
 		switch {
-		case keys[e.Key] && earlier < maxEarlier:
+		case kept && earlier < maxEarlier:
+			keys[e.Key] = min(from, e.From)
 			earlier++
-		case !keys[e.Key] && len(keys) < Window:
-			keys[e.Key] = true
+		case !kept && len(keys) < Window:
+			keys[e.Key] = e.From
+		case kept && e.Lost && e.From < from:
+			incomplete[e.Key] = true
+			continue
 		default:
 			continue
 		}
 		start--
 		entries[start] = e
 	}
-	return j.replace(entries[start:], j.header.next)
-}
-
-// replace atomically makes entries the content of the journal, and opens the new file.
-func (j *Journal) replace(entries []Entry, next uint64) error {
-	b := header{committed: uint32(len(entries)), next: next}.file(entries)
+	entries = slices.DeleteFunc(entries[start:], func(e Entry) bool { return incomplete[e.Key] })
+	b := header{committed: uint32(len(entries)), next: j.header.next, released: j.header.released}.file(entries)
 	j.table = table{}
 	if err := j.Close(); err != nil {
 		return err

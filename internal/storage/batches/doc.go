@@ -16,10 +16,10 @@
 //	4 publish the records          an intent and all of the bytes  publishes them, commits the entries
 //	5 commit the entries           the same, published             commits the entries
 //
-// Step 5 is not synced, because the records prove the outcome. A roll syncs it, before a trim can
-// remove that proof. [segment.Intent] explains the mark, and what recovery does if an older release
+// Step 5 is not synced, because the records prove the outcome. A trim syncs it before it
+// removes that proof. [segment.Intent] explains the mark, and what recovery does if an older release
 // has opened the log first.
 //
 // The records can be lost later, in a repair or a restore. An entry therefore has a hash of its
-// records, and a repeat counts only if the log still has them or has trimmed them.
+// records, and a repeat counts only if the log still has them or had them until a trim.
 package batches

@@ -20,6 +20,7 @@ type header struct {
 	committed uint32         // the number of entries that count
 	pending   uint32         // the number of entries after those that belong to intent
 	next      uint64         // no entry that is not lost ends after this offset
+	released  uint64         // entries below this offset were checked before their records were trimmed
 	intent    segment.Intent // zero unless a write is in progress
 }
 
@@ -28,7 +29,7 @@ func (h header) encode() []byte {
 	for _, v := range []uint32{format, h.committed, h.pending, h.intent.CRC} {
 		b = binary.BigEndian.AppendUint32(b, v)
 	}
-	for _, v := range []uint64{h.next, h.intent.Base, h.intent.First, uint64(h.intent.Start), uint64(h.intent.End)} {
+	for _, v := range []uint64{h.next, h.intent.Base, h.intent.First, uint64(h.intent.Start), uint64(h.intent.End), h.released} {
 		b = binary.BigEndian.AppendUint64(b, v)
 	}
 	return appendCRC(b[:EntrySize-4])
@@ -52,7 +53,7 @@ func parseHeader(b []byte) (header, error) {
 	if short(8) > format {
 		return header{}, fmt.Errorf("format %d: %w", short(8), segment.ErrNewerFormat)
 	}
-	h := header{committed: short(12), pending: short(16), next: long(24)}
+	h := header{committed: short(12), pending: short(16), next: long(24), released: long(64)}
 	h.intent = segment.Intent{CRC: short(20), Base: long(32), First: long(40), Start: int64(long(48)), End: int64(long(56))}
 	if uint64(h.committed)+uint64(h.pending) > maxEntries || h.intent.Start < 0 || h.intent.End < h.intent.Start {
 		return header{}, ErrDamaged

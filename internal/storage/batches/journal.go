@@ -19,7 +19,7 @@ const MaxPending = 4096
 const growBytes = 16 << 10
 
 // ErrDamaged is matched by the error for a journal that cannot be read whole.
-var ErrDamaged = errors.New("the batch journal is damaged, so a repeated append could store duplicates; run 'jlq repair' on the log")
+var ErrDamaged = errors.New("the batch journal is damaged, so a repeated append could store duplicates; to preview a repair, run 'jlq repair' with the log's path")
 
 // Journal is the file in which a partition keeps its keys, and the intent of the write in progress.
 // The first atomic append creates it. It is not safe for concurrent use.
@@ -113,14 +113,14 @@ func (j *Journal) Begin(intent segment.Intent, next uint64, entries []Entry) err
 		}
 	}
 	j.written = entries
-	j.header = header{committed: j.header.committed, pending: uint32(len(entries)), next: next, intent: intent}
+	j.header.pending, j.header.next, j.header.intent = uint32(len(entries)), next, intent
 	return j.Sync()
 }
 
 // Commit makes the entries of the last Begin count. Their records must be durable. After an error
 // or a power loss, [Journal.Settle] has the same result.
 func (j *Journal) Commit() error {
-	committed := header{committed: j.header.committed + j.header.pending, next: j.header.next}
+	committed := header{committed: j.header.committed + j.header.pending, next: j.header.next, released: j.header.released}
 	if _, err := j.file.WriteAt(committed.encode(), 0); err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (j *Journal) Commit() error {
 // An error matches [segment.ErrUncertain].
 func (j *Journal) Abort() error {
 	if h := j.header; h.intent != (segment.Intent{}) {
-		j.header = header{committed: h.committed, next: h.intent.First}
+		j.header = header{committed: h.committed, next: h.intent.First, released: h.released}
 	}
 	return j.Sync()
 }
@@ -155,46 +155,6 @@ func (j *Journal) Sync() error {
 		return segment.Uncertain(err)
 	}
 	return nil
-}
-
-// Settle makes the journal agree with a recovered log that ends at offset next. It decides the
-// entries of an intent that a crash has left, and removes those of records that were truncated.
-// found reports whether the log has the records of an entry. Usually Settle does no I/O.
-func (j *Journal) Settle(next uint64, found func(Entry) (bool, error)) error {
-	h := j.header
-	if h.intent == (segment.Intent{}) && h.next <= next {
-		return nil
-	}
-	keep := h.committed + h.pending
-	for i := keep; i > 0; i-- {
-		e, err := j.entry(i - 1)
-		pending := i > h.committed
-		// Unless Begin returned, the place of a pending entry can hold anything.
-		unwritten := pending && (errors.Is(err, ErrDamaged) || err == nil && e.First < h.intent.First)
-		if unwritten || err == nil && e.First >= next {
-			keep = i - 1
-			continue
-		} else if err != nil {
-			return err
-		} else if !pending && e.Next() <= next {
-			break
-		}
-		if ok, err := found(e); err != nil {
-			return err
-		} else if ok {
-			continue
-		}
-		e.Lost = true
-		e.Truncate(next)
-		if _, err := j.file.WriteAt(e.Append(nil), position(i-1)); err != nil {
-			return err
-		}
-		if err := j.Sync(); err != nil { // before the header commits the entry
-			return err
-		}
-	}
-	j.header, j.table.current = header{committed: keep, next: next}, false
-	return j.Sync()
 }
 
 // position returns where entry i starts.

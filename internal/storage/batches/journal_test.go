@@ -165,3 +165,15 @@ func FuzzJournal(f *testing.F) {
 		}
 	})
 }
+
+func TestCompactionForgetsKeyWithItsLostEntry(t *testing.T) {
+	j := opened(t, vfstest.NewMem())
+	entries := []Entry{entryAt(0, "holed"), entryAt(1, "holed"), entryAt(2, "replaced"), entryAt(3, "replaced")}
+	entries[0].Lost, entries[1].From, entries[2].Lost = true, 1, true
+	require.NoError(t, begin(j, entries...))
+	require.NoError(t, j.Commit())
+	fill(t, j, maxEarlier+1, func(int) string { return "long" })
+	require.NoError(t, j.compact())
+	require.Empty(t, lookUp(t, j, "holed"))
+	require.Equal(t, entries[3:], lookUp(t, j, "replaced"))
+}

@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
 )
 
 // Intent announces a write that recovery must keep whole or drop whole. Package batches stores it.
@@ -29,14 +30,27 @@ type Intent struct {
 // markBytes is the length of the mark in the index.
 const markBytes = 1
 
-var errUnfinished = errors.New("an atomic batch was interrupted")
+// minBlockBytes is the least space that a file system allocates for a byte.
+const minBlockBytes = 1024
 
-// Announce marks the index, and returns the intent to write lines from offset first on. With
+// Unfinished describes the lines of a write that recovery drops.
+const Unfinished = "an atomic batch was interrupted"
+
+var errUnfinished = errors.New(Unfinished)
+
+// Announce marks the index, and returns the intent to write count lines from offset first on. With
 // durable, it syncs the mark. Publish completes the mark, and Withdraw removes it.
-func (a *Active) Announce(first uint64, lines []byte, durable bool) (Intent, error) {
+func (a *Active) Announce(first uint64, lines []byte, count int, durable bool) (Intent, error) {
 	n, err := a.idx.Write(make([]byte, markBytes))
 	if a.marked = n; err != nil {
 		return Intent{}, err
+	}
+	// Published records cannot be withdrawn, so the disk must not fill up among their entries.
+	size := int64(count) * index.EntrySize
+	if idx, ok := a.idx.(vfs.Reserver); ok && a.idxEnd%minBlockBytes+size > minBlockBytes {
+		if err := idx.Reserve(a.idxEnd, size); err != nil {
+			return Intent{}, err
+		}
 	}
 	if durable {
 		if err := a.idx.Sync(); err != nil {
@@ -94,9 +108,8 @@ func (in Intent) Predict(h *Handle, recSize int64, meta *Meta) (o Outcome, err e
 	}
 	if s.unfinished {
 		o.Dropped, o.Bytes = true, recSize-in.Start
-	} else if s.overtaken {
-		o.Warning = fmt.Sprintf("%v at offset %d, and the records from there on may include a part of it", errUnfinished, in.First)
 	}
+	o.Warning = s.keptPart
 	return o, err
 }
 
@@ -124,8 +137,8 @@ func (s *surveyor) checkIntent(published int64) error {
 	if unrecovered && startsLine && published <= in.Start && s.recSize <= in.End {
 		s.unfinished = !whole
 		s.durable = min(s.durable, in.Start) // the write may exceed the size of an ordinary batch
-	} else {
-		s.overtaken = !whole && s.recSize > in.Start
+	} else if !whole && s.recSize > in.Start {
+		s.keptPart = fmt.Sprintf("%s at offset %d, and the records from there on may include a part of it", Unfinished, in.First)
 	}
 	return nil
 }

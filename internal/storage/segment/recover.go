@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -22,7 +21,7 @@ type RecoverOptions struct {
 	Perm    fs.FileMode        // of new files; 0 means that of the log, so create them through [vfs.Like]
 
 	Intent Intent       // the atomic write that was in progress, if any
-	Void   func() error // makes it durable that there is no Intent
+	Void   func() error // durably clears Intent
 }
 
 // Recover prepares a segment of dir for appending, and returns it with the offset of its next
@@ -191,10 +190,7 @@ func (r *recovery) fillReport() {
 	if m := r.opts.Meta; m != nil && f.end.n > 0 && r.opts.Mode.Validate == ValidateStrictName && m.Validate != ValidateStrictName {
 		r.report.WasChecked = m.Validate
 	}
-	if f.overtaken {
-		r.report.warn(fmt.Sprintf("kept the records from offset %d on, which an older release may have acknowledged", r.opts.Intent.First),
-			fmt.Errorf("%w there, and they may include a part of it", errUnfinished))
-	}
+	r.report.Warning = f.keptPart
 	if f.rebuild != "" {
 		r.report.IndexRebuilt, r.report.IndexReason = true, f.rebuild
 		return

@@ -38,9 +38,9 @@ type survey struct {
 	rebuild  string // why the index must be rebuilt, or ""
 	bad      error  // what is wrong with the line after end, or nil
 
-	unclean    bool // the index has a mark, or the watermark is not at the end
-	unfinished bool // the write of the intent is incomplete, and must be dropped
-	overtaken  bool // it is incomplete, but the lines in its place may have been acknowledged
+	unclean    bool   // the index has a mark, or the watermark is not at the end
+	unfinished bool   // the write of the intent is incomplete, and must be dropped
+	keptPart   string // a warning if it is incomplete, but the lines in its place may have been acknowledged
 }
 
 // mark is a line end: the number of records before it, and its position.
