@@ -97,6 +97,9 @@ func (s *Server) appendRecords(c *call) error {
 		for _, r := range events.Refused[:min(len(events.Refused), 10)] {
 			warnings = append(warnings, fmt.Sprintf("skipped %s %d: %s", c.unit(), r.Number+1, r.Reason))
 		}
+		if total.Again > 0 {
+			warnings = append(warnings, fmt.Sprintf("stored %s again, because the log no longer has all that the Idempotency-Key stored; readers may get duplicates", ui.Records(total.Again)))
+		}
 		result.Skipped, result.Wrapped, result.Warnings = len(events.Refused), wrapped, warnings
 		return c.reply(result)
 	}

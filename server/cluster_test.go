@@ -137,7 +137,7 @@ func TestStoredRuns(t *testing.T) {
 	for _, offset := range []uint64{5, 6, 9, 10, 11, 20} {
 		s.addOffset(offset)
 	}
-	require.Equal(t, stored{First: new(uint64(5)), Count: 6, Runs: []run{{5, 2}, {9, 3}, {20, 1}}}, s)
+	require.Equal(t, stored{First: new(uint64(5)), Count: 6, Runs: []run{{new(uint64(5)), 2}, {new(uint64(9)), 3}, {new(uint64(20)), 1}}}, s)
 }
 
 // Whether the batches interleave depends on timing. The responses must be true in any case.
@@ -159,11 +159,11 @@ func TestClusterReportsOffsets(t *testing.T) {
 				s, prefix = s.Partitions[0], "orders-0@"
 			}
 			if s.Runs == nil {
-				s.Runs = []run{{*s.First, s.Count}}
+				s.Runs = []run{{s.First, s.Count}}
 			}
 			got := ""
 			for _, r := range s.Runs {
-				got += servers[0].get(fmt.Sprintf("%s/records?offset=%s%d:%d", name, prefix, r.First, r.First+r.Count))
+				got += servers[0].get(fmt.Sprintf("%s/records?offset=%s%d:%d", name, prefix, *r.First, *r.First+r.Count))
 			}
 			require.True(t, got == records(i*count, (i+1)*count), "%s: %v", name, s.Runs)
 		}

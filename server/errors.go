@@ -115,7 +115,7 @@ func classify(err error) *apiError {
 		return with(http.StatusConflict, "start the server with the log's --signing-key")
 	case hasType[*topic.RefusedError](err), errors.Is(err, topic.ErrNoPartition), errors.Is(err, audit.ErrUnsigned),
 		errors.Is(err, group.ErrLogTruncated), errors.Is(err, group.ErrNoRecord), errors.Is(err, ingest.ErrHidden), errors.Is(err, errNameTaken),
-		errors.Is(err, errTooManyLogs), errors.Is(err, position.ErrDiverged), errors.Is(err, ingest.ErrForgotten):
+		errors.Is(err, errTooManyLogs), errors.Is(err, position.ErrDiverged):
 		e.status = http.StatusConflict
 	case errors.Is(err, syscall.ENOSPC):
 		e.status = http.StatusInsufficientStorage

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"encoding/json"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -14,6 +16,8 @@ import (
 	"example.com/jlq/audit"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/service/ingest"
+	"example.com/jlq/topic"
 )
 
 func TestIdempotencyKeySyntax(t *testing.T) {
@@ -115,12 +119,31 @@ func TestConcurrentRepeats(t *testing.T) {
 	}
 }
 
-func TestShippersRefuseIdempotencyKey(t *testing.T) {
+func TestShippersIgnoreIdempotencyKey(t *testing.T) {
+	var log strings.Builder
 	f := start(t)
-	for _, path := range []string{"/v1/logs", "/loki/api/v1/push", "/_bulk"} {
-		require.Contains(t, f.expect(http.StatusBadRequest, "POST "+path, "{}", keyHeader, "k"), keyHeader)
+	f.refusals.logger = slog.New(slog.NewTextHandler(&log, nil))
+	for range 2 {
+		f.expect(http.StatusOK, "POST /_bulk", "{\"index\":{}}\n{}\n", keyHeader, "k")
 	}
-	require.NoDirExists(t, f.path(inbox))
+	require.Contains(t, f.get(inbox+"/count"), `"count":2`)
+	require.Contains(t, log.String(), "ignored an Idempotency-Key")
+}
+
+func TestReplyWithForgottenOffsets(t *testing.T) {
+	ids := []topic.ID{{Offset: ingest.UnknownOffset}, {Offset: ingest.UnknownOffset}, {Offset: 0}, {Offset: 1}}
+	reply, err := json.Marshal(newStored(ids, nil, &ingest.Result{Stored: 4}))
+	require.NoError(t, err)
+	require.JSONEq(t, `{"count":4,"runs":[{"count":2},{"first":0,"count":2}]}`, string(reply))
+}
+
+func TestReplyAfterLoss(t *testing.T) {
+	f := start(t)
+	f.expect(http.StatusOK, "POST new/records", "1\n2\n3", keyHeader, "k")
+	f.write("new/00000000000000000000.jsonl", "1\n9\n3\n")
+	reply := f.expect(http.StatusOK, "POST new/records", "1\n2\n3", keyHeader, "k")
+	require.Contains(t, reply, `"repeated":2,"runs":[{"first":0,"count":1},{"first":3,"count":1},{"first":2,"count":1}]`)
+	require.Contains(t, reply, "stored 1 record again")
 }
 
 func TestNotAtomic(t *testing.T) {

@@ -192,11 +192,11 @@ paths:
         - name: Idempotency-Key
           in: header
           description: |
-            Makes the request safe to repeat. A repeat stores only the records that are missing, and returns the offsets of all.
+            Makes the request safe to repeat. A repeat stores only the records that are missing, and returns all offsets that the log remembers.
             Other records under the same key give 422. The key has 1 to 255 bytes, and may be a quoted string. A partition
             remembers at least its last 100,000 keys. A plain file gives 400.
           schema: {type: string, minLength: 1}
-        - {name: atomic, in: query, description: "Store all records at consecutive offsets or none, even after a crash. More than 32 MiB of records give 413. A plain file, or records for several partitions, give 400.", schema: {type: boolean}}
+        - {name: atomic, in: query, description: "Store all records at consecutive offsets or none, even after a crash. More than 32 MiB of records give 413. A plain file, records for several partitions, or more than 1,000 records on a cluster give 400.", schema: {type: boolean}}
         - {name: expect, in: query, description: Store nothing and return 409 unless the first record gets this offset. A repeat of an `Idempotency-Key` succeeds anyway. A topic also requires `partition`., schema: {type: integer, minimum: 0}}
         - {name: key, in: query, description: The field whose value selects the partition of a topic. The default is round-robin. It cannot be combined with `partition` or `expect`., schema: {type: string}}
         - {name: partition, in: query, description: The partition of a topic that receives all records., schema: {type: integer, minimum: 0}}
@@ -733,13 +733,13 @@ components:
       type: object
       required: [count]
       properties:
-        first: {type: integer, description: The offset of the first record. Omitted for a topic.}
+        first: {type: integer, description: "The offset of the first record. Omitted for a topic, or if a repeat finds it forgotten."}
         count: {type: integer}
         repeated: {type: integer, description: Those of `count` that earlier requests with the same `Idempotency-Key` had stored.}
         keyless: {type: integer, description: The records that lacked the field `key` and were distributed round-robin.}
         skipped: {type: integer, description: The invalid lines that `on_bad=skip` did not store.}
         wrapped: {type: integer, description: The lines that `wrap_text` stored as text.}
-        warnings: {type: array, items: {type: string}, description: "The first 10 skipped lines, and arrays that were not split."}
+        warnings: {type: array, items: {type: string}, description: "The first 10 skipped lines, arrays that were not split, and lost records that a repeat stored again."}
         runs: {$ref: "#/components/schemas/Runs"}
         missing_lines:
           type: array
@@ -747,10 +747,10 @@ components:
           description: Only in an error, if some partitions of a topic failed. The lines of the body, from 1, that are not known to be stored. Without it, the first `count` lines are stored.
         partitions:
           type: array
-          description: Only for a topic. The records of a partition are consecutive unless it has `runs`.
+          description: Only for a topic. The records of a partition are consecutive unless it has `runs`. Only a repeat can lack `first`.
           items:
             type: object
-            required: [partition, first, count]
+            required: [partition, count]
             properties:
               partition: {type: integer}
               first: {type: integer}
@@ -758,10 +758,10 @@ components:
               runs: {$ref: "#/components/schemas/Runs"}
     Runs:
       type: array
-      description: The ranges of offsets that the records got, in order. Omitted if there is only one, as always in a local log without an `Idempotency-Key`.
+      description: The ranges of offsets that the records got, in the order of the body. In a repeat, a range lacks `first` if its offsets are forgotten. Omitted if there is only one, as always in a local log without an `Idempotency-Key`.
       items:
         type: object
-        required: [first, count]
+        required: [count]
         properties:
           first: {type: integer}
           count: {type: integer}

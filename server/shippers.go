@@ -41,7 +41,7 @@ func (s *Server) handleShippers() {
 func (c *call) ship() error {
 	// The records can depend on the time of arrival, so a repeat could not be compared with them.
 	if c.req.Header[keyHeader] != nil {
-		return failure(http.StatusBadRequest, "this route does not support Idempotency-Key; nothing was stored; remove the header, or use POST /v1/logs/NAME/records")
+		c.server.refusals.warn(c, "ignored an Idempotency-Key, so a repeated request is stored again; only POST /v1/logs/NAME/records supports it")
 	}
 	batch := &ingest.Batch{Routing: ingest.Routing{Key: c.field("key"), Atomic: c.flag("atomic")}, NoIDs: true}
 	if c.invalid != nil {

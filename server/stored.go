@@ -23,14 +23,28 @@ type stored struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// run is a range of consecutive offsets.
+// run is a range of consecutive offsets, or of records whose offsets are forgotten.
 type run struct {
-	First uint64 `json:"first"`
-	Count uint64 `json:"count"`
+	First *uint64 `json:"first,omitempty"`
+	Count uint64  `json:"count"`
 }
 
-// newStored describes the result of an append. The IDs of one partition must be in order.
-// lines has the line of each, from 0.
+func newRun(offset uint64) run {
+	if offset == ingest.UnknownOffset {
+		return run{Count: 1}
+	}
+	return run{new(offset), 1}
+}
+
+// next returns the offset that continues r.
+func (r run) next() uint64 {
+	if r.First == nil {
+		return ingest.UnknownOffset
+	}
+	return *r.First + r.Count
+}
+
+// newStored describes the result of an append. lines has the line of each ID, from 0.
 func newStored(ids []topic.ID, lines []int, total *ingest.Result) *stored {
 	s := &stored{Repeated: total.Repeated, Keyless: total.Keyless}
 	for n := 0; n < len(ids) && total.Stored > 0; n++ {
@@ -54,18 +68,18 @@ func newStored(ids []topic.ID, lines []int, total *ingest.Result) *stored {
 // addOffset counts a record of one partition. On a cluster or with an idempotency key, the records
 // of other producers can come between the batches of one request.
 func (s *stored) addOffset(offset uint64) {
-	if s.First == nil {
-		s.First = new(offset)
+	if s.Count == 0 {
+		s.First = newRun(offset).First
 	}
-	if s.Runs == nil && offset != *s.First+s.Count {
-		s.Runs = []run{{*s.First, s.Count}}
+	if all := (run{s.First, s.Count}); s.Runs == nil && offset != all.next() {
+		s.Runs = []run{all}
 	}
 	if s.Count++; s.Runs == nil {
 		return
 	}
-	if last := &s.Runs[len(s.Runs)-1]; offset == last.First+last.Count {
+	if last := &s.Runs[len(s.Runs)-1]; offset == last.next() {
 		last.Count++
 	} else {
-		s.Runs = append(s.Runs, run{offset, 1})
+		s.Runs = append(s.Runs, newRun(offset))
 	}
 }

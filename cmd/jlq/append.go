@@ -71,8 +71,9 @@ the output ends early, and the remaining records are not acknowledged. A line th
 
 --idempotency-key makes the command safe to repeat. Run it with the same key, flags and input
 until it succeeds, and each record is stored once, in order. A repeat skips the stored records,
-and --ack prints their original offsets. Longer input continues after them. Other or shorter
-input fails with exit code 1. --expect-offset applies only if the key has stored nothing.
+and --ack prints their original offsets, or ? if the log has forgotten them. Longer input
+continues after them. Other or shorter input fails with exit code 1. --expect-offset applies
+only if the key has stored nothing.
 
 --atomic stores all input or none of it, up to 32 MiB in one partition, or 1,000 records on a
 cluster. It stores at the end of the input, so an error or a signal before then stores nothing.

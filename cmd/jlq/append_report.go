@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ingest"
@@ -38,6 +39,8 @@ func (c *appendCommand) printAcks(ids []topic.ID) (err error) {
 	for _, id := range ids {
 		if id == ingest.NotStored {
 			line = append(line[:0], '-')
+		} else if id.Offset == ingest.UnknownOffset {
+			line = append(line[:0], '?')
 		} else if c.isTopic {
 			line = id.Append(line[:0])
 		} else {
@@ -68,7 +71,10 @@ func (h *poisonWarnings) Handle(ctx context.Context, r slog.Record) error {
 
 // reportFailure prints err. The log must be closed, so that no warning can follow.
 func (c *appendCommand) reportFailure(err error) {
-	if errors.Is(err, partition.ErrPoisoned) {
+	if r := &c.Result; errors.Is(err, partition.ErrKeyReused) && r.Stored == r.Repeated {
+		*r = ingest.Result{Skipped: r.Skipped} // the other counts only show how far the comparison got
+	}
+	if errors.Is(err, partition.ErrPoisoned) || err != nil && c.isTopic && strings.Contains(err.Error(), "\n") {
 		for line := range strings.SplitSeq(err.Error(), "\n") { // one per failed partition
 			if _, printed := c.poisoned.printed.LoadOrStore(line, true); !printed {
 				c.report("%s", line)
@@ -81,8 +87,6 @@ func (c *appendCommand) reportFailure(err error) {
 		c.complain(err)
 		if errors.Is(err, ingest.ErrSpread) {
 			c.hint("give all records the same value of --key, or specify a partition, such as " + topic.PartitionPath(c.loc.String(), 0))
-		} else if errors.Is(err, ingest.ErrForgotten) {
-			c.hint("repeat the command without --ack")
 		}
 		return
 	}
@@ -166,11 +170,19 @@ func (c *appendCommand) reportResult(path string) {
 	if r.Uncertain != "" {
 		c.report("%s: any of these records may be stored or missing; all earlier ones are stored, and no later ones", r.Uncertain)
 	}
-	if r.Unknown && c.IdempotencyKey != "" {
+	switch local := c.loc.Can(store.Segments); { // only files are recovered
+	case !r.Unknown:
+	case c.Atomic && c.IdempotencyKey != "":
+		c.report("%s: the whole input may have been stored; repeat the command, which stores it only if it is missing", path)
+	case c.IdempotencyKey != "":
 		c.report("%s: more records may have been stored; repeat the command to store the rest", path)
-	} else if r.Unknown && c.Atomic {
+	case c.Atomic:
 		c.report("%s: the whole input may have been stored; check the log before you repeat the command", path)
-	} else if r.Unknown && c.loc.Can(store.Segments) { // only files are recovered
+		if local {
+			c.hint("before you count its records, open the log for appending: jlq append " + human.ShellQuote(path) + " </dev/null")
+		}
+		c.hint("a command that has --idempotency-key from its first run is safe to repeat")
+	case local:
 		c.report("%s: more records may have been stored; the count is known once the log is reopened for appending", path)
 	}
 	if r.Keyless > 0 {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 
 	"example.com/jlq/topic"
 )
@@ -64,6 +65,9 @@ func (b *Batch) KeepTogether(lines []int) {
 // NotStored stands for a record without an ID.
 var NotStored = topic.ID{Partition: -1}
 
+// UnknownOffset is in the ID of a repeated record whose offset the log has forgotten.
+const UnknownOffset uint64 = math.MaxUint64
+
 // Routing selects where records go. By default, a topic distributes them round-robin.
 type Routing struct {
 	// Key is the field that selects a partition of a topic. Records without it are
@@ -98,10 +102,11 @@ var (
 type Result struct {
 	Stored   uint64
 	Repeated uint64 // those of them that an earlier append with the same idempotency key had stored
+	Again    uint64 // those of them that it had stored, but that were lost; readers may get them twice
 	Unknown  bool   // a failed append may have stored more; reopening the log decides
 
 	// For one partition: the stored records are in [First, Next), possibly among those
-	// of other writers.
+	// of other writers. That does not hold for repeated records.
 	First, Next uint64
 
 	// For a whole topic: the stored records by partition, and how many lacked the Key field.

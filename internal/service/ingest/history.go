@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"example.com/jlq/internal/base/private"
@@ -14,38 +15,42 @@ import (
 	"example.com/jlq/partition"
 )
 
-var (
-	// ErrKeyBusy means that another process stored records with the key of an [Appender].
-	ErrKeyBusy = errors.New("another append is using the same idempotency key; repeat this one after it has ended")
-	// ErrForgotten means that a repeat cannot report the IDs of its first records.
-	ErrForgotten = errors.New("the log no longer knows the offsets of the first records that the idempotency key stored")
-)
+// ErrKeyBusy means that another process stored records with the key of an [Appender].
+var ErrKeyBusy = errors.New("another append has used the same idempotency key since this one began; repeat this one when no other is running")
 
 // history is what the earlier attempts of a sequence have stored.
 type history struct {
-	known  bool    // the key has entries
-	shares []share // by partition; a single log has one
+	entries []batches.Entry // of all partitions, ordered by To
+	shares  []share         // by partition; a single log has one
 
-	checks   []batches.Entry // those whose digest is not compared yet, ordered by To
+	checks   []batches.Entry // those whose digest is not compared yet
 	verified uint64          // the leading records that are known to equal the earlier input
 	horizon  uint64          // the leading records that must equal it
 	final    bool            // the input must end at horizon
+
+	repeats uint64 // the records that find has found
+	lost    bool   // it has missed one that an earlier attempt stored
 }
 
 // share is the state of a sequence in one partition.
 type share struct {
-	spans []span        // those that the input has not passed
-	last  batches.Entry // the condition of the next request
+	spans    []span        // those that the input has not reached, ordered by From
+	open     []span        // those that have the partition's next record, newest first
+	intact   uint64        // the highest To of an entry that is not lost
+	refilled uint64        // the highest To of an entry that stored lost records again
+	last     batches.Entry // the condition of the next request
+
+	skipped bool // the partition's previous record was repeated
+	warned  bool
 
 	records [][]byte // those of the current flush
 	slots   []int    // their indexes in sequence.held
 }
 
-// span is an entry without the records that a later one has stored again.
+// span is an entry, and the position of the input in it.
 type span struct {
 	batches.Entry
-	end  uint64 // replaces To
-	used uint64 // its records that the input has passed
+	used uint32 // its records that the input has passed
 }
 
 // recall sets the history and the layout. Without lookup it assumes that the key is new, and flush
@@ -62,28 +67,27 @@ func (s *sequence) recall(ctx context.Context, t target, lookup bool) (err error
 			return err
 		}
 	}
-	all := slices.Concat(entries...)
-	if err := s.chooseLayout(t, count, all); err != nil {
+	s.entries, s.shares = slices.Concat(entries...), make([]share, count)
+	if err := s.chooseLayout(t, count, s.entries); err != nil {
 		return err
 	}
-	s.known, s.shares = len(all) > 0, make([]share, count)
 	for i, entries := range entries {
-		share := &s.shares[i]
-		share.last = batches.Last(entries)
-		end := share.last.To
-		for _, e := range slices.Backward(entries) {
-			if e.From >= end {
-				continue
+		share, reached := &s.shares[i], uint64(0)
+		for _, e := range entries {
+			if !e.Lost {
+				share.intact = max(share.intact, e.To)
 			}
-			share.spans = append(share.spans, span{Entry: e, end: min(e.To, end)})
-			if e.To <= end {
-				s.checks = append(s.checks, e)
+			if e.From < reached {
+				share.refilled = max(share.refilled, e.To)
 			}
-			end = e.From
+			reached = max(reached, e.To)
+			share.spans = append(share.spans, span{Entry: e})
 		}
-		slices.Reverse(share.spans)
+		share.last = batches.Last(entries)
+		slices.SortFunc(share.spans, func(a, b span) int { return cmp.Compare(a.From, b.From) })
 	}
-	slices.SortFunc(s.checks, func(a, b batches.Entry) int { return cmp.Compare(a.To, b.To) })
+	slices.SortFunc(s.entries, func(a, b batches.Entry) int { return cmp.Compare(a.To, b.To) })
+	s.checks = s.entries
 	for _, e := range s.checks {
 		if !e.Lost { // a key does not stand for records that the log has lost
 			s.horizon, s.final = e.To, s.final || e.Final
@@ -107,46 +111,83 @@ func (s *sequence) compare() error {
 	return nil
 }
 
-// find marks record s.count as repeated if an earlier attempt has stored it.
-func (s *sequence) find(t target, record *slot, data, source []byte) error {
-	share := &s.shares[record.partition]
-	for len(share.spans) > 0 && share.spans[0].end <= s.count {
-		share.spans = share.spans[1:]
-	}
-	if len(share.spans) == 0 {
-		return nil
-	}
-	span := &share.spans[0]
-	if s.count < span.From && s.count >= s.horizon {
-		share.spans = nil // only lost entries follow, so nothing shows that it was stored
-		return nil
-	} else if s.count < span.From {
-		// Its entry is forgotten, or this is other input, which a comparison will show.
-		record.stored, record.repeated, record.forgotten = true, true, true
-		return nil
-	}
-	record.offset = span.First + span.used
-	span.used++
-	found, replaced := !span.Lost, span.end < span.To
-	if span.Lost && (!s.Atomic || replaced) { // an atomic batch is stored again as a whole
-		err := t.with(int(record.partition), true, func(p *partition.Partition) error {
-			stored, err := p.Get(record.offset)
-			if outside, ok := errors.AsType[*partition.RangeError](err); ok {
-				found = replaced && outside.Gone() > 0 // the attempt that replaced the rest has seen it
-				return nil
-			}
-			// A member that varies precedes those of the source.
-			varies := !bytes.Equal(data, source) && len(source) > 1
-			found = bytes.Equal(stored, data) || varies && len(stored) == len(data) && bytes.HasSuffix(stored, source[1:])
-			return err
-		})
-		if err != nil {
-			return fmt.Errorf("cannot check the records that the idempotency key stored: %w", err)
+// reused returns the error for other input. It says what the key has stored, because a corrected
+// input would store that again under a new key.
+func (s *sequence) reused(format string, args ...any) error {
+	count, first, next := uint64(0), uint64(math.MaxUint64), uint64(0)
+	for _, e := range s.entries {
+		if !e.Lost {
+			count += uint64(e.Count)
+			first, next = min(first, e.First), max(next, e.Next())
 		}
 	}
-	if !found {
-		share.spans = nil // all later records follow it again, which keeps their order
+	stored := segment.Plural(s.horizon, "record")
+	switch {
+	case s.spread() && count < s.horizon:
+		stored = fmt.Sprintf("between %d and %s", count, stored)
+	case s.spread():
+	case count != s.horizon: // some entries are forgotten or lost
+		stored += fmt.Sprintf(" up to offset %d", next-1)
+	case count == 1:
+		stored += fmt.Sprintf(" at offset %d", first)
+	default:
+		stored += fmt.Sprintf(" between offsets %d and %d", first, next-1)
 	}
-	record.stored, record.repeated = found, found
+	return s.fail(fmt.Errorf("%w: %s; the key has stored %s, so use a new key only for records that are not stored yet",
+		partition.ErrKeyReused, fmt.Sprintf(format, args...), stored))
+}
+
+// find marks record s.count as repeated if the log has it from an earlier attempt.
+func (s *sequence) find(t target, record *slot, data, source []byte) (err error) {
+	share := &s.shares[record.partition]
+	for ; len(share.spans) > 0 && share.spans[0].From <= s.count; share.spans = share.spans[1:] {
+		share.open = append(share.open, share.spans[0])
+		slices.SortFunc(share.open, func(a, b span) int { return cmp.Compare(b.First, a.First) })
+	}
+	share.open = slices.DeleteFunc(share.open, func(e span) bool { return e.used == e.Count || e.To <= s.count })
+
+	// Without an entry, the record is new unless later ones are stored. In that case its entry is
+	// forgotten, or this is other input, which a comparison will show.
+	found := len(share.open) == 0 && s.count < share.intact
+	changed := len(share.open) == 0 && len(share.spans) > 0
+	record.offset = UnknownOffset
+	for i := range share.open {
+		span := &share.open[i]
+		span.used++
+		if found || span.used > span.Count-span.Cut {
+			continue
+		}
+		record.offset = span.First + uint64(span.used-1)
+		found, changed = !span.Lost, span.Lost
+		if span.Lost && !s.Atomic {
+			if found, err = s.survives(t, record, data, source); err != nil {
+				return fmt.Errorf("cannot check the records that the idempotency key stored: %w", err)
+			}
+		}
+	}
+	record.stored, record.repeated, record.again = found, found, changed && !found
+	record.afterGap, share.skipped = share.skipped, found
+	if found {
+		s.repeats++
+	} else if changed || len(share.open) > 0 {
+		s.lost = true
+	}
 	return nil
+}
+
+// survives reports whether record s.count, whose entry is lost, is still at its offset.
+func (s *sequence) survives(t target, record *slot, data, source []byte) (bool, error) {
+	var stored []byte
+	offset := record.offset
+	err := t.with(int(record.partition), true, func(p *partition.Partition) (err error) {
+		stored, err = p.Get(offset)
+		return err
+	})
+	if outside, ok := errors.AsType[*partition.RangeError](err); ok {
+		// The attempt that replaced the lost records saw this one before it was trimmed.
+		return outside.Gone() > 0 && s.count < s.shares[record.partition].refilled, nil
+	}
+	// A member that varies precedes those of the source.
+	varies := !bytes.Equal(data, source) && len(source) > 1
+	return bytes.Equal(stored, data) || varies && len(stored) == len(data) && bytes.HasSuffix(stored, source[1:]), err
 }

@@ -16,7 +16,7 @@ import (
 // layoutHashBits is the size of the hash in a layout's code. The number of partitions precedes it.
 const layoutHashBits = 40
 
-var errLayout = fmt.Errorf("%w, or with other routing: a repeat needs the same key field, and the same partitions visible to producers", partition.ErrKeyReused)
+var errLayout = fmt.Errorf("%w, or with other routing: to repeat the first append, use the same key field or partition, and restore the partitions that were then visible to producers", partition.ErrKeyReused)
 
 // layout divides a sequence among partitions in the same way in every attempt. Stored entries
 // depend on its formulas, so they are part of the format.

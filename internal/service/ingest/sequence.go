@@ -24,7 +24,7 @@ var ErrSpread = fmt.Errorf("%w: they go to several partitions of the topic", par
 
 // sequence is one attempt to store an input that is atomic or has an idempotency key. It numbers
 // the valid records, because the boundaries of batches differ between attempts. Each partition
-// stores its share in order, so what it lacks is always the end of that share.
+// stores its share in order, so it lacks only the end of that share, and any records that it has lost.
 //
 // A record passes through add, flush and release. It is held between those until the input is known
 // to be that of the earlier attempts, or until an atomic input ends. Any error ends the attempt.
@@ -43,25 +43,43 @@ type sequence struct {
 	held    []slot // the last of those records, which are not released
 	copied  int    // held[:copied] do not refer to the caller's memory
 	missing int    // the size of the lines in held that no earlier attempt stored
+	lines   []byte // an atomic input before its last batch
 }
 
-// slot is a record of a sequence.
+// slot is a record of a sequence. In an atomic one, it is a run of records in the same state, without
+// data or digest.
 type slot struct {
-	data      []byte         // nil if it is repeated
-	digest    batches.Digest // of the input up to and including it
-	offset    uint64         // if it is stored
+	data   []byte         // nil if it is repeated
+	digest batches.Digest // of the input up to and including it
+	offset uint64         // if it is stored; it can be UnknownOffset
+	count  uint32
+	slotState
+}
+
+type slotState struct {
 	partition int32
 	stored    bool
 	repeated  bool // an earlier attempt stored it
-	forgotten bool // it is repeated, but its offset is unknown
+	again     bool // it is not repeated, but readers may have got it from an earlier attempt
+	afterGap  bool // the previous record of its partition is repeated
 	keyless   bool // it was routed round-robin
 }
 
-const slotBytes = 48
+const slotBytes = 56
+
+// offsetAt returns the offset of record i of a run.
+func (r *slot) offsetAt(i uint32) uint64 {
+	if r.offset == UnknownOffset {
+		return UnknownOffset
+	}
+	return r.offset + uint64(i)
+}
 
 // add takes the next records of the input, which must be valid.
 func (s *sequence) add(t target, b *Batch) error {
-	s.held = slices.Grow(s.held, len(b.Records))
+	if !s.Atomic {
+		s.held = slices.Grow(s.held, len(b.Records))
+	}
 	for i, data := range b.Records {
 		source := data
 		if b.Sources != nil && b.Sources[i] != nil && s.IdempotencyKey != "" {
@@ -69,7 +87,7 @@ func (s *sequence) add(t target, b *Batch) error {
 		}
 		s.digest = s.digest.Add(source)
 		s.size += int64(len(data)) + 1
-		s.held = append(s.held, slot{digest: s.digest})
+		s.held = append(s.held, slot{count: 1})
 		record := &s.held[len(s.held)-1]
 		if s.spread() {
 			key := b.partitionKey(i, source)
@@ -83,37 +101,49 @@ func (s *sequence) add(t target, b *Batch) error {
 				return s.fail(ErrSpread)
 			}
 		}
-		if s.known {
+		if len(s.entries) > 0 {
 			if err := cmp.Or(s.compare(), s.find(t, record, data, source)); err != nil {
 				return err
 			}
 		}
+		s.count++
+		if s.Atomic {
+			s.holdAtomic(data, b.more)
+			continue
+		}
+		record.digest = s.digest
 		if !record.repeated {
 			record.data = data
 			s.missing += len(data) + 1
 		}
-		s.count++
 	}
 	return nil
 }
 
 // flush stores the records that need not be held any longer, and returns their number for release.
-// end means that the input is complete. A stream has then stored everything already, so it never
+// b is the latest batch. At its end, a stream has stored everything already, so it never
 // marks an entry as final: its producer may have died.
-func (s *sequence) flush(t target, end bool, total *Result) (n int, err error) {
-	base := s.count - uint64(len(s.held))
+func (s *sequence) flush(t target, b *Batch, total *Result) (n int, err error) {
+	base, end := s.count-uint64(len(s.held)), !b.more
 	full := s.missing+len(s.held)*slotBytes > maxHeldBytes
 	switch {
 	case end && s.count < s.horizon:
 		return 0, s.reused("the earlier input had at least %s, and this one has %d", segment.Plural(s.horizon, "record"), s.count)
 	case s.Atomic && !end:
+		return 0, nil
+	case s.Atomic:
+		return len(s.held), s.flushAtomic(t, b.Records, total)
 	case s.count >= s.horizon, full && s.missing == 0 && !s.needIDs:
 		n = len(s.held)
 	case full || s.missing == 0:
 		n = int(max(s.verified, base) - base)
 	}
-	if s.needIDs && (n > 0 || full) && slices.ContainsFunc(s.held[:cmp.Or(n, len(s.held))], func(r slot) bool { return r.forgotten }) {
-		return 0, s.fail(ErrForgotten)
+	// Any number of forgotten records can precede the first comparison, so they cannot all wait for it.
+	if n == 0 && full && s.missing == 0 && slices.ContainsFunc(s.held, func(r slot) bool { return r.offset == UnknownOffset }) {
+		for i := range s.held {
+			s.held[i].offset = UnknownOffset
+		}
+		n = len(s.held)
 	}
 
 	var active []int
@@ -140,34 +170,48 @@ func (s *sequence) flush(t target, end bool, total *Result) (n int, err error) {
 func (s *sequence) storeShare(p *partition.Partition, share *share, base uint64, n int, end bool) error {
 	records, slots := share.records, share.slots
 	share.records, share.slots = records[:0], slots[:0]
+	run := 0 // the leading records that have no repeated one between them, as an entry requires
 	for len(records) > 0 {
-		fit, to := len(records), n
-		if !s.Atomic {
-			fit = private.Of(p).FitAtomic(records)
+		for run == 0 || run < len(slots) && !s.held[slots[run]].afterGap {
+			run++
 		}
+		fit, to := private.Of(p).FitAtomic(records[:run]), n
 		if fit < len(records) {
 			to = slots[fit]
 		}
-		from := base + uint64(slots[0])
-		r := batches.Request{Records: records[:fit], After: share.last}
-		if from == 0 {
-			r.Expect = s.Expect
-		}
-		if s.IdempotencyKey != "" {
-			r.Input = batches.Input{Key: s.key, From: from, To: base + uint64(to), Digest: s.held[to-1].digest, Layout: s.code, Final: end && to == n}
-		}
-		entry, err := private.Of(p).StoreAtomic(r)
-		if err != nil {
+		in := batches.Input{From: base + uint64(slots[0]), To: base + uint64(to), Digest: s.held[to-1].digest, Final: end && to == n}
+		if err := s.request(p, share, in, records[:fit], slots[:fit]); err != nil {
 			return err
 		}
-		if logger := s.to.opts.Log.Logger; from < share.last.To && logger != nil {
-			logger.Warn(fmt.Sprintf("storing the input again from its record %d at offset %d, because the log has lost some of the records that its key stored",
-				from+1, entry.First), "log", p.Path())
+		records, slots, run = records[fit:], slots[fit:], run-fit
+	}
+	return nil
+}
+
+// request stores the records of some slots of held as one batch.
+func (s *sequence) request(p *partition.Partition, share *share, in batches.Input, records [][]byte, slots []int) error {
+	r := batches.Request{Records: records, After: share.last}
+	if in.From == 0 && s.repeats == 0 {
+		r.Expect = s.Expect
+	}
+	if s.IdempotencyKey != "" {
+		in.Key, in.Layout = s.key, s.code
+		r.Input = in
+	}
+	entry, err := private.Of(p).StoreAtomic(r)
+	if err != nil {
+		return err
+	}
+	share.last = entry
+	offset := entry.First
+	for _, i := range slots {
+		record := &s.held[i]
+		record.offset, record.stored = offset, true
+		offset += uint64(record.count)
+		if record.again && !share.warned {
+			private.Of(p).WarnStoredAgain(entry)
+			share.warned = true
 		}
-		for k, i := range slots[:fit] {
-			s.held[i].offset, s.held[i].stored = entry.First+uint64(k), true
-		}
-		share.last, records, slots = entry, records[fit:], slots[fit:]
 	}
 	return nil
 }
@@ -179,29 +223,39 @@ func (s *sequence) release(n int, b *Batch, total *Result) (stored int) {
 	}
 	for i := range s.held[:n] {
 		record, id := &s.held[i], s.id
-		switch id.Offset = record.offset; {
+		count := uint64(record.count)
+		switch {
 		case !record.stored:
 			id = NotStored
 		case s.spread():
 			id.Partition = int(record.partition)
-			total.PerPartition[id.Partition]++
+			total.PerPartition[id.Partition] += count
 			if record.keyless && s.Key != "" {
-				total.Keyless++
+				total.Keyless += count
 			}
 		default:
 			if stored == 0 && total.Stored == 0 {
-				total.First = id.Offset
+				total.First = record.offset
 			}
-			total.Next = id.Offset + 1
+			total.Next = record.offsetAt(record.count)
 		}
 		if record.stored {
-			stored++
+			stored += int(count)
+		}
+		if record.stored && record.again {
+			total.Again += count
 		}
 		if record.repeated {
-			total.Repeated++
+			total.Repeated += count
 		}
 		if !b.NoIDs && (record.stored || s.spread()) {
-			b.IDs = append(b.IDs, id)
+			b.IDs = slices.Grow(b.IDs, int(count))
+			for k := range record.count {
+				if record.stored {
+					id.Offset = record.offsetAt(k)
+				}
+				b.IDs = append(b.IDs, id)
+			}
 		}
 	}
 
@@ -220,10 +274,6 @@ func (s *sequence) release(n int, b *Batch, total *Result) (stored int) {
 }
 
 func (s *sequence) fail(err error) error { return s.to.loc.Error("append", err) }
-
-func (s *sequence) reused(format string, args ...any) error {
-	return s.fail(fmt.Errorf("%w: %s; use a new key for new records", partition.ErrKeyReused, fmt.Sprintf(format, args...)))
-}
 
 // eachPartition calls [target.with] concurrently. unknown means that a failed call may have stored records.
 func eachPartition(t target, numbers []int, hidden bool, f func(int, *partition.Partition) error) (unknown bool, err error) {
@@ -275,7 +325,7 @@ func (d *Destination) appendSequence(ctx context.Context, t target, b *Batch, to
 		if err := s.add(t, b); err != nil {
 			return 0, err
 		}
-		n, err := s.flush(t, !b.more, total)
+		n, err := s.flush(t, b, total)
 		switch {
 		case errors.Is(err, batches.ErrStale) && b.sequence == nil:
 			continue // b is the whole input, so it can be compared from its start

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -189,20 +190,42 @@ func TestKeyIsThatOfAppendAtomic(t *testing.T) {
 }
 
 func TestRepeatAfterLoss(t *testing.T) {
-	for atomic, want := range map[bool]string{false: "1 9 3 2 3", true: "1 9 3 1 2 3"} {
+	for atomic, want := range map[bool]string{false: "9 2 9 9 5 1 3 4", true: "9 2 9 9 5 1 2 3 4 5"} {
 		a := toPartition(t)
 		a.IdempotencyKey, a.Atomic = "k", atomic
-		for run := range 3 {
-			_, _, err := attempt(t, *a, strings.NewReader("1\n2\n3\n"))
+		if !atomic {
+			a.Expect = new(uint64(0))
+		}
+		var warnings strings.Builder
+		a.To.opts.Log.Logger = slog.New(slog.NewTextHandler(&warnings, nil))
+		path, lines := filepath.Join(a.To.loc.Path(), "00000000000000000000.jsonl"), strings.Fields(want)
+		for run, again := range []int{0, len(lines) - 5, 0} {
+			got, ids, err := attempt(t, *a, strings.NewReader("1\n2\n3\n4\n5\n"))
 			require.NoError(t, cmp.Or(err, a.To.Close()))
+			require.EqualValues(t, again, got.Again)
 			if run == 0 {
-				require.NoError(t, os.WriteFile(filepath.Join(a.To.loc.Path(), "00000000000000000000.jsonl"), []byte("1\n9\n3\n"), 0o600))
+				require.NoError(t, os.WriteFile(path, []byte("9\n2\n9\n9\n5\n"), 0o600))
+				continue
+			}
+			for i := range 5 {
+				require.Equal(t, fmt.Sprint(i+1), lines[ids[i].Offset])
 			}
 		}
-		data, err := os.ReadFile(filepath.Join(a.To.loc.Path(), "00000000000000000000.jsonl"))
+		data, err := os.ReadFile(path)
 		require.NoError(t, err)
-		require.Equal(t, strings.Fields(want), strings.Fields(string(data)))
+		require.Equal(t, lines, strings.Fields(string(data)))
+		require.Equal(t, 1, strings.Count(warnings.String(), "stored records again"))
 	}
+}
+
+func TestAtomicInputTakesFewSlots(t *testing.T) {
+	a := toPartition(t)
+	a.Atomic, a.IdempotencyKey = true, "k"
+	require.NoError(t, appendText(t, &Appender{To: a.To, Routing: Routing{IdempotencyKey: "k"}}, strings.Repeat("1\n", 50)))
+	require.NoError(t, appendText(t, a, strings.Repeat("1\n", 100)))
+	require.Less(t, len(a.batch.sequence.held), 5)
+	require.NoError(t, a.Finish())
+	require.Len(t, contents(t, a.To)[0], 100)
 }
 
 func TestForgottenEntries(t *testing.T) {
@@ -213,9 +236,18 @@ func TestForgottenEntries(t *testing.T) {
 	second := batches.Input{Key: batches.NewKey("k"), From: 1, To: 2, Digest: batches.Digest(0).Add([]byte("1")).Add([]byte("2"))}
 	_, err = private.Of(logs[0]).StoreAtomic(batches.Request{Records: Lines([]byte("2")), Input: second})
 	require.NoError(t, err)
-	_, _, err = attempt(t, *a, strings.NewReader("1\n2\n3\n"))
-	require.ErrorIs(t, err, ErrForgotten)
-	require.NoError(t, appendText(t, a, "1\n2\n3\n"))
+	_, ids, err := attempt(t, *a, iotest.OneByteReader(strings.NewReader("9\n2\n3\n")))
+	require.ErrorContains(t, err, "has stored 2 records up to offset 0")
+	require.Empty(t, ids)
+	_, ids, err = attempt(t, *a, strings.NewReader("1\n2\n3\n"))
+	require.NoError(t, err)
+	require.Equal(t, []topic.ID{{Offset: UnknownOffset}, {Offset: 0}, {Offset: 1}}, ids)
+
+	defer func(limit int) { maxHeldBytes = limit }(maxHeldBytes)
+	maxHeldBytes = 1
+	a.Ack = func([]topic.ID) error { return nil }
+	require.NoError(t, appendText(t, a, "1\n"))
+	require.Empty(t, a.batch.sequence.held)
 	require.Equal(t, []string{"2", "3"}, contents(t, a.To)[0])
 }
 

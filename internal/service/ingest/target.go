@@ -24,7 +24,8 @@ type target interface {
 	append(ctx context.Context, b *Batch, total *Result) (stored int, err error)
 	// partitions returns those that can be opened, and the first error.
 	partitions(hidden bool) ([]*partition.Partition, error)
-	// numbers returns those of the existing partitions, which are below count. A single log is number 0.
+	// numbers returns the numbers of the partitions that exist, and the count of all partitions,
+	// including deleted ones. A single log is partition 0 of 1.
 	numbers() (existing []int, count int)
 	// with calls f with a partition that is open for appending. hidden permits one that is hidden from producers.
 	with(number int, hidden bool, f func(*partition.Partition) error) error
