@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
 	"sync"
 
 	"example.com/jlq/index"
@@ -205,6 +206,7 @@ func (a *Active) check(name string, opened vfs.Info, size int64) error {
 // is the number of entries written. On failure it removes a partial entry, except for a mark.
 func (a *Active) Publish(ends []int64) (k int, err error) {
 	a.scratch = a.scratch[:0]
+	a.scratch = slices.Grow(a.scratch, len(ends)*index.EntrySize)
 	for _, end := range ends {
 		a.scratch = index.AppendEntry(a.scratch, end)
 	}
