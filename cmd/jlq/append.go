@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -181,7 +182,7 @@ func (a *app) appendCmd() *cobra.Command {
 }
 
 func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
-	path, files := args[0], args[1:]
+	path, files, started := args[0], args[1:], time.Now()
 	if c.loc = store.Resolve(nil, path); len(files) == 0 {
 		files = []string{"-"}
 	}
@@ -208,7 +209,8 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 		err = c.appendFile(cmd.Context(), files[i], pipes[i])
 	}
 	if err == nil && (c.Atomic || c.IdempotencyKey != "") {
-		err = c.shutdown.await(signalGrace) // the signal may be what ended the input
+		// A signal may be what ended the input. The wait for it at most doubles the time of a short run.
+		err = c.shutdown.await(min(signalGrace, time.Since(started)))
 	}
 	if err == nil {
 		err = c.Finish()

@@ -28,7 +28,7 @@ const (
 	// timeout(1) signals its command and then its process group, and systemd can follow
 	// SIGTERM with SIGHUP.
 	echoWindow = 50 * time.Millisecond
-	// signalGrace is how long a command waits for a late signal before it takes a pipe as complete.
+	// signalGrace is the longest that a command waits for a late signal before it takes a pipe as complete.
 	signalGrace = 25 * time.Millisecond
 	// forcedExit is how long a command has to close its files after a second signal.
 	forcedExit = 2 * time.Second
