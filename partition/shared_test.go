@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -308,4 +310,15 @@ func TestSharedSyncs(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, uint64(3), a.Durable())
 	require.NoError(t, errors.Join(a.Close(), b.Close()))
+}
+
+func TestSharedWriterAfterCompression(t *testing.T) {
+	var warnings strings.Builder
+	dir := t.TempDir()
+	withLog(t, dir, &Options{Shared: true, Logger: slog.New(slog.NewTextHandler(&warnings, nil))}, func(p *Partition) {
+		requireCommand(t, p, 0, 0)
+		withLog(t, dir, &Options{Shared: true, SegmentRecords: 3, Compress: true}, func(other *Partition) { requireCommand(t, other, 1, 3) })
+		requireCommand(t, p, 2, 6)
+	})
+	require.NotContains(t, warnings.String(), "WARN")
 }

@@ -123,6 +123,9 @@ func (a *Active) ReconcileShared() (report string, err error) {
 	if _, same, err := a.sameFile(a.Records, a.recInfo); same || err != nil || old.Size != end {
 		return "", err
 	}
+	if compressed, err := exists(a.fsys, a.Compressed()); compressed || err != nil {
+		return "", err // another writer has sealed the segment, and removed the plain file
+	}
 	e := edit{a: a, end: end, size: end, next: a.Base + records, recentAt: end}
 	return e.resolve(&fs.PathError{Op: "append", Path: a.Records, Err: ErrReplaced})
 }
