@@ -155,8 +155,8 @@ func (a *app) appendCmd() *cobra.Command {
   jlq append --compact app.jsonl pretty.json
   app | jlq append --segment-bytes 64M --segment-age 24h orders
   app | jlq append --key customer topic
-  jlq append --idempotency-key 2026-03-01 orders day.jsonl
-  jlq append --atomic orders events.jsonl`,
+  jlq append --idempotency-key 2026-03-01 orders more.jsonl
+  jlq append --atomic orders more.jsonl`,
 		Args: wantArgs(1, -1, "a LOG"),
 		RunE: c.run,
 	}

@@ -158,9 +158,12 @@ func (s *sequence) find(t target, record *slot, data, source []byte) (err error)
 			continue
 		}
 		record.offset = span.First + uint64(span.used-1)
-		found, changed = !span.Lost, span.Lost
-		if span.Lost && !s.Atomic {
-			if found, err = s.survives(t, record, data, source); err != nil {
+		replaced := i > 0 // the attempt that made a newer entry missed the record here
+		changed = span.Lost || replaced
+		if found = !changed; changed && !s.Atomic {
+			// An attempt that stored other lost records again has seen this one.
+			seen := !replaced && s.count < share.refilled
+			if found, err = survives(t, record, data, source, seen); err != nil {
 				return fmt.Errorf("cannot check the records that the idempotency key stored: %w", err)
 			}
 		}
@@ -175,8 +178,8 @@ func (s *sequence) find(t target, record *slot, data, source []byte) (err error)
 	return nil
 }
 
-// survives reports whether record s.count, whose entry is lost, is still at its offset.
-func (s *sequence) survives(t target, record *slot, data, source []byte) (bool, error) {
+// survives reports whether a record of a lost entry is still at its offset. If it is trimmed, the result is seen.
+func survives(t target, record *slot, data, source []byte, seen bool) (bool, error) {
 	var stored []byte
 	offset := record.offset
 	err := t.with(int(record.partition), true, func(p *partition.Partition) (err error) {
@@ -184,8 +187,7 @@ func (s *sequence) survives(t target, record *slot, data, source []byte) (bool, 
 		return err
 	})
 	if outside, ok := errors.AsType[*partition.RangeError](err); ok {
-		// The attempt that replaced the lost records saw this one before it was trimmed.
-		return outside.Gone() > 0 && s.count < s.shares[record.partition].refilled, nil
+		return outside.Gone() > 0 && seen, nil
 	}
 	// A member that varies precedes those of the source.
 	varies := !bytes.Equal(data, source) && len(source) > 1
