@@ -3,12 +3,10 @@ package partition
 import (
 	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
@@ -73,10 +71,6 @@ func (p *Partition) releaseKeys(plan *TrimPlan) error {
 	err := private.Of(p.Writer()).Paused(func(next uint64) error {
 		return errors.Join(p.checkJournal(next, append(ends, plan.NewStart)), p.journal.Close())
 	})
-	if vfs.IsDiskFull(err) { // the trim must make room
-		p.warn(fmt.Sprintf("the idempotency keys of the dropped records may be forgotten: %v", err))
-		return nil
-	}
 	return p.tolerateDamage(err)
 }
 
