@@ -185,7 +185,7 @@ func TestRepairForgetsKeys(t *testing.T) {
 	}
 }
 
-// A segment that is away may be restored, so its keys stay.
+// A missing segment may be restored, so its keys stay.
 func TestRepairKeepsKeysOfAbsentSegments(t *testing.T) {
 	for _, base := range []uint64{0, 6} {
 		mem := keyedLog(t)

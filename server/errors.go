@@ -74,7 +74,7 @@ func classify(err error) *apiError {
 		e.status = http.StatusServiceUnavailable
 	case errors.Is(err, partition.ErrKeyReused):
 		e.status, e.Reason = http.StatusUnprocessableEntity, "key_reused"
-	case errors.Is(err, partition.ErrNotAtomic) && !errors.Is(err, syscall.ENOSPC):
+	case errors.Is(err, partition.ErrNotAtomic):
 		e.status, e.Reason = http.StatusBadRequest, "not_atomic"
 		if errors.Is(err, batches.ErrTooLarge) || errors.Is(err, store.ErrTooLarge) {
 			e.status = http.StatusRequestEntityTooLarge
