@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/position"
 )
 
 // commitEntry is what a commit stores for one partition.
@@ -142,11 +141,8 @@ func (v *commitEntry) put(f offsets.Entries) error {
 	}
 	// A restore brings back an entry of the same generation, while the claim still reads the old files.
 	if loads := v.s.m.committer.Loads(); v.lost == nil && c.confirmedAt != loads && (v.next > e.Next || v.advances()) {
-		furthest := position.Position{Log: c.id, Offset: v.next, Check: v.check}
-		if v.progress.End() > 0 {
-			furthest = v.progress.Position(c.id)
-		}
-		if err := c.confirm(furthest); errors.Is(err, ErrLogTruncated) {
+		planned := offsets.Entry{Log: c.id, Next: v.next, Check: v.check, Progress: v.progress}
+		if err := c.confirm(planned.Furthest()); errors.Is(err, ErrLogTruncated) {
 			v.lost = err
 		} else if err != nil {
 			return &PartitionError{Partition: c.number, Err: err}

@@ -83,7 +83,8 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 	m := &Member{
 		g: g, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
-		roundTurn: make(chan struct{}, 1), committer: offsets.NewCommitter(g.src.place, g.name, g.opts.Mode, g.opts.Logger),
+		roundTurn: make(chan struct{}, 1),
+		committer: offsets.NewCommitter(g.src.place, g.name, g.opts.Mode, g.opts.Logger, g.confirmEntry),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.publish()

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -113,6 +114,23 @@ func (c *claim) confirm(p position.Position) error {
 		return err
 	}
 	return c.diverged(result)
+}
+
+// confirmEntry is like confirm, for a committed entry whose claim may have ended.
+func (g *Group) confirmEntry(key string, e offsets.Entry) error {
+	if !g.src.restorable() {
+		return nil
+	}
+	_, number, err := offsets.ParseKey(key)
+	if err != nil {
+		return err
+	}
+	c := g.newClaim(number)
+	c.gen = e.Gen
+	if err := c.openLog(); err != nil {
+		return err
+	}
+	return errors.Join(c.confirm(e.Furthest()), c.closeLog())
 }
 
 // diverged returns a [*TruncatedError] if a position belongs to another history.

@@ -6,11 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/partition"
 )
 
@@ -201,5 +204,33 @@ func TestLeftRecordWasReplaced(t *testing.T) {
 			require.NoError(t, err)
 		}
 		require.NoError(t, m.Close())
+	}
+}
+
+// A member stores its commits again if offsets.json was rewritten without them, as release 0.2.0 does.
+// A restore looks the same in that file, so the records must decide.
+func TestJournaledCommitAfterARestore(t *testing.T) {
+	for history, want := range map[string]uint64{"old": 10, "new": 5} {
+		t.Run(history, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { // the clock stands still, so only Close folds the journal
+				path := t.TempDir()
+				extend(t, path, "old", 5)
+				g := open(t, vfs.OS, path, Options{CommitEvery: -1, Poll: time.Hour})
+				m := join(t, g)
+				ackNext(t, m, 5)
+				require.NoError(t, m.CommitSync())
+				require.NoError(t, m.committer.Replace(func(offsets.Entries) error { return nil }))
+				restore := backUp(t, path, allFiles)
+				extend(t, path, "old", 5)
+				ackNext(t, m, 5)
+				require.NoError(t, m.CommitSync())
+
+				require.NoError(t, os.Remove(g.src.place.Journal()))
+				restore(false)
+				extend(t, path, history, 9)
+				require.NoError(t, m.Close())
+				require.Equal(t, want, place(t, g))
+			})
+		})
 	}
 }

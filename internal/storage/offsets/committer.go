@@ -33,11 +33,12 @@ type Entries interface {
 // Committer stores the changes that one member makes to the entries that it has claimed.
 // It is safe for concurrent use, and must be closed.
 type Committer struct {
-	place  Place
-	group  string
-	perm   fs.FileMode
-	logger *slog.Logger
-	loads  atomic.Uint64
+	place   Place
+	group   string
+	perm    fs.FileMode
+	logger  *slog.Logger
+	confirm func(key string, e Entry) error
+	loads   atomic.Uint64
 
 	turn    chan struct{}    // guards the rest; a mutex would stop the clock of testing/synctest
 	open    *openJournal     // nil until Append needs it
@@ -50,8 +51,13 @@ type Committer struct {
 
 // NewCommitter returns a Committer for a group. It does no I/O. perm is as for [Update].
 // logger receives fallbacks to the previous version, and errors that fail no commit.
-func NewCommitter(p Place, group string, perm fs.FileMode, logger *slog.Logger) *Committer {
-	return &Committer{place: p, group: group, perm: perm, logger: logger, turn: make(chan struct{}, 1), pending: map[string]Entry{}}
+// confirm returns an error unless an entry is valid in the log that is at p now. It runs on any
+// goroutine, under the lock of the file.
+func NewCommitter(p Place, group string, perm fs.FileMode, logger *slog.Logger, confirm func(key string, e Entry) error) *Committer {
+	return &Committer{
+		place: p, group: group, perm: perm, logger: logger, confirm: confirm,
+		turn: make(chan struct{}, 1), pending: map[string]Entry{},
+	}
 }
 
 // Loads returns how often the Committer has read offsets.json. While the result stays the same,
@@ -165,10 +171,18 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 
 // forgetStored forgets the pending entries, except those that f still has in their earlier
 // state. Release 0.2.0 leaves them so, because it rewrites the file without reading the journal.
+// So does the restore of a backup, after which the log may have other records.
 func (c *Committer) forgetStored(f *File) {
-	maps.DeleteFunc(c.pending, func(key string, _ Entry) bool {
+	maps.DeleteFunc(c.pending, func(key string, e Entry) bool {
 		now, ok := f.Lookup(c.group, key)
-		return !ok || !reflect.DeepEqual(now, c.stored[key])
+		if !ok || !reflect.DeepEqual(now, c.stored[key]) || reflect.DeepEqual(now, e) {
+			return true
+		}
+		err := c.confirm(key, e)
+		if err != nil {
+			c.logger.Warn("the offsets file was replaced, and the latest commits are discarded", "group", c.group, "error", err)
+		}
+		return err != nil
 	})
 }
 

@@ -23,8 +23,10 @@ import (
 )
 
 func committer(fsys vfs.FS, p Place, group string) *Committer {
-	return NewCommitter(on(fsys, p), group, 0, slog.New(slog.DiscardHandler))
+	return NewCommitter(on(fsys, p), group, 0, slog.New(slog.DiscardHandler), alwaysValid)
 }
+
+func alwaysValid(string, Entry) error { return nil }
 
 // advance commits as the holder of generation 0 does.
 func advance(c *Committer, next uint64) error {
@@ -213,7 +215,7 @@ func TestFoldWaitsForSpace(t *testing.T) {
 			}
 			return nil
 		})
-		c := NewCommitter(on(full, p), "g", 0, slog.New(slog.NewTextHandler(&log, nil)))
+		c := NewCommitter(on(full, p), "g", 0, slog.New(slog.NewTextHandler(&log, nil)), alwaysValid)
 		require.NoError(t, advance(c, 4))
 		time.Sleep(4 * time.Second)
 		require.EqualValues(t, 4, visible(t, mem, p))
@@ -484,5 +486,17 @@ func TestRetriedFoldSyncsBeforeItRemoves(t *testing.T) {
 		}
 		require.NoError(t, c.Close())
 		requireFolded(t, mem, p, 3)
+	})
+}
+
+// The directory may be about to become a topic, which refuses any other file.
+func TestFoldCreatesNoFileInANewDirectory(t *testing.T) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+		for _, name := range []string{p.File, p.Prev(), p.Journal()} {
+			require.NoError(t, mem.Remove(name))
+		}
+		require.NoError(t, c.Close())
+		_, err := mem.Lstat(p.File)
+		require.ErrorIs(t, err, os.ErrNotExist)
 	})
 }

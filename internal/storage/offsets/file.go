@@ -24,6 +24,8 @@ type File struct {
 
 func emptyFile() File { return File{Format: Format, Groups: map[string]map[string]Entry{}} }
 
+func (f *File) empty() bool { return len(f.Groups) == 0 && len(f.Trims) == 0 }
+
 // Entry is a group's state in one partition.
 type Entry struct {
 	Next     uint64 `json:"next"`     // offset that is read next
@@ -45,6 +47,14 @@ func (e Entry) Position() position.Position {
 		return position.Position{}
 	}
 	return position.Position{Log: e.Log, Offset: e.Next, Check: e.Check}
+}
+
+// Furthest returns the position after the last record that is committed or in Progress.
+func (e Entry) Furthest() position.Position {
+	if e.Progress.End() > 0 {
+		return e.Progress.Position(e.Log)
+	}
+	return e.Position()
 }
 
 // Commit advances e to next for the claim with generation gen. check belongs to

@@ -23,8 +23,8 @@ func Read(p Place) (File, *Fallback, error) { return p.protocol.read(p) }
 
 // Update applies change to the offsets file, durably and under its lock. If
 // change returns an error, Update returns it and writes nothing. An unchanged
-// file is not rewritten. New files get the permission perm, or that of the log
-// if perm is 0.
+// file is not rewritten, and an empty one is not created. New files get the
+// permission perm, or that of the log if perm is 0.
 //
 // After any other error the file holds the old version, with one exception. If
 // the directory sync failed, it holds the new version, which a power loss may
@@ -75,7 +75,7 @@ func (compareAndSwap) update(p Place, perm fs.FileMode, change func(*File) error
 		if err := change(&f); err != nil {
 			return nil, err
 		}
-		if old == nil && len(f.Groups) == 0 && len(f.Trims) == 0 { // a mirror must see that the file was lost
+		if old == nil && f.empty() { // a mirror must see that the file was lost
 			return nil, errEmpty
 		}
 		// Progress must not make a commit fail. A pair has up to 42 bytes.

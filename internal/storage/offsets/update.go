@@ -46,6 +46,7 @@ func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 		}
 		// .prev is the only usable version until this returns, so it is not replaced.
 		err = vfs.ReplaceFile(fsys, p.File, data, perm)
+	case s.data == nil && s.file.empty(): // the log may be deleted, and its directory used for a new one
 	case bytes.Equal(data, s.data):
 		// Its writer may have been killed, or have failed, before the sync. Until then, a power
 		// loss can bring back the version that needs the journal.
