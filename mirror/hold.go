@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -101,8 +102,9 @@ func (j *job) hold() (stop func()) {
 	var saved map[int]progress // nil until an update succeeds
 	update := func(last bool) error {
 		j.mu.Lock()
-		at := maps.Clone(j.at)
+		copied := maps.Clone(j.at)
 		j.mu.Unlock()
+		at := copied
 		if place.Topic != "" && place.Partition >= 0 {
 			// A group holds every partition of its topic, so it skips those that are not copied.
 			at = j.withOthers(place, at[0])
@@ -116,6 +118,13 @@ func (j *job) hold() (stop func()) {
 			return err
 		}
 		_, err := offsets.Update(place, 0, func(f *offsets.File) error {
+			if f.Groups[name] == nil && len(copied) > 0 { // it may have been deleted with the source
+				present, err := j.sourcePresent(copied)
+				if err != nil {
+					return err
+				}
+				release = release || !present
+			}
 			if release {
 				delete(f.Groups, name)
 				return nil
@@ -170,6 +179,25 @@ func (j *job) hold() (stop func()) {
 			attempt(true)
 		}
 	}
+}
+
+// sourcePresent reports whether the path of the source still leads to any of the copied logs.
+func (j *job) sourcePresent(copied map[int]progress) (bool, error) {
+	for i, p := range copied {
+		log := j.from
+		if j.ofTopic {
+			log = log.partition(i)
+		}
+		now, err := log.Identify(context.Background())
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		// A directory without an ID may be a log that is being created, so the IDs must be equal.
+		if err != nil || now.Log == p.log {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // withOthers returns own as the position of the partition at place, and the end of each other

@@ -50,17 +50,17 @@ type positionEvent struct {
 
 var positionEvents = []positionEvent{
 	{name: "recreate", effect: harmful, breaks: true, apply: func(c *positionCell) {
-		c.remove()
+		c.betweenCommits(c.remove)
 		c.create()
 		c.append("b", 0, finalRecords)
 	}},
 	{name: "recreate-same", effect: harmful, except: "file", breaks: true, apply: func(c *positionCell) {
-		c.remove()
+		c.betweenCommits(c.remove)
 		c.create()
 		c.append("a", 0, finalRecords)
 	}},
 	{name: "restore", effect: harmful, breaks: true, apply: func(c *positionCell) {
-		c.remove()
+		c.betweenCommits(c.remove)
 		c.rename(c.backup(), c.log)
 		c.append("b", backupRecords, finalRecords)
 	}},
@@ -212,6 +212,7 @@ func (c *positionCell) trim(next int) {
 func (c *positionCell) rename(from, to string) { require.NoError(c.t, os.Rename(from, to)) }
 
 // remove deletes the log. It renames it first, because a running holder may add files meanwhile.
+// Call it between commits: one that has begun would write the old offsets to the log's successor.
 func (c *positionCell) remove() {
 	c.rename(c.log, filepath.Join(c.dir, "deleted"))
 	require.NoError(c.t, os.RemoveAll(filepath.Join(c.dir, "deleted")))
