@@ -109,13 +109,18 @@ func (f *File) verify() (shifted bool, err error) {
 	}
 	buf := scratch.Get().(*[MaxHeadBytes + checkBytes]byte)
 	defer scratch.Put(buf)
-	head, err := f.peek(buf[:MaxHeadBytes], 0)
+	// A read beyond the end takes a second system call, which could add the bytes of the next generation.
+	known := max(info.Size-f.state.Hole, 0)
+	if !mark.Empty {
+		known = max(known, int64(mark.HeadBytes))
+	}
+	head, err := f.peek(buf[:min(known, MaxHeadBytes)], 0)
 	if err != nil {
 		return false, err
 	}
 	replaced := !mark.Empty && !mark.matchesHead(head)
 	head = wholeLines(head)
-	if mark.Empty && (info.Size == 0 || bytes.HasPrefix(head, make([]byte, minHole))) {
+	if mark.Empty && bytes.HasPrefix(head, make([]byte, minHole)) {
 		head = nil // it was written after the search for a hole
 	}
 	changed := info.ModTime.UnixNano() != mark.Modified || info.Size != f.size || mark.Empty && len(head) > 0
