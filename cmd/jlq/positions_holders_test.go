@@ -106,7 +106,7 @@ var (
 	positionRecordID = regexp.MustCompile(fmt.Sprintf(`\`+positionRecord, `(\w+)`))
 	// routineReport matches the lines that only report progress. They raise no alarm, and excuse no gap.
 	routineReport = regexp.MustCompile(`(?m)^.*(jlq: serving|records? copied|not copied yet|dead.letter|file_rotated|` +
-		`reading the new ones|reopening it|following the new file|finished the old file).*\n`)
+		`reading the new ones|reopening it|following the new file|finished the old file|waiting for it to reappear).*\n`)
 )
 
 func recordIDs(text string) (ids []string) {
