@@ -23,7 +23,7 @@ var commandNeeds = map[string]store.Capability{
 	"audit": store.Verification, "audit init": store.Signing, "audit rotate": store.Signing, "audit accept": store.Signing,
 	"config": store.Retention, "roll": store.Segments,
 	"bench": store.Segments, "compress": store.Segments, "import": store.Segments, "index": store.Segments,
-	"repair": store.Segments, "verify": store.Verification, "view": store.Segments,
+	"repair": store.Segments, "verify": store.Verification,
 }
 
 // clusterFlags holds the flags that every command has for logs on a cluster.

@@ -46,7 +46,8 @@ unless another flag needs the JSON after them.
 -n prints the line of each record in its file, counted from 1. For a partition or topic it
 also prints the segment file, unless -h is given. Line numbers are derived from offsets, so
 they are too high after damage that destroyed newlines in the same segment. In input whose
-records are not lines, such as indented JSON, they count records.
+records are not lines, such as indented JSON, they count records, and grep warns of that.
+It also warns if it names a file that an editor must decode, a pipe or a URL.
 
 ` + vimgrepHelp + `
   :set grepprg=jlq\ grep\ --vimgrep grepformat=%f:%l:%c:%m
@@ -193,8 +194,10 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 		defer cancel(nil)
 		if lineNumbers {
 			segmented := slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Place().Bare })
-			style.Lines, style.ShowPath = render.NewLines(ctx, s.inputs), c.names || c.vimgrep || segmented && !c.noNames
-			p.Prefix = style.Prefix
+			style.ShowPath = c.names || c.vimgrep || segmented && !c.noNames
+			lines, warn := c.locate(ctx, s, render.Shown{File: style.ShowPath, Column: c.vimgrep && q.JQ == nil && !c.options.Invert})
+			defer warn()
+			style.Lines, p.Prefix = lines, style.Prefix
 		}
 		var stats query.Stats
 		switch {

@@ -161,7 +161,9 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 		ctx, cancel := liveOutput(cmd.Context(), a.out, q.Follow || s.hasPipe() && q.Sort == nil && f.valueFlag() == "")
 		defer cancel(nil)
 		if f.vimgrep {
-			style := render.Grep{Lines: render.NewLines(ctx, s.inputs), ShowPath: true, Column: true, Escape: a.out.Terminal}
+			lines, warn := a.locate(ctx, s, render.Shown{File: true})
+			defer warn()
+			style := render.Grep{Lines: lines, ShowPath: true, Column: true, Escape: a.out.Terminal}
 			p.Prefix = style.Prefix
 		}
 		var stats query.Stats

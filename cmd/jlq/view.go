@@ -5,17 +5,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
+	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/service/render"
 	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
-	"example.com/jlq/topic"
 )
 
 const viewLong = `view opens the file that holds a record in $VISUAL, $EDITOR or less, at the record's line.
@@ -30,8 +31,13 @@ micro, kakoune and Notepad++ open the file read-only. VS Code, Helix, Sublime Te
 emacsclient only go to the line: do not save the file there. An unrecognized editor gets
 only the file name, and the line is reported on stderr.
 
-For a compressed file or other stream, the editor gets a temporary copy of the decoded
-records, and --print counts the lines of that copy.
+Beyond the first 4 MiB of a file, less goes to the record's byte position and counts no lines.
+Type -n there to turn line numbers on.
+
+For a compressed segment, a compressed file or another stream, the editor gets a private
+temporary copy of the decoded records. For a URL, the copy has up to 1000 records on each side.
+It is removed when the editor's command exits, so make a graphical editor wait. --print names
+the original instead, with a warning if that may not lead an editor to the record.
 
 The exit code is 1 if there is no such record, and 2 if the editor fails.`
 
@@ -79,41 +85,27 @@ func (c *viewCommand) run(cmd *cobra.Command, args []string) error {
 		at.From = query.Bound{Kind: query.BeforeEnd, N: 1}
 	}
 
-	// The log is closed before the editor starts, so that jlq does not keep trimmed
-	// segments on disk. An incomplete index is an error even if the record is found.
-	var file string
-	var line uint64
-	var edited bool
 	c.keepPrefixes = at.From.Kind != query.AtTime
-	q := &query.Query{Range: at, Times: timeSearchOf(cmd)}
-	logErr := c.queryLogs(args[:1], &selectFlags{readFlags: c.readFlags, offsets: rangeFlag{text: position, given: true}}, q, false, func(s *source) error {
-		decoded := s.Streamed() && !c.print
-		if decoded {
-			if err := c.spool(cmd.Context(), s); err != nil {
-				return err
-			}
+	q := &query.Query{Range: at, Times: timeSearchOf(cmd), OptionalOffsets: !c.print}
+	return c.queryLogs(args[:1], &selectFlags{readFlags: c.readFlags, offsets: rangeFlag{text: position, given: true}}, q, false, func(s *source) error {
+		if c.print {
+			return c.printLocation(cmd.Context(), s, q, position)
 		}
-		lines := render.NewLines(cmd.Context(), s.inputs)
-		id, found, err := c.find(cmd.Context(), s, q)
-		if found {
-			file, line = lines.Find(&query.Record{ID: id})
-		}
-		if edited = found && decoded; edited { // the copy is removed with the source
-			err = cmp.Or(c.openEditor(file, line), err)
-		}
-		return err
+		return c.edit(cmd.Context(), s, q, position)
 	})
-	if edited {
-		return logErr
+}
+
+// printLocation prints FILE:LINE for the record that the user has called position.
+func (c *viewCommand) printLocation(ctx context.Context, s *source, q *query.Query, position string) error {
+	lines, warn := c.locate(ctx, s, render.Shown{File: true})
+	defer warn()
+	rec, found, logErr := c.find(ctx, s, q)
+	if !found {
+		return cmp.Or(logErr, missing("%s: no record at %s", s.path, position))
 	}
-	if file == "" {
-		return cmp.Or(logErr, missing("%s: no record at %s", path, position))
-	}
-	if _, err := os.Stat(file); err != nil && path != stdinArg {
-		return &usageError{err, "run 'jlq verify " + human.ShellPath(path) + "' for details"}
-	}
-	if !c.print {
-		return cmp.Or(c.openEditor(file, line), logErr)
+	file, line := lines.Find(&rec)
+	if !s.Streamed() && store.Resolve(nil, s.path).Can(store.Segments) && !exists(file) {
+		return &usageError{fmt.Errorf("%s: the file is missing", file), "run 'jlq verify " + human.ShellPath(s.path) + "' for details"}
 	}
 	if c.out.Terminal {
 		file = ui.Visible(file)
@@ -121,8 +113,25 @@ func (c *viewCommand) run(cmd *cobra.Command, args []string) error {
 	return cmp.Or(c.out.WriteLine(fmt.Appendf(nil, "%s:%d", file, line), "\n"), logErr)
 }
 
-// find identifies the record at q.Range.From.
-func (c *viewCommand) find(ctx context.Context, s *source, q *query.Query) (id topic.ID, found bool, err error) {
+// edit opens the editor at the record that the user has called position.
+func (c *viewCommand) edit(ctx context.Context, s *source, q *query.Query, position string) error {
+	release := s.close // so that jlq does not keep trimmed segments on disk
+	if s.Streamed() {
+		release = nil // the copy is removed with the source
+	}
+	if err := c.spool(ctx, s); err != nil {
+		return err
+	}
+	rec, found, logErr := c.find(ctx, s, q)
+	i := slices.IndexFunc(s.inputs, func(in query.Input) bool { return in.ID.Partition == rec.ID.Partition })
+	if !found || i < 0 {
+		return cmp.Or(logErr, missing("%s: no record at %s", s.path, position))
+	}
+	return cmp.Or(c.editRecord(ctx, c.stdin, s.inputs[i], rec.ID.Offset, rec.Position, release), logErr)
+}
+
+// find identifies the record at q.Range.From. An incomplete index is an error even if the record is found.
+func (c *viewCommand) find(ctx context.Context, s *source, q *query.Query) (rec query.Record, found bool, err error) {
 	at := q.Range.From
 	if s.Topic() != nil {
 		nth := uint64(1)
@@ -130,23 +139,41 @@ func (c *viewCommand) find(ctx context.Context, s *source, q *query.Query) (id t
 			q.Range, q.Reverse, nth = query.Range{}, true, at.N
 		}
 		q.Take = query.First(nth)
-		stats, err := s.Run(ctx, q, func(rec *query.Record) error { id = rec.ID; return nil })
-		return id, nth > 0 && stats.Matched == nth, err
+		stats, err := s.Run(ctx, q, func(next *query.Record) error { rec.ID = next.ID; return nil })
+		return rec, nth > 0 && stats.Matched == nth, err
 	}
-	rec, err := s.Get(ctx, q, nil)
+	rec, err = s.Get(ctx, q, nil)
+	unreadable := hasType[*partition.CorruptError](err) || errors.Is(err, partition.ErrTooLarge)
 	switch {
 	case hasType[*partition.RangeError](err) && at.Kind != query.AtOffset:
-		return id, false, nil
-	case (hasType[*partition.CorruptError](err) || errors.Is(err, partition.ErrTooLarge)) && rec.ID.Offset != reader.UnknownOffset:
+		return rec, false, nil
+	case unreadable && q.OptionalOffsets && at.Kind == query.BeforeEnd:
+		q.OptionalOffsets = false // only its offset can locate such a record
+		return c.find(ctx, s, q)
+	case unreadable && rec.ID.Offset != reader.UnknownOffset:
 		c.complain(err) // a good reason to open an editor
 		err = nil
 	}
-	return rec.ID, err == nil, err
+	return rec, err == nil, err
 }
 
-func (a *app) openEditor(file string, line uint64) error {
-	if err := a.ui.Edit(a.stdin, file, line); err != nil {
-		return &usageError{fmt.Errorf("view: %w", err), "set VISUAL or EDITOR to your editor, or use --print to get the file and line"}
+// editRecord opens the editor at a record of in.Log, and waits for it to exit. For a stream, in.Log
+// must be the spooled copy. If offset is [reader.UnknownOffset], the record is at position in a plain file.
+// release, if not nil, is called before the editor starts, and may close the log.
+func (a *app) editRecord(ctx context.Context, stdin io.Reader, in query.Input, offset uint64, position int64, release func() error) (err error) {
+	place, err := render.Place(ctx, a.ui, in, offset, position)
+	if err != nil {
+		return err
+	}
+	defer func() { err = cmp.Or(err, place.Close()) }()
+	if release != nil {
+		if err := release(); err != nil {
+			return err
+		}
+	}
+	a.ui.ClearProgress()
+	if err := a.ui.Edit(stdin, place); err != nil {
+		return &usageError{err, "set VISUAL or EDITOR to your editor, or use 'jlq view --print' to get the file and line"}
 	}
 	return nil
 }

@@ -58,13 +58,20 @@ const (
 	FlagIgnored        Code = "flag_ignored"
 )
 
+// A printed FILE:LINE may not lead an editor to its record.
+const (
+	LocationInexact  Code = "location_inexact"  // the line or column is not that of the input
+	LocationIndirect Code = "location_indirect" // they are, but FILE is not a plain text file
+)
+
 // DeadLettersKept means that a mirror's copy holds dead letters that its source has deleted.
 const DeadLettersKept Code = "dead_letters_kept"
 
 // harmless reports whether the result is right and complete despite the problem.
 func (c Code) harmless() bool {
 	switch c {
-	case ChecksumsUnreadable, BlankLine, IndexIgnored, IndexAwaited, SearchIndexIgnored, TimeScanned, FileRotated, ColumnRenamed, FlagIgnored, DeadLettersKept:
+	case ChecksumsUnreadable, BlankLine, IndexIgnored, IndexAwaited, SearchIndexIgnored, TimeScanned, FileRotated, ColumnRenamed, FlagIgnored,
+		DeadLettersKept, LocationIndirect:
 		return true
 	}
 	return false

@@ -43,6 +43,9 @@ const (
 // Envelope reports whether k is Docker, Journald, OTLP or Logfmt.
 func (k Kind) Envelope() bool { return k == Docker || k == Journald || k == OTLP || k == Logfmt }
 
+// Renumbers reports whether the nth record may be on another line of the input than the nth.
+func (k Kind) Renumbers() bool { return k == Values || k == Array || k == CRI || k.Envelope() }
+
 // Kinds lists the names of all kinds, beginning with "auto". It must not be modified.
 var Kinds = []string{
 	"auto", string(Lines), string(CR), string(Values), string(Array), string(Prefixed), string(CRI),
@@ -85,6 +88,9 @@ func (f Format) Warnings() (texts []string) {
 func (f Format) Plain() bool {
 	return f.Compression == "" && f.Encoding == "" && f.Binary == "" && (f.Kind == Lines || f.Kind == Auto)
 }
+
+// ReadableAsIs reports whether the stored bytes are UTF-8 text with newlines, which any editor shows as lines.
+func (f Format) ReadableAsIs() bool { return f.Compression == "" && f.Encoding == "" && f.Kind != CR }
 
 // String completes the sentence "the file is ...".
 func (f Format) String() string {

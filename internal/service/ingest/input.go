@@ -29,10 +29,7 @@ func (d *decoder) Read(p []byte) (int, error) {
 }
 
 // reframed reports whether the lines that Read returns differ in number from those of the input.
-func (d *decoder) reframed() bool {
-	kind := d.format.Load().Kind
-	return kind == frame.Values || kind == frame.Array || kind == frame.CRI || kind.Envelope()
-}
+func (d *decoder) reframed() bool { return d.format.Load().Kind.Renumbers() }
 
 // untimed counts the objects among items that lose their only time with their prefix.
 func (d *decoder) untimed(items []item) (n uint64) {

@@ -32,33 +32,45 @@ type logFiles struct {
 
 	named segment.Pair // the segment of the previous record
 	name  string       // its file, which may be compressed
+
+	// What find has returned so far.
+	used, anyCompressed bool
+	lost                bool // a record without a segment
 }
 
 // NewLines returns a map for the records of inputs.
 func NewLines(ctx context.Context, inputs []query.Input) Lines {
 	lines := Lines{}
 	for _, in := range inputs {
-		f := &logFiles{ctx: ctx, log: in.Log, files: []segment.Pair{{Records: in.Path}}}
-		if in.Log != nil && !private.Of(in.Log).Location().Can(store.Segments) {
-			f.log = nil // like a stream, it counts as one file
-		}
-		if f.log != nil {
-			f.files = private.Of(f.log).Files()
-		}
-		if f.log == nil || private.Of(f.log).Place().Bare {
-			f.known = math.MaxUint64
-		}
-		lines[logKey{in.Source, in.ID.Partition}] = f
+		lines[logKey{in.Source, in.ID.Partition}] = newLogFiles(ctx, in)
 	}
 	return lines
 }
 
+func newLogFiles(ctx context.Context, in query.Input) *logFiles {
+	f := &logFiles{ctx: ctx, log: in.Log, files: []segment.Pair{{Records: in.Path}}}
+	if in.Log != nil && !private.Of(in.Log).Location().Can(store.Segments) {
+		f.log = nil // like a stream, it counts as one file
+	}
+	if f.log != nil {
+		f.files = private.Of(f.log).Files()
+	}
+	if f.log == nil || private.Of(f.log).Place().Bare {
+		f.known = math.MaxUint64
+	}
+	return f
+}
+
 // Find returns the file that holds a record, and the record's line in
-// that file, counted from 1.
+// that file, counted from 1. A caller that prints them must also report [Lines.Notice].
 func (l Lines) Find(rec *query.Record) (file string, line uint64) {
-	f, offset := l[logKey{rec.Source, rec.ID.Partition}], rec.ID.Offset
+	return l[logKey{rec.Source, rec.ID.Partition}].find(rec.ID.Offset)
+}
+
+func (f *logFiles) find(offset uint64) (file string, line uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.used = true
 	if offset >= f.known {
 		// Knowing the end of the log only saves later reloads. If the end is
 		// damaged, the scan reports that when it gets there.
@@ -73,6 +85,7 @@ func (l Lines) Find(rec *query.Record) (file string, line uint64) {
 	}
 	i := sort.Search(len(f.files), func(i int) bool { return f.files[i].Base > offset })
 	if i == 0 {
+		f.lost = true
 		return f.log.Path(), 0 // its segment is no longer part of the log
 	}
 	if pair := f.files[i-1]; pair != f.named {
@@ -80,7 +93,7 @@ func (l Lines) Find(rec *query.Record) (file string, line uint64) {
 		if f.log != nil && !private.Of(f.log).Place().Bare {
 			// A segment that has been trimmed keeps its plain name.
 			if _, compressed, err := private.Of(f.log).Place().Segments(vfs.OS).StatStored(pair); err == nil && compressed {
-				f.name = pair.Compressed()
+				f.name, f.anyCompressed = pair.Compressed(), true
 			}
 		}
 	}

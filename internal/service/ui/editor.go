@@ -35,10 +35,13 @@ var editors = []struct {
 	{"notepad++", []string{"-ro", "-nLINE", "FILE"}},
 }
 
-// editorArgs returns the arguments to append to an editor's command line, or nil
-// for an unknown editor. The first known word decides, so that "env A=b vim" and
+// farBytes is the position from which less is sent to a byte. It counts only about 70 MB of lines in a second.
+const farBytes = 4 << 20
+
+// knownEditor returns the name and the arguments of the editor in a command line, or nil
+// arguments for an unknown editor. The first known word decides, so that "env A=b vim" and
 // quoted paths with spaces work.
-func editorArgs(command, file string, line uint64) (args []string) {
+func knownEditor(command string) (name string, args []string) {
 	var programs []string
 	for word := range strings.FieldsSeq(command) {
 		word = strings.Trim(word, `"'`)
@@ -50,31 +53,48 @@ func editorArgs(command, file string, line uint64) (args []string) {
 		}
 		programs = append(programs, word)
 	}
-	fill := strings.NewReplacer("FILE", file, "LINE", Int(line))
 	for _, program := range programs {
 		name, _, _ := strings.Cut(strings.ToLower(filepath.Base(program)), ".") // vim.basic, code.cmd
 		for _, editor := range editors {
 			if slices.Contains(strings.Fields(editor.names), name) {
-				for _, arg := range editor.args {
-					args = append(args, fill.Replace(arg))
-				}
-				return args
+				return name, editor.args
 			}
 		}
 	}
-	return nil
+	return "", nil
 }
 
-// Edit shows a line of a file in the user's editor and waits for it to exit.
-func (c *Console) Edit(stdin io.Reader, file string, line uint64) error {
-	command := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")), defaultPager)
+// editorArgs returns the arguments to append to an editor's command line.
+func (c *Console) editorArgs(command string, at Place) (args []string, err error) {
+	file := at.File
 	if strings.HasPrefix(file, "-") || strings.HasPrefix(file, "+") {
 		file = "./" + file // not an option or an editor command
 	}
-	args := editorArgs(command, file, line)
-	if args == nil {
+	name, pattern := knownEditor(command)
+	if name == "less" && at.Position >= farBytes {
+		return []string{"-n", fmt.Sprintf("+%dP", at.Position), file}, nil // -n stops it from counting lines
+	}
+	line, err := at.line()
+	if err != nil {
+		return nil, err
+	}
+	if pattern == nil {
 		c.Report("the options of editor %q are not known; go to line %d, and do not save the file", command, line)
-		args = []string{file}
+		return []string{file}, nil
+	}
+	fill := strings.NewReplacer("FILE", file, "LINE", Int(line))
+	for _, arg := range pattern {
+		args = append(args, fill.Replace(arg))
+	}
+	return args, nil
+}
+
+// Edit shows a line of a file in the user's editor and waits for it to exit.
+func (c *Console) Edit(stdin io.Reader, at Place) error {
+	command := cmp.Or(strings.TrimSpace(os.Getenv("VISUAL")), strings.TrimSpace(os.Getenv("EDITOR")), defaultPager)
+	args, err := c.editorArgs(command, at)
+	if err != nil {
+		return err
 	}
 
 	// As in git, the command is a program or a shell command.
@@ -92,7 +112,7 @@ func (c *Console) Edit(stdin io.Reader, file string, line uint64) error {
 	// A hangup or SIGTERM may reach only jlq, and must end the editor too.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGHUP, syscall.SIGTERM)
 	defer stop()
-	err := editor.Start()
+	err = editor.Start()
 	if err == nil {
 		defer context.AfterFunc(ctx, func() { _ = editor.Process.Signal(syscall.SIGTERM) })() // it may have exited
 		err = editor.Wait()

@@ -1,0 +1,79 @@
+package query
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math"
+	"os"
+	"sync"
+
+	"example.com/jlq/internal/record/compress"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/otlp"
+)
+
+// headBytes covers the MiB of text on which detection depends, in any encoding.
+const headBytes = 4 << 20
+
+// WatchFormat returns a function that finds the format of one member of s, including that of the text
+// inside a compressed stream. Call WatchFormat before the query and the function after it, because
+// a pipe shows its format only as it is read.
+func (*privateQuery) WatchFormat(s *Source, member int) func() (frame.Format, error) {
+	s = s.sources()[member]
+	if !s.pipe() {
+		return func() (frame.Format, error) {
+			if !s.streamed {
+				return frame.Format{}, nil
+			}
+			return s.decodedFormat(io.NewSectionReader(s.file, 0, math.MaxInt64))
+		}
+	}
+	// The decoder must still recognize a regular file, to stop at its current size.
+	if file, ok := s.reader.(*os.File); ok {
+		if start, err := file.Seek(0, io.SeekCurrent); err == nil {
+			return func() (frame.Format, error) {
+				return s.decodedFormat(io.NewSectionReader(file, start, math.MaxInt64-start))
+			}
+		}
+	}
+	head := new(pipeHead)
+	if s.reader != nil {
+		s.reader = io.TeeReader(s.reader, head)
+	}
+	return func() (frame.Format, error) {
+		head.mu.Lock()
+		defer head.mu.Unlock()
+		return s.decodedFormat(bytes.NewReader(head.data))
+	}
+}
+
+// decodedFormat returns the format of a stream that begins with raw.
+func (s *Source) decodedFormat(raw io.Reader) (frame.Format, error) {
+	text := frame.NewReader(compress.NewReader(raw), frame.Options{
+		Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: true, MaxBytes: s.opts.MaxRecordBytes, Batches: new(otlp.Reader),
+	})
+	// The format of stored input is decided before its first byte is returned. A head may end anywhere.
+	if _, err := text.Read(make([]byte, 1)); err != nil && err != io.EOF && !errors.Is(err, ErrMalformed) {
+		return frame.Format{}, err
+	}
+	f := text.Format()
+	f.Compression = s.format.Compression
+	if s.opts.Framing == Python && f.Kind == frame.Lines {
+		f.Kind = frame.Python
+	}
+	return f, nil
+}
+
+// pipeHead keeps the first headBytes that are written to it.
+type pipeHead struct {
+	mu   sync.Mutex // a read of the pipe can outlast the query
+	data []byte
+}
+
+func (h *pipeHead) Write(p []byte) (int, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.data = append(h.data, p[:min(len(p), headBytes-len(h.data))]...)
+	return len(p), nil
+}
