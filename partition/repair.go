@@ -67,7 +67,9 @@ type RepairReport struct {
 // changed or renumbered records are forgotten, as are those in damaged parts of their journal.
 //
 // A compressed segment whose records must change is decompressed first, and the original
-// is kept as <base>.zst.bad. One with a damaged seek table is left unchanged. An
+// is kept as <base>.zst.bad. One that another program has saved without a seek table is
+// compressed again, if all of it can be decoded. Even a plan then needs room for a compressed
+// copy in [os.TempDir]. Any other segment with a damaged seek table is left unchanged. An
 // incomplete plain file beside the intact compressed one is removed.
 //
 // The stored hashes of an audit log are rebuilt if its records lead to the signed root.
@@ -129,6 +131,7 @@ const (
 	ActionMeta     = "meta"     // replace a damaged partition.json, or the missing one of an audit log
 	ActionChecksum = "checksum" // compute checksums from the current records
 	ActionRemove   = "remove"   // remove a plain file that holds only the beginning of the compressed one
+	ActionCompress = "compress" // give a segment that another program compressed a seek table
 	ActionHashes   = "hashes"   // rebuild stored hashes of an audit log from its records
 	ActionRewind   = "rewind"   // return an audit log to the checkpoint that ends before Offset
 	ActionGroup    = "group"    // move a consumer group back to Offset
@@ -182,6 +185,8 @@ func (a RepairAction) String() string {
 			text += fmt.Sprintf("%s the file to %s and ", tense("rename", "renamed"), filepath.Base(a.Saved))
 		}
 		text += write + " a new one"
+	case ActionCompress:
+		text = fmt.Sprintf("%s; %s its content again", a.Reason, tense("compress", "compressed"))
 	case ActionRemove:
 		text = fmt.Sprintf("%s; %s the file", a.Reason, tense("remove", "removed"))
 	case ActionHashes, ActionSearch:

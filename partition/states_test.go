@@ -228,7 +228,7 @@ func allThere(t *testing.T, p *Partition) bool {
 			continue
 		}
 		_, away := errors.AsType[*SegmentAwayError](err)
-		require.True(t, away || errors.Is(err, ErrIndexMismatch), "%v", err)
+		require.True(t, away || errors.Is(err, ErrIndexMismatch) || segment.Undecodable(err) != nil, "%v", err)
 		return false
 	}
 	return true

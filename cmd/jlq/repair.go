@@ -45,6 +45,10 @@ written. repair cannot restore the original: it accepts the current content and
 computes new checksums for the segment. To undo the change, restore the file from a copy.
 Repairing damage also accepts the rest of its checksum block, about 64 KiB.
 
+An editor saves a compressed segment without its seek table, which makes it unreadable. If the
+whole file can be decoded, repair compresses it again, and treats any edit as in a plain
+segment. Even a dry run then needs room for a compressed copy in $TMPDIR.
+
 repair drops a partly written atomic batch, as a writer does. It forgets the idempotency keys
 of lost, changed or renumbered records, and those in the damaged parts of the batch journal,
 partition.json.batches. Repeating such an append stores its records again.

@@ -39,6 +39,12 @@ func TestViewOnATerminal(t *testing.T) {
 	r.tmux("send-keys", ":q", "Enter")
 	r.ended(0, "")
 
+	// less finds a record by its byte position.
+	r.typed("seq 1000000 1999999 >big; EDITOR=less jlq view big 765432")
+	r.await(`\A1765432$`)
+	r.press("q")
+	r.ended(0, "")
+
 	// Ctrl-C belongs to less, whether it is started directly or by a shell.
 	for _, editor := range []string{"", "less -S"} {
 		r.typed("EDITOR='" + editor + "' jlq view log 142")

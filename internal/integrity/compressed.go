@@ -41,12 +41,54 @@ func tableAdvice(p segment.Pair) string {
 		human.ShellPath(p.Compressed()), human.ShellPath(badCompressed(p)), human.ShellPath(p.Records))
 }
 
+const resavedReason = "an editor or another program saved the file without a seek table at its end"
+
+// resaved gives access to a compressed segment that lacks its seek table.
+func (l *Log) resaved(ctx context.Context, p segment.Pair) segment.Resaved {
+	return segment.Resaved{FS: l.FS, Pair: p, Step: func(int64) error { return context.Cause(ctx) }}
+}
+
+// planTable plans the repair of the seek table that e reports. It returns the segment as that
+// repair would leave it, or nil if p is unrepairable.
+func (r *repairer) planTable(p *plan, e *segment.CorruptError) (*segment.Handle, error) {
+	if !seekable.LacksTable(e) {
+		p.unrepairable = e.Err.Error() + "; " + tableAdvice(p.Pair)
+		return nil, nil
+	}
+	saved, err := r.FS.Lstat(p.path)
+	if err != nil {
+		return nil, err
+	} else if saved.Mode&fs.ModeSymlink != 0 {
+		p.unrepairable = segment.ErrSymlink.Error()
+		return nil, nil
+	}
+	h, err := r.resaved(r.ctx, p.Pair).Preview()
+	if damage, ok := errors.AsType[*seekable.DamageError](err); ok {
+		p.unrepairable = damage.Error() + "; " + tableAdvice(p.Pair)
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	p.resaved, p.info, p.end = &saved, h.RecInfo, h.RecInfo.Size
+	return h, nil
+}
+
 // damagedFrames reports every part of h that cannot be decoded. first is the damage that
 // stopped the classifier.
 func (v *verifier) damagedFrames(h *segment.Handle, first *segment.CorruptError) error {
 	advice := "restore the file from a copy, or " + v.repairAdvice()
 	if h.Frames == nil {
 		advice = tableAdvice(h.Pair)
+	}
+	if seekable.LacksTable(first) {
+		switch err := v.resaved(v.ctx, h.Pair).Check(); {
+		case err == nil:
+			first.Err, advice = errors.New(resavedReason), "repair makes it readable again; "+v.repairAdvice()
+		case errors.As(err, new(*seekable.DamageError)):
+			first.Err = err
+		case !errors.Is(err, fs.ErrNotExist): // otherwise it was removed meanwhile
+			return err
+		}
 	}
 	rec := segment.Stepped(h.Rec, func(int64) error { return context.Cause(v.ctx) })
 	for e := first; !v.stopped; {
@@ -156,6 +198,7 @@ func (s salvaged) ReadAt(p []byte, position int64) (n int, err error) {
 //	interrupted step             what the next repair finds
 //	sync the compressed file     both files, unchanged
 //	remove a stale plain file    the same, or only the compressed file
+//	restore the seek table       the same content, with or without it; see [segment.Resaved.Restore]
 //	write the plain file         the compressed file, unchanged
 //	rename the compressed file   both files; it stops if they differ, and either can be moved away
 //	apply                        a plain segment with holes
@@ -165,9 +208,20 @@ func (r *repairer) applyCompressed(p *plan) error {
 			return err
 		}
 	}
+	if p.resaved != nil {
+		if err := r.resaved(r.ctx, p.Pair).Restore(*p.resaved, &r.locks); err != nil {
+			return err
+		}
+	}
 	h, err := r.Open(p.Pair)
 	if err != nil {
 		return err
+	}
+	if p.resaved != nil {
+		if !r.locks.Holds(h.RecInfo) {
+			return errors.Join(&fs.PathError{Op: "repair", Path: p.path, Err: segment.ErrReplaced}, h.Close())
+		}
+		p.info, p.tableRestored = h.RecInfo, true
 	}
 	if !p.changesRecords() {
 		return errors.Join(r.writeSidecars(p, h.Rec), h.Close())

@@ -159,7 +159,9 @@ func (r *repairer) hashRecords(start uint64, yield func(tlog.Hash, error) bool) 
 	prefix := []byte{0} // marks a leaf in RFC 6962
 	hashSegment := func(p *plan) error {
 		open := r.Open
-		if p.path != p.Records {
+		if p.resaved != nil && !p.tableRestored {
+			open = func(pair segment.Pair) (*segment.Handle, error) { return r.resaved(r.ctx, pair).Preview() }
+		} else if p.path != p.Records {
 			open = r.OpenCompressed
 		}
 		h, err := open(p.Pair)

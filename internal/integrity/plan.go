@@ -54,6 +54,9 @@ type plan struct {
 
 	stalePlain *vfs.Info // of an incomplete plain file beside the compressed one, to remove
 
+	resaved       *vfs.Info // of a compressed file that needs a seek table, as it is stored
+	tableRestored bool
+
 	damages     []damage
 	tail        *damage // to truncate
 	void        bool    // the intent of an atomic append is dropped
@@ -84,7 +87,7 @@ type plan struct {
 func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != nil || p.newline }
 
 func (p *plan) needed() bool {
-	return p.changesRecords() || p.indexReason != "" || p.newChecksums || p.stalePlain != nil
+	return p.changesRecords() || p.indexReason != "" || p.newChecksums || p.stalePlain != nil || p.resaved != nil
 }
 
 // planner builds a plan from the output of a classifier, and applies it.
@@ -120,8 +123,10 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	defer h.Close() // it was only read
 	blank := &plan{Pair: pair, path: h.Path(), info: h.RecInfo, end: h.RecInfo.Size, rewriteFrom: -1}
 	if e := tableError(h); e != nil {
-		blank.unrepairable = e.Err.Error() + "; " + tableAdvice(pair)
-		return blank, nil
+		if h, err = r.planTable(blank, e); h == nil {
+			return blank, err
+		}
+		defer h.Close() // it was only read
 	}
 	if differ, stale, err := r.compareCopies(r.ctx, h); err != nil {
 		return nil, err

@@ -102,6 +102,9 @@ func (p *plan) actions(add func(Action)) {
 	if p.stalePlain != nil {
 		add(Action{Action: "remove", Path: p.Records, Offset: p.Base, Length: p.stalePlain.Size, Reason: stalePlainReason(p.Pair)})
 	}
+	if p.resaved != nil {
+		add(Action{Action: "compress", Path: p.Compressed(), Offset: p.Base, Records: p.records, Length: p.info.Size, Reason: resavedReason})
+	}
 	for _, d := range p.damages {
 		add(Action{Action: "fill", Path: p.path, Offset: p.Base + d.first, Records: d.slots, Kept: d.kept, Lost: d.lost,
 			Position: d.start, Length: d.end - d.start, Reason: d.reason, Saved: d.saved})

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"sort"
 
@@ -105,6 +106,9 @@ func (z *zstdBlob) ReadAt(p []byte, position int64) (n int, err error) {
 func (z *zstdBlob) locate(damage *seekable.DamageError) error {
 	h, count := z.h, index.Count(z.h.IdxInfo.Size)
 	e := &CorruptError{Path: h.Path(), Offset: h.Base, Records: count, End: h.RecInfo.Size, Err: damage}
+	if seekable.LacksTable(damage) {
+		e.Err = fmt.Errorf("%w; if an editor saved it, 'jlq repair --execute' makes it readable", damage)
+	}
 	if damage.Table {
 		return e
 	}
