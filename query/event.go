@@ -149,7 +149,7 @@ func (r *run) skipInvalid(rec *Record, err error) error {
 // a partition the reader already reports NUL bytes as damage.
 func (r *run) filler(line []byte) error {
 	switch {
-	case r.OnBad != Skip:
+	case !r.skipsFiller():
 	case jsonl.IsBlank(line):
 		return errBlank
 	case r.source.plain && bytes.IndexByte(line, 0) >= 0:

@@ -103,7 +103,7 @@ func (in *input) openViews(log *reader.Log) {
 	}
 	opts.LostEnd = func(d reader.Damage) error { in.lost.Store(&d); return nil }
 	view := log.View(r.ctx, opts)
-	if r.rereads() || r.ends != nil { // in every pass
+	if r.rereads() || r.ends != nil || r.interactive { // each reads the log more than once
 		private.Of(view).KeepScansUnmapped()
 	}
 	in.setLog(view)
@@ -151,7 +151,7 @@ func (r *run) reportLost() error {
 		if from, to := in.bounds(); d == nil || in.stopped && from.Kind != BeforeEnd && to.Kind != BeforeEnd {
 			continue
 		}
-		if d.Records == 0 {
+		if d.Records == 0 && !r.interactive {
 			return d.Err // their number is unknown
 		}
 		if err := r.skipDamage(in.path, in.id, *d); err != nil {

@@ -55,6 +55,7 @@ func (f *Filter) Match(record []byte) (bool, error) { return f.compiled.Match(re
 type Grep struct {
 	matcher *grep.Matcher
 	source  *grepSource // a pointer keeps the type comparable
+	and     *Grep       // must also match; see privateQuery.AddGrep
 }
 
 // grepSource holds the arguments of CompileGrep. Only a query that finds a search index
@@ -86,12 +87,20 @@ func CompileGrep(patterns []string, opts *GrepOptions) (*Grep, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Grep{matcher, &grepSource{slices.Clone(patterns), grep.Options(*cmp.Or(opts, &GrepOptions{}))}}, nil
+	return &Grep{matcher, &grepSource{slices.Clone(patterns), grep.Options(*cmp.Or(opts, &GrepOptions{}))}, nil}, nil
 }
 
 // Find yields the start and end of each non-empty match in a record. It ignores Invert.
 func (g *Grep) Find(record []byte) iter.Seq2[int, int] {
 	return func(yield func(start, end int) bool) { g.matcher.Find(record, yield) }
+}
+
+// selects reports whether a line matches. A nil g selects every line.
+func (g *Grep) selects(line []byte) bool {
+	for g != nil && g.matcher.Selects(line) {
+		g = g.and
+	}
+	return g == nil
 }
 
 // classify matches one line. valid reports that the line is known to be JSON. The caller
@@ -106,7 +115,7 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 		ok, err = r.Filter.from(source).match(line, valid, notes)
 	}
 	switch {
-	case ok && (r.Grep == nil || r.Grep.matcher.Selects(line)):
+	case ok && r.Grep.selects(line):
 		return match, nil
 	case r.Context == nil, !ok && r.Grep != nil:
 		return excluded, err
@@ -157,7 +166,7 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 		r.warn(notice.LevelUncertain, r.source.sources()[member].path, err.Error())
 	}
 	watch.Selects = func(line []byte) bool {
-		if r.quiet.Load() && !r.Follow || r.Grep != nil && !r.Grep.matcher.Selects(line) {
+		if r.quiet.Load() && !r.Follow || !r.Grep.selects(line) {
 			return false
 		}
 		if r.timed() && r.merged { // a merge also reads the records between the spans

@@ -49,6 +49,8 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		row  *row // nil while the input waits for its first time
 		err  error
 		wait time.Time
+
+		untimed bool // row has no time of its own
 	}, len(inputs))
 	defer func() {
 		for _, c := range cursors {
@@ -99,9 +101,13 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		case reverse && at.IsZero() && jsonl.IsBlank(c.row.Data):
 			*at = timesearch.Never // without a time, it would hold back its whole log
 		default:
-			if t, ok := r.timeOf(&c.row.Record); ok {
+			t, ok := r.timeOf(&c.row.Record)
+			if ok {
 				*at = t
+			} else if reverse && r.interactive && !c.untimed { // scrolling up must give the order of scrolling down
+				*at = cmp.Or(inputs[i].inheritedTime(&c.row.Record), *at)
 			}
+			c.untimed = !ok
 		}
 		return nil
 	}

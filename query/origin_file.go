@@ -6,6 +6,7 @@ import (
 	"os"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/record/frame"
@@ -13,14 +14,17 @@ import (
 )
 
 // originFile keeps the origins of a spooled stream on disk, in pages, and finds them by the
-// positions of their records. After flush, at is safe for concurrent use.
+// positions of their records. One goroutine at a time may add and flush, while others read.
 type originFile struct {
-	dir   string
-	file  *os.File // nil until a record has an origin
-	pages []originPage
+	dir  string
+	file *os.File // nil until a record has an origin
 
-	buf    []byte // the page that is being written
+	page originPage // the page that is being written
+	buf  []byte     // its content
+
+	used   atomic.Bool // there are pages
 	mu     sync.Mutex
+	pages  []originPage
 	cached int // 1 + the index of the page in marks
 	marks  marks
 }
@@ -40,11 +44,7 @@ func (f *originFile) add(position int64, o Origin) (err error) {
 		}
 	}
 	if len(f.buf) == 0 {
-		page := originPage{first: position}
-		if n := len(f.pages); n > 0 {
-			page.from = f.pages[n-1].to
-		}
-		f.pages = append(f.pages, page)
+		f.page = originPage{first: position, from: f.page.to}
 	}
 	for _, n := range [...]int64{position, o.Time.Unix(), int64(o.Time.Nanosecond()), int64(len(o.Name))} {
 		f.buf = binary.AppendVarint(f.buf, n)
@@ -59,12 +59,19 @@ func (f *originFile) flush() error {
 	if len(f.buf) == 0 {
 		return nil
 	}
-	page := &f.pages[len(f.pages)-1]
-	page.to = page.from + int64(len(f.buf))
-	_, err := f.file.Write(f.buf)
+	if _, err := f.file.Write(f.buf); err != nil {
+		return err
+	}
+	f.page.to = f.page.from + int64(len(f.buf))
 	f.buf = f.buf[:0]
-	return err
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.pages = append(f.pages, f.page)
+	f.used.Store(true)
+	return nil
 }
+
+func (f *originFile) empty() bool { return !f.used.Load() }
 
 func (f *originFile) close() error {
 	if f.file == nil {
@@ -75,12 +82,15 @@ func (f *originFile) close() error {
 
 // at returns the origin of the record at position, or nil if it has none.
 func (f *originFile) at(position int64) (*jsonl.Origin, error) {
-	n := sort.Search(len(f.pages), func(i int) bool { return f.pages[i].first > position })
-	if n == 0 {
+	if f.empty() {
 		return nil, nil
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	n := sort.Search(len(f.pages), func(i int) bool { return f.pages[i].first > position })
+	if n == 0 {
+		return nil, nil
+	}
 	if page := f.pages[n-1]; f.cached != n {
 		data := make([]byte, page.to-page.from)
 		if _, err := f.file.ReadAt(data, page.from); err != nil {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/reader"
@@ -23,6 +24,12 @@ func (r *run) runEarlierPasses() error {
 	}
 	// Ends are offsets, so no pass may read by byte ranges.
 	r.OptionalOffsets, r.ends = false, map[logKey]reader.Span{}
+	if r.keptPasses != nil {
+		if earlier := r.keptPasses.Load(); earlier != nil {
+			r.reusePasses(earlier)
+			return nil
+		}
+	}
 	for _, in := range r.inputs {
 		if err := in.loadBounds(); err != nil {
 			return err
@@ -36,9 +43,30 @@ func (r *run) runEarlierPasses() error {
 		}
 	}
 	if r.relation != nil {
-		return r.relate()
+		if err := r.relate(); err != nil {
+			return err
+		}
+	}
+	if r.keptPasses != nil {
+		r.keptPasses.Store(r)
 	}
 	return nil
+}
+
+// keptPasses holds a run whose earlier passes serve later runs of the same query.
+type keptPasses = atomic.Pointer[run]
+
+// reusePasses takes the results of the passes of another run, which may still be using them.
+func (r *run) reusePasses(earlier *run) {
+	r.ends = earlier.ends
+	if l := earlier.latest; l != nil {
+		r.latest = new(*l)
+		r.latest.serial = l.serial.fork()
+	}
+	if rel := earlier.relation; rel != nil {
+		r.relation = &relation{values: rel.values, need: rel.need, types: rel.types, serial: rel.serial.fork()}
+		r.Filter, r.Grep = validRecords, nil
+	}
 }
 
 // checkOfEnd returns the check of the last record that the passes read in a plain file. It
@@ -70,6 +98,7 @@ func (r *run) newPass() *run {
 	q := r.Query
 	q.Latest, q.Related, q.Sort, q.Spans, q.JQ, q.Take, q.Step = "", "", nil, nil, nil, Take{}, 0
 	q.Order, q.Reverse, q.Shuffle, q.Positions = ByPartition, false, false, false
+	q.page = nil
 	name := "first"
 	if r.passed {
 		name = "second"

@@ -64,7 +64,7 @@ func (in *input) includesEnd() bool {
 		_, _, _, err := in.log.Locate(offset)
 		return errors.As(err, new(*partition.RangeError))
 	}
-	if page, ok := r.Spans[in.id.Partition]; ok && !missing(page.To) {
+	if page, ok := in.pageSpan(); ok && !missing(page.To) {
 		return false
 	}
 	until := r.Times.Until

@@ -177,6 +177,7 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 		return byRecord, in.rows(in.sequentialRecords)
 	case in.sequential():
 		return "one block at a time", in.scan(in.sequentialTasks)
+	case in.pageBytes() != nil: // a block scan finds no positions
 	case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 		return "blocks, ahead of the merge", in.scan(in.readAhead(slots))
 	case r.Positions || r.merged || in.scattered():

@@ -196,6 +196,9 @@ type Query struct {
 	defersGroups bool                  // see privateQuery.DeferGroups
 	checkpoint   func(Cursor) error    // see privateQuery.SetCheckpoint
 	feed         feed                  // see privateQuery.SetFeed
+	page         pageLimits            // see privateQuery.SetPage
+	interactive  bool                  // see privateQuery.SetInteractive
+	keptPasses   *keptPasses           // likewise
 
 	parsedLater bool       // the results go to a query that parses them
 	forFeed     bool       // the query reads one log of a feed
@@ -361,8 +364,11 @@ func (q *Query) samples() bool { return q.Take.kind == takeSample || q.Take.kind
 // countsResults reports whether First and Last ignore records without a JQ result.
 func (q *Query) countsResults() bool { return q.JQ != nil && q.Grep == nil && q.Context == nil }
 
-func (q *Query) reportsInvalid() bool { return q.parses() || q.OnBad == Skip }
+func (q *Query) reportsInvalid() bool { return q.parses() || q.skipsFiller() }
+
+// skipsFiller reports whether blank lines and lines with NUL bytes are bad records.
+func (q *Query) skipsFiller() bool { return q.OnBad == Skip && (!q.interactive || q.parses()) }
 
 func (q *Query) wholeRange() bool {
-	return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd && q.Spans == nil
+	return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd && !q.paged()
 }

@@ -312,7 +312,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 // bounds returns the ends of the range in one input.
 func (in *input) bounds() (from, to Bound) {
 	r := in.run
-	span, ok := r.Spans[in.id.Partition]
+	span, ok := in.pageSpan()
 	switch {
 	case !ok:
 		return r.Range.From, r.Range.To

@@ -170,6 +170,13 @@ func (in *input) resolve(n need) (err error) {
 	r := in.run
 	from, to := in.bounds()
 
+	if page := in.pageBytes(); page != nil {
+		if in.byteRanges = []reader.Stretch{*page}; r.timed() {
+			in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times)
+		}
+		in.clipBytes(*page)
+		return err
+	}
 	if n != needOffsets && r.OptionalOffsets && in.source.plain && to.Kind == AtEnd {
 		switch uncounted, err := in.log.Uncounted(); {
 		case err != nil:
@@ -208,14 +215,16 @@ func (in *input) resolve(n need) (err error) {
 	switch {
 	case r.timed():
 		in.spans, err = in.between()
-	case n == needStart && (in.source.plain || r.Spans == nil && from.Kind != BeforeEnd && from.Kind != AtTime):
+	case r.interactive && r.page != nil && in.source.plain:
+		in.spans = []reader.Span{span} // the lines after it need not be counted
+	case n == needStart && (in.source.plain || !r.paged() && from.Kind != BeforeEnd && from.Kind != AtTime):
 		// The range is not clamped, so the read reports a loss at the end.
 		in.spans = []reader.Span{span}
 	default:
 		err = in.loadBounds()
 		in.spans = []reader.Span{{From: in.start, To: in.next}}
 		pastEnd := span.To > max(span.From, in.next)                           // the range includes a record after the last readable one
-		if _, paged := r.Spans[in.id.Partition]; paged && span.To == in.next { // Source.Spans has clamped the range
+		if _, paged := in.pageSpan(); paged && span.To == in.next { // Source.Spans has clamped the range
 			pastEnd = r.Range.To.Kind == AtEnd || r.Range.To.Kind == AtOffset && r.Range.To.N > in.next
 		}
 		if err == nil && pastEnd {

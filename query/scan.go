@@ -265,7 +265,7 @@ func (t *task) add(lines reader.Lines) {
 		t.format = r.format()
 	}
 	t.hidden = t.hidden || r.hidesMatch(block, t.in.name)
-	onlyGrep := !r.merged && r.Grep != nil && r.Filter == nil && r.OnBad != Skip
+	onlyGrep := !r.merged && r.Grep != nil && r.Grep.and == nil && r.Filter == nil && !r.skipsFiller()
 	onlyFilter := !r.merged && r.latest == nil && r.Filter != nil && r.Grep == nil && r.Context == nil && (len(t.marks) == 0 || !r.Filter.compiled.UsesSource())
 	table, isTable := t.partial.(*tally.Table)
 

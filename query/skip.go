@@ -105,7 +105,7 @@ func (in *input) endsEarly() bool {
 		if tried++; err != nil || tried > trialRecords || matches >= r.Take.n {
 			break // the query itself reports err
 		}
-		ok := r.Grep == nil || r.Grep.matcher.Selects(rec.Data)
+		ok := r.Grep.selects(rec.Data)
 		if ok && r.Filter != nil {
 			ok, err = r.Filter.compiled.From(in.name).Match(rec.Data)
 		}

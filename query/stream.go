@@ -1,24 +1,16 @@
 package query
 
 import (
-	"bufio"
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
 
-	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/notice"
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/frame"
-	"example.com/jlq/reader"
 )
 
 // ErrMalformed is matched by the error of a stream that cannot be decoded to its end,
@@ -111,87 +103,6 @@ func (s *Source) pipe() bool { return s.streamed && s.members == nil && s.log.Lo
 
 // grows reports whether s is a stream that can be followed past its current end.
 func (s *Source) grows() bool { return s.streamed && !s.pipe() && s.format.Compression == "" }
-
-// Spool returns a source with the same records that allows random access and repeated
-// queries. It decodes each stream into a file in [os.TempDir] and borrows the other logs
-// of s. The caller must close the result, which removes those files. notify is as in
-// [Query] and may be nil.
-func (s *Source) Spool(ctx context.Context, notify func(Event)) (*Source, error) {
-	return s.spool(ctx, notify, Report)
-}
-
-func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy) (_ *Source, err error) {
-	var cleanup closers
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, cleanup.Close())
-		}
-	}()
-	sources := slices.Clone(s.sources())
-	for i, from := range sources {
-		if !from.streamed {
-			continue
-		}
-		dir, err := os.MkdirTemp("", "jlq-")
-		if err != nil {
-			return nil, fmt.Errorf("%s: cannot create a temporary copy: %w", from.path, err)
-		}
-		cleanup = append(cleanup, func() error { return os.RemoveAll(dir) })
-		file, err := os.Create(filepath.Join(dir, filepath.Base(from.path)+filename.RecordsExt))
-		if err != nil {
-			return nil, err
-		}
-		origins := &originFile{dir: dir}
-		cleanup = append(cleanup, origins.close)
-		if err = from.decodeInto(ctx, notify, file, origins); policy == Skip && errors.Is(err, ErrMalformed) {
-			if notify != nil {
-				notify(warning(notice.New(notice.InputIncomplete, from.path, skippedRest(err))))
-			}
-			err = nil
-		}
-		if err := cmp.Or(err, file.Close()); err != nil {
-			return nil, err
-		}
-		opts := &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger}
-		sources[i] = &Source{path: from.path, plain: true, opts: from.opts}
-		if private.Of(opts).SetName(from.path); origins.file != nil {
-			private.Of(opts).SetOrigins(origins.at)
-			sources[i].origins = origins
-		}
-		log, err := reader.Open(file.Name(), opts)
-		if err != nil {
-			return nil, err
-		}
-		cleanup = append(cleanup, log.Close)
-		sources[i].log = Input{Log: log, ID: from.log.ID}
-	}
-	spooled := Union(sources...)
-	spooled.owned = &cleanup
-	return spooled, nil
-}
-
-// decodeInto writes the records of a stream to file. It skips none, because that would change
-// the offsets of later ones.
-func (s *Source) decodeInto(ctx context.Context, notify func(Event), file io.Writer, origins *originFile) error {
-	w, name, position := bufio.NewWriterSize(file, chunkBytes), s.names()[0], int64(0)
-	var line []byte
-	_, err := s.Run(ctx, &Query{Notify: notify}, func(rec *Record) error {
-		if rec.Origin.Name == name {
-			rec.Origin.Name = "" // a union may call the log by its path
-		}
-		if rec.Origin != (Origin{}) {
-			if err := origins.add(position, rec.Origin); err != nil {
-				return err
-			}
-		}
-		line = appendLine(line[:0], rec)
-		n, err := w.Write(line)
-		position += int64(n)
-		return err
-	})
-	// The caller may continue after ErrMalformed, so a failed write takes precedence.
-	return cmp.Or(w.Flush(), origins.flush(), err)
-}
 
 // closers is an io.Closer that calls its functions, last first.
 type closers []func() error

@@ -102,6 +102,19 @@ func (t *lineTable) before(offset uint64) mark {
 	return t.marks[i-1]
 }
 
+// beforePosition returns a known line that starts at or shortly before pos.
+func (t *lineTable) beforePosition(pos int64) mark {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch i := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].pos > pos }); {
+	case i > 0:
+		return t.marks[i-1]
+	case pos >= t.first.pos:
+		return t.first
+	}
+	return mark{}
+}
+
 // furthest returns the last line known.
 func (t *lineTable) furthest() mark {
 	t.mu.Lock()
@@ -159,6 +172,26 @@ func (l *fileSource) seekLine(ctx context.Context, seg *openSegment, offset uint
 		return true
 	})
 	return found, err
+}
+
+// OffsetOf returns the number of lines of a plain file that start before a position. It counts
+// from the nearest known line.
+func (p *privateLog) OffsetOf(ctx context.Context, position int64) (uint64, error) {
+	files, seg, _, err := (*Log)(p).openPlain()
+	if err != nil {
+		return 0, err
+	}
+	defer seg.release()
+	m := seg.lines.beforePosition(position)
+	if m.pos == position {
+		return m.offset, nil
+	}
+	// The last byte is a newline, or the place of one that an unterminated line lacks.
+	err = files.scan(ctx, seg, m.pos, position-1, func(_ int64, block []byte) bool {
+		m.offset += uint64(bytes.Count(block, newline))
+		return true
+	})
+	return m.offset + 1, err
 }
 
 // lineEnd returns the position after the first newline in [pos, end), or io.EOF if

@@ -29,6 +29,15 @@ func (l *privateLog) Pin() (view *Log, release func(), err error) {
 	return plain.view(base), seg.release, nil
 }
 
+// Rotated reports whether the path of a pinned file now names another file that is not empty.
+func (l *privateLog) Rotated() (bool, error) {
+	if l.pin == nil {
+		return false, nil
+	}
+	info, err := l.source.files().store.Stat(l.pin.seg.slot.Pair)
+	return err == nil && info.Size > 0 && !info.Same(l.pin.seg.RecInfo), ignoreMissing(err)
+}
+
 // Unread returns the size and the first bytes of the last line of a pinned file, if that line
 // is not a record because it has no newline. The size is 0 if the line is blank, or if the file
 // has changed in size since it was pinned, which shows that its writer is at work.

@@ -1,0 +1,103 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"example.com/jlq/reader"
+)
+
+// This file has what internal/service/paging needs from the engine.
+
+// pageLimits returns the part of one log to read. If bytes is not nil, it replaces offsets.
+type pageLimits = func(member, partition int) (offsets reader.Span, bytes *reader.Stretch)
+
+// SetPage is like Query.Spans, but also applies to a [Union] and to a file whose lines are not counted.
+// The records of a byte range have positions, and no offsets.
+func (q *privateQuery) SetPage(limits pageLimits) { q.page = limits }
+
+// SetInteractive prepares q and its copies for a viewer, which reads a log many times and shows all
+// that is readable. They keep blank lines and checksum mismatches, and report other damage as events.
+// They also share the passes of Latest and Related, so the copies must select the same records.
+func (q *privateQuery) SetInteractive() {
+	q.interactive, q.keptPasses = true, new(keptPasses)
+	q.OnBad, q.onMismatch = Skip, reader.MismatchWarn
+}
+
+// AddGrep restricts q to the records that also match g.
+func (q *privateQuery) AddGrep(g *Grep) { q.Grep = &Grep{g.matcher, g.source, q.Grep} }
+
+// Pin returns a source that keeps reading the present files of s after a rotation, until it is closed.
+func (*privateQuery) Pin(s *Source) (*Source, error) {
+	pinned, release, err := s.pin()
+	if err == nil {
+		pinned.owned = &closers{func() error { release(); return nil }}
+	}
+	return pinned, err
+}
+
+// MergeKey returns the time by which q merges a record of s, or zero if it has none. order lists
+// the logs, without their readers, in the order that decides ties.
+func (q *privateQuery) MergeKey(ctx context.Context, s *Source, rec *Record) (at time.Time, order []Input, err error) {
+	r := newRun((*Query)(q))
+	r.ctx, r.source = ctx, s
+	if err := r.openInputs(); err != nil {
+		return at, nil, err
+	}
+	if r.Order == ByTime && s.members != nil {
+		r.sortOldestFirst()
+	}
+	for _, in := range r.inputs {
+		order = append(order, Input{ID: in.id, Path: in.path, Source: in.member})
+		if r.Order == ByTime && in.member == rec.Source && in.id.Partition == rec.ID.Partition {
+			at = in.inheritedTime(rec)
+		}
+	}
+	return at, order, context.Cause(ctx)
+}
+
+// inheritedTime returns the time of rec or, as for a line of a stack trace, that of the nearest
+// record before it. It returns zero if there is none nearby.
+func (in *input) inheritedTime(rec *Record) time.Time {
+	const maxDistance = 1000 // records
+	log := in.log.View(in.ctx, peekOptions())
+	earlier := log.Backward(rec.ID.Offset + 1)
+	if rec.ID.Offset == reader.UnknownOffset {
+		if t, ok := in.run.timeOf(rec); ok {
+			return t
+		}
+		earlier = log.BackwardAt(reader.Stretch{To: rec.Position})
+	}
+	distance := 0
+	for stored, err := range earlier {
+		origin, originErr := in.originAt(stored.Position)
+		if distance++; cmp.Or(err, originErr) != nil || distance > maxDistance { // the read reports the error
+			break
+		}
+		if t, ok := in.run.timeOf(&Record{Data: stored.Data, Origin: origin}); ok {
+			return t
+		}
+	}
+	return time.Time{}
+}
+
+func (q *Query) paged() bool { return q.Spans != nil || q.page != nil }
+
+// pageSpan returns the offsets that replace Query.Range in this input, if any.
+func (in *input) pageSpan() (span reader.Span, ok bool) {
+	if limits := in.run.page; limits != nil {
+		span, _ = limits(in.member, in.id.Partition)
+		return span, true
+	}
+	span, ok = in.run.Spans[in.id.Partition]
+	return span, ok
+}
+
+// pageBytes returns the byte range that replaces Query.Range in this input, or nil.
+func (in *input) pageBytes() (bytes *reader.Stretch) {
+	if limits := in.run.page; limits != nil {
+		_, bytes = limits(in.member, in.id.Partition)
+	}
+	return bytes
+}

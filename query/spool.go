@@ -1,0 +1,183 @@
+package query
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/reader"
+)
+
+// Spool returns a source with the same records that allows random access and repeated
+// queries. It decodes each stream into a file in [os.TempDir] and borrows the other logs
+// of s. The caller must close the result, which removes those files. notify is as in
+// [Query] and may be nil.
+func (s *Source) Spool(ctx context.Context, notify func(Event)) (*Source, error) {
+	return s.spool(ctx, notify, Report)
+}
+
+func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy) (_ *Source, err error) {
+	var cleanup closers
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, cleanup.Close())
+		}
+	}()
+	sources := slices.Clone(s.sources())
+	for i, from := range sources {
+		if !from.streamed {
+			continue
+		}
+		file, err := newSpoolFile(from)
+		if err != nil {
+			return nil, err
+		}
+		cleanup = append(cleanup, file.Close)
+		if err = file.fill(ctx, &Query{Notify: notify}); policy == Skip && errors.Is(err, ErrMalformed) {
+			if notify != nil {
+				notify(warning(notice.New(notice.InputIncomplete, from.path, skippedRest(err))))
+			}
+		} else if err != nil {
+			return nil, err
+		}
+		sources[i] = file.Source()
+	}
+	spooled := Union(sources...)
+	spooled.owned = &cleanup
+	return spooled, nil
+}
+
+// spoolFile is the decoded copy of one stream, in a directory that only its owner can read.
+// It can be queried while it is filled.
+type spoolFile struct {
+	from    *Source
+	file    *os.File
+	origins *originFile
+	log     *reader.Log
+	closers
+
+	wrote func(bytes int) error // see Fill; may be nil
+
+	mu       sync.Mutex
+	lines    []byte // not yet written
+	position int64  // of lines
+	next     uint64 // the offset after lines
+	err      error  // the first of a write or of wrote
+}
+
+// NewSpool returns an empty copy of the stream s. The caller must close it.
+func (*privateQuery) NewSpool(s *Source) (*spoolFile, error) { return newSpoolFile(s) }
+
+func newSpoolFile(from *Source) (*spoolFile, error) {
+	dir, err := os.MkdirTemp("", "jlq-")
+	if err != nil {
+		return nil, fmt.Errorf("%s: cannot create a temporary copy: %w", from.path, err)
+	}
+	f := &spoolFile{from: from, origins: &originFile{dir: dir}}
+	f.closers = closers{func() error { return os.RemoveAll(dir) }, f.origins.close}
+	path := filepath.Join(dir, filepath.Base(from.path)+filename.RecordsExt)
+	if f.file, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	f.closers = append(f.closers, f.file.Close)
+	opts := &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger}
+	private.Of(opts).SetName(from.path)
+	private.Of(opts).SetOrigins(f.origins.at)
+	if f.log, err = reader.Open(path, opts); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	f.closers = append(f.closers, f.log.Close)
+	return f, nil
+}
+
+// Source returns the records that are written so far. It borrows f.
+func (f *spoolFile) Source() *Source {
+	s := &Source{path: f.from.path, plain: true, opts: f.from.opts, log: Input{Log: f.log, ID: f.from.log.ID}}
+	if !f.origins.empty() {
+		s.origins = f.origins
+	}
+	return s
+}
+
+// Piped reports whether Fill may wait for another program, even if it does not follow a file.
+func (f *spoolFile) Piped() bool { return f.from.pipe() }
+
+// Grows reports whether Fill can follow a file.
+func (f *spoolFile) Grows() bool { return f.from.grows() }
+
+// Fill copies the stream for a viewer. An oversized record becomes an event and a blank line.
+// wrote is called after each write, on any goroutine, and its error ends the copy.
+func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), wrote func(bytes int) error) error {
+	f.wrote = wrote
+	return f.fill(ctx, &Query{Follow: follow && f.Grows(), Notify: notify, parsedLater: true})
+}
+
+// spoolDelay is the longest that a record stays in the buffer while the stream pauses.
+const spoolDelay = 20 * time.Millisecond
+
+func (f *spoolFile) fill(ctx context.Context, q *Query) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(spoolDelay, func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if err := f.flush(); err != nil {
+			cancel(err)
+		}
+	})
+	defer timer.Stop()
+	name := f.from.names()[0]
+	_, err := f.from.Run(ctx, q, func(rec *Record) error {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if len(f.lines) == 0 {
+			timer.Reset(spoolDelay)
+		}
+		for f.next++; f.next <= rec.ID.Offset; f.next++ {
+			f.lines = append(f.lines, '\n') // later records keep their offsets
+		}
+		if rec.Origin.Name == name {
+			rec.Origin.Name = "" // a union may call the log by its path
+		}
+		if rec.Origin != (Origin{}) {
+			if err := f.origins.add(f.position+int64(len(f.lines)), rec.Origin); err != nil {
+				return err
+			}
+		}
+		if f.lines = appendLine(f.lines, rec); len(f.lines) < chunkBytes {
+			return nil
+		}
+		return f.flush()
+	})
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	// The caller may continue after ErrMalformed, so a failed write takes precedence.
+	return cmp.Or(f.flush(), err)
+}
+
+// flush writes the buffered lines after their origins, which a reader looks up. The caller holds f.mu.
+func (f *spoolFile) flush() error {
+	if f.err != nil || len(f.lines) == 0 {
+		return f.err
+	}
+	if f.err = f.origins.flush(); f.err == nil {
+		_, f.err = f.file.Write(f.lines)
+	}
+	if f.err == nil && f.wrote != nil {
+		f.err = f.wrote(len(f.lines))
+	}
+	f.position += int64(len(f.lines))
+	if f.lines = f.lines[:0]; cap(f.lines) > 4*chunkBytes {
+		f.lines = nil // it held a large record
+	}
+	return f.err
+}
