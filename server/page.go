@@ -18,9 +18,11 @@ import (
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
+	"example.com/jlq/reader"
 )
 
 // entry is a record with its identity and what the console shows of it.
@@ -70,8 +72,6 @@ func prefix[T string | []byte](text T, n int) T {
 	return text[:n]
 }
 
-var errPageFull = errors.New("the page is full")
-
 // readPage returns records from a cursor, and the cursors on both sides of them.
 func (s *Server) readPage(c *call) error {
 	q := c.selection()
@@ -106,16 +106,14 @@ func (s *Server) readPage(c *call) error {
 		}
 	}
 
-	if q.Spans, err = l.source.Spans(c.ctx, &q.Query); err != nil {
-		return err
-	}
-	start, err := l.carried(at, q.Spans)
+	snapshot, err := paging.Take(c.ctx, &q.Query, l.source)
 	if err != nil {
 		return err
 	}
-	finish := maps.Clone(start) // where a page that exhausts the range ends
-	toConfirm := position.Set{}
-	for n, span := range q.Spans {
+	request := paging.Request{Query: q.Query, At: paging.Place{}, Limit: limit}
+	spans, toConfirm := map[int]reader.Span{}, position.Set{}
+	for log, end := range snapshot.End {
+		n, span := log.Partition, reader.Span{From: snapshot.Start[log].Offset, To: end.Offset}
 		saved, named := at[n]
 		if isIssued(saved) || saved.Offset > span.To {
 			toConfirm[n] = saved
@@ -127,59 +125,43 @@ func (s *Server) readPage(c *call) error {
 		if named && wanted < span.From && !q.Reverse && (from.Kind == query.AtStart || from.Kind == query.AtOffset) {
 			q.Notify(trimmedEvent(n, wanted, span.From))
 		}
-		// A partition that is not in the cursor was added later, so it counts as offset 0.
-		offset := min(max(saved.Offset, span.From), span.To)
-		if at == nil && q.Reverse {
-			offset = span.To
-		}
-		start[n] = position.Position{Offset: offset}
-		if offset == saved.Offset {
-			start[n] = position.Position{Offset: offset, Check: saved.Check}
-		}
-		if q.Reverse {
-			span.To, finish[n] = offset, position.Position{Offset: span.From}
-		} else {
-			span.From, finish[n] = offset, position.Position{Offset: span.To}
-		}
-		q.Spans[n] = span
+		spans[n], request.At[log] = span, paging.Point{Offset: saved.Offset}
+	}
+	hidden, err := l.carried(at, spans)
+	if err != nil {
+		return err
+	}
+	if at == nil && q.Reverse {
+		request.At = snapshot.End
+	}
+	if q.Sort != nil {
+		request.Limit++ // shows whether there are more
 	}
 
-	records, end, size := []entry{}, maps.Clone(start), 0
-	if q.Take = query.First(limit); q.Sort != nil {
-		q.Take = query.First(limit + 1) // shows whether there are more
-	}
-	_, err = l.source.Run(c.ctx, &q.Query, func(rec *query.Record) error {
-		if uint64(len(records)) == limit {
-			return errPageFull
+	records, size, full := []entry{}, 0, false
+	page, err := snapshot.Read(c.ctx, request, func(item *paging.Item) bool {
+		if full = uint64(len(records)) == limit; !full {
+			e := newEntry(&item.Record, q.Times.Field, truncate)
+			e.Suspect = q.found.suspect(item.ID)
+			records = append(records, e)
+			size += len(e.Data) + len(e.Message)
+			full = size >= maxReplyBytes
 		}
-		e := newEntry(rec, q.Times.Field, truncate)
-		e.Suspect = q.found.suspect(rec.ID)
-		records = append(records, e)
-		if q.Reverse {
-			end[e.Partition] = position.Position{Offset: e.Offset}
-		} else {
-			end[e.Partition] = position.Position{Offset: e.Offset + 1}
-		}
-		if size += len(e.Data) + len(e.Message); size >= maxReplyBytes {
-			return errPageFull
-		}
-		return nil
+		return !full
 	})
-	if err == nil && uint64(len(records)) < limit {
-		maps.Copy(end, finish)
-	}
-	more := offsetsOnly(end) != offsetsOnly(finish)
+	var start, end position.Set
 	if q.Sort != nil { // a position in the log is no position in the sorted order
-		start, end, more = nil, nil, err == errPageFull
-	} else if err == nil || err == errPageFull {
+		page.More = full
+	} else if err == nil {
+		start, end = cursorAt(page.Start, at, hidden), cursorAt(page.End, at, hidden)
 		addChecks(records, start, end)
-		err = l.identify(c.ctx, q.Spans, start, end)
+		err = l.identify(c.ctx, spans, start, end)
 	}
 	// This comes last, so that it covers a replacement during the read. That can also be why the read failed.
 	if !errors.Is(err, store.ErrUnavailable) {
 		err = cmp.Or(c.confirm(l, toConfirm), err)
 	}
-	if err != nil && err != errPageFull {
+	if err != nil {
 		return err
 	}
 	return c.reply(struct {
@@ -190,7 +172,21 @@ func (s *Server) readPage(c *call) error {
 		EndPosition   string  `json:"end_position"`
 		More          bool    `json:"more"`
 		notes
-	}{records, offsetsOnly(start), offsetsOnly(end), start.String(), end.String(), more, q.found.notes()})
+	}{records, offsetsOnly(start), offsetsOnly(end), start.String(), end.String(), page.More, q.found.notes()})
+}
+
+// cursorAt returns the cursor of a place and of the hidden partitions. It keeps the checks of saved
+// that still apply.
+func cursorAt(place paging.Place, saved, hidden position.Set) position.Set {
+	at := maps.Clone(hidden)
+	for log, point := range place {
+		p := position.Position{Offset: point.Offset}
+		if old := saved[log.Partition]; old.Offset == p.Offset {
+			p.Check = old.Check
+		}
+		at[log.Partition] = p
+	}
+	return at
 }
 
 // addChecks completes the positions that follow a record of a page, which saves reading it again.

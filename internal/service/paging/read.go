@@ -1,0 +1,134 @@
+package paging
+
+import (
+	"context"
+	"errors"
+	"maps"
+
+	"example.com/jlq/query"
+)
+
+// Item is a record of a page, or a gap. Its Data is valid only during the call that receives it.
+type Item struct {
+	query.Record
+	From, To Point        // before and after the item in its log
+	Gap      *query.Event // if not nil, the item stands for records that cannot be read
+}
+
+// Request describes a page.
+type Request struct {
+	Query query.Query // its Take is ignored
+	At    Place
+	Limit uint64 // of records
+
+	// Gaps also delivers the damaged, missing and oversized records that the query skips. They keep
+	// their order only in a serial read, so the query must select every record, and Limit must
+	// be at most MaxSerial.
+	Gaps bool
+}
+
+// MaxSerial is the largest page that a query reads without reading ahead.
+const MaxSerial = 999
+
+// Page locates the records of a read. The next page starts at End. A read from Start in the other
+// direction gives the previous page.
+type Page struct {
+	Start, End Place
+	More       bool // the range continues after End, although it may have no more matches
+}
+
+var errPageFull = errors.New("the page is full")
+
+// Read calls each for the items of a page, on one goroutine at a time. The page ends early with a
+// record for which each returns false. After an error, it covers the items that were delivered.
+func (s *Snapshot) Read(ctx context.Context, r Request, each func(*Item) bool) (Page, error) {
+	q := r.Query
+	q.Take = query.First(r.Limit)
+	start, err := s.Restrict(ctx, &q, r.At)
+	if err != nil {
+		return Page{}, err
+	}
+	page, finish := Page{Start: start, End: maps.Clone(start)}, s.End
+	if q.Reverse {
+		finish = s.Start
+	}
+	deliver := func(item *Item) bool {
+		if page.End[LogOf(&item.Record)] = item.To; q.Reverse {
+			page.End[LogOf(&item.Record)] = item.From
+		}
+		return each(item)
+	}
+	if r.Gaps {
+		q.Notify = func(e query.Event) {
+			if gap := s.gapOf(e, page.End, q.Reverse); gap != nil {
+				deliver(gap)
+			}
+			r.Query.Notify(e)
+		}
+	}
+	var item Item
+	stats, err := s.Source.Run(ctx, &q, func(rec *query.Record) error {
+		if item.Record, item.From = *rec, (Point{Offset: rec.ID.Offset}); !item.From.Counted() {
+			item.From = atByte(rec.Position)
+		}
+		if item.To = item.From.after(1, int64(len(rec.Data))+1); !deliver(&item) {
+			return errPageFull
+		}
+		return nil
+	})
+	if err == nil && stats.Results < r.Limit {
+		for log, p := range finish {
+			// A read by offsets may have passed an end that was only known in bytes.
+			if p.Counted() || !start[log].Counted() {
+				page.End[log] = p
+			}
+		}
+		return page, nil
+	}
+	if page.More = !maps.Equal(page.End, finish); err == errPageFull {
+		err = nil
+	}
+	return page, err
+}
+
+// gapOf returns the skipped records of e that lie between at and the end of the read, or nil.
+func (s *Snapshot) gapOf(e query.Event, at Place, reverse bool) *Item {
+	if e.Kind != query.Damaged && e.Kind != query.Missing && e.Kind != query.TooLarge {
+		return nil
+	}
+	log, ok := s.LogOfEvent(e)
+	if !ok {
+		return nil
+	}
+	gap := &Item{Record: query.Record{ID: e.ID, Source: log.Source}, From: at[log], To: s.End[log], Gap: &e}
+	if reverse {
+		gap.From, gap.To = s.Start[log], at[log]
+	}
+	switch {
+	case at[log].Counted():
+		gap.From = Point{Offset: max(gap.From.Offset, e.ID.Offset)}
+		gap.To = Point{Offset: min(gap.To.Offset, e.ID.Offset+e.Records)}
+		if gap.From.Offset >= gap.To.Offset {
+			return nil
+		}
+	case reverse:
+		gap.From = gap.To.after(0, -e.Bytes)
+	default:
+		gap.To = gap.From.after(0, e.Bytes)
+	}
+	gap.ID.Offset, gap.Position = gap.From.Offset, gap.From.Position
+	return gap
+}
+
+// LogOfEvent returns the log of s that an event is about.
+func (s *Snapshot) LogOfEvent(e query.Event) (Log, bool) {
+	for log := range s.End {
+		if log.Partition != e.ID.Partition {
+			continue
+		}
+		if in, err := s.Input(log); len(s.members) == 1 || err == nil && in.Path == e.Path {
+			return log, true
+		}
+	}
+	return Log{}, false
+}

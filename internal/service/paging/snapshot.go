@@ -1,0 +1,197 @@
+// Package paging reads the results of a query in pages, forward and backward. The server and
+// the viewer share it.
+//
+// A [Place] has a point in each log. Two reads from one place, in opposite directions, therefore
+// return each record exactly once, even if the timestamps of merged logs are out of order.
+package paging
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// Log identifies one file or partition of a source.
+type Log struct{ Source, Partition int }
+
+// LogOf returns the log that holds rec.
+func LogOf(rec *query.Record) Log { return Log{rec.Source, rec.ID.Partition} }
+
+// Point lies before a record of one log, or at its end.
+type Point struct {
+	Offset   uint64 // reader.UnknownOffset in a large file whose lines are not counted yet
+	Position int64  // in bytes, if Offset is unknown; otherwise 0
+}
+
+// Counted reports whether p has an offset.
+func (p Point) Counted() bool { return p.Offset != reader.UnknownOffset }
+
+// after returns the point that lies some records of a total size after p.
+func (p Point) after(records, bytes int64) Point {
+	if p.Counted() {
+		return Point{Offset: p.Offset + uint64(records)}
+	}
+	return atByte(p.Position + bytes)
+}
+
+func atByte(position int64) Point { return Point{reader.UnknownOffset, position} }
+
+// Place lies between two records of a source. A log that it lacks was added later, so it counts as offset 0.
+type Place map[Log]Point
+
+// Counted reports whether all points have offsets.
+func (p Place) Counted() bool {
+	for _, point := range p {
+		if !point.Counted() {
+			return false
+		}
+	}
+	return true
+}
+
+// Snapshot is the extent that the range of a query had at one time. It does not change, and is
+// safe for concurrent use.
+type Snapshot struct {
+	Source     *query.Source // the union of the members
+	Start, End Place
+
+	members []*query.Source
+	single  map[Log]query.Input // the members that are not topics
+}
+
+// Take resolves q.Range in each member, which is a log or a topic. With q.OptionalOffsets, it
+// does not count the lines of a large file. The range must then be the whole log.
+func Take(ctx context.Context, q *query.Query, members ...*query.Source) (*Snapshot, error) {
+	s := &Snapshot{Source: query.Union(members...), Start: Place{}, End: Place{}, members: members, single: map[Log]query.Input{}}
+	for n, member := range members {
+		if member.Topic() == nil && !member.Streamed() {
+			inputs, err := member.Inputs()
+			if err != nil {
+				return nil, err
+			}
+			log := Log{n, inputs[0].ID.Partition}
+			s.single[log] = inputs[0]
+			if q.OptionalOffsets && s.takeBytes(log) {
+				continue
+			}
+		}
+		spans, err := member.Spans(ctx, q)
+		if err != nil && !(len(members) > 1 && errors.Is(err, reader.ErrNoTime)) { // a warning names that log
+			return nil, err
+		}
+		for partition, span := range spans {
+			s.Start[Log{n, partition}], s.End[Log{n, partition}] = Point{Offset: span.From}, Point{Offset: span.To}
+		}
+	}
+	return s, nil
+}
+
+// takeBytes sets the extent of a file that is slow to count, and reports whether it did so.
+// After an error, the count either succeeds or reports the cause.
+func (s *Snapshot) takeBytes(log Log) bool {
+	file := s.single[log].Log
+	if uncounted, err := file.Uncounted(); !uncounted || err != nil {
+		return false
+	}
+	for last, err := range file.Backward(reader.UnknownOffset) {
+		if err == nil {
+			s.Start[log], s.End[log] = Point{}, atByte(last.Position+int64(len(last.Data))+1)
+		}
+		return err == nil
+	}
+	return false
+}
+
+// Number gives p its offset if the lines of its log are counted.
+func (s *Snapshot) Number(ctx context.Context, log Log, p Point) (Point, error) {
+	if p.Counted() || !s.End[log].Counted() {
+		return p, nil
+	}
+	offset, err := private.Of(s.single[log].Log).OffsetOf(ctx, p.Position)
+	return Point{Offset: offset}, err
+}
+
+// Clamp returns the place of s that is nearest to at.
+func (s *Snapshot) Clamp(ctx context.Context, at Place) (Place, error) {
+	within := make(Place, len(s.End))
+	for log, end := range s.End {
+		p, err := s.Number(ctx, log, at[log])
+		if err != nil {
+			return nil, err
+		}
+		p.Offset = min(max(p.Offset, s.Start[log].Offset), end.Offset)
+		within[log] = p
+	}
+	return within, nil
+}
+
+// Restrict limits q to the records after a place or, with q.Reverse, before it. It returns
+// that place, clamped to s.
+func (s *Snapshot) Restrict(ctx context.Context, q *query.Query, at Place) (Place, error) {
+	at, err := s.Clamp(ctx, at)
+	from, to := at, s.End
+	if q.Reverse {
+		from, to = s.Start, at
+	}
+	private.Of(q).SetPage(func(member, partition int) (reader.Span, *reader.Stretch) {
+		log := Log{member, partition}
+		if at[log].Counted() {
+			return reader.Span{From: from[log].Offset, To: to[log].Offset}, nil
+		}
+		return reader.Span{}, &reader.Stretch{From: from[log].Position, To: to[log].Position}
+	})
+	return at, err
+}
+
+// Fraction returns how far at lies between the start and the end, from 0 to 1. It is false
+// if that depends on lines that are not counted.
+func (s *Snapshot) Fraction(at Place) (float64, bool) {
+	var before, total float64
+	for log, end := range s.End {
+		p, start := at[log], s.Start[log].Offset
+		switch {
+		case p.Counted() && end.Counted():
+			before += float64(min(max(p.Offset, start), end.Offset) - start)
+			total += float64(end.Offset - start)
+		case len(s.End) == 1 && !p.Counted() && !end.Counted():
+			before, total = float64(p.Position), float64(end.Position)
+		default:
+			return 0, false
+		}
+	}
+	return min(1, before/cmp.Or(total, 1)), true
+}
+
+// Records returns the number of records in s. End must be counted.
+func (s *Snapshot) Records() (n uint64) {
+	for log, end := range s.End {
+		n += end.Offset - s.Start[log].Offset
+	}
+	return n
+}
+
+// Input returns the reader and the names of a log, even of a hidden partition.
+func (s *Snapshot) Input(log Log) (query.Input, error) {
+	t := s.members[log.Source].Topic()
+	if t == nil {
+		return s.single[log], nil
+	}
+	p, err := t.Partition(log.Partition)
+	if err != nil {
+		return query.Input{}, err
+	}
+	id := topic.ID{Topic: t.Meta().Name, Partition: log.Partition}
+	return query.Input{Log: p.Log(), ID: id, Path: topic.PartitionPath(t.Path(), log.Partition)}, nil
+}
+
+// Only returns the part of s that is in one log.
+func (s *Snapshot) Only(log Log) *Snapshot {
+	only := *s
+	only.Start, only.End = Place{log: s.Start[log]}, Place{log: s.End[log]}
+	return &only
+}
