@@ -151,6 +151,7 @@ func (l commandLine) withoutTimeRange() string {
 		positions = strings.Join(l.operands, " ")
 	}
 	unseen := l.cmd.Name() == "seek" || l.cmd.Name() == "get" && slices.Contains(l.operands, stdinArg) // times without @, or from stdin
+	unseen = unseen || l.cmd.Name() == "browse"                                                        // or from a prompt
 	return textIf(!unseen && l.given("since until before") == "" && !strings.Contains(positions, "@"), "without a selection by time")
 }
 

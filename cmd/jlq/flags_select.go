@@ -30,7 +30,8 @@ type readFlags struct {
 	onBad choice // registered by addOnBad
 	input choice // registered by addInput
 
-	keepPrefixes bool // see query.Options
+	keepPrefixes bool                       // see query.Options
+	counting     func(position, size int64) // likewise; nil means a progress bar
 }
 
 // addInput registers --input, for a command that reads other programs' logs.
@@ -60,7 +61,7 @@ func (f *readFlags) add(cmd *cobra.Command) {
 }
 
 func (f *readFlags) options() *query.Options {
-	opts := &query.Options{MaxRecordBytes: int(f.max), KeepPrefixes: f.keepPrefixes}
+	opts := &query.Options{MaxRecordBytes: int(f.max), KeepPrefixes: f.keepPrefixes, Counting: f.counting}
 	if f.input.value != "auto" {
 		opts.Framing = query.Framing(f.input.value)
 	}
@@ -94,16 +95,21 @@ type selectFlags struct {
 }
 
 func (f *selectFlags) add(cmd *cobra.Command, rangeUsage string) {
+	f.addRange(cmd, rangeUsage)
+	f.addOnBad(cmd)
+	addFailOnWarning(cmd)
+	cmd.Flags().BoolVar(&f.explain, "explain", false, "print the plan, and the blocks that the search index skips, on stderr")
+}
+
+// addRange registers the flags for the input and for the part of it to read.
+func (f *selectFlags) addRange(cmd *cobra.Command, rangeUsage string) {
 	f.addTimeSearch(cmd)
 	f.addInput(cmd)
 	f.offsets.add(cmd, rangeUsage+", "+offsetsHelp)
-	f.addOnBad(cmd)
-	addFailOnWarning(cmd)
 	addRecursive(cmd, &f.recursive)
 	flags := cmd.Flags()
 	flags.Var(&f.since, "since", "select records at or after TIME (see 'jlq help time')")
 	flags.Var(&f.until, "until", "select records before TIME")
-	flags.BoolVar(&f.explain, "explain", false, "print the plan, and the blocks that the search index skips, on stderr")
 	flags.BoolVar(&f.noSearchIndex, "no-search-index", false, "read the log as if it had no search index")
 }
 

@@ -35,6 +35,8 @@ type source struct {
 	closed   bool
 }
 
+var errStdinTwice = usagef("stdin can be read only once; give - once")
+
 // open opens the log, topic or stream at path, or its partition id if that is not nil.
 // The caller must call finish.
 func (a *app) open(path string, id *topic.ID, f readFlags) (*source, error) {
@@ -57,10 +59,12 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		}
 		counting := a.ui.Counting(path)
 		opts := f.options()
-		opts.Counting, opts.Logger = counting.Set, a.logger()
+		if opts.Logger = a.logger(); opts.Counting == nil {
+			opts.Counting = counting.Set
+		}
 		var log *query.Source
 		if a.isStdin(path) && slices.Contains(paths[:i], stdinArg) {
-			return nil, usagef("stdin can be read only once; give - once")
+			return nil, errStdinTwice
 		}
 		switch pipe := a.openPipe(path); {
 		case pipe != nil:

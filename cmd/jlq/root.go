@@ -47,7 +47,7 @@ corrupt records, 5 index mismatch, 6 locked or timed out (see 'jlq help exit-cod
 // root builds the whole command tree.
 func (a *app) root() *cobra.Command {
 	return a.rootWith(a.appendCmd(), a.getCmd(), a.catCmd(), a.filterCmd(), a.grepCmd(), a.headCmd(), a.tailCmd(), a.sampleCmd(), a.countCmd(),
-		a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.deleteCmd(), a.compressCmd(), a.verifyCmd(), a.repairCmd(),
+		a.browseCmd(), a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.deleteCmd(), a.compressCmd(), a.verifyCmd(), a.repairCmd(),
 		a.importCmd(), a.mirrorCmd(), a.benchCmd(), a.topicCmd(), a.auditCmd(),
 		a.consumeCmd(), a.groupCmd(), a.deadCmd(), a.serveCmd(), a.completionCmd(), a.manCmd(), a.versionCmd())
 }
@@ -58,7 +58,7 @@ func (a *app) rootFor(args []string) *cobra.Command {
 	// None of these commands looks at another.
 	quick := map[string]func() *cobra.Command{
 		"append": a.appendCmd, "get": a.getCmd, "cat": a.catCmd, "filter": a.filterCmd, "grep": a.grepCmd, "head": a.headCmd,
-		"tail": a.tailCmd, "count": a.countCmd, "seek": a.seekCmd, "stat": a.statCmd, "version": a.versionCmd,
+		"tail": a.tailCmd, "count": a.countCmd, "seek": a.seekCmd, "stat": a.statCmd, "version": a.versionCmd, "browse": a.browseCmd,
 	}
 	if len(args) > 0 && quick[args[0]] != nil {
 		return a.rootWith(quick[args[0]]())
@@ -106,7 +106,7 @@ func (a *app) rootWith(commands ...*cobra.Command) *cobra.Command {
 		_ = a.page(helpText(cmd, args, a.helpWidth())) // closing stdout returns the error
 	})
 	for _, cmd := range help.Commands(root) {
-		if cmd.Flags().Lookup("input") != nil { // the command can read a pipe
+		if cmd.Flags().Lookup("input") != nil && cmd.Name() != "browse" { // the command passes on what it reads from a pipe
 			a.shutdown.addDrain(cmd)
 		}
 		// The variables must apply before the arguments are validated.

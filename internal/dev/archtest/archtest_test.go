@@ -65,6 +65,7 @@ var owners = map[string][]string{
 	"golang.org/x/exp/mmap":         {"internal/base/vfs"},
 	"github.com/fsnotify/fsnotify":  {"reader"},
 	"github.com/spf13/cobra":        {"cmd/jlq", "cmd/jlq/internal/help", "cmd/jlq/internal/complete"},
+	"github.com/gdamore":            {"internal/service/browse/screen"},
 	"github.com/nats-io":            {"cluster"},
 	"github.com/minio":              {"bucket", "internal/dev/s3test"},
 	"gopkg.in/ini.v1":               {"bucket"},

@@ -52,14 +52,20 @@ func formatPath(path []step) string {
 			b.WriteString("[]")
 		case s.element:
 			fmt.Fprintf(&b, "[%d]", s.index)
-		case s.key != "" && wordEnd(s.key) == len(s.key):
-			b.WriteString("." + s.key)
 		default:
-			key, _ := json.Marshal(s.key) // a string always encodes
-			fmt.Fprintf(&b, ".%s", key)
+			b.WriteString(KeyPath(s.key))
 		}
 	}
 	return "." + strings.TrimPrefix(b.String(), ".")
+}
+
+// KeyPath returns the part of a path that selects a member, such as .user or ."odd key".
+func KeyPath(key string) string {
+	if key != "" && wordEnd(key) == len(key) {
+		return "." + key
+	}
+	quoted, _ := json.Marshal(key) // a string always encodes
+	return "." + string(quoted)
 }
 
 // node is a prefix of a filter's paths. The nodes form a tree, so that one walk over a

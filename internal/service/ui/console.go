@@ -28,7 +28,8 @@ type Console struct {
 	// CanAdd, if not nil, reports whether a flag with the word after it would change the running command.
 	CanAdd func(flag, word string) bool
 
-	bar atomic.Pointer[Progress] // the active bar, or nil
+	bar      atomic.Pointer[Progress]             // the active bar, or nil
+	diverted atomic.Pointer[func(message string)] // see Divert
 
 	mu       sync.Mutex
 	deferred []byte // messages held until the pager exits
@@ -42,6 +43,10 @@ func New(stdout, stderr io.Writer) *Console {
 
 // Report prints a message to stderr with the prefix "jlq: ".
 func (c *Console) Report(layout string, args ...any) {
+	if to := c.diverted.Load(); to != nil {
+		(*to)(fmt.Sprintf(layout, args...))
+		return
+	}
 	b := []byte("jlq: ")
 	for line := range strings.SplitSeq(strings.TrimRight(fmt.Sprintf(layout, args...), "\n"), "\n") {
 		b = append(recordfmt.AppendVisible(b, []byte(line)), '\n')
@@ -57,6 +62,13 @@ func (c *Console) Report(layout string, args ...any) {
 		}
 	}
 	_, _ = c.Stderr.Write(b) // a failure of stderr cannot be reported
+}
+
+// Divert passes messages to a program that uses the whole screen, and turns off progress bars,
+// until restore is called. The messages are not escaped. to must be safe to call concurrently.
+func (c *Console) Divert(to func(message string)) (restore func()) {
+	c.diverted.Store(&to)
+	return func() { c.diverted.Store(nil) }
 }
 
 // Hint reports the applicable part of a suggested action, if there is one.

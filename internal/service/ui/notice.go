@@ -21,11 +21,12 @@ func (c *Console) Warn(n *notice.Notice) {
 		limit = 0
 	}
 	if c.Notices.AddUpTo(n, limit) {
-		c.printNotice(n)
+		c.PrintNotice(n)
 	}
 }
 
-func (c *Console) printNotice(n *notice.Notice) {
+// PrintNotice prints a notice with its remedy, for a caller that removes repeats itself.
+func (c *Console) PrintNotice(n *notice.Notice) {
 	text := n.Error()
 	switch {
 	case notice.IsDamage(n.Code) && !strings.Contains(n.Log, "://"): // repair needs local files

@@ -38,7 +38,7 @@ type Progress struct {
 
 // Progress starts a bar. It returns nil if stderr cannot show one.
 func (c *Console) Progress(label string) *Progress {
-	if !IsTerminal(c.Stderr) || os.Getenv("TERM") == "dumb" {
+	if !IsTerminal(c.Stderr) || os.Getenv("TERM") == "dumb" || c.diverted.Load() != nil {
 		return nil
 	}
 	bar := newProgress(c, Visible(label))

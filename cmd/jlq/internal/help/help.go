@@ -24,7 +24,7 @@ type category struct{ title, names string }
 // The last category of each list takes the names that no other one has.
 var (
 	commandCategories = []category{
-		{"Reading", "get cat head tail filter grep view seek sample count stat"},
+		{"Reading", "browse get cat head tail filter grep view seek sample count stat"},
 		{"Writing", "append import mirror roll topic"},
 		{"Consuming and serving", "consume group dead serve"},
 		{"Maintenance", "index config compress trim delete"},

@@ -87,6 +87,12 @@ func summaries() map[string]summary {
 			{"rounds", "report the median of N runs (default 3)"},
 			json,
 		}},
+		"jlq browse": {logNote + "\nIt opens at the end. Press h for the keys, and q to quit.", []commonFlag{
+			where, level, since, until,
+			{"follow", "show new records as they arrive"},
+			{"fields", "show these fields as columns, such as service,user.id"},
+			timeField, zone,
+		}},
 		"jlq cat": {logNote, []commonFlag{
 			offset, number, reverse, where, level, since, until,
 			{"sort", "sort by fields, such as latency_ms:desc"},

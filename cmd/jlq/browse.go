@@ -1,0 +1,214 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/browse"
+	"example.com/jlq/internal/service/browse/screen"
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/query"
+)
+
+const browseLong = `browse shows a log on the whole screen, at its end or at a position: N, -N, start, @TIME, a
+record ID or a percentage. It never changes the log. LOG is anything that cat reads. Several
+LOGs are merged by time, and a bare offset at the : prompt refers to the selected record's log.
+
+` + browse.KeyHelp + `
+
+Records with levels or timed messages have the log format. Other records get columns, and
+w shows all their fields. A row holds about 16 KiB of its record; Enter reads the rest.
+The strip counts the selected records by time, with a separate scale for each line. For more
+than 100,000 records at a URL it waits for H, because it downloads them all.
+
+A filter that starts with a dot, !, ( or a function is an expression (see 'jlq help filter').
+Any other filter is words that a record must all contain, in any case. Double quotes make a
+phrase, and WORDS && EXPR combines both kinds. --where and --level are the first filter, and
+--related applies until that is replaced. In a prompt, the up arrow recalls earlier entries.
+
+A large file without an index opens at once, and gets its offsets when its lines are counted.
+A pipe, a compressed file or an --input format is decoded to a private file in $TMPDIR, which
+is removed at exit. At --spool-limit, browse stops reading, and the writer of a pipe then waits.
+After a rotation, browse shows the old file until you press G or follow the log. It opens a
+truncated or replaced log again. --latest and --related use memory as in cat.
+
+y uses the escape sequence OSC 52 for up to 512 KiB. The terminal must allow it, and tmux needs
+'set -g set-clipboard on'. Hold Shift to select text with the mouse. NO_COLOR turns colors off.
+
+The exit code is 2 if stdout is not a terminal.`
+
+// browseHeap is the soft limit of the Go runtime's memory. It makes the buffers of large records short-lived.
+const browseHeap = 64 << 20
+
+type browseCommand struct {
+	*app
+	selectFlags
+	order      choice
+	columns    []string
+	follow     bool
+	spoolLimit int64
+}
+
+func (a *app) browseCmd() *cobra.Command {
+	c := &browseCommand{app: a, order: newChoice("time", "partition"), spoolLimit: 1 << 30}
+	cmd := &cobra.Command{
+		Use:        "browse LOG… [OFFSET|@TIME|ID]",
+		SuggestFor: []string{"less", "lnav", "tui", "ui"},
+		Short:      "scroll, search and filter a log in the terminal",
+		Long:       browseLong,
+		Example: `  jlq browse app.jsonl
+  jlq browse orders orders-0@42
+  jlq browse --level warn --since -1d app.jsonl*
+  kubectl logs -f pod | jlq browse`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			return wantArgs(1, -1, "a LOG or piped input")(cmd, a.orStdin(args))
+		},
+		RunE: c.run,
+	}
+	c.addRange(cmd, "the range to show")
+	c.where.add(cmd)
+	c.addValueFlags(cmd)
+	flags := cmd.Flags()
+	flags.Var(&c.order, "order", "merge partitions and LOGs by time, or show one after another")
+	flags.BoolVarP(&c.follow, "follow", "f", false, "show new records as they arrive, as the key F does")
+	flags.Var(parsed("FIELDS", func(text string) (err error) {
+		c.columns, err = recordfmt.SplitFields(text)
+		return err
+	}), "fields", "show these comma-separated fields as columns")
+	flags.Var(&parsedFlag{typ: "BYTES", text: human.Size(c.spoolLimit), set: func(text string) (err error) {
+		c.spoolLimit, err = human.ParseSize(text, 1, math.MaxInt64)
+		return err
+	}}, "spool-limit", "the most to store in $TMPDIR of pipes and of files that must be decoded")
+	return cmd
+}
+
+func (c *browseCommand) run(cmd *cobra.Command, args []string) error {
+	config, err := c.config(cmd, args)
+	if err != nil {
+		return err
+	}
+	if !c.out.Terminal || os.Getenv("TERM") == "dumb" {
+		return &usageError{errors.New("browse needs a terminal"), "use 'jlq cat' to print the records"}
+	}
+	if os.Getenv("GOMEMLIMIT") == "" && c.valueFlag() == "" {
+		debug.SetMemoryLimit(browseHeap)
+	}
+	// The screen handles signals itself, because Ctrl-C in the editor must not end the viewer.
+	c.shutdown.mu.Lock()
+	c.shutdown.drain = 0
+	c.shutdown.mu.Unlock()
+	model, err := browse.New(context.WithoutCancel(cmd.Context()), config)
+	if err != nil {
+		return err
+	}
+	received, err := screen.Run(model)
+	if number, ok := received.(syscall.Signal); ok {
+		err = signalError{number}
+	} else if errors.Is(err, query.ErrNoPartition) {
+		err = ambiguousOffset(config.Logs[0], c.offsets.text)
+	}
+	return cmp.Or(err, model.Close())
+}
+
+// config converts the command line.
+func (c *browseCommand) config(cmd *cobra.Command, logs []string) (config browse.Config, _ error) {
+	q, err := c.query(cmd)
+	if err != nil {
+		return config, err
+	}
+	if c.follow && c.valueFlag() != "" {
+		return config, &usageError{fmt.Errorf("browse: %s cannot be combined with -f, because it reads the log twice", c.valueFlag()), "remove -f"}
+	}
+	if !c.offsets.given {
+		q.Range = query.Range{}
+	}
+	if c.order.value == "partition" {
+		q.Order = query.ByPartition
+	}
+	start := ""
+	if n := len(logs) - 1; (n > 0 || n == 0 && c.piped()) && !exists(logs[n]) {
+		if err := browse.CheckPosition(logs[n]); err == nil {
+			logs, start = logs[:n], logs[n]
+		} else if strings.HasPrefix(logs[n], "@") || strings.HasSuffix(logs[n], "%") {
+			return config, badUsage(cmd, "%w", err)
+		}
+	}
+	if logs = withoutOwnFiles(c.orStdin(logs)); c.recursive {
+		found, err := c.findLogs(logs, c.readFlags, false)
+		if err != nil {
+			return config, err
+		}
+		logs = found.Paths
+	}
+	logs = c.withoutCopies(logs)
+	switch i := slices.Index(logs, stdinArg); {
+	case i >= 0 && slices.Contains(logs[i+1:], stdinArg):
+		return config, errStdinTwice
+	case i >= 0 && c.isStdin(stdinArg) && ui.IsTerminal(c.stdin):
+		return config, badUsage(cmd, "stdin is the keyboard; name a LOG, or pipe one in")
+	}
+	return browse.Config{
+		Logs: logs, Query: *q, Where: c.where.Text(), Flags: c.catFlags(cmd, len(logs)), Start: start, Columns: c.columns,
+		Follow: c.follow, Zone: zoneOf(cmd).now().Location(), SpoolLimit: c.spoolLimit, Console: c.ui,
+		Open: c.openLog, Edit: c.edit,
+	}, nil
+}
+
+// catFlags returns the flags with which cat reads the same records, apart from the filter.
+func (c *browseCommand) catFlags(cmd *cobra.Command, logs int) (args []string) {
+	if logs > 1 || c.order.value != "time" {
+		args = []string{"--order", c.order.value}
+	}
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		value := f.Value.String()
+		switch f.Name {
+		case "order", "where", "level", "related", "recursive", "fields", "follow", "spool-limit", "s3-header": // a header may hold a key
+			return
+		case "since", "until": // a relative time would move
+			value = stamp(f.Value.(*momentFlag).time)
+		case "time-field":
+			value, _ = jsonl.CutLayout(value)
+		}
+		if f.Value.Type() != "bool" {
+			args = append(args, "--"+f.Name, value)
+		} else if value == "true" {
+			args = append(args, "--"+f.Name)
+		}
+	})
+	return args
+}
+
+func (c *browseCommand) openLog(path string, counting func(position, size int64)) (*query.Source, func() error, error) {
+	flags := c.readFlags
+	flags.counting = counting
+	s, err := c.open(path, c.offsets.Partition, flags)
+	if err != nil {
+		return nil, nil, err
+	}
+	return s.Source, s.close, nil
+}
+
+func (c *browseCommand) edit(ctx context.Context, in query.Input, offset uint64, position int64) error {
+	if ui.IsTerminal(c.stdin) {
+		return c.editRecord(ctx, c.stdin, in, offset, position, nil)
+	}
+	keyboard, err := os.OpenFile(screen.Keyboard, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	return cmp.Or(c.editRecord(ctx, keyboard, in, offset, position, nil), keyboard.Close())
+}

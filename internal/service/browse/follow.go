@@ -1,0 +1,88 @@
+package browse
+
+import (
+	"errors"
+	"maps"
+	"time"
+
+	"example.com/jlq/internal/service/paging"
+	"example.com/jlq/reader"
+)
+
+// follower is the state of following.
+type follower struct {
+	on      bool // the user has asked for it
+	atEnd   bool // the last record stays selected; otherwise following is paused
+	watched int  // the number of logs that jobWatch covers
+
+	pausedAt  paging.Place // the end when following was paused
+	countedTo paging.Place
+	arrived   uint64 // the selected records between those places
+}
+
+// live reports whether new records appear without a key.
+func (m *Model) live() bool { return m.follower.on || m.snap.copying }
+
+// toggleFollow starts, resumes or ends following.
+func (m *Model) toggleFollow() {
+	if m.selection.rereads() {
+		m.say("A log cannot be followed with --latest or --related.")
+		return
+	}
+	if m.follower.on = !m.follower.on || !m.follower.atEnd; m.follower.on {
+		m.goToEnd()
+	}
+}
+
+// pause lets the selection leave the last record.
+func (m *Model) pause() { m.follower.atEnd = false }
+
+// recountNew forgets the count of new records, which depends on the selection.
+func (m *Model) recountNew() {
+	m.reset(jobNew)
+	m.follower.countedTo, m.follower.arrived = m.follower.pausedAt, 0
+}
+
+func (m *Model) planFollowing() {
+	f := &m.follower
+	if !f.on || f.watched != len(m.snap.inputs) {
+		m.reset(jobWatch)
+	}
+	if f.on && m.may(jobWatch) {
+		f.watched = len(m.snap.inputs)
+		m.start(jobWatch, "", m.watch)
+	}
+	if !m.live() && !m.Busy() {
+		m.pause() // a later refresh must not move the selection
+	}
+	if f.atEnd || !m.live() || f.pausedAt == nil {
+		f.pausedAt = m.snap.End
+		m.recountNew()
+	} else if from := f.countedTo; !maps.Equal(from, m.snap.End) && m.may(jobNew) {
+		m.start(jobNew, "", func(t *task) (Update, error) {
+			if _, err := t.snap.Restrict(t.ctx, &t.query, from); err != nil {
+				return nil, err
+			}
+			n, err := t.snap.Source.Count(t.ctx, &t.query)
+			return func() { f.countedTo, f.arrived = t.snap.End, f.arrived+n }, err
+		})
+	}
+}
+
+// watch is the work of jobWatch. It ends only with an error.
+func (m *Model) watch(t *task) (Update, error) {
+	var places []reader.Place
+	for log, in := range t.snap.inputs {
+		if !t.snap.members[log.Source].copied { // a copy reports its own growth
+			places = append(places, reader.Place{Log: in.Log})
+		}
+	}
+	var waiter reader.Waiter
+	for {
+		if err := waiter.Wait(t.ctx, nil, time.Hour, places...); err != nil {
+			return nil, errors.Join(err, waiter.Close())
+		}
+		m.markStale()
+		t.sleep(refreshInterval)
+	}
+}

@@ -1,0 +1,294 @@
+package browse
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
+	"example.com/jlq/internal/service/ui"
+)
+
+// rowFormat lays out rows: a gutter with the offset, any columns, and the record in the log format.
+// A table has only the first two.
+type rowFormat struct {
+	log     *recordfmt.Layout
+	columns []column
+	fields  *filter.Fields // of the columns
+	table   bool
+	wrap    bool
+	left    int // the cells that are scrolled out of view
+
+	sampled        int  // the number of records from which the format was chosen
+	fixed          bool // the user has chosen the columns
+	timed, leveled bool // some record had a time, or a level
+
+	nameWidth, sourceWidth int // of the two parts of the gutter
+}
+
+type column struct {
+	field  string
+	widest int // of its values so far
+	width  int
+}
+
+const (
+	sampleRows   = 20 // are enough to choose the format
+	maxColumns   = 30 // that are chosen automatically
+	narrowColumn = 24 // a wider column is shortened if the screen is full
+	columnGap    = 2
+	maxSource    = 18 // cells
+)
+
+func newRowFormat(c *Config) (*rowFormat, error) {
+	log, err := recordfmt.New(recordfmt.Options{
+		Format: "log", TimeField: c.Query.Times.Field, Zone: c.Zone, Visible: true, Palette: recordfmt.Colors, NoNewline: true,
+	})
+	f := &rowFormat{log: log, fixed: len(c.Columns) > 0}
+	return f, cmp.Or(err, f.setColumns(c.Columns))
+}
+
+func (f *rowFormat) setColumns(names []string) error {
+	fields, columns := new(filter.Fields), []column(nil)
+	for _, name := range names {
+		if _, err := fields.Add(name); err != nil {
+			return err
+		}
+		columns = append(columns, column{field: name, widest: heading(name).Width()})
+	}
+	f.fields, f.columns = fields, columns
+	return nil
+}
+
+func heading(field string) Span { return styled(strings.TrimPrefix(field, "."), strong) }
+
+// toggleColumn adds or removes the column of a path.
+func (f *rowFormat) toggleColumn(path string) error {
+	var names []string
+	for _, c := range f.columns {
+		if c.field != path && "."+c.field != path {
+			names = append(names, c.field)
+		}
+	}
+	if f.fixed = true; len(names) < len(f.columns) {
+		return f.setColumns(names)
+	}
+	return f.setColumns(append([]string{path}, names...)) // the end of a table may be out of view
+}
+
+// choose decides between the log format and a table, until it has seen enough rows.
+func (f *rowFormat) choose(rows []*row) error {
+	var records [][]byte
+	logLike := 0
+	for _, r := range rows {
+		f.timed, f.leveled = f.timed || !r.time.IsZero(), f.leveled || r.level != 0
+		if r.valid {
+			records = append(records, r.Data)
+		}
+		if r.logLike {
+			logLike++
+		}
+	}
+	if f.sampled >= min(len(records), sampleRows) {
+		return nil
+	}
+	f.sampled, f.table = len(records), 4*logLike < len(records)
+	switch {
+	case f.fixed:
+		return nil
+	case f.table:
+		return f.setColumns(usefulFields(records))
+	}
+	return f.setColumns(nil)
+}
+
+// usefulFields returns the fields that many records have. Those that never vary come last.
+func usefulFields(records [][]byte) []string {
+	const maxDepth = 3
+	type field struct {
+		records int
+		first   []byte
+		varies  bool
+	}
+	var paths []string
+	fields := map[string]*field{}
+	for _, record := range records {
+		if record[0] != '{' {
+			continue
+		}
+		walkFields("", record, maxDepth, func(path string, value []byte) bool {
+			if value[0] == '{' && strings.Count(path, ".") < maxDepth {
+				return true
+			}
+			if fields[path] == nil {
+				fields[path], paths = &field{first: value}, append(paths, path)
+			}
+			if f := fields[path]; value[0] != 'n' {
+				f.records++
+				f.varies = f.varies || !bytes.Equal(value, f.first)
+			}
+			return false
+		})
+	}
+	var varying, constant []string
+	for _, path := range paths {
+		switch f := fields[path]; {
+		case 4*f.records < len(records):
+		case f.varies || f.records < len(records):
+			varying = append(varying, path)
+		default:
+			constant = append(constant, path)
+		}
+	}
+	useful := append(varying, constant...)
+	return useful[:min(len(useful), maxColumns)]
+}
+
+// measure widens the gutter and the columns for rows. They never shrink, so the text stays in place.
+func (f *rowFormat) measure(rows []*row, several bool, width int) {
+	several = several || f.sourceWidth > 0 || slices.ContainsFunc(rows, func(r *row) bool {
+		return r.Gap == nil && rows[0].Gap == nil && r.Origin.Name != rows[0].Origin.Name
+	})
+	for _, r := range rows {
+		if f.nameWidth = max(f.nameWidth, plain(r.name()).Width()); several {
+			f.sourceWidth = max(f.sourceWidth, sourceOf(r).Width())
+		}
+		for i, cell := range f.cells(r) {
+			_, used := prefixOf(cell.text, width)
+			f.columns[i].widest = max(f.columns[i].widest, used)
+		}
+	}
+	// The columns of a table share the room that is left.
+	spare := width - f.gutterWidth() + columnGap
+	for i := range f.columns {
+		c := &f.columns[i]
+		c.width = min(c.widest, narrowColumn)
+		spare -= c.width + columnGap
+	}
+	for grown := f.table; grown; {
+		grown = false
+		for i := range f.columns {
+			if c := &f.columns[i]; spare > 0 && c.width < c.widest {
+				c.width++
+				spare--
+				grown = true
+			}
+		}
+	}
+}
+
+func sourceOf(r *row) Span { return styled(ui.Fit(r.Origin.Name, maxSource), Style{Color: Magenta}) }
+
+// cells returns the text of each column, or nil if r has none of their fields.
+func (f *rowFormat) cells(r *row) []Span {
+	if !r.valid || len(f.columns) == 0 {
+		return nil
+	}
+	f.fields.Origin = jsonl.Origin(r.Origin)
+	values, err := f.fields.Find(r.Data, true)
+	if err != nil || !slices.ContainsFunc(values, func(v []byte) bool { return v != nil }) {
+		return nil // the row then shows the record itself
+	}
+	cells := make([]Span, len(values))
+	for i, value := range values {
+		switch {
+		case value == nil:
+		case value[0] == '"':
+			cells[i] = plain(strings.Join(strings.Fields(unquote(value)), " "))
+		default:
+			cells[i] = styled(string(value), styleOf(value))
+		}
+	}
+	return cells
+}
+
+func (f *rowFormat) gutterWidth() int { return f.sourceWidth + min(f.sourceWidth, 1) + f.nameWidth + 1 }
+
+// showsColumns is false for a wrapped table, whose rows show all fields instead.
+func (f *rowFormat) showsColumns() bool { return len(f.columns) > 0 && !(f.table && f.wrap) }
+
+// join aligns one cell for each column.
+func (f *rowFormat) join(cells []Span) (line Line) {
+	for i, c := range f.columns {
+		if f.table && i == len(f.columns)-1 {
+			return append(line, cells[i])
+		}
+		line = append(append(line, Line{cells[i]}.fit(c.width)...), spaces(columnGap))
+	}
+	return line
+}
+
+// header returns the names of the columns, or nothing.
+func (f *rowFormat) header() []Line {
+	if !f.showsColumns() {
+		return nil
+	}
+	var names []Span
+	for _, c := range f.columns {
+		names = append(names, heading(c.field))
+	}
+	return []Line{append(Line{spaces(f.gutterWidth())}, f.join(names).skip(f.left)...)}
+}
+
+// content returns the lines of a row without the gutter, before they are wrapped or scrolled.
+func (f *rowFormat) content(r *row) []Line {
+	var first Line
+	if problem := r.problem(); r.Gap != nil || r.suspect {
+		first = Line{styled("["+problem+"] ", failure)}
+	} else if problem != "" {
+		first = Line{styled("["+problem+"] ", warning)}
+	}
+	switch cells := f.cells(r); {
+	case r.Gap != nil:
+		return []Line{append(first, plain(r.Gap.Err.Error()))}
+	case !r.valid:
+		return []Line{append(first, textLines(string(r.Data), Style{})[0]...)}
+	case !f.showsColumns(), f.table && cells == nil:
+	case f.table:
+		return []Line{append(first, f.join(cells)...)}
+	case cells == nil:
+		first = append(f.join(make([]Span, len(f.columns))), first...)
+	default:
+		first = append(f.join(cells), first...)
+	}
+	text, err := f.log.Append(nil, &recordfmt.Record{Data: r.Data, Checked: true, Origin: jsonl.Origin(r.Origin)})
+	if err != nil {
+		return []Line{append(first, styled(err.Error(), failure))}
+	}
+	var lines []Line
+	for line := range strings.SplitSeq(string(text), "\n") {
+		switch {
+		case lines == nil:
+			lines = []Line{append(first, parseColored(line)...)}
+		case f.wrap:
+			lines = append(lines, parseColored(line))
+		default:
+			lines[0] = append(append(lines[0], styled(" ↵ ", faint)), parseColored(strings.TrimLeft(line, " "))...)
+		}
+	}
+	return lines
+}
+
+// lines returns at most height lines for a row.
+func (f *rowFormat) lines(r *row, s *search, width, height int) (lines []Line) {
+	for _, line := range f.content(r) {
+		if line = line.highlight(s); f.wrap {
+			lines = append(lines, line.wrap(width-f.gutterWidth())...)
+		} else {
+			lines = append(lines, line.skip(f.left))
+		}
+	}
+	if len(lines) > height {
+		lines = append(lines[:height-1], Line{styled("… Enter shows the whole record", faint)})
+	}
+	name := styled(r.name(), faint)
+	gutter := append(Line{sourceOf(r)}.fit(f.sourceWidth), spaces(f.gutterWidth()-f.sourceWidth-name.Width()-1), name, spaces(1))
+	for i, line := range lines {
+		lines[i] = append(gutter, line...).fit(width)
+		gutter = Line{spaces(f.gutterWidth())}
+	}
+	return lines
+}

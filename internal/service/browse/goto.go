@@ -1,0 +1,183 @@
+package browse
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/service/paging"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+// goal is a place to show once the next snapshot is taken.
+type goal struct {
+	// find may return a place together with an error, which then says why that is only the nearest one.
+	find  func(*task) (paging.Place, error)
+	above int // as in window
+}
+
+// aim makes g the goal.
+func (m *Model) aim(g *goal) {
+	m.stop(jobSeek)
+	m.goal, m.busySince = g, time.Now()
+	m.refresh(0)
+}
+
+// pursue looks for the goal, if there is one.
+func (m *Model) pursue() {
+	g := m.goal
+	if g == nil || m.tasks[jobSeek] != nil {
+		return
+	}
+	m.start(jobSeek, "seeking", func(t *task) (Update, error) {
+		at, err := g.find(t)
+		return func() {
+			first := m.window.edges[after] == nil
+			if err != nil && first && t.snap.copying { // the record may still arrive
+				if m.snap != t.snap {
+					m.pursue()
+				}
+				return
+			}
+			if m.goal = nil; err != nil {
+				m.complain(err)
+			}
+			if at != nil {
+				m.moveTo(at, g.above)
+			} else if first {
+				m.moveTo(m.snap.End, m.height)
+			}
+		}, nil
+	})
+}
+
+// abandon gives up the goal or the search.
+func (m *Model) abandon() {
+	m.stop(jobSeek)
+	if m.goal = nil; m.window.edges[after] == nil {
+		m.goToEnd()
+	}
+}
+
+func (m *Model) goToStart() {
+	m.pause()
+	m.aim(&goal{find: func(t *task) (paging.Place, error) { return t.snap.Start, nil }})
+}
+
+func (m *Model) goToEnd() {
+	m.follower.atEnd = true
+	m.aim(&goal{above: m.height, find: func(t *task) (paging.Place, error) { return t.snap.End, nil }})
+}
+
+// CheckPosition returns an error unless text is an offset, a record ID, @TIME or a percentage.
+func CheckPosition(text string) error {
+	_, _, err := parsePosition(text, time.Now())
+	return err
+}
+
+// parsePosition returns a range that starts at the position, or else a fraction.
+func parsePosition(text string, now time.Time) (_ *query.Range, fraction float64, _ error) {
+	if number, ok := strings.CutSuffix(text, "%"); ok {
+		percent, err := strconv.ParseFloat(number, 64)
+		if err != nil || !(percent >= 0 && percent <= 100) {
+			return nil, 0, errors.New("expected a percentage from 0% to 100%")
+		}
+		return nil, percent / 100, nil
+	}
+	at, err := query.ParseRange(text, now)
+	if !at.Single && (err == nil || !strings.HasPrefix(text, "@")) {
+		err = errors.New("expected an offset, a record ID, @TIME or a percentage, such as 42, -10, orders-0@42, @08:30 or 50%")
+	}
+	return &at, 0, err
+}
+
+// withDate puts the date of day before a position that is only a time of day, such as @08:30.
+func withDate(text string, day time.Time) string {
+	for _, layout := range []string{"15:04", time.TimeOnly} {
+		if clock, err := time.Parse(layout, strings.TrimPrefix(text, "@")); err == nil {
+			return day.Format("@2006-01-02T") + clock.Format("15:04:05.999999999")
+		}
+	}
+	return text
+}
+
+// goTo shows the record at a position. A bare offset or time of day refers to the log or the
+// date of the selected record.
+func (m *Model) goTo(text string) error {
+	var own *paging.Log
+	if r, _ := m.window.selected(); r != nil {
+		own = new(r.log())
+	}
+	if day := m.selectedTime(); !day.IsZero() {
+		text = withDate(text, day.In(m.config.Zone))
+	}
+	at, fraction, err := parsePosition(text, time.Now().In(m.config.Zone))
+	switch {
+	case err != nil:
+		return err
+	case text == "start":
+		m.goToStart()
+		return nil
+	case text == "end":
+		m.goToEnd()
+		return nil
+	}
+	m.pause()
+	m.aim(&goal{above: m.height / 3, find: func(t *task) (paging.Place, error) {
+		switch {
+		case at == nil:
+			all, err := t.snap.count(t.ctx, t.query)
+			if err != nil {
+				return nil, err
+			}
+			return all.AtFraction(t.ctx, &t.query, fraction)
+		case at.From.Kind == query.AtTime && at.Partition == nil:
+			place, err := t.snap.Since(t.ctx, &t.query, at.From.Time)
+			if maps.Equal(place, t.snap.End) {
+				err = fmt.Errorf("no record is at or after %s", text)
+			}
+			return place, err
+		}
+		return t.findOffset(*at, own)
+	}})
+	return nil
+}
+
+// findOffset returns the place of a position within one log. own is the log that a bare offset refers to, or nil.
+func (t *task) findOffset(at query.Range, own *paging.Log) (paging.Place, error) {
+	if at.Partition != nil {
+		own = nil
+	}
+	for log, in := range t.snap.inputs {
+		if id := at.Partition; id == nil && len(t.snap.inputs) == 1 || id != nil && id.Topic == in.ID.Topic && id.Partition == log.Partition {
+			own = &log
+		}
+	}
+	if own == nil && at.Partition != nil {
+		return nil, fmt.Errorf("partition %d of the topic %q is not shown", at.Partition.Partition, at.Partition.Topic)
+	}
+	if own == nil || t.snap.inputs[*own].Log == nil {
+		return nil, errors.New("an offset is ambiguous in several logs or partitions; use a record ID or @TIME")
+	}
+	in := t.snap.inputs[*own]
+	log, offset := in.Log.View(t.ctx, reader.ViewOptions{}), at.From.N
+	// Locate counts only the lines before the record. If it fails, Resolve finds the nearest one.
+	if _, _, _, err := log.Locate(offset); err != nil || at.From.Kind != query.AtOffset {
+		span, err := at.Resolve(t.ctx, log, t.query.Times)
+		if err != nil {
+			return nil, err
+		}
+		offset = span.From
+	}
+	item := &paging.Item{Record: query.Record{ID: in.ID, Source: own.Source}, From: paging.Point{Offset: offset}}
+	item.ID.Offset = offset
+	place, err := t.snap.Before(t.ctx, &t.query, item)
+	if found := place[*own]; err == nil && at.From.Kind == query.AtOffset && (found.Offset != at.From.N || found == t.snap.End[*own]) {
+		err = fmt.Errorf("%s has no record at offset %d", in.Path, at.From.N)
+	}
+	return place, err
+}

@@ -1,0 +1,225 @@
+package browse
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"example.com/jlq/internal/base/private"
+)
+
+// KeyHelp lists the keys, in lines of at most 80 columns.
+const KeyHelp = `  j k, arrows, wheel   move; left and right scroll sideways
+  Space b, d u, g G    move by a page, by half a page, to the start or end
+  :                    go to an offset, a record ID, @TIME or a percentage
+  / ?, n N             search forward or backward; the next or previous match
+  &                    filter by words or an expression; empty clears it
+  e E                  go to the next or previous error
+  F                    follow new records, or stop; moving up pauses
+  w                    wrap long records, and show their stack traces
+  Enter                open the record as a tree
+  y, v                 copy the record; open it in the editor
+  c                    show the equivalent 'jlq cat' command
+  m, H                 list the notices; compute a missing histogram
+  Esc                  cancel a scan, go back, or undo the last filter
+  h, q                 show the keys; quit
+
+On a field of an open record:
+  Enter, left, right   fold or unfold
+  f, x                 filter by the value; exclude it
+  r                    show all records with this value, whatever the filter
+  a, t, y              add or remove a column; show top values; copy the value`
+
+// synonyms maps the other keys of less, and the named keys, to those in KeyHelp.
+var synonyms = map[string]string{
+	"Down": "j", "Ctrl-N": "j", "Ctrl-E": "j", "Up": "k", "Ctrl-P": "k", "Ctrl-Y": "k",
+	"PgDn": " ", "Ctrl-F": " ", "Ctrl-V": " ", "PgUp": "b", "Ctrl-B": "b", "Ctrl-D": "d", "Ctrl-U": "u",
+	"Home": "g", "<": "g", "End": "G", ">": "G", "Q": "q", "F1": "h",
+}
+
+const (
+	wheelRows = 3
+	// keyRefresh is the age at which a key replaces the snapshot. Without following, nothing else does.
+	keyRefresh = time.Second
+)
+
+// Press handles a key: one character, or a name such as Enter, PgDn, Ctrl-C or WheelUp.
+func (m *Model) Press(key string) {
+	defer m.plan()
+	if m.message = nil; m.prompt != nil {
+		m.pressInPrompt(key)
+		return
+	}
+	if time.Since(m.refreshed) > keyRefresh {
+		m.stale.Store(true)
+	}
+	const searchHint = "A regular expression, in any case. It matches the JSON, with escapes decoded."
+	switch key = cmp.Or(synonyms[key], key); key {
+	case "q":
+		m.quit = true
+	case "Esc":
+		m.back()
+	case "Ctrl-C":
+		m.quit = !m.interrupt()
+	case "h":
+		m.open(textPanel("Keys", KeyHelp))
+	case "m":
+		m.open(textPanel("Notices, newest first", cmp.Or(strings.Join(m.notices.all(), "\n\n"), "There are none.")))
+	case "c":
+		m.openCommand()
+	case "v":
+		m.edit()
+	case "/":
+		m.ask(key, searchHint, func(text string) error { return m.searchFor(text, after) })
+	case "?":
+		m.ask(key, searchHint, func(text string) error { return m.searchFor(text, before) })
+	case "n", "N":
+		m.searchAgain(key == "N")
+	case "&":
+		m.askFilter()
+	default:
+		if p := m.panel(); p == nil {
+			m.pressInList(key)
+		} else if p.press == nil || !p.press(key) {
+			page := m.panelHeight()
+			p.move(map[string]int{
+				"j": 1, "k": -1, " ": page, "b": -page, "d": page / 2, "u": -page / 2,
+				"G": len(p.lines), "g": -len(p.lines), "WheelDown": wheelRows, "WheelUp": -wheelRows,
+			}[key])
+		}
+	}
+}
+
+func (m *Model) pressInList(key string) {
+	switch key {
+	case "j":
+		m.move(1)
+	case "k":
+		m.move(-1)
+	case " ", "f":
+		m.page(after)
+	case "b":
+		m.page(before)
+	case "d":
+		m.scroll((len(m.layout())+1)/2, m.selectedTop())
+	case "u":
+		m.scroll(-(len(m.layout())+1)/2, m.selectedTop())
+	case "WheelDown":
+		m.scroll(wheelRows, m.selectedTop())
+	case "WheelUp":
+		m.scroll(-wheelRows, m.selectedTop())
+	case "Right":
+		m.shift(m.width / 3)
+	case "Left":
+		m.shift(-m.width / 3)
+	case "w":
+		m.format.wrap, m.format.left = !m.format.wrap, 0
+	case "g":
+		m.goToStart()
+	case "G":
+		m.goToEnd()
+	case ":":
+		m.ask(key, "An offset, -N, a record ID, @TIME, @HH:MM on this record's date, or N%.", func(text string) error {
+			if text = strings.TrimSpace(text); text == "" || text == "q" {
+				m.quit = text == "q"
+				return nil
+			}
+			return m.goTo(text)
+		})
+	case "e":
+		m.findError(after)
+	case "E":
+		m.findError(before)
+	case "F":
+		m.toggleFollow()
+	case "H":
+		m.survey.asked, m.halted[jobCount], m.halted[jobSurvey] = true, false, false
+	case "Enter":
+		m.openRecord()
+	case "y":
+		m.withRecord(func(_ *row, record []byte) Update { return func() { m.copy("the record", record) } })
+	}
+}
+
+// cancelTask cancels the task that the status line shows, and reports whether there is one.
+func (m *Model) cancelTask() bool {
+	switch t := m.shownTask(); {
+	case m.snap.Snapshot == nil:
+		return false
+	case m.goal != nil || m.tasks[jobSeek] != nil:
+		m.abandon()
+	case t == nil:
+		return false
+	case t.job == jobAfter && m.tasks[jobBefore] != nil: // both belong to one filter
+		m.stop(jobBefore)
+		m.halted[jobBefore] = true
+		fallthrough
+	default:
+		m.stop(t.job)
+		m.halted[t.job] = true
+		if t.job == jobAfter || t.job == jobBefore { // the histogram would repeat that scan
+			m.stop(jobSurvey)
+			m.halted[jobSurvey] = m.survey.histogram == nil
+		}
+	}
+	m.say("Canceled.")
+	return true
+}
+
+// back handles Esc.
+func (m *Model) back() {
+	switch last := len(m.earlier) - 1; {
+	case m.panel() != nil && m.tasks[jobDetail] == nil:
+		m.panels = slices.Delete(m.panels, len(m.panels)-1, len(m.panels))
+	case m.cancelTask():
+	case last >= 0:
+		m.choose(m.earlier[last])
+		m.earlier = m.earlier[:last]
+	case m.search != nil:
+		m.search = nil
+	default:
+		m.follower.on = false
+	}
+}
+
+// interrupt stops a scan or following, as Ctrl-C does in less. It reports whether there was either.
+func (m *Model) interrupt() bool {
+	following := m.follower.on
+	m.follower.on = false
+	return m.cancelTask() || following
+}
+
+func (m *Model) openCommand() {
+	command := m.selection.command(&m.config)
+	p := textPanel("This command prints the same records", "\n"+command)
+	p.keys = "y copy, Esc back"
+	p.press = func(key string) bool {
+		if key == "y" {
+			m.copy("the command", []byte(command))
+		}
+		return key == "y"
+	}
+	m.open(p)
+}
+
+// edit opens the editor at the selected record.
+func (m *Model) edit() {
+	r, _ := m.window.selected()
+	if r == nil || m.snap.inputs[r.log()].Log == nil {
+		return
+	}
+	m.pause()
+	in := m.snap.inputs[r.log()]
+	rotated, err := private.Of(in.Log).Rotated()
+	if rotated {
+		err = fmt.Errorf("%s was rotated, so the record is no longer in that file", in.Path)
+	}
+	if err == nil {
+		err = m.Host.Release(func() error { return m.config.Edit(m.ctx, in, r.ID.Offset, r.Position) })
+	}
+	if m.markStale(); err != nil {
+		m.complain(err)
+	}
+}

@@ -1,0 +1,165 @@
+package browse
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/query"
+)
+
+// logSet opens and closes the logs of a viewer. It is safe for concurrent use.
+type logSet struct {
+	ctx     context.Context
+	config  *Config
+	notices *noticeLog
+	changed func() // called when a temporary copy has grown or is complete
+
+	decoders chan struct{} // limits the files that are decoded at once, and so the memory
+	spooled  atomic.Int64  // bytes
+
+	countedBytes, countedSize atomic.Int64 // of the file whose lines are being counted
+
+	mu   sync.Mutex
+	open map[*member]bool
+}
+
+// member is one open LOG.
+type member struct {
+	path    string
+	source  func() *query.Source // with random access
+	closers []func() error       // run last first
+
+	// These describe the temporary copy of a stream.
+	copied   bool
+	frozen   bool        // the file can grow, but the copy does not follow it
+	complete atomic.Bool // the copy has ended
+}
+
+func newLogSet(ctx context.Context, c *Config, notices *noticeLog, changed func()) *logSet {
+	return &logSet{ctx: ctx, config: c, notices: notices, changed: changed, decoders: make(chan struct{}, 2), open: map[*member]bool{}}
+}
+
+// openAll returns a snapshot that has only its members.
+func (l *logSet) openAll() (*snapshot, error) {
+	s := &snapshot{}
+	for _, path := range l.config.Logs {
+		opened, err := l.openMember(path, l.config.Follow)
+		if err != nil {
+			return nil, err
+		}
+		s.members = append(s.members, opened)
+	}
+	return s, nil
+}
+
+func (l *logSet) openMember(path string, follow bool) (*member, error) {
+	source, closeSource, err := l.config.Open(path, func(position, size int64) {
+		l.countedBytes.Store(position)
+		l.countedSize.Store(size)
+	})
+	if err != nil {
+		return nil, err
+	}
+	m := &member{path: path, closers: []func() error{closeSource}}
+	l.mu.Lock()
+	l.open[m] = true
+	l.mu.Unlock()
+	if source.Streamed() {
+		err = l.spool(m, source, follow)
+	} else if source, err = private.Of(&query.Query{}).Pin(source); err == nil {
+		m.source, m.closers = func() *query.Source { return source }, append(m.closers, source.Close)
+	}
+	if err != nil {
+		return nil, errors.Join(err, l.close(m))
+	}
+	return m, nil
+}
+
+// spool starts to copy a stream to a temporary file.
+func (l *logSet) spool(m *member, stream *query.Source, follow bool) error {
+	file, err := private.Of(&query.Query{}).NewSpool(stream)
+	if err != nil {
+		return err
+	}
+	m.source, m.copied, m.frozen = file.Source, true, file.Grows() && !follow
+	ctx, cancel := context.WithCancel(l.ctx)
+	var copying sync.WaitGroup
+	var size int64
+	m.closers = append(m.closers, func() error {
+		cancel()
+		copying.Wait()
+		l.spooled.Add(-size)
+		return file.Close()
+	})
+	wrote := func(bytes int) error {
+		l.changed()
+		if size += int64(bytes); l.spooled.Add(int64(bytes)) < l.config.SpoolLimit {
+			return nil
+		}
+		return fmt.Errorf("the temporary copy has reached --spool-limit %s", human.Size(l.config.SpoolLimit))
+	}
+	copying.Go(func() {
+		if endless := file.Piped() || file.Grows() && follow; !endless {
+			l.decoders <- struct{}{}
+			defer func() { <-l.decoders }()
+		}
+		err := file.Fill(ctx, follow, func(e query.Event) { l.notices.event(e, true) }, wrote)
+		if err != nil && ctx.Err() == nil {
+			l.notices.add(fmt.Sprintf("the rest of %s is not shown: %v", logName(m.path), err))
+		}
+		m.complete.Store(true)
+		l.changed()
+	})
+	return nil
+}
+
+// countProgress returns how many bytes of a file are counted, or zeros if no count is running.
+func (l *logSet) countProgress() (done, total int64) {
+	if done, total = l.countedBytes.Load(), l.countedSize.Load(); done == total {
+		return 0, 0
+	}
+	return done, total
+}
+
+func logName(path string) string {
+	if path == "-" {
+		return "stdin"
+	}
+	return path
+}
+
+func (l *logSet) close(m *member) (err error) {
+	l.mu.Lock()
+	delete(l.open, m)
+	l.mu.Unlock()
+	for _, closer := range slices.Backward(m.closers) {
+		err = errors.Join(err, closer())
+	}
+	return err
+}
+
+// closeReplaced closes the members of old that next does not have.
+func (l *logSet) closeReplaced(old, next *snapshot) {
+	for _, m := range old.members {
+		if slices.Contains(next.members, m) {
+			continue
+		}
+		if err := l.close(m); err != nil {
+			l.notices.add(err.Error())
+		}
+	}
+}
+
+// closeAll must follow every other call.
+func (l *logSet) closeAll() (err error) {
+	for m := range l.open {
+		err = errors.Join(err, l.close(m))
+	}
+	return err
+}

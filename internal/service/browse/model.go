@@ -1,0 +1,266 @@
+// Package browse is the model of the viewer behind 'jlq browse'. It takes keys and returns
+// lines of styled text. Package screen connects it to a terminal.
+//
+// One goroutine owns a [Model], and never reads a log. Each read is a task, which works on an
+// immutable snapshot and sends its results back as updates. After each key and update,
+// [Model.plan] starts the tasks that the state calls for. An idle model has no task and no timer.
+package browse
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/query"
+)
+
+// Config describes what a viewer shows.
+type Config struct {
+	Logs []string
+	// Open opens one of Logs, and again if it is replaced. It may be called on any goroutine.
+	// counting is for query.Options.
+	Open func(path string, counting func(position, size int64)) (_ *query.Source, close func() error, _ error)
+	// Edit shows a record in the user's editor. Its offset may be unknown.
+	Edit func(ctx context.Context, in query.Input, offset uint64, position int64) error
+
+	Query      query.Query // Range, Times, Order, Latest, Related and NoSearchIndex apply
+	Where      string      // the first filter, as an expression; Query.Related belongs to it
+	Flags      []string    // the arguments that give 'jlq cat' the same input and Query, apart from Related
+	Start      string      // a position, as [CheckPosition] accepts it; "" is the end
+	Columns    []string    // fields
+	Follow     bool
+	Zone       *time.Location
+	SpoolLimit int64 // of all temporary copies, in bytes
+
+	Console *ui.Console // the model takes its messages until Close
+}
+
+// Host is the terminal, as far as a model acts on it.
+type Host interface {
+	// Copy puts text on the clipboard.
+	Copy(text []byte)
+	// Release leaves the terminal to another program while run runs.
+	Release(run func() error) error
+}
+
+// Model is the state of a viewer. It is not safe for concurrent use.
+type Model struct {
+	Host Host // must be set before the first key
+
+	config        Config
+	width, height int
+	quit          bool
+	err           error // the reason to quit, if any
+
+	ctx     context.Context
+	cancel  context.CancelFunc
+	updates chan Update
+	running *sync.WaitGroup // the tasks that may use the logs of snap
+	tasks   [jobs]*task
+	halted  [jobs]bool // the job was canceled or has failed, so plan must not start it
+
+	busySince time.Time
+
+	logs      *logSet
+	snap      *snapshot
+	stale     atomic.Bool // the logs may have changed since snap
+	refreshed time.Time
+	counted   bool // the lines of all files are counted
+
+	selection *selection
+	earlier   []*selection // for Esc
+	window    window
+	goal      *goal
+	search    *search
+	survey    survey
+	follower  follower
+
+	format  *rowFormat
+	panels  []*panel // the last one covers the list
+	prompt  *prompt
+	history map[string][]string // by the key that opens the prompt
+	fields  map[string]bool     // the paths to complete
+
+	notices *noticeLog
+	message Line // shown until the next key
+}
+
+// An Update is a result of background work, for [Model.Apply].
+type Update func()
+
+// New opens the logs and starts to read them. The caller must close the model.
+func New(ctx context.Context, c Config) (_ *Model, err error) {
+	m := &Model{
+		config: c, width: 80, height: 24, updates: make(chan Update, 256), running: new(sync.WaitGroup),
+		history: map[string][]string{}, fields: map[string]bool{},
+	}
+	m.selection = &selection{expr: c.Where, related: c.Query.Related}
+	if err := m.selection.compile(&c); err != nil {
+		return nil, err
+	}
+	if m.format, err = newRowFormat(&c); err != nil {
+		return nil, err
+	}
+	m.ctx, m.cancel = context.WithCancel(ctx)
+	m.notices = newNoticeLog(c.Console, m.wake)
+	m.logs = newLogSet(m.ctx, &m.config, m.notices, m.markStale)
+	m.follower.on = c.Follow
+	m.remember("&", m.selection.text())
+	if m.snap, err = m.logs.openAll(); err == nil {
+		err = m.goTo(cmp.Or(c.Start, "end"))
+	}
+	if err != nil {
+		return nil, errors.Join(err, m.Close())
+	}
+	return m, nil
+}
+
+// Close stops all work, closes the logs and removes the temporary files.
+func (m *Model) Close() error {
+	m.cancel()
+	m.running.Wait()
+	defer m.notices.restore()
+	return m.logs.closeAll()
+}
+
+// Updates delivers the results of background work. The owner passes each to [Model.Apply].
+func (m *Model) Updates() <-chan Update { return m.updates }
+
+// Apply applies an update.
+func (m *Model) Apply(u Update) {
+	u()
+	m.plan()
+}
+
+// Resize sets the size of the screen, in cells.
+func (m *Model) Resize(width, height int) {
+	m.width, m.height = max(width, 1), max(height, 1)
+	m.plan()
+}
+
+// Done reports whether the viewer must exit, and the error that causes that, if any.
+func (m *Model) Done() (bool, error) { return m.quit, m.err }
+
+// Busy reports whether the result of a key is still being read.
+func (m *Model) Busy() bool {
+	return m.goal != nil || slices.ContainsFunc(m.tasks[:jobCount], func(t *task) bool { return t != nil })
+}
+
+// BusySince returns when the latest of that work began.
+func (m *Model) BusySince() time.Time { return m.busySince }
+
+// Working reports whether the screen shows progress, which changes without an update.
+func (m *Model) Working() bool { return m.Busy() || m.shownTask() != nil }
+
+// wake makes the owner call plan. It may be called on any goroutine.
+func (m *Model) wake() {
+	select {
+	case m.updates <- func() {}:
+	default: // the pending updates do that too
+	}
+}
+
+// markStale may be called on any goroutine.
+func (m *Model) markStale() {
+	if !m.stale.Swap(true) {
+		m.wake()
+	}
+}
+
+// plan starts the work that the state calls for.
+func (m *Model) plan() {
+	if text := m.notices.takeLatest(); text != "" {
+		m.message = Line{styled(text, warning)}
+	}
+	if m.tasks[jobRefresh] == nil && m.stale.Load() {
+		m.refresh(refreshInterval - time.Since(m.refreshed))
+	}
+	if m.snap.Snapshot == nil {
+		return
+	}
+	m.fillWindow()
+	m.planFollowing()
+	if m.Busy() { // the user waits for that, so it gets all processors
+		return
+	}
+	if !m.snap.End.Counted() && !m.counted && m.may(jobCount) {
+		m.start(jobCount, "counting lines", func(t *task) (Update, error) {
+			_, err := t.snap.count(t.ctx, t.query)
+			return func() {
+				m.counted = true
+				m.markStale()
+			}, err
+		})
+	}
+	m.numberRows()
+	m.planSurvey()
+}
+
+// refreshInterval limits how often a busy log is examined.
+const refreshInterval = 50 * time.Millisecond
+
+// refresh takes a new snapshot after a delay, and then pursues the goal.
+func (m *Model) refresh(delay time.Duration) {
+	m.stale.Store(false)
+	opts := refreshOptions{count: m.counted, follow: m.follower.on, advance: m.follower.atEnd}
+	m.start(jobRefresh, "", func(t *task) (Update, error) {
+		t.sleep(delay)
+		next, err := m.logs.refresh(t.ctx, t.snap, t.query, opts)
+		return func() {
+			switch m.refreshed = time.Now(); {
+			case err == nil:
+				m.adopt(next)
+			case m.snap.Snapshot == nil:
+				m.quit, m.err = true, err
+				return
+			default:
+				m.notices.add(err.Error())
+			}
+			m.pursue()
+		}, nil
+	})
+}
+
+// adopt replaces the snapshot.
+func (m *Model) adopt(next *snapshot) {
+	old := m.snap
+	m.snap, m.counted = next, next.End.Counted() || m.counted
+	switch {
+	case old.Snapshot == nil:
+	case !slices.Equal(old.members, next.members):
+		// No position in the old logs means anything in the new ones.
+		for j := range jobs {
+			m.stop(j)
+		}
+		users := m.running
+		m.running = new(sync.WaitGroup)
+		m.running.Go(func() {
+			users.Wait()
+			m.logs.closeReplaced(old, next)
+		})
+		m.counted, m.halted, m.panels, m.window = next.End.Counted(), [jobs]bool{}, nil, window{}
+		m.follower.atEnd = true
+		m.choose(m.selection)
+	case old.copying && !next.copying && (len(next.members) > 1 || m.selection.rereads()):
+		m.choose(m.selection) // the records that came last can affect all earlier ones
+	case !maps.Equal(old.Start, next.Start):
+		m.resetSurvey()
+	}
+}
+
+// say shows a message until the next key.
+func (m *Model) say(layout string, args ...any) {
+	m.message = Line{plain(fmt.Sprintf(layout, args...))}
+}
+
+// complain is like say for a failure.
+func (m *Model) complain(err error) {
+	m.message = Line{styled(m.config.Console.Applicable(err.Error()), failure)}
+}

@@ -1,0 +1,94 @@
+package browse
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/query"
+)
+
+const (
+	maxNotices     = 200 // the oldest are dropped
+	noticesPerKind = 5   // for each filter
+)
+
+// noticeLog collects the warnings that other commands print on stderr. It is safe for concurrent use.
+type noticeLog struct {
+	console *ui.Console
+	restore func() // gives the console its messages back
+	wake    func()
+	limits  atomic.Pointer[notice.Collector]
+
+	mu     sync.Mutex
+	texts  []string
+	latest string // not yet shown
+}
+
+func newNoticeLog(console *ui.Console, wake func()) *noticeLog {
+	l := &noticeLog{console: console, wake: wake}
+	l.limits.Store(new(notice.Collector))
+	l.restore = console.Divert(l.add)
+	return l
+}
+
+// add adds a message, unless it is a repeat.
+func (l *noticeLog) add(text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if slices.Contains(l.texts, text) {
+		return
+	}
+	l.texts = append(l.texts[max(0, len(l.texts)-maxNotices+1):], text)
+	if l.latest == "" || !strings.HasPrefix(text, "hint: ") {
+		l.latest = text
+	} else {
+		l.latest += "; " + text
+	}
+	l.wake()
+}
+
+// event adds the notice of a query's event, if it has one. wholeLog is as in [task].
+func (l *noticeLog) event(e query.Event, wholeLog bool) {
+	n := e.Notice()
+	if n == nil {
+		return
+	}
+	switch n.Code {
+	case notice.BlankLine:
+		return
+	case notice.RecordInvalid:
+		n = notice.Newf(n.Code, n.Log, "expressions and counts leave out the lines that are not JSON")
+		fallthrough
+	case notice.FieldAbsent, notice.FilterDoubtful, notice.LevelUncertain:
+		if !wholeLog {
+			return
+		}
+	}
+	if l.limits.Load().AddUpTo(n, noticesPerKind) {
+		l.console.PrintNotice(n)
+	}
+}
+
+// takeLatest returns the newest message once.
+func (l *noticeLog) takeLatest() (text string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	text, l.latest = l.latest, ""
+	return text
+}
+
+// all returns the messages, newest first.
+func (l *noticeLog) all() []string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	texts := slices.Clone(l.texts)
+	slices.Reverse(texts)
+	for _, omission := range l.limits.Load().Omitted() {
+		texts = append(texts, omission.String())
+	}
+	return texts
+}

@@ -1,0 +1,97 @@
+package browse
+
+import (
+	"fmt"
+
+	"example.com/jlq/query"
+)
+
+// panel is a scrolling text that covers the list.
+type panel struct {
+	title  Line
+	keys   string                 // for keyHints
+	layout func(width int) []Line // at least one line
+	press  func(key string) bool  // handles a key, or returns false; may be nil
+
+	selects     bool // a line is selected; otherwise the text only scrolls
+	cursor, top int
+	lines       []Line
+	width       int // of lines
+}
+
+// panel returns the open panel, or nil.
+func (m *Model) panel() *panel {
+	if len(m.panels) == 0 {
+		return nil
+	}
+	return m.panels[len(m.panels)-1]
+}
+
+func (m *Model) open(p *panel) {
+	p.relayout(m.width)
+	m.panels = append(m.panels, p)
+}
+
+// panelHeight returns the number of lines below a panel's title.
+func (m *Model) panelHeight() int { return max(1, m.height-1-m.footerHeight()) }
+
+// textPanel returns a panel that wraps text.
+func textPanel(title, text string) *panel {
+	return &panel{title: Line{styled(title, strong)}, keys: "Esc back, j down, k up, q quit", layout: func(width int) (lines []Line) {
+		for _, line := range textLines(text, Style{}) {
+			lines = append(lines, line.wrap(width)...)
+		}
+		return lines
+	}}
+}
+
+func (p *panel) relayout(width int) {
+	p.width, p.lines = width, p.layout(width)
+	p.cursor = min(p.cursor, len(p.lines)-1)
+}
+
+// view returns the title and height lines.
+func (p *panel) view(width, height int, s *search) []Line {
+	if width != p.width {
+		p.relayout(width)
+	}
+	p.top = max(0, min(max(p.top, p.cursor-height+1), p.cursor, len(p.lines)-height))
+	lines := make([]Line, 1+height)
+	lines[0] = p.title
+	if len(p.lines) > height {
+		place := styled(fmt.Sprintf(" lines %d-%d of %d", p.top+1, p.top+height, len(p.lines)), faint)
+		lines[0] = append(p.title.fit(width-place.Width()), place)
+	}
+	for i, line := range p.lines[p.top:min(p.top+height, len(p.lines))] {
+		if line = line.highlight(s).fit(width); p.selects && p.top+i == p.cursor {
+			line = line.inverted()
+		}
+		lines[1+i] = line
+	}
+	return lines
+}
+
+// move moves by n lines. Only a step of the selection leaves the text in place.
+func (p *panel) move(n int) {
+	if !p.selects {
+		p.cursor = p.top
+	}
+	if p.cursor = min(max(p.cursor+n, 0), len(p.lines)-1); !p.selects || n < -1 || n > 1 {
+		p.top += n
+	}
+}
+
+// find moves to the next line with a match, and reports whether there is one.
+func (p *panel) find(pattern *query.Grep, s side) bool {
+	step := 1
+	if s == before {
+		step = len(p.lines) - 1
+	}
+	for range p.lines {
+		p.cursor = (p.cursor + step) % len(p.lines)
+		for range pattern.Find([]byte(p.lines[p.cursor].String())) {
+			return true
+		}
+	}
+	return false
+}

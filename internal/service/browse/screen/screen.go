@@ -1,0 +1,198 @@
+// Package screen runs a [browse.Model] on the terminal. It is the only package that uses tcell.
+package screen
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/gdamore/tcell/v3"
+	"github.com/gdamore/tcell/v3/color"
+
+	"example.com/jlq/internal/service/browse"
+)
+
+const (
+	// patience is how long the screen and the next key wait for the result of a key. Most results
+	// come sooner, so nothing flickers, and keys that were typed ahead act on the right record.
+	patience = 100 * time.Millisecond
+	// frameTime is the shortest time between two frames that no key has caused.
+	frameTime = 30 * time.Millisecond
+)
+
+// asciiForms replace the viewer's own symbols in a locale without UTF-8.
+var asciiForms = map[rune]string{
+	'…': "~", '↵': "$", '─': "-", '▲': "^", '▸': "+", '▾': "-", '■': "#",
+	'▁': ".", '▂': ".", '▃': ":", '▄': ":", '▅': "|", '▆': "|", '▇': "#",
+}
+
+// terminal implements [browse.Host].
+type terminal struct {
+	screen    tcell.Screen
+	model     *browse.Model
+	signals   chan os.Signal // those that end the viewer
+	continued chan os.Signal
+	pasting   bool
+	signal    os.Signal // the one that has ended the viewer
+	err       error     // the terminal is unusable
+}
+
+// Run shows m until the user quits or a signal arrives, which it returns. It restores the terminal
+// in any case, even after a panic.
+func Run(m *browse.Model) (os.Signal, error) {
+	t := &terminal{model: m, signals: make(chan os.Signal, 16), continued: make(chan os.Signal, 1)}
+	signal.Notify(t.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
+	defer signal.Stop(t.signals)
+	notifyContinued(t.continued)
+	defer signal.Stop(t.continued)
+
+	tcell.SetEncodingFallback(tcell.EncodingFallbackASCII)
+	// Negotiation would cost a round trip, or a second on a terminal that does not answer.
+	screen, err := tcell.NewScreen(tcell.OptNegotiation(false))
+	if err == nil {
+		err = screen.Init()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot use the terminal: %w", err)
+	}
+	defer screen.Fini()
+	for symbol, form := range asciiForms {
+		screen.RegisterRuneFallback(symbol, form)
+	}
+	screen.EnableMouse(tcell.MouseButtonEvents)
+	screen.EnablePaste()
+	t.screen, m.Host = screen, t
+	m.Resize(screen.Size())
+	t.settle()
+	err = t.loop()
+	return t.signal, err
+}
+
+func (t *terminal) loop() error {
+	m := t.model
+	var redraw <-chan time.Time // nil while the screen is current
+	for draw := true; ; {
+		if done, err := m.Done(); done || t.err != nil || t.signal != nil {
+			return cmp.Or(err, t.err)
+		}
+		if draw && len(t.screen.EventQ()) == 0 {
+			t.draw()
+			if draw, redraw = false, nil; m.Working() {
+				redraw = time.After(patience)
+			}
+		}
+		select {
+		case event := <-t.screen.EventQ():
+			t.handle(event)
+			draw = true
+		case update := <-m.Updates():
+			if m.Apply(update); redraw == nil {
+				redraw = time.After(frameTime)
+			}
+		case <-redraw:
+			t.settle()
+			draw = true
+		case t.signal = <-t.signals:
+		case <-t.continued: // the shell has used the terminal meanwhile
+			t.err = t.Release(func() error { return nil })
+			draw = true
+		}
+	}
+}
+
+// settle applies updates until the model has its result, or its work has outlasted patience.
+func (t *terminal) settle() {
+	m := t.model
+	for expired := time.After(time.Until(m.BusySince().Add(patience))); m.Busy(); {
+		select {
+		case update := <-m.Updates():
+			m.Apply(update)
+		case <-expired:
+			return
+		}
+	}
+}
+
+func (t *terminal) handle(event tcell.Event) {
+	switch e := event.(type) {
+	case *tcell.EventResize:
+		t.model.Resize(t.screen.Size())
+	case *tcell.EventError:
+		t.err = fmt.Errorf("cannot read the terminal: %w", e)
+	case *tcell.EventPaste:
+		t.pasting = e.Start()
+	case *tcell.EventMouse:
+		wheel := map[tcell.ButtonMask]string{tcell.WheelUp: "WheelUp", tcell.WheelDown: "WheelDown", tcell.WheelLeft: "Left", tcell.WheelRight: "Right"}
+		if key := wheel[e.Buttons()]; key != "" {
+			t.press(key)
+		}
+	case *tcell.EventKey:
+		switch {
+		case t.pasting:
+			t.model.Paste(e.Str())
+		case e.Key() == tcell.KeyCtrlZ:
+			t.err = t.Release(t.suspend)
+		case e.Key() == tcell.KeyCtrlL:
+			t.screen.Sync()
+		default:
+			if e.Modifiers()&tcell.ModAlt != 0 { // Esc and the next key arrived together
+				t.press("Esc")
+			}
+			if e.Key() != tcell.KeyRune {
+				t.press(tcell.KeyNames[e.Key()])
+			} else if e.Modifiers()&tcell.ModCtrl == 0 {
+				for _, r := range e.Str() {
+					t.press(string(r))
+				}
+			}
+		}
+	}
+}
+
+func (t *terminal) press(key string) {
+	t.model.Press(key)
+	t.settle()
+}
+
+func (t *terminal) draw() {
+	frame, colored := t.model.Frame(), t.screen.Colors() > 0
+	t.screen.Clear()
+	for y, line := range frame.Lines {
+		x := 0
+		for _, span := range line {
+			s := span.Style
+			style := tcell.StyleDefault.Bold(s.Bold).Dim(s.Dim).Reverse(s.Reverse).Underline(s.Underline)
+			if s.Color != 0 && colored {
+				style = style.Foreground(color.PaletteColor(int(s.Color)))
+			}
+			t.screen.PutStrStyled(x, y, span.Text(), style)
+			x += span.Width()
+		}
+	}
+	t.screen.ShowCursor(frame.CursorX, frame.CursorY)
+	t.screen.Show()
+}
+
+// Copy implements [browse.Host] with OSC 52, which also works over SSH.
+func (t *terminal) Copy(text []byte) { t.screen.SetClipboard(text) }
+
+// Release implements [browse.Host].
+func (t *terminal) Release(run func() error) error {
+	if err := t.screen.Suspend(); err != nil {
+		return err
+	}
+	err := run()
+	for len(t.signals) > 0 {
+		if s := <-t.signals; s != os.Interrupt && s != syscall.SIGQUIT { // keys were meant for the other program
+			t.signal = s
+		}
+	}
+	if t.signal == nil {
+		t.err = t.screen.Resume()
+		t.model.Resize(t.screen.Size())
+	}
+	return cmp.Or(err, t.err)
+}

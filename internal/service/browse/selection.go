@@ -1,0 +1,230 @@
+package browse
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/service/paging"
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/query"
+)
+
+// selection is the filter that the user can change. A record must have all words and match the expression.
+type selection struct {
+	words   []string
+	expr    string
+	related string // as in query.Query
+
+	now   time.Time // from which relative times count
+	query query.Query
+}
+
+// parseSelection parses "WORDS", "EXPR" or "WORDS && EXPR". Double quotes make one word of a phrase.
+// The expression is the end of text.
+func parseSelection(text string) (*selection, error) {
+	s := &selection{}
+	if isExpression(text) {
+		s.expr = strings.TrimLeft(text, " ")
+		return s, nil
+	}
+	for rest := strings.TrimLeft(text, " "); rest != ""; rest = strings.TrimLeft(rest, " ") {
+		at := len(text) - len(rest)
+		word, following, _ := strings.Cut(rest, " ")
+		switch {
+		case word == "&&" && isExpression(following):
+			s.expr = strings.TrimLeft(following, " ")
+			return s, nil
+		case slices.Contains(operators, word):
+			return nil, &filter.Error{Expr: text, Position: at, Reason: "an expression starts with a .field or a function; to search for " + word + ", quote it"}
+		case word[0] == '"':
+			quoted, err := strconv.QuotedPrefix(rest)
+			if err == nil {
+				word, err = strconv.Unquote(quoted)
+			}
+			if err != nil {
+				return nil, &filter.Error{Expr: text, Position: at, Reason: "the phrase has no closing quote, or an invalid escape"}
+			}
+			following = rest[len(quoted):]
+		}
+		if rest = following; word != "" {
+			s.words = append(s.words, word)
+		}
+	}
+	return s, nil
+}
+
+var (
+	operators = []string{"==", "=", "!=", "<", "<=", ">", ">=", "=~", "&&", "||"}
+	functions = []string{"contains(", "duration(", "endswith(", "exists(", "level(", "number(", "pattern(", "size(", "source(", "startswith(", "version("}
+)
+
+func isExpression(text string) bool {
+	text = strings.TrimLeft(text, " ")
+	return strings.IndexAny(text, ".(!") == 0 || slices.ContainsFunc(functions, func(name string) bool { return strings.HasPrefix(text, name) })
+}
+
+// text reverses parseSelection.
+func (s *selection) text() string {
+	var parts []string
+	for _, word := range s.words {
+		if strings.ContainsAny(word, ` "`) || isExpression(word) || slices.Contains(operators, word) {
+			word = strconv.Quote(word)
+		}
+		parts = append(parts, word)
+	}
+	if s.expr != "" && parts != nil {
+		parts = append(parts, "&&")
+	}
+	if isExpression(s.expr) {
+		parts = append(parts, s.expr)
+	} else if s.expr != "" { // such as 5 < .a, from --where
+		parts = append(parts, "("+s.expr+")")
+	}
+	return strings.Join(parts, " ")
+}
+
+// maxWorkers bounds the memory of a scan on a large machine.
+const maxWorkers = 8
+
+// compile sets s.query.
+func (s *selection) compile(c *Config) (err error) {
+	s.now, s.query = time.Now().In(c.Zone), c.Query
+	q := &s.query
+	q.Filter, q.Related, q.Workers = nil, s.related, min(runtime.GOMAXPROCS(0), maxWorkers)
+	private.Of(q).SetInteractive()
+	private.Of(q).SetReads([]string{filter.LevelField, "msg"})
+	for _, word := range s.words {
+		grep, err := query.CompileGrep([]string{word}, &query.GrepOptions{Fixed: true, IgnoreCase: true, Decoded: true})
+		if err != nil {
+			return err
+		}
+		private.Of(q).AddGrep(grep)
+	}
+	if s.expr != "" {
+		q.Filter, err = query.CompileFilter(s.expr, s.now)
+	}
+	return err
+}
+
+// all reports whether s selects every record of the range.
+func (s *selection) all() bool { return s.words == nil && s.expr == "" && !s.rereads() }
+
+// rereads reports whether later records can change which of the earlier ones are selected.
+func (s *selection) rereads() bool { return s.query.Latest != "" || s.related != "" }
+
+// command returns a shell command that prints the selected records.
+func (s *selection) command(c *Config) string {
+	words := append([]string{"jlq", "cat"}, c.Flags...)
+	if s.expr != "" {
+		words = append(words, "--where", s.expr)
+	}
+	if s.related != "" {
+		words = append(words, "--related", s.related)
+	}
+	for _, path := range c.Logs {
+		if strings.HasPrefix(path, "-") && path != "-" {
+			path = "./" + path
+		}
+		words = append(words, path)
+	}
+	for i, word := range words {
+		words[i] = shellWord(word)
+	}
+	for _, word := range s.words {
+		words = append(words, "| jlq grep --decoded -iFe", shellWord(word))
+	}
+	return strings.Join(words, " ")
+}
+
+// shellWord quotes text so that it survives the screen and the clipboard, even with control characters.
+func shellWord(text string) string {
+	if ui.Visible(text) == text {
+		return human.ShellQuote(text)
+	}
+	quoted := []byte("$'")
+	for _, c := range []byte(text) {
+		if c < ' ' || c > '~' || c == '\'' || c == '\\' || c == '!' {
+			quoted = fmt.Appendf(quoted, `\%03o`, c)
+		} else {
+			quoted = append(quoted, c)
+		}
+	}
+	return string(quoted) + "'"
+}
+
+// filterBy applies the text of the & prompt.
+func (m *Model) filterBy(text string) error {
+	s, err := parseSelection(text)
+	if err != nil {
+		return err
+	}
+	err = m.push(s)
+	if e, ok := errors.AsType[*filter.Error](err); ok {
+		e.Expr, e.Position = text, e.Position+len(text)-len(s.expr)
+	}
+	return err
+}
+
+// narrow adds a condition to the filter.
+func (m *Model) narrow(condition string) error {
+	old := m.selection
+	switch {
+	case old.related != "":
+		return errors.New("the records of --related cannot be filtered further; press r or & to replace the filter")
+	case strings.Contains(old.expr, "||") || slices.Contains(strings.FieldsFunc(old.expr, notLetter), "or"):
+		condition = "(" + old.expr + ") && " + condition
+	case old.expr != "":
+		condition = old.expr + " && " + condition
+	}
+	return m.push(&selection{words: old.words, expr: condition})
+}
+
+func notLetter(r rune) bool { return !unicode.IsLetter(r) }
+
+// push applies a new selection, from which Esc returns.
+func (m *Model) push(s *selection) error {
+	if err := s.compile(&m.config); err != nil {
+		return err
+	}
+	m.earlier, m.panels = append(m.earlier, m.selection), nil
+	if s.text() == "" {
+		m.earlier = nil
+	}
+	m.remember("&", s.text())
+	m.choose(s)
+	return nil
+}
+
+// choose shows a compiled selection around the selected record.
+func (m *Model) choose(s *selection) {
+	private.Of(&s.query).SetInteractive() // discards the results of earlier passes
+	m.selection = s
+	m.notices.limits.Store(new(notice.Collector))
+	m.resetSurvey()
+	m.recountNew()
+	m.reset(jobAfter, jobBefore, jobNumber, jobDetail)
+	above := m.selectedTop()
+	anchor, _ := m.window.selected()
+	anchor = cmp.Or(anchor, m.window.anchor)
+	m.window = window{anchor: anchor}
+	switch {
+	case m.goal != nil:
+		m.aim(m.goal)
+	case anchor == nil || m.follower.atEnd:
+		m.goToEnd()
+	default:
+		item := anchor.Item
+		m.aim(&goal{above: above, find: func(t *task) (paging.Place, error) { return t.snap.Before(t.ctx, &t.query, &item) }})
+	}
+}

@@ -1,0 +1,158 @@
+package browse
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/query"
+)
+
+// job is a kind of work, of which one runs at a time.
+type job uint8
+
+const (
+	// The user waits for these.
+	jobSeek   job = iota // finds the record to show
+	jobDetail            // reads what a panel or the clipboard needs
+	jobAfter             // loads the rows after the window
+	jobBefore            // loads those before it
+
+	jobCount   // counts the lines of large files
+	jobSurvey  // computes the histogram
+	jobNew     // counts the records that have arrived during a pause
+	jobNumber  // gives offsets to the rows that were loaded without
+	jobRefresh // takes a snapshot
+	jobWatch   // waits for the logs to change
+	jobs
+)
+
+// task is one run of a job. Its function may use these fields, and only the immutable ones of the model.
+type task struct {
+	ctx   context.Context
+	snap  *snapshot
+	query query.Query // the selection, with the task's Notify
+
+	// wholeLog is set if the task reads all records. Only then do doubts about a filter count, because
+	// a field is often absent from the few records of a page.
+	wholeLog bool
+
+	model  *Model
+	job    job
+	label  string // names the progress; "" hides the task
+	began  time.Time
+	cancel context.CancelFunc
+
+	scanned, total atomic.Int64 // bytes; total is 0 if it is unknown
+}
+
+// start runs work in the background, in place of any task of the same job. If work succeeds and
+// the task is still wanted, its update is applied.
+func (m *Model) start(j job, label string, work func(*task) (Update, error)) {
+	m.stop(j)
+	t := &task{snap: m.snap, query: m.selection.query, wholeLog: m.selection.rereads(), model: m, job: j, label: label, began: time.Now()}
+	t.ctx, t.cancel = context.WithCancel(m.ctx)
+	t.query.Notify, m.tasks[j] = t.notify, t
+	if j < jobCount {
+		m.busySince = t.began
+	}
+	m.running.Go(func() {
+		defer t.cancel()
+		defer func() {
+			if cause := recover(); cause != nil { // the owner must restore the terminal first
+				stack := debug.Stack()
+				t.post(func() { panic(fmt.Sprintf("%v\n%s", cause, stack)) })
+			}
+		}()
+		update, err := work(t)
+		t.post(func() {
+			if m.tasks[j] = nil; err == nil {
+				update()
+				return
+			}
+			m.halted[j] = true
+			m.complain(err)
+			m.markStale() // a replaced log may be the cause
+		})
+	})
+}
+
+// stop cancels the task of a job, and discards its pending updates.
+func (m *Model) stop(j job) {
+	if t := m.tasks[j]; t != nil {
+		t.cancel()
+		m.tasks[j] = nil
+	}
+}
+
+// reset is like stop, and also lets plan start the jobs again.
+func (m *Model) reset(all ...job) {
+	for _, j := range all {
+		m.stop(j)
+		m.halted[j] = false
+	}
+}
+
+// may reports whether plan may start a job.
+func (m *Model) may(j job) bool { return m.tasks[j] == nil && !m.halted[j] }
+
+// shownTask returns the most urgent task that has a label, or nil.
+func (m *Model) shownTask() *task {
+	for _, t := range m.tasks {
+		if t != nil && t.label != "" {
+			return t
+		}
+	}
+	return nil
+}
+
+// post sends an update to the owner.
+func (t *task) post(update Update) {
+	m := t.model
+	select {
+	case <-t.ctx.Done():
+	case m.updates <- func() {
+		if m.tasks[t.job] == t {
+			update()
+		}
+	}:
+	}
+}
+
+func (t *task) sleep(d time.Duration) {
+	select {
+	case <-t.ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// longScan is the number of bytes after which a scan looks up the size of the logs, which takes
+// a system call for each segment.
+const longScan = 8 << 20
+
+func (t *task) notify(e query.Event) {
+	if e.Kind == query.Scanned && t.scanned.Add(e.Bytes) > longScan {
+		t.total.Store(t.snap.bytes())
+	}
+	if t.ctx.Err() == nil {
+		t.model.notices.event(e, t.wholeLog)
+	}
+}
+
+// progress describes how far the task has come.
+func (t *task) progress() string {
+	done, total := t.scanned.Load(), t.total.Load()
+	if done == 0 {
+		done, total = t.model.logs.countProgress()
+	}
+	switch {
+	case done == 0:
+		return fmt.Sprintf("%s %.0fs", t.label, time.Since(t.began).Seconds())
+	case done > total:
+		return t.label + " " + ui.Bytes(done)
+	}
+	return fmt.Sprintf("%s %d%%", t.label, 100*done/total)
+}

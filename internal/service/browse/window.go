@@ -1,0 +1,176 @@
+package browse
+
+import (
+	"maps"
+	"slices"
+
+	"example.com/jlq/internal/service/paging"
+)
+
+// side is a direction in the log.
+type side int
+
+const (
+	after side = iota
+	before
+)
+
+func (s side) job() job { return jobAfter + job(s) }
+
+// window is the loaded rows: a few pages around the selected one.
+type window struct {
+	rows  []*row
+	edges [2]paging.Place // by side; nil until a place is chosen
+	// exhausted has, for each side, the end of the snapshot in which no rows were left.
+	exhausted [2]paging.Place
+
+	// cursor is the index of the selected row. It is len(rows) while the next row is awaited,
+	// and the last row then counts as selected.
+	cursor int
+	above  int  // the number of screen lines to put above the selected row
+	anchor *row // stands for the selected row while there are none
+}
+
+// selected returns the selected row and its index, or nil.
+func (w *window) selected() (*row, int) {
+	i := min(w.cursor, len(w.rows)-1)
+	if i < 0 {
+		return nil, 0
+	}
+	return w.rows[i], i
+}
+
+// placeOf returns the place on one side of the selected row.
+func (w *window) placeOf(s side) paging.Place {
+	at := maps.Clone(w.edges[before])
+	if r, i := w.selected(); r != nil {
+		for _, earlier := range w.rows[:i] {
+			at[earlier.log()] = earlier.To
+		}
+		at[r.log()] = r.edge(s)
+	}
+	return at
+}
+
+// add extends the window by a row.
+func (w *window) add(s side, r *row) {
+	if w.edges[s][r.log()] = r.edge(s); s == after {
+		w.rows = append(w.rows, r)
+	} else {
+		w.rows = slices.Insert(w.rows, 0, r)
+		w.cursor++
+	}
+}
+
+// drop removes the outermost row on one side.
+func (w *window) drop(s side) {
+	i := len(w.rows) - 1
+	if s == before {
+		i = 0
+		w.cursor--
+	}
+	r := w.rows[i]
+	w.edges[s][r.log()], w.exhausted[s] = r.edge(1-s), nil
+	w.rows = slices.Delete(w.rows, i, i+1)
+}
+
+// beyond returns the number of rows on one side of the cursor.
+func (w *window) beyond(s side) int {
+	if s == after {
+		return len(w.rows) - w.cursor
+	}
+	return w.cursor
+}
+
+// moveTo empties the window and selects the first row after a place.
+func (m *Model) moveTo(at paging.Place, above int) {
+	m.reset(jobAfter, jobBefore, jobNumber)
+	m.window = window{edges: [2]paging.Place{maps.Clone(at), maps.Clone(at)}, above: above, anchor: m.window.anchor}
+}
+
+// exhausted reports whether the window has all rows on one side.
+func (m *Model) exhausted(s side) bool {
+	end := m.window.exhausted[s]
+	return end != nil && (s == before || maps.Equal(end, m.snap.End))
+}
+
+// fillWindow keeps enough rows on both sides of the cursor for the next page key.
+func (m *Model) fillWindow() {
+	w, page := &m.window, min(2*m.height, paging.MaxSerial)
+	if w.edges[after] == nil {
+		return
+	}
+	if len(w.rows) > 0 && (m.follower.atEnd || m.exhausted(after) && w.cursor == len(w.rows)) {
+		w.cursor, w.above = len(w.rows)-1, m.height
+	}
+	for _, s := range []side{after, before} {
+		for w.beyond(s) > 3*page {
+			m.stop(s.job())
+			w.drop(s)
+		}
+		if w.beyond(s) < page && !m.exhausted(s) && m.may(s.job()) {
+			m.load(s, page)
+		}
+	}
+}
+
+// load adds up to n rows on one side. Each appears as soon as it is found.
+func (m *Model) load(s side, n int) {
+	at, all, label := maps.Clone(m.window.edges[s]), m.selection.all(), "filtering"
+	if all {
+		label = "reading"
+	}
+	m.start(s.job(), label, func(t *task) (Update, error) {
+		add := func(r *row) { t.post(func() { m.window.add(s, r) }) }
+		for log, start := range t.snap.Start {
+			if from, known := at[log]; known && s == after && from.Offset < start.Offset {
+				add(trimmedRow(log, t.snap.inputs[log].ID, from, start))
+			}
+		}
+		rows := t.newRowMaker()
+		t.query.Reverse = s == before
+		page, err := t.snap.Read(t.ctx, paging.Request{Query: t.query, At: at, Limit: uint64(n), Gaps: all}, func(item *paging.Item) bool {
+			add(rows.make(item))
+			return true
+		})
+		return func() {
+			switch maps.Copy(m.window.edges[s], page.End); {
+			case !page.More:
+				m.window.exhausted[s] = t.snap.End
+			case s == after && m.follower.atEnd: // more is new than anyone can read
+				m.moveTo(m.snap.End, m.height)
+			}
+		}, err
+	})
+}
+
+// numberRows gives offsets to the rows that were loaded before their lines were counted.
+func (m *Model) numberRows() {
+	if !m.snap.End.Counted() || !m.may(jobNumber) {
+		return
+	}
+	items := map[*row]paging.Item{}
+	for _, r := range m.window.rows {
+		if !r.From.Counted() {
+			items[r] = r.Item
+		}
+	}
+	if len(items) == 0 {
+		return
+	}
+	m.start(jobNumber, "", func(t *task) (Update, error) {
+		offsets := map[*row]uint64{}
+		for r, item := range items {
+			from, err := t.snap.Number(t.ctx, paging.LogOf(&item.Record), item.From)
+			if err != nil {
+				return nil, err
+			}
+			offsets[r] = from.Offset
+		}
+		return func() {
+			for r, offset := range offsets {
+				r.ID.Offset, r.From, r.To = offset, paging.Point{Offset: offset}, paging.Point{Offset: offset + 1}
+			}
+		}, nil
+	})
+}
