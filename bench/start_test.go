@@ -29,3 +29,20 @@ func BenchmarkStart(b *testing.B) {
 		runJLQ(b, f.get(b, "nosonic.exe", func(path string) { buildRelease(b, path, "..", "-tags=jlq_nosonic", "./cmd/jlq") }), get, nil)
 	})
 }
+
+// viewerBaseline is a commit from before the viewer and its dependencies.
+const viewerBaseline = "37d2fc03"
+
+// BenchmarkStartGrowth compares the start-up with that of viewerBaseline. The two builds alternate
+// in every iteration, because the machine's speed drifts by more than they differ.
+func BenchmarkStartGrowth(b *testing.B) {
+	f, dir := newFixtures(b), b.TempDir()
+	require.NoError(b, shortLog(dir, 10))
+	baseline, jlq := f.release(b, viewerBaseline), f.jlq(b)
+	var m Meter
+	for b.Loop() {
+		m.Beside("baseline-ms", func() { mustRun(b, baseline, "get", dir, "5") })
+		m.Beside("ms/run", func() { mustRun(b, jlq, "get", dir, "5") })
+	}
+	m.Report(b)
+}

@@ -1,6 +1,9 @@
 package main
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // step is one run of a benchmark binary.
 type step struct {
@@ -12,8 +15,11 @@ type step struct {
 // commandTime repeats the short commands, which vary the most, and runs the long ones once.
 const commandTime = "200ms"
 
-// memoryStep runs once, because peak memory varies little and it takes the longest.
-var memoryStep = step{false, "LargeMemory$/standard", "1x"}
+// largeSteps run once, because they take the longest.
+var largeSteps = []step{
+	{false, "LargeMemory$/standard", "1x"},
+	{false, "LargeViewer$", "1s"},
+}
 
 // roundSteps lists the steps of a round. The two sides of a ratio are adjacent.
 var roundSteps = []step{
@@ -25,6 +31,8 @@ var roundSteps = []step{
 	{false, "Histogram$", "12x"},
 	{false, "LargeLookup$", commandTime},
 	{false, "Start$/^(baseline|jlq)$", "25x"},
+	{false, "StartGrowth$", "150x"},
+	{false, "Viewer$", "500ms"},
 	{false, "(AppendBatch|AppendOne)$/^jlq-(frame|strict)$", "3x"},
 	{true, "(AppendBatch|AppendOne)$/^wlog$", "3x"},
 	{true, "SyncOne$/^raft-wal$", "3x"},
@@ -110,4 +118,17 @@ func (c comparison) ratio(s *samples, shape string) series {
 	return s.ratio(c.key(shape, c.own), c.key(shape, c.peer))
 }
 
-func (c comparison) missed(ratio series) bool { return c.target > 0 && ratio.median() > c.target }
+// targetCell returns the target, if there is one, and whether ratio misses it.
+func (c comparison) targetCell(ratio series) string {
+	if c.target == 0 {
+		return ""
+	}
+	return fmt.Sprint(c.target) + missedMark(ratio, c.target)
+}
+
+func missedMark(s series, target float64) string {
+	if s.median() > target {
+		return ", **missed**"
+	}
+	return ""
+}

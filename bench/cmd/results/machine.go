@@ -50,12 +50,14 @@ func kernel() string {
 
 // peerVersions lists the peers of the table. It warns about missing programs, whose rows are then skipped.
 func peerVersions(ctx context.Context, root string) (peers []string) {
-	number := regexp.MustCompile(`\d+(\.\d+)+`)
+	number := regexp.MustCompile(`\d+(\.\d+)*`)
 	for _, p := range [][]string{
 		{"DuckDB CLI", "duckdb", "--version"},
 		{"ripgrep", "rg", "--version"},
 		{"Valkey", "valkey-server", "--version"},
 		{"simdjson", "pkg-config", "--modversion", "simdjson"},
+		{"lnav", "lnav", "-V"},
+		{"less", "less", "-V"},
 	} {
 		out, err := exec.CommandContext(ctx, p[1], p[2:]...).Output()
 		if err != nil {

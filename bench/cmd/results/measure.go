@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 )
@@ -43,15 +44,15 @@ func measure(ctx context.Context, root string, c config) (all *samples, err erro
 		}
 	}
 
-	once, eachRound := memoryStep, roundSteps
+	once, eachRound := largeSteps, roundSteps
 	if c.reads {
-		once, eachRound = heapStep, readSteps
+		once, eachRound = []step{heapStep}, readSteps
 	}
 	all = newSamples(c.rounds)
 	for n := range c.rounds {
 		steps := eachRound
 		if n == 0 {
-			steps = append([]step{once}, eachRound...)
+			steps = slices.Concat(once, eachRound)
 		}
 		for _, s := range steps {
 			dir, binary, args := peersDir, peersBinary, []string{"-test.run=^$", "-test.bench=^Benchmark" + s.bench, "-test.benchtime=" + s.benchtime}

@@ -96,6 +96,27 @@ func TestMarkdown(t *testing.T) {
 	}
 }
 
+const viewerOutput = `BenchmarkViewer/end/tail-file-2 9 20 ms/run
+BenchmarkViewer/end/jlq-file-2 9 50 ms/run
+BenchmarkViewer/idle/jlq-2 1 900 ms/run 100 MiB 0 %cpu 0.5 %cpu-following
+BenchmarkLargeViewer/end/jlq-file-2 9 42 ms/run
+BenchmarkLargeViewer/end/lnav-2 1 20000 ms/run 1 stopped
+BenchmarkStartGrowth-2 150 20 baseline-ms 22 ms/run
+`
+
+func TestViewerSection(t *testing.T) {
+	text := page{config: config{records: 1_000_000}, samples: parsed(t, adapt(viewerOutput))}.markdown()
+	for _, line := range []string{
+		"| 256 MB | The end of a plain file | `jlq tail` | 50.0 ms | 20.0 ms | 2.50 | 2, **missed** |",
+		"| 256 MB | | lnav | 50.0 ms | | not run | 0.05 |",
+		"| 2,560 MB | | lnav | 42.0 ms | > 20,000 ms | < 0.003 | 0.05 |",
+		"| 256 MB | Partition | 900 ms | 105 MB, **missed** | 0.000% | 0.50%, **missed** |",
+		"1.10 (1.10–1.10) times as long as in commit 37d2fc03, which has no viewer. The target is 1.05, **missed**.",
+	} {
+		require.Contains(t, text, line+"\n")
+	}
+}
+
 func TestPageKeepsSeparateRuns(t *testing.T) {
 	separate, err := separateRuns("../../..")
 	require.NoError(t, err)

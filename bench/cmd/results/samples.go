@@ -17,6 +17,7 @@ const (
 	memory    = "MiB"
 	heap      = "KiB"
 	percent   = "%size"
+	stopped   = "stopped" // present if the time is a lower bound
 )
 
 // key names a figure: that of a benchmark in one of the units it reports.
