@@ -55,6 +55,8 @@ func (in *input) trimBlankLines() error {
 	var rest records
 	if in.byteRanges != nil {
 		rest = log.BackwardAt(reader.Stretch{To: in.fileSize()})
+	} else if uncounted, err := log.Uncounted(); err != nil || uncounted && in.run.interactive {
+		return err // a page must not wait for the count; it skips those lines when it reaches them
 	} else if err := in.loadBounds(); err != nil {
 		return err
 	} else {

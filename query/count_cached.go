@@ -40,6 +40,9 @@ func newHistogram(q *Query, opts *tally.Options) *histogram {
 	}
 	var patterns grepSource
 	if q.Grep != nil {
+		if q.Grep.and != nil { // the digest covers one set of patterns
+			return nil
+		}
 		patterns = *q.Grep.source
 	}
 	watched := q.Notify != nil // otherwise the filter takes no notes

@@ -99,6 +99,18 @@ func (r *run) notify(e Event) {
 // skipDamage applies the policy to unreadable records of the partition id at path.
 // It returns nil if reading continues after them.
 func (r *run) skipDamage(path string, id topic.ID, d reader.Damage) error {
+	e := damageEvent(path, id, d)
+	if r.OnBad != Skip && !(e.Kind == TooLarge && r.OnBad == Report && (r.parses() || r.parsedLater)) {
+		return d.Err
+	}
+	r.notify(e)
+	if r.unheard && e.Kind != TooLarge {
+		return r.source.notifyLog(e.Notice())
+	}
+	return nil
+}
+
+func damageEvent(path string, id topic.ID, d reader.Damage) Event {
 	kind := Damaged
 	if _, ok := errors.AsType[*partition.SegmentAwayError](d.Err); ok {
 		kind, d.End = Missing, 0
@@ -106,9 +118,6 @@ func (r *run) skipDamage(path string, id topic.ID, d reader.Damage) error {
 		kind = TooLarge
 	} else if d.Records == 0 {
 		kind = Warning
-	}
-	if r.OnBad != Skip && !(kind == TooLarge && r.OnBad == Report && (r.parses() || r.parsedLater)) {
-		return d.Err
 	}
 	if d.Position < 0 { // the log has no byte positions
 		d.End = d.Position
@@ -118,11 +127,7 @@ func (r *run) skipDamage(path string, id topic.ID, d reader.Damage) error {
 	if kind == Warning {
 		e.Err = notice.New(notice.IndexMismatch, path, d.Err)
 	}
-	r.notify(e)
-	if r.unheard && kind != TooLarge {
-		return r.source.notifyLog(e.Notice())
-	}
-	return nil
+	return e
 }
 
 // skipInvalid applies the policy to a record that was rejected with err. It returns
@@ -172,7 +177,7 @@ func (in *input) reportFraming(f frame.Format) {
 	switch opts := in.source.opts; {
 	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
 		in.warn(notice.InputAmbiguous, &frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
-	case (f.Kind == frame.Prefixed || f.Kind == frame.CRI || in.source.origins != nil) && in.run.Grep != nil && opts.Framing == "":
+	case (f.Kind == frame.Prefixed || f.Kind == frame.CRI || !in.source.origins.empty()) && in.run.Grep != nil && opts.Framing == "":
 		in.run.warn(notice.InputAmbiguous, in.path, "line prefixes were removed before the search; to select a service, use source() in a filter, or run a plain text search first and pipe its output")
 	}
 }

@@ -60,7 +60,7 @@ type logKey struct{ member, partition int }
 // openInputs gives the query its own view of each log.
 func (r *run) openInputs() error {
 	// A spooled stream has its origins by position.
-	r.Positions = r.Positions || slices.ContainsFunc(r.source.sources(), func(s *Source) bool { return s.origins != nil })
+	r.Positions = r.Positions || slices.ContainsFunc(r.source.sources(), func(s *Source) bool { return !s.origins.empty() })
 	r.names = r.source.names()
 	logs, err := r.source.Inputs()
 	for _, l := range logs {
@@ -106,6 +106,9 @@ func (in *input) openViews(log *reader.Log) {
 	if r.rereads() || r.ends != nil || r.interactive { // each reads the log more than once
 		private.Of(view).KeepScansUnmapped()
 	}
+	if r.interactive {
+		view = private.Of(view).WithMissingEnd(func(err error) { in.warn(notice.SegmentMissing, err) })
+	}
 	in.setLog(view)
 	if r.canTestEachRecord() && r.Take.kind != takeLast {
 		in.notes.Scattered = errSequential
@@ -140,7 +143,10 @@ func (in *input) skipDamage(d reader.Damage) error {
 		}
 		d.Offset, d.Records, d.End = d.Offset+before, d.Records-before, 0
 	}
-	return in.run.skipDamage(in.path, in.id, d)
+	if err := in.run.skipDamage(in.path, in.id, d); err != nil {
+		return err
+	}
+	return in.reportGap(d)
 }
 
 // reportLost applies the policy to the records that are lost at the end of each log, unless

@@ -84,7 +84,8 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 			*at, c.wait = c.wait, time.Time{}
 			return nil
 		}
-		if c.next == nil {
+		first := c.next == nil
+		if first {
 			if active++; wide {
 				inputs[i].shrinkBuffers(active)
 			}
@@ -98,16 +99,19 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		case at == nil:
 		case !c.row.key.IsZero():
 			*at = c.row.key
-		case reverse && at.IsZero() && jsonl.IsBlank(c.row.Data):
+		case reverse && !r.interactive && at.IsZero() && jsonl.IsBlank(c.row.Data):
 			*at = timesearch.Never // without a time, it would hold back its whole log
 		default:
 			t, ok := r.timeOf(&c.row.Record)
+			// The order must not depend on the direction of a page, or on where it starts.
+			inherits := !ok && r.interactive && (first || reverse && !c.untimed)
+			c.untimed = !ok
+			if inherits {
+				t, ok = inputs[i].inheritedTime(&c.row.Record)
+			}
 			if ok {
 				*at = t
-			} else if reverse && r.interactive && !c.untimed { // scrolling up must give the order of scrolling down
-				*at = cmp.Or(inputs[i].inheritedTime(&c.row.Record), *at)
 			}
-			c.untimed = !ok
 		}
 		return nil
 	}

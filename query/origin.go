@@ -84,7 +84,7 @@ func setOrigin(to partial, rec *Record) {
 
 // originAt returns the origin of a record that is read by itself.
 func (in *input) originAt(position int64) (Origin, error) {
-	if in.source.origins == nil {
+	if in.source.origins.empty() {
 		return originOf(in.marks.at(position), in.name), nil
 	}
 	marked, err := in.source.origins.at(position)

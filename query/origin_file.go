@@ -71,7 +71,7 @@ func (f *originFile) flush() error {
 	return nil
 }
 
-func (f *originFile) empty() bool { return !f.used.Load() }
+func (f *originFile) empty() bool { return f == nil || !f.used.Load() }
 
 func (f *originFile) close() error {
 	if f.file == nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/reader"
 )
 
@@ -16,6 +17,27 @@ type pageLimits = func(member, partition int) (offsets reader.Span, bytes *reade
 // SetPage is like Query.Spans, but also applies to a [Union] and to a file whose lines are not counted.
 // The records of a byte range have positions, and no offsets.
 func (q *privateQuery) SetPage(limits pageLimits) { q.page = limits }
+
+// gapFunc receives unreadable records of a member. In a byte range, they take e.Bytes from position on.
+type gapFunc = func(member int, position int64, e Event)
+
+// SetOnGap passes the records that the reader skips to f. In a serial read, the calls are in order
+// with the results of each log.
+func (q *privateQuery) SetOnGap(f gapFunc) { q.onGap = f }
+
+// reportGap passes skipped records to Query.onGap.
+func (in *input) reportGap(d reader.Damage) (err error) {
+	if in.run.onGap == nil || d.Records == 0 {
+		return nil
+	}
+	if d.Offset == reader.UnknownOffset && d.End == 0 { // the reader has seen only the start of a long line
+		if d.End, err = private.Of(in.log).LineEnd(in.ctx, d.Position); err != nil {
+			return err
+		}
+	}
+	in.run.onGap(in.member, d.Position, damageEvent(in.path, in.id, d))
+	return nil
+}
 
 // SetInteractive prepares q and its copies for a viewer, which reads a log many times and shows all
 // that is readable. They keep blank lines and checksum mismatches, and report other damage as events.
@@ -51,21 +73,23 @@ func (q *privateQuery) MergeKey(ctx context.Context, s *Source, rec *Record) (at
 	for _, in := range r.inputs {
 		order = append(order, Input{ID: in.id, Path: in.path, Source: in.member})
 		if r.Order == ByTime && in.member == rec.Source && in.id.Partition == rec.ID.Partition {
-			at = in.inheritedTime(rec)
+			at, _ = in.inheritedTime(rec)
 		}
 	}
 	return at, order, context.Cause(ctx)
 }
 
 // inheritedTime returns the time of rec or, as for a line of a stack trace, that of the nearest
-// record before it. It returns zero if there is none nearby.
-func (in *input) inheritedTime(rec *Record) time.Time {
+// record before it. It is zero if there is none. known is false if the search gave up.
+func (in *input) inheritedTime(rec *Record) (at time.Time, known bool) {
 	const maxDistance = 1000 // records
-	log := in.log.View(in.ctx, peekOptions())
+	opts := peekOptions()
+	opts.RejectNUL, opts.Skip = true, func(reader.Damage) error { return nil }
+	log := in.log.View(in.ctx, opts)
 	earlier := log.Backward(rec.ID.Offset + 1)
 	if rec.ID.Offset == reader.UnknownOffset {
 		if t, ok := in.run.timeOf(rec); ok {
-			return t
+			return t, true
 		}
 		earlier = log.BackwardAt(reader.Stretch{To: rec.Position})
 	}
@@ -73,13 +97,13 @@ func (in *input) inheritedTime(rec *Record) time.Time {
 	for stored, err := range earlier {
 		origin, originErr := in.originAt(stored.Position)
 		if distance++; cmp.Or(err, originErr) != nil || distance > maxDistance { // the read reports the error
-			break
+			return time.Time{}, false
 		}
 		if t, ok := in.run.timeOf(&Record{Data: stored.Data, Origin: origin}); ok {
-			return t
+			return t, true
 		}
 	}
-	return time.Time{}
+	return time.Time{}, true
 }
 
 func (q *Query) paged() bool { return q.Spans != nil || q.page != nil }

@@ -58,7 +58,7 @@ type keptPasses = atomic.Pointer[run]
 
 // reusePasses takes the results of the passes of another run, which may still be using them.
 func (r *run) reusePasses(earlier *run) {
-	r.ends = earlier.ends
+	r.ends, r.passed = earlier.ends, true
 	if l := earlier.latest; l != nil {
 		r.latest = new(*l)
 		r.latest.serial = l.serial.fork()
@@ -98,7 +98,7 @@ func (r *run) newPass() *run {
 	q := r.Query
 	q.Latest, q.Related, q.Sort, q.Spans, q.JQ, q.Take, q.Step = "", "", nil, nil, nil, Take{}, 0
 	q.Order, q.Reverse, q.Shuffle, q.Positions = ByPartition, false, false, false
-	q.page = nil
+	q.page, q.onGap = nil, nil
 	name := "first"
 	if r.passed {
 		name = "second"

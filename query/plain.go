@@ -43,28 +43,34 @@ func (s *Source) pin() (_ *Source, release func(), err error) {
 // because the result for a live log would then depend on when its writer flushes.
 func (r *run) reportUnread() error {
 	for _, in := range r.inputs {
-		if !in.source.plain || in.source.streamed || in.stopped {
+		spooled := in.source.origins != nil // its last line is unfinished only during a write
+		if !in.source.plain || in.source.streamed || spooled || in.stopped {
 			continue
 		}
 		size, start, err := private.Of(in.log).Unread()
 		if err != nil {
 			return err
 		}
-		if size > 0 && in.includesEnd() {
+		if size > 0 && in.includesEnd(size) {
 			in.warn(notice.LineUnfinished, fmt.Errorf("%s: %w: %s, `%s`", in.path, jsonl.ErrUnterminated, human.Count(size, "byte"), human.Excerpt(start)))
 		}
 	}
 	return nil
 }
 
-// includesEnd reports whether the range could include one more record at the end of a plain file.
-func (in *input) includesEnd() bool {
+// includesEnd reports whether the range could include one more record at the end of a plain file,
+// which has unread bytes after its last record.
+func (in *input) includesEnd(unread int64) bool {
 	r := in.run
 	missing := func(offset uint64) bool {
 		_, _, _, err := in.log.Locate(offset)
 		return errors.As(err, new(*partition.RangeError))
 	}
-	if page, ok := in.pageSpan(); ok && !missing(page.To) {
+	if page := in.pageBytes(); page != nil {
+		if page.To < in.fileSize()-unread {
+			return false
+		}
+	} else if page, ok := in.pageSpan(); ok && !missing(page.To) {
 		return false
 	}
 	until := r.Times.Until

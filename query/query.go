@@ -197,6 +197,7 @@ type Query struct {
 	checkpoint   func(Cursor) error    // see privateQuery.SetCheckpoint
 	feed         feed                  // see privateQuery.SetFeed
 	page         pageLimits            // see privateQuery.SetPage
+	onGap        gapFunc               // see privateQuery.SetOnGap
 	interactive  bool                  // see privateQuery.SetInteractive
 	keptPasses   *keptPasses           // likewise
 

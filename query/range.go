@@ -286,19 +286,29 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	for _, in := range inputs {
 		bounds := &input{run: r, source: s, path: in.Path, id: in.ID}
 		bounds.ctx = ctx
-		bounds.setLog(private.Of(in.Log).WithNotices(reader.MismatchDefault, r.noticesOf(in.Path, in.ID)))
+		if r.interactive { // damage must not stop a search by time
+			bounds.openViews(in.Log)
+		} else {
+			bounds.setLog(private.Of(in.Log).WithNotices(reader.MismatchDefault, r.noticesOf(in.Path, in.ID)))
+		}
 		r.inputs = append(r.inputs, bounds)
 		span, err := bounds.span(r.Range)
 		if errors.Is(err, reader.ErrNoTime) {
 			noTime, bounds.noTime = err, err
 			bounds.warn(notice.TimeUncertain, fmt.Errorf("%w; skipping its records", err))
-			span, err = Range{From: Bound{Kind: AtEnd}}.Resolve(ctx, in.Log, r.Times)
+			span, err = bounds.span(Range{From: Bound{Kind: AtEnd}, To: Bound{Kind: AtEnd}})
 		} else {
 			timed = timed || span.To > 0
+		}
+		if err == nil && r.interactive { // a page that ends with the last record does not reach a loss
+			err = bounds.log.CheckEnd()
 		}
 		if spans[in.ID.Partition] = span; err != nil {
 			return nil, err
 		}
+	}
+	if err := r.reportLost(); err != nil {
+		return nil, err
 	}
 	if r.Range.From.Kind == AtTime {
 		r.watchEnvelopes()

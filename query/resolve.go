@@ -223,7 +223,7 @@ func (in *input) resolve(n need) (err error) {
 	default:
 		err = in.loadBounds()
 		in.spans = []reader.Span{{From: in.start, To: in.next}}
-		pastEnd := span.To > max(span.From, in.next)                           // the range includes a record after the last readable one
+		pastEnd := span.To > max(span.From, in.next)                // the range includes a record after the last readable one
 		if _, paged := in.pageSpan(); paged && span.To == in.next { // Source.Spans has clamped the range
 			pastEnd = r.Range.To.Kind == AtEnd || r.Range.To.Kind == AtOffset && r.Range.To.N > in.next
 		}

@@ -216,7 +216,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	}
 	r := resolver{ctx: ctx, log: log, times: q.Times, noSearchIndex: q.NoSearchIndex}
 	var available uint64
-	if at.Kind == BeforeEnd && at.N > 0 && q.OptionalOffsets && s.plain && s.origins == nil && !log.Info().HasIndex {
+	if at.Kind == BeforeEnd && at.N > 0 && q.OptionalOffsets && s.plain && s.origins.empty() && !log.Info().HasIndex {
 		for stored, err := range log.Tail(at.N).Records() {
 			if err != nil {
 				return rec, err
@@ -236,7 +236,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	if at.Kind == BeforeEnd && at.N > available {
 		return Record{}, fmt.Errorf("%s: offset -%d does not exist: %w (%d)", s.path, at.N, ErrTooFew, available)
 	}
-	if rec.Data, err = log.GetInto(dst, rec.ID.Offset); err == nil && (q.Positions || s.origins != nil) {
+	if rec.Data, err = log.GetInto(dst, rec.ID.Offset); err == nil && (q.Positions || !s.origins.empty()) {
 		_, rec.Position, _, err = log.Locate(rec.ID.Offset)
 	}
 	if err == nil {

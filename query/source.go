@@ -60,7 +60,7 @@ type Source struct {
 	plain   bool         // the log, or any member, is not a partition
 	format  frame.Format // of a regular file
 
-	origins *originFile // of a spooled stream that had prefixes or envelopes
+	origins *originFile // of a spooled stream; empty until a record has a prefix or envelope
 
 	streamed bool
 	file     vfs.File     // nil for a pipe

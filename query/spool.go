@@ -89,7 +89,7 @@ func newSpoolFile(from *Source) (*spoolFile, error) {
 		return nil, errors.Join(err, f.Close())
 	}
 	f.closers = append(f.closers, f.file.Close)
-	opts := &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger}
+	opts := &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger, WholeLines: true}
 	private.Of(opts).SetName(from.path)
 	private.Of(opts).SetOrigins(f.origins.at)
 	if f.log, err = reader.Open(path, opts); err != nil {
@@ -99,13 +99,9 @@ func newSpoolFile(from *Source) (*spoolFile, error) {
 	return f, nil
 }
 
-// Source returns the records that are written so far. It borrows f.
+// Source returns a source that grows with the copy. It borrows f.
 func (f *spoolFile) Source() *Source {
-	s := &Source{path: f.from.path, plain: true, opts: f.from.opts, log: Input{Log: f.log, ID: f.from.log.ID}}
-	if !f.origins.empty() {
-		s.origins = f.origins
-	}
-	return s
+	return &Source{path: f.from.path, plain: true, opts: f.from.opts, origins: f.origins, log: Input{Log: f.log, ID: f.from.log.ID}}
 }
 
 // Piped reports whether Fill may wait for another program, even if it does not follow a file.
@@ -114,11 +110,16 @@ func (f *spoolFile) Piped() bool { return f.from.pipe() }
 // Grows reports whether Fill can follow a file.
 func (f *spoolFile) Grows() bool { return f.from.grows() }
 
-// Fill copies the stream for a viewer. An oversized record becomes an event and a blank line.
+// Fill copies the stream for a viewer. An oversized record becomes an event and, if another
+// record follows, a blank line.
 // wrote is called after each write, on any goroutine, and its error ends the copy.
 func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), wrote func(bytes int) error) error {
 	f.wrote = wrote
-	return f.fill(ctx, &Query{Follow: follow && f.Grows(), Notify: notify, parsedLater: true})
+	err := f.fill(ctx, &Query{Follow: follow && f.Grows(), Notify: notify, parsedLater: true})
+	if errors.Is(err, ErrSkipped) { // the copy is complete, and notify has the details
+		return nil
+	}
+	return err
 }
 
 // spoolDelay is the longest that a record stays in the buffer while the stream pauses.

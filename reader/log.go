@@ -24,11 +24,12 @@ type Log struct {
 	isView bool
 	pin    *pin // nil: a plain file is whichever file has the path
 
-	unordered func(reason error) error // ViewOptions.Unordered
-	onMissed  func(reason error)       // ViewOptions.Missed
-	lostEnd   func(Damage) error       // ViewOptions.LostEnd
-	timeNotes *timesearch.Notes        // see privateLog.WithTimeNotes
-	timeZones []timesearch.Zone        // see privateLog.WithZones
+	unordered  func(reason error) error // ViewOptions.Unordered
+	onMissed   func(reason error)       // ViewOptions.Missed
+	lostEnd    func(Damage) error       // ViewOptions.LostEnd
+	missingEnd func(error)              // see WithMissingEnd
+	timeNotes  *timesearch.Notes        // see privateLog.WithTimeNotes
+	timeZones  []timesearch.Zone        // see privateLog.WithZones
 }
 
 // shared is the state that a Log shares with its views.
@@ -164,6 +165,7 @@ type ViewOptions struct {
 // the original Log is closed. Closing a view has no effect.
 func (l *Log) View(ctx context.Context, opts ViewOptions) *Log {
 	v := Log{shared: l.shared, opts: l.opts, ctx: ctx, isView: true, pin: l.pin, unordered: opts.Unordered, onMissed: opts.Missed, lostEnd: opts.LostEnd}
+	v.missingEnd = l.missingEnd
 	v.opts.Skip, v.opts.SkipLarge = opts.Skip, opts.SkipLarge
 	v.opts.RejectNUL = opts.RejectNUL
 	v.opts.OnMismatch = cmp.Or(opts.OnMismatch, l.opts.OnMismatch)

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"sync"
 
+	"example.com/jlq/index"
 	"example.com/jlq/internal/base/vfs"
 )
 
@@ -182,6 +183,15 @@ func (p *privateLog) OffsetOf(ctx context.Context, position int64) (uint64, erro
 		return 0, err
 	}
 	defer seg.release()
+	if err := seg.confirm(); err != nil {
+		return 0, err
+	}
+	if indexed := seg.lines.indexEnd(); position < indexed.pos {
+		offset, found, err := index.Search(seg.Idx, indexed.offset, position)
+		if found || isIOError(err) { // otherwise the index is stale, and the count below is right
+			return offset, err
+		}
+	}
 	m := seg.lines.beforePosition(position)
 	if m.pos == position {
 		return m.offset, nil
@@ -192,6 +202,17 @@ func (p *privateLog) OffsetOf(ctx context.Context, position int64) (uint64, erro
 		return true
 	})
 	return m.offset + 1, err
+}
+
+// LineEnd returns the position after the line of a plain file that contains a position, or
+// io.EOF if that line has no newline.
+func (p *privateLog) LineEnd(ctx context.Context, position int64) (int64, error) {
+	files, seg, size, err := (*Log)(p).openPlain()
+	if err != nil {
+		return 0, err
+	}
+	defer seg.release()
+	return files.lineEnd(ctx, seg, position, size)
 }
 
 // lineEnd returns the position after the first newline in [pos, end), or io.EOF if

@@ -33,6 +33,14 @@ func (l *Log) CheckEnd() error {
 	return l.reportEnd(l.checkEnd())
 }
 
+// WithMissingEnd returns a view that ends before a missing last segment, and passes the error
+// to report instead of returning it. So do the views of that view.
+func (l *privateLog) WithMissingEnd(report func(error)) *Log {
+	v := *(*Log)(l)
+	v.isView, v.missingEnd = true, report
+	return l.source.view(v)
+}
+
 // checkEnd is CheckEnd without ViewOptions.LostEnd.
 func (l *Log) checkEnd() error {
 	files, ok := l.external()

@@ -45,6 +45,10 @@ func (l *segmentSource) watermark() (start, next uint64, err error) {
 	for t := (attempts{}); t.another(l.layout.Load(), 4); {
 		ly := l.layout.Load()
 		next, more, err := l.lastSegmentEnd(ly)
+		if l.missingEnd != nil && isMissingSegment(err) {
+			l.missingEnd(err)
+			err = nil
+		}
 		if err != nil || !more {
 			return ly.start, next, err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/query"
 )
 
@@ -23,7 +24,8 @@ type Request struct {
 
 	// Gaps also delivers the damaged, missing and oversized records that the query skips. They keep
 	// their order only in a serial read, so the query must select every record, and Limit must
-	// be at most MaxSerial.
+	// be at most MaxSerial. In a merge, a gap directly follows the item of its log that was read
+	// before it. A loss at the end of a log is no gap; an event reports it.
 	Gaps bool
 }
 
@@ -59,12 +61,22 @@ func (s *Snapshot) Read(ctx context.Context, r Request, each func(*Item) bool) (
 		return each(item)
 	}
 	if r.Gaps {
-		q.Notify = func(e query.Event) {
-			if gap := s.gapOf(e, page.End, q.Reverse); gap != nil {
+		private.Of(&q).SetOnGap(func(member int, position int64, e query.Event) {
+			log := Log{member, e.ID.Partition}
+			from, to := page.End[log], finish[log]
+			if q.Reverse {
+				from, to = to, from
+			}
+			gap := &Item{Record: query.Record{ID: e.ID, Source: member, Position: position}, Gap: &e}
+			gap.From, gap.To = atByte(position), atByte(position+e.Bytes)
+			if page.End[log].Counted() { // damage can extend beyond what is left to read
+				gap.ID.Offset = max(from.Offset, e.ID.Offset)
+				gap.From, gap.To = Point{Offset: gap.ID.Offset}, Point{Offset: min(to.Offset, e.ID.Offset+e.Records)}
+			}
+			if gap.From.compare(gap.To) < 0 {
 				deliver(gap)
 			}
-			r.Query.Notify(e)
-		}
+		})
 	}
 	var item Item
 	stats, err := s.Source.Run(ctx, &q, func(rec *query.Record) error {
@@ -89,35 +101,6 @@ func (s *Snapshot) Read(ctx context.Context, r Request, each func(*Item) bool) (
 		err = nil
 	}
 	return page, err
-}
-
-// gapOf returns the skipped records of e that lie between at and the end of the read, or nil.
-func (s *Snapshot) gapOf(e query.Event, at Place, reverse bool) *Item {
-	if e.Kind != query.Damaged && e.Kind != query.Missing && e.Kind != query.TooLarge {
-		return nil
-	}
-	log, ok := s.LogOfEvent(e)
-	if !ok {
-		return nil
-	}
-	gap := &Item{Record: query.Record{ID: e.ID, Source: log.Source}, From: at[log], To: s.End[log], Gap: &e}
-	if reverse {
-		gap.From, gap.To = s.Start[log], at[log]
-	}
-	switch {
-	case at[log].Counted():
-		gap.From = Point{Offset: max(gap.From.Offset, e.ID.Offset)}
-		gap.To = Point{Offset: min(gap.To.Offset, e.ID.Offset+e.Records)}
-		if gap.From.Offset >= gap.To.Offset {
-			return nil
-		}
-	case reverse:
-		gap.From = gap.To.after(0, -e.Bytes)
-	default:
-		gap.To = gap.From.after(0, e.Bytes)
-	}
-	gap.ID.Offset, gap.Position = gap.From.Offset, gap.From.Position
-	return gap
 }
 
 // LogOfEvent returns the log of s that an event is about.

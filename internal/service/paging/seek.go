@@ -17,7 +17,7 @@ import (
 // Since returns the place before the first records at or after t. A log without timestamps is at
 // its end. If no log has any, the error matches [reader.ErrNoTime].
 func (s *Snapshot) Since(ctx context.Context, q *query.Query, t time.Time) (Place, error) {
-	search := &query.Query{Times: q.Times, Notify: q.Notify, NoSearchIndex: q.NoSearchIndex}
+	search := new(*q)
 	search.Range = query.Range{From: query.Bound{Kind: query.AtTime, Time: t}, Partition: q.Range.Partition}
 	found, err := Take(ctx, search, s.members...)
 	if err != nil {
@@ -26,8 +26,16 @@ func (s *Snapshot) Since(ctx context.Context, q *query.Query, t time.Time) (Plac
 	return s.Clamp(ctx, found.Start)
 }
 
+// quiet returns q for the search of a time that the user has not asked for. Its warnings would
+// say that records are skipped.
+func quiet(q *query.Query) *query.Query {
+	q = new(*q)
+	q.Notify = func(query.Event) {}
+	return q
+}
+
 // Before returns the place before an item, among the records that q merges. It needs the item's
-// Data only if that has no offset.
+// Data only if that has no offset. q.Order must be ByTime or ByPartition.
 func (s *Snapshot) Before(ctx context.Context, q *query.Query, item *Item) (Place, error) {
 	own := LogOf(&item.Record)
 	at := Place{own: item.From}
@@ -40,11 +48,15 @@ func (s *Snapshot) Before(ctx context.Context, q *query.Query, item *Item) (Plac
 	}
 	// Records with the same time precede the item if their log does.
 	earlier, later := s.End, s.Start
-	if !t.IsZero() {
-		if earlier, err = s.Since(ctx, q, t.Add(1)); err != nil {
+	if q.Order == query.ByTime {
+		if earlier, err = s.Since(ctx, quiet(q), t.Add(1)); errors.Is(err, reader.ErrNoTime) {
+			earlier = s.End
+		} else if err != nil {
 			return nil, err
 		}
-		if later, err = s.Since(ctx, q, t); err != nil {
+	}
+	if !t.IsZero() { // a record without a time precedes all that have one
+		if later, err = s.Since(ctx, quiet(q), t); err != nil {
 			return nil, err
 		}
 	}
@@ -60,16 +72,15 @@ func (s *Snapshot) Before(ctx context.Context, q *query.Query, item *Item) (Plac
 }
 
 // AtFraction returns the place that has about the given part of all records before it.
-// End must be counted.
+// End must be counted, and q.Order is as for Before.
 func (s *Snapshot) AtFraction(ctx context.Context, q *query.Query, fraction float64) (Place, error) {
-	if len(s.End) > 1 && q.Order == query.ByTime {
+	if len(s.End) > 1 && q.Order == query.ByTime && fraction > 0 && fraction < 1 {
 		if at, err := s.bisectTime(ctx, q, fraction); !errors.Is(err, reader.ErrNoTime) {
 			return at, err
 		}
 	}
 	at, left := Place{}, uint64(fraction*float64(s.Records()))
-	inOrder := func(a, b Log) int { return cmp.Or(a.Source-b.Source, a.Partition-b.Partition) }
-	for _, log := range slices.SortedFunc(maps.Keys(s.End), inOrder) {
+	for _, log := range slices.SortedFunc(maps.Keys(s.End), Log.compare) {
 		n := min(left, s.End[log].Offset-s.Start[log].Offset)
 		at[log], left = Point{Offset: s.Start[log].Offset + n}, left-n
 	}
@@ -92,9 +103,7 @@ func (s *Snapshot) bisectTime(ctx context.Context, q *query.Query, fraction floa
 			if err != nil {
 				return nil, err
 			}
-			if !t.IsZero() {
-				times = append(times, t)
-			}
+			times = append(times, cmp.Or(t, time.Unix(0, 0))) // records without a time come first
 		}
 	}
 	if times == nil {
@@ -104,7 +113,7 @@ func (s *Snapshot) bisectTime(ctx context.Context, q *query.Query, fraction floa
 	low, high := slices.MinFunc(times, time.Time.Compare), slices.MaxFunc(times, time.Time.Compare)
 	for {
 		middle := low.Add(high.Sub(low) / 2)
-		at, err = s.Since(ctx, q, middle)
+		at, err = s.Since(ctx, quiet(q), middle)
 		switch reached, _ := s.Fraction(at); {
 		case err != nil, math.Abs(reached-fraction) < tolerance, high.Sub(low) < time.Millisecond:
 			return at, err

@@ -22,6 +22,10 @@ type Log struct{ Source, Partition int }
 // LogOf returns the log that holds rec.
 func LogOf(rec *query.Record) Log { return Log{rec.Source, rec.ID.Partition} }
 
+func (l Log) compare(other Log) int {
+	return cmp.Or(l.Source-other.Source, l.Partition-other.Partition)
+}
+
 // Point lies before a record of one log, or at its end.
 type Point struct {
 	Offset   uint64 // reader.UnknownOffset in a large file whose lines are not counted yet
@@ -30,6 +34,11 @@ type Point struct {
 
 // Counted reports whether p has an offset.
 func (p Point) Counted() bool { return p.Offset != reader.UnknownOffset }
+
+// compare orders two points that are both counted, or both not.
+func (p Point) compare(other Point) int {
+	return cmp.Or(cmp.Compare(p.Offset, other.Offset), cmp.Compare(p.Position, other.Position))
+}
 
 // after returns the point that lies some records of a total size after p.
 func (p Point) after(records, bytes int64) Point {
@@ -65,9 +74,12 @@ type Snapshot struct {
 }
 
 // Take resolves q.Range in each member, which is a log or a topic. With q.OptionalOffsets, it
-// does not count the lines of a large file. The range must then be the whole log.
+// does not count the lines of a large file, unless Range, Latest or Related needs offsets.
 func Take(ctx context.Context, q *query.Query, members ...*query.Source) (*Snapshot, error) {
 	s := &Snapshot{Source: query.Union(members...), Start: Place{}, End: Place{}, members: members, single: map[Log]query.Input{}}
+	byBytes := q.OptionalOffsets && q.Range == (query.Range{}) && q.Latest == "" && q.Related == ""
+	var noTime error
+	timed := false
 	for n, member := range members {
 		if member.Topic() == nil && !member.Streamed() {
 			inputs, err := member.Inputs()
@@ -76,35 +88,49 @@ func Take(ctx context.Context, q *query.Query, members ...*query.Source) (*Snaps
 			}
 			log := Log{n, inputs[0].ID.Partition}
 			s.single[log] = inputs[0]
-			if q.OptionalOffsets && s.takeBytes(log) {
+			if byBytes && s.takeBytes(ctx, log) {
 				continue
 			}
 		}
 		spans, err := member.Spans(ctx, q)
-		if err != nil && !(len(members) > 1 && errors.Is(err, reader.ErrNoTime)) { // a warning names that log
+		if errors.Is(err, reader.ErrNoTime) { // a warning names that log
+			noTime = err
+		} else if err != nil {
 			return nil, err
 		}
 		for partition, span := range spans {
 			s.Start[Log{n, partition}], s.End[Log{n, partition}] = Point{Offset: span.From}, Point{Offset: span.To}
+			timed = timed || err == nil && span.To > 0
 		}
+	}
+	if noTime != nil && !timed {
+		return nil, noTime
 	}
 	return s, nil
 }
 
 // takeBytes sets the extent of a file that is slow to count, and reports whether it did so.
 // After an error, the count either succeeds or reports the cause.
-func (s *Snapshot) takeBytes(log Log) bool {
+func (s *Snapshot) takeBytes(ctx context.Context, log Log) bool {
 	file := s.single[log].Log
 	if uncounted, err := file.Uncounted(); !uncounted || err != nil {
 		return false
 	}
-	for last, err := range file.Backward(reader.UnknownOffset) {
-		if err == nil {
-			s.Start[log], s.End[log] = Point{}, atByte(last.Position+int64(len(last.Data))+1)
-		}
-		return err == nil
+	var end int64
+	oversized := func(d reader.Damage) error {
+		end = d.End
+		return d.Err
 	}
-	return false
+	for last, err := range file.View(ctx, reader.ViewOptions{SkipLarge: oversized}).Backward(reader.UnknownOffset) {
+		if err == nil {
+			end = last.Position + int64(len(last.Data)) + 1
+		}
+		break
+	}
+	if end > 0 {
+		s.Start[log], s.End[log] = Point{}, atByte(end)
+	}
+	return end > 0
 }
 
 // Number gives p its offset if the lines of its log are counted.
@@ -125,6 +151,7 @@ func (s *Snapshot) Clamp(ctx context.Context, at Place) (Place, error) {
 			return nil, err
 		}
 		p.Offset = min(max(p.Offset, s.Start[log].Offset), end.Offset)
+		p.Position = min(p.Position, end.Position)
 		within[log] = p
 	}
 	return within, nil
@@ -134,6 +161,12 @@ func (s *Snapshot) Clamp(ctx context.Context, at Place) (Place, error) {
 // that place, clamped to s.
 func (s *Snapshot) Restrict(ctx context.Context, q *query.Query, at Place) (Place, error) {
 	at, err := s.Clamp(ctx, at)
+	for log, p := range at {
+		// A search for the offset of a time would count the lines.
+		if p.Offset == 0 && !s.End[log].Counted() && !(q.Times.Since.IsZero() && q.Times.Until.IsZero()) {
+			at[log] = atByte(0)
+		}
+	}
 	from, to := at, s.End
 	if q.Reverse {
 		from, to = s.Start, at
