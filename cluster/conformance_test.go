@@ -19,7 +19,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cluster"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
 	"example.com/jlq/reader"
@@ -555,11 +557,35 @@ func checkQueries(t *testing.T, s *query.Source) {
 		count, err := s.Count(deadline(t), &c.Query)
 		require.NoError(t, err, name)
 		require.EqualValues(t, len(c.want), count, name)
+		if c.Take == (query.Take{}) {
+			require.Equal(t, want.String(), readPages(t, s, c.Query), name)
+		}
 	}
 	counts, err := s.CountBy(deadline(t), nil, &query.Grouping{By: []string{"level"}})
 	require.NoError(t, err)
 	require.Len(t, counts.Groups, 2)
 	require.Equal(t, `{"level":"error","count":300}`, string(counts.AppendJSON(nil, 1)))
+}
+
+// readPages returns the results of q, which it reads as the viewer does.
+func readPages(t *testing.T, s *query.Source, q query.Query) string {
+	private.Of(&q).SetInteractive()
+	snapshot, err := paging.Take(deadline(t), &q, s)
+	require.NoError(t, err)
+	request := paging.Request{Query: q, Limit: paging.MaxSerial}
+	if q.Reverse {
+		request.At = snapshot.End
+	}
+	var text strings.Builder
+	for more := true; more; {
+		page, err := snapshot.Read(deadline(t), request, func(item *paging.Item) bool {
+			fmt.Fprintf(&text, "%s\n", item.Data)
+			return true
+		})
+		require.NoError(t, err)
+		request.At, more = page.End, page.More
+	}
+	return text.String()
 }
 
 func testQuery(t *testing.T, host newHost) {

@@ -13,7 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/query"
 	"example.com/jlq/reader"
 )
 
@@ -118,6 +120,8 @@ func (m *model) checkReads() {
 	require.Equal(m, joined(all, nil), m.get("records"), "HTTP")
 	require.Equal(m, recent, m.get("records?since="+since), "HTTP")
 	require.Equal(m, errorLines, m.get("records?level=error"), "HTTP")
+	m.checkPages(joined(all, nil), false)
+	m.checkPages(joined(reversed, nil), true)
 	if !m.dirty {
 		m.verify(m.log)
 	}
@@ -130,6 +134,31 @@ func (m *model) get(route string) string {
 	m.server.ServeHTTP(response, request)
 	require.Equal(m, http.StatusOK, response.Code, "%s: %s", route, response.Body)
 	return response.Body.String()
+}
+
+// checkPages reads the log in pages, as the viewer does.
+func (m *model) checkPages(want string, reverse bool) {
+	m.Helper()
+	source, err := query.Open(m.log, nil)
+	require.NoError(m, err)
+	defer source.Close()
+	request := paging.Request{Query: query.Query{Reverse: reverse}, Limit: 37, Gaps: true}
+	private.Of(&request.Query).SetInteractive()
+	snapshot, err := paging.Take(m.Context(), &request.Query, source)
+	require.NoError(m, err)
+	if reverse {
+		request.At = snapshot.End
+	}
+	var got strings.Builder
+	for more := true; more; {
+		page, err := snapshot.Read(m.Context(), request, func(item *paging.Item) bool {
+			fmt.Fprintf(&got, "%s\n", item.Data)
+			return true
+		})
+		require.NoError(m, err)
+		request.At, more = page.End, page.More
+	}
+	require.Equal(m, want, got.String(), "pages, reverse %v", reverse)
 }
 
 // checkLibrary reads a partition with package reader, in order and by offset.
