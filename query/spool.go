@@ -99,7 +99,8 @@ func newSpoolFile(from *Source) (*spoolFile, error) {
 	return f, nil
 }
 
-// Source returns a source that grows with the copy. It borrows f.
+// Source returns a source that grows with the copy. It borrows f. During Fill, a query must be
+// limited to records that exist when it starts, as a page is. Later ones may lack their origins.
 func (f *spoolFile) Source() *Source {
 	return &Source{path: f.from.path, plain: true, opts: f.from.opts, origins: f.origins, log: Input{Log: f.log, ID: f.from.log.ID}}
 }

@@ -34,7 +34,8 @@ func TestSpoolIsReadableWhileItFills(t *testing.T) {
 		for seen := 0; seen < sent; { // the records must appear while the pipe is open
 			require.Empty(t, done)
 			seen = 0
-			for rec, err := range s.Records(t.Context(), &Query{Filter: validRecords}) {
+			page := &Query{Filter: validRecords, Spans: must(s.Spans(t.Context(), nil))}
+			for rec, err := range s.Records(t.Context(), page) {
 				require.NoError(t, err)
 				require.Equal(t, fmt.Sprintf(`web-%d {"n":%d}`, seen%3, seen), rec.Origin.Name+" "+string(rec.Data))
 				seen++

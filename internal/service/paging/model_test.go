@@ -311,6 +311,9 @@ func TestModel(t *testing.T) {
 	for _, kinds := range []string{"file", "partition", "topic", "file+topic+file"} {
 		for _, times := range []string{"ordered", "sparse", "disordered"} {
 			t.Run(kinds+"/"+times, func(t *testing.T) {
+				if testing.Short() && (times != "sparse" || strings.Contains(kinds, "+")) {
+					t.Skip("it is slow under the race detector")
+				}
 				m, q := newModel(t, kinds, times), interactive()
 				old, before := must(Take(t.Context(), &q, m.members...)), m.merged(q.Order)
 				m.grow(10)

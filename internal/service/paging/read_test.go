@@ -58,6 +58,7 @@ func picture(t *testing.T, items []Item) (text string) {
 }
 
 func TestGaps(t *testing.T) {
+	testplan.Slow(t)
 	size := len(line(0)) + 1
 	remove := func(path string) { require.NoError(t, os.Remove(path)) }
 	removeBoth := func(path string) {
@@ -102,7 +103,11 @@ func TestGaps(t *testing.T) {
 			require.NoError(t, os.CopyFS(dir, os.DirFS(intact)))
 			c.damage(must(filepath.Glob(filepath.Join(dir, "*.jsonl")))[c.segment])
 			log := open(t, dir, c.limit)
-			for _, members := range [][]*query.Source{{log}, {log, other}, {log, log}} {
+			unions := [][]*query.Source{{log}, {log, other}, {log, log}}
+			if testing.Short() {
+				unions = unions[:1]
+			}
+			for _, members := range unions {
 				q, reported := interactive(), false
 				q.Notify = func(e query.Event) { reported = reported || e.Notice() != nil }
 				s, err := Take(t.Context(), &q, members...)
@@ -151,6 +156,9 @@ func TestLinesWithoutTimes(t *testing.T) {
 
 func TestUncountedFile(t *testing.T) {
 	testplan.Slow(t)
+	if testing.Short() {
+		t.Skip("it reads a file of 70 MB several times")
+	}
 	const head, body, limit = 2000, 1100, 100 << 10
 	ctx, path := t.Context(), filepath.Join(t.TempDir(), "large.log")
 	extendFile(t, path, strings.Join(lines(0, head), "\n")+"\n")
