@@ -1,12 +1,14 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"os"
+	"os/signal"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -115,7 +117,14 @@ func (c *browseCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
-	received, err := screen.Run(model)
+	signals := make(chan os.Signal, 16)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
+	var received os.Signal
+	if err, _ = c.shutdown.poll(); err == nil { // a signal may have arrived while the logs were opened
+		received, err = screen.Run(model, signals)
+	}
+	signal.Ignore(syscall.SIGHUP) // a closed terminal sends two, and the temporary files must still be removed
+	signal.Stop(signals)
 	if number, ok := received.(syscall.Signal); ok {
 		err = signalError{number}
 	} else if errors.Is(err, query.ErrNoPartition) {
@@ -202,13 +211,28 @@ func (c *browseCommand) openLog(path string, counting func(position, size int64)
 	return s.Source, s.close, nil
 }
 
-func (c *browseCommand) edit(ctx context.Context, in query.Input, offset uint64, position int64) error {
-	if ui.IsTerminal(c.stdin) {
-		return c.editRecord(ctx, c.stdin, in, offset, position, nil)
+// edit runs the editor while the viewer has released the terminal.
+func (c *browseCommand) edit(ctx context.Context, in query.Input, offset uint64, position int64) (err error) {
+	keyboard := c.stdin
+	if !ui.IsTerminal(keyboard) {
+		file, openErr := os.OpenFile(screen.Keyboard, os.O_RDWR, 0)
+		if openErr != nil {
+			return openErr
+		}
+		defer func() { err = cmp.Or(err, file.Close()) }()
+		keyboard = file
 	}
-	keyboard, err := os.OpenFile(screen.Keyboard, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	return cmp.Or(c.editRecord(ctx, keyboard, in, offset, position, nil), keyboard.Close())
+	// The viewer would show a message about the editor too late, and the editor would cover a printed one.
+	var promptErr error
+	console := ui.New(c.out.Raw, c.ui.Stderr)
+	restore := console.Divert(func(message string) {
+		if _, promptErr = fmt.Fprintf(c.out.Raw, "jlq: %s\nPress Enter to continue. ", ui.Visible(message)); promptErr == nil {
+			answer := bufio.NewScanner(keyboard)
+			answer.Scan()
+			promptErr = answer.Err()
+		}
+	})
+	defer restore()
+	err = c.editRecord(ctx, console, keyboard, in, offset, position, nil)
+	return cmp.Or(err, promptErr)
 }

@@ -127,7 +127,7 @@ func (c *viewCommand) edit(ctx context.Context, s *source, q *query.Query, posit
 	if !found || i < 0 {
 		return cmp.Or(logErr, missing("%s: no record at %s", s.path, position))
 	}
-	return cmp.Or(c.editRecord(ctx, c.stdin, s.inputs[i], rec.ID.Offset, rec.Position, release), logErr)
+	return cmp.Or(c.editRecord(ctx, c.ui, c.stdin, s.inputs[i], rec.ID.Offset, rec.Position, release), logErr)
 }
 
 // find identifies the record at q.Range.From. An incomplete index is an error even if the record is found.
@@ -157,10 +157,10 @@ func (c *viewCommand) find(ctx context.Context, s *source, q *query.Query) (rec 
 	return rec, err == nil, err
 }
 
-// editRecord opens the editor at a record of in.Log, and waits for it to exit. For a stream, in.Log
+// editRecord opens the editor on console at a record of in.Log, and waits for it to exit. For a stream, in.Log
 // must be the spooled copy. If offset is [reader.UnknownOffset], the record is at position in a plain file.
 // release, if not nil, is called before the editor starts, and may close the log.
-func (a *app) editRecord(ctx context.Context, stdin io.Reader, in query.Input, offset uint64, position int64, release func() error) (err error) {
+func (a *app) editRecord(ctx context.Context, console *ui.Console, stdin io.Reader, in query.Input, offset uint64, position int64, release func() error) (err error) {
 	place, err := render.Place(ctx, a.ui, in, offset, position)
 	if err != nil {
 		return err
@@ -172,7 +172,7 @@ func (a *app) editRecord(ctx context.Context, stdin io.Reader, in query.Input, o
 		}
 	}
 	a.ui.ClearProgress()
-	if err := a.ui.Edit(stdin, place); err != nil {
+	if err := console.Edit(stdin, place); err != nil {
 		return &usageError{err, "set VISUAL or EDITOR to your editor, or use 'jlq view --print' to get the file and line"}
 	}
 	return nil

@@ -21,6 +21,8 @@ const (
 	patience = 100 * time.Millisecond
 	// frameTime is the shortest time between two frames that no key has caused.
 	frameTime = 30 * time.Millisecond
+	// inputLag is how long tcell may take to deliver input that it has read.
+	inputLag = 10 * time.Millisecond
 )
 
 // asciiForms replace the viewer's own symbols in a locale without UTF-8.
@@ -33,7 +35,7 @@ var asciiForms = map[rune]string{
 type terminal struct {
 	screen    tcell.Screen
 	model     *browse.Model
-	signals   chan os.Signal // those that end the viewer
+	signals   <-chan os.Signal // those that end the viewer
 	continued chan os.Signal
 	pasting   bool
 	signal    os.Signal // the one that has ended the viewer
@@ -42,10 +44,11 @@ type terminal struct {
 
 // Run shows m until the user quits or a signal arrives, which it returns. It restores the terminal
 // in any case, even after a panic.
-func Run(m *browse.Model) (os.Signal, error) {
-	t := &terminal{model: m, signals: make(chan os.Signal, 16), continued: make(chan os.Signal, 1)}
-	signal.Notify(t.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
-	defer signal.Stop(t.signals)
+func Run(m *browse.Model, signals <-chan os.Signal) (_ os.Signal, err error) {
+	t := &terminal{model: m, signals: signals, continued: make(chan os.Signal, 1)}
+	if err := t.awaitForeground(); err != nil || t.signal != nil {
+		return t.signal, err
+	}
 	notifyContinued(t.continued)
 	defer signal.Stop(t.continued)
 
@@ -58,13 +61,16 @@ func Run(m *browse.Model) (os.Signal, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the terminal: %w", err)
 	}
-	defer screen.Fini()
+	t.screen, m.Host = screen, t
+	defer func() {
+		err = cmp.Or(err, t.restore())
+		screen.Fini()
+	}()
 	for symbol, form := range asciiForms {
 		screen.RegisterRuneFallback(symbol, form)
 	}
 	screen.EnableMouse(tcell.MouseButtonEvents)
 	screen.EnablePaste()
-	t.screen, m.Host = screen, t
 	m.Resize(screen.Size())
 	t.settle()
 	err = t.loop()
@@ -181,7 +187,7 @@ func (t *terminal) Copy(text []byte) { t.screen.SetClipboard(text) }
 
 // Release implements [browse.Host].
 func (t *terminal) Release(run func() error) error {
-	if err := t.screen.Suspend(); err != nil {
+	if err := t.restore(); err != nil {
 		return err
 	}
 	err := run()
@@ -190,9 +196,52 @@ func (t *terminal) Release(run func() error) error {
 			t.signal = s
 		}
 	}
-	if t.signal == nil {
+	t.err = t.awaitForeground()
+	if t.err == nil && t.signal == nil {
+		if len(t.continued) > 0 { // a second release would discard keys
+			<-t.continued
+		}
 		t.err = t.screen.Resume()
 		t.model.Resize(t.screen.Size())
 	}
 	return cmp.Or(err, t.err)
+}
+
+// restore gives the terminal its former state. It discards the pending input first and meanwhile,
+// because tcell deadlocks if it stops while one of its queues is full.
+func (t *terminal) restore() error {
+	t.pasting = false
+	quiet := time.NewTimer(inputLag)
+	idle, done := quiet.C, make(chan error)
+	for {
+		select {
+		case <-t.screen.EventQ():
+			quiet.Reset(patience)
+		case <-idle:
+			idle = nil
+			go func() { done <- t.screen.Suspend() }()
+		case err := <-done:
+			return err
+		}
+	}
+}
+
+// awaitForeground waits until the job has the terminal, or a signal ends the viewer. In the
+// background, tcell would save the settings of the shell's prompt, and then stop where it cannot
+// handle a signal. This polls, because fg sends no signal to a running job.
+func (t *terminal) awaitForeground() error {
+	for t.signal == nil {
+		background, err := inBackground()
+		if err != nil {
+			return fmt.Errorf("cannot use the terminal: %w", err)
+		}
+		if !background {
+			break
+		}
+		select {
+		case t.signal = <-t.signals:
+		case <-time.After(patience):
+		}
+	}
+	return nil
 }

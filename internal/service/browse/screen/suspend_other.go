@@ -11,4 +11,6 @@ const Keyboard = "CONIN$"
 
 func notifyContinued(chan<- os.Signal) {}
 
+func inBackground() (bool, error) { return false, nil }
+
 func (t *terminal) suspend() error { return nil }

@@ -7,6 +7,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Keyboard names the terminal's input, for a program whose stdin is a pipe.
@@ -19,10 +21,29 @@ func (t *terminal) suspend() error {
 	if err := syscall.Kill(0, syscall.SIGTSTP); err != nil {
 		return err
 	}
-	select {
-	case <-t.continued:
-	case <-time.After(5 * patience): // without job control, the kernel discards the signal
+	// Without job control, the kernel discards the signal. A single timer would expire during the stop.
+	for range 5 {
+		select {
+		case <-t.continued:
+			return nil
+		case <-time.After(patience):
+		}
 	}
-	time.Sleep(frameTime) // the signal of 'kill %1' may still be on its way to t.signals
 	return nil
+}
+
+// inBackground reports whether another job has the terminal.
+func inBackground() (bool, error) {
+	tty, err := os.Open(Keyboard)
+	if err != nil {
+		return false, err
+	}
+	defer tty.Close()
+	owner, err := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP)
+	if err != nil {
+		return false, err
+	}
+	group, err := unix.Getpgid(0)
+	// The result has 32 bits, which are the upper half of an int on a big-endian system.
+	return owner != group && int64(owner)>>32 != int64(group), err
 }
