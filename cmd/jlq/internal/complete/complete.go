@@ -61,6 +61,12 @@ func Register(cmd *cobra.Command, timeout time.Duration, choices func(pflag.Valu
 	if len(cmd.ValidArgs) == 0 {
 		cmd.ValidArgsFunction = func(_ *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 			last := len(kinds) - 1
+			if slices.Equal(kinds, []string{"LOG…", "OFFSET|@TIME|ID"}) { // another log, or a time
+				if len(args) > 0 && strings.HasPrefix(typed, "@") {
+					return offer(kinds[last])(cmd, args, typed)
+				}
+				return offer("LOG")(cmd, args, typed)
+			}
 			if last < 0 || cmd.HasSubCommands() || len(args) > last && !strings.Contains(kinds[last], "…") {
 				return nil, noFiles
 			}
