@@ -5,9 +5,13 @@
 // It builds jlq, runs the commands on a pseudo-terminal, interprets their output and
 // renders it as SVG. The result is deterministic, so a test can check that the
 // committed picture is current.
+//
+// With -capture TITLE, it converts the output of 'tmux capture-pane -e -N -p' from stdin to stdout.
+// TestBrowseOutage in cmd/jlq draws docs/browse.svg that way.
 package main
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,7 +19,15 @@ import (
 )
 
 func main() {
-	if err := draw(filepath.Join("docs", "jlq.svg")); err != nil {
+	title := flag.String("capture", "", "draw the tmux capture on stdin, with this `title`")
+	flag.Parse()
+	var err error
+	if *title != "" {
+		err = drawCapture(os.Stdout, os.Stdin, *title)
+	} else {
+		err = draw(filepath.Join("docs", "jlq.svg"))
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "picture:", err)
 		os.Exit(1)
 	}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/clipperhouse/displaywidth"
 )
 
 // errNoTerminal means that no pseudo-terminal is available.
@@ -15,8 +17,8 @@ var errNoTerminal = errors.New("no terminal can be had here")
 
 // style holds the attributes of a character.
 type style struct {
-	bold, dim bool
-	color     string // CSS class; "" is the default color
+	bold, dim, reverse, underline bool
+	color                         string // CSS class; "" is the default color
 }
 
 // run is a sequence of adjacent characters in one style.
@@ -83,7 +85,7 @@ func (r *reader) newLine() {
 }
 
 func (r *reader) letter(text string) {
-	if r.column == r.width {
+	if r.column+displaywidth.String(text) > r.width {
 		r.newLine()
 	}
 	line := &r.lines[len(r.lines)-1]
@@ -92,7 +94,7 @@ func (r *reader) letter(text string) {
 	} else {
 		*line = append(*line, run{r.style, r.column, text})
 	}
-	r.column++
+	r.column += displaywidth.String(text)
 }
 
 // escape interprets one control sequence.
@@ -123,6 +125,11 @@ func (r *reader) set(n int) error {
 		r.style.bold = true
 	case n == 2:
 		r.style.dim = true
+	case n == 4:
+		r.style.underline = true
+	case n == 7:
+		r.style.reverse = true
+	case n == 49: // the default background is the only one
 	case n == 22:
 		r.style.bold, r.style.dim = false, false
 	case n == 39:

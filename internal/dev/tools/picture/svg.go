@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/clipperhouse/displaywidth"
 )
 
 // shot is a command and its output.
@@ -81,10 +83,15 @@ func svg(shots []shot) []byte {
 		body.WriteString("</g>\n")
 		at += reading + time.Duration(len(s.lines))*40*time.Millisecond
 	}
-	w, h := int(letterWidth*columns)+2*margin, y-lineHeight+margin+2
+	return window(title(shots), body.Bytes(), columns, y-lineHeight)
+}
+
+// window frames body, whose lines have width cells. bottom is the baseline of the last one.
+func window(title string, body []byte, width, bottom int) []byte {
+	w, h := int(letterWidth*float64(width))+2*margin, bottom+margin+2
 	var out bytes.Buffer
-	fmt.Fprintf(&out, head, w, h, title(shots), w-1, h-1, titleHeight, w-10, w/2, light.css(), dark.css())
-	out.Write(body.Bytes())
+	fmt.Fprintf(&out, head, w, h, title, w-1, h-1, titleHeight, w-10, w/2, light.css(), dark.css())
+	out.Write(body)
 	out.WriteString("</svg>\n")
 	return out.Bytes()
 }
@@ -129,7 +136,7 @@ func drawRun(to *bytes.Buffer, r run, y int, typed string) {
 		return
 	}
 	fmt.Fprintf(to, `<text x="%.1f" y="%d" textLength="%.1f"%s%s>%s</text>`, margin+letterWidth*float64(r.column), y,
-		letterWidth*float64(utf8.RuneCountInString(r.text)), classes(r.style, typed != ""), typed, escape(hard(r.text)))
+		letterWidth*float64(displaywidth.String(r.text)), classes(r.style, typed != ""), typed, escape(hard(r.text)))
 }
 
 // hard keeps viewers from collapsing consecutive spaces.
@@ -137,13 +144,18 @@ func hard(text string) string { return strings.ReplaceAll(text, "  ", "\u00a0\u0
 
 func classes(s style, typed bool) string {
 	var names []string
-	if s.color != "" {
+	if s.reverse {
+		names = append(names, "v")
+	} else if s.color != "" {
 		names = append(names, s.color)
 	} else if s.dim {
 		names = append(names, "d")
 	}
 	if s.bold {
 		names = append(names, "e")
+	}
+	if s.underline {
+		names = append(names, "u")
 	}
 	if typed {
 		names = append(names, "i")
