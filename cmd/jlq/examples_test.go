@@ -74,6 +74,9 @@ func TestExamples(t *testing.T) {
 		require.Zero(t, code, "%s: %s", kind, out)
 	}
 	for _, cmd := range help.Commands(newApp(nil, nil, nil).root())[1:] { // TestFirstSteps runs those of the root
+		if cmd.Name() == "browse" {
+			continue // TestBrowseExamples gives it a terminal
+		}
 		t.Run(strings.ReplaceAll(cmd.CommandPath(), " ", "-"), func(t *testing.T) {
 			t.Parallel()
 			for line := range strings.SplitSeq(strings.ReplaceAll(cmd.Example, "\\\n", " "), "\n") {

@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/cmd/jlq/internal/help"
 )
 
-var updateReference = flag.Bool("update", false, "regenerate docs/commands.md")
+var updateReference = flag.Bool("update", false, "regenerate docs/commands.md and docs/browse.svg")
 
 func TestCommandReference(t *testing.T) {
 	const path, regenerate = "../../docs/commands.md", "go test ./cmd/jlq -run TestCommandReference -update"

@@ -32,8 +32,8 @@ func newTerminal(t *testing.T, dir string, env ...string) *realTerminal {
 	}
 	socket, err := os.MkdirTemp("", "t") // short: there is a limit to names of sockets
 	require.NoError(t, err)
-	term := &realTerminal{t: t, pos: []string{"-S", filepath.Join(socket, "s"), "-f", "/dev/null"}}
-	shell := append([]string{"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TERM=screen", "LC_ALL=C.UTF-8", "PS1=ready> ", "ENV="}, env...)
+	term := &realTerminal{t: t, pos: []string{"-u", "-S", filepath.Join(socket, "s"), "-f", "/dev/null"}}
+	shell := append([]string{"env", "-i", "PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TERM=screen", "LC_ALL=C.UTF-8", "PS1=ready> ", "ENV=", "GORACE=" + os.Getenv("GORACE")}, env...)
 	term.tmux(append([]string{"new-session", "-d", "-x", "80", "-y", "24", "-c", dir}, append(shell, "sh")...)...)
 	t.Cleanup(func() {
 		_ = exec.Command("tmux", append(term.pos, "kill-server")...).Run() // it is gone when the shell is
@@ -57,7 +57,7 @@ func (r *realTerminal) typed(command string) {
 	r.tmux("send-keys", "Enter")
 }
 
-func (r *realTerminal) press(key string) { r.tmux("send-keys", key) }
+func (r *realTerminal) press(keys ...string) { r.tmux(append([]string{"send-keys"}, keys...)...) }
 
 // ended waits until the command has ended, and what it printed last is before
 // that matches.
@@ -69,10 +69,22 @@ func (r *realTerminal) ended(code int, last string) string {
 // await waits until the screen, without empty lines at its end, matches.
 func (r *realTerminal) await(pattern string) string {
 	r.t.Helper()
+	return r.awaitOutput(pattern, "capture-pane", "-p", "-e")
+}
+
+// awaitText is like await, but ignores styles.
+func (r *realTerminal) awaitText(pattern string) string {
+	r.t.Helper()
+	return r.awaitOutput(pattern, "capture-pane", "-p")
+}
+
+// awaitOutput repeats a tmux command until its output matches.
+func (r *realTerminal) awaitOutput(pattern string, command ...string) string {
+	r.t.Helper()
 	re := regexp.MustCompile("(?m)" + pattern)
 	shown := ""
 	for deadline := time.Now().Add(hangTimeout); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		shown = strings.TrimRight(r.tmux("capture-pane", "-p", "-e"), "\n")
+		shown = strings.TrimRight(r.tmux(command...), "\n")
 		if re.MatchString(shown) || re.MatchString(shown+" ") {
 			return shown
 		}
