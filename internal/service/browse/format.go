@@ -40,7 +40,7 @@ const (
 	maxColumns   = 30 // that are chosen automatically
 	narrowColumn = 24 // a wider column is shortened if the screen is full
 	columnGap    = 2
-	maxSource    = 18 // cells
+	maxSource    = 18 // characters
 )
 
 func newRowFormat(c *Config) (*rowFormat, error) {
@@ -137,7 +137,7 @@ func usefulFields(records [][]byte) []string {
 	for _, path := range paths {
 		switch f := fields[path]; {
 		case 4*f.records < len(records):
-		case f.varies || f.records < len(records):
+		case f.varies:
 			varying = append(varying, path)
 		default:
 			constant = append(constant, path)
@@ -180,7 +180,7 @@ func (f *rowFormat) measure(rows []*row, several bool, width int) {
 	}
 }
 
-func sourceOf(r *row) Span { return styled(ui.Fit(r.Origin.Name, maxSource), Style{Color: Magenta}) }
+func sourceOf(r *row) Span { return styled(ui.TruncateLeft(r.Origin.Name, maxSource), Style{Color: Magenta}) }
 
 // cells returns the text of each column, or nil if r has none of their fields.
 func (f *rowFormat) cells(r *row) []Span {

@@ -246,7 +246,6 @@ func (m *Model) adopt(next *snapshot) {
 			m.logs.closeReplaced(old, next)
 		})
 		m.counted, m.halted, m.panels, m.window = next.End.Counted(), [jobs]bool{}, nil, window{}
-		m.follower.atEnd = true
 		m.choose(m.selection)
 	case old.copying && !next.copying && (len(next.members) > 1 || m.selection.rereads()):
 		m.choose(m.selection) // the records that came last can affect all earlier ones

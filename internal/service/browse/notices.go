@@ -2,7 +2,6 @@ package browse
 
 import (
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -23,9 +22,10 @@ type noticeLog struct {
 	wake    func()
 	limits  atomic.Pointer[notice.Collector]
 
-	mu     sync.Mutex
-	texts  []string
-	latest string // not yet shown
+	mu       sync.Mutex
+	texts    []string
+	ofFilter []string // those with filterCodes
+	latest   string   // not yet shown
 }
 
 func newNoticeLog(console *ui.Console, wake func()) *noticeLog {
@@ -43,34 +43,44 @@ func (l *noticeLog) add(text string) {
 		return
 	}
 	l.texts = append(l.texts[max(0, len(l.texts)-maxNotices+1):], text)
-	if l.latest == "" || !strings.HasPrefix(text, "hint: ") {
-		l.latest = text
-	} else {
-		l.latest += "; " + text
-	}
+	l.latest = text
 	l.wake()
 }
 
 // event adds the notice of a query's event, if it has one. wholeLog is as in [task].
 func (l *noticeLog) event(e query.Event, wholeLog bool) {
 	n := e.Notice()
-	if n == nil {
+	if n == nil || n.Code == notice.BlankLine {
 		return
 	}
-	switch n.Code {
-	case notice.BlankLine:
-		return
-	case notice.RecordInvalid:
+	if n.Code == notice.RecordInvalid {
 		n = notice.Newf(n.Code, n.Log, "expressions and counts leave out the lines that are not JSON")
-		fallthrough
-	case notice.FieldAbsent, notice.FilterDoubtful, notice.LevelUncertain:
-		if !wholeLog {
-			return
-		}
 	}
-	if l.limits.Load().AddUpTo(n, noticesPerKind) {
-		l.console.PrintNotice(n)
+	ofFilter := slices.Contains(filterCodes, n.Code)
+	if ofFilter && !wholeLog || !l.limits.Load().AddUpTo(n, noticesPerKind) {
+		return
 	}
+	text, hint := l.console.Describe(n)
+	if hint != "" {
+		text += "; " + hint
+	}
+	if l.add(text); ofFilter {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.ofFilter = append(l.ofFilter, text)
+	}
+}
+
+// filterCodes are the notices that apply only while their filter does.
+var filterCodes = []notice.Code{notice.RecordInvalid, notice.FieldAbsent, notice.FilterDoubtful, notice.LevelUncertain}
+
+// forgetFilter removes the notices of the previous filter.
+func (l *noticeLog) forgetFilter() {
+	l.limits.Store(new(notice.Collector))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.texts = slices.DeleteFunc(l.texts, func(text string) bool { return slices.Contains(l.ofFilter, text) })
+	l.ofFilter = nil
 }
 
 // takeLatest returns the newest message once.

@@ -12,7 +12,6 @@ import (
 	"unicode"
 
 	"example.com/jlq/internal/base/human"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/service/paging"
@@ -210,8 +209,8 @@ func (m *Model) push(s *selection) error {
 func (m *Model) choose(s *selection) {
 	private.Of(&s.query).SetInteractive() // discards the results of earlier passes
 	m.selection = s
-	m.notices.limits.Store(new(notice.Collector))
 	m.resetSurvey()
+	m.notices.forgetFilter()
 	m.recountNew()
 	m.reset(jobAfter, jobBefore, jobNumber, jobDetail)
 	above := m.selectedTop()

@@ -34,7 +34,7 @@ func (h *logHandler) Enabled(_ context.Context, level slog.Level) bool {
 func (h *logHandler) Handle(_ context.Context, r slog.Record) error {
 	if n := notice.Of(r); n != nil {
 		if h.console.Notices.Add(n) {
-			h.console.PrintNotice(n)
+			h.console.printNotice(n)
 		}
 		return nil
 	}

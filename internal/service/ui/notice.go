@@ -21,13 +21,19 @@ func (c *Console) Warn(n *notice.Notice) {
 		limit = 0
 	}
 	if c.Notices.AddUpTo(n, limit) {
-		c.PrintNotice(n)
+		c.printNotice(n)
 	}
 }
 
-// PrintNotice prints a notice with its remedy, for a caller that removes repeats itself.
-func (c *Console) PrintNotice(n *notice.Notice) {
-	text := n.Error()
+func (c *Console) printNotice(n *notice.Notice) {
+	text, hint := c.Describe(n)
+	c.Report("%s", text)
+	c.Hint(hint)
+}
+
+// Describe returns the text of a notice with its remedy, and any further hint.
+func (c *Console) Describe(n *notice.Notice) (text, hint string) {
+	text = n.Error()
 	switch {
 	case notice.IsDamage(n.Code) && !strings.Contains(n.Log, "://"): // repair needs local files
 		text += "; " + RepairHint(n.Log)
@@ -43,10 +49,10 @@ func (c *Console) PrintNotice(n *notice.Notice) {
 	if cause, ok := errors.AsType[*notice.Preventable](n); ok {
 		text += ", or run: " + cause.Command
 	}
-	c.Report("%s", c.Applicable(text))
 	if cause, ok := errors.AsType[*frame.AmbiguousError](n); ok && cause.Reason == "" {
-		c.Hint(fmt.Sprintf("use --input %s to read the records in it, or --input lines to silence this warning", cause.Maybe))
+		hint = fmt.Sprintf("use --input %s to read the records in it, or --input lines to silence this warning", cause.Maybe)
 	}
+	return c.Applicable(text), hint
 }
 
 // Corrupt reports whether err is damage. A stale index is not, and its error names its own remedy.
