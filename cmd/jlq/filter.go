@@ -52,7 +52,7 @@ Warnings also cover 5 against "5", true against "true", a value inside an array 
 time in two spellings or units, and a value with digits that number() or the like cannot read.
 A search index can skip the records that would cause a warning.
 For records whose level is missing, unknown or ambiguous, see 'jlq help loggers'.
-Warnings change neither the results nor the exit code.
+Warnings do not change the results, and change the exit code only with --fail-on-warning.
 
 Lines that are not JSON or exceed --max-record are skipped and counted, and the exit code
 is 4. With --on-bad skip they do not affect the exit code. With --on-bad fail the first one
