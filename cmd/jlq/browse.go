@@ -33,14 +33,15 @@ LOGs are merged by time, and a bare offset at the : prompt refers to the selecte
 ` + browse.KeyHelp + `
 
 Records with levels or timed messages have the log format. Other records get columns, and
-w shows all their fields. A row holds about 16 KiB of its record; Enter reads the rest.
+w gives each field a line. A row holds about 16 KiB of its record; Enter reads the rest.
 The strip counts the selected records by time, with a separate scale for each line. For more
 than 100,000 records at a URL it waits for H, because it downloads them all.
 
 A filter that starts with a dot, !, ( or a function is an expression (see 'jlq help filter').
-Any other filter is words that a record must all contain, in any case. Double quotes make a
-phrase, and WORDS && EXPR combines both kinds. --where and --level are the first filter, and
---related applies until that is replaced. In a prompt, the up arrow recalls earlier entries.
+Any other filter is words that the stored record must all contain, in any case. FIELD=VALUE
+compares a field, double quotes make a phrase, and WORDS && EXPR combines both kinds. --where
+and --level are the first filter, and --related applies until that is replaced. In a prompt,
+the up arrow recalls earlier entries.
 
 A large file without an index opens at once, and gets its offsets when its lines are counted.
 A pipe, a compressed file or an --input format is decoded to a private file in $TMPDIR, which

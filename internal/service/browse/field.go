@@ -17,10 +17,11 @@ import (
 
 // field is a value that the user has pointed at.
 type field struct {
-	path    string // as in a filter; "" for the whole record
-	anyPath string // with [] for each index
-	value   []byte
-	text    bool // value is a line that is not JSON
+	path     string // as in a filter; "" for the whole record
+	anyPath  string // with [] for each index
+	value    []byte
+	text     bool // value is a line that is not JSON
+	shadowed bool // a later member has the same key
 }
 
 const (
@@ -43,6 +44,8 @@ func (m *Model) pressOnField(key string, f field) bool {
 		return false
 	case f.path == "":
 		err = errors.New("this record has no fields")
+	case f.shadowed:
+		err = errors.New("the record repeats this key, and filters read only its last value")
 	case key == "a":
 		if err = m.format.toggleColumn(f.path); err == nil {
 			m.panels = nil
@@ -74,11 +77,15 @@ func (m *Model) showRelated(f field) error {
 	if string(f.value) == "null" || string(f.value) == `""` {
 		return errors.New(`null and "" relate to nothing; press f to filter by this value`)
 	}
-	expr := f.anyPath + " == " + f.literal()
+	return m.push(&selection{expr: f.looselyEqual()})
+}
+
+// looselyEqual returns a condition for the value, in which 7 equals "7".
+func (f field) looselyEqual() string {
 	if bare := filter.Unquoted(f.value); bare[0] != '"' && !isContainer(bare) {
-		expr = fmt.Sprintf(`%s in [%s, "%[2]s"]`, f.anyPath, bare)
+		return fmt.Sprintf(`%s in [%s, "%[2]s"]`, f.anyPath, bare)
 	}
-	return m.push(&selection{expr: expr})
+	return f.anyPath + " == " + f.literal()
 }
 
 // openTopValues shows the most frequent values of a field among the selected records.
@@ -98,6 +105,9 @@ func (m *Model) openTopValues(f field) {
 			return nil, fmt.Errorf("no selected record has %s", f.anyPath)
 		}
 		summary := fmt.Sprintf("  %s in %s", ui.Count(len(counts.Groups)+counts.Omitted, "value"), ui.Records(counts.Records))
+		if counts.Omitted > 0 {
+			summary += fmt.Sprintf("; the top %d", topValues)
+		}
 		p := &panel{
 			title: Line{styled("Top values of "+f.anyPath, strong), styled(summary, faint)}, selects: true,
 			keys:   "Enter filter, x exclude, r related, y copy, Esc back",

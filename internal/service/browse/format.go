@@ -1,7 +1,6 @@
 package browse
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -37,16 +36,18 @@ type column struct {
 
 const (
 	sampleRows   = 20 // are enough to choose the format
-	maxColumns   = 30 // that are chosen automatically
 	narrowColumn = 24 // a wider column is shortened if the screen is full
+	minHeading   = 14 // a longer name is shortened to the width of its values
 	columnGap    = 2
 	maxSource    = 18 // characters
 )
 
+func newLogLayout(c *Config, palette recordfmt.Palette) (*recordfmt.Layout, error) {
+	return recordfmt.New(recordfmt.Options{Format: "log", TimeField: c.Query.Times.Field, Zone: c.Zone, Visible: true, Palette: palette, NoNewline: true})
+}
+
 func newRowFormat(c *Config) (*rowFormat, error) {
-	log, err := recordfmt.New(recordfmt.Options{
-		Format: "log", TimeField: c.Query.Times.Field, Zone: c.Zone, Visible: true, Palette: recordfmt.Colors, NoNewline: true,
-	})
+	log, err := newLogLayout(c, recordfmt.Colors)
 	f := &rowFormat{log: log, fixed: len(c.Columns) > 0}
 	return f, cmp.Or(err, f.setColumns(c.Columns))
 }
@@ -57,19 +58,24 @@ func (f *rowFormat) setColumns(names []string) error {
 		if _, err := fields.Add(name); err != nil {
 			return err
 		}
-		columns = append(columns, column{field: name, widest: heading(name).Width()})
+		columns = append(columns, column{field: name, widest: heading(name, minHeading).Width()})
 	}
 	f.fields, f.columns = fields, columns
 	return nil
 }
 
-func heading(field string) Span { return styled(strings.TrimPrefix(field, "."), strong) }
+func (c column) shows(path string) bool { return c.field == path || "."+c.field == path }
+
+// heading returns the end of a field's name, in about width cells.
+func heading(field string, width int) Span {
+	return styled(ui.TruncateLeft(strings.TrimPrefix(field, "."), width), strong)
+}
 
 // toggleColumn adds or removes the column of a path.
 func (f *rowFormat) toggleColumn(path string) error {
 	var names []string
 	for _, c := range f.columns {
-		if c.field != path && "."+c.field != path {
+		if !c.shows(path) {
 			names = append(names, c.field)
 		}
 	}
@@ -105,48 +111,6 @@ func (f *rowFormat) choose(rows []*row) error {
 	return f.setColumns(nil)
 }
 
-// usefulFields returns the fields that many records have. Those that never vary come last.
-func usefulFields(records [][]byte) []string {
-	const maxDepth = 3
-	type field struct {
-		records int
-		first   []byte
-		varies  bool
-	}
-	var paths []string
-	fields := map[string]*field{}
-	for _, record := range records {
-		if record[0] != '{' {
-			continue
-		}
-		walkFields("", record, maxDepth, func(path string, value []byte) bool {
-			if value[0] == '{' && strings.Count(path, ".") < maxDepth {
-				return true
-			}
-			if fields[path] == nil {
-				fields[path], paths = &field{first: value}, append(paths, path)
-			}
-			if f := fields[path]; value[0] != 'n' {
-				f.records++
-				f.varies = f.varies || !bytes.Equal(value, f.first)
-			}
-			return false
-		})
-	}
-	var varying, constant []string
-	for _, path := range paths {
-		switch f := fields[path]; {
-		case 4*f.records < len(records):
-		case f.varies:
-			varying = append(varying, path)
-		default:
-			constant = append(constant, path)
-		}
-	}
-	useful := append(varying, constant...)
-	return useful[:min(len(useful), maxColumns)]
-}
-
 // measure widens the gutter and the columns for rows. They never shrink, so the text stays in place.
 func (f *rowFormat) measure(rows []*row, several bool, width int) {
 	several = several || f.sourceWidth > 0 || slices.ContainsFunc(rows, func(r *row) bool {
@@ -180,7 +144,9 @@ func (f *rowFormat) measure(rows []*row, several bool, width int) {
 	}
 }
 
-func sourceOf(r *row) Span { return styled(ui.TruncateLeft(r.Origin.Name, maxSource), Style{Color: Magenta}) }
+func sourceOf(r *row) Span {
+	return styled(ui.TruncateLeft(r.Origin.Name, maxSource), Style{Color: Magenta})
+}
 
 // cells returns the text of each column, or nil if r has none of their fields.
 func (f *rowFormat) cells(r *row) []Span {
@@ -194,12 +160,8 @@ func (f *rowFormat) cells(r *row) []Span {
 	}
 	cells := make([]Span, len(values))
 	for i, value := range values {
-		switch {
-		case value == nil:
-		case value[0] == '"':
-			cells[i] = plain(strings.Join(strings.Fields(unquote(value)), " "))
-		default:
-			cells[i] = styled(string(value), styleOf(value))
+		if value != nil {
+			cells[i] = cellOf(value)
 		}
 	}
 	return cells
@@ -214,7 +176,7 @@ func (f *rowFormat) showsColumns() bool { return len(f.columns) > 0 && !(f.table
 func (f *rowFormat) join(cells []Span) (line Line) {
 	for i, c := range f.columns {
 		if f.table && i == len(f.columns)-1 {
-			return append(line, cells[i])
+			return append(line, cells[i], spaces(c.width-cells[i].Width()))
 		}
 		line = append(append(line, Line{cells[i]}.fit(c.width)...), spaces(columnGap))
 	}
@@ -228,7 +190,7 @@ func (f *rowFormat) header() []Line {
 	}
 	var names []Span
 	for _, c := range f.columns {
-		names = append(names, heading(c.field))
+		names = append(names, heading(c.field, c.width))
 	}
 	return []Line{append(Line{spaces(f.gutterWidth())}, f.join(names).skip(f.left)...)}
 }
@@ -246,9 +208,14 @@ func (f *rowFormat) content(r *row) []Line {
 		return []Line{append(first, plain(r.Gap.Err.Error()))}
 	case !r.valid:
 		return []Line{append(first, textLines(string(r.Data), Style{})[0]...)}
+	case f.table && f.wrap:
+		if lines := fieldLines(r.Data); lines != nil {
+			lines[0] = append(first, lines[0]...)
+			return lines
+		}
 	case !f.showsColumns(), f.table && cells == nil:
 	case f.table:
-		return []Line{append(first, f.join(cells)...)}
+		return []Line{slices.Concat(first, f.join(cells), f.otherFields(r.Data))}
 	case cells == nil:
 		first = append(f.join(make([]Span, len(f.columns))), first...)
 	default:

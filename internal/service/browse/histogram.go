@@ -1,6 +1,7 @@
 package browse
 
 import (
+	"bytes"
 	"maps"
 	"math"
 	"time"
@@ -31,6 +32,9 @@ func (c *bandCounts) add(other *bandCounts) {
 // maxBuckets gives each cell of the strip so many buckets that they spread evenly.
 const maxBuckets = 8192
 
+// maxSamples limits the records whose fields one worker lists.
+const maxSamples = 500
+
 // histogram counts records by time and level, as a [query.Aggregator]. Unlike [query.Source.CountBy], it
 // needs no width for its buckets, and so no earlier pass to find the range of the times.
 type histogram struct {
@@ -39,6 +43,10 @@ type histogram struct {
 	shift       int
 	first, last int64 // milliseconds; valid if there are buckets
 
+	// The scan also finds the fields for completion, in the first record of each sequence of keys.
+	fields  fieldSet
+	samples int
+
 	timeField string
 	origin    jsonl.Origin
 	structure jsonl.Structure
@@ -46,7 +54,7 @@ type histogram struct {
 }
 
 func newHistogram(timeField string) *histogram {
-	h := &histogram{timeField: timeField, buckets: map[int64]bandCounts{}}
+	h := &histogram{timeField: timeField, buckets: map[int64]bandCounts{}, fields: fieldSet{}}
 	h.Reset()
 	return h
 }
@@ -59,6 +67,11 @@ func (h *histogram) Add(record []byte) {
 	counts, at, timed := bandCounts{allBand: 1}, time.Time{}, false
 	if record = jsonl.SkipBOM(record); h.structure.Check(record) == nil {
 		keys := h.sequences.Find(record, &h.structure)
+		if keys != nil && keys.Data == nil && h.samples < maxSamples {
+			keys.Data = h // marks it as seen
+			h.samples++
+			h.fields.addOf(abridge(nil, bytes.TrimSpace(record), rowBytes))
+		}
 		if level, _ := keys.Level(record, &h.structure); level >= jsonl.LevelError {
 			counts[errorBand] = 1
 		} else if level == jsonl.LevelWarn {
@@ -97,6 +110,7 @@ func (h *histogram) put(ms int64, counts bandCounts) {
 // Merge implements [query.Aggregator].
 func (h *histogram) Merge(other *histogram) {
 	h.total.add(&other.total)
+	h.fields.addAll(other.fields)
 	h.first, h.last = min(h.first, other.first), max(h.last, other.last)
 	for key, counts := range other.buckets {
 		h.put(key<<other.shift, counts)
@@ -108,11 +122,17 @@ func (h *histogram) Merge(other *histogram) {
 func (h *histogram) Reset() {
 	h.total, h.first, h.last = bandCounts{}, math.MaxInt64, math.MinInt64
 	clear(h.buckets)
+	clear(h.fields)
 }
 
 // cellOf returns the cell of a time, in a strip of the given width.
 func (h *histogram) cellOf(ms int64, width int) int {
 	return min(max(int(float64(ms-h.first)/float64(h.last-h.first+1)*float64(width)), 0), width-1)
+}
+
+// timeOf returns the time at which a cell starts.
+func (h *histogram) timeOf(cell, width int) time.Time {
+	return time.UnixMilli(h.first + int64(float64(h.last-h.first+1)*float64(cell)/float64(width))).UTC()
 }
 
 // cells returns the counts for a strip of the given width.
@@ -165,6 +185,7 @@ func (m *Model) planSurvey() {
 		t.query.Workers = max(1, t.query.Workers/2) // the others stay free for keys
 		h, _, err := query.Aggregate(t.ctx, t.snap.Source, &t.query, func() *histogram { return newHistogram(t.query.Times.Field) })
 		return func() {
+			m.fields.addAll(h.fields)
 			if m.survey.end = t.snap.End; m.survey.histogram == nil {
 				m.survey.histogram = h
 			} else {

@@ -42,14 +42,19 @@ func items(list []byte) iter.Seq[item] {
 	}
 }
 
+// nextRune decodes the character or the escape that starts text.
+func nextRune(text []byte) (r rune, size int) {
+	if text[0] == '\\' {
+		return jsonl.DecodeEscape(text)
+	}
+	return utf8.DecodeRune(text)
+}
+
 // stringPrefix returns the length of about the first n bytes inside a string, without splitting an
 // escape or a character.
 func stringPrefix(text []byte, n int) (end int) {
 	for end < min(n, len(text)) {
-		_, size := utf8.DecodeRune(text[end:])
-		if text[end] == '\\' {
-			_, size = jsonl.DecodeEscape(text[end:])
-		}
+		_, size := nextRune(text[end:])
 		end += size
 	}
 	return end

@@ -11,10 +11,10 @@ import (
 )
 
 // KeyHelp lists the keys, in lines of at most 80 columns.
-const KeyHelp = `  j k, arrows, wheel   move; left and right scroll sideways
+const KeyHelp = `  j k, arrows, wheel   move and scroll; a click selects a row, or a time above
   Space b, d u, g G    move by a page, by half a page, to the start or end
   :                    go to an offset, a record ID, @TIME or a percentage
-  / ?, n N             search forward or backward; the next or previous match
+  / ?, n N             search down or up for text or a regexp; repeat, reverse
   &                    filter by words or an expression; empty clears it
   e E                  go to the next or previous error
   F                    follow new records, or stop; moving up pauses
@@ -55,7 +55,7 @@ func (m *Model) Press(key string) {
 	if time.Since(m.refreshed) > keyRefresh {
 		m.stale.Store(true)
 	}
-	const searchHint = "A regular expression, in any case. It matches the JSON, with escapes decoded."
+	const searchHint = "Text or a regular expression, in any case. Empty repeats the last search."
 	switch key = cmp.Or(synonyms[key], key); key {
 	case "q":
 		m.quit = true
@@ -88,6 +88,28 @@ func (m *Model) Press(key string) {
 				"j": 1, "k": -1, " ": page, "b": -page, "d": page / 2, "u": -page / 2,
 				"G": len(p.lines), "g": -len(p.lines), "WheelDown": wheelRows, "WheelUp": -wheelRows,
 			}[key])
+		}
+	}
+}
+
+// Click selects the line at a cell or, in the strip, goes to its time.
+func (m *Model) Click(x, y int) {
+	defer m.plan()
+	switch p := m.panel(); {
+	case m.prompt != nil:
+	case p != nil:
+		p.cursor = min(max(p.top+y-1, 0), len(p.lines)-1)
+	case y < m.stripHeight():
+		if err := m.goTo(m.positionInStrip(x)); err != nil {
+			m.complain(err)
+		}
+	default:
+		y -= m.stripHeight() + len(m.format.header())
+		_, cursor := m.window.selected()
+		for _, shown := range m.layout() {
+			if y >= shown.top && y < shown.top+len(shown.lines) {
+				m.scroll(shown.index-cursor, shown.top)
+			}
 		}
 	}
 }
@@ -189,19 +211,6 @@ func (m *Model) interrupt() bool {
 	following := m.follower.on
 	m.follower.on = false
 	return m.cancelTask() || following
-}
-
-func (m *Model) openCommand() {
-	command := m.selection.command(&m.config)
-	p := textPanel("This command prints the same records", "\n"+command)
-	p.keys = "y copy, Esc back"
-	p.press = func(key string) bool {
-		if key == "y" {
-			m.copy("the command", []byte(command))
-		}
-		return key == "y"
-	}
-	m.open(p)
 }
 
 // edit opens the editor at the selected record.

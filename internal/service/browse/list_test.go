@@ -22,7 +22,7 @@ func TestPagesShowEveryRecordOnce(t *testing.T) {
 	event := regexp.MustCompile(`event (\d+)\.`)
 	eachKind(t, records, func(t *testing.T, v *viewer) {
 		v.Resize(100, 24)
-		v.selects(records-1).shows(`600 records  100%`, `^error +12 `, `^all +600 `, `08:00:00 ─+ 08:09:59 ▲`)
+		v.selects(records-1).shows(`600 records  100%`, `^error +12 `, `^all +600 `, `└08:00:00 ─+└08:01:33 .*▲$`)
 		for _, key := range []string{"PgUp", "PgDn", "w", "PgUp", "PgDn"} {
 			if key == "w" {
 				v.Resize(70, 50)
@@ -51,7 +51,10 @@ func TestGoTo(t *testing.T) {
 		v.press("g").selects(0).press("k", "j", "Down", "WheelDown").selects(5)
 		v.enter(":@2026-03-02T08:02:03Z").selects(123).press("k").selects(122)
 		v.enter(":@08:05").selects(300)
-		v.enter(":25%").shows(`2[45]%`)
+		v.Click(45, 0)
+		v.until(v.idle)
+		v.selects(300).Click(0, 4)
+		v.selects(292).enter(":25%").shows(`2[45]%`)
 		v.enter(":@2027-01-01").selects(599).shows("no record is at or after")
 		v.enter(":x").shows("^:x$", "expected an offset").press("Esc", "g")
 		if v.snap.Source.Topic() != nil {
@@ -72,7 +75,7 @@ func TestSearchAndErrors(t *testing.T) {
 		require.True(t, slices.ContainsFunc(v.Frame().Lines[:20], func(l Line) bool { return slices.Contains(l, Span{"event 544.", matched}) }))
 		v.enter("?").selects(444).press("e").selects(457).press("E", "E").selects(357).press("k").selects(356)
 		v.enter("/absent").shows("No record matches absent").selects(356)
-		v.enter("/(").shows(`missing closing \)`).press("Esc")
+		v.enter(`/["k1"]}`).selects(358).enter("/user.id=3").selects(363).enter("/03-02 08:07").selects(420).enter("/(").shows("No record")
 		v.enter("&k0").press("g", "e").selects(57).press("e").selects(207).enter(`/44\.`).selects(444)
 	})
 }
@@ -83,6 +86,7 @@ func TestFilter(t *testing.T) {
 		v.enter("&").selects(283).press("j").selects(284).press("k", "k").selects(282)
 		v.enter(`&ERROR "event 1" && .tags[] == "k2"`).selects(107).shows("1 of 600")
 		v.enter("&nothing").shows("No record has these words").press("Esc", "Esc").selects(107).shows("600 records")
+		v.enter("&user.id=7 level=info k1").shows("16 of 600").enter(`&"user.id=7"`).shows(" 0 of 600").enter("&")
 		for range 2 {
 			v.enter("&.usr.id == 3").shows("No record matches the filter", `\.user\.id`, `1 notice`)
 			require.NotContains(t, v.press("Esc").screen(), "notice")
@@ -100,6 +104,7 @@ func TestPrompt(t *testing.T) {
 	v.press("Down", "Ctrl-W", "Backspace").shows("^&level ==$").press("Esc")
 	v.Paste("q")
 	require.False(t, v.quit)
+	view(t, newFile(t, `{"rare":1}`+"\n"+logLines(0, 600))).typed("&.r").press("Tab").shows(`^&\.rare$`)
 }
 
 func TestEscapeCancelsAScan(t *testing.T) {
@@ -129,7 +134,8 @@ func TestColumns(t *testing.T) {
 [1]
 `))
 	v.shows(`^  p.city     p.n  type\n0 京都       1    Feature\n1 São Paulo  22   Feature\n2 \[1\]$`)
-	v.press("w").shows(`^0 {"type":"Feature","p":{"city":"京都","n":1},"note":null}$`)
+	v.press("w").shows(`^1 type: Feature\n  p.city: São\n    Paulo\n  p.n: 22$`)
+	view(t, newFile(t, strings.Repeat(`{"id":1}`+"\n", 9)+`{"id":2,"error":"BAD"}`)).shows(`^9 2   error=BAD$`)
 
 	v = viewWith(t, Config{Logs: []string{newFile(t, logLines(0, 5))}, Columns: []string{"user.id"}})
 	v.shows(`^4 4        2026-03-02 08:00:04.000Z INFO  event 4.`)

@@ -86,7 +86,7 @@ type Model struct {
 	panels  []*panel // the last one covers the list
 	prompt  *prompt
 	history map[string][]string // by the key that opens the prompt
-	fields  map[string]bool     // the paths to complete
+	fields  fieldSet
 
 	notices *noticeLog
 	message Line // shown until the next key
@@ -99,7 +99,7 @@ type Update func()
 func New(ctx context.Context, c Config) (_ *Model, err error) {
 	m := &Model{
 		config: c, width: 80, height: 24, updates: make(chan Update, 256), running: new(sync.WaitGroup),
-		history: map[string][]string{}, fields: map[string]bool{},
+		history: map[string][]string{}, fields: fieldSet{},
 	}
 	m.selection = &selection{expr: c.Where, related: c.Query.Related}
 	if err := m.selection.compile(&c); err != nil {

@@ -2,8 +2,7 @@ package browse
 
 import (
 	"fmt"
-
-	"example.com/jlq/query"
+	"strings"
 )
 
 // panel is a scrolling text that covers the list.
@@ -12,6 +11,7 @@ type panel struct {
 	keys   string                 // for keyHints
 	layout func(width int) []Line // at least one line
 	press  func(key string) bool  // handles a key, or returns false; may be nil
+	reveal func(*search) bool     // unfolds the selected line if it hides a match; may be nil
 
 	selects     bool // a line is selected; otherwise the text only scrolls
 	cursor, top int
@@ -82,14 +82,30 @@ func (p *panel) move(n int) {
 }
 
 // find moves to the next line with a match, and reports whether there is one.
-func (p *panel) find(pattern *query.Grep, s side) bool {
-	step := 1
+func (p *panel) find(pattern *search, s side) bool {
+	const maxRevealed = 8
+	step, revealed := 1, 0
 	if s == before {
-		step = len(p.lines) - 1
+		step = -1
 	}
-	for range p.lines {
-		p.cursor = (p.cursor + step) % len(p.lines)
-		for range pattern.Find([]byte(p.lines[p.cursor].String())) {
+	for tried := 0; tried < len(p.lines); tried++ {
+		p.cursor = (p.cursor + step + len(p.lines)) % len(p.lines)
+		if n := len(p.lines); p.reveal != nil && p.reveal(pattern) {
+			if revealed++; revealed == maxRevealed {
+				return true // the match is in this value, but perhaps on no single line
+			}
+			if s == before {
+				p.cursor += len(p.lines) - n + 1 // the search continues with the last of the new lines
+				tried--
+				continue
+			}
+		}
+		line := p.lines[p.cursor].String()
+		text := line
+		if p.cursor+1 < len(p.lines) { // a match may be wrapped
+			text += strings.TrimLeft(p.lines[p.cursor+1].String(), " ")
+		}
+		if at := firstMatch(pattern.highlight, []byte(text)); at >= 0 && at < len(line) || firstMatch(pattern.highlight, []byte(line)) >= 0 {
 			return true
 		}
 	}

@@ -47,17 +47,34 @@ func (m *Model) ask(key, hint string, submit func(string) error) {
 	m.prompt = &prompt{key: key, hint: hint, submit: submit, history: append(slices.Clone(history), ""), recalled: len(history)}
 }
 
-// askFilter opens the & prompt. It completes the fields of the rows that were loaded at any such prompt.
-func (m *Model) askFilter() {
+// fieldSet holds the paths that the & prompt completes.
+type fieldSet map[string]bool
+
+func (s fieldSet) add(path string) {
+	if len(s) < maxFields {
+		s[path] = true
+	}
+}
+
+func (s fieldSet) addAll(other fieldSet) {
+	for path := range other {
+		s.add(path)
+	}
+}
+
+// addOf adds the paths of a valid record.
+func (s fieldSet) addOf(record []byte) {
 	const maxDepth = 6
-	for _, r := range m.window.rows {
+	walkFields("", record, maxDepth, func(path string, _ []byte) bool {
+		s.add(ui.Visible(path))
+		return true
+	})
+}
+
+func (m *Model) askFilter() {
+	for _, r := range m.window.rows { // the survey may not have finished
 		if r.valid {
-			walkFields("", r.Data, maxDepth, func(path string, _ []byte) bool {
-				if len(m.fields) < maxFields {
-					m.fields[ui.Visible(path)] = true
-				}
-				return true
-			})
+			m.fields.addOf(r.Data)
 		}
 	}
 	m.ask("&", `Words, or an expression such as .status >= 500. Tab completes. Empty clears.`, m.filterBy)
@@ -149,6 +166,7 @@ func (p *prompt) complete() {
 		}
 	}
 	if p.candidates == nil {
+		p.err = errors.New("no completion")
 		return
 	}
 	common := []rune(p.candidates[0])

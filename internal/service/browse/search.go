@@ -2,10 +2,14 @@ package browse
 
 import (
 	"math"
+	"regexp"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/query"
@@ -26,11 +30,16 @@ func (m *Model) searchFor(text string, s side) error {
 	} else if text == "" {
 		return nil
 	}
-	grep, err := query.CompileGrep([]string{text}, &query.GrepOptions{IgnoreCase: true, Decoded: true})
+	// Text such as a[0] or C:\tmp is rarely meant as a regular expression, so it also matches literally.
+	patterns := []string{regexp.QuoteMeta(text)}
+	if _, err := regexp.Compile(text); err == nil && text != patterns[0] {
+		patterns = append(patterns, text)
+	}
+	grep, err := query.CompileGrep(patterns, &query.GrepOptions{IgnoreCase: true, Decoded: true})
 	if err != nil {
 		return err
 	}
-	highlight, err := query.CompileGrep([]string{text}, &query.GrepOptions{IgnoreCase: true})
+	highlight, err := query.CompileGrep(patterns, &query.GrepOptions{IgnoreCase: true})
 	if err != nil {
 		return err
 	}
@@ -51,16 +60,51 @@ func (m *Model) searchAgain(opposite bool) {
 		s = 1 - s
 	}
 	if p := m.panel(); p != nil {
-		if !p.find(pattern.highlight, s) {
-			m.say("No unfolded line matches %s.", pattern.text)
+		if !p.find(pattern, s) {
+			m.say("Nothing in this view matches %s.", pattern.text)
 		}
 		return
 	}
-	m.find(s, target{
+	wanted := target{
 		absent:  "No record matches " + pattern.text + ".",
 		narrow:  func(q *query.Query) { private.Of(q).AddGrep(pattern.grep) },
-		matches: func(record []byte) (Line, bool) { return excerpt(record, pattern.grep) },
-	})
+		matches: func(rec *query.Record) (Line, bool) { return excerpt(rec.Data, pattern.grep) },
+	}
+	if pattern.mayMatchOnlyRows() {
+		layout, err := newLogLayout(&m.config, recordfmt.Palette{})
+		if err != nil {
+			m.complain(err)
+			return
+		}
+		var short, text []byte
+		wanted.narrow = nil
+		wanted.matches = func(rec *query.Record) (Line, bool) {
+			value := jsonValue(rec.Data)
+			if message, ok := excerpt(rec.Data, pattern.grep); ok || value == nil {
+				return message, ok
+			}
+			short = abridge(short[:0], value, rowBytes)
+			if text, err = layout.Append(text[:0], &recordfmt.Record{Data: short, Checked: true, Origin: jsonl.Origin(rec.Origin)}); err != nil {
+				return Line{styled(err.Error(), failure)}, true
+			}
+			return excerpt(text, pattern.highlight)
+		}
+	}
+	m.find(s, wanted)
+}
+
+// mayMatchOnlyRows reports whether the pattern resembles a level, a time or a pair of the log format,
+// which the stored JSON can spell differently. Only such a search pays for formatting each record.
+func (s *search) mayMatchOnlyRows() bool {
+	return strings.ContainsAny(s.text, "=:") || firstMatch(s.highlight, []byte("TRACE DEBUG INFO NOTE WARN ERROR FATAL")) >= 0
+}
+
+// firstMatch returns the position of the first match in text, or -1.
+func firstMatch(pattern *query.Grep, text []byte) int {
+	for start := range pattern.Find(text) {
+		return start
+	}
+	return -1
 }
 
 // findError goes to the next record whose level is error or worse.
@@ -77,15 +121,15 @@ func (m *Model) findError(s side) {
 	m.find(s, target{
 		absent:  "No record has the level error or fatal.",
 		narrow:  func(q *query.Query) { q.Filter = both },
-		matches: func(record []byte) (Line, bool) { return nil, jsonl.Detect(record).Level >= jsonl.LevelError },
+		matches: func(rec *query.Record) (Line, bool) { return nil, jsonl.Detect(rec.Data).Level >= jsonl.LevelError },
 	})
 }
 
 // target describes the records that a search looks for.
 type target struct {
 	absent  string
-	matches func(record []byte) (message Line, ok bool)
-	narrow  func(*query.Query) // lets the engine skip other records, which is faster
+	matches func(*query.Record) (message Line, ok bool)
+	narrow  func(*query.Query) // lets the engine skip other records, which is faster; may be nil
 }
 
 // find selects the nearest target on one side. At the end of the log, it continues at the other end.
@@ -99,7 +143,7 @@ func (m *Model) find(s side, wanted target) {
 	m.start(jobSeek, "searching", func(t *task) (Update, error) {
 		// In a merge, only the records between the targets show how far the other logs have come.
 		// With Related, a narrower query would select other values.
-		if t.query.Reverse = s == before; len(t.snap.End) == 1 && t.query.Related == "" {
+		if t.query.Reverse = s == before; wanted.narrow != nil && len(t.snap.End) == 1 && t.query.Related == "" {
 			wanted.narrow(&t.query)
 		}
 		var hit *row
@@ -108,7 +152,7 @@ func (m *Model) find(s side, wanted target) {
 		read := func(within *paging.Snapshot, from paging.Place) (paging.Page, error) {
 			return within.Read(t.ctx, paging.Request{Query: t.query, At: from, Limit: math.MaxUint64}, func(item *paging.Item) bool {
 				var ok bool
-				if message, ok = wanted.matches(item.Data); ok {
+				if message, ok = wanted.matches(&item.Record); ok {
 					hit = rows.make(item)
 				}
 				return !ok
@@ -154,7 +198,15 @@ func (m *Model) show(hit *row, at paging.Place) {
 func excerpt(record []byte, pattern *query.Grep) (Line, bool) {
 	const around = 20 // bytes
 	part := func(from, to int) string {
-		return strings.ToValidUTF8(string(record[max(from, 0):min(to, len(record))]), "")
+		var text []byte
+		for i := max(from, 0); i < min(to, len(record)); {
+			r, size := nextRune(record[i:])
+			if i += size; unicode.IsSpace(r) || r == utf8.RuneError {
+				r = ' '
+			}
+			text = utf8.AppendRune(text, r)
+		}
+		return string(text)
 	}
 	for start, end := range pattern.Find(record) {
 		end = min(end, start+2*around)

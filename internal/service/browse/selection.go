@@ -3,7 +3,6 @@ package browse
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"runtime"
 	"slices"
 	"strconv"
@@ -11,11 +10,10 @@ import (
 	"time"
 	"unicode"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/paging"
-	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 )
 
@@ -77,7 +75,7 @@ func isExpression(text string) bool {
 func (s *selection) text() string {
 	var parts []string
 	for _, word := range s.words {
-		if strings.ContainsAny(word, ` "`) || isExpression(word) || slices.Contains(operators, word) {
+		if strings.ContainsAny(word, ` "=`) || isExpression(word) || slices.Contains(operators, word) {
 			word = strconv.Quote(word)
 		}
 		parts = append(parts, word)
@@ -122,71 +120,58 @@ func (s *selection) all() bool { return s.words == nil && s.expr == "" && !s.rer
 // rereads reports whether later records can change which of the earlier ones are selected.
 func (s *selection) rereads() bool { return s.query.Latest != "" || s.related != "" }
 
-// command returns a shell command that prints the selected records.
-func (s *selection) command(c *Config) string {
-	words := append([]string{"jlq", "cat"}, c.Flags...)
-	if s.expr != "" {
-		words = append(words, "--where", s.expr)
-	}
-	if s.related != "" {
-		words = append(words, "--related", s.related)
-	}
-	for _, path := range c.Logs {
-		if strings.HasPrefix(path, "-") && path != "-" {
-			path = "./" + path
-		}
-		words = append(words, path)
-	}
-	for i, word := range words {
-		words[i] = shellWord(word)
-	}
-	for _, word := range s.words {
-		words = append(words, "| jlq grep --decoded -iFe", shellWord(word))
-	}
-	return strings.Join(words, " ")
-}
-
-// shellWord quotes text so that it survives the screen and the clipboard, even with control characters.
-func shellWord(text string) string {
-	if ui.Visible(text) == text {
-		return human.ShellQuote(text)
-	}
-	quoted := []byte("$'")
-	for _, c := range []byte(text) {
-		if c < ' ' || c > '~' || c == '\'' || c == '\\' || c == '!' {
-			quoted = fmt.Appendf(quoted, `\%03o`, c)
-		} else {
-			quoted = append(quoted, c)
-		}
-	}
-	return string(quoted) + "'"
-}
-
 // filterBy applies the text of the & prompt.
 func (m *Model) filterBy(text string) error {
 	s, err := parseSelection(text)
 	if err != nil {
 		return err
 	}
-	err = m.push(s)
+	err = s.compile(&m.config)
 	if e, ok := errors.AsType[*filter.Error](err); ok {
 		e.Expr, e.Position = text, e.Position+len(text)-len(s.expr)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	// Rows show pairs and levels, but words match the stored JSON.
+	var words []string
+	for _, word := range s.words {
+		key, value, _ := strings.Cut(word, "=")
+		if value != "" && m.fields["."+key] && slices.Contains(strings.Fields(text), word) { // a quoted word stays one
+			f := field{anyPath: "." + key, value: jsonValue([]byte(value))}
+			if f.value == nil {
+				f.value = jsonl.AppendQuoted(nil, value)
+			}
+			s.expr = conjoin(s.expr, f.looselyEqual())
+			continue
+		}
+		if level, err := jsonl.ParseLevel(word); err == nil {
+			m.say("This matches the text %q. To select by level, use: level() >= %q", word, level)
+		}
+		words = append(words, word)
+	}
+	s.words = words
+	return m.push(s)
 }
 
 // narrow adds a condition to the filter.
 func (m *Model) narrow(condition string) error {
 	old := m.selection
-	switch {
-	case old.related != "":
+	if old.related != "" {
 		return errors.New("the records of --related cannot be filtered further; press r or & to replace the filter")
-	case strings.Contains(old.expr, "||") || slices.Contains(strings.FieldsFunc(old.expr, notLetter), "or"):
-		condition = "(" + old.expr + ") && " + condition
-	case old.expr != "":
-		condition = old.expr + " && " + condition
 	}
-	return m.push(&selection{words: old.words, expr: condition})
+	return m.push(&selection{words: old.words, expr: conjoin(old.expr, condition)})
+}
+
+// conjoin adds a condition to an expression, which may be empty.
+func conjoin(expr, condition string) string {
+	switch {
+	case expr == "":
+		return condition
+	case strings.Contains(expr, "||") || slices.Contains(strings.FieldsFunc(expr, notLetter), "or"):
+		expr = "(" + expr + ")"
+	}
+	return expr + " && " + condition
 }
 
 func notLetter(r rune) bool { return !unicode.IsLetter(r) }

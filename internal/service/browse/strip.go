@@ -25,11 +25,28 @@ func (m *Model) stripBands() []band {
 
 func (m *Model) stripHeight() int { return len(m.stripBands()) + 1 }
 
+func (m *Model) showsHistogram() bool {
+	return m.stripBands() != nil && m.survey.histogram != nil && len(m.survey.buckets) > 0
+}
+
+const bandLabelWidth = len("error  ")
+
+// margin returns the width of the labels and totals before the bars.
+func (h *histogram) margin() int { return bandLabelWidth + len(ui.Int(h.total[allBand])) }
+
+// positionInStrip returns the position that a column of the screen stands for.
+func (m *Model) positionInStrip(x int) string {
+	if h := m.survey.histogram; m.showsHistogram() {
+		return "@" + h.timeOf(x-h.margin(), m.width-h.margin()).Format(time.RFC3339Nano)
+	}
+	return fmt.Sprintf("%d%%", 100*x/m.width)
+}
+
 // stripLines returns the histogram, and an axis that marks the selected record. Each band has its own scale.
 func (m *Model) stripLines() []Line {
 	shown, h := m.stripBands(), m.survey.histogram
 	lines := make([]Line, len(shown))
-	if shown == nil || h == nil || len(h.buckets) == 0 {
+	if !m.showsHistogram() {
 		if shown != nil && m.surveyWithheld() {
 			lines[len(lines)-1] = Line{styled("H computes the histogram, which reads the whole log.", faint)}
 		}
@@ -37,11 +54,10 @@ func (m *Model) stripLines() []Line {
 		if fraction, ok := m.fraction(); ok {
 			mark = int(fraction * float64(m.width-1))
 		}
-		return append(lines, axis(m.width, mark, "", ""))
+		return append(lines, axis(m.width, mark, nil))
 	}
 
-	digits := len(ui.Int(h.total[allBand]))
-	margin := len("error  ") + digits
+	margin := h.margin()
 	cells := h.cells(m.width - margin)
 	levels := []rune(" ▁▂▃▄▅▆▇")
 	for i, b := range shown {
@@ -51,7 +67,7 @@ func (m *Model) stripLines() []Line {
 			bars = append(bars, levels[(c[b]*uint64(len(levels)-1)+highest-1)/highest])
 		}
 		label := bandLabels[b]
-		lines[i] = Line{styled(fmt.Sprintf("%-5s %*d ", label.text, digits, h.total[b]), faint), styled(string(bars), label.Style)}
+		lines[i] = Line{styled(fmt.Sprintf("%-5s %*d ", label.text, margin-bandLabelWidth, h.total[b]), faint), styled(string(bars), label.Style)}
 	}
 
 	first, last := time.UnixMilli(h.first).In(m.config.Zone), time.UnixMilli(h.last).In(m.config.Zone)
@@ -62,22 +78,21 @@ func (m *Model) stripLines() []Line {
 	if at := m.selectedTime(); !at.IsZero() {
 		mark = h.cellOf(at.UnixMilli(), len(cells))
 	}
-	return append(lines, append(Line{spaces(margin)}, axis(len(cells), mark, first.Format(layout), last.Format(layout))...))
+	label := func(cell int) string { return h.timeOf(cell, len(cells)).In(m.config.Zone).Format(layout) }
+	return append(lines, append(Line{spaces(margin)}, axis(len(cells), mark, label)...))
 }
 
-// axis returns a rule with a label at each end and, unless mark is negative, a mark in that cell.
-// A label moves aside for the mark.
-func axis(width, mark int, first, last string) Line {
+// axis returns a rule with a mark in one cell, unless mark is negative. label, if not nil, gives
+// the text for a tick. The mark displaces any tick that it touches.
+func axis(width, mark int, label func(cell int) string) Line {
+	const tickGap = 4
 	cells := slices.Repeat([]rune{'─'}, width)
-	if n := len(first) + 2; first != "" && 3*n <= width {
-		start, end := 0, width
-		if mark < n {
-			start = mark + 1
-		} else if mark >= width-n {
-			end = mark
+	for cell := 0; label != nil && cell < width; {
+		tick := []rune("└" + label(cell) + " ")
+		if end := cell + len(tick); end <= width && (mark <= cell || mark >= end-1) {
+			copy(cells[cell:], tick)
 		}
-		copy(cells[start:], []rune(" "+first+" "))
-		copy(cells[end-n:], []rune(" "+last+" "))
+		cell += len(tick) + tickGap
 	}
 	if mark < 0 {
 		return Line{styled(string(cells), faint)}

@@ -80,15 +80,20 @@ func (n *node) unfold() {
 	if n.children != nil || !n.hasItems() {
 		return
 	}
+	byLabel := map[string]*node{}
 	for it := range items(n.content) {
 		label := fmt.Sprintf("[%d]", n.first+len(n.children))
-		f := field{path: cmp.Or(n.path, ".") + label, anyPath: cmp.Or(n.anyPath, ".") + "[]", value: it.value}
+		f := field{path: cmp.Or(n.path, ".") + label, anyPath: cmp.Or(n.anyPath, ".") + "[]", value: it.value, shadowed: n.shadowed}
 		if it.key != nil {
 			label = unquote(abridge(nil, it.key, maxLiteral))
 			step := ui.Visible(filter.KeyPath(label))
 			f.path, f.anyPath = n.path+step, n.anyPath+step
 		}
-		n.children = append(n.children, newNode(n, label, f))
+		if earlier := byLabel[label]; earlier != nil {
+			earlier.shadowed = true
+		}
+		byLabel[label] = newNode(n, label, f)
+		n.children = append(n.children, byLabel[label])
 	}
 }
 
@@ -131,9 +136,17 @@ func (m *Model) openRecord() {
 		t := &tree{root: newTree(record)}
 		t.title = Line{styled("Record "+r.name(), strong), styled("  "+r.Origin.Name+"  "+ui.Bytes(int64(r.size))+"  ", faint), styled(r.problem(), failure)}
 		t.keys = "Enter fold, f filter, x exclude, a column, t top, r related, y copy, Esc back"
-		t.selects, t.layout = true, t.layoutLines
+		if !r.valid && !jsonl.IsBlank(record) {
+			t.title = append(t.title, plain(fmt.Sprint(": ", jsonl.CheckText(record))))
+		}
+		t.selects, t.layout, t.reveal = true, t.layoutLines, t.unfoldMatch
 		t.press = func(key string) bool { return t.pressFoldKey(key) || m.pressOnField(key, t.nodes[t.cursor].field) }
-		return func() { m.open(&t.panel) }
+		return func() {
+			m.open(&t.panel)
+			if t.cursor = len(t.lines) - 1; m.search == nil || !t.find(m.search, after) {
+				t.cursor = 0
+			}
+		}
 	})
 }
 
@@ -195,6 +208,16 @@ func (t *tree) add(n *node, depth, width int) {
 			}
 		}
 	}
+}
+
+func (t *tree) unfoldMatch(s *search) bool {
+	n := t.nodes[t.cursor]
+	if n.unfolded || firstMatch(s.grep, n.content) < 0 {
+		return false
+	}
+	n.unfold()
+	t.relayout(t.width)
+	return true
 }
 
 func (t *tree) pressFoldKey(key string) bool {

@@ -23,6 +23,12 @@ func TestTree(t *testing.T) {
 	v.press("Enter", "j", "j", "j", "Left", "Left").shows(`^▸ stack: .*\n▾ a:\n  ▸ b: \[1,{}\]$`).press("Right").shows(`\[0\]: 1`)
 }
 
+func TestTreeFindsWrappedText(t *testing.T) {
+	v := view(t, newFile(t, `{"a":1,"a":"`+strings.Repeat("word ", 14)+`cut into eight"}`+"\n"))
+	v.press("Enter", "f").shows("repeats this key").enter("/cut into").shows(`cut\n +into`)
+	require.Equal(t, 2, v.panel().cursor)
+}
+
 func TestActionsOnAField(t *testing.T) {
 	v := view(t, newFile(t, logLines(0, 600)+`{"msg":"text","user":{"id":"7"}}`+"\n"))
 	on := func(label string) *viewer { return v.press("Enter").enter("/" + label) }
@@ -44,8 +50,8 @@ func TestLargeRecord(t *testing.T) {
 	v := view(t, newFile(t, `{"text":"`+text+`END","list":[`+numbers+`2],"level":"warn","msg":"big"}`+"\n"))
 	require.Less(t, len(v.window.rows[0].Data), rowBytes)
 	v.shows("^0 WARN  big").enter("/end").shows(`END","list"`).press("y").shows("too much")
-	v.press("Enter", "G", "k", "k", "Enter", "G").shows(fmt.Sprintf(`\[%d\]: 2$`, size/4))
-	v.enter("?from byte").press("Enter").enter("/END").shows(`^ +END$`)
+	v.press("Enter").shows(`^ +END$`).press("G", "k", "k", "Enter", "G").shows(fmt.Sprintf(`\[%d\]: 2$`, size/4))
+	v.enter("?text:").press("Enter", "G").enter("?END").shows(`^ +END$`)
 	require.Less(t, len(v.panel().lines), 30_000)
 }
 
