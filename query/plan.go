@@ -181,6 +181,8 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 		return "blocks, ahead of the merge", in.scan(in.readAhead(slots))
 	case r.Positions || r.merged || in.scattered():
+	case r.interactive && r.Workers == 1 && (r.matches() || r.bulk): // a parallel scan would copy several large records
+		return "blocks on one goroutine", in.scan(in.readAhead(slots))
 	case r.histogram != nil && r.bulk:
 		return "blocks in parallel, unless their counts are cached", in.scan(in.cachedTasks)
 	case r.matches() || r.JQ != nil && !short || r.bulk && (r.format != nil || r.newPartial != nil || r.blank == omitEveryBlank):

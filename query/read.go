@@ -70,11 +70,12 @@ func (in *input) rows(from records) stream {
 	return func(emit func(*row) error) error {
 		out := row{Record: Record{Source: in.member}}
 		var scanned int64
+		step := int64(progressBytes / max(1, len(in.run.inputs)/maxReadAhead)) // a wide merge reads little of each log
 		for rec, err := range from {
 			if err != nil {
 				return in.explain(err)
 			}
-			if scanned += int64(len(rec.Data)) + 1; scanned >= progressBytes && in.window == nil {
+			if scanned += int64(len(rec.Data)) + 1; scanned >= step && in.window == nil {
 				in.run.notify(Event{Kind: Scanned, Bytes: scanned})
 				scanned = 0
 			}

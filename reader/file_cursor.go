@@ -95,10 +95,7 @@ func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
 			return err
 		}
 	}
-	entries, size := uint64(blockEntries), int64(blockBytes)
-	if r.following || r.log.opts.smallBlocks {
-		entries, size = followEntries, followBytes
-	}
+	entries, size := r.blockSize()
 	unitRecords, unitSize := c.unit(k)
 	n, size = min(n, max(entries, unitRecords)), max(size, unitSize)
 	var positions []int64
@@ -239,8 +236,9 @@ func (r *fileCursor) loadIndexedBack(n uint64, live, final bool) (err error) {
 	if err != nil {
 		return err
 	}
-	unitRecords, _ := c.unit(k - 1)
-	n = min(n, max(blockEntries, unitRecords))
+	entries, size := r.blockSize()
+	unitRecords, unitSize := c.unit(k - 1)
+	n, size = min(n, max(entries, unitRecords)), max(size, unitSize)
 	var positions []int64
 	if live {
 		positions, err = r.livePositions(r.next-n, n)
@@ -256,7 +254,7 @@ func (r *fileCursor) loadIndexedBack(n uint64, live, final bool) (err error) {
 	if final {
 		positions = seg.lastFrame(increasingSuffix(positions))
 	}
-	positions = positions[fitBack(positions):]
+	positions = positions[fitBack(positions, size):]
 	from := k - uint64(len(positions)-1)
 	c = c.behind(from, k)
 	if err := r.readBlockBack(seg, positions[max(from, c.from)-from:], c, final); err != nil {
@@ -269,6 +267,14 @@ func (r *fileCursor) loadIndexedBack(n uint64, live, final bool) (err error) {
 	return nil
 }
 
+// blockSize returns how many index entries and bytes to read at once.
+func (r *fileCursor) blockSize() (entries uint64, size int64) {
+	if r.following || r.log.opts.smallBlocks {
+		return followEntries, followBytes
+	}
+	return blockEntries, blockBytes
+}
+
 // increasingSuffix returns the last increasing run of positions, but at least one record.
 func increasingSuffix(positions []int64) []int64 {
 	i := len(positions) - 2
@@ -278,10 +284,10 @@ func increasingSuffix(positions []int64) []int64 {
 	return positions[i:]
 }
 
-// fitBack returns the index of the first position of the last records that fit in a block.
-func fitBack(positions []int64) int {
+// fitBack returns the index of the first position of the last records that fit in size bytes.
+func fitBack(positions []int64, size int64) int {
 	n := len(positions) - 1
-	return min(n-1, sort.Search(n, func(i int) bool { return positions[n]-positions[i] <= blockBytes }))
+	return min(n-1, sort.Search(n, func(i int) bool { return positions[n]-positions[i] <= size }))
 }
 
 // readBlockBack reads the records between positions, the last of which is r.next-1.

@@ -297,7 +297,7 @@ func (r *plainCursor) loadLinesBack() error {
 		floor = seg.lines.indexEnd().pos
 	}
 	limit := r.files.recordLimit()
-	for want := int64(blockBytes); ; want *= 2 {
+	for _, want := r.blockSize(); ; want = min(2*want-2, limit) + 2 {
 		from := max(floor, r.line.pos-want)
 		if err := r.readBytes(seg, from, r.line.pos); err != nil {
 			return err
