@@ -46,8 +46,10 @@ the up arrow recalls earlier entries.
 A large file without an index opens at once, and gets its offsets when its lines are counted.
 A pipe, a compressed file or an --input format is decoded to a private file in $TMPDIR, which
 is removed at exit. At --spool-limit, browse stops reading, and the writer of a pipe then waits.
-After a rotation, browse shows the old file until you press G or follow the log. It opens a
-truncated or replaced log again. --latest and --related use memory as in cat.
+After a rotation, browse shows the old file until you press G. While it follows the log, the new
+file continues the old one. A truncated or replaced log is opened again. G also updates decoded
+files, --latest and --related, which use memory as in cat. If merged logs are not in time order,
+their interleaving depends on the direction in which you scroll.
 
 y uses the escape sequence OSC 52 for up to 512 KiB. The terminal must allow it, and tmux needs
 'set -g set-clipboard on'. Hold Shift to select text with the mouse. NO_COLOR turns colors off.

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/topic"
 )
 
 func TestFollow(t *testing.T) {
@@ -58,13 +60,18 @@ func TestRotationAndTruncation(t *testing.T) {
 	appendTo(t, path, logLines(600, 610))
 	v.press("g").selects(0).shows(`still\s+the\s+old\s+file`).press("v").shows(`no\s+longer`)
 	require.Equal(t, []string{"app.jsonl 599"}, v.edited)
-	v.press("F").selects(609).shows("10 records")
+	v.press("G").selects(609).shows(" 10 records").press("F", "k")
 
+	appendTo(t, path, logLines(610, 615))
 	require.NoError(t, os.Rename(path, path+".1"))
-	appendTo(t, path, logLines(610, 620))
-	v.await("event 619.")
+	appendTo(t, path, logLines(615, 620))
+	v.await("paused, 10 new")
+	v.selects(608).press("G").shows(`^ *14 .*event 614.*\n +0 .*event 615`)
+	require.NoError(t, os.Rename(path, path+".1"))
+	appendTo(t, path, logLines(620, 622))
+	v.await(" 7 records")
 
-	v.press("F")
+	v = view(t, path)
 	require.NoError(t, os.WriteFile(path, []byte(logLines(700, 730)), 0o600))
 	v.press("g").selects(700).shows("truncated", "30 records")
 }
@@ -85,4 +92,47 @@ func TestTrimAndReplacement(t *testing.T) {
 	require.NoError(t, os.RemoveAll(path))
 	storeLines(t, path, logLines(1000, 2000))
 	v.press("G").selects(1999).shows("replaced", "1000 records")
+}
+
+func TestKeysSeeNewRecords(t *testing.T) {
+	path := newFile(t, logLines(0, 100))
+	logs := []string{path}
+	all := view(t, path)
+	latest := viewWith(t, Config{Logs: logs, Query: query.Query{Latest: "user.id"}})
+	last := viewWith(t, Config{Logs: logs, Query: query.Query{Range: query.Range{From: query.Bound{Kind: query.BeforeEnd, N: 3}}}})
+	appendTo(t, path, logLines(100, 105))
+	all.enter("/event 103").selects(103)
+	latest.press("g").shows("outdated").press("G").selects(104).press("g").selects(95)
+	last.press("g").selects(97).shows(" 8 records")
+
+	path = newFile(t, packed(t, logLines(0, 10)))
+	decoded := view(t, path)
+	appendTo(t, path, packed(t, logLines(10, 20)))
+	decoded.press("g").shows("has changed").press("G").await("event 19.")
+}
+
+func TestPositionsWaitForDecoding(t *testing.T) {
+	older, newer := newFile(t, packed(t, logLines(0, 4000))), newFile(t, logLines(4000, 4010))
+	for start, want := range map[string]int{"-10": 3990, "50%": 2000, "3000": 3000} {
+		viewWith(t, Config{Logs: []string{older}, Start: start}).selects(want)
+	}
+	for start, want := range map[string]int{"start": 0, "@2026-03-02T09:00": 3600} {
+		viewWith(t, Config{Logs: []string{newer, older}, Start: start}).selects(want)
+	}
+	lastThree := query.Query{Range: query.Range{From: query.Bound{Kind: query.BeforeEnd, N: 3}}}
+	v := viewWith(t, Config{Logs: []string{older}, Query: lastThree}).press("g").selects(3997)
+	require.Empty(t, v.notices.all())
+}
+
+func TestDeletionLeavesTheOtherLogs(t *testing.T) {
+	orders, other := newPath(t, "orders"), newPartition(t, logLines(20, 30))
+	require.NoError(t, topic.Create(orders, 2, nil))
+	storeLines(t, topic.PartitionPath(orders, 0), logLines(0, 10))
+	storeLines(t, topic.PartitionPath(orders, 1), logLines(10, 20))
+	v := view(t, orders, other)
+	_, err := topic.Delete(orders, topic.Deletion{Partitions: []int{1}, Force: true}, nil)
+	require.NoError(t, err)
+	v.press("G").shows(" 20 records")
+	require.NoError(t, os.RemoveAll(other))
+	v.press("G").selects(9).shows("was deleted", " 10 records")
 }

@@ -74,20 +74,26 @@ func (m *Model) statusLine() Line {
 	var states []string
 	if t := m.shownTask(); t != nil && time.Since(t.began) > quietTime {
 		states = append(states, t.progress()+" (Esc)")
-	} else if m.snap.Snapshot == nil {
-		states = append(states, "opening")
+	} else if m.snap.decoding {
+		states = append(states, "decoding "+ui.Bytes(m.logs.spooled.Load())+" (Esc)")
 	} else if m.snap.copying {
 		states = append(states, "read "+ui.Bytes(m.logs.spooled.Load()))
 	}
 	if n := len(m.notices.all()); n > 0 {
 		states = append(states, ui.Count(n, "notice")+" (m)")
 	}
-	if m.halted[jobAfter] || m.halted[jobBefore] {
+	if m.halted[jobAfter] || m.halted[jobBefore] || m.snap.cut {
 		states = append(states, "incomplete")
 	}
-	if m.live() && m.follower.atEnd {
+	switch {
+	case m.unreadable:
+		states = append(states, "unreadable")
+	case m.outdated():
+		states = append(states, "outdated (G)")
+	case !m.live(), m.snap.decoding:
+	case m.follower.atEnd:
 		states = append(states, "following")
-	} else if m.live() {
+	default:
 		states = append(states, fmt.Sprintf("paused, %d new", m.follower.arrived))
 	}
 	if r, _ := m.window.selected(); r != nil && r.From.Counted() {

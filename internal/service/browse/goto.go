@@ -13,12 +13,21 @@ import (
 	"example.com/jlq/reader"
 )
 
-// goal is a place to show once the next snapshot is taken.
+// goal is a jump or a search. It starts with the next snapshot, so that it covers the newest records.
 type goal struct {
-	// find may return a place together with an error, which then says why that is only the nearest one.
-	find  func(*task) (paging.Place, error)
-	above int // as in window
+	start    func() // starts jobSeek, and clears the goal unless it may have to start again
+	needs    need
+	relative bool // it starts from the selected row
 }
+
+// need is how much of the streams a goal must wait for.
+type need uint8
+
+const (
+	anyPart    need = iota
+	wholeFiles      // those that are being decoded
+	wholePipes      // and the pipes, which may never end
+)
 
 // aim makes g the goal.
 func (m *Model) aim(g *goal) {
@@ -27,17 +36,24 @@ func (m *Model) aim(g *goal) {
 	m.refresh(0)
 }
 
-// pursue looks for the goal, if there is one.
+// pursue starts the goal, if there is one and the snapshot suffices.
 func (m *Model) pursue() {
-	g := m.goal
-	if g == nil || m.tasks[jobSeek] != nil {
-		return
+	switch g := m.goal; {
+	case g == nil, m.tasks[jobSeek] != nil:
+	case g.needs >= wholeFiles && m.snap.decoding, g.needs == wholePipes && m.snap.copying:
+	default:
+		g.start()
 	}
-	m.start(jobSeek, "seeking", func(t *task) (Update, error) {
-		at, err := g.find(t)
+}
+
+// jump shows the first record after a place, with some lines above it. find may return a place
+// together with an error, which then says why that is only the nearest one.
+func (m *Model) jump(needs need, above int, find func(*task) (paging.Place, error)) {
+	work := func(t *task) (Update, error) {
+		at, err := find(t)
 		return func() {
 			first := m.window.edges[after] == nil
-			if err != nil && first && t.snap.copying { // the record may still arrive
+			if err != nil && (t.snap.decoding || first && t.snap.copying) { // the record may still arrive
 				if m.snap != t.snap {
 					m.pursue()
 				}
@@ -47,15 +63,27 @@ func (m *Model) pursue() {
 				m.complain(err)
 			}
 			if at != nil {
-				m.moveTo(at, g.above)
+				m.moveTo(at, above)
 			} else if first {
 				m.moveTo(m.snap.End, m.height)
 			}
 		}, nil
-	})
+	}
+	m.aim(&goal{needs: needs, start: func() { m.start(jobSeek, "seeking", work) }})
 }
 
-// abandon gives up the goal or the search.
+// needOf returns what a jump to a position waits for. at is nil for a percentage.
+func (m *Model) needOf(at *query.Range) need {
+	switch {
+	case at != nil && at.From.Kind != query.BeforeEnd && len(m.snap.members) == 1:
+		return anyPart
+	case m.snap.Snapshot == nil: // no pipe has delivered anything yet
+		return wholePipes
+	}
+	return wholeFiles
+}
+
+// abandon gives up the goal.
 func (m *Model) abandon() {
 	m.stop(jobSeek)
 	if m.goal = nil; m.window.edges[after] == nil {
@@ -65,12 +93,12 @@ func (m *Model) abandon() {
 
 func (m *Model) goToStart() {
 	m.pause()
-	m.aim(&goal{find: func(t *task) (paging.Place, error) { return t.snap.Start, nil }})
+	m.jump(m.needOf(&query.Range{}), 0, func(t *task) (paging.Place, error) { return t.snap.Start, nil })
 }
 
 func (m *Model) goToEnd() {
 	m.follower.atEnd = true
-	m.aim(&goal{above: m.height, find: func(t *task) (paging.Place, error) { return t.snap.End, nil }})
+	m.jump(anyPart, m.height, func(t *task) (paging.Place, error) { return t.snap.End, nil })
 }
 
 // CheckPosition returns an error unless text is an offset, a record ID, @TIME or a percentage.
@@ -127,7 +155,7 @@ func (m *Model) goTo(text string) error {
 		return nil
 	}
 	m.pause()
-	m.aim(&goal{above: m.height / 3, find: func(t *task) (paging.Place, error) {
+	m.jump(m.needOf(at), m.height/3, func(t *task) (paging.Place, error) {
 		switch {
 		case at == nil:
 			all, err := t.snap.count(t.ctx, t.query)
@@ -143,7 +171,7 @@ func (m *Model) goTo(text string) error {
 			return place, err
 		}
 		return t.findOffset(*at, own)
-	}})
+	})
 	return nil
 }
 
@@ -177,7 +205,7 @@ func (t *task) findOffset(at query.Range, own *paging.Log) (paging.Place, error)
 	item.ID.Offset = offset
 	place, err := t.snap.Before(t.ctx, &t.query, item)
 	if found := place[*own]; err == nil && at.From.Kind == query.AtOffset && (found.Offset != at.From.N || found == t.snap.End[*own]) {
-		err = fmt.Errorf("%s has no record at offset %d", in.Path, at.From.N)
+		err = fmt.Errorf("there is no record at offset %d in the shown range of %s", at.From.N, in.Path)
 	}
 	return place, err
 }

@@ -141,6 +141,7 @@ func (m *Model) pressInList(key string) {
 	case "g":
 		m.goToStart()
 	case "G":
+		m.reread = true
 		m.goToEnd()
 	case ":":
 		m.ask(key, "An offset, -N, a record ID, @TIME, @HH:MM on this record's date, or N%.", func(text string) error {
@@ -201,6 +202,8 @@ func (m *Model) back() {
 		m.earlier = m.earlier[:last]
 	case m.search != nil:
 		m.search = nil
+	case m.snap.decoding:
+		m.snap.stopDecoding()
 	default:
 		m.follower.on = false
 	}
@@ -221,8 +224,8 @@ func (m *Model) edit() {
 	}
 	m.pause()
 	in := m.snap.inputs[r.log()]
-	rotated, err := private.Of(in.Log).Rotated()
-	if rotated {
+	moved, err := private.Of(in.Log).Rotated()
+	if moved {
 		err = fmt.Errorf("%s was rotated, so the record is no longer in that file", in.Path)
 	}
 	if err == nil {

@@ -30,7 +30,7 @@ func (m *Model) layout() []placedRow {
 		m.complain(err)
 	}
 	height := m.listHeight()
-	f.measure(w.rows[max(0, cursor-height):min(len(w.rows), cursor+height)], len(m.snap.members) > 1, m.width)
+	f.measure(w.rows[max(0, cursor-height):min(len(w.rows), cursor+height)], len(m.config.Logs) > 1, m.width)
 	place := func(i int) placedRow {
 		return placedRow{index: i, lines: f.lines(w.rows[i], m.search, m.width, height)}
 	}
@@ -84,6 +84,8 @@ func (m *Model) listLines() []Line {
 
 func (m *Model) whyEmpty() string {
 	switch {
+	case m.goal != nil && m.snap.copying && time.Since(m.busySince) > quietTime:
+		return "Waiting for more of the input."
 	case m.Busy():
 		return ""
 	case !m.exhausted(after) || !m.exhausted(before):

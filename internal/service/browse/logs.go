@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/query"
 )
 
@@ -36,9 +37,12 @@ type member struct {
 	closers []func() error       // run last first
 
 	// These describe the temporary copy of a stream.
-	copied   bool
-	frozen   bool        // the file can grow, but the copy does not follow it
-	complete atomic.Bool // the copy has ended
+	copied  bool
+	endless bool                  // it reads a pipe or follows a file
+	frozen  bool                  // the file can grow, but the copy does not follow it
+	stamp   vfs.Stamp             // of the file, before it was copied
+	stop    func(cause error)     // ends the copy early
+	outcome atomic.Pointer[error] // nil until the copy has ended
 }
 
 func newLogSet(ctx context.Context, c *Config, notices *noticeLog, changed func()) *logSet {
@@ -88,15 +92,21 @@ func (l *logSet) spool(m *member, stream *query.Source, follow bool) error {
 		return err
 	}
 	m.source, m.copied, m.frozen = file.Source, true, file.Grows() && !follow
-	ctx, cancel := context.WithCancel(l.ctx)
+	ctx, cancel := context.WithCancelCause(l.ctx)
+	m.endless, m.stop = file.Piped() || file.Grows() && follow, cancel
 	var copying sync.WaitGroup
 	var size int64
 	m.closers = append(m.closers, func() error {
-		cancel()
+		cancel(nil)
 		copying.Wait()
 		l.spooled.Add(-size)
 		return file.Close()
 	})
+	if !m.endless {
+		if m.stamp, err = vfs.StampFile(vfs.OS, m.path); err != nil {
+			return err
+		}
+	}
 	wrote := func(bytes int) error {
 		l.changed()
 		if size += int64(bytes); l.spooled.Add(int64(bytes)) < l.config.SpoolLimit {
@@ -105,15 +115,15 @@ func (l *logSet) spool(m *member, stream *query.Source, follow bool) error {
 		return fmt.Errorf("the temporary copy has reached --spool-limit %s", human.Size(l.config.SpoolLimit))
 	}
 	copying.Go(func() {
-		if endless := file.Piped() || file.Grows() && follow; !endless {
+		if !m.endless {
 			l.decoders <- struct{}{}
 			defer func() { <-l.decoders }()
 		}
 		err := file.Fill(ctx, follow, func(e query.Event) { l.notices.event(e, true) }, wrote)
-		if err != nil && ctx.Err() == nil {
-			l.notices.add(fmt.Sprintf("the rest of %s is not shown: %v", logName(m.path), err))
+		if err != nil && !errors.Is(err, context.Canceled) {
+			l.notices.add(fmt.Sprintf("stopped reading %s, so later records are missing: %v", logName(m.path), err))
 		}
-		m.complete.Store(true)
+		m.outcome.Store(&err)
 		l.changed()
 	})
 	return nil

@@ -66,13 +66,16 @@ type Model struct {
 	tasks   [jobs]*task
 	halted  [jobs]bool // the job was canceled or has failed, so plan must not start it
 
-	busySince time.Time
+	busySince    time.Time
+	largeRecords bool // a row had more than a megabyte
 
-	logs      *logSet
-	snap      *snapshot
-	stale     atomic.Bool // the logs may have changed since snap
-	refreshed time.Time
-	counted   bool // the lines of all files are counted
+	logs       *logSet
+	snap       *snapshot
+	stale      atomic.Bool // the logs may have changed since snap
+	refreshed  time.Time
+	unreadable bool // the last refresh has failed
+	reread     bool // for the next refresh; see refreshOptions
+	counted    bool // the lines of all files are counted
 
 	selection *selection
 	earlier   []*selection // for Esc
@@ -157,7 +160,9 @@ func (m *Model) Busy() bool {
 func (m *Model) BusySince() time.Time { return m.busySince }
 
 // Working reports whether the screen shows progress, which changes without an update.
-func (m *Model) Working() bool { return m.Busy() || m.shownTask() != nil }
+func (m *Model) Working() bool {
+	return m.shownTask() != nil || m.goal != nil && time.Since(m.busySince) < time.Second
+}
 
 // wake makes the owner call plan. It may be called on any goroutine.
 func (m *Model) wake() {
@@ -186,6 +191,9 @@ func (m *Model) plan() {
 		return
 	}
 	m.fillWindow()
+	if m.outdated() && m.follower.atEnd && !m.Busy() && !m.snap.decoding {
+		m.choose(m.selection)
+	}
 	m.planFollowing()
 	if m.Busy() { // the user waits for that, so it gets all processors
 		return
@@ -210,20 +218,30 @@ const refreshInterval = 50 * time.Millisecond
 func (m *Model) refresh(delay time.Duration) {
 	m.stale.Store(false)
 	opts := refreshOptions{count: m.counted, follow: m.follower.on, advance: m.follower.atEnd}
-	m.start(jobRefresh, "", func(t *task) (Update, error) {
+	label := ""
+	if m.goal != nil {
+		label, opts.reread = "reading", m.reread
+	}
+	m.start(jobRefresh, label, func(t *task) (Update, error) {
 		t.sleep(delay)
 		next, err := m.logs.refresh(t.ctx, t.snap, t.query, opts)
 		return func() {
-			switch m.refreshed = time.Now(); {
-			case err == nil:
-				m.adopt(next)
-			case m.snap.Snapshot == nil:
-				m.quit, m.err = true, err
-				return
-			default:
-				m.notices.add(err.Error())
+			if m.unreadable && err == nil {
+				m.say("The log is readable again.")
 			}
-			m.pursue()
+			m.refreshed, m.unreadable, m.reread = time.Now(), err != nil, false
+			switch {
+			case err != nil && m.snap.Snapshot == nil:
+				m.quit, m.err = true, err
+			case err != nil:
+				m.notices.add(err.Error())
+				m.pursue()
+			case next.Snapshot == nil:
+				m.snap = next
+			default:
+				m.adopt(next)
+				m.pursue()
+			}
 		}, nil
 	})
 }
@@ -234,7 +252,9 @@ func (m *Model) adopt(next *snapshot) {
 	m.snap, m.counted = next, next.End.Counted() || m.counted
 	switch {
 	case old.Snapshot == nil:
-	case !slices.Equal(old.members, next.members):
+		m.config.Query.Range = next.absolute(m.config.Query.Range)
+		m.selection.query.Range = m.config.Query.Range
+	case !slices.Equal(old.members, next.members[:min(len(old.members), len(next.members))]):
 		// No position in the old logs means anything in the new ones.
 		for j := range jobs {
 			m.stop(j)
@@ -247,8 +267,8 @@ func (m *Model) adopt(next *snapshot) {
 		})
 		m.counted, m.halted, m.panels, m.window = next.End.Counted(), [jobs]bool{}, nil, window{}
 		m.choose(m.selection)
-	case old.copying && !next.copying && (len(next.members) > 1 || m.selection.rereads()):
-		m.choose(m.selection) // the records that came last can affect all earlier ones
+	case old.copying && !next.copying && len(next.members) > 1 && m.goal == nil:
+		m.choose(m.selection) // the records that came last may belong between the rows
 	case !maps.Equal(old.Start, next.Start):
 		m.resetSurvey()
 	}

@@ -134,12 +134,17 @@ type target struct {
 
 // find selects the nearest target on one side. At the end of the log, it continues at the other end.
 func (m *Model) find(s side, wanted target) {
-	at := m.window.placeOf(s)
-	if at == nil {
-		return
+	if m.window.edges[s] != nil {
+		m.pause()
+		m.aim(&goal{needs: wholeFiles, relative: true, start: func() { m.startFind(s, wanted) }})
 	}
-	m.pause()
-	m.goal = nil
+}
+
+func (m *Model) startFind(s side, wanted target) {
+	at := m.window.placeOf(s)
+	if m.goal = nil; m.snap.copying || m.snap.cut {
+		wanted.absent += " The input has not been read to its end."
+	}
 	m.start(jobSeek, "searching", func(t *task) (Update, error) {
 		// In a merge, only the records between the targets show how far the other logs have come.
 		// With Related, a narrower query would select other values.

@@ -3,6 +3,7 @@ package browse
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"runtime"
 	"slices"
 	"strconv"
@@ -23,8 +24,9 @@ type selection struct {
 	expr    string
 	related string // as in query.Query
 
-	now   time.Time // from which relative times count
-	query query.Query
+	now     time.Time // from which relative times count
+	query   query.Query
+	passEnd paging.Place // the end of the logs when the first rows were read; see rereads
 }
 
 // parseSelection parses "WORDS", "EXPR" or "WORDS && EXPR". Double quotes make one word of a phrase.
@@ -120,6 +122,12 @@ func (s *selection) all() bool { return s.words == nil && s.expr == "" && !s.rer
 // rereads reports whether later records can change which of the earlier ones are selected.
 func (s *selection) rereads() bool { return s.query.Latest != "" || s.related != "" }
 
+// outdated reports whether the logs have grown since the passes of --latest or --related.
+func (m *Model) outdated() bool {
+	s := m.selection
+	return s.rereads() && s.passEnd != nil && !maps.Equal(s.passEnd, m.snap.End)
+}
+
 // filterBy applies the text of the & prompt.
 func (m *Model) filterBy(text string) error {
 	s, err := parseSelection(text)
@@ -193,7 +201,7 @@ func (m *Model) push(s *selection) error {
 // choose shows a compiled selection around the selected record.
 func (m *Model) choose(s *selection) {
 	private.Of(&s.query).SetInteractive() // discards the results of earlier passes
-	m.selection = s
+	m.selection, s.passEnd = s, nil
 	m.resetSurvey()
 	m.notices.forgetFilter()
 	m.recountNew()
@@ -203,12 +211,12 @@ func (m *Model) choose(s *selection) {
 	anchor = cmp.Or(anchor, m.window.anchor)
 	m.window = window{anchor: anchor}
 	switch {
-	case m.goal != nil:
+	case m.goal != nil && !m.goal.relative:
 		m.aim(m.goal)
 	case anchor == nil || m.follower.atEnd:
 		m.goToEnd()
 	default:
 		item := anchor.Item
-		m.aim(&goal{above: above, find: func(t *task) (paging.Place, error) { return t.snap.Before(t.ctx, &t.query, &item) }})
+		m.jump(anyPart, above, func(t *task) (paging.Place, error) { return t.snap.Before(t.ctx, &t.query, &item) })
 	}
 }

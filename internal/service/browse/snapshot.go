@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
-	"time"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/internal/storage/position"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
 )
@@ -20,45 +17,46 @@ import (
 type snapshot struct {
 	*paging.Snapshot // nil until the first refresh
 
-	members []*member
-	sources []*query.Source // of each member
-	inputs  map[paging.Log]query.Input
-	ends    map[paging.Log]position.Position // show later whether a log still has this history
-	copying bool                             // a temporary copy may still grow
-	remote  bool                             // a log is read over the network
-	bytes   func() int64                     // the size of the local logs; its first call does I/O
+	members  []*member
+	rotated  []*member       // those that are kept beside the file that has taken their name
+	sources  []*query.Source // of each member
+	inputs   map[paging.Log]query.Input
+	ends     map[paging.Log]position.Position // show later whether a log still has this history
+	copying  bool                             // a temporary copy may still grow
+	decoding bool                             // one of those has a known end
+	cut      bool                             // a temporary copy has ended early
+	remote   bool                             // a log is read over the network
+	bytes    func() int64                     // the size of the local logs; its first call does I/O
 }
 
 type refreshOptions struct {
 	count   bool // count the lines of every file
-	follow  bool // temporary copies must follow their files
-	advance bool // leave a rotated file for its successor
+	follow  bool // the user follows the logs
+	advance bool // the user is at the end, so rotated files may be closed
+	reread  bool // decode a file again if it has changed, or if its copy is incomplete
 }
 
 // refresh returns the snapshot that follows old. It opens each log again that was replaced.
 func (l *logSet) refresh(ctx context.Context, old *snapshot, q query.Query, opts refreshOptions) (_ *snapshot, err error) {
-	s := &snapshot{members: slices.Clone(old.members), inputs: map[paging.Log]query.Input{}, ends: map[paging.Log]position.Position{}}
+	s := &snapshot{inputs: map[paging.Log]query.Input{}, ends: map[paging.Log]position.Position{}}
 	defer func() {
 		if err != nil {
 			l.closeReplaced(s, old)
 		}
 	}()
-	for n, m := range old.members {
-		change, err := l.changeOf(ctx, old, n, opts.advance)
-		if err != nil {
-			return nil, err
+	if err := l.renewMembers(ctx, s, old, opts); err != nil {
+		return nil, err
+	}
+	for _, m := range s.members {
+		if outcome := m.outcome.Load(); outcome != nil {
+			s.cut = s.cut || *outcome != nil
+		} else if m.copied {
+			s.copying, s.decoding = true, s.decoding || !m.endless
 		}
-		if change != "" || m.frozen && opts.follow {
-			if m, err = l.openMember(m.path, opts.follow); err != nil {
-				return nil, err
-			}
-			s.members[n], opts.count = m, false
-		}
-		if change != "" {
-			l.notices.add(fmt.Sprintf("%s %s (%s)", m.path, change, time.Now().In(l.config.Zone).Format(time.TimeOnly)))
-		}
-		s.copying = s.copying || m.copied && !m.complete.Load()
 		s.sources = append(s.sources, m.source())
+	}
+	if s.copying && old.Snapshot == nil && (q.Range.From.Kind == query.BeforeEnd || q.Range.To.Kind == query.BeforeEnd) {
+		return s, nil // the range is not known yet
 	}
 
 	q.OptionalOffsets = !opts.count && q.Range == (query.Range{}) && q.Latest == "" && q.Related == ""
@@ -75,7 +73,7 @@ func (l *logSet) refresh(ctx context.Context, old *snapshot, q query.Query, opts
 		m := s.members[log.Source]
 		known, ok := old.ends[log]
 		ok = ok && m == old.members[log.Source]
-		if ok && s.Start[log] != old.Start[log] && s.Start[log].Offset == private.Of(in.Log).KnownStart() {
+		if ok && s.trimmed(log, old.Start[log]) {
 			l.notices.add(fmt.Sprintf("%s: the records before offset %d were trimmed", in.Path, s.Start[log].Offset))
 		}
 		switch {
@@ -99,35 +97,32 @@ func (l *logSet) refresh(ctx context.Context, old *snapshot, q query.Query, opts
 	return s, nil
 }
 
-// changeOf describes why member n of s must be opened again, or returns "".
-func (l *logSet) changeOf(ctx context.Context, s *snapshot, n int, advance bool) (string, error) {
-	const replaced = "was truncated or replaced; this is its new content"
-	for log, in := range s.inputs {
-		if log.Source != n {
-			continue
+// trimmed reports whether retention has removed the record at a point.
+func (s *snapshot) trimmed(log paging.Log, at paging.Point) bool {
+	return at.Offset < min(s.Start[log].Offset, private.Of(s.inputs[log].Log).KnownStart())
+}
+
+// absolute replaces the bounds of r that count from the end, which would move as the log grows.
+func (s *snapshot) absolute(r query.Range) query.Range {
+	for log, end := range s.End { // such a range has only one
+		if r.From.Kind == query.BeforeEnd || r.From.Kind == query.AtEnd {
+			r.From = query.Bound{Kind: query.AtOffset, N: s.Start[log].Offset}
 		}
-		switch rotated, err := private.Of(in.Log).Rotated(); {
-		case err != nil:
-			return "", err
-		case rotated && advance:
-			return "was rotated or replaced; this is the new file, without the earlier records", nil
-		case rotated:
-			l.notices.add(in.Path + " was rotated or replaced; this is still the old file, and G shows the new one")
-		}
-		if end, ok := s.ends[log]; ok {
-			if err := private.Of(in.Log).Confirm(ctx, end); errors.Is(err, segment.ErrReplaced) {
-				return replaced, nil
-			} else if err != nil {
-				return "", err
-			}
-		} else if end := s.End[log]; !end.Counted() {
-			// An unterminated last line ends one byte after the file.
-			if files := in.Log.Info().Segments; len(files) > 0 && files[0].Bytes < end.Position-1 {
-				return replaced, nil
-			}
+		if r.To.Kind == query.BeforeEnd {
+			r.To = query.Bound{Kind: query.AtOffset, N: end.Offset}
 		}
 	}
-	return "", nil
+	return r
+}
+
+var errStopped = errors.New("canceled; G reads the file again")
+
+func (s *snapshot) stopDecoding() {
+	for _, m := range s.members {
+		if m.copied && !m.endless {
+			m.stop(errStopped)
+		}
+	}
 }
 
 // count returns the extent of the logs with all lines counted.

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/query"
 )
@@ -40,11 +41,12 @@ type task struct {
 	// a field is often absent from the few records of a page.
 	wholeLog bool
 
-	model  *Model
-	job    job
-	label  string // names the progress; "" hides the task
-	began  time.Time
-	cancel context.CancelFunc
+	growing bool // the last line of a file is likely to be finished soon
+	model   *Model
+	job     job
+	label   string // names the progress; "" hides the task
+	began   time.Time
+	cancel  context.CancelFunc
 
 	scanned, total atomic.Int64 // bytes; total is 0 if it is unknown
 }
@@ -54,6 +56,10 @@ type task struct {
 func (m *Model) start(j job, label string, work func(*task) (Update, error)) {
 	m.stop(j)
 	t := &task{snap: m.snap, query: m.selection.query, wholeLog: m.selection.rereads(), model: m, job: j, label: label, began: time.Now()}
+	if m.largeRecords {
+		t.query.Workers = 1 // each worker holds a few records
+	}
+	t.growing = m.live() || m.snap.cut
 	t.ctx, t.cancel = context.WithCancel(m.ctx)
 	t.query.Notify, m.tasks[j] = t.notify, t
 	if j < jobCount {
@@ -136,6 +142,9 @@ const longScan = 8 << 20
 func (t *task) notify(e query.Event) {
 	if e.Kind == query.Scanned && t.scanned.Add(e.Bytes) > longScan {
 		t.total.Store(t.snap.bytes())
+	}
+	if n, ok := e.Err.(*notice.Notice); ok && n.Code == notice.LineUnfinished && t.growing {
+		return
 	}
 	if t.ctx.Err() == nil {
 		t.model.notices.event(e, t.wholeLog)

@@ -193,16 +193,20 @@ func newPartition(t *testing.T, lines string) string {
 	return path
 }
 
+func packed(t *testing.T, text string) string {
+	var b strings.Builder
+	w := gzip.NewWriter(&b)
+	_, err := io.WriteString(w, text)
+	require.NoError(t, cmp.Or(err, w.Close()))
+	return b.String()
+}
+
 // eachKind runs a test on the records [0, n) in each kind of source.
 func eachKind(t *testing.T, n int, test func(*testing.T, *viewer)) {
 	var thirds [3]string
 	for i := range n {
 		thirds[i%3] += logLine(i) + "\n"
 	}
-	var packed strings.Builder
-	w := gzip.NewWriter(&packed)
-	_, err := io.WriteString(w, logLines(0, n/2))
-	require.NoError(t, cmp.Or(err, w.Close()))
 	orders := newPath(t, "orders")
 	require.NoError(t, topic.Create(orders, len(thirds), nil))
 	for i, lines := range thirds {
@@ -212,7 +216,7 @@ func eachKind(t *testing.T, n int, test func(*testing.T, *viewer)) {
 		"file":      {newFile(t, logLines(0, n))},
 		"partition": {newPartition(t, logLines(0, n))},
 		"topic":     {orders},
-		"rotated":   {newFile(t, logLines(n/2, n)), newFile(t, packed.String())},
+		"rotated":   {newFile(t, logLines(n/2, n)), newFile(t, packed(t, logLines(0, n/2)))},
 	} {
 		t.Run(name, func(t *testing.T) { test(t, view(t, logs...)) })
 	}

@@ -85,6 +85,9 @@ func (w *window) beyond(s side) int {
 // moveTo empties the window and selects the first row after a place.
 func (m *Model) moveTo(at paging.Place, above int) {
 	m.reset(jobAfter, jobBefore, jobNumber)
+	if m.selection.passEnd == nil {
+		m.selection.passEnd = m.snap.End
+	}
 	m.window = window{edges: [2]paging.Place{maps.Clone(at), maps.Clone(at)}, above: above, anchor: m.window.anchor}
 }
 
@@ -121,9 +124,14 @@ func (m *Model) load(s side, n int) {
 		label = "reading"
 	}
 	m.start(s.job(), label, func(t *task) (Update, error) {
-		add := func(r *row) { t.post(func() { m.window.add(s, r) }) }
+		add := func(r *row) {
+			t.post(func() {
+				m.window.add(s, r)
+				m.largeRecords = m.largeRecords || r.size > 1<<20
+			})
+		}
 		for log, start := range t.snap.Start {
-			if from, known := at[log]; known && s == after && from.Offset < start.Offset {
+			if from, known := at[log]; known && s == after && t.snap.trimmed(log, from) {
 				add(trimmedRow(log, t.snap.inputs[log].ID, from, start))
 			}
 		}
