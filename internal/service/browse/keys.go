@@ -175,17 +175,14 @@ func (m *Model) cancelTask() bool {
 		m.abandon()
 	case t == nil:
 		return false
-	case t.job == jobAfter && m.tasks[jobBefore] != nil: // both belong to one filter
-		m.stop(jobBefore)
-		m.halted[jobBefore] = true
-		fallthrough
+	case t.job == jobAfter || t.job == jobBefore:
+		// The other side and the histogram would continue the same scan.
+		m.reset(jobAfter, jobBefore, jobSurvey)
+		m.halted[jobAfter], m.halted[jobBefore] = !m.exhausted(after), !m.exhausted(before)
+		m.halted[jobSurvey] = m.survey.histogram == nil
 	default:
 		m.stop(t.job)
 		m.halted[t.job] = true
-		if t.job == jobAfter || t.job == jobBefore { // the histogram would repeat that scan
-			m.stop(jobSurvey)
-			m.halted[jobSurvey] = m.survey.histogram == nil
-		}
 	}
 	m.say("Canceled.")
 	return true

@@ -196,6 +196,9 @@ func (m *Model) plan() {
 	}
 	m.planFollowing()
 	if m.Busy() { // the user waits for that, so it gets all processors
+		if m.largeRecords { // and all memory
+			m.stop(jobSurvey)
+		}
 		return
 	}
 	if !m.snap.End.Counted() && !m.counted && m.may(jobCount) {

@@ -106,12 +106,14 @@ func (m *Model) fillWindow() {
 	if len(w.rows) > 0 && (m.follower.atEnd || m.exhausted(after) && w.cursor == len(w.rows)) {
 		w.cursor, w.above = len(w.rows)-1, m.height
 	}
+	const manyLogs = 64
+	oneAtATime := m.largeRecords || len(m.snap.End) > manyLogs // a read holds a block of each log
 	for _, s := range []side{after, before} {
 		for w.beyond(s) > 3*page {
 			m.stop(s.job())
 			w.drop(s)
 		}
-		if w.beyond(s) < page && !m.exhausted(s) && m.may(s.job()) {
+		if w.beyond(s) < page && !m.exhausted(s) && m.may(s.job()) && !(oneAtATime && m.tasks[(1-s).job()] != nil) {
 			m.load(s, page)
 		}
 	}
