@@ -33,8 +33,8 @@ type logSet struct {
 // member is one open LOG.
 type member struct {
 	path    string
-	source  func() *query.Source // with random access
-	closers []func() error       // run last first
+	source  *query.Source  // with random access
+	closers []func() error // run last first
 
 	// These describe the temporary copy of a stream.
 	copied  bool
@@ -76,8 +76,8 @@ func (l *logSet) openMember(path string, follow bool) (*member, error) {
 	l.mu.Unlock()
 	if source.Streamed() {
 		err = l.spool(m, source, follow)
-	} else if source, err = private.Of(&query.Query{}).Pin(source); err == nil {
-		m.source, m.closers = func() *query.Source { return source }, append(m.closers, source.Close)
+	} else if m.source, err = private.Of(&query.Query{}).Pin(source); err == nil {
+		m.closers = append(m.closers, m.source.Close)
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.close(m))
@@ -91,7 +91,7 @@ func (l *logSet) spool(m *member, stream *query.Source, follow bool) error {
 	if err != nil {
 		return err
 	}
-	m.source, m.copied, m.frozen = file.Source, true, file.Grows() && !follow
+	m.source, m.copied, m.frozen = file.Source(), true, file.Grows() && !follow
 	ctx, cancel := context.WithCancelCause(l.ctx)
 	m.endless, m.stop = file.Piped() || file.Grows() && follow, cancel
 	var copying sync.WaitGroup

@@ -53,13 +53,13 @@ func (l *logSet) refresh(ctx context.Context, old *snapshot, q query.Query, opts
 		} else if m.copied {
 			s.copying, s.decoding = true, s.decoding || !m.endless
 		}
-		s.sources = append(s.sources, m.source())
+		s.sources = append(s.sources, m.source)
 	}
 	if s.copying && old.Snapshot == nil && (q.Range.From.Kind == query.BeforeEnd || q.Range.To.Kind == query.BeforeEnd) {
 		return s, nil // the range is not known yet
 	}
 
-	q.OptionalOffsets = !opts.count && q.Range == (query.Range{}) && q.Latest == "" && q.Related == ""
+	q.OptionalOffsets = !opts.count
 	if s.Snapshot, err = paging.Take(ctx, &q, s.sources...); err != nil {
 		return nil, err
 	}

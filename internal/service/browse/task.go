@@ -59,7 +59,7 @@ func (m *Model) start(j job, label string, work func(*task) (Update, error)) {
 	if m.largeRecords {
 		t.query.Workers = 1 // each worker holds a few records
 	}
-	t.growing = m.live() || m.snap.cut
+	t.growing = m.follower.on
 	t.ctx, t.cancel = context.WithCancel(m.ctx)
 	t.query.Notify, m.tasks[j] = t.notify, t
 	if j < jobCount {

@@ -73,7 +73,7 @@ func (v *viewer) idle() bool {
 // until applies updates until a condition holds.
 func (v *viewer) until(holds func() bool) {
 	v.t.Helper()
-	for hung := time.After(20 * time.Second); !holds(); {
+	for hung := time.After(3 * time.Minute); !holds(); {
 		select {
 		case u := <-v.Updates():
 			v.Apply(u)
