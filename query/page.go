@@ -41,7 +41,8 @@ func (in *input) reportGap(d reader.Damage) (err error) {
 
 // SetInteractive prepares q and its copies for a viewer, which reads a log many times and shows all
 // that is readable. They keep blank lines and checksum mismatches, and report other damage as events.
-// They also share the passes of Latest and Related, so the copies must select the same records.
+// They also share the passes of Latest and Related, so the copies must keep the range and, with
+// Related, the filter.
 func (q *privateQuery) SetInteractive() {
 	q.interactive, q.keptPasses = true, new(keptPasses)
 	q.OnBad, q.onMismatch = Skip, reader.MismatchWarn
@@ -51,8 +52,8 @@ func (q *privateQuery) SetInteractive() {
 func (q *privateQuery) AddGrep(g *Grep) { q.Grep = &Grep{g.matcher, g.source, q.Grep} }
 
 // Pin returns a source that keeps reading the present files of s after a rotation, until it is closed.
-func (*privateQuery) Pin(s *Source) (*Source, error) {
-	pinned, release, err := s.pin()
+func (s *privateSource) Pin() (*Source, error) {
+	pinned, release, err := (*Source)(s).pin()
 	if err == nil {
 		pinned.owned = &closers{func() error { release(); return nil }}
 	}
@@ -96,7 +97,8 @@ func (in *input) inheritedTime(rec *Record) (at time.Time, known bool) {
 	distance := 0
 	for stored, err := range earlier {
 		origin, originErr := in.originAt(stored.Position)
-		if distance++; cmp.Or(err, originErr) != nil || distance > maxDistance { // the read reports the error
+		distance++
+		if cmp.Or(err, originErr) != nil || distance > maxDistance { // the read reports the error
 			return time.Time{}, false
 		}
 		if t, ok := in.run.timeOf(&Record{Data: stored.Data, Origin: origin}); ok {

@@ -171,6 +171,7 @@ const maxReadAhead = 16
 func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	const byRecord = "one record at a time"
 	r := in.run
+	// paging.MaxSerial depends on this limit.
 	short := r.first < 1000 && r.sorter == nil || r.Take.kind == takeLast && !r.matches() // does not repay reading ahead
 	switch {
 	case in.sequential() && r.Positions:

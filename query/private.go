@@ -6,13 +6,17 @@ import (
 	"example.com/jlq/reader"
 )
 
-// The view that the other packages of this module reach with [private.Of].
+// The views that the other packages of this module reach with [private.Of].
 type (
 	privateQuery Query
 	queryKey     = private.Key[*privateQuery]
+
+	privateSource Source
+	sourceKey     = private.Key[*privateSource]
 )
 
-func (*privateQuery) Bind(q *Query) *privateQuery { return (*privateQuery)(q) }
+func (*privateQuery) Bind(q *Query) *privateQuery    { return (*privateQuery)(q) }
+func (*privateSource) Bind(s *Source) *privateSource { return (*privateSource)(s) }
 
 // SetReads lists the fields that the caller takes from the results, as in Grouping.By. A
 // warning suggests a [Framing] if they are inside an envelope.

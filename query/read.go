@@ -75,7 +75,8 @@ func (in *input) rows(from records) stream {
 			if err != nil {
 				return in.explain(err)
 			}
-			if scanned += int64(len(rec.Data)) + 1; scanned >= step && in.window == nil {
+			scanned += int64(len(rec.Data)) + 1
+			if scanned >= step && in.window == nil {
 				in.run.notify(Event{Kind: Scanned, Bytes: scanned})
 				scanned = 0
 			}

@@ -171,7 +171,8 @@ func (in *input) resolve(n need) (err error) {
 	from, to := in.bounds()
 
 	if page := in.pageBytes(); page != nil {
-		if in.byteRanges = []reader.Stretch{*page}; r.timed() {
+		in.byteRanges = []reader.Stretch{*page}
+		if r.timed() {
 			in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times)
 		}
 		in.clipBytes(*page)

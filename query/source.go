@@ -49,6 +49,8 @@ type Options struct {
 // Source is a log, topic, stream or [Union] that can be queried. Any number of queries
 // may run on it concurrently, but a FIFO or an io.Reader supports only one in total.
 type Source struct {
+	sourceKey //lint:ignore U1000 private.Of uses it
+
 	path  string
 	opts  *Options  // nil if the log or topic is borrowed
 	owned io.Closer // nil if everything is borrowed

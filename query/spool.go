@@ -67,15 +67,16 @@ type spoolFile struct {
 
 	wrote func(bytes int) error // see Fill; may be nil
 
-	mu       sync.Mutex
-	lines    []byte // not yet written
-	position int64  // of lines
-	next     uint64 // the offset after lines
-	err      error  // the first of a write or of wrote
+	mu          sync.Mutex
+	lines       []byte // not yet written
+	position    int64  // of lines
+	originBytes int64  // that wrote has received
+	next        uint64 // the offset after lines
+	err         error  // the first of a write or of wrote
 }
 
 // NewSpool returns an empty copy of the stream s. The caller must close it.
-func (*privateQuery) NewSpool(s *Source) (*spoolFile, error) { return newSpoolFile(s) }
+func (s *privateSource) NewSpool() (*spoolFile, error) { return newSpoolFile((*Source)(s)) }
 
 func newSpoolFile(from *Source) (*spoolFile, error) {
 	dir, err := os.MkdirTemp("", "jlq-")
@@ -155,7 +156,8 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) error {
 				return err
 			}
 		}
-		if f.lines = appendLine(f.lines, rec); len(f.lines) < chunkBytes {
+		f.lines = appendLine(f.lines, rec)
+		if len(f.lines) < chunkBytes {
 			return nil
 		}
 		return f.flush()
@@ -175,10 +177,12 @@ func (f *spoolFile) flush() error {
 		_, f.err = f.file.Write(f.lines)
 	}
 	if f.err == nil && f.wrote != nil {
-		f.err = f.wrote(len(f.lines))
+		f.err = f.wrote(len(f.lines) + int(f.origins.page.to-f.originBytes))
+		f.originBytes = f.origins.page.to
 	}
 	f.position += int64(len(f.lines))
-	if f.lines = f.lines[:0]; cap(f.lines) > 4*chunkBytes {
+	f.lines = f.lines[:0]
+	if cap(f.lines) > 4*chunkBytes {
 		f.lines = nil // it held a large record
 	}
 	return f.err

@@ -16,11 +16,11 @@ import (
 // headBytes covers the MiB of text on which detection depends, in any encoding.
 const headBytes = 4 << 20
 
-// WatchFormat returns a function that finds the format of one member of s, including that of the text
+// WatchFormat returns a function that finds the format of one member, including that of the text
 // inside a compressed stream. Call WatchFormat before the query and the function after it, because
 // a pipe shows its format only as it is read.
-func (*privateQuery) WatchFormat(s *Source, member int) func() (frame.Format, error) {
-	s = s.sources()[member]
+func (p *privateSource) WatchFormat(member int) func() (frame.Format, error) {
+	s := (*Source)(p).sources()[member]
 	if !s.pipe() {
 		return func() (frame.Format, error) {
 			if !s.streamed {

@@ -140,7 +140,8 @@ func (s *Server) readPage(c *call) error {
 
 	records, size, full := []entry{}, 0, false
 	page, err := snapshot.Read(c.ctx, request, func(item *paging.Item) bool {
-		if full = uint64(len(records)) == limit; !full {
+		full = uint64(len(records)) == limit
+		if !full {
 			e := newEntry(&item.Record, q.Times.Field, truncate)
 			e.Suspect = q.found.suspect(item.ID)
 			records = append(records, e)

@@ -38,7 +38,7 @@ The strip counts the selected records by time, with a separate scale for each li
 than 100,000 records at a URL it waits for H, because it downloads them all.
 
 A filter that starts with a dot, !, ( or a function is an expression (see 'jlq help filter').
-Any other filter is words that the stored record must all contain, in any case. FIELD=VALUE
+Any other filter is words that the stored record must all contain, ignoring case. FIELD=VALUE
 compares a field, double quotes make a phrase, and WORDS && EXPR combines both kinds. --where
 and --level are the first filter, and --related applies until that is replaced. In a prompt,
 the up arrow recalls earlier entries.
@@ -97,11 +97,11 @@ func (a *app) browseCmd() *cobra.Command {
 	flags.Var(&parsedFlag{typ: "BYTES", text: human.Size(c.spoolLimit), set: func(text string) (err error) {
 		c.spoolLimit, err = human.ParseSize(text, 1, math.MaxInt64)
 		return err
-	}}, "spool-limit", "the most to store in $TMPDIR of pipes and of files that must be decoded")
+	}}, "spool-limit", "the maximum size of the temporary copies of pipes and decoded files")
 	return cmd
 }
 
-func (c *browseCommand) run(cmd *cobra.Command, args []string) error {
+func (c *browseCommand) run(cmd *cobra.Command, args []string) (err error) {
 	config, err := c.config(cmd, args)
 	if err != nil {
 		return err
@@ -120,6 +120,7 @@ func (c *browseCommand) run(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	defer func() { err = cmp.Or(err, model.Close()) }()
 	signals := make(chan os.Signal, 16)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT)
 	var received os.Signal
@@ -133,7 +134,7 @@ func (c *browseCommand) run(cmd *cobra.Command, args []string) error {
 	} else if errors.Is(err, query.ErrNoPartition) {
 		err = ambiguousOffset(config.Logs[0], c.offsets.text)
 	}
-	return cmp.Or(err, model.Close())
+	return err
 }
 
 // config converts the command line.
@@ -159,7 +160,8 @@ func (c *browseCommand) config(cmd *cobra.Command, logs []string) (config browse
 			return config, badUsage(cmd, "%w", err)
 		}
 	}
-	if logs = withoutOwnFiles(c.orStdin(logs)); c.recursive {
+	logs = withoutOwnFiles(c.orStdin(logs))
+	if c.recursive {
 		found, err := c.findLogs(logs, c.readFlags, false)
 		if err != nil {
 			return config, err
@@ -174,13 +176,13 @@ func (c *browseCommand) config(cmd *cobra.Command, logs []string) (config browse
 		return config, badUsage(cmd, "stdin is the keyboard; name a LOG, or pipe one in")
 	}
 	return browse.Config{
-		Logs: logs, Query: *q, Where: c.where.Text(), Flags: c.catFlags(cmd, len(logs)), Start: start, Columns: c.columns,
+		Logs: logs, Query: *q, Where: c.where.Text(), Range: c.offsets.text, Flags: c.catFlags(cmd, len(logs)), Start: start, Columns: c.columns,
 		Follow: c.follow, Zone: zoneOf(cmd).now().Location(), SpoolLimit: c.spoolLimit, Console: c.ui,
 		Open: c.openLog, Edit: c.edit,
 	}, nil
 }
 
-// catFlags returns the flags with which cat reads the same records, apart from the filter.
+// catFlags returns the flags with which cat reads the same records, apart from the filter and -o.
 func (c *browseCommand) catFlags(cmd *cobra.Command, logs int) (args []string) {
 	if logs > 1 || c.order.value != "time" {
 		args = []string{"--order", c.order.value}
@@ -188,7 +190,7 @@ func (c *browseCommand) catFlags(cmd *cobra.Command, logs int) (args []string) {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		value := f.Value.String()
 		switch f.Name {
-		case "order", "where", "level", "related", "recursive", "fields", "follow", "spool-limit", "s3-header": // a header may hold a key
+		case "order", "offset", "where", "level", "related", "recursive", "fields", "follow", "spool-limit", "s3-header": // a header may hold a key
 			return
 		case "since", "until": // a relative time would move
 			value = stamp(f.Value.(*momentFlag).time)

@@ -54,7 +54,7 @@ func TestBrowseResize(t *testing.T) {
 	b.quit()
 }
 
-func TestBrowseWheelAndPaste(t *testing.T) {
+func TestBrowseMouseAndPaste(t *testing.T) {
 	b := newBrowseTerminal(t)
 	b.typed("jlq browse app.jsonl 0")
 	b.at(0)
@@ -65,6 +65,9 @@ func TestBrowseWheelAndPaste(t *testing.T) {
 		b.press(step.key)
 		b.at(step.offset)
 	}
+	b.awaitText(`^ *5 `)
+	b.press("\x1b[<0;9;10M\x1b[<0;9;10m") // a click
+	b.at(5)
 	b.tmux("set-buffer", "q", ";", "paste-buffer", "-dp") // pasted text is no command
 	b.press(":")
 	b.tmux("set-buffer", "42", ";", "paste-buffer", "-dp")
@@ -225,9 +228,9 @@ func TestBrowseOutage(t *testing.T) {
 	b.press("j", "j", "f")
 	b.awaitText(full + `at 1325  755 of 3000`)
 	b.press("?", "version", "Enter")
-	b.at(1267)
+	b.awaitText(full + `at 1267 `)
 	b.press("e")
-	b.at(1271)
+	b.awaitText(full + `at 1271 `)
 	b.press("e")
 	b.awaitText(`^all +755 .*\n.*\n` + full + `"payments" +at 1325  755 of 3000.*\n.*q quit`)
 	capture := b.tmux("capture-pane", "-e", "-N", "-p")

@@ -6,7 +6,6 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/service/render"
-	"example.com/jlq/query"
 )
 
 // locate returns the locations of the records of s, which no query has read yet. Every command that prints
@@ -15,7 +14,7 @@ func (a *app) locate(ctx context.Context, s *source, shown render.Shown) (lines 
 	lines = render.NewLines(ctx, s.inputs)
 	formats := make([]func() (frame.Format, error), len(s.names))
 	for i := range formats {
-		formats[i] = private.Of(&query.Query{}).WatchFormat(s.Source, i)
+		formats[i] = private.Of(s.Source).WatchFormat(i)
 	}
 	return lines, func() {
 		for _, in := range s.inputs {

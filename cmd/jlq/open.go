@@ -59,7 +59,8 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		}
 		counting := a.ui.Counting(path)
 		opts := f.options()
-		if opts.Logger = a.logger(); opts.Counting == nil {
+		opts.Logger = a.logger()
+		if opts.Counting == nil {
 			opts.Counting = counting.Set
 		}
 		var log *query.Source

@@ -51,7 +51,7 @@ func (a *app) viewCmd() *cobra.Command {
 	c := &viewCommand{app: a}
 	cmd := &cobra.Command{
 		Use:        "view LOG [OFFSET|@TIME|ID]",
-		SuggestFor: []string{"open", "edit", "less"},
+		SuggestFor: []string{"open", "edit"},
 		Short:      "open a record in your editor, at its line",
 		Long:       viewLong,
 		Example: `  jlq view orders 42
@@ -161,7 +161,7 @@ func (c *viewCommand) find(ctx context.Context, s *source, q *query.Query) (rec 
 // must be the spooled copy. If offset is [reader.UnknownOffset], the record is at position in a plain file.
 // release, if not nil, is called before the editor starts, and may close the log.
 func (a *app) editRecord(ctx context.Context, console *ui.Console, stdin io.Reader, in query.Input, offset uint64, position int64, release func() error) (err error) {
-	place, err := render.Place(ctx, a.ui, in, offset, position)
+	place, err := render.Place(ctx, console, in, offset, position)
 	if err != nil {
 		return err
 	}

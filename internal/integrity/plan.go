@@ -123,7 +123,8 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	defer h.Close() // it was only read
 	blank := &plan{Pair: pair, path: h.Path(), info: h.RecInfo, end: h.RecInfo.Size, rewriteFrom: -1}
 	if e := tableError(h); e != nil {
-		if h, err = r.planTable(blank, e); h == nil {
+		h, err = r.planTable(blank, e)
+		if h == nil {
 			return blank, err
 		}
 		defer h.Close() // it was only read

@@ -2,6 +2,8 @@ package filter
 
 import (
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -203,6 +205,17 @@ func (p *parser) in(start int, left operand) (*expr, error) {
 
 // functions take a path and, except for exists, a string.
 var functions = map[string]op{"exists": opExists, "startswith": opPrefix, "endswith": opSuffix, "contains": opContains}
+
+// Calls returns the start of a call of each function, such as "exists(", in sorted order.
+func Calls() (calls []string) {
+	for _, names := range []iter.Seq[string]{maps.Keys(functions), maps.Keys(conversions), maps.Keys(fieldFunctions)} {
+		for name := range names {
+			calls = append(calls, strings.TrimSuffix(name, "()")+"(")
+		}
+	}
+	slices.Sort(calls)
+	return calls
+}
 
 // peekCall returns the name of the function that is called next, or "".
 func (p *parser) peekCall() string {

@@ -12,9 +12,12 @@ import (
 // pipeline is the arguments of commands that a shell connects with pipes.
 type pipeline [][]string
 
-// command returns a pipeline that prints the selected records.
-func (s *selection) command(c *Config) pipeline {
+// command returns a pipeline that prints the selected records of a range, which may be "".
+func (s *selection) command(c *Config, offsets string) pipeline {
 	cat := append([]string{"jlq", "cat"}, c.Flags...)
+	if offsets != "" {
+		cat = append(cat, "--offset", offsets)
+	}
 	if s.expr != "" {
 		cat = append(cat, "--where", s.expr)
 	}
@@ -82,7 +85,7 @@ func shellWord(text string) string {
 }
 
 func (m *Model) openCommand() {
-	command := m.selection.command(&m.config)
+	command := m.selection.command(&m.config, m.snap.boundsText)
 	m.open(&panel{
 		title: Line{styled("This command prints the same records", strong)}, keys: "y copy, Esc back",
 		layout: func(width int) []Line { return textLines("\n"+command.text(width), Style{}) },

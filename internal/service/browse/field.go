@@ -75,7 +75,7 @@ func (f field) literal() string { return ui.Visible(string(jsonl.AppendCompact(n
 // showRelated replaces the filter, to show all records that share the value as for --related.
 func (m *Model) showRelated(f field) error {
 	if string(f.value) == "null" || string(f.value) == `""` {
-		return errors.New(`null and "" relate to nothing; press f to filter by this value`)
+		return errors.New(`null and "" cannot identify related records; press f to filter by this value`)
 	}
 	return m.push(&selection{expr: f.looselyEqual()})
 }
@@ -114,7 +114,8 @@ func (m *Model) openTopValues(f field) {
 			layout: func(width int) []Line { return countLines(counts, width) },
 		}
 		p.press = func(key string) bool {
-			if f.value = []byte(counts.Groups[p.cursor].Values[0]); key == "Enter" {
+			f.value = []byte(counts.Groups[p.cursor].Values[0])
+			if key == "Enter" {
 				key = "f"
 			}
 			return key != "t" && m.pressOnField(key, f)
@@ -145,7 +146,7 @@ func countLines(counts *query.Counts, width int) (lines []Line) {
 // copy sends text to the clipboard. It escapes the control characters that could act when pasted.
 func (m *Model) copy(what string, text []byte) {
 	if len(text) > maxClipboard {
-		m.complain(fmt.Errorf("%s has %s, which is too much for a terminal's clipboard; press v, or use 'jlq get'", what, ui.Bytes(int64(len(text)))))
+		m.complain(fmt.Errorf("%s is %s, too large for a terminal's clipboard; press v, or use 'jlq get'", what, ui.Bytes(int64(len(text)))))
 		return
 	}
 	var safe []byte
@@ -158,7 +159,8 @@ func (m *Model) copy(what string, text []byte) {
 		}
 		rest = rest[size:]
 	}
-	if m.Host.Copy(safe); len(safe) > len(text) {
+	m.Host.Copy(safe)
+	if len(safe) > len(text) {
 		what += ", with control characters escaped,"
 	}
 	m.say("Sent %s to the terminal's clipboard (%s).", what, ui.Bytes(int64(len(safe))))

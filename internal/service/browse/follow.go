@@ -23,15 +23,24 @@ type follower struct {
 // live reports whether new records appear without a key.
 func (m *Model) live() bool { return m.follower.on || m.snap.copying }
 
+// following reports whether the selection moves to each new record of a log or pipe.
+func (m *Model) following() bool {
+	return m.follower.atEnd && (m.follower.on || m.snap.copying && !m.snap.decoding)
+}
+
 // toggleFollow starts, resumes or ends following.
 func (m *Model) toggleFollow() {
 	if m.selection.rereads() {
 		m.say("A log cannot be followed with --latest or --related.")
 		return
 	}
-	if m.follower.on = !m.follower.on || !m.follower.atEnd; m.follower.on {
-		m.goToEnd()
+	if m.following() {
+		m.follower.on = false
+		m.pause()
+		return
 	}
+	m.follower.on = true
+	m.goToEnd()
 }
 
 // pause lets the selection leave the last record.

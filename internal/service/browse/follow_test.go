@@ -38,7 +38,7 @@ func TestPipe(t *testing.T) {
 		_, err := io.WriteString(w, logLines(from, to))
 		require.NoError(t, err)
 	}
-	v := startViewer(t, Config{Logs: []string{"-"}, Start: "12", SpoolLimit: 8 << 10}, r)
+	v := startViewer(t, Config{Logs: []string{"-"}, Start: "12", SpoolLimit: int64(len(logLines(0, 100)))}, r)
 	write(0, 10)
 	v.until(func() bool { return v.snap.Snapshot != nil && v.snap.Records() == 10 })
 	write(10, 20)
@@ -76,6 +76,16 @@ func TestRotationAndTruncation(t *testing.T) {
 	v.press("g").selects(700).shows("truncated", "30 records")
 }
 
+func TestNumberedSetHasNoGapAfterARotation(t *testing.T) {
+	path := newFile(t, logLines(2, 4))
+	appendTo(t, path+".1.gz", packed(t, logLines(0, 2)))
+	v := viewWith(t, Config{Logs: []string{path, path + ".1.gz"}, Follow: true})
+	require.NoError(t, os.Rename(newFile(t, packed(t, logLines(2, 4))), path+".1.gz"))
+	require.NoError(t, os.Rename(newFile(t, logLines(4, 7)), path))
+	v.until(func() bool { return v.idle() && !v.snap.copying && v.snap.Records() == 5 })
+	v.press("g").selects(2).press("j", "j").selects(4)
+}
+
 func TestTrimAndReplacement(t *testing.T) {
 	path := newPartition(t, logLines(0, 800))
 	v := view(t, path).press("g")
@@ -103,7 +113,11 @@ func TestKeysSeeNewRecords(t *testing.T) {
 	appendTo(t, path, logLines(100, 105))
 	all.enter("/event 103").selects(103)
 	latest.press("g").shows("outdated").press("G").selects(104).press("g").selects(95)
-	last.press("g").selects(97).shows(" 8 records")
+	last.press("g").selects(97).shows(" 8 records").press("c").shows("--offset 97: ")
+
+	require.NoError(t, os.WriteFile(path, []byte(logLines(200, 210)), 0o600))
+	last.press("Esc", "g").selects(207)
+	require.Empty(t, all.press("v").shows("truncated").edited)
 
 	path = newFile(t, packed(t, logLines(0, 10)))
 	decoded := view(t, path)
@@ -135,4 +149,9 @@ func TestDeletionLeavesTheOtherLogs(t *testing.T) {
 	v.press("G").shows(" 20 records")
 	require.NoError(t, os.RemoveAll(other))
 	v.press("G").selects(9).shows("was deleted", " 10 records")
+	require.NoError(t, os.RemoveAll(orders))
+	v.press("G").shows("unreadable")
+	require.NoError(t, topic.Create(orders, 1, nil))
+	storeLines(t, topic.PartitionPath(orders, 0), logLines(30, 40))
+	v.press("G").selects(39)
 }

@@ -79,7 +79,8 @@ func (f *rowFormat) toggleColumn(path string) error {
 			names = append(names, c.field)
 		}
 	}
-	if f.fixed = true; len(names) < len(f.columns) {
+	f.fixed = true
+	if len(names) < len(f.columns) {
 		return f.setColumns(names)
 	}
 	return f.setColumns(append([]string{path}, names...)) // the end of a table may be out of view
@@ -117,7 +118,8 @@ func (f *rowFormat) measure(rows []*row, several bool, width int) {
 		return r.Gap == nil && rows[0].Gap == nil && r.Origin.Name != rows[0].Origin.Name
 	})
 	for _, r := range rows {
-		if f.nameWidth = max(f.nameWidth, plain(r.name()).Width()); several {
+		f.nameWidth = max(f.nameWidth, plain(r.name()).Width())
+		if several {
 			f.sourceWidth = max(f.sourceWidth, sourceOf(r).Width())
 		}
 		for i, cell := range f.cells(r) {
@@ -242,7 +244,8 @@ func (f *rowFormat) content(r *row) []Line {
 // lines returns at most height lines for a row.
 func (f *rowFormat) lines(r *row, s *search, width, height int) (lines []Line) {
 	for _, line := range f.content(r) {
-		if line = line.highlight(s); f.wrap {
+		line = line.highlight(s)
+		if f.wrap {
 			lines = append(lines, line.wrap(width-f.gutterWidth())...)
 		} else {
 			lines = append(lines, line.skip(f.left))

@@ -72,23 +72,23 @@ func keyHints(list string) (line Line) {
 // statusLine returns the log and the filter on the left, and the state on the right.
 func (m *Model) statusLine() Line {
 	var states []string
-	if t := m.shownTask(); t != nil && time.Since(t.began) > quietTime {
+	if t := m.urgentTask(); t != nil && t.visible() {
 		states = append(states, t.progress()+" (Esc)")
 	} else if m.snap.decoding {
-		states = append(states, "decoding "+ui.Bytes(m.logs.spooled.Load())+" (Esc)")
+		states = append(states, "decoding "+ui.Bytes(m.logs.spooled.Load()))
 	} else if m.snap.copying {
 		states = append(states, "read "+ui.Bytes(m.logs.spooled.Load()))
 	}
 	if n := len(m.notices.all()); n > 0 {
 		states = append(states, ui.Count(n, "notice")+" (m)")
 	}
-	if m.halted[jobAfter] || m.halted[jobBefore] || m.snap.cut {
+	if m.halted[jobAfter] || m.halted[jobBefore] || m.halted[jobNew] || m.snap.cut {
 		states = append(states, "incomplete")
 	}
 	switch {
-	case m.unreadable:
+	case m.unreadable, m.halted[jobWatch]:
 		states = append(states, "unreadable")
-	case m.outdated():
+	case m.outdated(), m.snap.outdated:
 		states = append(states, "outdated (G)")
 	case !m.live(), m.snap.decoding:
 	case m.follower.atEnd:
@@ -116,7 +116,8 @@ func (m *Model) statusLine() Line {
 		if m.selection.related != "" {
 			text += ", related by " + m.selection.related
 		}
-		if left = append(left, plain(" & "+text)); left.width()+right.Width() > m.width {
+		left = append(left, plain(" & "+text))
+		if left.width()+right.Width() > m.width {
 			left = left[1:] // the filter matters more
 		}
 	}

@@ -13,11 +13,12 @@ import (
 	"example.com/jlq/reader"
 )
 
-// goal is a jump or a search. It starts with the next snapshot, so that it covers the newest records.
+// goal is a jump, a search or an edit. It starts with the next snapshot, so that it covers the newest records.
 type goal struct {
-	start    func() // starts jobSeek, and clears the goal unless it may have to start again
-	needs    need
-	relative bool // it starts from the selected row
+	start     func() // must clear the goal, at once or in the update of jobSeek
+	needs     need
+	relative  bool // it starts from the selected row
+	refreshed bool // a snapshot was taken for it
 }
 
 // need is how much of the streams a goal must wait for.
@@ -29,17 +30,19 @@ const (
 	wholePipes      // and the pipes, which may never end
 )
 
-// aim makes g the goal.
-func (m *Model) aim(g *goal) {
+// setGoal makes g the goal.
+func (m *Model) setGoal(g *goal) {
 	m.stop(jobSeek)
-	m.goal, m.busySince = g, time.Now()
-	m.refresh(0)
+	m.goal = g
+	m.busySince = time.Now()
+	m.window.pending = 0
+	m.markStale()
 }
 
-// pursue starts the goal, if there is one and the snapshot suffices.
-func (m *Model) pursue() {
+// startGoal starts the goal, if there is one and the snapshot suffices.
+func (m *Model) startGoal() {
 	switch g := m.goal; {
-	case g == nil, m.tasks[jobSeek] != nil:
+	case g == nil, !g.refreshed, m.snap.Snapshot == nil, m.tasks[jobSeek] != nil:
 	case g.needs >= wholeFiles && m.snap.decoding, g.needs == wholePipes && m.snap.copying:
 	default:
 		g.start()
@@ -55,11 +58,12 @@ func (m *Model) jump(needs need, above int, find func(*task) (paging.Place, erro
 			first := m.window.edges[after] == nil
 			if err != nil && (t.snap.decoding || first && t.snap.copying) { // the record may still arrive
 				if m.snap != t.snap {
-					m.pursue()
+					m.startGoal()
 				}
 				return
 			}
-			if m.goal = nil; err != nil {
+			m.goal = nil
+			if err != nil {
 				m.complain(err)
 			}
 			if at != nil {
@@ -69,7 +73,7 @@ func (m *Model) jump(needs need, above int, find func(*task) (paging.Place, erro
 			}
 		}, nil
 	}
-	m.aim(&goal{needs: needs, start: func() { m.start(jobSeek, "seeking", work) }})
+	m.setGoal(&goal{needs: needs, start: func() { m.start(jobSeek, "seeking", work) }})
 }
 
 // needOf returns what a jump to a position waits for. at is nil for a percentage.
@@ -83,10 +87,16 @@ func (m *Model) needOf(at *query.Range) need {
 	return wholeFiles
 }
 
-// abandon gives up the goal.
-func (m *Model) abandon() {
+// cancelGoal gives up the goal.
+func (m *Model) cancelGoal() {
 	m.stop(jobSeek)
-	if m.goal = nil; m.window.edges[after] == nil {
+	m.goal = nil
+	switch w := &m.window; {
+	case w.edges[after] != nil:
+	case w.previous != nil:
+		m.moveTo(w.previous, m.height/3)
+		m.haltLoading()
+	default:
 		m.goToEnd()
 	}
 }

@@ -65,7 +65,8 @@ func (h *histogram) SetOrigin(origin jsonl.Origin, _ int) { h.origin = origin }
 // Add implements [query.Aggregator].
 func (h *histogram) Add(record []byte) {
 	counts, at, timed := bandCounts{allBand: 1}, time.Time{}, false
-	if record = jsonl.SkipBOM(record); h.structure.Check(record) == nil {
+	record = jsonl.SkipBOM(record)
+	if h.structure.Check(record) == nil {
 		keys := h.sequences.Find(record, &h.structure)
 		if keys != nil && keys.Data == nil && h.samples < maxSamples {
 			keys.Data = h // marks it as seen
@@ -84,7 +85,8 @@ func (h *histogram) Add(record []byte) {
 	if h.origin.Replaces(record, h.timeField, at, timed) {
 		at, timed = h.origin.Time, true
 	}
-	if h.total.add(&counts); timed {
+	h.total.add(&counts)
+	if timed {
 		ms := at.UnixMilli()
 		h.first, h.last = min(h.first, ms), max(h.last, ms)
 		h.put(ms, counts)
@@ -163,7 +165,7 @@ func (m *Model) resetSurvey() {
 // surveyWithheld reports whether only the key H starts the survey.
 func (m *Model) surveyWithheld() bool {
 	if !m.snap.End.Counted() {
-		return m.halted[jobCount]
+		return m.halted[jobCountLines]
 	}
 	return m.halted[jobSurvey] || m.snap.remote && !m.survey.asked && m.snap.Records() > maxRemoteSurvey
 }
@@ -174,11 +176,12 @@ func (m *Model) planSurvey() {
 		return
 	}
 	from, label := m.survey.end, ""
-	if from == nil {
+	first := from == nil
+	if first {
 		from, label = m.snap.Start, "histogram"
 	}
 	m.start(jobSurvey, label, func(t *task) (Update, error) {
-		t.wholeLog = label != ""
+		t.wholeLog = first
 		if _, err := t.snap.Restrict(t.ctx, &t.query, from); err != nil {
 			return nil, err
 		}
@@ -186,7 +189,8 @@ func (m *Model) planSurvey() {
 		h, _, err := query.Aggregate(t.ctx, t.snap.Source, &t.query, func() *histogram { return newHistogram(t.query.Times.Field) })
 		return func() {
 			m.fields.addAll(h.fields)
-			if m.survey.end = t.snap.End; m.survey.histogram == nil {
+			m.survey.end = t.snap.End
+			if m.survey.histogram == nil {
 				m.survey.histogram = h
 			} else {
 				m.survey.Merge(h)

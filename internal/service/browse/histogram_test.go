@@ -11,7 +11,8 @@ func TestHistogramStaysBoundedAndEven(t *testing.T) {
 	total, part := newHistogram(""), newHistogram("")
 	part.Add([]byte("no time"))
 	for n := range records {
-		if part.Add([]byte(logLine(n))); n%1024 == 1023 {
+		part.Add([]byte(logLine(n)))
+		if n%1024 == 1023 {
 			total.Merge(part)
 			part.Reset()
 		}

@@ -85,7 +85,8 @@ func abridge(dst, value []byte, room int) []byte {
 		if value[0] == '{' {
 			dst = append(abridge(dst, it.key, room/8), ':')
 		}
-		if dst = abridge(dst, it.value, room/8); full {
+		dst = abridge(dst, it.value, room/8)
+		if full {
 			break
 		}
 	}

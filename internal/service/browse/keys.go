@@ -11,7 +11,7 @@ import (
 )
 
 // KeyHelp lists the keys, in lines of at most 80 columns.
-const KeyHelp = `  j k, arrows, wheel   move and scroll; a click selects a row, or a time above
+const KeyHelp = `  j k, arrows, wheel   move and scroll; click a row or the histogram
   Space b, d u, g G    move by a page, by half a page, to the start or end
   :                    go to an offset, a record ID, @TIME or a percentage
   / ?, n N             search down or up for text or a regexp; repeat, reverse
@@ -48,15 +48,17 @@ const (
 // Press handles a key: one character, or a name such as Enter, PgDn, Ctrl-C or WheelUp.
 func (m *Model) Press(key string) {
 	defer m.plan()
-	if m.message = nil; m.prompt != nil {
+	m.message = nil
+	if m.prompt != nil {
 		m.pressInPrompt(key)
 		return
 	}
 	if time.Since(m.refreshed) > keyRefresh {
 		m.stale.Store(true)
 	}
-	const searchHint = "Text or a regular expression, in any case. Empty repeats the last search."
-	switch key = cmp.Or(synonyms[key], key); key {
+	const searchHint = "Text or a regular expression, ignoring case. Empty repeats the last search."
+	key = cmp.Or(synonyms[key], key)
+	switch key {
 	case "q":
 		m.quit = true
 	case "Esc":
@@ -70,7 +72,10 @@ func (m *Model) Press(key string) {
 	case "c":
 		m.openCommand()
 	case "v":
-		m.edit()
+		if len(m.window.rows) > 0 {
+			m.pause()
+			m.setGoal(&goal{start: m.edit, relative: true}) // the file may no longer have the record
+		}
 	case "/":
 		m.ask(key, searchHint, func(text string) error { return m.searchFor(text, after) })
 	case "?":
@@ -145,7 +150,8 @@ func (m *Model) pressInList(key string) {
 		m.goToEnd()
 	case ":":
 		m.ask(key, "An offset, -N, a record ID, @TIME, @HH:MM on this record's date, or N%.", func(text string) error {
-			if text = strings.TrimSpace(text); text == "" || text == "q" {
+			text = strings.TrimSpace(text)
+			if text == "" || text == "q" {
 				m.quit = text == "q"
 				return nil
 			}
@@ -158,7 +164,8 @@ func (m *Model) pressInList(key string) {
 	case "F":
 		m.toggleFollow()
 	case "H":
-		m.survey.asked, m.halted[jobCount], m.halted[jobSurvey] = true, false, false
+		m.survey.asked = true
+		m.halted[jobCountLines], m.halted[jobSurvey] = false, false
 	case "Enter":
 		m.openRecord()
 	case "y":
@@ -166,20 +173,17 @@ func (m *Model) pressInList(key string) {
 	}
 }
 
-// cancelTask cancels the task that the status line shows, and reports whether there is one.
+// cancelTask cancels the task that the user waits for or sees, and reports whether there is one.
 func (m *Model) cancelTask() bool {
-	switch t := m.shownTask(); {
+	switch t := m.urgentTask(); {
 	case m.snap.Snapshot == nil:
 		return false
 	case m.goal != nil || m.tasks[jobSeek] != nil:
-		m.abandon()
-	case t == nil:
+		m.cancelGoal()
+	case t == nil, t.job >= firstBackgroundJob && !t.visible():
 		return false
 	case t.job == jobAfter || t.job == jobBefore:
-		// The other side and the histogram would continue the same scan.
-		m.reset(jobAfter, jobBefore, jobSurvey)
-		m.halted[jobAfter], m.halted[jobBefore] = !m.exhausted(after), !m.exhausted(before)
-		m.halted[jobSurvey] = m.survey.histogram == nil
+		m.haltLoading()
 	default:
 		m.stop(t.job)
 		m.halted[t.job] = true
@@ -193,14 +197,14 @@ func (m *Model) back() {
 	switch last := len(m.earlier) - 1; {
 	case m.panel() != nil && m.tasks[jobDetail] == nil:
 		m.panels = slices.Delete(m.panels, len(m.panels)-1, len(m.panels))
+	case m.snap.Snapshot == nil, m.snap.decoding && m.goal == nil && last < 0:
+		m.snap.stopCopies()
 	case m.cancelTask():
 	case last >= 0:
 		m.choose(m.earlier[last])
 		m.earlier = m.earlier[:last]
 	case m.search != nil:
 		m.search = nil
-	case m.snap.decoding:
-		m.snap.stopDecoding()
 	default:
 		m.follower.on = false
 	}
@@ -215,11 +219,11 @@ func (m *Model) interrupt() bool {
 
 // edit opens the editor at the selected record.
 func (m *Model) edit() {
+	m.goal = nil
 	r, _ := m.window.selected()
 	if r == nil || m.snap.inputs[r.log()].Log == nil {
 		return
 	}
-	m.pause()
 	in := m.snap.inputs[r.log()]
 	moved, err := private.Of(in.Log).Rotated()
 	if moved {
@@ -228,7 +232,8 @@ func (m *Model) edit() {
 	if err == nil {
 		err = m.Host.Release(func() error { return m.config.Edit(m.ctx, in, r.ID.Offset, r.Position) })
 	}
-	if m.markStale(); err != nil {
+	m.markStale()
+	if err != nil {
 		m.complain(err)
 	}
 }

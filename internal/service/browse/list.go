@@ -85,7 +85,7 @@ func (m *Model) listLines() []Line {
 func (m *Model) whyEmpty() string {
 	switch {
 	case m.goal != nil && m.snap.copying && time.Since(m.busySince) > quietTime:
-		return "Waiting for more of the input."
+		return "Waiting for more of the input. Esc shows what has arrived."
 	case m.Busy():
 		return ""
 	case !m.exhausted(after) || !m.exhausted(before):
@@ -134,9 +134,11 @@ func (m *Model) scroll(n, above int) {
 	}
 	m.halted[toward.job()] = false
 	w := &m.window
-	if r, cursor := w.selected(); r != nil {
-		w.cursor, w.above = min(max(cursor+n, 0), len(w.rows)-1), above
+	if n*w.pending < 0 {
+		w.pending = 0
 	}
+	w.step(n)
+	w.above = above
 }
 
 // move moves the selection by n rows, and scrolls only as far as that requires.

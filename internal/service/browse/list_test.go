@@ -18,6 +18,7 @@ import (
 )
 
 func TestPagesShowEveryRecordOnce(t *testing.T) {
+	testplan.Slow(t)
 	const records = 600 // more than the window holds
 	event := regexp.MustCompile(`event (\d+)\.`)
 	eachKind(t, records, func(t *testing.T, v *viewer) {
@@ -48,6 +49,7 @@ func TestPagesShowEveryRecordOnce(t *testing.T) {
 
 func TestGoTo(t *testing.T) {
 	eachKind(t, 600, func(t *testing.T, v *viewer) {
+		v.press("g").typed(strings.Repeat("j", 199)).press("j").selects(200) // faster than rows load
 		v.press("g").selects(0).press("k", "j", "Down", "WheelDown").selects(5)
 		v.enter(":@2026-03-02T08:02:03Z").selects(123).press("k").selects(122)
 		v.enter(":@08:05").selects(300)
@@ -112,6 +114,9 @@ func TestEscapeCancelsAScan(t *testing.T) {
 	v.typed("?event 3.").Press("Enter")
 	v.press("Esc").shows("Canceled").selects(599)
 
+	v.enter(":300").typed("&k1").Press("Enter")
+	v.press("Esc", "j").selects(301).enter("&").press("G")
+
 	v.typed("&error").Press("Enter")
 	v.until(func() bool { return v.tasks[jobBefore] != nil })
 	v.press("Esc").shows("incomplete", "H computes the histogram", "The read stopped")
@@ -165,7 +170,7 @@ func TestLargeFileGetsItsOffsetsLater(t *testing.T) {
 	testplan.Slow(t)
 	const filler = 17_000
 	v := startViewer(t, Config{Logs: []string{newFile(t, strings.Repeat(strings.Repeat("x", 4095)+"\n", filler)+logLines(0, 300))}}, nil)
-	v.halted[jobCount] = true
+	v.halted[jobCountLines] = true
 	v.until(v.idle)
 	v.selects(299).shows(`^… .*event 299`).press("g").shows(`^ *0 \[not JSON`).press("G", "PgUp", "E", "E").selects(207)
 	v.enter("&.user.id == 9").selects(209).enter("&")
@@ -173,7 +178,8 @@ func TestLargeFileGetsItsOffsetsLater(t *testing.T) {
 	v.press("H").selects(209).shows(`^17209 .*event 209`, "17300 records").press("PgDn", "PgDn", "E").shows("at 17207")
 }
 
-// Keys arrive at any moment, also before the first snapshot.
+// Keys arrive at any moment, also before the first snapshot. The seed fixes the keys, but not
+// the order of the updates.
 func TestRandomKeys(t *testing.T) {
 	random := testplan.Rand(t)
 	keys := strings.Fields("j k b d u g G PgDn Left Right w e E n N F H Enter Enter Enter Esc Esc Tab Up f x a t r y v c h m /1 ?é &k1 &.user & :5 :50% :@08:01")

@@ -20,6 +20,7 @@ type logSet struct {
 	config  *Config
 	notices *noticeLog
 	changed func() // called when a temporary copy has grown or is complete
+	onPanic func() // deferred by each goroutine
 
 	decoders chan struct{} // limits the files that are decoded at once, and so the memory
 	spooled  atomic.Int64  // bytes
@@ -45,8 +46,8 @@ type member struct {
 	outcome atomic.Pointer[error] // nil until the copy has ended
 }
 
-func newLogSet(ctx context.Context, c *Config, notices *noticeLog, changed func()) *logSet {
-	return &logSet{ctx: ctx, config: c, notices: notices, changed: changed, decoders: make(chan struct{}, 2), open: map[*member]bool{}}
+func newLogSet(ctx context.Context, c *Config, notices *noticeLog, changed, onPanic func()) *logSet {
+	return &logSet{ctx: ctx, config: c, notices: notices, changed: changed, onPanic: onPanic, decoders: make(chan struct{}, 2), open: map[*member]bool{}}
 }
 
 // openAll returns a snapshot that has only its members.
@@ -76,7 +77,7 @@ func (l *logSet) openMember(path string, follow bool) (*member, error) {
 	l.mu.Unlock()
 	if source.Streamed() {
 		err = l.spool(m, source, follow)
-	} else if m.source, err = private.Of(&query.Query{}).Pin(source); err == nil {
+	} else if m.source, err = private.Of(source).Pin(); err == nil {
 		m.closers = append(m.closers, m.source.Close)
 	}
 	if err != nil {
@@ -87,13 +88,15 @@ func (l *logSet) openMember(path string, follow bool) (*member, error) {
 
 // spool starts to copy a stream to a temporary file.
 func (l *logSet) spool(m *member, stream *query.Source, follow bool) error {
-	file, err := private.Of(&query.Query{}).NewSpool(stream)
+	file, err := private.Of(stream).NewSpool()
 	if err != nil {
 		return err
 	}
-	m.source, m.copied, m.frozen = file.Source(), true, file.Grows() && !follow
+	m.source, m.copied = file.Source(), true
+	m.frozen = file.Grows() && !follow
 	ctx, cancel := context.WithCancelCause(l.ctx)
-	m.endless, m.stop = file.Piped() || file.Grows() && follow, cancel
+	m.endless = file.Piped() || file.Grows() && follow
+	m.stop = cancel
 	var copying sync.WaitGroup
 	var size int64
 	m.closers = append(m.closers, func() error {
@@ -109,15 +112,20 @@ func (l *logSet) spool(m *member, stream *query.Source, follow bool) error {
 	}
 	wrote := func(bytes int) error {
 		l.changed()
-		if size += int64(bytes); l.spooled.Add(int64(bytes)) < l.config.SpoolLimit {
+		size += int64(bytes)
+		if l.spooled.Add(int64(bytes)) < l.config.SpoolLimit {
 			return nil
 		}
-		return fmt.Errorf("the temporary copy has reached --spool-limit %s", human.Size(l.config.SpoolLimit))
+		return fmt.Errorf("the temporary copy has reached --spool-limit %s; raise it to read more", human.Size(l.config.SpoolLimit))
 	}
 	copying.Go(func() {
+		defer l.onPanic()
 		if !m.endless {
-			l.decoders <- struct{}{}
-			defer func() { <-l.decoders }()
+			select {
+			case l.decoders <- struct{}{}:
+				defer func() { <-l.decoders }()
+			case <-ctx.Done(): // Fill returns the cause
+			}
 		}
 		err := file.Fill(ctx, follow, func(e query.Event) { l.notices.event(e, true) }, wrote)
 		if err != nil && !errors.Is(err, context.Canceled) {
@@ -131,7 +139,8 @@ func (l *logSet) spool(m *member, stream *query.Source, follow bool) error {
 
 // countProgress returns how many bytes of a file are counted, or zeros if no count is running.
 func (l *logSet) countProgress() (done, total int64) {
-	if done, total = l.countedBytes.Load(), l.countedSize.Load(); done == total {
+	done, total = l.countedBytes.Load(), l.countedSize.Load()
+	if done == total {
 		return 0, 0
 	}
 	return done, total

@@ -1,9 +1,9 @@
 // Package browse is the model of the viewer behind 'jlq browse'. It takes keys and returns
 // lines of styled text. Package screen connects it to a terminal.
 //
-// One goroutine owns a [Model], and never reads a log. Each read is a task, which works on an
-// immutable snapshot and sends its results back as updates. After each key and update,
-// [Model.plan] starts the tasks that the state calls for. An idle model has no task and no timer.
+// One goroutine owns a [Model], and reads a log only to start an editor. Every other read is a task,
+// which works on an immutable snapshot and sends its results back as updates. After each key and
+// update, [Model.plan] starts the tasks that the state calls for. An idle model has no task and no timer.
 package browse
 
 import (
@@ -32,7 +32,8 @@ type Config struct {
 
 	Query      query.Query // Range, Times, Order, Latest, Related and NoSearchIndex apply
 	Where      string      // the first filter, as an expression; Query.Related belongs to it
-	Flags      []string    // the arguments that give 'jlq cat' the same input and Query, apart from Related
+	Range      string      // the text of Query.Range, or ""
+	Flags      []string    // the arguments that give 'jlq cat' the same input and Query, apart from Range and Related
 	Start      string      // a position, as [CheckPosition] accepts it; "" is the end
 	Columns    []string    // fields
 	Follow     bool
@@ -113,7 +114,7 @@ func New(ctx context.Context, c Config) (_ *Model, err error) {
 	}
 	m.ctx, m.cancel = context.WithCancel(ctx)
 	m.notices = newNoticeLog(c.Console, m.wake)
-	m.logs = newLogSet(m.ctx, &m.config, m.notices, m.markStale)
+	m.logs = newLogSet(m.ctx, &m.config, m.notices, m.markStale, m.forwardPanic)
 	m.follower.on = c.Follow
 	m.remember("&", m.selection.text())
 	if m.snap, err = m.logs.openAll(); err == nil {
@@ -153,7 +154,7 @@ func (m *Model) Done() (bool, error) { return m.quit, m.err }
 
 // Busy reports whether the result of a key is still being read.
 func (m *Model) Busy() bool {
-	return m.goal != nil || slices.ContainsFunc(m.tasks[:jobCount], func(t *task) bool { return t != nil })
+	return m.goal != nil || slices.ContainsFunc(m.tasks[:firstBackgroundJob], func(t *task) bool { return t != nil })
 }
 
 // BusySince returns when the latest of that work began.
@@ -161,7 +162,7 @@ func (m *Model) BusySince() time.Time { return m.busySince }
 
 // Working reports whether the screen shows progress, which changes without an update.
 func (m *Model) Working() bool {
-	return m.shownTask() != nil || m.goal != nil && time.Since(m.busySince) < time.Second
+	return m.urgentTask() != nil || m.goal != nil && time.Since(m.busySince) < time.Second
 }
 
 // wake makes the owner call plan. It may be called on any goroutine.
@@ -185,7 +186,7 @@ func (m *Model) plan() {
 		m.message = Line{styled(text, warning)}
 	}
 	if m.tasks[jobRefresh] == nil && m.stale.Load() {
-		m.refresh(refreshInterval - time.Since(m.refreshed))
+		m.refresh()
 	}
 	if m.snap.Snapshot == nil {
 		return
@@ -201,8 +202,8 @@ func (m *Model) plan() {
 		}
 		return
 	}
-	if !m.snap.End.Counted() && !m.counted && m.may(jobCount) {
-		m.start(jobCount, "counting lines", func(t *task) (Update, error) {
+	if !m.snap.End.Counted() && !m.counted && m.may(jobCountLines) {
+		m.start(jobCountLines, "counting lines", func(t *task) (Update, error) {
 			_, err := t.snap.count(t.ctx, t.query)
 			return func() {
 				m.counted = true
@@ -217,33 +218,37 @@ func (m *Model) plan() {
 // refreshInterval limits how often a busy log is examined.
 const refreshInterval = 50 * time.Millisecond
 
-// refresh takes a new snapshot after a delay, and then pursues the goal.
-func (m *Model) refresh(delay time.Duration) {
+// refresh takes a new snapshot, and then starts the goal. It is never canceled before Close,
+// because only its update takes over the logs that it opens.
+func (m *Model) refresh() {
 	m.stale.Store(false)
-	opts := refreshOptions{count: m.counted, follow: m.follower.on, advance: m.follower.atEnd}
-	label := ""
-	if m.goal != nil {
-		label, opts.reread = "reading", m.reread
+	opts := refreshOptions{count: m.counted, follow: m.follower.on, advance: m.follower.atEnd, reread: m.reread}
+	m.reread = false
+	g, delay := m.goal, refreshInterval-time.Since(m.refreshed)
+	if g != nil && !g.refreshed {
+		delay = 0
 	}
-	m.start(jobRefresh, label, func(t *task) (Update, error) {
+	m.start(jobRefresh, "reading", func(t *task) (Update, error) {
 		t.sleep(delay)
 		next, err := m.logs.refresh(t.ctx, t.snap, t.query, opts)
 		return func() {
 			if m.unreadable && err == nil {
 				m.say("The log is readable again.")
 			}
-			m.refreshed, m.unreadable, m.reread = time.Now(), err != nil, false
+			m.refreshed = time.Now()
+			m.unreadable = err != nil
+			if g != nil {
+				g.refreshed = true
+			}
 			switch {
 			case err != nil && m.snap.Snapshot == nil:
 				m.quit, m.err = true, err
 			case err != nil:
 				m.notices.add(err.Error())
-				m.pursue()
-			case next.Snapshot == nil:
-				m.snap = next
+				m.startGoal()
 			default:
 				m.adopt(next)
-				m.pursue()
+				m.startGoal()
 			}
 		}, nil
 	})
@@ -252,15 +257,11 @@ func (m *Model) refresh(delay time.Duration) {
 // adopt replaces the snapshot.
 func (m *Model) adopt(next *snapshot) {
 	old := m.snap
-	m.snap, m.counted = next, next.End.Counted() || m.counted
-	switch {
-	case old.Snapshot == nil:
-		m.config.Query.Range = next.absolute(m.config.Query.Range)
-		m.selection.query.Range = m.config.Query.Range
-	case !slices.Equal(old.members, next.members[:min(len(old.members), len(next.members))]):
-		// No position in the old logs means anything in the new ones.
+	m.snap = next
+	reopened := !next.continues(old)
+	if reopened {
 		for j := range jobs {
-			m.stop(j)
+			m.reset(j)
 		}
 		users := m.running
 		m.running = new(sync.WaitGroup)
@@ -268,9 +269,16 @@ func (m *Model) adopt(next *snapshot) {
 			users.Wait()
 			m.logs.closeReplaced(old, next)
 		})
-		m.counted, m.halted, m.panels, m.window = next.End.Counted(), [jobs]bool{}, nil, window{}
+	}
+	m.counted = m.counted || next.Snapshot != nil && next.End.Counted()
+	switch {
+	case old.Snapshot == nil:
+	case reopened: // positions in the old logs do not apply to the new ones
+		m.panels = nil
+		m.window = window{}
+		m.follower.pausedAt = nil
 		m.choose(m.selection)
-	case old.copying && !next.copying && len(next.members) > 1 && m.goal == nil:
+	case old.copying && !next.copying && len(next.members) > 1 && (m.goal == nil || !m.goal.relative):
 		m.choose(m.selection) // the records that came last may belong between the rows
 	case !maps.Equal(old.Start, next.Start):
 		m.resetSurvey()

@@ -64,7 +64,8 @@ func (l *noticeLog) event(e query.Event, wholeLog bool) {
 	if hint != "" {
 		text += "; " + hint
 	}
-	if l.add(text); ofFilter {
+	l.add(text)
+	if ofFilter {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.ofFilter = append(l.ofFilter, text)
@@ -80,6 +81,9 @@ func (l *noticeLog) forgetFilter() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.texts = slices.DeleteFunc(l.texts, func(text string) bool { return slices.Contains(l.ofFilter, text) })
+	if slices.Contains(l.ofFilter, l.latest) {
+		l.latest = ""
+	}
 	l.ofFilter = nil
 }
 

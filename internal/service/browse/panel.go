@@ -63,7 +63,8 @@ func (p *panel) view(width, height int, s *search) []Line {
 		lines[0] = append(p.title.fit(width-place.Width()), place)
 	}
 	for i, line := range p.lines[p.top:min(p.top+height, len(p.lines))] {
-		if line = line.highlight(s).fit(width); p.selects && p.top+i == p.cursor {
+		line = line.highlight(s).fit(width)
+		if p.selects && p.top+i == p.cursor {
 			line = line.inverted()
 		}
 		lines[1+i] = line
@@ -76,7 +77,8 @@ func (p *panel) move(n int) {
 	if !p.selects {
 		p.cursor = p.top
 	}
-	if p.cursor = min(max(p.cursor+n, 0), len(p.lines)-1); !p.selects || n < -1 || n > 1 {
+	p.cursor = min(max(p.cursor+n, 0), len(p.lines)-1)
+	if !p.selects || n < -1 || n > 1 {
 		p.top += n
 	}
 }
@@ -91,7 +93,8 @@ func (p *panel) find(pattern *search, s side) bool {
 	for tried := 0; tried < len(p.lines); tried++ {
 		p.cursor = (p.cursor + step + len(p.lines)) % len(p.lines)
 		if n := len(p.lines); p.reveal != nil && p.reveal(pattern) {
-			if revealed++; revealed == maxRevealed {
+			revealed++
+			if revealed == maxRevealed {
 				return true // the match is in this value, but perhaps on no single line
 			}
 			if s == before {

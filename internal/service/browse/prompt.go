@@ -78,7 +78,7 @@ func (m *Model) askFilter() {
 		}
 	}
 	m.ask("&", `Words, or an expression such as .status >= 500. Tab completes. Empty clears.`, m.filterBy)
-	m.prompt.fields = append(slices.Sorted(maps.Keys(m.fields)), functions...)
+	m.prompt.fields = append(slices.Sorted(maps.Keys(m.fields)), filter.Calls()...)
 }
 
 // Paste inserts text into the prompt, if one is open. Pasted text never acts as keys.

@@ -106,7 +106,8 @@ func (rm *rowMaker) make(item *paging.Item) *row {
 	rm.mu.Unlock()
 	r.time, _ = (*jsonl.Origin)(&r.Origin).TimeOf(item.Data, rm.timeField)
 	value := jsonValue(item.Data)
-	if r.valid = value != nil; !r.valid {
+	r.valid = value != nil
+	if !r.valid {
 		r.Data = bytes.Clone(item.Data[:min(r.size, rowBytes)])
 		return r
 	}
@@ -118,7 +119,8 @@ func (rm *rowMaker) make(item *paging.Item) *row {
 
 // jsonValue returns the value in a line, or nil if the line is not JSON.
 func jsonValue(line []byte) []byte {
-	if line = jsonl.SkipBOM(line); jsonl.CheckText(line) != nil {
+	line = jsonl.SkipBOM(line)
+	if jsonl.CheckText(line) != nil {
 		return nil
 	}
 	return bytes.TrimSpace(line)
@@ -131,6 +133,7 @@ func (m *Model) withRecord(use func(r *row, record []byte) Update) {
 		return
 	}
 	r := *selected
+	m.window.pending = 0
 	m.start(jobDetail, "reading", func(t *task) (Update, error) {
 		switch {
 		case r.Gap != nil:

@@ -57,7 +57,7 @@ func (m *Model) searchAgain(opposite bool) {
 	}
 	s := pattern.side
 	if opposite {
-		s = 1 - s
+		s = s.opposite()
 	}
 	if p := m.panel(); p != nil {
 		if !p.find(pattern, s) {
@@ -136,19 +136,21 @@ type target struct {
 func (m *Model) find(s side, wanted target) {
 	if m.window.edges[s] != nil {
 		m.pause()
-		m.aim(&goal{needs: wholeFiles, relative: true, start: func() { m.startFind(s, wanted) }})
+		m.setGoal(&goal{needs: wholeFiles, relative: true, start: func() { m.startFind(s, wanted) }})
 	}
 }
 
 func (m *Model) startFind(s side, wanted target) {
 	at := m.window.placeOf(s)
-	if m.goal = nil; m.snap.copying || m.snap.cut {
+	m.goal = nil
+	if m.snap.copying || m.snap.cut || m.snap.outdated || m.outdated() {
 		wanted.absent += " The input has not been read to its end."
 	}
 	m.start(jobSeek, "searching", func(t *task) (Update, error) {
 		// In a merge, only the records between the targets show how far the other logs have come.
 		// With Related, a narrower query would select other values.
-		if t.query.Reverse = s == before; wanted.narrow != nil && len(t.snap.End) == 1 && t.query.Related == "" {
+		t.query.Reverse = s == before
+		if wanted.narrow != nil && len(t.snap.End) == 1 && t.query.Related == "" {
 			wanted.narrow(&t.query)
 		}
 		var hit *row
@@ -157,7 +159,8 @@ func (m *Model) startFind(s side, wanted target) {
 		read := func(within *paging.Snapshot, from paging.Place) (paging.Page, error) {
 			return within.Read(t.ctx, paging.Request{Query: t.query, At: from, Limit: math.MaxUint64}, func(item *paging.Item) bool {
 				var ok bool
-				if message, ok = wanted.matches(&item.Record); ok {
+				message, ok = wanted.matches(&item.Record)
+				if ok {
 					hit = rows.make(item)
 				}
 				return !ok
@@ -205,8 +208,12 @@ func excerpt(record []byte, pattern *query.Grep) (Line, bool) {
 	part := func(from, to int) string {
 		var text []byte
 		for i := max(from, 0); i < min(to, len(record)); {
-			r, size := nextRune(record[i:])
-			if i += size; unicode.IsSpace(r) || r == utf8.RuneError {
+			r, size := utf8.DecodeRune(record[i:])
+			if isContainer(record) { // other text has no escapes
+				r, size = nextRune(record[i:])
+			}
+			i += size
+			if unicode.IsSpace(r) || r == utf8.RuneError {
 				r = ' '
 			}
 			text = utf8.AppendRune(text, r)

@@ -56,21 +56,19 @@ func parseSelection(text string) (*selection, error) {
 			}
 			following = rest[len(quoted):]
 		}
-		if rest = following; word != "" {
+		rest = following
+		if word != "" {
 			s.words = append(s.words, word)
 		}
 	}
 	return s, nil
 }
 
-var (
-	operators = []string{"==", "=", "!=", "<", "<=", ">", ">=", "=~", "&&", "||"}
-	functions = []string{"contains(", "duration(", "endswith(", "exists(", "level(", "number(", "pattern(", "size(", "source(", "startswith(", "version("}
-)
+var operators = []string{"==", "=", "!=", "<", "<=", ">", ">=", "=~", "&&", "||"}
 
 func isExpression(text string) bool {
 	text = strings.TrimLeft(text, " ")
-	return strings.IndexAny(text, ".(!") == 0 || slices.ContainsFunc(functions, func(name string) bool { return strings.HasPrefix(text, name) })
+	return strings.IndexAny(text, ".(!") == 0 || slices.ContainsFunc(filter.Calls(), func(name string) bool { return strings.HasPrefix(text, name) })
 }
 
 // text reverses parseSelection.
@@ -100,7 +98,8 @@ const maxWorkers = 8
 func (s *selection) compile(c *Config) (err error) {
 	s.now, s.query = time.Now().In(c.Zone), c.Query
 	q := &s.query
-	q.Filter, q.Related, q.Workers = nil, s.related, min(runtime.GOMAXPROCS(0), maxWorkers)
+	q.Filter, q.Related = nil, s.related
+	q.Workers = min(runtime.GOMAXPROCS(0), maxWorkers)
 	private.Of(q).SetInteractive()
 	private.Of(q).SetReads([]string{filter.LevelField, "msg"})
 	for _, word := range s.words {
@@ -145,7 +144,7 @@ func (m *Model) filterBy(text string) error {
 	var words []string
 	for _, word := range s.words {
 		key, value, _ := strings.Cut(word, "=")
-		if value != "" && m.fields["."+key] && slices.Contains(strings.Fields(text), word) { // a quoted word stays one
+		if _, err := filter.ParsePath("." + key); err == nil && key != "" && value != "" && slices.Contains(strings.Fields(text), word) { // a quoted word stays one
 			f := field{anyPath: "." + key, value: jsonValue([]byte(value))}
 			if f.value == nil {
 				f.value = jsonl.AppendQuoted(nil, value)
@@ -189,7 +188,8 @@ func (m *Model) push(s *selection) error {
 	if err := s.compile(&m.config); err != nil {
 		return err
 	}
-	m.earlier, m.panels = append(m.earlier, m.selection), nil
+	m.earlier = append(m.earlier, m.selection)
+	m.panels = nil
 	if s.text() == "" {
 		m.earlier = nil
 	}
@@ -201,18 +201,19 @@ func (m *Model) push(s *selection) error {
 // choose shows a compiled selection around the selected record.
 func (m *Model) choose(s *selection) {
 	private.Of(&s.query).SetInteractive() // discards the results of earlier passes
-	m.selection, s.passEnd = s, nil
+	s.passEnd = nil
+	m.selection = s
 	m.resetSurvey()
-	m.notices.forgetFilter()
 	m.recountNew()
 	m.reset(jobAfter, jobBefore, jobNumber, jobDetail)
+	m.notices.forgetFilter()
 	above := m.selectedTop()
 	anchor, _ := m.window.selected()
 	anchor = cmp.Or(anchor, m.window.anchor)
-	m.window = window{anchor: anchor}
+	m.window = window{anchor: anchor, previous: m.window.placeOf(before)}
 	switch {
 	case m.goal != nil && !m.goal.relative:
-		m.aim(m.goal)
+		m.setGoal(m.goal)
 	case anchor == nil || m.follower.atEnd:
 		m.goToEnd()
 	default:

@@ -47,6 +47,6 @@ func TestCommand(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t,
 		`jlq cat --order time --where '.name == "O'\''Neil"' ./-a $'b\033\047\012' | jlq grep --decoded -iFe -x | jlq grep --decoded -iFe '$(a b)'`,
-		s.command(&Config{Logs: []string{"-a", "b\x1b'\n"}, Flags: []string{"--order", "time"}}).text(math.MaxInt))
+		s.command(&Config{Logs: []string{"-a", "b\x1b'\n"}, Flags: []string{"--order", "time"}}, "").text(math.MaxInt))
 	require.Equal(t, "echo a \\\n'b c d e '\\\n'f g' | wc", pipeline{{"echo", "a", "b c d e f g"}, {"wc"}}.text(12))
 }

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/paging"
+	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/query"
@@ -15,7 +17,10 @@ import (
 
 // snapshot is the state of the logs at one time. It does not change.
 type snapshot struct {
-	*paging.Snapshot // nil until the first refresh
+	*paging.Snapshot // nil until the range is known
+
+	bounds     query.Range
+	boundsText string // for -o
 
 	members  []*member
 	rotated  []*member       // those that are kept beside the file that has taken their name
@@ -24,7 +29,8 @@ type snapshot struct {
 	ends     map[paging.Log]position.Position // show later whether a log still has this history
 	copying  bool                             // a temporary copy may still grow
 	decoding bool                             // one of those has a known end
-	cut      bool                             // a temporary copy has ended early
+	cut      bool                             // a temporary copy has ended early, or a log was deleted
+	outdated bool                             // a path has newer content, which G opens
 	remote   bool                             // a log is read over the network
 	bytes    func() int64                     // the size of the local logs; its first call does I/O
 }
@@ -47,6 +53,7 @@ func (l *logSet) refresh(ctx context.Context, old *snapshot, q query.Query, opts
 	if err := l.renewMembers(ctx, s, old, opts); err != nil {
 		return nil, err
 	}
+	s.cut = len(s.members)-len(s.rotated) < len(l.config.Logs)
 	for _, m := range s.members {
 		if outcome := m.outcome.Load(); outcome != nil {
 			s.cut = s.cut || *outcome != nil
@@ -55,10 +62,15 @@ func (l *logSet) refresh(ctx context.Context, old *snapshot, q query.Query, opts
 		}
 		s.sources = append(s.sources, m.source)
 	}
-	if s.copying && old.Snapshot == nil && (q.Range.From.Kind == query.BeforeEnd || q.Range.To.Kind == query.BeforeEnd) {
+	s.bounds, s.boundsText = old.bounds, old.boundsText
+	if old.Snapshot == nil || !s.continues(old) {
+		s.bounds, s.boundsText = l.config.Query.Range, l.config.Range
+	}
+	if s.copying && relative(s.bounds) && len(s.members) == 1 {
 		return s, nil // the range is not known yet
 	}
 
+	q.Range = s.bounds
 	q.OptionalOffsets = !opts.count
 	if s.Snapshot, err = paging.Take(ctx, &q, s.sources...); err != nil {
 		return nil, err
@@ -69,6 +81,9 @@ func (l *logSet) refresh(ctx context.Context, old *snapshot, q query.Query, opts
 			return nil, err
 		}
 		s.inputs[log] = in
+		if len(s.End) == 1 && relative(s.bounds) {
+			s.fixBounds(log)
+		}
 		s.remote = s.remote || !private.Of(in.Log).Location().Can(store.Segments)
 		m := s.members[log.Source]
 		known, ok := old.ends[log]
@@ -102,25 +117,42 @@ func (s *snapshot) trimmed(log paging.Log, at paging.Point) bool {
 	return at.Offset < min(s.Start[log].Offset, private.Of(s.inputs[log].Log).KnownStart())
 }
 
-// absolute replaces the bounds of r that count from the end, which would move as the log grows.
-func (s *snapshot) absolute(r query.Range) query.Range {
-	for log, end := range s.End { // such a range has only one
-		if r.From.Kind == query.BeforeEnd || r.From.Kind == query.AtEnd {
-			r.From = query.Bound{Kind: query.AtOffset, N: s.Start[log].Offset}
-		}
-		if r.To.Kind == query.BeforeEnd {
-			r.To = query.Bound{Kind: query.AtOffset, N: end.Offset}
-		}
+// relative reports whether r depends on the end of the log.
+func relative(r query.Range) bool {
+	return r.From.Kind == query.BeforeEnd || r.From.Kind == query.AtEnd || r.To.Kind == query.BeforeEnd
+}
+
+// fixBounds replaces the bounds that count from the end of the only log, which would move as it grows.
+func (s *snapshot) fixBounds(log paging.Log) {
+	r, first := &s.bounds, s.inputs[log].ID
+	first.Offset = s.Start[log].Offset
+	r.From = query.Bound{Kind: query.AtOffset, N: first.Offset}
+	s.boundsText = ui.Int(first.Offset) + ":"
+	if r.Partition != nil {
+		s.boundsText = first.String() + ":"
 	}
-	return r
+	if r.To.Kind == query.BeforeEnd {
+		r.To = query.Bound{Kind: query.AtOffset, N: s.End[log].Offset}
+	}
+	if r.To.Kind == query.AtOffset {
+		s.boundsText += ui.Int(r.To.N)
+	}
+}
+
+// continues reports whether the places of old apply to s.
+func (s *snapshot) continues(old *snapshot) bool {
+	return len(s.members) >= len(old.members) && slices.Equal(s.members[:len(old.members)], old.members)
 }
 
 var errStopped = errors.New("canceled; G reads the file again")
 
-func (s *snapshot) stopDecoding() {
+// stopCopies ends the decoding of files and, if the range waits for them, the reading of pipes.
+func (s *snapshot) stopCopies() {
 	for _, m := range s.members {
 		if m.copied && !m.endless {
 			m.stop(errStopped)
+		} else if m.copied && s.Snapshot == nil {
+			m.stop(errors.New("canceled"))
 		}
 	}
 }

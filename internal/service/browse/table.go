@@ -33,7 +33,8 @@ func usefulFields(records [][]byte) []string {
 	counts, first, varies := map[string]int{}, map[string][]byte{}, map[string]bool{}
 	for _, record := range records {
 		eachLeaf(record, func(path string, value []byte) {
-			if counts[path]++; counts[path] == 1 {
+			counts[path]++
+			if counts[path] == 1 {
 				first[path], paths = value, append(paths, path)
 			}
 			varies[path] = varies[path] || !bytes.Equal(value, first[path])
@@ -63,7 +64,7 @@ func cellOf(value []byte) Span {
 	return styled(string(value), styleOf(value))
 }
 
-// otherFields returns the fields of a record that have no column, so that a table hides nothing.
+// otherFields returns the non-null fields of a record that have no column.
 func (f *rowFormat) otherFields(record []byte) (line Line) {
 	eachLeaf(record, func(path string, value []byte) {
 		if !slices.ContainsFunc(f.columns, func(c column) bool { return c.shows(path) }) {

@@ -22,13 +22,15 @@ const (
 	jobAfter             // loads the rows after the window
 	jobBefore            // loads those before it
 
-	jobCount   // counts the lines of large files
-	jobSurvey  // computes the histogram
-	jobNew     // counts the records that have arrived during a pause
-	jobNumber  // gives offsets to the rows that were loaded without
-	jobRefresh // takes a snapshot
-	jobWatch   // waits for the logs to change
+	jobCountLines // counts the lines of large files
+	jobSurvey     // computes the histogram
+	jobNew        // counts the records that have arrived during a pause
+	jobNumber     // gives offsets to the rows that were loaded without
+	jobRefresh    // takes a snapshot
+	jobWatch      // waits for the logs to change
 	jobs
+
+	firstBackgroundJob = jobCountLines
 )
 
 // task is one run of a job. Its function may use these fields, and only the immutable ones of the model.
@@ -37,7 +39,7 @@ type task struct {
 	snap  *snapshot
 	query query.Query // the selection, with the task's Notify
 
-	// wholeLog is set if the task reads all records. Only then do doubts about a filter count, because
+	// wholeLog is set if the task reads all records. Warnings about the filter are reported only then, because
 	// a field is often absent from the few records of a page.
 	wholeLog bool
 
@@ -61,21 +63,19 @@ func (m *Model) start(j job, label string, work func(*task) (Update, error)) {
 	}
 	t.growing = m.follower.on
 	t.ctx, t.cancel = context.WithCancel(m.ctx)
-	t.query.Notify, m.tasks[j] = t.notify, t
-	if j < jobCount {
+	t.query.Range = m.snap.bounds
+	t.query.Notify = t.notify
+	m.tasks[j] = t
+	if j < firstBackgroundJob {
 		m.busySince = t.began
 	}
 	m.running.Go(func() {
 		defer t.cancel()
-		defer func() {
-			if cause := recover(); cause != nil { // the owner must restore the terminal first
-				stack := debug.Stack()
-				t.post(func() { panic(fmt.Sprintf("%v\n%s", cause, stack)) })
-			}
-		}()
+		defer m.forwardPanic()
 		update, err := work(t)
 		t.post(func() {
-			if m.tasks[j] = nil; err == nil {
+			m.tasks[j] = nil
+			if err == nil {
 				update()
 				return
 			}
@@ -84,6 +84,18 @@ func (m *Model) start(j job, label string, work func(*task) (Update, error)) {
 			m.markStale() // a replaced log may be the cause
 		})
 	})
+}
+
+// forwardPanic is deferred by each background goroutine, so that the owner can restore the terminal.
+func (m *Model) forwardPanic() {
+	if cause := recover(); cause != nil {
+		text := fmt.Sprintf("%v\n%s", cause, debug.Stack())
+		select {
+		case m.updates <- func() { panic(text) }:
+		case <-m.ctx.Done():
+			panic(text)
+		}
+	}
 }
 
 // stop cancels the task of a job, and discards its pending updates.
@@ -105,10 +117,10 @@ func (m *Model) reset(all ...job) {
 // may reports whether plan may start a job.
 func (m *Model) may(j job) bool { return m.tasks[j] == nil && !m.halted[j] }
 
-// shownTask returns the most urgent task that has a label, or nil.
-func (m *Model) shownTask() *task {
+// urgentTask returns the most urgent task that has a label, or nil.
+func (m *Model) urgentTask() *task {
 	for _, t := range m.tasks {
-		if t != nil && t.label != "" {
+		if t != nil && t.label != "" && (t.job != jobRefresh || m.goal != nil) {
 			return t
 		}
 	}
@@ -150,6 +162,8 @@ func (t *task) notify(e query.Event) {
 		t.model.notices.event(e, t.wholeLog)
 	}
 }
+
+func (t *task) visible() bool { return time.Since(t.began) > quietTime }
 
 // progress describes how far the task has come.
 func (t *task) progress() string {

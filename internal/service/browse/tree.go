@@ -56,7 +56,8 @@ func newTree(record []byte) *node {
 			if large && (nodes > maxNodes || textBytes > 8*partBytes) || n.part && n != n.parent.children[0] {
 				continue
 			}
-			if n.unfold(); n.children == nil {
+			n.unfold()
+			if n.children == nil {
 				textBytes += len(n.content)
 			}
 			nodes += len(n.children)
@@ -107,7 +108,8 @@ func (n *node) divide() {
 	if n.hasItems() {
 		count := 0
 		for it := range items(n.content) {
-			if count++; count%partItems == 0 || it.end == len(n.content) {
+			count++
+			if count%partItems == 0 || it.end == len(n.content) {
 				first := len(n.children) * partItems
 				add(it.end, first, fmt.Sprintf("items %d to %d", first, count-1))
 			}
@@ -143,7 +145,8 @@ func (m *Model) openRecord() {
 		t.press = func(key string) bool { return t.pressFoldKey(key) || m.pressOnField(key, t.nodes[t.cursor].field) }
 		return func() {
 			m.open(&t.panel)
-			if t.cursor = len(t.lines) - 1; m.search == nil || !t.find(m.search, after) {
+			t.cursor = len(t.lines) - 1
+			if m.search == nil || !t.find(m.search, after) {
 				t.cursor = 0
 			}
 		}

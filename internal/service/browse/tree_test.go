@@ -49,7 +49,7 @@ func TestLargeRecord(t *testing.T) {
 	text, numbers := strings.Repeat(`é\n`, size/8), strings.Repeat("1,", size/4)
 	v := view(t, newFile(t, `{"text":"`+text+`END","list":[`+numbers+`2],"level":"warn","msg":"big"}`+"\n"))
 	require.Less(t, len(v.window.rows[0].Data), rowBytes)
-	v.shows("^0 WARN  big").enter("/end").shows(`END","list"`).press("y").shows("too much")
+	v.shows("^0 WARN  big").enter("/end").shows(`END","list"`).press("y").shows("too large")
 	v.press("Enter").shows(`^ +END$`).press("G", "k", "k", "Enter", "G").shows(fmt.Sprintf(`\[%d\]: 2$`, size/4))
 	v.enter("?text:").press("Enter", "G").enter("?END").shows(`^ +END$`)
 	require.Less(t, len(v.panel().lines), 30_000)

@@ -15,7 +15,8 @@ const (
 	before
 )
 
-func (s side) job() job { return jobAfter + job(s) }
+func (s side) opposite() side { return 1 - s }
+func (s side) job() job       { return jobAfter + job(s) }
 
 // window is the loaded rows: a few pages around the selected one.
 type window struct {
@@ -26,9 +27,11 @@ type window struct {
 
 	// cursor is the index of the selected row. It is len(rows) while the next row is awaited,
 	// and the last row then counts as selected.
-	cursor int
-	above  int  // the number of screen lines to put above the selected row
-	anchor *row // stands for the selected row while there are none
+	cursor   int
+	pending  int          // the rows by which the selection must still move, once they are loaded
+	above    int          // the number of screen lines to put above the selected row
+	anchor   *row         // stands for the selected row while there are none
+	previous paging.Place // where the user was before a new filter, until a place is chosen
 }
 
 // selected returns the selected row and its index, or nil.
@@ -54,11 +57,24 @@ func (w *window) placeOf(s side) paging.Place {
 
 // add extends the window by a row.
 func (w *window) add(s side, r *row) {
-	if w.edges[s][r.log()] = r.edge(s); s == after {
+	w.edges[s][r.log()] = r.edge(s)
+	if s == after {
 		w.rows = append(w.rows, r)
 	} else {
 		w.rows = slices.Insert(w.rows, 0, r)
 		w.cursor++
+	}
+	if w.pending != 0 {
+		w.step(0)
+	}
+}
+
+// step moves the selection by n rows and by the pending ones, as far as there are rows.
+func (w *window) step(n int) {
+	if r, cursor := w.selected(); r != nil {
+		wanted := cursor + w.pending + n
+		w.cursor = min(max(wanted, 0), len(w.rows)-1)
+		w.pending = wanted - w.cursor
 	}
 }
 
@@ -70,7 +86,7 @@ func (w *window) drop(s side) {
 		w.cursor--
 	}
 	r := w.rows[i]
-	w.edges[s][r.log()], w.exhausted[s] = r.edge(1-s), nil
+	w.edges[s][r.log()], w.exhausted[s] = r.edge(s.opposite()), nil
 	w.rows = slices.Delete(w.rows, i, i+1)
 }
 
@@ -109,19 +125,30 @@ func (m *Model) fillWindow() {
 	const manyLogs = 64
 	oneAtATime := m.largeRecords || len(m.snap.End) > manyLogs // a read holds a block of each log
 	for _, s := range []side{after, before} {
+		if m.exhausted(s) && (w.pending > 0) == (s == after) {
+			w.pending = 0
+		}
 		for w.beyond(s) > 3*page {
 			m.stop(s.job())
 			w.drop(s)
 		}
-		if w.beyond(s) < page && !m.exhausted(s) && m.may(s.job()) && !(oneAtATime && m.tasks[(1-s).job()] != nil) {
+		if w.beyond(s) < page && !m.exhausted(s) && m.may(s.job()) && !(oneAtATime && m.tasks[s.opposite().job()] != nil) {
 			m.load(s, page)
 		}
 	}
 }
 
+// haltLoading stops the loading of rows, and the histogram, which would repeat that scan.
+func (m *Model) haltLoading() {
+	m.reset(jobAfter, jobBefore, jobSurvey)
+	m.halted[jobAfter], m.halted[jobBefore] = !m.exhausted(after), !m.exhausted(before)
+	m.halted[jobSurvey] = m.survey.histogram == nil
+}
+
 // load adds up to n rows on one side. Each appears as soon as it is found.
 func (m *Model) load(s side, n int) {
-	at, all, label := maps.Clone(m.window.edges[s]), m.selection.all(), "filtering"
+	at := maps.Clone(m.window.edges[s])
+	all, label := m.selection.all(), "filtering"
 	if all {
 		label = "reading"
 	}
@@ -144,10 +171,11 @@ func (m *Model) load(s side, n int) {
 			return true
 		})
 		return func() {
-			switch maps.Copy(m.window.edges[s], page.End); {
+			maps.Copy(m.window.edges[s], page.End)
+			switch {
 			case !page.More:
 				m.window.exhausted[s] = t.snap.End
-			case s == after && m.follower.atEnd: // more is new than anyone can read
+			case s == after && m.follower.atEnd: // more than a page has arrived, so skip to the end
 				m.moveTo(m.snap.End, m.height)
 			}
 		}, err

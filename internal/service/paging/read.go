@@ -25,7 +25,7 @@ type Request struct {
 	// Gaps also delivers the damaged, missing and oversized records that the query skips. They keep
 	// their order only in a serial read, so the query must select every record, and Limit must
 	// be at most MaxSerial. In a merge, a gap directly follows the item of its log that was read
-	// before it. A loss at the end of a log is no gap; an event reports it.
+	// before it. A loss at the end of a log is not a gap; an event reports it.
 	Gaps bool
 }
 
@@ -55,7 +55,8 @@ func (s *Snapshot) Read(ctx context.Context, r Request, each func(*Item) bool) (
 		finish = s.Start
 	}
 	deliver := func(item *Item) bool {
-		if page.End[LogOf(&item.Record)] = item.To; q.Reverse {
+		page.End[LogOf(&item.Record)] = item.To
+		if q.Reverse {
 			page.End[LogOf(&item.Record)] = item.From
 		}
 		return each(item)
@@ -80,10 +81,12 @@ func (s *Snapshot) Read(ctx context.Context, r Request, each func(*Item) bool) (
 	}
 	var item Item
 	stats, err := s.Source.Run(ctx, &q, func(rec *query.Record) error {
-		if item.Record, item.From = *rec, (Point{Offset: rec.ID.Offset}); !item.From.Counted() {
+		item.Record, item.From = *rec, (Point{Offset: rec.ID.Offset})
+		if !item.From.Counted() {
 			item.From = atByte(rec.Position)
 		}
-		if item.To = item.From.after(1, int64(len(rec.Data))+1); !deliver(&item) {
+		item.To = item.From.after(1, int64(len(rec.Data))+1)
+		if !deliver(&item) {
 			return errPageFull
 		}
 		return nil
@@ -97,7 +100,8 @@ func (s *Snapshot) Read(ctx context.Context, r Request, each func(*Item) bool) (
 		}
 		return page, nil
 	}
-	if page.More = !maps.Equal(page.End, finish); err == errPageFull {
+	page.More = !maps.Equal(page.End, finish)
+	if err == errPageFull {
 		err = nil
 	}
 	return page, err

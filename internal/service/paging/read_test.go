@@ -249,7 +249,7 @@ func TestPagesOfARotatedFile(t *testing.T) {
 		t.Skip("it renames an open file")
 	}
 	q := interactive()
-	pinned := must(private.Of(&q).Pin(fileOf(t, "old")))
+	pinned := must(private.Of(fileOf(t, "old")).Pin())
 	defer pinned.Close()
 	in := must(pinned.Inputs())[0]
 	rotated := private.Of(in.Log).Rotated

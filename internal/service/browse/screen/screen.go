@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"reflect"
 	"syscall"
 	"time"
 
@@ -16,9 +17,9 @@ import (
 )
 
 const (
-	// patience is how long the screen and the next key wait for the result of a key. Most results
+	// settleTime is how long the screen and the next key wait for the result of a key. Most results
 	// come sooner, so nothing flickers, and keys that were typed ahead act on the right record.
-	patience = 100 * time.Millisecond
+	settleTime = 100 * time.Millisecond
 	// frameTime is the shortest time between two frames that no key has caused.
 	frameTime = 30 * time.Millisecond
 	// inputLag is how long tcell may take to deliver input that it has read.
@@ -27,7 +28,7 @@ const (
 
 // asciiForms replace the viewer's own symbols in a locale without UTF-8.
 var asciiForms = map[rune]string{
-	'…': "~", '↵': "$", '─': "-", '▲': "^", '▸': "+", '▾': "-", '■': "#",
+	'…': "~", '↵': "$", '─': "-", '└': "|", '▲': "^", '▸': "+", '▾': "-", '■': "#",
 	'▁': ".", '▂': ".", '▃': ":", '▄': ":", '▅': "|", '▆': "|", '▇': "#",
 }
 
@@ -37,13 +38,14 @@ type terminal struct {
 	model     *browse.Model
 	signals   <-chan os.Signal // those that end the viewer
 	continued chan os.Signal
+	drawn     browse.Frame
 	pasting   bool
 	signal    os.Signal // the one that has ended the viewer
 	err       error     // the terminal is unusable
 }
 
 // Run shows m until the user quits or a signal arrives, which it returns. It restores the terminal
-// in any case, even after a panic.
+// on every exit, also after a panic of the model.
 func Run(m *browse.Model, signals <-chan os.Signal) (_ os.Signal, err error) {
 	t := &terminal{model: m, signals: signals, continued: make(chan os.Signal, 1)}
 	if err := t.awaitForeground(); err != nil || t.signal != nil {
@@ -86,8 +88,9 @@ func (t *terminal) loop() error {
 		}
 		if draw && len(t.screen.EventQ()) == 0 {
 			t.draw()
-			if draw, redraw = false, nil; m.Working() {
-				redraw = time.After(patience)
+			draw, redraw = false, nil
+			if m.Working() {
+				redraw = time.After(settleTime)
 			}
 		}
 		select {
@@ -95,7 +98,8 @@ func (t *terminal) loop() error {
 			t.handle(event)
 			draw = true
 		case update := <-m.Updates():
-			if m.Apply(update); redraw == nil {
+			m.Apply(update)
+			if redraw == nil {
 				redraw = time.After(frameTime)
 			}
 		case <-redraw:
@@ -109,10 +113,10 @@ func (t *terminal) loop() error {
 	}
 }
 
-// settle applies updates until the model has its result, or its work has outlasted patience.
+// settle applies updates until the model has its result, or its work has outlasted settleTime.
 func (t *terminal) settle() {
 	m := t.model
-	for expired := time.After(time.Until(m.BusySince().Add(patience))); m.Busy(); {
+	for expired := time.After(time.Until(m.BusySince().Add(settleTime))); m.Busy(); {
 		select {
 		case update := <-m.Updates():
 			m.Apply(update)
@@ -125,6 +129,7 @@ func (t *terminal) settle() {
 func (t *terminal) handle(event tcell.Event) {
 	switch e := event.(type) {
 	case *tcell.EventResize:
+		t.drawn = browse.Frame{}
 		t.model.Resize(t.screen.Size())
 	case *tcell.EventError:
 		t.err = fmt.Errorf("cannot read the terminal: %w", e)
@@ -134,6 +139,9 @@ func (t *terminal) handle(event tcell.Event) {
 		wheel := map[tcell.ButtonMask]string{tcell.WheelUp: "WheelUp", tcell.WheelDown: "WheelDown", tcell.WheelLeft: "Left", tcell.WheelRight: "Right"}
 		if key := wheel[e.Buttons()]; key != "" {
 			t.press(key)
+		} else if e.Buttons() == tcell.Button1 {
+			t.model.Click(e.Position())
+			t.settle()
 		}
 	case *tcell.EventKey:
 		switch {
@@ -165,6 +173,10 @@ func (t *terminal) press(key string) {
 
 func (t *terminal) draw() {
 	frame, colored := t.model.Frame(), t.screen.Colors() > 0
+	if reflect.DeepEqual(frame, t.drawn) { // tcell would still write to the terminal
+		return
+	}
+	t.drawn = frame
 	t.screen.Clear()
 	for y, line := range frame.Lines {
 		x := 0
@@ -202,6 +214,7 @@ func (t *terminal) Release(run func() error) error {
 			<-t.continued
 		}
 		t.err = t.screen.Resume()
+		t.drawn = browse.Frame{}
 		t.model.Resize(t.screen.Size())
 	}
 	return cmp.Or(err, t.err)
@@ -216,7 +229,7 @@ func (t *terminal) restore() error {
 	for {
 		select {
 		case <-t.screen.EventQ():
-			quiet.Reset(patience)
+			quiet.Reset(settleTime)
 		case <-idle:
 			idle = nil
 			go func() { done <- t.screen.Suspend() }()
@@ -240,7 +253,7 @@ func (t *terminal) awaitForeground() error {
 		}
 		select {
 		case t.signal = <-t.signals:
-		case <-time.After(patience):
+		case <-time.After(settleTime):
 		}
 	}
 	return nil

@@ -26,7 +26,7 @@ func (t *terminal) suspend() error {
 		select {
 		case <-t.continued:
 			return nil
-		case <-time.After(patience):
+		case <-time.After(settleTime):
 		}
 	}
 	return nil
