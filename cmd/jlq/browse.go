@@ -57,7 +57,7 @@ y uses the escape sequence OSC 52 for up to 512 KiB. The terminal must allow it,
 The exit code is 2 if stdout is not a terminal.`
 
 // browseHeap is the soft limit of the Go runtime's memory. It makes the buffers of large records short-lived.
-const browseHeap = 64 << 20
+const browseHeap = 56 << 20
 
 type browseCommand struct {
 	*app

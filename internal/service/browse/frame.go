@@ -121,7 +121,7 @@ func (m *Model) statusLine() Line {
 			left = left[1:] // the filter matters more
 		}
 	}
-	return append(left.fit(m.width-right.Width()), right).inverted()
+	return append(left.fit(m.width-right.Width()), right).inverted(Cyan)
 }
 
 // quietTime is how long a task runs before its progress is shown.
@@ -142,7 +142,8 @@ func (m *Model) total() string {
 
 // fraction returns the part of the log that ends with the selected row.
 func (m *Model) fraction() (float64, bool) {
-	if len(m.window.rows) == 0 {
+	// In a filtered merge, the rows do not show how far the logs without a match have come.
+	if len(m.window.rows) == 0 || len(m.snap.End) > 1 && !m.selection.all() {
 		return 0, false
 	}
 	return m.snap.Fraction(m.window.placeOf(after))

@@ -69,7 +69,7 @@ func (m *Model) listLines() []Line {
 	for _, p := range placed {
 		for i, line := range p.lines {
 			if p.index == cursor && i == 0 {
-				line = line.inverted()
+				line = line.inverted(DefaultColor)
 			}
 			if y := p.top + i; y >= 0 && y < len(lines) {
 				lines[y] = line

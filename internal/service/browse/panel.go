@@ -65,7 +65,7 @@ func (p *panel) view(width, height int, s *search) []Line {
 	for i, line := range p.lines[p.top:min(p.top+height, len(p.lines))] {
 		line = line.highlight(s).fit(width)
 		if p.selects && p.top+i == p.cursor {
-			line = line.inverted()
+			line = line.inverted(DefaultColor)
 		}
 		lines[1+i] = line
 	}

@@ -12,9 +12,10 @@ import (
 // Color is an entry of the terminal's palette, so its theme keeps the text readable.
 type Color uint8
 
-// The colors have their ANSI numbers. The zero value is the default color.
+// The colors from Red on have their ANSI numbers.
 const (
-	Red Color = iota + 1
+	DefaultColor Color = iota
+	Red
 	Green
 	Yellow
 	Blue
@@ -146,12 +147,12 @@ func (l Line) highlight(s *search) (marked Line) {
 	return append(marked, l.slice(done, len(text))...)
 }
 
-// inverted returns l as a bar, in which only matches keep their color.
-func (l Line) inverted() Line {
+// inverted returns l as a bar of one color, in which only matches keep their own.
+func (l Line) inverted(color Color) Line {
 	bar := slices.Clone(l)
 	for i, s := range bar {
 		if s.Style != matched {
-			bar[i].Style = Style{Reverse: true, Bold: s.Style.Bold}
+			bar[i].Style = Style{Color: color, Reverse: true, Bold: s.Style.Bold}
 		}
 	}
 	return bar

@@ -183,7 +183,7 @@ func (t *terminal) draw() {
 		for _, span := range line {
 			s := span.Style
 			style := tcell.StyleDefault.Bold(s.Bold).Dim(s.Dim).Reverse(s.Reverse).Underline(s.Underline)
-			if s.Color != 0 && colored {
+			if s.Color != browse.DefaultColor && colored {
 				style = style.Foreground(color.PaletteColor(int(s.Color)))
 			}
 			t.screen.PutStrStyled(x, y, span.Text(), style)
