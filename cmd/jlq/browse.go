@@ -146,6 +146,9 @@ func (c *browseCommand) config(cmd *cobra.Command, logs []string) (config browse
 	if c.follow && c.valueFlag() != "" {
 		return config, &usageError{fmt.Errorf("browse: %s cannot be combined with -f, because it reads the log twice", c.valueFlag()), "remove -f"}
 	}
+	if q.Range.From.Kind == query.AtEnd {
+		return config, &usageError{errors.New("browse: a range that starts at the end has no records"), "remove -o; browse opens at the end"}
+	}
 	if !c.offsets.given {
 		q.Range = query.Range{}
 	}

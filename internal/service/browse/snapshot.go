@@ -119,7 +119,7 @@ func (s *snapshot) trimmed(log paging.Log, at paging.Point) bool {
 
 // relative reports whether r depends on the end of the log.
 func relative(r query.Range) bool {
-	return r.From.Kind == query.BeforeEnd || r.From.Kind == query.AtEnd || r.To.Kind == query.BeforeEnd
+	return r.From.Kind == query.BeforeEnd || r.To.Kind == query.BeforeEnd
 }
 
 // fixBounds replaces the bounds that count from the end of the only log, which would move as it grows.
