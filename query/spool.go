@@ -60,7 +60,7 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 // It can be queried while it is filled.
 type spoolFile struct {
 	from    *Source
-	file    *os.File
+	file    *os.File // open only during fill, because a union can have more copies than descriptors
 	origins *originFile
 	log     *reader.Log
 	closers
@@ -86,10 +86,9 @@ func newSpoolFile(from *Source) (*spoolFile, error) {
 	f := &spoolFile{from: from, origins: &originFile{dir: dir}}
 	f.closers = closers{func() error { return os.RemoveAll(dir) }, f.origins.close}
 	path := filepath.Join(dir, filepath.Base(from.path)+filename.RecordsExt)
-	if f.file, err = os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	f.closers = append(f.closers, f.file.Close)
 	opts := &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger, WholeLines: true}
 	private.Of(opts).SetName(from.path)
 	private.Of(opts).SetOrigins(f.origins.at)
@@ -127,7 +126,10 @@ func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), w
 // spoolDelay is the longest that a record stays in the buffer while the stream pauses.
 const spoolDelay = 20 * time.Millisecond
 
-func (f *spoolFile) fill(ctx context.Context, q *Query) error {
+func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
+	if f.file, err = os.OpenFile(f.log.Path(), os.O_WRONLY, 0); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(spoolDelay, func() {
@@ -139,7 +141,7 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) error {
 	})
 	defer timer.Stop()
 	name := f.from.names()[0]
-	_, err := f.from.Run(ctx, q, func(rec *Record) error {
+	_, err = f.from.Run(ctx, q, func(rec *Record) error {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		if len(f.lines) == 0 {
@@ -165,7 +167,7 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	// The caller may continue after ErrMalformed, so a failed write takes precedence.
-	return cmp.Or(f.flush(), err)
+	return cmp.Or(f.flush(), f.file.Close(), err)
 }
 
 // flush writes the buffered lines after their origins, which a reader looks up. The caller holds f.mu.
