@@ -104,7 +104,8 @@ func (s *site) trim(key *SigningKey) {
 func (s *site) fork(save bool) {
 	s.log()
 	undo := s.copyOf(s.path)
-	if s.add(s.path, 25, 5); save {
+	s.add(s.path, 25, 5)
+	if save {
 		s.save()
 	}
 	undo()

@@ -86,7 +86,8 @@ func largestSaved(ctx context.Context, r io.Reader) (map[string]*merkle.Checkpoi
 			if c.HistoryBytes < other.HistoryBytes {
 				c, other = other, c
 			}
-			if largest[c.Origin] = c; contradiction(other, c, nil) != "" {
+			largest[c.Origin] = c
+			if contradiction(other, c, nil) != "" {
 				forked[c.Origin] = c
 			}
 		}
@@ -224,13 +225,16 @@ func parseConsistency(text []byte) (proofs []consistencyProof, err error) {
 		var p consistencyProof
 		head, note, _ := strings.Cut(part, "\n\n")
 		size, hashes, _ := strings.Cut(head, "\n")
-		if p.oldSize, err = strconv.ParseInt(size, 10, 64); err != nil || p.oldSize < 0 || size != strconv.FormatInt(p.oldSize, 10) {
+		p.oldSize, err = strconv.ParseInt(size, 10, 64)
+		if err != nil || p.oldSize < 0 || size != strconv.FormatInt(p.oldSize, 10) {
 			return nil, errors.New("the old size is invalid")
 		}
-		if p.hashes, err = parseHashes(hashes); err != nil {
+		p.hashes, err = parseHashes(hashes)
+		if err != nil {
 			return nil, err
 		}
-		if p.checkpoint, err = merkle.ParseCheckpoint([]byte(strings.TrimRight(note, "\n") + "\n")); err != nil {
+		p.checkpoint, err = merkle.ParseCheckpoint([]byte(strings.TrimRight(note, "\n") + "\n"))
+		if err != nil {
 			return nil, err
 		}
 		if slices.ContainsFunc(proofs, func(q consistencyProof) bool { return q.checkpoint.Origin == p.checkpoint.Origin }) {

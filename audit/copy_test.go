@@ -159,7 +159,8 @@ func TestRestoreLiveCopy(t *testing.T) {
 				_, err := restored.verify(restored.opts.FS)
 				require.Equal(t, len(report.Left) == 0, err == nil, "%s: %v, %v", what, report.Left, err)
 				// The spare checkpoint is enough if it was read first.
-				if how.Rewind = true; !sorted {
+				how.Rewind = true
+				if !sorted {
 					how.Checkpoint = string(before.files[filename.Checkpoint])
 				}
 				rewound := restored.repair(how)

@@ -171,7 +171,8 @@ func Rotate(ctx context.Context, path string, next *SigningKey, opts *partition.
 	pending, oldKeySigned := make([]bool, len(dirs)), false
 	for i, dir := range dirs {
 		err := merkle.CheckSigner(o.FS, dir, next)
-		if pending[i] = errors.Is(err, ErrWrongKey); pending[i] {
+		pending[i] = errors.Is(err, ErrWrongKey)
+		if pending[i] {
 			err = merkle.CheckSigner(o.FS, dir, o.SigningKey)
 		}
 		if err != nil {

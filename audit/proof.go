@@ -58,7 +58,8 @@ func parseProof(text []byte) (*inclusionProof, error) {
 		return nil, errors.New("the index line is missing or invalid")
 	}
 	p := &inclusionProof{index: index}
-	if p.hashes, err = parseHashes(head); err != nil {
+	p.hashes, err = parseHashes(head)
+	if err != nil {
 		return nil, err
 	}
 	p.checkpoint, err = merkle.ParseCheckpoint([]byte(note))
@@ -230,7 +231,8 @@ func proveOnce(ctx context.Context, src source, loc store.Location, offset uint6
 		return nil, err
 	}
 	p := inclusionProof{index: int64(offset - c.First), checkpoint: c}
-	if p.hashes, err = tlog.ProveRecord(c.Size, p.index, merkle.Trust(stored, dir, c)); err != nil {
+	p.hashes, err = tlog.ProveRecord(c.Size, p.index, merkle.Trust(stored, dir, c))
+	if err != nil {
 		return nil, err
 	}
 	if !p.proves(record) {

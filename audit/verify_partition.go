@@ -98,7 +98,8 @@ func (v *verifier) run(ctx context.Context) error {
 
 // readStart opens the partition, and calls source.start.
 func (v *verifier) readStart(ctx context.Context) (_ *segment.Meta, start uint64, err error) {
-	if v.source, err = openSource(ctx, v.loc); err != nil {
+	v.source, err = openSource(ctx, v.loc)
+	if err != nil {
 		return nil, 0, err
 	}
 	return v.source.start(ctx)
@@ -177,7 +178,8 @@ func removeRepairAdvice(problems []Problem) {
 
 // authenticate reads the checkpoint and its history, and sets v.Key if the signature is valid.
 func (v *verifier) authenticate() (err error) {
-	if v.head, err = merkle.CheckpointAt(v.loc); errors.Is(err, ErrNotAudit) {
+	v.head, err = merkle.CheckpointAt(v.loc)
+	if errors.Is(err, ErrNotAudit) {
 		v.fail(KindAuditFile, Range{}, "the partition has no checkpoint: its audit files were removed, or 'jlq audit init' did not finish")
 		return nil
 	} else if err != nil {
@@ -261,7 +263,8 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 		}
 	case gap.Len() > 0 && gap.From < suspect.To:
 		reason := fmt.Sprintf("signed records are missing or misplaced from record %d on", gap.From)
-		if v.EndsEarly = scan.end <= gap.From; v.EndsEarly {
+		v.EndsEarly = scan.end <= gap.From
+		if v.EndsEarly {
 			found := "no record is present"
 			if v.Verified.Len() > 0 && present.Len() == 0 {
 				found = "all records that are present match"
@@ -291,7 +294,8 @@ func (v *verifier) compareRecords(ctx context.Context, scan *scanner) error {
 			return err
 		}
 	}
-	if v.intact = t.matches && gap.Len() == 0; t.unreadable != nil || !t.matches {
+	v.intact = t.matches && gap.Len() == 0
+	if t.unreadable != nil || !t.matches {
 		return t.unreadable
 	}
 	for level := range tileLevels {

@@ -77,7 +77,8 @@ func compareSaved(ctx context.Context, saved *savedInput, verifiers []*verifier,
 	}
 	owner := savedOwner(verifiers, m)
 	authenticate := func(_ context.Context, c *merkle.Checkpoint, r *result) {
-		if *r = (result{Checkpoint: c, owner: owner(c)}); r.owner != nil && r.owner.Key != "" {
+		*r = (result{Checkpoint: c, owner: owner(c)})
+		if r.owner != nil && r.owner.Key != "" {
 			r.signature = c.Verify(r.owner.keys...)
 		}
 	}
@@ -154,7 +155,8 @@ func (v *verifier) failSaved(kind string, records Range, format string, args ...
 		v.saved.failures = map[string]int{}
 		removeRepairAdvice(v.Problems[v.ordinary:])
 	}
-	if v.saved.failures[kind]++; v.saved.failures[kind] > maxSavedProblems {
+	v.saved.failures[kind]++
+	if v.saved.failures[kind] > maxSavedProblems {
 		v.Omitted++
 		return
 	}

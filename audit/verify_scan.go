@@ -98,7 +98,8 @@ func (s *scanner) enter(h *segment.Handle, active bool) (from, to int64, err err
 	v := s.v
 	s.active, s.indexed = active, h.Base+index.Count(h.IdxInfo.Size)
 	if active && !h.IsCompressed {
-		if s.durable, err = segment.DurableEnd(h, h.RecInfo.Size, h.IdxInfo.Size, v.meta); err != nil {
+		s.durable, err = segment.DurableEnd(h, h.RecInfo.Size, h.IdxInfo.Size, v.meta)
+		if err != nil {
 			return 0, 0, err
 		}
 	}

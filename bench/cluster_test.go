@@ -157,7 +157,8 @@ func bareMirror(ctx context.Context, js jetstream.JetStream, dir string, n int) 
 		}
 		msg.Header.Set("Nats-Batch-Id", id)
 		msg.Header.Set("Nats-Batch-Sequence", strconv.Itoa(sent%atomicBatch+1))
-		if sent++; sent%atomicBatch != 0 && sent < n {
+		sent++
+		if sent%atomicBatch != 0 && sent < n {
 			sendErr = js.Conn().PublishMsg(msg)
 			return
 		}

@@ -116,7 +116,8 @@ func (r route) carry(set *Set) (took []time.Duration, err error) {
 	go func() {
 		for range set.Len() {
 			record, err := r.receive()
-			if arrived <- (arrival{record, time.Now(), err}); err != nil {
+			arrived <- (arrival{record, time.Now(), err})
+			if err != nil {
 				return
 			}
 		}

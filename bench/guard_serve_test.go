@@ -141,7 +141,8 @@ func childTracedRequests(dir string, _ int) error {
 		req, w := httptest.NewRequest(method, "http://localhost/v1/logs/"+log+path, strings.NewReader(body)), httptest.NewRecorder()
 		req.Header.Set("Authorization", "Bearer "+token)
 		_, _ = os.Lstat(traceMark + log + " " + name) // it fails
-		if s.ServeHTTP(w, req); w.Code != http.StatusOK && err == nil {
+		s.ServeHTTP(w, req)
+		if w.Code != http.StatusOK && err == nil {
 			err = fmt.Errorf("%s %s: %s", log, name, w.Body)
 		}
 		return w.Body.Bytes()

@@ -76,7 +76,8 @@ func (d dataset) runJQ(b *testing.B, tasks []jqTask) {
 			b.ReportMetric(0, "ns/op")
 		})
 	}
-	if slices.Sort(medians); len(medians) > 0 {
+	slices.Sort(medians)
+	if len(medians) > 0 {
 		b.Logf("median %.3f, worst %.3f", medians[len(medians)/2], slices.Max(medians))
 	}
 }

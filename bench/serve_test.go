@@ -83,7 +83,8 @@ func (s webServer) lines(method, path string, body, buf []byte) (lines int) {
 	defer r.Close()
 	for {
 		n, err := r.Read(buf)
-		if lines += bytes.Count(buf[:n], []byte{'\n'}); err == io.EOF {
+		lines += bytes.Count(buf[:n], []byte{'\n'})
+		if err == io.EOF {
 			return lines
 		}
 		must(s.b, err)

@@ -101,7 +101,8 @@ func mount(address string, conf config) (*mounted, error) {
 func (m *mounted) release(address string) {
 	mounts.Lock()
 	defer mounts.Unlock()
-	if m.users--; m.users == 0 {
+	m.users--
+	if m.users == 0 {
 		delete(mounts.byAddress, address)
 		m.unmount()
 		m.client.transport.CloseIdleConnections()

@@ -256,7 +256,8 @@ func TestSlowTransfer(t *testing.T) {
 			// The first attempt of each call fails at its end, long after the timeout.
 			first := requests.Add(1)%2 == 1
 			for i := range pieces {
-				if time.Sleep(DefaultTimeout / 8); first && i == pieces-1 {
+				time.Sleep(DefaultTimeout / 8)
+				if first && i == pieces-1 {
 					panic(http.ErrAbortHandler)
 				}
 				if r.Method == http.MethodGet {

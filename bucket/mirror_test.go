@@ -166,7 +166,8 @@ func TestKilledMirror(t *testing.T) {
 					if r.Method != http.MethodPut {
 						return s3test.None
 					}
-					if puts++; puts != step {
+					puts++
+					if puts != step {
 						return s3test.None
 					}
 					<-started
@@ -204,7 +205,8 @@ func TestFaultyNetwork(t *testing.T) {
 			failed := map[string]bool{}
 			h.bucket.Inject(func(r *http.Request) s3test.Fault {
 				id := r.Method + r.RequestURI + r.Header.Get("Range")
-				if failed[id] = !failed[id]; failed[id] {
+				failed[id] = !failed[id]
+				if failed[id] {
 					return fault
 				}
 				return s3test.None

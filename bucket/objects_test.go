@@ -148,7 +148,8 @@ func TestRetries(t *testing.T) {
 		for _, fault := range []s3test.Fault{s3test.SlowDown, s3test.LoseRequest, s3test.LoseReply, s3test.CutBody} {
 			count := 0
 			b.Inject(func(*http.Request) s3test.Fault {
-				if count++; count%3 == 0 {
+				count++
+				if count%3 == 0 {
 					return s3test.None
 				}
 				return fault

@@ -79,7 +79,8 @@ func configure(bucket string, o Options, getenv func(string) string) (config, er
 		return config{}, errors.New("invalid region: want a name such as eu-west-1 in AWS_REGION or the profile")
 	}
 	endpoint := cmp.Or(o.Endpoint, getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL"), p["s3.endpoint_url"], p["endpoint_url"])
-	if c.Endpoint, err = bucketURL(bucket, endpoint, c.Region, p["s3.addressing_style"]); err != nil {
+	c.Endpoint, err = bucketURL(bucket, endpoint, c.Region, p["s3.addressing_style"])
+	if err != nil {
 		return config{}, err
 	}
 	err = c.findCredentials(p, getenv)

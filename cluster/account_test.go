@@ -28,7 +28,8 @@ func useLog(t *testing.T, path string, n int) {
 	g := openGroup(t, path, nil)
 	m := join(t, g)
 	for msg, err := range m.MessagesToEnd(deadline(t)) {
-		if require.NoError(t, err); msg.Offset == 1 {
+		require.NoError(t, err)
+		if msg.Offset == 1 {
 			msg.Dead(io.ErrUnexpectedEOF)
 		} else {
 			msg.Ack()

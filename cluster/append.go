@@ -201,7 +201,8 @@ func (b *batch) prepare(ctx context.Context) error {
 			return store.ErrConflict
 		}
 	}
-	if b.floor = b.last; !b.exact {
+	b.floor = b.last
+	if !b.exact {
 		b.floor = max(b.last, b.seen.Load())
 	}
 	return nil
@@ -308,7 +309,8 @@ func (b *batch) send(ctx context.Context) error {
 			if i == len(part)-1 {
 				msg.Header.Set(batchCommitHeader, "1")
 			}
-			if unanswered += len(record) + headerBytes/2; unanswered >= receiptBytes || b.verbose || i == len(part)-1 {
+			unanswered += len(record) + headerBytes/2
+			if unanswered >= receiptBytes || b.verbose || i == len(part)-1 {
 				msg.Reply, unanswered = inbox, 0
 				awaited++
 			}
@@ -335,7 +337,8 @@ func (b *batch) send(ctx context.Context) error {
 			}
 			// This is a receipt, or the notice that nobody received a record. When a full server steps
 			// down, those notices can overtake its refusal, so only the last reply ends the wait.
-			if awaited--; awaited == 0 {
+			awaited--
+			if awaited == 0 {
 				return true, transient{nats.ErrNoResponders}
 			}
 			return false, nil

@@ -123,7 +123,8 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	}
 	// A trim can empty a lane again, and would then admit a delayed copy. A restart can complete a split
 	// batch. The end of the log shows both, because it never goes back.
-	if b.end = b.want.Expect; (b.last == 0 || k.last().Cut > 0) && b.conflicts < guardedAttempts {
+	b.end = b.want.Expect
+	if (b.last == 0 || k.last().Cut > 0) && b.conflicts < guardedAttempts {
 		b.end = &end
 	}
 	err = b.try(ctx)

@@ -80,7 +80,8 @@ func (s *backend) MaxBytes(name string) int {
 func (s *backend) noteLimit(name string, maxMessage int) {
 	s.limitsMu.Lock()
 	defer s.limitsMu.Unlock()
-	if delete(s.limits, name); maxMessage > 0 {
+	delete(s.limits, name)
+	if maxMessage > 0 {
 		s.limits[name] = max(maxMessage-headerBytes, 1)
 	}
 }

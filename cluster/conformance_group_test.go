@@ -37,7 +37,8 @@ func take(t *testing.T, m *group.Member, n int) (offsets []int) {
 	for msg, err := range m.Messages(deadline(t)) {
 		require.NoError(t, err)
 		offsets = append(offsets, int(msg.Offset))
-		if msg.Ack(); len(offsets) == n {
+		msg.Ack()
+		if len(offsets) == n {
 			break
 		}
 	}
@@ -229,8 +230,11 @@ func testGroupRetry(t *testing.T, host newHost) {
 		require.NoError(t, err)
 		if msg.Offset == 2 {
 			msg.Nack(errors.New("not yet"))
-		} else if msg.Ack(); msg.Offset == 4 {
-			break
+		} else {
+			msg.Ack()
+			if msg.Offset == 4 {
+				break
+			}
 		}
 	}
 	require.NoError(t, m.Close())

@@ -323,7 +323,8 @@ func testFollow(t *testing.T, host newHost) {
 		}
 		require.EqualValues(t, next, rec.Offset)
 		require.Equal(t, record(next), rec.Data)
-		if next++; next == end && end > 2000 {
+		next++
+		if next == end && end > 2000 {
 			cancel(stop)
 		} else if next == end {
 			fill(t, w, end, 3*end)

@@ -92,7 +92,8 @@ func (s *backend) CreateLog(name string, first uint64, id position.ID) error {
 func (s *backend) createStream(ctx context.Context, config jetstream.StreamConfig) error {
 	asked := config
 	if config.Replicas == 0 {
-		if config.Replicas = 1; s.clustered || s.opts.Domain != "" {
+		config.Replicas = 1
+		if s.clustered || s.opts.Domain != "" {
 			config.Replicas = defaultReplicas
 		}
 	}
@@ -107,7 +108,8 @@ func (s *backend) createStream(ctx context.Context, config jetstream.StreamConfi
 		case hasCode(err, codeNeedsMaxBytes) && config.MaxBytes == 0 && config.Discard == jetstream.DiscardOld:
 			config.MaxBytes, asked.MaxBytes = keyStreamBytes, keyStreamBytes // a smaller share would drop keys silently
 		case hasCode(err, codeNeedsMaxBytes) && config.MaxBytes == 0:
-			if config.MaxBytes, err = s.share(ctx, config.Replicas); err != nil {
+			config.MaxBytes, err = s.share(ctx, config.Replicas)
+			if err != nil {
 				return err
 			}
 		case noRoom && asked.MaxBytes == 0 && config.MaxBytes >= storageShare*smallestShare:

@@ -56,7 +56,8 @@ func checkHistory(history []event, final []string) error {
 		end := e.end
 		if e.unknown {
 			// The write may take effect long after its client has given up.
-			if e.at, end = slices.Index(final, e.records[0]), last.end; e.at < 0 {
+			e.at, end = slices.Index(final, e.records[0]), last.end
+			if e.at < 0 {
 				continue
 			}
 		}

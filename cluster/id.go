@@ -31,7 +31,8 @@ func (l *log) SetID(ctx context.Context, id position.ID) error {
 		metadata := map[string]string{}
 		maps.Copy(metadata, info.Config.Metadata)
 		metadata[idKey] = string(id)
-		if stored.Config["metadata"], err = json.Marshal(metadata); err != nil {
+		stored.Config["metadata"], err = json.Marshal(metadata)
+		if err != nil {
 			return err
 		}
 		return l.api(ctx, "STREAM.UPDATE."+l.stream, stored.Config, &struct{}{})

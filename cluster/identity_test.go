@@ -37,7 +37,8 @@ func TestRecreatedStreamIsNoticed(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				if require.Contains(t, string(rec.Data), "pad"); rec.Offset == 0 {
+				require.Contains(t, string(rec.Data), "pad")
+				if rec.Offset == 0 {
 					recreate()
 				}
 			}

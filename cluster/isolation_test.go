@@ -218,7 +218,8 @@ func TestIsolatedLeader(t *testing.T) {
 		for rec, err := range follower.Follow(deadline(t), 0) {
 			require.NoError(t, err)
 			require.Equal(t, record(next), rec.Data)
-			if next++; next == 200 {
+			next++
+			if next == 200 {
 				break
 			}
 		}

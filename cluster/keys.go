@@ -236,7 +236,8 @@ func (l *log) settleKey(ctx context.Context, key batches.Key, refused string) er
 		}
 		if k.Intent != nil {
 			k.Intent.Floor = max(k.Intent.Floor, end)
-			if delete(k.Intent.Writes, refused); len(k.Intent.Writes) == 0 {
+			delete(k.Intent.Writes, refused)
+			if len(k.Intent.Writes) == 0 {
 				k.Intent = nil
 			}
 		}

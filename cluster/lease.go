@@ -111,7 +111,8 @@ func (l *lease) Close() error {
 	l.stop()
 	<-l.stopped
 	held := l.Held()
-	if l.until.Store(nil); !held {
+	l.until.Store(nil)
+	if !held {
 		return nil // the server has removed the entry, or soon will
 	}
 	return l.retry(context.Background(), func(ctx context.Context) error {

@@ -73,7 +73,8 @@ func (l *link) watch(ctx context.Context, conn *nats.Conn) {
 		case <-time.After(beat):
 		}
 		s := l.socket.Load()
-		if s.silent++; s.activeSince(before) {
+		s.silent++
+		if s.activeSince(before) {
 			s.silent = 0
 		} else if s.silent == silentBeats {
 			s.abandoned.Store(true)
@@ -128,7 +129,8 @@ func (s *socket) Write(p []byte) (written int, err error) {
 		var n int
 		begun := clock()
 		n, err = s.Conn.Write(p[written:min(written+piece, len(p))])
-		if written += n; err == nil && clock()-begun > int64(queued) {
+		written += n
+		if err == nil && clock()-begun > int64(queued) {
 			s.moved.Store(clock())
 		}
 	}

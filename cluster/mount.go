@@ -39,7 +39,8 @@ func mount(address string, s *backend) *mounted {
 	m := &mounted{address: address, backend: s, prefix: address, users: 1}
 	for n := 1; ; n++ {
 		var ok bool
-		if m.unmount, ok = store.Mount(m.prefix, s); ok {
+		m.unmount, ok = store.Mount(m.prefix, s)
+		if ok {
 			mounts.all = append(mounts.all, m)
 			return m
 		}
@@ -55,7 +56,8 @@ func mount(address string, s *backend) *mounted {
 func (m *mounted) release() {
 	mounts.Lock()
 	defer mounts.Unlock()
-	if m.users--; m.users == 0 {
+	m.users--
+	if m.users == 0 {
 		mounts.all = slices.DeleteFunc(mounts.all, func(other *mounted) bool { return other == m })
 		m.unmount()
 		m.backend.close()

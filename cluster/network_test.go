@@ -220,7 +220,8 @@ func (w *workload) call(c *client) error {
 		history = &w.file
 		err = c.file.Update(0o600, func(old []byte) ([]byte, error) {
 			words := strings.Fields(string(old))
-			if e.at = slices.Index(words, e.records[0]); e.at < 0 { // otherwise a reply was lost
+			e.at = slices.Index(words, e.records[0])
+			if e.at < 0 { // otherwise a reply was lost
 				e.at, words = len(words), append(words, e.records[0])
 			}
 			return []byte(strings.Join(words, "\n")), nil

@@ -220,7 +220,8 @@ func testLeaseEndsDuringRead(t *testing.T, busy bool) {
 		defer close(delivered)
 		for msg, err := range old.Messages(ctx) {
 			if err == nil {
-				if delivered <- msg.Offset; busy {
+				delivered <- msg.Offset
+				if busy {
 					<-work.Done()
 				}
 				msg.Ack()

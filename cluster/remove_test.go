@@ -194,7 +194,8 @@ func testDeleteDead(t *testing.T, path string) {
 	seen := 0
 	for msg, err := range m.Messages(deadline(t)) {
 		require.NoError(t, err)
-		if seen++; seen == 1 {
+		seen++
+		if seen == 1 {
 			msg.Dead(errors.New("still poison"))
 			continue
 		}

@@ -57,8 +57,10 @@ func (s *backend) within(ctx context.Context, limit time.Duration) (_ context.Co
 	// Most replies arrive before the first step, and then no goroutine is started.
 	timer := time.AfterFunc(step, func() {
 		for counted := time.Duration(0); ctx.Err() == nil; {
-			if steps.Add(1); !s.link.congested() {
-				if counted += step; counted >= limit {
+			steps.Add(1)
+			if !s.link.congested() {
+				counted += step
+				if counted >= limit {
 					cancel(errNoReply)
 				}
 			}
@@ -115,11 +117,13 @@ func (s *backend) retryFor(ctx context.Context, timeout, limit time.Duration, tr
 			return errors.Join(errClosed{}, s.conn.LastError())
 		}
 		sleep := pause/2 + rand.N(pause)
-		if left -= spent + sleep; left <= 0 {
+		left -= spent + sleep
+		if left <= 0 {
 			s.timedOut.Store(new(time.Now()))
 			return cmp.Or(full, s.unavailable(again.error))
 		}
-		if outage += spent + sleep; !isOutage(err) {
+		outage += spent + sleep
+		if !isOutage(err) {
 			outage = 0
 		} else if outage >= firstAttempt {
 			s.failover()

@@ -53,8 +53,11 @@ func (l *log) recount(ctx context.Context, k *keyState) error {
 	}
 	if first.header(writeHeader) != k.Write+".0" {
 		e.Cut = e.Count
-	} else if e.Cut, err = l.countCut(ctx, &first, e.Count); err != nil {
-		return err
+	} else {
+		e.Cut, err = l.countCut(ctx, &first, e.Count)
+		if err != nil {
+			return err
+		}
 	}
 	e.Lost = e.Cut > 0
 	info, err := l.identify(ctx)

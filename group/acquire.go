@@ -87,7 +87,8 @@ func (m *Member) fail(number int, err error) {
 	f := m.failed[number]
 	repeated := f.text == err.Error()
 	f.text, f.until = err.Error(), time.Now().Add(claimBackoff)
-	if f.add(err); m.g.opts.NoCommit {
+	f.add(err)
+	if m.g.opts.NoCommit {
 		f.stalled = err // it is not tried again
 	}
 	m.failed[number] = f

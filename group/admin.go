@@ -88,7 +88,8 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 			if forwardOnly {
 				moved[i].To = max(moved[i].To, moved[i].From)
 			}
-			if checks[i], err = checkBefore(c.log, moved[i].To); err != nil {
+			checks[i], err = checkBefore(c.log, moved[i].To)
+			if err != nil {
 				return &PartitionError{Partition: c.number, Err: err}
 			}
 		}
@@ -157,7 +158,8 @@ func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) (
 			return nil, err
 		}
 		if !known {
-			if e.Next, err = g.opts.Start.resolve(ctx, g.forSearch(c.log), 0); err != nil {
+			e.Next, err = g.opts.Start.resolve(ctx, g.forSearch(c.log), 0)
+			if err != nil {
 				return nil, &PartitionError{Partition: c.number, Err: err}
 			}
 		}

@@ -19,7 +19,8 @@ func TestCloseSettles(t *testing.T) {
 	for msg, err := range m.Messages(t.Context()) {
 		require.NoError(t, err)
 		msg.Ack()
-		if n++; n == 7 {
+		n++
+		if n == 7 {
 			break
 		}
 	}

@@ -84,7 +84,8 @@ type claimResult struct {
 // acquire takes the claim's lock for a member, or for an operator if id is "". If the
 // partition has another holder, the error matches fs.ErrExist.
 func (c *claim) acquire(id string) (err error) {
-	if c.lock, err = c.g.holderFile(c.number).Lock(store.Claim, c.g.opts.Mode, []byte(id+"\n")); err == nil {
+	c.lock, err = c.g.holderFile(c.number).Lock(store.Claim, c.g.opts.Mode, []byte(id+"\n"))
+	if err == nil {
 		c.expires = c.lock.Expires()
 	}
 	return err
@@ -111,7 +112,8 @@ func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
 			continue
 		}
 		var e offsets.Entry
-		if e, out[i].err = c.registered(file); out[i].err == nil {
+		e, out[i].err = c.registered(file)
+		if out[i].err == nil {
 			out[i].lost, out[i].err = c.resume(ctx, e)
 		}
 	}

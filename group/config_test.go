@@ -19,7 +19,8 @@ func TestDeadLettersIgnoreStoredSettings(t *testing.T) {
 		m := join(t, g)
 		for msg, err := range m.MessagesToEnd(t.Context()) {
 			require.NoError(t, err)
-			if msg.Nack(errors.New("no")); msg.Offset == 2 {
+			msg.Nack(errors.New("no"))
+			if msg.Offset == 2 {
 				break
 			}
 		}

@@ -40,7 +40,8 @@ func TestOffsetsDamagedWhileConsuming(t *testing.T) {
 							}
 							done[msg.Offset] = true
 							msg.Ack()
-							if n--; n == 0 {
+							n--
+							if n == 0 {
 								break
 							}
 						}

@@ -119,7 +119,8 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 		info := sync.OnceValue(log.Info) // it stats every segment
 		for _, g := range groups {
 			l := &all[g.name][i]
-			if l.Start, l.Next, l.Err = now.Start, now.Next, err; err == nil {
+			l.Start, l.Next, l.Err = now.Start, now.Next, err
+			if err == nil {
 				c := g.newClaim(n)
 				c.log = log
 				l.measure(ctx, c, file.Groups[g.name][c.key], now, info)
@@ -137,7 +138,8 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 // measure fills in the fields that depend on the records in [l.Start, l.Next).
 func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, now position.State, info func() reader.Info) {
 	older, since, rotated, err := c.g.backlog(ctx, e)
-	if l.Err = err; err != nil {
+	l.Err = err
+	if err != nil {
 		return
 	}
 	committed := e.Next

@@ -58,7 +58,8 @@ func TestSeekBackCommitsNothing(t *testing.T) {
 		for msg, err := range m.Messages(t.Context()) {
 			require.NoError(t, err)
 			msg.Ack()
-			if n--; n == 0 {
+			n--
+			if n == 0 {
 				break
 			}
 		}

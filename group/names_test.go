@@ -30,7 +30,8 @@ func TestGroupsNamedAsFilesAre(t *testing.T) {
 			taken := 0
 			for msg, err := range m.MessagesToEnd(t.Context()) {
 				require.NoError(t, err)
-				if taken++; msg.Offset == 1 {
+				taken++
+				if msg.Offset == 1 {
 					msg.Dead(errors.New(name))
 				} else {
 					msg.Ack()

@@ -154,7 +154,8 @@ func (g *Group) startEntry(ctx context.Context, number int, to To, announced uin
 		return e, err
 	}
 	// A changed timestamp must not make a new group start after records that it should get.
-	if e.Next, err = to.resolve(ctx, private.Of(log).WithNotices(g.opts.OnMismatch, g.warn), 0); err != nil {
+	e.Next, err = to.resolve(ctx, private.Of(log).WithNotices(g.opts.OnMismatch, g.warn), 0)
+	if err != nil {
 		return e, withRemedy(err, log.Path())
 	}
 	at, err := private.Of(log).PositionAt(ctx, e.Next)

@@ -20,7 +20,8 @@ import (
 
 // stateOf returns the ID and the bounds of a log, which serve all positions in it.
 func stateOf(ctx context.Context, log *reader.Log) (now position.State, err error) {
-	if now.Start, now.Next, err = log.Bounds(ctx); err != nil {
+	now.Start, now.Next, err = log.Bounds(ctx)
+	if err != nil {
 		return now, err
 	}
 	now.Log, err = private.Of(log).ID(ctx)

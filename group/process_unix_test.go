@@ -281,7 +281,8 @@ func TestRebalanceWhileAppending(t *testing.T) {
 func appendSlowly(path string, partitions, records int) (err error) {
 	open := make([]*partition.Partition, partitions)
 	for i := range open {
-		if open[i], err = partition.Open(fmt.Sprintf("%s/%d", path, i), nil); err != nil {
+		open[i], err = partition.Open(fmt.Sprintf("%s/%d", path, i), nil)
+		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, open[i].Close()) }()

@@ -234,7 +234,8 @@ func (s *stream) commitToCursor() (*Message, error) {
 // commit can pass it. If rejected is not nil, the record becomes a dead letter.
 func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred, error) {
 	m := s.spare
-	if s.spare = nil; m == nil {
+	s.spare = nil
+	if m == nil {
 		m = new(Message)
 	}
 	m.Record, m.session, m.Attempts = rec, s.session, 1+s.retry.nacks[rec.Offset]
@@ -276,7 +277,8 @@ func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	// A record that is rejected or does not decode becomes a dead letter at once, because a retry
 	// would not help.
 	if rejected == nil && s.opts.Decode != nil && m.Value == nil {
-		if m.Value, rejected = s.opts.Decode(m.Data); rejected != nil {
+		m.Value, rejected = s.opts.Decode(m.Data)
+		if rejected != nil {
 			rejected = fmt.Errorf("cannot decode the record: %w", rejected)
 		}
 	}

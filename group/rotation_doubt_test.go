@@ -299,7 +299,8 @@ func TestFrequentRotations(t *testing.T) {
 		writer.Go(func() {
 			for range 10 {
 				time.Sleep(900 * time.Millisecond)
-				if a.rotate("create"); a.old > 2 {
+				a.rotate("create")
+				if a.old > 2 {
 					a.old--
 					require.NoError(t, a.fs.Remove("app.log.3"))
 				}

@@ -54,7 +54,8 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	if info.Size != s.tail.size { // it may have grown since the last read
 		s.tail.size = info.Size
 		if s.until != noEnd {
-			if _, s.until, err = c.log.Bounds(s.m.ctx); err != nil {
+			_, s.until, err = c.log.Bounds(s.m.ctx)
+			if err != nil {
 				s.tail.size = -1
 				return nil, s.fail(err)
 			}
@@ -66,7 +67,8 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	}
 	if !s.tail.leaving { // the next offsets entry no longer identifies the previous file
 		work, err := s.checkLateWrites(true)
-		if s.tail.leaving = err == nil; work != nil || err != nil {
+		s.tail.leaving = err == nil
+		if work != nil || err != nil {
 			return work, err
 		}
 	}

@@ -75,7 +75,8 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 	if e.File.Head == "" && e.Next <= 1 {
 		guess := e
 		var err error
-		if guess.File.Mark, err = c.guessMark(e); err == nil {
+		guess.File.Mark, err = c.guessMark(e)
+		if err == nil {
 			err = c.resumeFile(ctx, guess)
 		}
 		if !errors.Is(err, ErrLogTruncated) {

@@ -306,7 +306,8 @@ func TestCrashDuringRotation(t *testing.T) {
 			ops := 0
 			fault := vfstest.NewFault(a.fs, func(op vfstest.Op) error {
 				if op.Kind == vfstest.OpRename || op.Kind == vfstest.OpSync {
-					if ops++; ops > limit {
+					ops++
+					if ops > limit {
 						return &fs.PathError{Op: op.Kind.String(), Path: op.Path, Err: syscall.EIO}
 					}
 				}

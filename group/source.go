@@ -28,7 +28,8 @@ func newSource(loc store.Location) (source, error) {
 	place, err := offsets.Locate(loc)
 	s := source{loc: loc, fs: loc.FS(), place: place}
 	if err == nil {
-		if s.id, err = loc.RootID(); errors.Is(err, fs.ErrNotExist) { // the other partitions can still be used
+		s.id, err = loc.RootID()
+		if errors.Is(err, fs.ErrNotExist) { // the other partitions can still be used
 			s.id, err = "", nil
 		}
 	}

@@ -48,7 +48,8 @@ func original() string {
 		b.Write(line)
 		b.WriteByte('\n')
 		for k, c := range line {
-			if line[k] = c + 1; c == 0x7f {
+			line[k] = c + 1
+			if c == 0x7f {
 				line[k] = '#'
 			}
 		}

@@ -126,7 +126,8 @@ func TestCheckErrors(t *testing.T) {
 func TestCheckEndsWhenTold(t *testing.T) {
 	calls := 0
 	for range Check(t.Context(), reader(make([]byte, 800)), 99, strings.NewReader("{}\n"), 3) {
-		if calls++; calls == 5 {
+		calls++
+		if calls == 5 {
 			break
 		}
 	}

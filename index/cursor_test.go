@@ -20,7 +20,8 @@ type readCounter struct {
 }
 
 func (r *readCounter) ReadAt(p []byte, off int64) (int, error) {
-	if r.reads++; r.err != nil {
+	r.reads++
+	if r.err != nil {
 		return 0, r.err
 	}
 	return bytes.NewReader(r.data).ReadAt(p, off)

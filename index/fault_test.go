@@ -24,7 +24,8 @@ import (
 func during(act func()) *Options {
 	calls := 0
 	return &Options{Progress: func(done, total int64) {
-		if calls++; calls == 2 {
+		calls++
+		if calls == 2 {
 			act()
 		}
 	}}
@@ -304,7 +305,8 @@ func TestReadOnlyIndex(t *testing.T) {
 		opens := 0
 		return failOn(func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpOpen && op.Path == l.idx {
-				if opens++; opens > 1 {
+				opens++
+				if opens > 1 {
 					return fs.ErrPermission
 				}
 			}
@@ -328,7 +330,8 @@ func TestExtendSyncFails(t *testing.T) {
 		syncs := 0
 		_, err := l.build(failOn(func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpSync {
-				if syncs++; syncs == fail {
+				syncs++
+				if syncs == fail {
 					return syscall.EIO
 				}
 			}

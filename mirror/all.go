@@ -99,7 +99,8 @@ func (j *job) eachLog(parent context.Context, logs []entry, do func(context.Cont
 	slots := make(chan struct{}, maxLogs)
 	var running sync.WaitGroup
 	for i, e := range logs {
-		if slots <- struct{}{}; ctx.Err() != nil {
+		slots <- struct{}{}
+		if ctx.Err() != nil {
 			break
 		}
 		running.Go(func() {
@@ -108,7 +109,8 @@ func (j *job) eachLog(parent context.Context, logs []entry, do func(context.Cont
 			if err == nil || ctx.Err() != nil {
 				return
 			}
-			if errs[i] = err; !strings.HasPrefix(err.Error(), j.from.Join(e.name).String()+": ") {
+			errs[i] = err
+			if !strings.HasPrefix(err.Error(), j.from.Join(e.name).String()+": ") {
 				errs[i] = fmt.Errorf("%s: %w", j.from.Join(e.name), err)
 			}
 			if j.outage(err) != nil {
@@ -183,7 +185,8 @@ func (j *job) followAll(ctx context.Context) error {
 		r.Records, r.Bytes, r.DeadLetters = r.Records+f.result.Records, r.Bytes+f.result.Bytes, r.DeadLetters+f.result.DeadLetters
 		f.result, f.job, f.due, free = r, nil, time.Now(), free+f.partitions
 		if err = ignore(err, context.Canceled); err != nil && ctx.Err() == nil {
-			if f.due = f.due.Add(retryLog); f.failure == nil || f.failure.Error() != err.Error() {
+			f.due = f.due.Add(retryLog)
+			if f.failure == nil || f.failure.Error() != err.Error() {
 				j.done(f.entry, r, err)
 			}
 			f.failure = err
@@ -215,7 +218,8 @@ func (j *job) followAll(ctx context.Context) error {
 			}
 			select {
 			case err := <-f.ended:
-				if finish(f, err); j.outage(err) != nil {
+				finish(f, err)
+				if j.outage(err) != nil {
 					return err
 				}
 			default:
@@ -225,7 +229,8 @@ func (j *job) followAll(ctx context.Context) error {
 				if f.failure != nil {
 					j.Logger.Info("the log is copied again", "log", f.job.from.String())
 				}
-				if f.failure = nil; crowded {
+				f.failure = nil
+				if crowded {
 					f.stop()
 					finish(f, <-f.ended)
 					if j.to.Can(store.Archival) { // each turn creates objects
@@ -257,7 +262,8 @@ func (j *job) followAll(ctx context.Context) error {
 		crowded = false
 		for _, f := range waiting {
 			m, _ := newEnd(j.from.Join(f.name)).topicMeta() // the copy reports the error of a topic
-			if f.partitions = min(limit, max(1, len(m.All()))); f.partitions > free {
+			f.partitions = min(limit, max(1, len(m.All())))
+			if f.partitions > free {
 				crowded = true
 				j.warnOnce("the logs have too many partitions to follow at once, so they take turns", "limit", limit)
 				break

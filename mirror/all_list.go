@@ -36,7 +36,8 @@ func (j *job) list() (logs []entry, err error) {
 		e, at := entry{name: name, copy: name}, j.from.Join(name)
 		log, plain := true, false
 		if at.Can(store.Segments) {
-			if log, plain, e.err = isLog(at); errors.Is(e.err, fs.ErrNotExist) {
+			log, plain, e.err = isLog(at)
+			if errors.Is(e.err, fs.ErrNotExist) {
 				if _, err := j.fs.Lstat(at.Path()); err != nil {
 					continue // it was removed meanwhile, unlike the target of a symbolic link
 				}

@@ -195,12 +195,14 @@ func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
 		return g, err
 	}
 	defer func() { err = l.close(err) }()
-	if _, g.next, err = l.source.Bounds(ctx); err != nil {
+	_, g.next, err = l.source.Bounds(ctx)
+	if err != nil {
 		return g, err
 	}
 	// A crash can leave acknowledged records without index entries.
 	unpublished, _, err := l.source.Behind()
-	if g.next += unpublished; err == nil {
+	g.next += unpublished
+	if err == nil {
 		g.signed, err = l.from.checkpoint()
 	}
 	return g, err

@@ -28,17 +28,20 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 		return err
 	}
 	defer dest.Close() // it was only read
-	if l.signed, err = l.to.checkpoint(); err != nil {
+	l.signed, err = l.to.checkpoint()
+	if err != nil {
 		return err
 	}
 	if _, _, err := l.sourceCheckpoint(); err != nil {
 		return err
 	}
-	if l.destID, err = private.Of(dest.Log).ID(ctx); err != nil {
+	l.destID, err = private.Of(dest.Log).ID(ctx)
+	if err != nil {
 		return err
 	}
 	for {
-		if l.start, l.next, err = dest.Bounds(ctx); err != nil {
+		l.start, l.next, err = dest.Bounds(ctx)
+		if err != nil {
 			return err
 		}
 		if !recovered {
@@ -173,7 +176,8 @@ func (l *link) resume(ctx context.Context) (start, end uint64, err error) {
 	}
 	now := position.State{Start: start, Next: end}
 	if l.last != "" && start < l.next && l.next < end { // an idle follower reads no record
-		if now.Check, err = private.Of(l.source.Log).CheckBefore(l.next); err != nil {
+		now.Check, err = private.Of(l.source.Log).CheckBefore(l.next)
+		if err != nil {
 			return 0, 0, err
 		}
 	}

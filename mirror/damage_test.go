@@ -181,7 +181,8 @@ func TestChecksumBeingOverwritten(t *testing.T) {
 	reads := 0
 	fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpReadAt && op.Path == sums {
-			if reads++; reads == 2 {
+			reads++
+			if reads == 2 {
 				finish()
 			}
 		}

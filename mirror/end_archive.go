@@ -60,7 +60,8 @@ func (o *objects) open(ctx context.Context, l *link, start uint64) (err error) {
 		l.Logger.Warn("the source has dropped its first records, so the copy starts after them", "log", l.to.String(), "offset", start)
 	}
 	first := archive.NewLog{ID: l.identity.Log, Start: start, TimeField: skipindex.TimeField(l.fs, l.source.Log), InTopic: l.partitions > 0}
-	if o.writer, err = archive.OpenWriter(ctx, o.Location, first); err != nil {
+	o.writer, err = archive.OpenWriter(ctx, o.Location, first)
+	if err != nil {
 		return err
 	}
 	o.writer.Original = original{l.from}

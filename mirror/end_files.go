@@ -84,7 +84,8 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 	}
 	opts := l.writer
 	if l.partitions > 0 { // a new partition is as accessible as the rest of its topic
-		if opts.Mode, err = vfs.PermLike(l.fs, l.job.to.Join(filename.Topic).Path(), 0); err != nil {
+		opts.Mode, err = vfs.PermLike(l.fs, l.job.to.Join(filename.Topic).Path(), 0)
+		if err != nil {
 			return err
 		}
 	}

@@ -62,7 +62,8 @@ func (j *job) withGroups(ctx context.Context, copyRecords func(context.Context) 
 func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	refused := map[string]error{}
 	for name, g := range source.groups {
-		if refused[name] = g.err; g.err == nil {
+		refused[name] = g.err
+		if g.err == nil {
 			refused[name] = j.awaitRecords(ctx, g.entries)
 		}
 	}
@@ -135,7 +136,8 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 			digests[offsetsItem(name)] = offsetsDigest(storedOffsets.Groups[name])
 		}
 		for item, digest := range digests {
-			if ledger.Copied[item] = []string{digest}; digest == "" {
+			ledger.Copied[item] = []string{digest}
+			if digest == "" {
 				delete(ledger.Copied, item)
 			}
 		}
@@ -257,7 +259,8 @@ func (j *job) storeDead(ctx context.Context, place offsets.Place, name string, n
 	if !sameLetters(want, have) {
 		dead := j.child(want.at, place.DeadDir(name, number))
 		dead.Follow, dead.writer.Override = false, partition.AllSettings
-		if dead.writer.Mode, err = newEnd(to).addDead(ctx, want, place.Model()); err != nil {
+		dead.writer.Mode, err = newEnd(to).addDead(ctx, want, place.Model())
+		if err != nil {
 			return err
 		}
 		// A consumer may be about to publish the last one.
@@ -308,7 +311,8 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 			if offsetsDigest(old) != offsetsDigest(dest.groups[name].entries) {
 				return diverged(j.from, j.to, "its group %s was used or changed during the copy, so no offsets were stored", name)
 			}
-			if delete(f.Groups, name); want != nil {
+			delete(f.Groups, name)
+			if want != nil {
 				f.Register(name)
 			}
 			for key, e := range want {

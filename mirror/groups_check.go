@@ -85,7 +85,8 @@ func (c *checker) groups(ctx context.Context) error {
 			letters := &checker{job: c.child(d.at, to), deadline: deadline}
 			letters.Groups = false
 			report, err := letters.check(ctx)
-			if c.merge(report); err != nil {
+			c.merge(report)
+			if err != nil {
 				return err
 			}
 		}
@@ -111,7 +112,8 @@ func (r *findings) report(err error) (Report, error) {
 	for _, f := range r.kept {
 		r.Findings = append(r.Findings, *f)
 	}
-	if r.Verdict = max(r.Verdict, Identical); err != nil {
+	r.Verdict = max(r.Verdict, Identical)
+	if err != nil {
 		r.Verdict = 0
 	}
 	return r.Report, err

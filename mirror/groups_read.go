@@ -120,10 +120,12 @@ func replaceable(source, dest *snapshot, item, digest string) bool {
 // therefore include those that the offsets have passed.
 func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 	s := &snapshot{groups: map[string]groupState{}}
-	if s.place, err = offsets.Locate(log.Location); err != nil {
+	s.place, err = offsets.Locate(log.Location)
+	if err != nil {
 		return nil, err
 	}
-	if s.ledger, err = readLedger(s.place); err != nil {
+	s.ledger, err = readLedger(s.place)
+	if err != nil {
 		return nil, err
 	}
 	var settingsFile string
@@ -155,7 +157,8 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 		if mark := entries["0"].File.Mark; s.place.Bare && mark.Head != "" {
 			// A file that is gone is harmless only if it had no records.
 			rotated, found, err := rotation.Remaining(j.fs, s.place.Path, mark)
-			if g.err = err; err == nil && (len(rotated) > 0 || !found) {
+			g.err = err
+			if err == nil && (len(rotated) > 0 || !found) {
 				g.err = errors.New("its offset is in a rotated file, whose records are not copied; run its consumer until it reaches the current file, or delete the group")
 			}
 		}
@@ -172,7 +175,8 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 		}
 		g := s.groups[name]
 		g.dead, err = j.readDead(ctx, s.place, name)
-		if g.err = cmp.Or(g.err, err); g.err != nil || len(g.dead) > 0 {
+		g.err = cmp.Or(g.err, err)
+		if g.err != nil || len(g.dead) > 0 {
 			s.groups[name] = g
 		}
 	}
@@ -197,7 +201,8 @@ func (j *job) readDead(ctx context.Context, place offsets.Place, group string) (
 		d := deadState{at: place.DeadDir(group, number)}
 		// A redrive that fails is settled after its new dead letter is stored, so this is read first.
 		file := d.at.Join(filename.Redrive)
-		if d.redrive, err = file.Read(maxRedriveBytes); ignore(err, fs.ErrNotExist) != nil {
+		d.redrive, err = file.Read(maxRedriveBytes)
+		if ignore(err, fs.ErrNotExist) != nil {
 			return nil, err
 		} else if err == nil && !json.Valid(d.redrive) {
 			return nil, &partition.CorruptError{Path: file.String(), End: int64(len(d.redrive)),
@@ -214,10 +219,12 @@ func (j *job) readDead(ctx context.Context, place offsets.Place, group string) (
 		}
 		var last []byte
 		var unpublished uint64
-		if d.start, d.next, err = log.Bounds(ctx); err == nil && d.next > d.start {
+		d.start, d.next, err = log.Bounds(ctx)
+		if err == nil && d.next > d.start {
 			last, err = log.Get(d.next - 1)
 		}
-		if d.last = position.Check(last); err == nil {
+		d.last = position.Check(last)
+		if err == nil {
 			// A power loss can remove the index entry of a dead letter that an offset has passed.
 			unpublished, _, err = log.Behind()
 			d.next += unpublished

@@ -102,7 +102,8 @@ func (l *link) fillHashes(ctx context.Context) error {
 	if err == nil && !tree.Matches(signed) {
 		err = auditError(l.to, "the signed root does not match the records, or the hashes of trimmed ones")
 	}
-	if l.hashless = isDamage(err); !l.hashless {
+	l.hashless = isDamage(err)
+	if !l.hashless {
 		return err
 	}
 	l.Logger.Warn("cannot store the hashes of the copy, which a restore needs; mirror to a new destination", "log", l.to.String(), "error", err)
@@ -214,7 +215,8 @@ func (j *job) hashRecords(ctx context.Context, e end, from, end uint64, parts *m
 				return nil, err
 			}
 		}
-		if c.cut(tree.Next()); parts == nil {
+		c.cut(tree.Next())
+		if parts == nil {
 			tree.Add(c.lines)
 		} else if err := parts.Add(tree, c.lines); err != nil {
 			return nil, err

@@ -141,7 +141,8 @@ func (j *job) hold() (stop func()) {
 		saved = at
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		if j.result.Group = name; release {
+		j.result.Group = name
+		if release {
 			j.result.Group = ""
 		}
 		return nil
@@ -173,7 +174,8 @@ func (j *job) hold() (stop func()) {
 	})
 	return func() {
 		cancel()
-		if running.Wait(); failed == nil {
+		running.Wait()
+		if failed == nil {
 			attempt(true)
 		}
 	}

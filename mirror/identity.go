@@ -130,7 +130,8 @@ func (l *link) confirmSource(ctx context.Context) error {
 
 // noteID reports a destination that began as another log. start and end are the bounds of the source.
 func (c *checker) noteID(ctx context.Context, l *link, dest *openLog, start, end uint64) (err error) {
-	if l.destID, err = private.Of(dest.Log).ID(ctx); err != nil || !replaced(l.destID, l.identity.Log) {
+	l.destID, err = private.Of(dest.Log).ID(ctx)
+	if err != nil || !replaced(l.destID, l.identity.Log) {
 		return err
 	}
 	var doubt string

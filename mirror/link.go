@@ -186,7 +186,8 @@ func (l *link) close(err error) error {
 }
 
 func (l *link) openSource(ctx context.Context) (err error) {
-	if l.identity, err = l.from.Identify(ctx); err != nil {
+	l.identity, err = l.from.Identify(ctx)
+	if err != nil {
 		return err
 	}
 	l.source, err = l.read(l.from, l.Follow)

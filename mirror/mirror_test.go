@@ -65,7 +65,8 @@ func load(fsys vfs.FS, path string) (c content, err error) {
 		return c, err
 	}
 	defer log.Close()
-	if c.Start, c.Next, err = log.Bounds(context.Background()); err != nil {
+	c.Start, c.Next, err = log.Bounds(context.Background())
+	if err != nil {
 		return c, err
 	}
 	var lines strings.Builder

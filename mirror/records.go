@@ -114,7 +114,8 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, mar
 			}
 			b.lines = append(append(b.lines, record...), '\n')
 			b.ends = append(b.ends, len(b.lines))
-			if from++; len(b.ends) == most || len(b.lines) >= fullBytes || len(marks) > 0 && from == marks[0].next {
+			from++
+			if len(b.ends) == most || len(b.lines) >= fullBytes || len(marks) > 0 && from == marks[0].next {
 				send()
 			}
 		}

@@ -65,7 +65,8 @@ func (r *findings) add(f Finding) {
 	}
 	copy(r.recent[1:], r.recent[:])
 	r.recent[0] = &f
-	if r.counts[f.Verdict]++; r.counts[f.Verdict] > maxFindings {
+	r.counts[f.Verdict]++
+	if r.counts[f.Verdict] > maxFindings {
 		r.Omitted++
 	} else {
 		r.kept = append(r.kept, &f)

@@ -53,7 +53,8 @@ func (s *server) source(t *testing.T, remote bool, key *audit.SigningKey, n int)
 	if !remote {
 		opts.SegmentRecords = 100
 	}
-	if add(t, local, opts, n, 0); !remote {
+	add(t, local, opts, n, 0)
+	if !remote {
 		return local
 	}
 	path := s.path(t, true)
@@ -286,13 +287,15 @@ func TestRetention(t *testing.T) {
 			mustCopy(t, from, to)
 			s.forgetHashes(t, to)
 			require.ErrorContains(t, merkle.CheckTrimAt(store.Resolve(nil, to), 0, 1), "run 'jlq mirror ORIGINAL "+to)
-			if drop(t, to, c.purged); c.purged > 0 {
+			drop(t, to, c.purged)
+			if c.purged > 0 {
 				_, err := Copy(t.Context(), to, s.path(t, false), nil)
 				require.ErrorIs(t, err, audit.ErrMismatch)
 				require.ErrorContains(t, err, "are lost")
 				require.ErrorContains(t, err, "'jlq cat "+to+"'")
 			}
-			if drop(t, from, c.trimmed); c.restorable == 0 { // the source loses the copy's last tile
+			drop(t, from, c.trimmed)
+			if c.restorable == 0 { // the source loses the copy's last tile
 				require.NoError(t, os.Remove(filepath.Join(from, "audit.edge-512")))
 			}
 			require.Regexp(t, c.warning, warnings(t, from, to))

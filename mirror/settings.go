@@ -47,17 +47,20 @@ func (s *snapshot) lostSettings(dest *snapshot) bool {
 }
 
 func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
-	if p.err = cmp.Or(source.settingsErr, dest.settingsErr); p.err != nil {
+	p.err = cmp.Or(source.settingsErr, dest.settingsErr)
+	if p.err != nil {
 		return p
 	}
 	if source.lostSettings(dest) {
 		p.err = errors.New("the source has lost its settings, so the copy keeps them; restore the source, or run 'jlq config --reset' on the copy")
 		return p
 	}
-	if p.all = source.settings; !j.from.Can(store.Segments) {
+	p.all = source.settings
+	if !j.from.Can(store.Segments) {
 		p.all = withSegments(p.all, source.ledger.Unused)
 	}
-	if p.usable = p.all; !j.to.Can(store.Segments) {
+	p.usable = p.all
+	if !j.to.Can(store.Segments) {
 		p.usable, p.unused = withSegments(p.all, partition.Config{}), withSegments(partition.Config{}, p.all)
 	}
 	if p.usable != dest.settings {
@@ -114,7 +117,8 @@ func (j *job) prepareWriter() error {
 		return nil
 	}
 	read := func(log end) (s snapshot, err error) {
-		if s.place, err = offsets.Locate(log.Location); err != nil {
+		s.place, err = offsets.Locate(log.Location)
+		if err != nil {
 			return s, nil
 		}
 		s.settings, _, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})

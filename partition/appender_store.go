@@ -66,7 +66,8 @@ func (p *Partition) openStore() (err error) {
 	p.place, p.appender = private.Of(p.log).Place(), a
 	// The records of a mirrored audit log are signed at their source.
 	_, err = p.loc.Join(filename.Checkpoint).Stat()
-	if p.audited.Store(err == nil); ignoreMissing(err) != nil {
+	p.audited.Store(err == nil)
+	if ignoreMissing(err) != nil {
 		return errors.Join(err, p.log.Close())
 	}
 	if err := p.startStoreRetention(); err != nil {

@@ -76,7 +76,8 @@ func (p *Partition) AppendAtomic(data [][]byte, opts *AppendOptions) (first uint
 		if err != nil {
 			return 0, err
 		}
-		if r.After = batches.Last(entries); r.After.Count > 0 && !r.After.Lost {
+		r.After = batches.Last(entries)
+		if r.After.Count > 0 && !r.After.Lost {
 			if e := r.After; e.To != r.To || e.Digest != r.Digest || uint64(e.Count) != r.To {
 				return 0, &BatchError{Err: p.loc.Error("append", fmt.Errorf("%w, at offset %d; use a new key for new records", ErrKeyReused, e.First))}
 			}

@@ -293,12 +293,14 @@ func (p *Partition) hashStored(ctx context.Context, signer *merkle.Signer, pairs
 			if err := cmp.Or(err, context.Cause(ctx)); err != nil {
 				return err
 			}
-			if signer.Add(pair.Base, block.Data); signer.Full() {
+			signer.Add(pair.Base, block.Data)
+			if signer.Full() {
 				if err := signer.Flush(); err != nil {
 					return err
 				}
 			}
-			if done += int64(len(block.Data)); p.opts.Progress != nil && p.opts.initAudit != nil {
+			done += int64(len(block.Data))
+			if p.opts.Progress != nil && p.opts.initAudit != nil {
 				p.opts.Progress(done, total)
 			}
 		}

@@ -94,7 +94,8 @@ func (s *signing) signWith(change func(*merkle.Signer) error) error {
 	if s.stopped() {
 		return s.err
 	}
-	if s.err = s.losses.observe(s.signer); s.err == nil && change != nil {
+	s.err = s.losses.observe(s.signer)
+	if s.err == nil && change != nil {
 		s.err = change(s.signer)
 	}
 	if s.err == nil {

@@ -196,7 +196,8 @@ func (s *session) sync() {
 // wait lets the writer's goroutines do what is due.
 func (s *session) wait() {
 	time.Sleep(3 * time.Second)
-	if _, s.over = s.point.state(); s.over {
+	_, s.over = s.point.state()
+	if s.over {
 		return
 	}
 	s.killed = s.acked
@@ -212,7 +213,8 @@ func (s *session) reopen(mode SyncMode) {
 		return
 	}
 	s.power, s.killed = s.acked, s.acked
-	if s.open(mode); !s.over {
+	s.open(mode)
+	if !s.over {
 		require.Equal(s.t, RecoveryReport{}, s.p.Recovery(), "it was closed")
 	}
 }

@@ -83,7 +83,8 @@ func (p *Partition) recoverDir() (*segment.Active, uint64, RecoveryReport, error
 	}
 	// Finish an interrupted trim. Recovery has synced the directory, so the start
 	// offset cannot revert. After a failure, the next trim tries again.
-	if report.Trimmed, err = p.removeDropped(); err != nil {
+	report.Trimmed, err = p.removeDropped()
+	if err != nil {
 		p.logTrim(&TrimPlan{}, err)
 	}
 	if !isNew {

@@ -24,7 +24,8 @@ func export(ctx context.Context, p *partition.Partition, every time.Duration, se
 		set("log_tail_read_bytes_total", float64(s.Read.Tail.Bytes))
 		below := uint64(0)
 		for i, n := range s.Written.Fsync.Buckets {
-			if below += n; n > 0 {
+			below += n
+			if n > 0 {
 				bound := time.Duration(1)<<i - 1
 				set(fmt.Sprintf("log_fsync_seconds_bucket{le=%q}", fmt.Sprint(bound.Seconds())), float64(below))
 			}

@@ -123,7 +123,8 @@ func countThrough(ctx context.Context, p *Partition, n uint64, pause time.Durati
 			if rec.Offset != next || string(rec.Data) != string(line(int(next))) {
 				return fmt.Errorf("record %d is %q, want %d", rec.Offset, rec.Data, next)
 			}
-			if next++; next == n {
+			next++
+			if next == n {
 				return nil
 			}
 			time.Sleep(pause)

@@ -83,7 +83,8 @@ type batchFinder struct {
 // find is a [batches.Finder]. Records that are trimmed or damaged are not found.
 func (f *batchFinder) find(e batches.Entry) (found bool, err error) {
 	if f.log == nil {
-		if f.log, err = reader.Open(f.p.place.Path, f.p.opts.reader()); err != nil {
+		f.log, err = reader.Open(f.p.place.Path, f.p.opts.reader())
+		if err != nil {
 			return false, err
 		}
 	}

@@ -256,7 +256,8 @@ func TestReadBeside(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, rec.Offset)
 		require.Equal(t, fmt.Sprintf(`{"n":%d}`, want), string(rec.Data))
-		if want++; want == 20_000 {
+		want++
+		if want == 20_000 {
 			break
 		}
 	}

@@ -112,7 +112,8 @@ func (p *Partition) open(path string) error {
 	if p.opts.Shared {
 		live, pairs = nil, nil // only the files show what other processes append
 	}
-	if p.log, err = private.Of(p.opts.reader()).Attach(p.loc, p.place, live, pairs); err != nil {
+	p.log, err = private.Of(p.opts.reader()).Attach(p.loc, p.place, live, pairs)
+	if err != nil {
 		return errors.Join(err, active.Close())
 	}
 	p.pairs = nil

@@ -77,7 +77,8 @@ func TestOpenReportsEveryFailure(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) { // no background timer fires
 					var p *Partition
 					p, err = Open(filepath.Join(dir, c.name), &opts)
-					if opened.Store(true); err == nil {
+					opened.Store(true)
+					if err == nil {
 						require.NoError(t, p.Close())
 					}
 				})

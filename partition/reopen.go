@@ -37,7 +37,8 @@ func (o *privateOptions) Inherit(dir string) (Options, error) {
 		return opts, err
 	}
 	opts.MaxRecordBytes = int(min(meta.Batch-1, math.MaxInt))
-	if opts.Sync, err = ParseSync(meta.Sync); err == nil {
+	opts.Sync, err = ParseSync(meta.Sync)
+	if err == nil {
 		opts.Validate, err = ParseValidate(meta.Validate)
 	}
 	return opts, err

@@ -159,8 +159,11 @@ func (a RepairAction) String() string {
 	case ActionFill:
 		if text = records + ", " + save + write; a.Kept == a.Records {
 			text += " the missing newlines; no record is lost"
-		} else if text += " " + segment.Plural(a.Records-a.Kept, "blank line"); a.Kept > 0 {
-			text += "; " + segment.Plural(a.Kept, "record") + " kept"
+		} else {
+			text += " " + segment.Plural(a.Records-a.Kept, "blank line")
+			if a.Kept > 0 {
+				text += "; " + segment.Plural(a.Kept, "record") + " kept"
+			}
 		}
 	case ActionCut:
 		if text = save + tense("truncate", "truncated") + " the file"; a.Lost > 0 {

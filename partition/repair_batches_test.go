@@ -46,7 +46,8 @@ func diagnoseKeyed(t *testing.T, fsys vfs.FS) (kinds []string, behind uint64) {
 		p, err := OpenReader("/p", &Options{FS: fsys})
 		require.NoError(t, err)
 		for problem, err := range p.Verify(t.Context()) {
-			if require.NoError(t, err); !problem.Note {
+			require.NoError(t, err)
+			if !problem.Note {
 				kinds = append(kinds, problem.Kind)
 			}
 		}

@@ -154,7 +154,8 @@ func (p *Partition) storeRetentionLoop(ctx context.Context, limits Retention) {
 		} else if limits = current; limits.any() {
 			plan, err = p.trim(&TrimPolicy{Retention: limits, brief: true, background: true, routine: true}, false)
 		}
-		if p.logTrim(&plan, err); last {
+		p.logTrim(&plan, err)
+		if last {
 			return
 		}
 		if wait = math.MaxInt64; err != nil || len(plan.Held) > 0 || plan.awaitsPolicy {

@@ -77,7 +77,8 @@ func (c *crowd) follow(n int) error {
 			return err
 		}
 		got[next] = v
-		if next++; next == uint64(n) {
+		next++
+		if next == uint64(n) {
 			return c.compare(got)
 		}
 	}
@@ -138,7 +139,8 @@ func (c *crowd) readAt(at, next uint64) error {
 		if err != nil || rec.Offset != want || !json.Valid(rec.Data) {
 			return fmt.Errorf("record %d, want %d: %q %w", rec.Offset, want, rec.Data, err)
 		}
-		if want++; want > at+20 {
+		want++
+		if want > at+20 {
 			break
 		}
 	}

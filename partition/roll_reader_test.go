@@ -101,7 +101,8 @@ func requireFollowed(t testing.TB, p *Partition, n int) {
 	for rec, err := range p.Follow(ctx, 0) {
 		require.NoError(t, err)
 		require.Equal(t, string(line(at)), string(rec.Data))
-		if at++; at == n {
+		at++
+		if at == n {
 			return
 		}
 	}

@@ -70,7 +70,8 @@ func (p *Partition) searchLoop(ctx context.Context) {
 			continue
 		}
 		begun := time.Now()
-		if p.updateSearch(ctx, 1); p.search.unfinished {
+		p.updateSearch(ctx, 1)
+		if p.search.unfinished {
 			wait = retryRetention
 		} else { // the fixed cost of a round grows with the log, so a large log gets fewer
 			wait = min(max(wait, 4*time.Since(begun)), retryRetention)
@@ -97,7 +98,8 @@ func (p *Partition) updateSearch(ctx context.Context, workers int) (interrupted 
 		})
 		err = errors.Join(err, log.Close())
 	}
-	if p.search.unfinished = err != nil; err != nil && ctx.Err() != nil {
+	p.search.unfinished = err != nil
+	if err != nil && ctx.Err() != nil {
 		interrupted, err = err, nil
 	}
 	if report.Rebuilt != "" {

@@ -77,7 +77,8 @@ func eachPowerLoss(t *testing.T, base *vfstest.Mem, work func(vfs.FS) error, che
 	for at, finished := 0, false; !finished; at++ {
 		mem, ops := copyOf(base), 0
 		err := work(vfstest.NewFault(mem, func(vfstest.Op) error {
-			if ops++; ops > at {
+			ops++
+			if ops > at {
 				return errors.New("power loss")
 			}
 			return nil

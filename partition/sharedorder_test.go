@@ -234,7 +234,8 @@ func TestTurnWait(t *testing.T) {
 
 		tries := 0
 		require.NoError(t, h.wait(func() error {
-			if tries++; tries < 100 {
+			tries++
+			if tries < 100 {
 				return busy()
 			}
 			return nil

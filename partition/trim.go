@@ -241,11 +241,13 @@ func (p *Partition) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimP
 		if err != nil {
 			return TrimPlan{}, err
 		}
-		if d.authority, err = p.trimAuthority(c, policy); err != nil {
+		d.authority, err = p.trimAuthority(c, policy)
+		if err != nil {
 			return TrimPlan{}, err
 		}
 		if p.signing == nil { // otherwise each segment is signed when it is sealed
-			if d.signed = c; d.signed == nil && p.opts.mirror.audit {
+			d.signed = c
+			if d.signed == nil && p.opts.mirror.audit {
 				d.signed = &merkle.Checkpoint{} // the first checkpoint needs the hash of every record
 			}
 		}

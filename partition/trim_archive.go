@@ -35,10 +35,12 @@ func (p *Partition) planArchive(policy *TrimPolicy) (TrimPlan, error) {
 			d.log.segs = append(d.log.segs, trimSeg{base: e.From, from: e.From, end: e.To, bytes: e.Bytes, compressed: e.Stored, last: e.Time})
 		}
 	}
-	if d.signed, err = p.storedCheckpoint(); err != nil {
+	d.signed, err = p.storedCheckpoint()
+	if err != nil {
 		return TrimPlan{}, err
 	}
-	if d.authority, err = p.trimAuthority(d.signed, policy); err != nil {
+	d.authority, err = p.trimAuthority(d.signed, policy)
+	if err != nil {
 		return TrimPlan{}, err
 	}
 	return d.plan(), nil

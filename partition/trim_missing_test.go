@@ -181,7 +181,8 @@ func TestTrimUnreachableSegment(t *testing.T) {
 		if !unreachable || op.Kind != vfstest.OpStat || op.Path != segment.PairAt("p", 0).Records {
 			return nil
 		}
-		if stats++; stats > 100 {
+		stats++
+		if stats > 100 {
 			return errors.New("the planner does not terminate")
 		}
 		return os.ErrNotExist

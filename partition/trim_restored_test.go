@@ -74,7 +74,8 @@ func TestTrimForgets(t *testing.T) {
 		if op.Kind != vfstest.OpRename {
 			return nil
 		}
-		if renames++; renames == 2 {
+		renames++
+		if renames == 2 {
 			return vfs.ErrTooLarge
 		}
 		return nil

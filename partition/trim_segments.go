@@ -128,7 +128,8 @@ func (l trimLog) withMissing(orphans []uint64) trimLog {
 func (p *Partition) statSegment(s *trimSeg) error {
 	pair := p.store().Pair(s.base)
 	info, compressed, err := p.store().StatStored(pair)
-	if s.compressed = 0; err == nil && compressed {
+	s.compressed = 0
+	if err == nil && compressed {
 		s.compressed = info.Size
 		info, err = p.store().Stat(pair)
 	}
@@ -142,7 +143,8 @@ func (p *Partition) statSegment(s *trimSeg) error {
 		return err
 	}
 	s.bytes, s.indexed = info.Size, 0
-	if s.last, err = p.store().LastAppend(pair, info, idx); err != nil || s.active {
+	s.last, err = p.store().LastAppend(pair, info, idx)
+	if err != nil || s.active {
 		return err
 	}
 	n := index.Count(idx.Size)

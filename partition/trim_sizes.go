@@ -58,7 +58,8 @@ func (s sizes) after(offset uint64) (bytes int64) {
 // It returns 0 if there is none, or if limit is 0.
 func (s sizes) cut(limit int64) uint64 {
 	for i := 0; i < len(s) && limit > 0; i++ {
-		if limit -= s[i].Bytes; limit <= 0 {
+		limit -= s[i].Bytes
+		if limit <= 0 {
 			return s[i].From
 		}
 	}
@@ -116,7 +117,8 @@ func (p *Partition) measure(ctx context.Context, state store.State, policy *Trim
 			}
 			size := int64(len(rec.Data)) + 1
 			add(sizedRange{rec.Offset, at, size})
-			if read += size; p.opts.Progress != nil && !policy.background && rec.Offset%1024 == 0 {
+			read += size
+			if p.opts.Progress != nil && !policy.background && rec.Offset%1024 == 0 {
 				p.opts.Progress(min(total, need), need)
 			}
 			if !more() || len(known) > 0 && known[0].To >= at {

@@ -87,13 +87,15 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 	d := trimPlanner{policy: policy, holds: holds, log: trimLog{start: state.Start, next: state.Next, ranges: true}}
 	dated := !policy.brief || policy.MaxAge > 0 || policy.MaxHeldAge > 0
 	if dated { // a client whose clock is wrong must not expire records
-		if d.now, err = log.Now(ctx); err != nil {
+		d.now, err = log.Now(ctx)
+		if err != nil {
 			return TrimPlan{}, p.loc.Error("trim", err)
 		}
 	}
 
 	// The limits select the records below limit, and the limits of holds those below override.
-	if d.log.sizes, err = p.measure(ctx, state, policy, save); err != nil {
+	d.log.sizes, err = p.measure(ctx, state, policy, save)
+	if err != nil {
 		return TrimPlan{}, err
 	}
 	below := func(maxBytes int64, maxAge time.Duration) (offset uint64, err error) {
@@ -122,12 +124,14 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 		cuts = append(cuts, min(max(held, override), limit), held)
 	}
 	if limit > state.Start {
-		if d.signed, err = p.storedCheckpoint(); err != nil {
+		d.signed, err = p.storedCheckpoint()
+		if err != nil {
 			return TrimPlan{}, err
 		} else if d.signed != nil {
 			cuts = append(cuts, min(d.signed.Next(), limit))
 		}
-		if d.authority, err = p.trimAuthority(d.signed, policy); err != nil {
+		d.authority, err = p.trimAuthority(d.signed, policy)
+		if err != nil {
 			return TrimPlan{}, err
 		} else if d.authority != nil && d.authority.binds {
 			cuts = append(cuts, min(d.authority.limit, limit))
@@ -144,7 +148,8 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 		s := trimSeg{base: from, from: from, end: end, bytes: int64(share * float64(state.Bytes))}
 		if dated {
 			// If the record is gone, the planner uses the time of the next range.
-			if s.last, err = log.StoredAt(ctx, end-1); err != nil && !errors.Is(err, store.ErrMissing) {
+			s.last, err = log.StoredAt(ctx, end-1)
+			if err != nil && !errors.Is(err, store.ErrMissing) {
 				return TrimPlan{}, p.loc.Error("trim", err)
 			}
 			if s.last.After(d.now) { // it was appended while the state was read

@@ -486,7 +486,8 @@ func TestTrimBesideRoll(t *testing.T) {
 	p = mustOpen(t, "p", &Options{FS: vfstest.NewFault(trimFiles(t), func(op vfstest.Op) error {
 		if trimming && op.Kind == vfstest.OpList {
 			// The first is that of a refresh, which a roll waits for.
-			if lists++; lists == 2 {
+			lists++
+			if lists == 2 {
 				trimming = false
 				require.NoError(t, p.Roll())
 			}

@@ -158,7 +158,8 @@ func TestVerifyMemory(t *testing.T) {
 		problems := 0
 		for _, err := range p.Verify(t.Context()) {
 			require.NoError(t, err)
-			if problems++; problems%100_000 == 0 {
+			problems++
+			if problems%100_000 == 0 {
 				runtime.GC()
 				runtime.ReadMemStats(&peak)
 				require.Less(t, int64(peak.HeapAlloc)-int64(before.HeapAlloc), int64(32<<20), "while %s is verified", name)

@@ -93,7 +93,8 @@ func (z *zstdLog) problems() (found []string) {
 	require.NoError(z, err)
 	defer log.Close()
 	for p, err := range log.Verify(z.Context()) {
-		if require.NoError(z, err); !p.Note {
+		require.NoError(z, err)
+		if !p.Note {
 			found = append(found, fmt.Sprint(p.Kind, " ", p.Offset, "+", p.Records))
 		}
 	}

@@ -152,8 +152,11 @@ func (in *input) cachedTasks(yield func(*task) bool) {
 			if !scan(block) {
 				return
 			}
-		} else if done++; !yield(&c.task) {
-			return
+		} else {
+			done++
+			if !yield(&c.task) {
+				return
+			}
 		}
 	}
 	scan(rest)

@@ -38,7 +38,8 @@ type changingLog struct {
 
 func (l *changingLog) create() {
 	require.NoError(l.t, os.RemoveAll(l.path))
-	if l.now, l.parts = noon, []string{l.path}; l.kind == "topic" {
+	l.now, l.parts = noon, []string{l.path}
+	if l.kind == "topic" {
 		require.NoError(l.t, topic.Create(l.path, 2, nil))
 		l.parts = []string{topic.PartitionPath(l.path, 0), topic.PartitionPath(l.path, 1)}
 	}
@@ -162,7 +163,8 @@ func (l *changingLog) histogram() (Query, *Grouping, string) {
 // countWith returns all that a count reports, and the number of bytes that it read.
 func countWith(t *testing.T, s *Source, q Query, g *Grouping, cache *tally.Cache) (report []string, scanned int64) {
 	q.cache, q.Notify = cache, func(e Event) {
-		if scanned += e.Bytes; e.Kind != Scanned {
+		scanned += e.Bytes
+		if e.Kind != Scanned {
 			report = append(report, fmt.Sprint(e.Kind, e.ID, e.Records, e.Err))
 		}
 	}

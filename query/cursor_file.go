@@ -155,7 +155,8 @@ func (p *filePlace) cursor(next *Record) (_ Cursor, err error) {
 
 func (p *filePlace) encode(at lineEnd) (_ Cursor, err error) {
 	c := fileCursor{Log: filepath.Base(p.path), Offset: at.offset}
-	if c.File, err = p.walker.Position(at.byte); err != nil {
+	c.File, err = p.walker.Position(at.byte)
+	if err != nil {
 		return Cursor{}, err
 	}
 	if p.decoded && at.offset > 0 {
@@ -189,7 +190,8 @@ func (p *filePlace) arrivals(yield func(arrival, error) bool) {
 				stop(stopped)
 			}
 		}
-		if d.source, err = p.beginFile(); err != nil {
+		d.source, err = p.beginFile()
+		if err != nil {
 			break
 		}
 		d.next.First, d.next.position = p.at.offset, p.read
@@ -214,7 +216,8 @@ func (p *filePlace) beginFile() (*Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.format, err = s.formatOf(file, info.Size); err != nil {
+	s.format, err = s.formatOf(file, info.Size)
+	if err != nil {
 		return nil, err
 	}
 	p.decoded = !s.format.Plain()

@@ -69,7 +69,8 @@ func (r *run) resumeLog(saved Cursor) (_ cursorPlace, err error) {
 			r.notify(warning(doubt))
 		}
 		p.at[n] = result.At()
-		if p.end[n], err = log.PositionAt(r.ctx, result.Now.Next); err != nil {
+		p.end[n], err = log.PositionAt(r.ctx, result.Now.Next)
+		if err != nil {
 			return nil, err
 		}
 		r.Spans[n] = reader.Span{From: p.at[n].Offset, To: result.Now.Next}

@@ -153,7 +153,8 @@ func TestCursorReplacesTheStart(t *testing.T) {
 				require.Equal(t, c.first, numbers)
 
 				l.grow(4)
-				if c.q.Follow = true; !c.q.Times.Since.IsZero() {
+				c.q.Follow = true
+				if !c.q.Times.Since.IsZero() {
 					c.q.Times.Since = noon.Add(time.Hour) // as a relative time moves on
 				}
 				numbers, _, saved, err = l.read(saved, c.q, 4)

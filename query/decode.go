@@ -175,7 +175,8 @@ func (d *decoder) split(r *frame.Reader) error {
 			}
 		}
 		if end > 0 {
-			if d.sendLines(buf[:end]); d.ctx.Err() != nil {
+			d.sendLines(buf[:end])
+			if d.ctx.Err() != nil {
 				break
 			}
 			buf, spare, complete = append(spare[:0], buf[end:]...), buf, complete-end
@@ -195,7 +196,8 @@ func (d *decoder) sendLines(data []byte) {
 	for len(data) > 0 {
 		c := chunk{Lines: reader.Lines{First: d.next.First}, position: d.next.position}
 		n := bytes.LastIndexByte(data[:min(len(data)-1, d.limit)+1], '\n') + 1
-		if c.Data, c.Count = data[:n], bytes.Count(data[:n], newline); n == 0 {
+		c.Data, c.Count = data[:n], bytes.Count(data[:n], newline)
+		if n == 0 {
 			n = cmp.Or(bytes.IndexByte(data, '\n')+1, len(data))
 			err := fmt.Errorf("%s: record at offset %d: %w: more than %d bytes", d.source.path, c.First, jsonl.ErrTooLarge, d.limit)
 			c.Large = &reader.Damage{Offset: c.First, Records: 1, Position: c.position, Err: err}

@@ -59,7 +59,8 @@ func (r *run) watchEnvelopes() {
 		}
 		w := &envelopeWatch{run: r, source: s, uses: uses, keys: keys, grep: r.Grep}
 		w.patience.Store(64)
-		if r.envelopes[in.member] = w; !onlyText && !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
+		r.envelopes[in.member] = w
+		if !onlyText && !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
 			w.probe(in)
 		}
 	}
@@ -143,7 +144,8 @@ func (w *envelopeWatch) probe(in *input) {
 		if err != nil {
 			return
 		}
-		if w.block(lines, first); w.list == "" && !(all && w.found.Load() && w.patience.Load() > 0) {
+		w.block(lines, first)
+		if w.list == "" && !(all && w.found.Load() && w.patience.Load() > 0) {
 			return
 		}
 		first = false
@@ -159,7 +161,8 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 		return
 	}
 	w.examine(lines.Data)
-	switch w.list = ""; {
+	w.list = ""
+	switch {
 	case !first || w.found.Load() || w.uses[frame.Array] == 0 || w.run.Follow:
 	case lines.Large != nil:
 		w.list = "the input is one large value, which may hold an array of records"

@@ -194,17 +194,20 @@ func (r *run) follow(live arrivals) stream {
 		defer timer.Stop()
 		timer.Start()
 		for rec, err := range live {
-			if timer.Stop(); err != nil {
+			timer.Stop()
+			if err != nil {
 				return err
 			}
-			if scanned += int64(len(rec.Data)) + 1; scanned >= followProgressBytes {
+			scanned += int64(len(rec.Data)) + 1
+			if scanned >= followProgressBytes {
 				r.notify(Event{Kind: Scanned, Bytes: scanned})
 				scanned = 0
 			}
 			log := logKey{rec.member, rec.ID.Partition}
 			if r.timed() {
 				if at, ok, rivaled := rec.marked.ReadTime(rec.Data, r.Times.Field); ok {
-					if tooEarly[log] = !r.Times.Holds(at); rivaled {
+					tooEarly[log] = !r.Times.Holds(at)
+					if rivaled {
 						r.warnOfUnusedTime(rec.member, timesearch.Rivaled, rec.Data)
 					}
 				} else if jsonl.HasUnusedTime(rec.Data, r.Times.Field) {
@@ -214,7 +217,8 @@ func (r *run) follow(live arrivals) stream {
 			// Each new line of a file is its last, so a blank one counts as trailing.
 			trailing := r.blank == omitTrailing && r.OnBad != Skip && r.source.plain && jsonl.IsBlank(rec.Data)
 			out.Origin = originOf(rec.marked, r.names[rec.member])
-			if out.Source = rec.member; !tooEarly[log] && !trailing {
+			out.Source = rec.member
+			if !tooEarly[log] && !trailing {
 				if err := r.emitRecord(&out, rec.ID, rec.Record.Record, emit); err != nil {
 					return err
 				}

@@ -65,7 +65,8 @@ func (r *run) openInputs() error {
 	logs, err := r.source.Inputs()
 	for _, l := range logs {
 		in := &input{run: r, source: r.source.sources()[l.Source], member: l.Source, path: l.Path, id: l.ID, name: r.names[l.Source]}
-		if r.inputs = append(r.inputs, in); in.source.streamed {
+		r.inputs = append(r.inputs, in)
+		if in.source.streamed {
 			in.ctx, in.window = r.ctx, newWindow(in)
 			continue
 		}

@@ -110,7 +110,8 @@ func (r *run) project(rows stream) stream {
 			b.start(r.ctx, r, append(b.records[:0], jqRecord{row.Record, row.count, row.jq}))
 			err := b.drain(r, deliver)
 			if err == nil && r.countsResults() && r.stats.Results+r.stats.Failed > before {
-				if left--; left == 0 {
+				left--
+				if left == 0 {
 					return errDone
 				}
 			}
@@ -230,7 +231,8 @@ func (b *jqBatch) fill(ctx context.Context, r *run) {
 			b.text = append(b.text, result...)
 			b.results = append(b.results, jqResult{b.current, len(b.text), err})
 		}
-		if b.running = result != nil && err == nil; !b.running {
+		b.running = result != nil && err == nil
+		if !b.running {
 			b.current++
 		}
 		if _, fatal := err.(*jq.LimitError); fatal {

@@ -151,7 +151,8 @@ func (r *run) lastInOnePass(emit func(*row) error) error {
 		slot := &kept[len(kept)-1]
 		data := append(slot.Data[:0], row.Data...)
 		*slot = row.Record
-		if slot.Data = data; !row.Context {
+		slot.Data = data
+		if !row.Context {
 			matches++
 		}
 		for ; matches > r.Take.n; head++ {

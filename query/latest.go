@@ -102,7 +102,8 @@ func (r *run) appendEntryOf(dst []byte, rec *Record, v *valueReader) ([]byte, er
 // findLatest runs the first pass.
 func (r *run) findLatest() (err error) {
 	l := r.latest
-	if l.serial, err = newValueReader(l.field); err != nil {
+	l.serial, err = newValueReader(l.field)
+	if err != nil {
 		return fmt.Errorf("the latest field %q: %w", l.field, err)
 	}
 	pass := r.newPass()

@@ -86,13 +86,15 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		}
 		first := c.next == nil
 		if first {
-			if active++; wide {
+			active++
+			if wide {
 				inputs[i].shrinkBuffers(active)
 			}
 			c.next, c.stop = iter.Pull(open(inputs[i]).all(&c.err))
 		}
 		var ok bool
-		switch c.row, ok = c.next(); {
+		c.row, ok = c.next()
+		switch {
 		case !ok:
 			active--
 			return cmp.Or(c.err, io.EOF)
@@ -158,7 +160,8 @@ func (r *run) sortOldestFirst() {
 	begins, exact := map[*Source]time.Time{}, map[*Source]bool{}
 	r.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
 	for member, s := range r.source.sources() {
-		if begins[s] = timesearch.Never; s.pipe() {
+		begins[s] = timesearch.Never
+		if s.pipe() {
 			continue
 		}
 		var last time.Time
@@ -168,7 +171,8 @@ func (r *run) sortOldestFirst() {
 		var example []byte
 		stats, err := s.Run(r.ctx, peekQuery(sampleRecords), func(rec *Record) error {
 			t, ok, rivaled := (*jsonl.Origin)(&rec.Origin).ReadTime(rec.Data, r.Times.Field)
-			if tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok, rivaled), 0, rec.Data); ok && begins[s].Equal(timesearch.Never) {
+			tally.Add(timesearch.KindOf(rec.Data, r.Times.Field, t, ok, rivaled), 0, rec.Data)
+			if ok && begins[s].Equal(timesearch.Never) {
 				begins[s], last, exact[s] = t, t, first
 			} else if ok {
 				trend, last = trend+t.Compare(last), t

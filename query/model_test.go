@@ -84,7 +84,8 @@ func newFixture(t *testing.T, rng *rand.Rand, kind string, size int, disorder bo
 			members = append(members, open(t, dir))
 		}
 	}
-	if f.Source = Union(members...); kind == "topic" {
+	f.Source = Union(members...)
+	if kind == "topic" {
 		f.Source = open(t, path)
 	}
 	return f

@@ -39,7 +39,8 @@ var originPageBytes = 16 << 10
 // add stores the origin of a record that follows all earlier ones.
 func (f *originFile) add(position int64, o Origin) (err error) {
 	if f.file == nil {
-		if f.file, err = os.CreateTemp(f.dir, "origins"); err != nil {
+		f.file, err = os.CreateTemp(f.dir, "origins")
+		if err != nil {
 			return err
 		}
 	}
@@ -49,7 +50,8 @@ func (f *originFile) add(position int64, o Origin) (err error) {
 	for _, n := range [...]int64{position, o.Time.Unix(), int64(o.Time.Nanosecond()), int64(len(o.Name))} {
 		f.buf = binary.AppendVarint(f.buf, n)
 	}
-	if f.buf = append(f.buf, o.Name...); len(f.buf) < originPageBytes {
+	f.buf = append(f.buf, o.Name...)
+	if len(f.buf) < originPageBytes {
 		return nil
 	}
 	return f.flush()

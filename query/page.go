@@ -31,7 +31,8 @@ func (in *input) reportGap(d reader.Damage) (err error) {
 		return nil
 	}
 	if d.Offset == reader.UnknownOffset && d.End == 0 { // the reader has seen only the start of a long line
-		if d.End, err = private.Of(in.log).LineEnd(in.ctx, d.Position); err != nil {
+		d.End, err = private.Of(in.log).LineEnd(in.ctx, d.Position)
+		if err != nil {
 			return err
 		}
 	}

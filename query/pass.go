@@ -138,7 +138,8 @@ func (r *run) resolveToEnds(n need) error {
 		return err
 	}
 	for _, in := range r.inputs {
-		if in.clip(reader.Span{To: r.ends[logKey{in.member, in.id.Partition}].To}); in.sequential() {
+		in.clip(reader.Span{To: r.ends[logKey{in.member, in.id.Partition}].To})
+		if in.sequential() {
 			if err := in.log.CheckEnd(); err != nil { // the read no longer reaches a loss
 				return err
 			}

@@ -275,7 +275,8 @@ func (in *input) describeIndex() string {
 	for i := range in.index.Blocks {
 		// A block outside the range counts only if the index has determined the range.
 		if b := &in.index.Blocks[i]; in.timedByIndex || overlaps(in.spans, b) {
-			if total++; !overlaps(read, b) {
+			total++
+			if !overlaps(read, b) {
 				skipped++
 			} else if b.Lacks && b.Flags&skipindex.Invalid != 0 && in.run.reportsInvalid() {
 				invalid++

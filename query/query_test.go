@@ -232,7 +232,8 @@ func TestEndOfALargeUnindexedFile(t *testing.T) {
 	got := ""
 	for rec, err := range s.Records(t.Context(), q) {
 		require.NoError(t, err)
-		if got += string(rec.Data); strings.Contains(got, "3") {
+		got += string(rec.Data)
+		if strings.Contains(got, "3") {
 			break
 		}
 	}
@@ -255,7 +256,8 @@ func TestTrimDuringAQueryLeavesNoSilentHole(t *testing.T) {
 		var lost uint64
 		q.Notify = func(e Event) { lost += e.Records }
 		stats, err := FromTopic(tp).Run(t.Context(), &q, func(rec *Record) error {
-			if trim(); rec.ID.Offset == 99 {
+			trim()
+			if rec.ID.Offset == 99 {
 				return io.EOF
 			}
 			return nil

@@ -123,7 +123,8 @@ func ParseRange(text string, now time.Time) (Range, error) {
 		err = r.parseTimes(times, now)
 	} else {
 		left, right, colon := strings.Cut(rest, ":")
-		if r.Single = !colon; left != "" || r.Single {
+		r.Single = !colon
+		if left != "" || r.Single {
 			r.From, err = parseBound(left)
 		}
 		if err == nil && right != "" {
@@ -303,7 +304,8 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 		if err == nil && r.interactive { // a page that ends with the last record does not reach a loss
 			err = bounds.log.CheckEnd()
 		}
-		if spans[in.ID.Partition] = span; err != nil {
+		spans[in.ID.Partition] = span
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -313,7 +315,8 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	if r.Range.From.Kind == AtTime {
 		r.watchEnvelopes()
 	}
-	if r.reportTimes(); timed {
+	r.reportTimes()
+	if timed {
 		return spans, nil
 	}
 	return spans, noTime

@@ -93,7 +93,8 @@ func (in *input) rows(from records) stream {
 
 // emitRecord classifies a record and emits it in out.
 func (in *input) emitRecord(out *row, rec reader.Record, emit func(*row) error) (err error) {
-	if out.Origin, err = in.originAt(rec.Position); err != nil {
+	out.Origin, err = in.originAt(rec.Position)
+	if err != nil {
 		return err
 	}
 	return in.run.emitRecord(out, in.id, rec, emit)
@@ -119,7 +120,8 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	r.observe(out.Source, &notes)
 	if out.kind == match && r.relation != nil {
 		var related bool
-		if related, out.err = r.relates(&r.relation.serial, &out.Record, true); !related {
+		related, out.err = r.relates(&r.relation.serial, &out.Record, true)
+		if !related {
 			out.kind = excluded
 		}
 	}
@@ -183,7 +185,8 @@ func (in *input) points(offsets iter.Seq[uint64]) records {
 // the policy skips the record.
 func (in *input) get(rec *reader.Record, offset uint64) (found bool, err error) {
 	rec.Offset, rec.Position = offset, -1
-	if rec.Data, err = in.log.GetInto(rec.Data[:0], offset); err == nil && in.run.Positions {
+	rec.Data, err = in.log.GetInto(rec.Data[:0], offset)
+	if err == nil && in.run.Positions {
 		_, rec.Position, _, err = in.log.Locate(offset)
 	}
 	_, corrupt := errors.AsType[*partition.CorruptError](err)

@@ -94,7 +94,8 @@ func (r *run) relates(v **valueReader, rec *Record, checked bool) (ok bool, err 
 // relate runs the pass that collects the values.
 func (r *run) relate() (err error) {
 	rel := r.relation
-	if rel.serial, err = newValueReader(r.Related); err != nil {
+	rel.serial, err = newValueReader(r.Related)
+	if err != nil {
 		return fmt.Errorf("the related field %q: %w", r.Related, err)
 	}
 	pass := r.newPass()
@@ -112,7 +113,8 @@ func (r *run) relate() (err error) {
 			return r.skipInvalid(&row.Record, err)
 		}
 		if raw == nil {
-			if left++; left == 1 {
+			left++
+			if left == 1 {
 				example = fmt.Sprintf("offset %d of %s", row.ID.Offset, r.pathOf(&row.Record))
 			}
 			lacking.add(row.Data)
@@ -123,10 +125,12 @@ func (r *run) relate() (err error) {
 		if _, known := rel.values[string(key)]; known {
 			return nil
 		}
-		if size += int64(len(key)) + valueOverhead; size > limit {
+		size += int64(len(key)) + valueOverhead
+		if size > limit {
 			return r.tooManyValues(r.Related, len(rel.values), limit)
 		}
-		if rel.values[string(key)] = struct{}{}; len(rel.values) <= maxIndexedValues && size <= maxIndexedBytes {
+		rel.values[string(key)] = struct{}{}
+		if len(rel.values) <= maxIndexedValues && size <= maxIndexedBytes {
 			needs = append(needs, filter.ValueWords(raw))
 		}
 		return nil

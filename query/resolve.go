@@ -69,7 +69,8 @@ func (r *run) resolve(n need) (err error) {
 			in.skipBlocks()
 		}
 	}
-	if r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential); r.Follow || !r.sequential {
+	r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential)
+	if r.Follow || !r.sequential {
 		r.reportTimes()
 	}
 	if r.sequential {
@@ -184,7 +185,8 @@ func (in *input) resolve(n need) (err error) {
 			return err
 		case !uncounted:
 		case r.timed() && from.Kind == AtStart:
-			if in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times); len(in.byteRanges) <= maxSeeks {
+			in.byteRanges, err = in.log.BetweenPositions(in.ctx, &r.Times)
+			if len(in.byteRanges) <= maxSeeks {
 				return err
 			}
 			in.byteRanges = nil // only spans can be scattered
@@ -198,18 +200,21 @@ func (in *input) resolve(n need) (err error) {
 
 	span := reader.Span{To: unlimited}
 	if from.Kind != AtStart {
-		if span.From, err = in.offset(from); err != nil {
+		span.From, err = in.offset(from)
+		if err != nil {
 			return err
 		}
 	}
 	if from.Kind == AtTime && r.OnBad == Skip {
 		// The search ignored damaged records. Those just before its result may be in the range.
-		if span.From, err = private.Of(in.log).DamageBefore(in.ctx, span.From, true); err != nil {
+		span.From, err = private.Of(in.log).DamageBefore(in.ctx, span.From, true)
+		if err != nil {
 			return err
 		}
 	}
 	if to.Kind != AtEnd {
-		if span.To, err = in.offset(to); err != nil {
+		span.To, err = in.offset(to)
+		if err != nil {
 			return err
 		}
 	}

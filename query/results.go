@@ -221,7 +221,8 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 			if err != nil {
 				return rec, err
 			}
-			if available++; available == 1 {
+			available++
+			if available == 1 {
 				rec.Data, rec.ID.Offset, rec.Position = append(dst, stored.Data...), stored.Offset, stored.Position
 			}
 		}
@@ -236,7 +237,8 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	if at.Kind == BeforeEnd && at.N > available {
 		return Record{}, fmt.Errorf("%s: offset -%d does not exist: %w (%d)", s.path, at.N, ErrTooFew, available)
 	}
-	if rec.Data, err = log.GetInto(dst, rec.ID.Offset); err == nil && (q.Positions || !s.origins.empty()) {
+	rec.Data, err = log.GetInto(dst, rec.ID.Offset)
+	if err == nil && (q.Positions || !s.origins.empty()) {
 		_, rec.Position, _, err = log.Locate(rec.ID.Offset)
 	}
 	if err == nil {

@@ -135,12 +135,14 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	if r.feed != nil {
 		s = s.extensible()
 	}
-	if r.source, err = s.narrow(r.Range); err != nil {
+	r.source, err = s.narrow(r.Range)
+	if err != nil {
 		return Stats{}, err
 	}
 	if r.source.plain && !r.Follow && r.Cursor == nil {
 		var release func()
-		if r.source, release, err = r.source.pin(); err != nil {
+		r.source, release, err = r.source.pin()
+		if err != nil {
 			return Stats{}, err
 		}
 		defer release()
@@ -156,7 +158,8 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 	// One forward pass in bounded memory cannot answer these queries.
 	randomAccess := r.Reverse || r.Range.From.Kind == BeforeEnd || r.Range.To.Kind == BeforeEnd || r.Shuffle && r.Take.kind == takeFraction
 	if r.source.streamed && (randomAccess || r.rereads()) && r.Cursor == nil {
-		if r.source, err = r.source.spool(ctx, r.Notify, r.OnBad); err != nil {
+		r.source, err = r.source.spool(ctx, r.Notify, r.OnBad)
+		if err != nil {
 			return Stats{}, err
 		}
 		defer func() { err = cmp.Or(err, r.source.Close()) }()
@@ -209,7 +212,8 @@ func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) 
 			r.reportTrimmed()
 		}
 		if n := max(row.count, 1); r.JQ == nil { // jq also counts the matches that have no result
-			if r.stats.Results += n; !row.Context {
+			r.stats.Results += n
+			if !row.Context {
 				r.stats.Matched += n
 			}
 		}

@@ -98,7 +98,8 @@ func (r *run) readChosen(emit func(*row) error) error {
 	var rec reader.Record
 	for _, p := range picks {
 		found, err := p.in.get(&rec, p.offset)
-		if out.Source = p.in.member; found {
+		out.Source = p.in.member
+		if found {
 			err = p.in.emitRecord(&out, rec, emit)
 		}
 		if err != nil {

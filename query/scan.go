@@ -92,7 +92,8 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 				}
 				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
 				out.Origin, out.jq = originOf(e.marked, in.name), e.jq
-				if out.valid, out.Position = e.valid, -1; e.first {
+				out.valid, out.Position = e.valid, -1
+				if e.first {
 					out.Position = 0
 				}
 				if err := emit(&out); err != nil {
@@ -151,10 +152,12 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 		t.reset(in)
 		t.first = p.first
 		for lines, err := range p.blocks {
-			if t.err = cmp.Or(err, context.Cause(ctx)); t.err != nil {
+			t.err = cmp.Or(err, context.Cause(ctx))
+			if t.err != nil {
 				return
 			}
-			if t.add(lines); t.full() {
+			t.add(lines)
+			if t.full() {
 				return
 			}
 			t.first = false
@@ -190,7 +193,8 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 				}
 			}
 			for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
-				if t.err = err; err != nil {
+				t.err = err
+				if err != nil {
 					break
 				}
 				slots <- struct{}{}
@@ -287,7 +291,8 @@ func (t *task) add(lines reader.Lines) {
 		previous := 0
 		for start, end := range r.Grep.matcher.Runs(block) {
 			t.addCandidates(previous, start)
-			if t.addLines(start, end, match); t.full() {
+			t.addLines(start, end, match)
+			if t.full() {
 				return
 			}
 			previous = end
@@ -318,7 +323,8 @@ func (t *task) countLines(table *tally.Table, valid bool) {
 		} else {
 			t.addBulk(n)
 			n = 0
-			if t.addLine(start, end, excluded, err); t.full() {
+			t.addLine(start, end, excluded, err)
+			if t.full() {
 				break
 			}
 		}
@@ -342,7 +348,8 @@ func (t *task) addEachLine(lines reader.Lines) {
 	for start, offset := 0, lines.First; start < len(block) && !t.full(); offset++ {
 		end := start + bytes.IndexByte(block[start:], '\n')
 		line := block[start:end:end]
-		if t.seekOrigin(start); r.merged {
+		t.seekOrigin(start)
+		if r.merged {
 			if at, ok := t.marked.TimeOf(line, r.Times.Field); ok && at.After(t.key) {
 				t.key = at
 			}
@@ -434,7 +441,8 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		t.data = append(make([]byte, 0, maxTaskText*5/4), t.data...)
 	}
 	valid, first := t.valid && kind == match, t.first && start == 0 && bytes.HasPrefix(t.rec.Data, []byte(jsonl.BOM))
-	if t.rec.Position = -1; first {
+	t.rec.Position = -1
+	if first {
 		t.rec.Position = 0 // a format drops the byte order mark there
 	}
 	if kind == match && r.relation != nil {
@@ -460,13 +468,15 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		if t.latest == nil {
 			t.latest = r.keyReader.fork()
 		}
-		if t.data, err = r.appendEntryOf(t.data, &t.rec, t.latest); err != nil {
+		t.data, err = r.appendEntryOf(t.data, &t.rec, t.latest)
+		if err != nil {
 			kind, bulk, valid = excluded, false, false
 		}
 	case t.partial != nil:
 		t.partial.Add(t.rec.Data)
 	case r.JQ != nil:
-		if bulk, outcome.err = t.addResults(); bulk {
+		bulk, outcome.err = t.addResults()
+		if bulk {
 			return
 		}
 	case r.format == nil:

@@ -71,7 +71,8 @@ func (w *window) doubt() timesearch.Doubt {
 func (w *window) keeps(offset uint64, line []byte, marked *jsonl.Origin) bool {
 	if w.timed {
 		t, ok, rivaled := marked.ReadTime(line, w.times.Field)
-		if w.count(line, t, ok, rivaled); ok {
+		w.count(line, t, ok, rivaled)
+		if ok {
 			w.sawTime, w.inTime = true, w.times.Holds(t)
 			w.started, w.ended = w.reached(w.from, w.started, t), w.reached(w.to, w.ended, t)
 		} else if !w.sawTime && !bytes.HasPrefix(w.example, []byte{'{'}) {
@@ -147,7 +148,8 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 			return
 		}
 	}
-	if w.exhausted = true; len(in.skipped) == 0 || in.skipped[len(in.skipped)-1].To < in.next {
+	w.exhausted = true
+	if len(in.skipped) == 0 || in.skipped[len(in.skipped)-1].To < in.next {
 		w.tally.Reach(w.side(timesearch.Never))
 	}
 	if w.timed && !w.sawTime && in.next > 0 && !in.run.Follow {
@@ -168,7 +170,8 @@ func (in *input) sequentialTasks(yield func(*task) bool) {
 		if in.run.merged {
 			t.push(entry{kind: excluded}) // see readAhead
 		}
-		if t.scanned, t.err = 0, err; !yield(&t) { // selectedParts reports the progress
+		t.scanned, t.err = 0, err
+		if !yield(&t) { // selectedParts reports the progress
 			return
 		}
 	}
@@ -185,7 +188,8 @@ func (in *input) sequentialRecords(yield func(reader.Record, error) bool) {
 			in.marks = part.marks
 			rec := reader.Record{Offset: part.First, Position: part.position}
 			for line := range bytes.Lines(part.Data) {
-				if rec.Data = bytes.TrimSuffix(line, newline); !yield(rec, nil) {
+				rec.Data = bytes.TrimSuffix(line, newline)
+				if !yield(rec, nil) {
 					return
 				}
 				rec.Offset++

@@ -58,7 +58,8 @@ func (in *input) loadIndex() (err error) {
 			within.To = to.N
 		}
 	}
-	if in.index, err = skipindex.Load(in.ctx, in.log, skipindex.Lookup{Within: within, Times: r.Times, Need: r.words()}); in.index == nil {
+	in.index, err = skipindex.Load(in.ctx, in.log, skipindex.Lookup{Within: within, Times: r.Times, Need: r.words()})
+	if in.index == nil {
 		return err
 	}
 	if in.index.OldTimes && r.timed() && !r.Times.Scan {
@@ -102,7 +103,8 @@ func (in *input) endsEarly() bool {
 	}
 	var tried, matches uint64
 	for rec, err := range trial {
-		if tried++; err != nil || tried > trialRecords || matches >= r.Take.n {
+		tried++
+		if err != nil || tried > trialRecords || matches >= r.Take.n {
 			break // the query itself reports err
 		}
 		ok := r.Grep.selects(rec.Data)

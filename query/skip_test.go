@@ -122,7 +122,8 @@ func randomSearch(rng *rand.Rand, single bool) (*Query, string) {
 		since := 95 + rng.IntN(110)
 		q.Times = reader.TimeRange{Since: pick(rng, at(since), at(since), time.Time{}), Until: pick(rng, at(since+rng.IntN(40)), time.Time{}), Scan: rng.IntN(4) == 0}
 	}
-	if q.Times.Field = pick(rng, "", "", "", "", "other"); single && rng.IntN(5) == 0 {
+	q.Times.Field = pick(rng, "", "", "", "", "other")
+	if single && rng.IntN(5) == 0 {
 		q.Range = must(ParseRange(pick(rng, "30:150", "77:", ":101", "-90"), noon))
 	}
 	n := uint64(1 + rng.IntN(4))

@@ -86,7 +86,8 @@ func (r *resolver) loadZones(times reader.TimeRange) error {
 func (in *input) between() ([]reader.Span, error) {
 	const maxMixed = 8 << 20 // bytes that are worth reading twice
 	r := in.run
-	if in.notes.Zones = in.zonesOf(in.index); r.Follow {
+	in.notes.Zones = in.zonesOf(in.index)
+	if r.Follow {
 		if err := in.loadZones(r.Times); err != nil {
 			return nil, err
 		}

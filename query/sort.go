@@ -115,7 +115,8 @@ func (s *sorter) sort(rows stream) stream {
 		var kept int64 // held.size after it was last cut
 		limit := cmp.Or(r.MaxBytes, 1<<30)
 		err := candidates(func(row *row) error {
-			if number++; s.reversed {
+			number++
+			if s.reversed {
 				held.add(&row.Record, key, -number)
 			} else {
 				held.add(&row.Record, key, number)

@@ -52,7 +52,8 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 		p.types |= filter.TypeOf(raw)
 		p.units |= filter.UnixUnit(raw)
 	}
-	if p.values++; c.how != asStored || raw[0] != '"' {
+	p.values++
+	if c.how != asStored || raw[0] != '"' {
 		if c.how == asStored && raw[0] <= '9' {
 			p.numbers++
 		}
@@ -73,7 +74,8 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 }
 
 func (s *stringProfile) add(example []byte) {
-	if s.count++; s.count == 1 || bytes.Compare(example, s.example) < 0 {
+	s.count++
+	if s.count == 1 || bytes.Compare(example, s.example) < 0 {
 		s.example = append(s.example[:0], example...)
 	}
 }
@@ -82,7 +84,8 @@ func (s *stringProfile) merge(from stringProfile) {
 	if s.count == 0 {
 		*s = from
 	} else if from.count > 0 {
-		if s.count += from.count; bytes.Compare(from.example, s.example) < 0 {
+		s.count += from.count
+		if bytes.Compare(from.example, s.example) < 0 {
 			s.example = from.example
 		}
 		s.mixed = s.mixed || from.mixed || s.shape != from.shape

@@ -128,7 +128,8 @@ func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
 		if field == "" && how != asTime {
 			return nil, errors.New("expected the name of a field, such as latency_ms or number(.status):desc")
 		} else if field != "" {
-			if c.field, err = k.fields.Add(field); err != nil {
+			c.field, err = k.fields.Add(field)
+			if err != nil {
 				return nil, fmt.Errorf("the sort key %q: %w", key.Field, err)
 			}
 		}
@@ -150,13 +151,18 @@ func (k *keyReader) read(rec *Record, checked bool) error {
 		c, start := &k.columns[i], len(k.key)
 		if c.field < 0 {
 			t, ok, rivaled := k.fields.Origin.ReadTime(rec.Data, k.timeField)
-			if c.rivaled = rivaled; ok {
+			c.rivaled = rivaled
+			if ok {
 				c.value, k.key = rec.Data, appendTimeOrder(k.key, t)
 			}
-		} else if c.value = values[c.field]; c.value != nil && c.value[0] != 'n' {
-			k.key, c.rivaled = c.how.append(k.key, c.value), c.detected && k.fields.RivalLevel
+		} else {
+			c.value = values[c.field]
+			if c.value != nil && c.value[0] != 'n' {
+				k.key, c.rivaled = c.how.append(k.key, c.value), c.detected && k.fields.RivalLevel
+			}
 		}
-		if c.unread = nil; len(k.key) == start {
+		c.unread = nil
+		if len(k.key) == start {
 			if c.detected {
 				c.unread = rec.Data
 			} else if c.how != asStored && !filter.IsPlaceholder(c.value) {

@@ -51,7 +51,8 @@ func (p *pile) add(rec *Record, key []byte, number uint64) {
 	const rankBytes, placeBytes = 2 * 24, 160
 	if at := (place{rec.ID.Topic, rec.Origin.Name, rec.ID.Partition, rec.Source}); p.places == nil || at != p.places[p.latest] {
 		var known bool
-		if p.latest, known = p.placeOf[at]; !known {
+		p.latest, known = p.placeOf[at]
+		if !known {
 			if p.placeOf == nil {
 				p.placeOf = map[place]uint32{}
 			}
@@ -60,7 +61,8 @@ func (p *pile) add(rec *Record, key []byte, number uint64) {
 		}
 	}
 	n, last := headerSize+len(key)+len(rec.Data), len(p.blocks)-1
-	if p.size += int64(n) + rankBytes; last < 0 || cap(p.blocks[last])-len(p.blocks[last]) < n {
+	p.size += int64(n) + rankBytes
+	if last < 0 || cap(p.blocks[last])-len(p.blocks[last]) < n {
 		size := int64(n)
 		if n < 64<<10 { // a large record would waste much of a shared block
 			size = min(2*p.size, 1<<20)

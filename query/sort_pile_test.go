@@ -41,7 +41,8 @@ func TestPileSortsAndKeepsRecords(t *testing.T) {
 		p.sort(3)
 		for i, r := range p.ranks {
 			var got Record
-			if p.get(&got, r); got.ID != want[i].ID || i%100 == 0 {
+			p.get(&got, r)
+			if got.ID != want[i].ID || i%100 == 0 {
 				require.Equal(t, want[i].Record, got, "prefix %d, rank %d", prefix, i)
 			}
 		}

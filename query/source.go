@@ -109,7 +109,8 @@ func Open(path string, opts *Options) (*Source, error) {
 		return nil, err
 	}
 	s := FromLog(log)
-	if s.opts, s.owned = new(*opts), log; s.plain {
+	s.opts, s.owned = new(*opts), log
+	if s.plain {
 		if err := s.detectFormat(); err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
@@ -214,7 +215,8 @@ func Union(sources ...*Source) *Source {
 		members = append(members, s.sources()...)
 		u.plain, u.streamed = u.plain || s.plain, u.streamed || s.streamed
 	}
-	if u.path = fmt.Sprintf("%d logs", len(members)); len(members) == 1 {
+	u.path = fmt.Sprintf("%d logs", len(members))
+	if len(members) == 1 {
 		*u = *members[0]
 		u.owned = nil
 	}

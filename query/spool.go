@@ -92,7 +92,8 @@ func newSpoolFile(from *Source) (*spoolFile, error) {
 	opts := &reader.Options{MaxRecordBytes: from.opts.MaxRecordBytes, Logger: from.opts.Logger, WholeLines: true}
 	private.Of(opts).SetName(from.path)
 	private.Of(opts).SetOrigins(f.origins.at)
-	if f.log, err = reader.Open(path, opts); err != nil {
+	f.log, err = reader.Open(path, opts)
+	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	f.closers = append(f.closers, f.log.Close)
@@ -127,7 +128,8 @@ func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), w
 const spoolDelay = 20 * time.Millisecond
 
 func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
-	if f.file, err = os.OpenFile(f.log.Path(), os.O_WRONLY, 0); err != nil {
+	f.file, err = os.OpenFile(f.log.Path(), os.O_WRONLY, 0)
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -175,7 +177,8 @@ func (f *spoolFile) flush() error {
 	if f.err != nil || len(f.lines) == 0 {
 		return f.err
 	}
-	if f.err = f.origins.flush(); f.err == nil {
+	f.err = f.origins.flush()
+	if f.err == nil {
 		_, f.err = f.file.Write(f.lines)
 	}
 	if f.err == nil && f.wrote != nil {

@@ -58,7 +58,8 @@ func limit(rows stream, n uint64) stream {
 				row.Data, row.count = row.Data[:end], n
 			}
 			err := emit(row)
-			if n -= max(row.count, 1); n == 0 && err == nil {
+			n -= max(row.count, 1)
+			if n == 0 && err == nil {
 				return errDone
 			}
 			return err

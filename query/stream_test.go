@@ -182,7 +182,8 @@ func TestStreamLikeFile(t *testing.T) {
 		q := &Query{Range: must(ParseRange(r, noon)), Positions: true}
 		want, wantErr := file.Get(t.Context(), q, nil)
 		got, err := must(FromReader("app.log", strings.NewReader(text), nil)).Get(t.Context(), q, nil)
-		if require.IsType(t, wantErr, err, r); err == nil {
+		require.IsType(t, wantErr, err, r)
+		if err == nil {
 			require.Equal(t, want, got, r)
 		}
 	}

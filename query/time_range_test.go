@@ -103,7 +103,8 @@ func TestTimeRangeModel(t *testing.T) {
 		kinds := pick(rng, []int{smallNumber}, []int{unreadableTime}, []int{noTimeField}, []int{textLine, blankLine}, []int{noTimeField, textLine})
 		seconds := make([]int, n)
 		for i := range seconds {
-			if seconds[i] = i; rng.IntN(100) < late {
+			seconds[i] = i
+			if rng.IntN(100) < late {
 				seconds[i] = rng.IntN(n)
 			} else if rng.IntN(100) < odd {
 				seconds[i] = pick(rng, kinds...)

@@ -97,7 +97,8 @@ func (q *Queue[T]) tryNext(ctx context.Context) (*Item[T], error) {
 	}
 	if q.puller == nil {
 		var err error
-		if q.puller, err = q.member.Puller(); err != nil {
+		q.puller, err = q.member.Puller()
+		if err != nil {
 			return nil, err
 		}
 	}

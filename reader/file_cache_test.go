@@ -63,7 +63,8 @@ func TestFewFilesOfManyLogs(t *testing.T) {
 			all, fsys := manyLogs(t, logs, n, nil)
 			pulls := make([]*Pull, logs)
 			for i, log := range all {
-				if pulls[i] = log.Pull(0, n); back {
+				pulls[i] = log.Pull(0, n)
+				if back {
 					pulls[i] = log.PullBackward(n)
 				}
 				defer pulls[i].Close()

@@ -195,7 +195,8 @@ func (r *fileCursor) readBlock(positions []int64, c coverage, final bool) error 
 	r.block.verifyWhole(c, offset-seg.Base)
 	if !r.block.valid() {
 		r.block.verified, r.block.json = false, false // the index may put intact lines at the wrong offsets
-		if r.block.n = r.block.validPrefix(); !final || r.block.n == 0 {
+		r.block.n = r.block.validPrefix()
+		if !final || r.block.n == 0 {
 			return r.mismatchAt(seg, offset, 0)
 		}
 	}

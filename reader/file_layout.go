@@ -170,7 +170,8 @@ func (l *fileSource) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, 
 		ly.missing = l.missingLast(meta, pairs)
 	}
 	if ly.missing == nil && l.live == nil && len(pairs) > 0 {
-		if ly.missing, err = l.orphanAfter(pairs[len(pairs)-1], files); err != nil {
+		ly.missing, err = l.orphanAfter(pairs[len(pairs)-1], files)
+		if err != nil {
 			return nil, nil, err
 		}
 	}

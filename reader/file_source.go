@@ -57,7 +57,8 @@ func openFileSource(loc store.Location, place segment.Place, live *segment.Live,
 	}
 	if !place.Bare {
 		var err error
-		if set.dir, err = opts.FS.Stat(place.Path); err != nil {
+		set.dir, err = opts.FS.Stat(place.Path)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -108,7 +109,8 @@ func (l *fileSource) isSmall() (bool, error) {
 	left := l.smallBytes
 	for _, s := range l.layout.Load().slots {
 		info, err := l.store.Stat(s.Pair)
-		if left -= info.Size; left < 0 || ignoreMissing(err) != nil {
+		left -= info.Size
+		if left < 0 || ignoreMissing(err) != nil {
 			return false, err
 		}
 	}

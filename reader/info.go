@@ -80,11 +80,13 @@ func (l *fileSource) segmentInfo(s *slot, info *Info) SegmentInfo {
 		si.Records, si.Compressed, si.StoredBytes = s.Compressed(), true, st.Size
 		st, err = l.store.Stat(s.Pair)
 	}
-	if info.note(err); err == nil {
+	info.note(err)
+	if err == nil {
 		si.Bytes, si.ModTime = st.Size, st.ModTime
 	}
 	idx, err := l.store.StatIndex(s.Pair)
-	if info.note(err); err == nil {
+	info.note(err)
+	if err == nil {
 		si.IndexBytes = idx.Size
 		si.Count = index.Count(idx.Size)
 	}

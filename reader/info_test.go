@@ -23,7 +23,8 @@ func TestInfoTellsErrors(t *testing.T) {
 		if !failing {
 			return nil
 		}
-		if seen++; seen == at && op.Kind == vfstest.OpStat {
+		seen++
+		if seen == at && op.Kind == vfstest.OpStat {
 			return syscall.EIO
 		}
 		return nil

@@ -256,7 +256,8 @@ func followAll(t *testing.T, log *Log, total uint64) {
 			t.Errorf("record %d: %d %q %v", next, rec.Offset, rec.Data, err)
 			return
 		}
-		if next++; next == total {
+		next++
+		if next == total {
 			return
 		}
 	}

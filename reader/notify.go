@@ -93,7 +93,8 @@ func (n *notifier) acquire() error {
 func (n *notifier) release() error {
 	n.control.Lock()
 	defer n.control.Unlock()
-	if n.users--; n.users > 0 {
+	n.users--
+	if n.users > 0 {
 		return nil
 	}
 	err := n.watcher.Close()
@@ -129,7 +130,8 @@ func (n *notifier) unsubscribe(s *subscription) {
 	defer n.control.Unlock()
 	n.mu.Lock()
 	rest := slices.DeleteFunc(n.subs[s.path], func(o *subscription) bool { return o == s })
-	if n.subs[s.path] = rest; len(rest) == 0 {
+	n.subs[s.path] = rest
+	if len(rest) == 0 {
 		delete(n.subs, s.path)
 	}
 	n.mu.Unlock()

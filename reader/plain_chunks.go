@@ -52,7 +52,8 @@ func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 		})
 		last = read
 		if !yield(func(yield func(Lines, error) bool) {
-			if read(); lines.Count > 0 {
+			read()
+			if lines.Count > 0 {
 				yield(lines, nil)
 			}
 			chunkBuffers.Put(buf)

@@ -141,7 +141,8 @@ func (r *plainCursor) load(final bool) (err error) {
 		return r.loadLines()
 	}
 	if r.next >= r.indexed && !r.bounded {
-		if r.indexed, err = r.lease.seg.recount(); err != nil {
+		r.indexed, err = r.lease.seg.recount()
+		if err != nil {
 			return err
 		}
 	}

@@ -107,7 +107,8 @@ func (f *fileFollower) adopt(g *generation) (err error) {
 	}
 	seg.refs.Add(1)
 	opts := rotation.Options{Notify: func(n *notice.Notice) { f.log.missed(n.Err) }}
-	if g.walker, err = rotation.Adopt(f.log.opts.FS, f.log.path, borrowed{seg.Rec, seg}, opts); err != nil {
+	g.walker, err = rotation.Adopt(f.log.opts.FS, f.log.path, borrowed{seg.Rec, seg}, opts)
+	if err != nil {
 		return err
 	}
 	g.file = g.walker.File()

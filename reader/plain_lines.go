@@ -118,7 +118,8 @@ func (r *plainCursor) loadLines() error {
 			if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
 				return err
 			}
-			if r.advanceLines(false); r.step == 1 {
+			r.advanceLines(false)
+			if r.step == 1 {
 				r.lease.seg.lines.add(mark{r.next + uint64(r.block.n), r.line.pos}, r.line.overlap)
 			}
 			return nil
@@ -309,7 +310,8 @@ func (r *plainCursor) loadLinesBack() error {
 		if from == floor && floor > 0 && r.block.buf[0] != '\n' {
 			return seg.corrupt(r.next, floor, 0, mismatch("no newline before position %d", floor))
 		}
-		if r.findLinesBack(from); r.block.n > 0 {
+		r.findLinesBack(from)
+		if r.block.n > 0 {
 			if err := r.withinLimitBack(); err != nil {
 				return err
 			}

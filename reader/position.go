@@ -18,7 +18,8 @@ func (l *privateLog) ID(ctx context.Context) (position.ID, error) { return l.sou
 
 // PositionAt returns the position before the record at an offset, which may be the end of the log.
 func (l *privateLog) PositionAt(ctx context.Context, offset uint64) (at position.Position, err error) {
-	if at.Log, err = l.ID(ctx); err != nil {
+	at.Log, err = l.ID(ctx)
+	if err != nil {
 		return at, err
 	}
 	at.Offset = offset
@@ -38,11 +39,13 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 	}
 	now := position.State{Start: start, Next: next}
 	if start < saved.Offset && saved.Offset <= next {
-		if now.Check, err = l.CheckBefore(saved.Offset); err != nil {
+		now.Check, err = l.CheckBefore(saved.Offset)
+		if err != nil {
 			return position.Result{}, err
 		}
 	}
-	if now.Log, err = l.ID(ctx); err != nil {
+	now.Log, err = l.ID(ctx)
+	if err != nil {
 		return position.Result{}, err
 	}
 	result := saved.Resume(now)

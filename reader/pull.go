@@ -29,7 +29,8 @@ func (l *Log) PullBackward(before uint64) *Pull {
 // next call. After an error, every call returns that error.
 func (p *Pull) Next() (rec Record, err error) {
 	if !p.started && p.err == nil {
-		if p.started = true; p.back {
+		p.started = true
+		if p.back {
 			p.err = p.r.cursor.startBack(p.to)
 		} else {
 			p.err = p.r.bound(p.to)

@@ -221,7 +221,8 @@ func (r *Reader) prev() (Record, error) {
 
 func (r *Reader) startBack(before uint64) error {
 	_, next, err := r.log.source.watermark()
-	if r.next = min(before, next); err == nil && before > next {
+	r.next = min(before, next)
+	if err == nil && before > next {
 		err = r.log.reportEnd(r.log.truncated())
 	}
 	return err

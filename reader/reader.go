@@ -206,7 +206,8 @@ func (r *Reader) fill() error {
 			r.floating = false
 		} else if e, ok := errors.AsType[*segment.RangeError](err); ok && r.floating && e.Gone() > 0 {
 			// A trim came first. Start over as if the read had begun after it.
-			if r.floatTo(e.Start); r.bounded {
+			r.floatTo(e.Start)
+			if r.bounded {
 				if err := r.bound(r.to); err != nil {
 					return err
 				}

@@ -177,7 +177,8 @@ func (r *segmentCursor) visibleBack(seg *openSegment, k uint64) (n uint64, live 
 	if err != nil {
 		return 0, false, err
 	}
-	if r.indexed = min(count, r.segEnd-seg.Base); k > r.indexed {
+	r.indexed = min(count, r.segEnd-seg.Base)
+	if k > r.indexed {
 		return 0, false, r.markLost(r.gapError(seg, count, seg.Base+count), k-r.indexed)
 	}
 	return k, false, nil

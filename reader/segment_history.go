@@ -35,7 +35,8 @@ func (r *segmentCursor) forward() (err error) {
 	m := &r.landmark
 	first := !m.identified
 	if first {
-		if m.log, err = r.source.id(r.ctx); err != nil {
+		m.log, err = r.source.id(r.ctx)
+		if err != nil {
 			return err
 		}
 		m.identified = true
@@ -61,7 +62,8 @@ func (r *segmentCursor) forward() (err error) {
 		m.record = append(m.record[:0], last[:min(len(last), landmarkBytes)]...)
 		m.offset, m.seg, m.at = r.next+uint64(b.n), r.lease.seg, b.positions[b.n-1]
 	} else if err == io.EOF && m.offset == 0 && r.next > 0 {
-		if m.record, err = r.log.recordBefore(m.record, r.next, landmarkBytes); err != nil {
+		m.record, err = r.log.recordBefore(m.record, r.next, landmarkBytes)
+		if err != nil {
 			return err
 		}
 		m.offset, m.seg, err = r.next, nil, io.EOF
@@ -96,10 +98,12 @@ func (r *segmentCursor) disturbed(err error) bool {
 // wait for an index that is being rebuilt.
 func (r *segmentCursor) resume() (_ position.Result, err error) {
 	m, now := &r.landmark, position.State{Next: math.MaxUint64}
-	if now.Log, err = r.source.id(r.ctx); err != nil {
+	now.Log, err = r.source.id(r.ctx)
+	if err != nil {
 		return position.Result{}, err
 	}
-	if m.scratch, err = r.log.recordBefore(m.scratch, m.offset, landmarkBytes); err != nil {
+	m.scratch, err = r.log.recordBefore(m.scratch, m.offset, landmarkBytes)
+	if err != nil {
 		return position.Result{}, err
 	}
 	now.Check = checkOfStored(m.scratch)

@@ -223,7 +223,8 @@ func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, 
 			o.First = t
 		}
 		if behind, late := order.Add(rec.Offset, t); late {
-			if o.Late++; len(o.Places) < lateShown {
+			o.Late++
+			if len(o.Places) < lateShown {
 				o.Places = append(o.Places, LateRecord{Offset: rec.Offset, Time: t, Latest: order.Last, Behind: behind})
 			}
 		}

@@ -195,7 +195,8 @@ func TestBetweenPositionsLines(t *testing.T) {
 		for _, s := range parts {
 			for rec, err := range log.RecordsAt(s) {
 				require.NoError(t, err)
-				if n++; len(rec.Data) > 0 {
+				n++
+				if len(rec.Data) > 0 {
 					at, _ := jsonl.Time(rec.Data, "")
 					require.True(t, r.Holds(at))
 				}

@@ -67,7 +67,8 @@ func (p *privateWaiter) WaitFile(ctx context.Context, path string, limit time.Du
 	if s := w.subs[t]; s == nil && time.Now().After(w.retry) || s != nil && s.stale.Load() {
 		s.cancel()
 		var err error
-		if w.subs[t], err = w.watchPath(t); err != nil {
+		w.subs[t], err = w.watchPath(t)
+		if err != nil {
 			w.retry = time.Now().Add(watchedPoll)
 		}
 		return nil // the file may have grown before the watch began

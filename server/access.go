@@ -113,7 +113,8 @@ func (c *call) authorize(needs permission) error {
 	if err := c.server.checkSite(c.req, needs, valid); err != nil || needs == public {
 		return err
 	}
-	switch c.shipper = appendOnly || needs == mayShip; {
+	c.shipper = appendOnly || needs == mayShip
+	switch {
 	case token == "":
 		return failure(http.StatusUnauthorized, "a token is required; send the header 'Authorization: Bearer TOKEN', or the token as a Basic password")
 	case !valid:

@@ -99,10 +99,12 @@ func (s *Server) serve(r route, exchange protocol.Exchange, w http.ResponseWrite
 		}
 		panic(http.ErrAbortHandler)
 	}
-	switch c.Header().Del("Trailer"); e.status {
+	c.Header().Del("Trailer")
+	switch e.status {
 	case http.StatusUnauthorized:
 		// Some shippers send a password only when they are asked. A browser would show a dialog.
-		if c.Header().Set("WWW-Authenticate", "Bearer"); r.needs == mayShip {
+		c.Header().Set("WWW-Authenticate", "Bearer")
+		if r.needs == mayShip {
 			c.Header().Add("WWW-Authenticate", `Basic realm="jlq"`)
 		}
 	case http.StatusTooManyRequests, http.StatusServiceUnavailable:

@@ -94,7 +94,8 @@ func newCatalog(life context.Context, paths []store.Location, opts *Options) (_ 
 	}()
 	roots := make([]*root, len(paths))
 	for i, path := range paths {
-		if roots[i], err = newRoot(path, opts); err != nil {
+		roots[i], err = newRoot(path, opts)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -255,7 +256,8 @@ func (c *catalog) openSource(l *openLog, r *root, info fs.FileInfo) (err error) 
 			return err
 		}
 	} else {
-		if l.pin, err = r.space.pin(l, info); err != nil {
+		l.pin, err = r.space.pin(l, info)
+		if err != nil {
 			return err
 		}
 		l.source, err = query.Open(l.loc.Path(), &query.Options{Logger: c.opts.Logger})

@@ -127,7 +127,8 @@ func (c *catalog) storeRetention(name string) error {
 	// Retention drops whole segments, so a log exceeds its limits by about a segment.
 	const segments = 8
 	if loc.Can(store.Segments) {
-		if config.SegmentBytes = 64 << 20; config.MaxBytes > 0 {
+		config.SegmentBytes = 64 << 20
+		if config.MaxBytes > 0 {
 			config.SegmentBytes = min(config.SegmentBytes, max(config.MaxBytes/segments, 4<<10))
 		}
 		if config.MaxAge > 0 {

@@ -155,7 +155,8 @@ func TestClusterReportsOffsets(t *testing.T) {
 		}
 		for i, reply := range replies {
 			s, prefix := decode[stored](t, strings.TrimPrefix(reply(), "200 ")), ""
-			if require.EqualValues(t, count, s.Count); s.Partitions != nil {
+			require.EqualValues(t, count, s.Count)
+			if s.Partitions != nil {
 				s, prefix = s.Partitions[0], "orders-0@"
 			}
 			if s.Runs == nil {

@@ -55,7 +55,8 @@ func (s *Server) fetch(c *call) error {
 	}
 	start := c.offsets("start", time.Now().UTC())
 	to, err := grammar.GroupOffset(start, c.values.Get("start"), reader.TimeRange{})
-	if c.reject("start", err); start.Partition != nil {
+	c.reject("start", err)
+	if start.Partition != nil {
 		c.reject("start", errors.New("a new group starts in all partitions; use seek with create=true for one partition"))
 	}
 	l, con, err := c.openConsumer()
@@ -205,12 +206,14 @@ func (m *membership) fetch(ctx context.Context, limit int, wait, leaseFor time.D
 	for size := 0; err == nil; message, err = private.Of(m.puller).TryMore() {
 		// A retry is delivered alone. Otherwise a record that crashes its client would also
 		// use up the attempts of the rest of its batch.
-		if message.Keep(); message.Attempts > 1 && len(batch) > 0 {
+		message.Keep()
+		if message.Attempts > 1 && len(batch) > 0 {
 			message.Release()
 			break
 		}
 		batch = append(batch, message)
-		if size += len(message.Data); message.Attempts > 1 || len(batch) == limit || size >= maxReplyBytes {
+		size += len(message.Data)
+		if message.Attempts > 1 || len(batch) == limit || size >= maxReplyBytes {
 			break
 		}
 	}
@@ -308,7 +311,8 @@ func (s *Server) seek(c *call) error {
 	now, search := c.timeSearch()
 	position, dryRun, create := c.offsets("to", now), c.flag("dry_run"), c.flag("create")
 	to, err := grammar.GroupOffset(position, c.values.Get("to"), search)
-	if c.reject("to", err); !c.has("to") {
+	c.reject("to", err)
+	if !c.has("to") {
 		c.reject("to", errors.New("the parameter is required; use start, end, an offset, a record ID or @TIME"))
 	}
 	l, err := c.openRange(position)

@@ -79,7 +79,8 @@ func (c *call) consumer(l *openLog) *consumer {
 	c.onReturn(func() {
 		all.mu.Lock()
 		defer all.mu.Unlock()
-		if con.users--; !c.turnedAway { // otherwise clients that retry could never change the mode
+		con.users--
+		if !c.turnedAway { // otherwise clients that retry could never change the mode
 			con.used = time.Now()
 		}
 	})
@@ -180,7 +181,8 @@ func (con *consumer) join(ctx context.Context, path, name string, ordered bool, 
 		ordered: ordered, onMismatch: opts.OnMismatch, member: member,
 		turn: make(chan struct{}, 1), prefix: rand.Text()[:10] + "-", leases: map[string]lease{},
 	}
-	if m.puller, err = member.Puller(); err != nil {
+	m.puller, err = member.Puller()
+	if err != nil {
 		return nil, errors.Join(err, member.Close())
 	}
 	if ordered {

@@ -61,7 +61,8 @@ func (s *Server) count(c *call) error {
 		notes
 	}{}
 	if g.By == nil && g.Every == 0 && g.Stats == "" && g.Distinct == "" && g.Share == nil {
-		if reply.Count, err = source.Count(c.ctx, &q.Query); err != nil {
+		reply.Count, err = source.Count(c.ctx, &q.Query)
+		if err != nil {
 			return err
 		}
 		reply.notes = q.found.notes()
@@ -95,7 +96,8 @@ func (s *Server) fields(c *call) (err error) {
 		return err
 	}
 	if q.Filter == nil { // a filter validates the records, which a profile requires
-		if q.Filter, err = query.CompileFilter("true", q.now); err != nil {
+		q.Filter, err = query.CompileFilter("true", q.now)
+		if err != nil {
 			return err
 		}
 	}

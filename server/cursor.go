@@ -71,7 +71,8 @@ func (l *openLog) identify(ctx context.Context, spans map[int]reader.Span, curso
 				at[n] = position.Position{Offset: p.Offset}
 				continue
 			}
-			if p.Log = cmp.Or(p.Log, previous.Log); p.Log == "" {
+			p.Log = cmp.Or(p.Log, previous.Log)
+			if p.Log == "" {
 				p.Log, err = private.Of(log).ID(ctx)
 			}
 			if p.Check == "" && p.Offset == previous.Offset {

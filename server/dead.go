@@ -49,7 +49,8 @@ func (s *Server) listDead(c *call) error {
 		if err != nil {
 			return err
 		}
-		if reply.Count++; reply.Count > skip && len(reply.Dead) < limit && size < maxReplyBytes {
+		reply.Count++
+		if reply.Count > skip && len(reply.Dead) < limit && size < maxReplyBytes {
 			reply.Dead = append(reply.Dead, letter)
 			size += len(letter.Data()) + len(letter.Error)
 		}

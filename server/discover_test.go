@@ -39,7 +39,8 @@ func (f *fixture) counts() map[string]int {
 	counts := map[string]int{}
 	for _, l := range reply.Logs {
 		require.Empty(f, l.Error, l.Name)
-		if counts[l.Name] = -1; l.Records != nil {
+		counts[l.Name] = -1
+		if l.Records != nil {
 			counts[l.Name] = *l.Records
 		}
 	}

@@ -22,7 +22,8 @@ func (c *call) newEvents() *protocol.Events {
 	var used int64
 	limit := c.server.bodyBytes.limit / 2
 	return &protocol.Events{Received: time.Now().UTC(), MaxBytes: c.server.opts.MaxBodyBytes, Reserve: func(n int) error {
-		if used += int64(n); used > limit {
+		used += int64(n)
+		if used > limit {
 			return failure(http.StatusRequestEntityTooLarge, "the records of the request need more than %s of memory; send smaller batches", human.Size(limit))
 		}
 		return c.reserveMemory(&c.server.bodyBytes, n)
@@ -37,7 +38,8 @@ func (c *call) store(events *protocol.Events, b *ingest.Batch, skip bool, total 
 		maxLogs = cmp.Or(maxLogs, defaultMaxLogs)
 	}
 	write := func() error {
-		if b.Records = events.Records; len(b.Records) == 0 && b.Expect == nil {
+		b.Records = events.Records
+		if len(b.Records) == 0 && b.Expect == nil {
 			return nil
 		}
 		b.KeepTogether(events.Numbers)

@@ -234,7 +234,8 @@ func TestLeaseModel(t *testing.T) {
 				defer mu.Unlock()
 				for _, m := range messages {
 					delete(held, m.ID)
-					if busy[m.Partition]--; finish {
+					busy[m.Partition]--
+					if finish {
 						finished[m.ID], next[m.Partition] = true, m.Offset+1
 					}
 				}

@@ -110,7 +110,8 @@ func TestStalledClientsAreDisconnected(t *testing.T) {
 type oneConn struct{ conn net.Conn }
 
 func (l *oneConn) Accept() (conn net.Conn, err error) {
-	if conn, l.conn = l.conn, nil; conn == nil {
+	conn, l.conn = l.conn, nil
+	if conn == nil {
 		err = io.EOF
 	}
 	return conn, err

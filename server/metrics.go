@@ -100,7 +100,8 @@ func (s *Server) metrics(c *call) error {
 			continue
 		}
 		for i, n := range h.Buckets { // bucket i ends at 2^i nanoseconds
-			if below += n; i >= 16 && i <= 34 {
+			below += n
+			if i >= 16 && i <= 34 {
 				e.sample("_bucket", below, "log", l.Name, "le", fmt.Sprint(float64(uint64(1)<<i)/1e9))
 			}
 		}

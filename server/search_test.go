@@ -144,7 +144,8 @@ func TestNewestProperty(t *testing.T) {
 		var all []*hit
 		for i, second := range rapid.SliceOf(rapid.Int64Range(0, 5)).Draw(t, "seconds") {
 			all = append(all, &hit{at: time.Unix(second, 0), rec: query.Record{ID: topic.ID{Offset: uint64(i)}}})
-			if n.add(all[i]); rapid.Bool().Draw(t, "cut") {
+			n.add(all[i])
+			if rapid.Bool().Draw(t, "cut") {
 				n.cut()
 			}
 		}

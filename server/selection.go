@@ -64,7 +64,8 @@ func (p *params) selection() *selection {
 	if q.Related != "" && q.Filter == nil && q.Grep == nil {
 		p.reject("related", errors.New("the parameter requires where, level or grep"))
 	}
-	if q.OnBad = query.Fail; p.choice("on_bad", "fail", "skip") == "skip" {
+	q.OnBad = query.Fail
+	if p.choice("on_bad", "fail", "skip") == "skip" {
 		q.OnBad = query.Skip
 	}
 	if !p.has("on_bad") {
@@ -81,7 +82,8 @@ func (p *params) selection() *selection {
 
 // order parses the parameters that order records.
 func (p *params) order(q *selection) {
-	if q.Reverse = p.flag("reverse"); p.choice("order", "time", "partition") == "partition" {
+	q.Reverse = p.flag("reverse")
+	if p.choice("order", "time", "partition") == "partition" {
 		q.Order = query.ByPartition
 	}
 	q.Sort = parsed(p, "sort", nil, query.ParseSort)

@@ -180,7 +180,8 @@ func New(path string, opts *Options) (*Server, error) {
 	for _, path := range o.MorePaths {
 		paths = append(paths, store.Resolve(nil, path))
 	}
-	if s.catalog, err = newCatalog(s.life, paths, &s.opts); err != nil {
+	s.catalog, err = newCatalog(s.life, paths, &s.opts)
+	if err != nil {
 		return nil, err
 	}
 	s.queries.init(int64(cmp.Or(o.MaxQueries, 32)), "%d queries are running")

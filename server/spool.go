@@ -39,7 +39,8 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 		return err
 	}
 	s := &spool{catalog: c, log: l, last: l.set.last}
-	if s.File, err = os.Create(filepath.Join(dir, filepath.Base(l.name))); err != nil {
+	s.File, err = os.Create(filepath.Join(dir, filepath.Base(l.name)))
+	if err != nil {
 		return errors.Join(err, os.Remove(dir))
 	}
 	l.pin, l.copy = s, s.Name()

@@ -121,7 +121,8 @@ func (s *Server) describeSet(ctx context.Context, status *logStatus, set *fileSe
 		status.Bytes += f.Info.Size()
 	}
 	var err error
-	if status.Records, err = countFiles(ctx, set.files, budget); err == nil {
+	status.Records, err = countFiles(ctx, set.files, budget)
+	if err == nil {
 		status.Partitions = []inspect.Extent{{Partition: set.partition, Next: status.Records, Bytes: status.Bytes}}
 		return
 	}

@@ -74,7 +74,8 @@ func (s *stored) addOffset(offset uint64) {
 	if all := (run{s.First, s.Count}); s.Runs == nil && offset != all.next() {
 		s.Runs = []run{all}
 	}
-	if s.Count++; s.Runs == nil {
+	s.Count++
+	if s.Runs == nil {
 		return
 	}
 	if last := &s.Runs[len(s.Runs)-1]; offset == last.next() {

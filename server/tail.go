@@ -214,7 +214,8 @@ func (t *tail) flushPending() error {
 		t.overdue.Reset(positionDelay)
 	}
 	_, err := t.Write(t.pending)
-	if t.pending = t.pending[:0]; cap(t.pending) > 4*pendingBytes {
+	t.pending = t.pending[:0]
+	if cap(t.pending) > 4*pendingBytes {
 		t.pending = nil // a large record must not stay in every tail
 	}
 	if err != nil {

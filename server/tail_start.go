@@ -33,7 +33,8 @@ func (t *tail) start(l *openLog) (at position.Set, warnings []query.Event, err e
 		from.Range.From.Kind = query.AtEnd
 	}
 	// New records may have timestamps.
-	if t.Spans, err = l.source.Spans(t.ctx, &from); err != nil && !errors.Is(err, reader.ErrNoTime) {
+	t.Spans, err = l.source.Spans(t.ctx, &from)
+	if err != nil && !errors.Is(err, reader.ErrNoTime) {
 		return nil, nil, err
 	}
 	t.Range = query.Range{Partition: t.Range.Partition} // a partition that is added later is read whole

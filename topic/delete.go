@@ -104,7 +104,8 @@ func Delete(dir string, what Deletion, opts *Options) (plan DeletePlan, err erro
 		m.Name, m.Deleted = deletedName, slices.Sorted(slices.Values(append(m.Deleted, m.All()...)))
 	}
 	// From here the partitions are deleted, even if they cannot be removed.
-	if plan.Done, err = d.markDeleted(m); err != nil {
+	plan.Done, err = d.markDeleted(m)
+	if err != nil {
 		return plan, err
 	}
 	err = d.backend.remove(d, &plan)

@@ -23,7 +23,8 @@ func (d directory) survey(unlisted error) (found remains, _ error) {
 	}
 	hasMeta := slices.Contains(names, filename.Topic)
 	if slices.Contains(names, filename.TopicLock) {
-		if found.partitions = partitionNumbers(names); hasMeta || len(found.partitions) > 0 {
+		found.partitions = partitionNumbers(names)
+		if hasMeta || len(found.partitions) > 0 {
 			found.objection = onlyCopy(len(found.partitions))
 		}
 		return found, nil

@@ -175,7 +175,8 @@ func (d *deletion) load() (err error) {
 		if !d.what.Log && !found.interrupted {
 			return err
 		}
-		if d.remains, d.numbers = found, found.partitions; d.standalone {
+		d.remains, d.numbers = found, found.partitions
+		if d.standalone {
 			d.numbers = []int{0}
 		}
 		d.meta.Partitions = slices.Max(append([]int{0}, d.numbers...)) + 1
@@ -183,7 +184,8 @@ func (d *deletion) load() (err error) {
 	} else if err != nil {
 		return err
 	}
-	if d.numbers = slices.Compact(slices.Sorted(slices.Values(d.what.Partitions))); d.what.Partitions == nil {
+	d.numbers = slices.Compact(slices.Sorted(slices.Values(d.what.Partitions)))
+	if d.what.Partitions == nil {
 		d.numbers = d.meta.All()
 	}
 	for _, i := range d.numbers {
@@ -280,7 +282,8 @@ func unusable(err error) bool {
 // the end of the index. It moves each hold that belongs to another history to the start of the log.
 func (d *deletion) measure(part *DeletedPart, holds []offsets.Hold) (lines uint64, err error) {
 	at := d.partition(part.Partition)
-	if part.Bytes, err = d.backend.size(at); err != nil {
+	part.Bytes, err = d.backend.size(at)
+	if err != nil {
 		return 0, err
 	}
 	p, err := partition.OpenReader(at.Path(), &d.o.Partition)
@@ -288,12 +291,14 @@ func (d *deletion) measure(part *DeletedPart, holds []offsets.Hold) (lines uint6
 		return 0, err
 	}
 	defer p.Close() // it was only read
-	if part.Start, part.Next, err = p.Log().Bounds(context.Background()); err != nil {
+	part.Start, part.Next, err = p.Log().Bounds(context.Background())
+	if err != nil {
 		return 0, err
 	}
 	part.Records = part.Next - part.Start
 	for i, h := range holds {
-		if holds[i].Next, err = h.From(private.Of(p.Log()).Resume); err != nil {
+		holds[i].Next, err = h.From(private.Of(p.Log()).Resume)
+		if err != nil {
 			return 0, err
 		}
 	}

@@ -16,7 +16,8 @@ import (
 
 func (s streams) survey(unlisted error) (found remains, _ error) {
 	_, err := s.OpenLog(context.Background())
-	if found.standalone = err == nil; found.standalone || ifExists(err) != nil && !errors.Is(err, segment.ErrTopic) {
+	found.standalone = err == nil
+	if found.standalone || ifExists(err) != nil && !errors.Is(err, segment.ErrTopic) {
 		return found, err
 	}
 	logs, err := s.ListLogs()

@@ -44,7 +44,8 @@ func (t *Topic) Follow(ctx context.Context, from map[int]uint64, opts *ReadOptio
 // catchUp yields the existing records and advances next past them. It adds to ends the position
 // at which each partition ended before the first record, because the caller can pause for any time.
 func (t *Topic) catchUp(ctx context.Context, next map[int]uint64, ends position.Set, o ReadOptions, yield func(Record, error) bool) (err error) {
-	if o.Spans, err = t.spans(ctx, nil); err != nil {
+	o.Spans, err = t.spans(ctx, nil)
+	if err != nil {
 		return err
 	}
 	for i, s := range o.Spans {
@@ -71,7 +72,8 @@ func (t *Topic) catchUp(ctx context.Context, next map[int]uint64, ends position.
 		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
 			return err
 		}
-		if next[rec.ID.Partition] = rec.Offset + 1; !yield(rec, nil) {
+		next[rec.ID.Partition] = rec.Offset + 1
+		if !yield(rec, nil) {
 			return errStopped
 		}
 	}

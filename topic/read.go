@@ -173,7 +173,8 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 		if at == nil || exhausted(in) {
 			return drain(in)
 		}
-		switch in.head, err = in.records.Next(); {
+		in.head, err = in.records.Next()
+		switch {
 		case err == io.EOF, err == nil && in.head.Offset < in.from:
 			return io.EOF
 		case err != nil:
@@ -201,7 +202,8 @@ func skipping(log *reader.Log, skip func(partition.Damage) error) *reader.Log {
 // order. It also returns the end offset of each partition that it read.
 func (t *Topic) Tail(ctx context.Context, n int, opts *ReadOptions) (last []Record, next map[int]uint64, err error) {
 	o := opts.orDefault()
-	if o.Spans, err = t.spans(ctx, o.Spans); err != nil {
+	o.Spans, err = t.spans(ctx, o.Spans)
+	if err != nil {
 		return nil, nil, err
 	}
 	next = map[int]uint64{}

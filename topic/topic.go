@@ -121,7 +121,8 @@ func OpenReader(dir string, opts *Options) (*Topic, error) {
 		return nil, err
 	}
 	// If partition 0 is missing, the others can still be used.
-	if t.id, err = t.dir.RootID(); errors.Is(err, fs.ErrNotExist) {
+	t.id, err = t.dir.RootID()
+	if errors.Is(err, fs.ErrNotExist) {
 		t.id = ""
 	} else if err != nil {
 		return nil, err

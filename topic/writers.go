@@ -50,7 +50,8 @@ func (w *writers) acquire(i int) (done func()) {
 func (w *writers) count(i, change int) {
 	w.busyMu.Lock()
 	defer w.busyMu.Unlock()
-	if w.busy[i] += change; w.busy[i] == 0 {
+	w.busy[i] += change
+	if w.busy[i] == 0 {
 		delete(w.busy, i)
 	}
 }

@@ -16,7 +16,8 @@ func (w *Writer) admit(exclusive bool) error {
 		case w.tickets.busy() && !exclusive:
 			w.excluded++
 			w.changed.Wait()
-			if w.excluded--; w.excluded == 0 && len(w.atomics) > 0 && !w.tickets.busy() {
+			w.excluded--
+			if w.excluded == 0 && len(w.atomics) > 0 && !w.tickets.busy() {
 				w.changed.Broadcast() // see runAtomic
 			}
 		case !w.shared() && w.backlogFull():

@@ -68,7 +68,8 @@ func (v *privateWriter) Paused(do func(next uint64) error) error {
 // runAtomic queues c, and returns when it has a result.
 func (w *Writer) runAtomic(c *atomicCall) {
 	w.mu.Lock()
-	if w.atomics = append(w.atomics, c); len(w.atomics) > 1 {
+	w.atomics = append(w.atomics, c)
+	if len(w.atomics) > 1 {
 		c.lead = make(chan bool, 1)
 		w.mu.Unlock()
 		if !<-c.lead {
@@ -104,7 +105,8 @@ func (w *Writer) runAtomic(c *atomicCall) {
 			call.lead <- false
 		}
 	}
-	if w.atomics = slices.Delete(w.atomics, 0, len(calls)); len(w.atomics) > 0 {
+	w.atomics = slices.Delete(w.atomics, 0, len(calls))
+	if len(w.atomics) > 0 {
 		w.atomics[0].lead <- true
 	}
 }
@@ -140,7 +142,8 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 	g := w.newGroup()
 	g.journal = journal
 	for _, c := range calls {
-		if c.err = g.checkKey(c); c.err != nil || len(c.Records) == 0 {
+		c.err = g.checkKey(c)
+		if c.err != nil || len(c.Records) == 0 {
 			c.decided = true // after ErrStale, the caller looks the key up
 			continue
 		}
@@ -166,7 +169,8 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 			return result{err: err}
 		}
 	}
-	if w.commit(g); g.result.stored == len(g.ends) {
+	w.commit(g)
+	if g.result.stored == len(g.ends) {
 		w.raiseDurable(next)
 	}
 	return g.part(0, len(g.ends))
@@ -181,7 +185,8 @@ func (g *group) checkKey(c *atomicCall) (err error) {
 	if lookup {
 		limit = math.MaxInt
 	}
-	if c.entries, err = g.journal.Entries(c.Key, limit); err != nil {
+	c.entries, err = g.journal.Entries(c.Key, limit)
+	if err != nil {
 		return &BatchError{Err: err}
 	} else if lookup {
 		return nil

@@ -26,7 +26,8 @@ func (o *Options) prepare(data [][]byte) ([][]byte, error) {
 		data = slices.Clone(data)
 		for ; i < len(data); i++ {
 			if _, err = o.checkPart(data[i : i+1]); errors.Is(err, jsonl.ErrNewline) {
-				if data[i], err = jsonl.Compact(nil, data[i]); err == nil {
+				data[i], err = jsonl.Compact(nil, data[i])
+				if err == nil {
 					_, err = o.checkPart(data[i : i+1])
 				}
 			}

@@ -44,7 +44,8 @@ func TestLargeCallStops(t *testing.T) {
 		writes := 0
 		s.set(func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpWrite && op.Path == pair.Records {
-				if writes++; writes == 2 {
+				writes++
+				if writes == 2 {
 					return vfstest.ShortWrite{N: 3, Err: syscall.ENOSPC}
 				}
 			}

@@ -142,7 +142,8 @@ func (s *stream) storeAll() {
 			if s.stored == 0 {
 				s.first = first
 			}
-			if s.failure = err; err == nil {
+			s.failure = err
+			if err == nil {
 				s.stored += len(batch)
 			} else if failed, ok := errors.AsType[*BatchError](err); ok {
 				s.stored += failed.Stored
@@ -164,8 +165,11 @@ func (s *stream) readAll() error {
 		s.read += int64(n)
 		if n > 0 {
 			empty = 0
-		} else if empty++; err == nil && empty == maxEmptyReads {
-			err = io.ErrNoProgress
+		} else {
+			empty++
+			if err == nil && empty == maxEmptyReads {
+				err = io.ErrNoProgress
+			}
 		}
 		err = s.splitLines(err)
 		s.enqueue()

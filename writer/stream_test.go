@@ -35,7 +35,8 @@ type hesitant struct {
 }
 
 func (h *hesitant) Read(p []byte) (int, error) {
-	if h.next = !h.next; h.next {
+	h.next = !h.next
+	if h.next {
 		return 0, nil
 	}
 	return h.r.Read(p)
@@ -221,7 +222,8 @@ func TestReadFromFullDisk(t *testing.T) {
 	writes := 0
 	s.set(func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpWrite && op.Path == pair.Records {
-			if writes++; writes > 1 {
+			writes++
+			if writes > 1 {
 				return &vfstest.ShortWrite{N: 1000, Err: syscall.ENOSPC}
 			}
 		}
@@ -348,7 +350,8 @@ func TestReadFromStopsAtFailure(t *testing.T) {
 		if op.Kind != vfstest.OpWrite || op.Path != pair.Records {
 			return nil
 		}
-		switch writes++; writes {
+		writes++
+		switch writes {
 		case 1:
 			close(first)
 		case 2:

@@ -42,7 +42,8 @@ func (b *badgerLog) count() error {
 	return b.db.View(func(tx *badger.Txn) error {
 		it := tx.NewIterator(badger.IteratorOptions{Reverse: true})
 		defer it.Close()
-		if it.Rewind(); it.Valid() {
+		it.Rewind()
+		if it.Valid() {
 			b.next.Store(binary.BigEndian.Uint64(it.Item().Key()) + 1)
 		}
 		return nil

@@ -49,10 +49,12 @@ func (j *jetLog) connect() (err error) {
 	if !j.server.ReadyForConnections(ready) {
 		return errors.New("the server does not start")
 	}
-	if j.conn, err = nats.Connect("", nats.InProcessServer(j.server)); err != nil {
+	j.conn, err = nats.Connect("", nats.InProcessServer(j.server))
+	if err != nil {
 		return err
 	}
-	if j.js, err = jetstream.New(j.conn, jetstream.WithPublishAsyncMaxPending(2*fillBatch)); err != nil {
+	j.js, err = jetstream.New(j.conn, jetstream.WithPublishAsyncMaxPending(2*fillBatch))
+	if err != nil {
 		return err
 	}
 	j.stream, err = j.js.CreateOrUpdateStream(context.Background(), jetstream.StreamConfig{

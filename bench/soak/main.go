@@ -89,7 +89,8 @@ func soak(ctx context.Context, args []string) (err error) {
 	if err != nil {
 		return err
 	}
-	if c.Dir, err = os.MkdirTemp(c.Dir, "jlq-soak-"); err != nil {
+	c.Dir, err = os.MkdirTemp(c.Dir, "jlq-soak-")
+	if err != nil {
 		return err
 	}
 	r := newRun(c)

@@ -41,7 +41,8 @@ func start(r role, events chan<- event) (*proc, error) {
 	p := &proc{name: r.Name, cmd: exec.Command(self)}
 	p.cmd.Env = append(os.Environ(), roleEnv+"="+string(text))
 	p.cmd.Stderr = &p.stderr
-	if p.stdin, err = p.cmd.StdinPipe(); err != nil {
+	p.stdin, err = p.cmd.StdinPipe()
+	if err != nil {
 		return nil, err
 	}
 	out, err := p.cmd.StdoutPipe()

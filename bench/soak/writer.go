@@ -79,7 +79,8 @@ func (r *role) appendAll(ctx context.Context, p *partition.Partition, next uint6
 		if time.Since(began) > r.Duration {
 			break
 		}
-		if quota -= int(n); r.Rate > 0 && quota <= 0 {
+		quota -= int(n)
+		if r.Rate > 0 && quota <= 0 {
 			quota = r.Rate
 			rest(ctx, began)
 		}

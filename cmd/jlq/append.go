@@ -185,7 +185,8 @@ func (a *app) appendCmd() *cobra.Command {
 
 func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 	path, files, started := args[0], args[1:], time.Now()
-	if c.loc = store.Resolve(nil, path); len(files) == 0 {
+	c.loc = store.Resolve(nil, path)
+	if len(files) == 0 {
 		files = []string{"-"}
 	}
 	if err := cmp.Or(c.settings.configure("append", path, &c.opts), c.configure(), checkAppendArgs(path, files)); err != nil {
@@ -194,7 +195,8 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 	c.RejectBlank = c.onBad == "fail" && cmd.Flags().Changed("on-bad")
 	pipes := make([]*pipeInput, len(files))
 	for i, name := range files {
-		if pipes[i] = c.openPipe(name); pipes[i] != nil {
+		pipes[i] = c.openPipe(name)
+		if pipes[i] != nil {
 			pipes[i].failAtEnd = true
 			defer pipes[i].Close() // read-only
 		}
@@ -268,13 +270,16 @@ func (c *appendCommand) configure() (err error) {
 		}
 		c.Expect = &offset
 	}
-	if o.Sync, err = partition.ParseSync(c.sync.value); err != nil {
+	o.Sync, err = partition.ParseSync(c.sync.value)
+	if err != nil {
 		return err
 	}
-	if o.Validate, err = partition.ParseValidate(c.validate.value); err != nil {
+	o.Validate, err = partition.ParseValidate(c.validate.value)
+	if err != nil {
 		return err
 	}
-	if o.SigningKey, err = c.signingKey.load(c.app); err != nil {
+	o.SigningKey, err = c.signingKey.load(c.app)
+	if err != nil {
 		return err
 	}
 	if o.SigningKey != nil && o.Sync != partition.SyncAlways {
@@ -316,7 +321,8 @@ func checkAppendArgs(path string, files []string) error {
 func (c *appendCommand) openDestination(path string) (err error) {
 	bar := c.ui.Progress("index " + path)
 	defer bar.Finish()
-	if c.isTopic, err = inspect.IsTopic(c.loc); err != nil {
+	c.isTopic, err = inspect.IsTopic(c.loc)
+	if err != nil {
 		return err
 	} else if !c.isTopic {
 		c.opts.Progress = bar.Set
@@ -331,7 +337,8 @@ func (c *appendCommand) openDestination(path string) (err error) {
 	if err := c.To.CheckLog(c.Routing); err != nil {
 		return err
 	}
-	if c.logs, err = c.To.Partitions(); err != nil && c.isTopic {
+	c.logs, err = c.To.Partitions()
+	if err != nil && c.isTopic {
 		return topicError(path, errors.Join(err, c.To.Close()))
 	} else if err != nil || c.isTopic {
 		return err

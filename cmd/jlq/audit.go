@@ -129,7 +129,8 @@ refuses appends until all of its partitions are converted.`,
 			if err := cmp.Or(err, checkNewName(path)); err != nil {
 				return err
 			}
-			if opts.Mode, err = parseMode("audit init", mode); err != nil {
+			opts.Mode, err = parseMode("audit init", mode)
+			if err != nil {
 				return err
 			}
 			did := "now an audit log"
@@ -282,7 +283,8 @@ type signingKeyFlag string
 
 func (f *signingKeyFlag) add(cmd *cobra.Command) {
 	cmd.Flags().Var(parsed("string", func(path string) error {
-		if *f = signingKeyFlag(path); path == "" { // an unset shell variable would create an unsigned log
+		*f = signingKeyFlag(path)
+		if path == "" { // an unset shell variable would create an unsigned log
 			return errors.New("the path is empty")
 		}
 		return nil

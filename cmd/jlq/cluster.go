@@ -76,7 +76,8 @@ func (a *app) connect(cmd *cobra.Command, args []string) (err error) {
 			if writesTo(command, i) {
 				return fmt.Errorf("%s: %s: %w", command, url, store.ErrReadOnly)
 			}
-			if args[i], err = a.buckets.connect(url); err != nil {
+			args[i], err = a.buckets.connect(url)
+			if err != nil {
 				return err
 			}
 			if !store.Resolve(nil, args[i]).Can(needs) {

@@ -20,7 +20,8 @@ const provableLimits = partition.SettingMaxAge | partition.SettingMaxRecords
 // signPolicy signs the retention limits that the command is about to store. It comes first, so
 // that a wrong key or a running writer changes nothing.
 func (c *configCommand) signPolicy(ctx context.Context, path string, opts partition.Options, intervalGiven bool) (err error) {
-	if opts.SigningKey, err = c.key.load(c.app); err != nil {
+	opts.SigningKey, err = c.key.load(c.app)
+	if err != nil {
 		return err
 	}
 	var config partition.Config
@@ -54,7 +55,8 @@ func (c *configCommand) signPolicy(ctx context.Context, path string, opts partit
 			}
 		}
 		newAge = p.MaxAge == 0 && limits.MaxAge > 0
-		if p.MaxAge, p.MaxRecords = limits.MaxAge, limits.MaxRecords; intervalGiven || c.reset {
+		p.MaxAge, p.MaxRecords = limits.MaxAge, limits.MaxRecords
+		if intervalGiven || c.reset {
 			p.SignInterval = c.signInterval
 		}
 		return nil

@@ -193,10 +193,12 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 	if err != nil {
 		return badUsage(cmd, "%w", err)
 	}
-	if c.command, err = c.groupRunner(cmd, c.exec, c.path, c.group); err != nil {
+	c.command, err = c.groupRunner(cmd, c.exec, c.path, c.group)
+	if err != nil {
 		return err
 	}
-	if c.runner, err = c.jqRunner(cmd, c.path, &c.jq, &c.format); err == nil && c.exec == "" {
+	c.runner, err = c.jqRunner(cmd, c.path, &c.jq, &c.format)
+	if err == nil && c.exec == "" {
 		c.printer, err = c.newPrinter(c.path, &c.format, recordfmt.Options{TimeField: timeFieldOf(cmd), Zone: zoneOf(cmd).Location, Human: true})
 	}
 	if err != nil {
@@ -225,7 +227,8 @@ func (c *consumeCommand) configure(cmd *cobra.Command) error {
 		c.start = rangeFlag{query.Range{From: query.Bound{Kind: query.AtTime, Time: c.since.time}, Single: true}, "@" + stamp(c.since.time), true}
 	}
 	if c.start.given {
-		if c.opts.Start, err = grammar.GroupOffset(c.start.Range, c.start.text, timeSearchOf(cmd)); err != nil {
+		c.opts.Start, err = grammar.GroupOffset(c.start.Range, c.start.text, timeSearchOf(cmd))
+		if err != nil {
 			return badUsage(cmd, "-o: %w", err)
 		}
 	}

@@ -52,7 +52,8 @@ func (c *consumeCommand) run(parent context.Context) error {
 	if c.timeout > 0 {
 		c.idle.Start() // unlike --idle-timeout, it also limits the join
 	}
-	if c.member, err = g.Join(ctx); err != nil {
+	c.member, err = g.Join(ctx)
+	if err != nil {
 		return c.explain(err)
 	}
 	if c.idle != nil {
@@ -193,7 +194,8 @@ func (c *consumeCommand) print(ctx context.Context) error {
 			}
 			return cmp.Or(jqError(c.path, rec.ID, err), err)
 		}
-		if c.limit--; c.limit == 0 {
+		c.limit--
+		if c.limit == 0 {
 			break
 		}
 	}

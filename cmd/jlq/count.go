@@ -147,7 +147,8 @@ func (c *countCommand) run(cmd *cobra.Command, args []string) error {
 		private.Of(q).SetOnMismatch(reader.MismatchFail) // the index alone would show no bad record
 	}
 	if c.groups.share.Given() {
-		if g.Share, err = c.groups.share.compile(cmd); err != nil {
+		g.Share, err = c.groups.share.compile(cmd)
+		if err != nil {
 			return err
 		}
 	}
@@ -235,13 +236,15 @@ func (f *groupingFlags) add(cmd *cobra.Command) {
 		return err
 	}), "by", "count by the values of FIELDS, such as level,user.id (repeatable)")
 	flags.Var(parsed("DURATION", func(text string) (err error) {
-		if f.Every, err = jsonl.ParseAge(text); err != nil || f.Every <= 0 {
+		f.Every, err = jsonl.ParseAge(text)
+		if err != nil || f.Every <= 0 {
 			return errors.New("expected a positive duration, such as 30s, 5m, 1h, 1d or 1w")
 		}
 		return nil
 	}), "every", "count in time buckets of DURATION, such as 5m, 1d or 1w")
 	flags.Var(parsed("N", func(text string) (err error) {
-		if f.Top, err = strconv.Atoi(text); err != nil || f.Top <= 0 {
+		f.Top, err = strconv.Atoi(text)
+		if err != nil || f.Top <= 0 {
 			return errors.New("expected a positive number of groups")
 		}
 		return nil

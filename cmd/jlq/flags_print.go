@@ -52,7 +52,8 @@ func (f *printFlags) add(cmd *cobra.Command, rangeUsage, numberUsage string) {
 func addPager(cmd *cobra.Command, pager *string) {
 	*pager = "auto"
 	cmd.Flags().Var(&parsedFlag{typ: "auto|never|CMD", text: *pager, offers: []string{"auto", "never", "less"}, set: func(text string) error {
-		if *pager = text; text == "" {
+		*pager = text
+		if text == "" {
 			return errors.New("want auto, never or a command")
 		}
 		return nil
@@ -61,7 +62,8 @@ func addPager(cmd *cobra.Command, pager *string) {
 
 func (f *printFlags) addStep(cmd *cobra.Command) {
 	cmd.Flags().Var(parsed("K", func(text string) (err error) {
-		if f.step, err = strconv.ParseUint(text, 10, 63); err != nil || f.step == 0 {
+		f.step, err = strconv.ParseUint(text, 10, 63)
+		if err != nil || f.step == 0 {
 			return errors.New("expected a positive number")
 		}
 		return nil
@@ -159,7 +161,8 @@ func (f *formatFlags) add(cmd *cobra.Command) {
 }
 
 func (f *formatFlags) setFormat(text string) error {
-	if f.format = text; text == "" {
+	f.format = text
+	if text == "" {
 		return errors.New("expected a format")
 	}
 	_, err := recordfmt.New(recordfmt.Options{Format: text})
@@ -193,7 +196,8 @@ func (a *app) newPrinter(path string, f *formatFlags, opts recordfmt.Options) (p
 	if a.useColor(f.color.value) {
 		opts.Palette = recordfmt.Colors
 	}
-	if p.Layout, err = recordfmt.New(opts); err == nil {
+	p.Layout, err = recordfmt.New(opts)
+	if err == nil {
 		return p, nil
 	}
 	if e, ok := errors.AsType[*recordfmt.SpotError](err); ok {
@@ -217,7 +221,8 @@ type jqFlags struct {
 
 func (f *jqFlags) add(cmd *cobra.Command) {
 	cmd.Flags().Var(parsed("PROGRAM", func(text string) error {
-		if f.text = text; text == "" {
+		f.text = text
+		if text == "" {
 			return errors.New("expected a program; . is the whole record")
 		}
 		return nil

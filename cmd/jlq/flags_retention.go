@@ -143,7 +143,8 @@ func (f *beforeFlags) parse(cmd *cobra.Command, path string) (log string, err er
 			return "", badUsage(cmd, "--before: %q is a range; expected one OFFSET or @TIME", f.text)
 		}
 	}
-	if f.bound = before.From; f.field != "" && f.bound.Kind != query.AtTime {
+	f.bound = before.From
+	if f.field != "" && f.bound.Kind != query.AtTime {
 		flags := jsonl.TimeFlags(string(f.field))
 		err = fmt.Errorf("%s: %s requires --before @TIME", cmd.Name(), strings.Fields(flags)[0])
 		if cmd.Flags().Lookup("max-age") != nil {

@@ -33,7 +33,8 @@ func rewriteArgs(root *cobra.Command, args []string) []string {
 				out[i] += "=auto"
 			}
 		case i > 0 && len(arg) > 1 && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9': // a negative number
-			switch out[i] = guard + arg; cmd.Name() {
+			out[i] = guard + arg
+			switch cmd.Name() {
 			case "head", "tail":
 				out[i] = "-n" + arg[1:]
 			case "grep":

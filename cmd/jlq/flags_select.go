@@ -130,7 +130,8 @@ func (f *selectFlags) query(cmd *cobra.Command) (q *query.Query, err error) {
 		private.Of(q).PassOverBlankLines()
 	}
 	q.Latest = f.latest
-	if q.Related = f.related; f.related != "" && !f.where.Given() && cmd.Name() != "grep" {
+	q.Related = f.related
+	if f.related != "" && !f.where.Given() && cmd.Name() != "grep" {
 		return nil, &usageError{fmt.Errorf("%s: --related requires --where or --level", cmd.Name()), "select the records to start from, as in: --level error --related " + human.ShellQuote(f.related)}
 	}
 	if f.where.Given() {
@@ -174,7 +175,8 @@ func (f *fieldFlag) String() string { return string(*f) }
 func (f *fieldFlag) Type() string   { return "FIELD" }
 
 func (f *fieldFlag) Set(text string) error {
-	if *f = fieldFlag(strings.TrimPrefix(text, ".")); *f == "" {
+	*f = fieldFlag(strings.TrimPrefix(text, "."))
+	if *f == "" {
 		return errors.New("expected the name of a field, such as customer or user.id")
 	}
 	return nil
@@ -188,7 +190,8 @@ type whereFlag struct{ grammar.Where }
 func (f *whereFlag) add(cmd *cobra.Command) {
 	f.addLevel(cmd)
 	cmd.Flags().Var(parsed("EXPR", func(text string) error {
-		if f.Exprs = append(f.Exprs, text); text == "" {
+		f.Exprs = append(f.Exprs, text)
+		if text == "" {
 			return errors.New("expected an expression")
 		}
 		return nil

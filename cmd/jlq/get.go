@@ -99,10 +99,12 @@ func (c *getCommand) run(cmd *cobra.Command, path string, args []string) (err er
 	c.times = timeSearchOf(cmd)
 	c.policy = c.badPolicy(cmd)
 	c.events = render.NewEvents(c.ui, path, nil, true)
-	if c.runner, err = c.jqRunner(cmd, path, &c.jq, &c.format); err != nil {
+	c.runner, err = c.jqRunner(cmd, path, &c.jq, &c.format)
+	if err != nil {
 		return err
 	}
-	if c.printer, err = c.newPrinter(path, &c.format, recordfmt.Options{NoNewline: c.noNewline, TimeField: c.times.Field, Zone: zone.Location}); err != nil {
+	c.printer, err = c.newPrinter(path, &c.format, recordfmt.Options{NoNewline: c.noNewline, TimeField: c.times.Field, Zone: zone.Location})
+	if err != nil {
 		return err
 	}
 	c.out.Paginate(c.pager)
@@ -285,7 +287,8 @@ func readRequests(ctx context.Context, stdin io.Reader, zone *zoneFlag, requests
 	var req getRequest
 	for n := 1; req.err == nil && (lines.Scan() || lines.Err() != nil); n++ {
 		req.text, _, _ = strings.Cut(lines.Text(), "\t")
-		switch req.text, req.err = strings.TrimSpace(req.text), lines.Err(); {
+		req.text, req.err = strings.TrimSpace(req.text), lines.Err()
+		switch {
 		case req.err == bufio.ErrTooLong:
 			req.err = fmt.Errorf("not an offset: the line is longer than %d bytes", bufio.MaxScanTokenSize)
 		case req.err == nil && req.text == "":

@@ -144,7 +144,8 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		case len(logs) == 1 && err != nil, exitCode(err) >= exitSignal:
 			return err
 		}
-		if c.complain(err); c.quiet && found {
+		c.complain(err)
+		if c.quiet && found {
 			return nil
 		}
 		worst = max(worst, exitCode(err))
@@ -168,7 +169,8 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 	if err != nil {
 		return 0, err
 	}
-	if q.Grep = patterns; c.context.largest() >= 0 && !c.only && c.valueFlag() == "" {
+	q.Grep = patterns
+	if c.context.largest() >= 0 && !c.only && c.valueFlag() == "" {
 		q.Context = c.context.size()
 		if err := c.checkContext(q.Context.Before); err != nil {
 			return 0, err
@@ -184,7 +186,8 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 	timed := c.ranged() && !c.offsets.HasOffset() || len(logs) > 1
 	c.keepPrefixes = q.Filter == nil && c.valueFlag() == "" && q.JQ == nil && !timed && !c.format.needsJSON()
 	err = c.queryLogs(logs, &c.selectFlags, q, !c.summary(), func(s *source) (err error) {
-		if style.Paths = s.names; c.summary() {
+		style.Paths = s.names
+		if c.summary() {
 			if matches, err = s.Count(ctx, q); err == nil || err == query.ErrSkipped {
 				err = cmp.Or(c.printSummary(style, matches), err)
 			}

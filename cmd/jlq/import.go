@@ -117,7 +117,8 @@ func (c *importCommand) importRecords(ctx context.Context, from, to string) erro
 	if err := c.settings.configure("import", to, &opts); err != nil {
 		return err
 	}
-	if opts.SigningKey, err = c.key.load(c.app); err != nil {
+	opts.SigningKey, err = c.key.load(c.app)
+	if err != nil {
 		return err
 	}
 	var bar *ui.Progress

@@ -160,18 +160,23 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 		hintGroups = hintGroups || err == nil && r.Records > 0 && !opts.Groups && lostGroups(from, to)
 	}
 	opts.LogDone = func(from, to string, r mirror.Result, err error) {
-		if done(from, to, r, err); err == nil {
+		done(from, to, r, err)
+		if err == nil {
 			return
 		}
-		if failed++; opts.Follow {
+		failed++
+		if opts.Follow {
 			a.report("%v; mirror keeps trying this log", withPath(from, err))
 		}
 	}
 	r, err := mirror.Copy(ctx, from, to, &opts)
 	if !opts.All {
 		done(from, to, r, err)
-	} else if bar.Finish(); r.Logs > 1 && failed == 0 {
-		a.report("%s: %s in %s", to, copiedText(r), ui.Count(r.Logs, "log"))
+	} else {
+		bar.Finish()
+		if r.Logs > 1 && failed == 0 {
+			a.report("%s: %s in %s", to, copiedText(r), ui.Count(r.Logs, "log"))
+		}
 	}
 	if hintGroups {
 		a.hint("consumer groups are not copied; add --groups before you move a consumer")

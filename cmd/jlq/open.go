@@ -92,7 +92,8 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 	if len(paths) == 1 {
 		s.path = s.names[0]
 	}
-	if s.inputs, err = s.Inputs(); err != nil {
+	s.inputs, err = s.Inputs()
+	if err != nil {
 		return nil, s.explain(err)
 	}
 	if kind := frame.Kind(f.input.value); kind.Envelope() || kind == frame.Array || kind == frame.Python {

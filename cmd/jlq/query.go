@@ -33,7 +33,8 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 	}, streaming)
 	own := q.Notify
 	q.Notify = func(e query.Event) {
-		if events.Notify(e); own != nil {
+		events.Notify(e)
+		if own != nil {
 			own(e)
 		}
 	}
@@ -81,7 +82,8 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	}
 	if f.jq.text != "" {
 		abort := func(e *query.RecordError) { a.abort(recordError(e.Path, e)) }
-		if q.JQ, err = query.CompileJQ(f.jq.text, &query.JQOptions{Raw: f.jq.raw, MaxMemory: f.jq.memory, Abort: abort}); err != nil {
+		q.JQ, err = query.CompileJQ(f.jq.text, &query.JQOptions{Raw: f.jq.raw, MaxMemory: f.jq.memory, Abort: abort})
+		if err != nil {
 			return nil, nil, jqCompileError(err)
 		}
 	}
@@ -92,7 +94,8 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 	if err != nil {
 		return nil, nil, err
 	}
-	if q.Sort = f.sort; f.context.largest() > 0 && (q.Sort != nil || f.valueFlag() != "") {
+	q.Sort = f.sort
+	if f.context.largest() > 0 && (q.Sort != nil || f.valueFlag() != "") {
 		return nil, nil, &usageError{fmt.Errorf("-A, -B and -C cannot be combined with %s", cmp.Or(f.valueFlag(), "--sort")), "add --offsets, and print the records around one with 'jlq cat -o A:B'"}
 	}
 	if q.JQ == nil {
@@ -144,7 +147,8 @@ func (a *app) printLogs(cmd *cobra.Command, logs []string, f *printFlags, adjust
 		return err
 	}
 	if f.context.largest() > 0 {
-		if q.Context = f.context.size(); q.Filter == nil {
+		q.Context = f.context.size()
+		if q.Filter == nil {
 			return &usageError{errors.New("-A, -B and -C require --where or --level"), "use -o A:B to print a range"}
 		}
 		if err := f.checkContext(max(q.Context.Before, q.Context.After)); err != nil {
@@ -192,7 +196,8 @@ func liveOutput(ctx context.Context, out *ui.Output, live bool) (context.Context
 
 // print runs q and prints its results.
 func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (stats query.Stats, err error) {
-	if p.Path = s.path; p.Layout.Raw() && p.Prefix == nil {
+	p.Path = s.path
+	if p.Layout.Raw() && p.Prefix == nil {
 		return s.Copy(ctx, q, p.Console.Out)
 	}
 	stats, err = s.Print(ctx, q, p.Console.Out, p.Fork, func(rec *query.Record, valid bool) error {
@@ -222,7 +227,8 @@ func (s *source) print(ctx context.Context, q *query.Query, p *render.Printer) (
 		}
 		return nil
 	})
-	if p.Path = s.path; err == nil || err == query.ErrSkipped {
+	p.Path = s.path
+	if err == nil || err == query.ErrSkipped {
 		err = cmp.Or(p.Finish(), err)
 	}
 	return stats, err

@@ -204,7 +204,8 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 		if a.Action == partition.ActionCut && a.Lost == 0 {
 			cut, uncounted = cut+a.Length, true
 		}
-		if lost += a.Lost; a.Action == partition.ActionRewind {
+		lost += a.Lost
+		if a.Action == partition.ActionRewind {
 			lost = max(lost-a.Lost, a.Lost) // other actions may have counted the same records
 			uncounted = true
 		}

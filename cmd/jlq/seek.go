@@ -80,7 +80,8 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 	now := zoneOf(cmd).now()
 	ranges := make([]query.Range, len(args))
 	for i, arg := range args {
-		if ranges[i], err = query.ParseRange("@"+strings.TrimPrefix(arg, "@"), now); err != nil {
+		ranges[i], err = query.ParseRange("@"+strings.TrimPrefix(arg, "@"), now)
+		if err != nil {
 			return &usageError{fmt.Errorf("seek: %w", errors.Unwrap(err)), seeHelp(cmd)}
 		}
 	}
@@ -118,7 +119,8 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 				c.report("%s: up to %s, offset %d", in.Path, stampIn(r.To.Time, now.Location()), span.To)
 			}
 			text := ui.Int(span.From)
-			if in.ID.Offset = span.From; s.Topic() != nil {
+			in.ID.Offset = span.From
+			if s.Topic() != nil {
 				text = in.ID.String()
 			}
 			if !r.Single {
@@ -162,7 +164,8 @@ func (c *seekCommand) checkOrder(ctx context.Context, path string) error {
 	order, err := s.inputs[0].Log.CheckOrder(ctx, string(c.field), func(done, total uint64) {
 		bar.Set(int64(float64(size)*float64(done)/float64(total)), size)
 	})
-	if bar.Finish(); err != nil {
+	bar.Finish()
+	if err != nil {
 		return s.finish(err)
 	}
 
@@ -170,7 +173,8 @@ func (c *seekCommand) checkOrder(ctx context.Context, path string) error {
 	if order.Records > order.Timeless {
 		text += fmt.Sprintf("times     %s to %s\n", stamp(order.First), stamp(order.Last))
 	}
-	if text += fmt.Sprintf("late      %d\n", order.Late); order.Late > 0 {
+	text += fmt.Sprintf("late      %d\n", order.Late)
+	if order.Late > 0 {
 		text += fmt.Sprintf("most      out of order by %s and by %s\n", ui.Records(order.MostRecords), order.MostTime)
 	}
 	for _, late := range order.Places {

@@ -161,7 +161,8 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 		c.Hosts = append(c.Hosts, cert.Leaf.DNSNames...)
 	}
 	fragment := ""
-	if c.Token, err = readToken(cmd, "token-file"); c.Token == "" {
+	c.Token, err = readToken(cmd, "token-file")
+	if c.Token == "" {
 		c.Token = rand.Text()
 		fragment = "#token=" + c.Token
 	}

@@ -107,7 +107,8 @@ func TestServeKilledUnderLoad(t *testing.T) {
 							t.Error(err)
 						}
 					}
-					if mu.Unlock(); err != nil {
+					mu.Unlock()
+					if err != nil {
 						return
 					}
 				}

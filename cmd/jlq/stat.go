@@ -134,7 +134,8 @@ func (c *statCommand) run(cmd *cobra.Command, args []string) error {
 	if err := c.watch.check(cmd, "watch"); err != nil {
 		return err
 	}
-	if c.keepPrefixes = true; c.watch.interval > 0 && c.isStream(args[0], c.readFlags) {
+	c.keepPrefixes = true
+	if c.watch.interval > 0 && c.isStream(args[0], c.readFlags) {
 		return usagef("stat: %s: --watch requires a log that is stored as plain lines", args[0])
 	} else if c.watch.interval > 0 {
 		return c.showRates(cmd.Context(), args[0])
@@ -271,7 +272,8 @@ func (c *statCommand) showFields(cmd *cobra.Command, logs []string) error {
 		if report.Unpathed > 0 {
 			c.warn(notice.FieldsOmitted, s.path, "left out %s, because the fields are too many or their paths too long", ui.Count(report.Unpathed, "value"))
 		}
-		if report.Invalid = invalid; c.json {
+		report.Invalid = invalid
+		if c.json {
 			return cmp.Or(c.out.WriteJSON(report), err)
 		}
 		return cmp.Or(c.out.WriteText(report.Text()), err)

@@ -98,10 +98,12 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 	return c.printLogs(cmd, args, &c.printFlags, func(q *query.Query) {
-		if q.Take = query.Last(uint64(c.limit)); c.follow && c.ranged() {
+		q.Take = query.Last(uint64(c.limit))
+		if c.follow && c.ranged() {
 			q.Take = query.Take{}
 		}
-		if q.Follow = c.follow && !c.atEnd; q.Follow {
+		q.Follow = c.follow && !c.atEnd
+		if q.Follow {
 			q.IdleTimeout = time.Duration(c.idle)
 		}
 	})

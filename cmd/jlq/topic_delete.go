@@ -35,7 +35,8 @@ func (a *app) topicDeleteCmd() *cobra.Command {
   jlq topic delete --execute --force orders`,
 		Args: wantArgs(1, -1, "a TOPIC"),
 		RunE: func(_ *cobra.Command, args []string) (err error) {
-			if what.Partitions, err = partitionArgs(args[1:]); err != nil {
+			what.Partitions, err = partitionArgs(args[1:])
+			if err != nil {
 				return err
 			}
 			return a.runDeletion(args[0], what, execute, asJSON)

@@ -127,7 +127,8 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 		return &usageError{errors.New("trim: a copy in object storage cannot be signed"), authorizeCopy}
 	}
 	c.expired = unlimited && archival
-	if c.stored = unlimited && !archival; c.stored {
+	c.stored = unlimited && !archival
+	if c.stored {
 		if c.key != "" {
 			return badUsage(cmd, "--signing-key needs --before, --max-age or a --keep flag, because anyone can edit the stored limits")
 		}
@@ -135,7 +136,8 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 		if err = cmp.Or(err, c.keep.overlay(&stored)); err != nil {
 			return noLog(path, err)
 		}
-		if c.keep.values = settings.Values(stored); !c.keep.values.Has(partition.RetentionLimits) {
+		c.keep.values = settings.Values(stored)
+		if !c.keep.values.Has(partition.RetentionLimits) {
 			return &usageError{err: errors.New("trim: no limit is set"), hint: "add --before, --keep-records, --keep-bytes, --keep-segments or --max-age, or store a limit with 'jlq config'"}
 		}
 	}
@@ -262,13 +264,15 @@ func (c *trimCommand) plan(ctx context.Context, path string, dryRun bool, progre
 	if c.stored {
 		private.Of(&policy).SetRoutine()
 	}
-	if policy.Before, err = c.before.offset(ctx, p.Log()); err != nil {
+	policy.Before, err = c.before.offset(ctx, p.Log())
+	if err != nil {
 		return plan, policy, err
 	}
 	if c.keep.zero(partition.SettingMaxRecords) || c.keep.zero(partition.SettingMaxSegments) {
 		policy.Before = math.MaxUint64
 	}
-	if private.Of(&policy).SetContext(ctx); dryRun {
+	private.Of(&policy).SetContext(ctx)
+	if dryRun {
 		plan, err = p.PlanTrim(policy)
 	}
 	return plan, policy, err

@@ -54,7 +54,8 @@ func isAuditLog(path string) (bool, error) {
 func (c *verifyCommand) runAudit(ctx context.Context, path string) (err error) {
 	opts := audit.VerifyOptions{UseLogKey: len(c.publicKeys) == 0, MaxRecordBytes: int(c.max)}
 	opts.Strict, opts.SignedWithin, opts.RetainedFrom = c.strict, c.signedWithin, c.retainedFrom
-	if opts.PublicKeys, err = loadPublicKeys(c.publicKeys); err != nil {
+	opts.PublicKeys, err = loadPublicKeys(c.publicKeys)
+	if err != nil {
 		return err
 	}
 	if len(c.checkpoints) > 0 {

@@ -183,7 +183,8 @@ func each[T any](ctx context.Context, workers int, walk iter.Seq2[*entry, error]
 		}
 	}
 	return inorder.EachN(ctx, workers, entries, func(ctx context.Context, in result[T], out *result[T]) {
-		if *out = in; in.err == nil {
+		*out = in
+		if in.err == nil {
 			out.value, out.err = work(ctx, in.entry)
 		}
 	})

@@ -147,7 +147,8 @@ func (c *cursor) plan(ctx context.Context, offset, from, to uint64) error {
 	runBytes := max(minWindow, window/runsInWindow)
 	var queued, requests int64
 	for i, p := range c.queue {
-		if queued += p.stored(); i == 0 || p.run != c.queue[i-1].run {
+		queued += p.stored()
+		if i == 0 || p.run != c.queue[i-1].run {
 			requests++
 		}
 	}
@@ -159,7 +160,8 @@ func (c *cursor) plan(ctx context.Context, offset, from, to uint64) error {
 			break
 		}
 		var e *entry
-		if e, c.stuck = c.log.find(ctx, h.Entries, offset); c.stuck == nil {
+		e, c.stuck = c.log.find(ctx, h.Entries, offset)
+		if c.stuck == nil {
 			queued += c.request(e, offset, from, to, runBytes)
 		}
 	}
@@ -228,7 +230,8 @@ func (l *log) fetchRun(ctx context.Context, pieces []*piece, part Part) {
 		}
 		return wrongSize(o, e.Size)
 	})
-	if r.err, r.fault = err, f.fault; f.Size == e.Size {
+	r.err, r.fault = err, f.fault
+	if f.Size == e.Size {
 		r.data = f.Data
 	}
 	if f.intact && single {
@@ -240,7 +243,8 @@ func (l *log) fetchRun(ctx context.Context, pieces []*piece, part Part) {
 func (l *log) decode(p *piece) {
 	defer close(p.decoded)
 	r, e := p.run, p.object
-	if <-r.done; r.err != nil {
+	<-r.done
+	if r.err != nil {
 		p.err = explainCold(r.err, e)
 		return
 	}
@@ -250,7 +254,8 @@ func (l *log) decode(p *piece) {
 		return
 	}
 	var ok bool
-	if *p.lines, ok = p.decode(*p.lines, p.within(r.data, p.at)); !ok {
+	*p.lines, ok = p.decode(*p.lines, p.within(r.data, p.at))
+	if !ok {
 		p.err = l.damage(key, p.first, p.first+p.records(), reasonChanged)
 	}
 }

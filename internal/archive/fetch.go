@@ -31,7 +31,8 @@ func (f fetched) lost() bool { return f.fault != "" && !f.intact }
 // fetch reads a part of an object. check returns what is wrong with it, or "". If the object is
 // missing or fails the check, fetch tries its earlier versions. An error is never about the object's content.
 func (b *backend) fetch(ctx context.Context, key string, part Part, check func(Object) string) (f fetched, err error) {
-	switch f.Object, err = b.objects.Get(ctx, key, part); {
+	f.Object, err = b.objects.Get(ctx, key, part)
+	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		f.fault, f.current.Absent = reasonMissing, true
 	case err != nil:
@@ -39,7 +40,8 @@ func (b *backend) fetch(ctx context.Context, key string, part Part, check func(O
 	default:
 		f.fault, f.current.ETag = check(f.Object), f.ETag
 	}
-	if f.intact = f.fault == ""; f.intact {
+	f.intact = f.fault == ""
+	if f.intact {
 		return f, nil
 	}
 	versions, err := b.objects.Versions(ctx, key)
@@ -52,7 +54,8 @@ func (b *backend) fetch(ctx context.Context, key string, part Part, check func(O
 			return f, err
 		}
 		if err == nil && check(earlier) == "" {
-			if f.Object, f.intact = earlier, true; b.hidden != nil {
+			f.Object, f.intact = earlier, true
+			if b.hidden != nil {
 				b.hidden(key, f.fault)
 			}
 			break

@@ -107,7 +107,8 @@ func (b *backend) currentHead(ctx context.Context, name string) (*stored, error)
 	s, began := new(stored), time.Now()
 	var parseErr error
 	s.fetched, s.err = b.fetch(ctx, headKey(name), Part{Length: maxHeadBytes}, func(o Object) string {
-		if s.head, parseErr = parseHead(o.Data); parseErr == errInvalidHead {
+		s.head, parseErr = parseHead(o.Data)
+		if parseErr == errInvalidHead {
 			return parseErr.Error()
 		}
 		return ""

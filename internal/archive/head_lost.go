@@ -48,7 +48,8 @@ func (b *backend) whyMissing(ctx context.Context, name string) error {
 			partition = dir
 		}
 		records = filename.Classify(file).Kind == filename.Compressed
-		if seen++; seen == enough || records {
+		seen++
+		if seen == enough || records {
 			return errStop
 		}
 		return nil

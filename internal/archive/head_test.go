@@ -60,7 +60,8 @@ func checkCatalog(t *testing.T, catalog []byte) {
 		}
 	}
 	opened, err := b.OpenLog(t.Context(), "")
-	if requireDamage(err); err != nil {
+	requireDamage(err)
+	if err != nil {
 		return
 	}
 	l := opened.(*log)

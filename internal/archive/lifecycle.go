@@ -172,7 +172,8 @@ func (l *log) expired(ctx context.Context, h *head) (*store.Damage, error) {
 	if err != nil || end == h.Start {
 		return nil, err
 	}
-	if d.Records = end - h.Start; end == h.Next {
+	d.Records = end - h.Start
+	if end == h.Next {
 		return d, nil
 	}
 	e, p, err := l.probeAt(ctx, h, end, false)

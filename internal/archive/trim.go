@@ -59,7 +59,8 @@ func (l *log) tryTrim(ctx context.Context, before uint64) error {
 	trimmed := *s.head
 	trimmed.Start = before
 	trimmed.Renewed = "" // the next mirror replaces any shared object that has expired too
-	if trimmed.Entries, err = l.entriesFrom(ctx, s.Entries, before); err != nil {
+	trimmed.Entries, err = l.entriesFrom(ctx, s.Entries, before)
+	if err != nil {
 		return err
 	}
 	_, err = l.putHead(ctx, l.name, &trimmed, s.current)

@@ -84,7 +84,8 @@ func (l *log) verify(ctx context.Context, h *head, lines func(first uint64, line
 	type objects struct{ records, search, hashes fetched }
 	var buf []byte
 	for r := range each(ctx, workers, l.walk(ctx, h.Entries, h.Start, h.Next, nil), func(ctx context.Context, e *entry) (o objects, err error) {
-		if o.records, err = l.fetchWhole(ctx, e.key(l.name, filename.CompressedExt), e.digest); err == nil {
+		o.records, err = l.fetchWhole(ctx, e.key(l.name, filename.CompressedExt), e.digest)
+		if err == nil {
 			o.search, err = l.fetchWhole(ctx, e.key(l.name, filename.SearchExt), e.Search)
 		}
 		if err == nil && e.From < signed {

@@ -183,7 +183,8 @@ func (w *Writer) Append(ctx context.Context, first uint64, lines []byte, c *merk
 		if err := w.hashStored(ctx, c); err != nil {
 			return 0, err
 		}
-		if e.Hashes, err = w.hash(ctx, c, &e, held); err != nil {
+		e.Hashes, err = w.hash(ctx, c, &e, held)
+		if err != nil {
 			return 0, err
 		}
 	}

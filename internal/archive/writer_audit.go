@@ -59,7 +59,8 @@ func (w *Writer) hashStored(ctx context.Context, c *merkle.Checkpoint) (err erro
 	}
 	if w.tree == nil || w.tree.Next() < w.next.Start {
 		start := w.next.Start
-		if w.tree, err = merkle.LoadFrontier(w.StoredHashes(ctx, c.First), c, start, merkle.TopLevel(start-c.First)); err != nil {
+		w.tree, err = merkle.LoadFrontier(w.StoredHashes(ctx, c.First), c, start, merkle.TopLevel(start-c.First))
+		if err != nil {
 			return err
 		}
 	}

@@ -132,11 +132,13 @@ func (a *aligner) test(h *hypothesis, n uint64, start, end int64) {
 	}
 	switch {
 	case h.next == a.count:
-		if h.unindexed++; h.unindexed == 1 {
+		h.unindexed++
+		if h.unindexed == 1 {
 			h.unindexedStart = start
 		}
 	case value == uint64(end-h.shift):
-		if h.run++; h.run == 1 {
+		h.run++
+		if h.run == 1 {
 			h.from = point{n, h.next, start, end}
 		}
 		h.next++

@@ -67,7 +67,8 @@ func (p *planner) cutUnfinished() {
 	if p.outcome.Warning != "" {
 		p.Warn(p.outcome.Warning)
 	}
-	if p.void = p.outcome.Dropped; p.outcome.Bytes == 0 {
+	p.void = p.outcome.Dropped
+	if p.outcome.Bytes == 0 {
 		return
 	}
 	if p.tail == nil {

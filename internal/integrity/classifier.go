@@ -102,7 +102,8 @@ func (c *classifier) run() error {
 		}
 	}
 	if !c.Place.Bare {
-		if c.sums, err = c.h.OpenChecker(c.FS, func(int64) error { return context.Cause(c.ctx) }); err != nil {
+		c.sums, err = c.h.OpenChecker(c.FS, func(int64) error { return context.Cause(c.ctx) })
+		if err != nil {
 			return err
 		}
 		defer c.sums.Close() // it was only read
@@ -113,7 +114,8 @@ func (c *classifier) run() error {
 	c.align = aligner{newCursor: c.newCursor, entry: c.newCursor(), count: uint64(size / index.EntrySize), size: c.size}
 	switch {
 	case c.h.Idx == nil:
-		if c.align.abandoned = true; !c.Place.Bare {
+		c.align.abandoned = true
+		if !c.Place.Bare {
 			reason = "the index is missing"
 		}
 	case size > 0 && size < index.EntrySize:

@@ -244,7 +244,8 @@ func (r *repairer) applyCompressed(p *plan) error {
 	}
 	r.Warn(fmt.Sprintf("decompressed segment %d to repair it; the original is kept as %s", p.Base, kept))
 	p.path = p.Records
-	if p.info, err = r.Stat(p.Pair); err != nil {
+	p.info, err = r.Stat(p.Pair)
+	if err != nil {
 		return err
 	}
 	return r.apply(p)

@@ -109,10 +109,13 @@ func (c *classifier) edit(m *mismatch) finding {
 	if b, ok := c.sums.Resized(shift, c.align.shift, m.start-shift); ok && m.lines != 0 {
 		f.Offset, f.Position = c.h.Base+b.First, min(max(b.Start+shift, 0), m.start)
 		where = "within " + RecordRange(f.Offset, b.Next-b.First)
-	} else if f.earlier = min(c.equalBefore(m.entry, m.lines, m.bytes), f.Offset-c.h.Base); f.earlier+later > 0 {
-		where = "within " + RecordRange(f.Offset-f.earlier, f.earlier+1+later)
 	} else {
-		f.exact = f.deleted == 1 && m.value == uint64(m.start-c.align.shift)
+		f.earlier = min(c.equalBefore(m.entry, m.lines, m.bytes), f.Offset-c.h.Base)
+		if f.earlier+later > 0 {
+			where = "within " + RecordRange(f.Offset-f.earlier, f.earlier+1+later)
+		} else {
+			f.exact = f.deleted == 1 && m.value == uint64(m.start-c.align.shift)
+		}
 	}
 	f.Records, f.Length = c.indexedFrom(f.Offset), c.size-f.Position
 
@@ -195,14 +198,16 @@ func (c *classifier) compareEnds() {
 			f.earlier = n
 			f.Reason += fmt.Sprintf(", or an edit deleted %s (%s) at or after record %d", segment.Plural(surplus, "line"), bytesText(-m.bytes), f.Offset-n)
 		}
-		if f.advice = c.indexAdvice("removes the extra entries and reports the loss"); c.syncsAlways() {
+		f.advice = c.indexAdvice("removes the extra entries and reports the loss")
+		if c.syncsAlways() {
 			f.advice = c.repairAdvice()
 		}
 	}
 	if missing := c.watermark - c.size; missing > max(0, -a.shift) {
 		f.Kind, f.Path, f.Length = kindMeta, c.h.Records, missing
 		short := fmt.Sprintf("the file ends at position %d but was synced up to %d", c.size, c.watermark)
-		if f.advice = "restore the file from a copy, or " + c.repairAdvice(); zeros {
+		f.advice = "restore the file from a copy, or " + c.repairAdvice()
+		if zeros {
 			f.Reason = short
 		} else {
 			f.advice = short + "; " + f.advice

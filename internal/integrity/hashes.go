@@ -78,7 +78,8 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	for _, p := range r.plans {
 		a.rebuild.Bases = append(a.rebuild.Bases, p.Base)
 	}
-	if a.damaged, err = a.rebuild.Damaged(); err == nil && a.ahead != nil {
+	a.damaged, err = a.rebuild.Damaged()
+	if err == nil && a.ahead != nil {
 		err = r.checkRewound(a, end)
 	}
 	if e, ok := errors.AsType[*merkle.MismatchError](err); ok {
@@ -176,10 +177,12 @@ func (r *repairer) hashRecords(start uint64, yield func(tlog.Hash, error) bool) 
 			n, err := src.Read(buf)
 			for line := range bytes.Lines(buf[:n]) {
 				data, whole := bytes.CutSuffix(line, []byte("\n"))
-				if leaf.Write(data); !whole {
+				leaf.Write(data)
+				if !whole {
 					break
 				}
-				if leaf.Sum(hash[:0]); offset >= start && !yield(*hash, nil) {
+				leaf.Sum(hash[:0])
+				if offset >= start && !yield(*hash, nil) {
 					return errStopped
 				}
 				offset++

@@ -56,7 +56,8 @@ func (ly *layout) readPartition() error {
 	} else if ok {
 		ly.meta, start = &meta, meta.Start
 	}
-	if ly.files, err = ly.List(); err != nil {
+	ly.files, err = ly.List()
+	if err != nil {
 		return err
 	}
 	for i, f := range ly.files {

@@ -54,7 +54,8 @@ func (c *classifier) scanLines() error {
 		// Every read checks ctx, so that even the longest line can be interrupted.
 		rec := segment.Stepped(c.h.Rec, func(int64) error { return context.Cause(ctx) })
 		b.rest = scanners.Get().(*segment.Scanner)
-		if b.err = b.rest.Reset(rec, from, min(from+c.block, c.size), c.size, c.limit); b.err == nil {
+		b.err = b.rest.Reset(rec, from, min(from+c.block, c.size), c.size, c.limit)
+		if b.err == nil {
 			b.err = c.fillBatch(b)
 		}
 	}
@@ -65,7 +66,8 @@ func (c *classifier) scanLines() error {
 			if b.err != nil {
 				return readError(c.h.Records, b.err)
 			}
-			if c.takeBatch(b); c.err != nil || b.rest == nil {
+			c.takeBatch(b)
+			if c.err != nil || b.rest == nil {
 				break
 			}
 		}
@@ -137,7 +139,8 @@ func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) 
 		p.Kind, p.Reason = kindRecord, fmt.Sprintf("the line is longer than %d bytes and was not validated", c.limit)
 	case len(bytes.TrimLeft(data, " ")) == 0:
 		saved, err := c.quarantined()
-		if p.Saved = saved.Gap(l.Data, l.Start, l.End-1); err != nil || p.Saved != "" {
+		p.Saved = saved.Gap(l.Data, l.Start, l.End-1)
+		if err != nil || p.Saved != "" {
 			p.Kind, p.Note = kindGap, true
 			return p, err
 		}

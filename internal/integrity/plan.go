@@ -161,8 +161,11 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	}
 	if next > 0 {
 		p.finishSealed(next - p.Base)
-	} else if p.finishActive(); r.meta != nil || r.replacesMeta() {
-		p.rewriteFrom = p.watermark
+	} else {
+		p.finishActive()
+		if r.meta != nil || r.replacesMeta() {
+			p.rewriteFrom = p.watermark
+		}
 	}
 	p.cutUnfinished()
 	if p.unrepairable == "" {
@@ -237,7 +240,8 @@ func (p *planner) takeFinding(f finding) error {
 	case f.Kind == kindEntry && f.Records > 1 && p.breaks == 0:
 		f.renumbers = true // the index seems intact, so the lines must have changed
 	case f.Kind == kindAhead, f.Kind == kindMeta && f.index:
-		if p.endReason = f.Reason; f.earlier > 0 {
+		p.endReason = f.Reason
+		if f.earlier > 0 {
 			p.ambiguous = fmt.Sprintf("offsets from %d may have changed in segment %d: repair treats it as truncated, but deleting an earlier line would look the same", f.Offset-f.earlier, p.Base)
 		}
 	}
@@ -294,7 +298,8 @@ func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
 		l := segment.Line{Data: p.read(from, end-1), Start: from, End: end, Whole: true}
 		if i, indexed := p.search(from); indexed || (i == p.ordered || !p.anchored(p.open)) && jsonl.Complete(l.Data) {
 			problem, err := p.lineProblem(&l, l.Data)
-			if p.fail(err); problem.Kind == "" || problem.Note {
+			p.fail(err)
+			if problem.Kind == "" || problem.Note {
 				p.addRecord(from, end)
 				return
 			}
@@ -321,7 +326,8 @@ func (p *planner) addRecord(start, end int64) {
 	p.records++
 	p.watermarkHit = p.watermarkHit || end == p.watermark
 	if p.records <= p.claimed {
-		if p.staleAtLast = p.entry(p.records) != uint64(end); p.staleAtLast && !p.stale {
+		p.staleAtLast = p.entry(p.records) != uint64(end)
+		if p.staleAtLast && !p.stale {
 			p.stale, p.staleFrom = true, p.records-1
 		}
 	}
@@ -349,7 +355,8 @@ func (p *planner) addDamage(d damage) {
 	slots := p.slots(d)
 	d.slots = 0
 	for s := range slots {
-		if d.slots++; s.record != nil {
+		d.slots++
+		if s.record != nil {
 			d.kept++
 		} else if !s.continued {
 			d.lost++

@@ -22,7 +22,8 @@ func (p *planner) finishActive() {
 	if after, _ := p.search(p.size + 1); p.anchored(d) && after > d.first {
 		keep, n := *d, uint64(0)
 		for s := range p.slots(damage{start: d.start, first: d.first, evidence: byEntries, slots: after - 1 - d.first}) {
-			if n++; s.record != nil {
+			n++
+			if s.record != nil {
 				keep.evidence, keep.slots, keep.end = byEntries, n, s.end
 			}
 		}
@@ -31,7 +32,8 @@ func (p *planner) finishActive() {
 			d.start = keep.end
 		}
 	}
-	if p.end = d.start; d.start < p.size {
+	p.end = d.start
+	if d.start < p.size {
 		p.tail = d
 	}
 }
@@ -106,7 +108,8 @@ func (p *planner) distribute(count uint64) bool {
 		share, _ := bits.Div64(high, low, total)
 		// Each later range takes at least one record, and at most one per byte.
 		least, most := missing-min(missing, total-size), missing-uint64(len(sizes)-i-1)
-		if shares[i] = min(max(share, least, 1), most, size); !p.canHold(size, shares[i]) {
+		shares[i] = min(max(share, least, 1), most, size)
+		if !p.canHold(size, shares[i]) {
 			return false
 		}
 		missing, total = missing-shares[i], total-size
@@ -114,12 +117,14 @@ func (p *planner) distribute(count uint64) bool {
 	added := uint64(0)
 	for i := range p.damages {
 		d := &p.damages[i]
-		if d.first += added; d.evidence == byNewlines {
+		d.first += added
+		if d.evidence == byNewlines {
 			added += shares[0] - d.slots
 			d.evidence, d.slots, d.lost, shares = byCount, shares[0], shares[0], shares[1:]
 		}
 	}
-	if p.records += added; len(sizes) == 1 {
+	p.records += added
+	if len(sizes) == 1 {
 		p.renumber, p.renumberFrom = "", 0
 	}
 	return true
@@ -161,11 +166,15 @@ func (p *planner) slots(d damage) iter.Seq[slot] {
 	return func(yield func(slot) bool) {
 		s, size := slot{end: d.start}, uint64(d.filledEnd()-d.start)
 		for i := range d.slots {
-			if s.start = s.end; d.evidence == byEntries {
+			s.start = s.end
+			if d.evidence == byEntries {
 				s.end = int64(p.entry(d.first + i + 1))
 				s.record = p.survivor(s.start, s.end)
-			} else if s.end += int64(size / d.slots); i < size%d.slots {
-				s.end++
+			} else {
+				s.end += int64(size / d.slots)
+				if i < size%d.slots {
+					s.end++
+				}
 			}
 			if p.err != nil || !yield(s) {
 				return

@@ -57,7 +57,8 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 		if !opts.Rewind {
 			return report, fmt.Errorf("%w: saved checkpoints are used only to rewind a log", fs.ErrInvalid)
 		}
-		if r.saved, err = merkle.SplitCheckpoints([]byte(opts.Checkpoint)); err != nil {
+		r.saved, err = merkle.SplitCheckpoints([]byte(opts.Checkpoint))
+		if err != nil {
 			return report, err
 		}
 	}
@@ -69,11 +70,13 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 			return report, err
 		}
 	}
-	if r.layout, err = l.readLayout(); err != nil {
+	r.layout, err = l.readLayout()
+	if err != nil {
 		return report, err
 	}
 	// A log is audited if partition.json requires a checkpoint, or if it has one.
-	if r.audited = !l.Place.Bare; r.audited && (r.meta == nil || !r.meta.Audit) {
+	r.audited = !l.Place.Bare
+	if r.audited && (r.meta == nil || !r.meta.Audit) {
 		if _, err := l.FS.Lstat(r.checkpointPath()); errors.Is(err, fs.ErrNotExist) {
 			r.audited = false
 		} else if err != nil {
@@ -84,7 +87,8 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 		return report, fmt.Errorf("%s: %w, so it has no checkpoint to rewind", l.Place.Path, merkle.ErrNotAudit)
 	}
 	if !l.Place.Bare {
-		if r.journal, err = batches.NewRepair(l.FS, l.Place.Path, l.Perm); err != nil {
+		r.journal, err = batches.NewRepair(l.FS, l.Place.Path, l.Perm)
+		if err != nil {
 			return report, err
 		}
 	}
@@ -100,7 +104,8 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 		}
 	}
 	if r.audited {
-		if r.audit, err = r.planAudit(apply); err == nil && apply {
+		r.audit, err = r.planAudit(apply)
+		if err == nil && apply {
 			err = r.applyAudit(r.audit)
 		}
 		if err != nil {
@@ -138,7 +143,8 @@ func (r *repairer) planLog() error {
 		}
 		if m.Synced != (segment.Mark{}) && !r.has(m.Synced.Base) {
 			var err error
-			if r.endLost, err = r.endsBeforeSynced(); err != nil {
+			r.endLost, err = r.endsBeforeSynced()
+			if err != nil {
 				return err
 			} else if !r.endLost {
 				r.missing = append(r.missing, m.Synced.Base)
@@ -248,9 +254,11 @@ func (r *repairer) writeMeta() (err error) {
 	var m segment.Meta
 	switch {
 	case r.replacesMeta():
-		if r.begun = true; r.badMeta != nil {
+		r.begun = true
+		if r.badMeta != nil {
 			// A crash after this leaves a log without partition.json, which is valid.
-			if r.badMetaPath, err = r.keepBad(r.metaPath(), r.badMetaPath); err != nil {
+			r.badMetaPath, err = r.keepBad(r.metaPath(), r.badMetaPath)
+			if err != nil {
 				return err
 			}
 		}
@@ -295,7 +303,8 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 	}
 	if reason != "" || last.needed() {
 		m.Synced = segment.Mark{Base: last.Base, Position: last.end}
-		if m.Unchecked = m.Unchecked.UpTo(m.Synced); m.Unchecked.Base > last.Base {
+		m.Unchecked = m.Unchecked.UpTo(m.Synced)
+		if m.Unchecked.Base > last.Base {
 			m.Unchecked = m.Synced
 		}
 	}

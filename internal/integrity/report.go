@@ -47,7 +47,8 @@ func (r *repairer) report(done bool) Report {
 			}
 			continue
 		}
-		if p.actions(add); !p.awaitsRoot || r.audit.left == "" {
+		p.actions(add)
+		if !p.awaitsRoot || r.audit.left == "" {
 			for _, b := range p.changed {
 				add(Action{Action: "checksum", Path: p.Checksums(), Offset: p.Base + b.First, Records: b.Next - b.First,
 					Position: b.Start, Length: b.Len(), Reason: "checksum mismatch"})

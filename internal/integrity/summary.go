@@ -59,9 +59,11 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 	activeIndex := s.readActiveIndex(log, info, next)
 	if !info.Bare {
 		meta, ok, err := segment.ReadMeta(ly.FS, ly.Place.Path)
-		if s.MetaErr = err; ok {
+		s.MetaErr = err
+		if ok {
 			s.Meta, ly.meta = &meta, &meta
-			if ly.files, err = ly.List(); err == nil {
+			ly.files, err = ly.List()
+			if err == nil {
 				s.Outside, err = segment.FindOutside(ly.FS, &meta, ly.files)
 			}
 		}
@@ -93,7 +95,8 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 		if seg.Compressed {
 			// Report a seek table that cannot be used.
 			h, err := ly.Open(ly.Pair(seg.Base))
-			if s.add(err); err == nil {
+			s.add(err)
+			if err == nil {
 				if e := tableError(h); e != nil {
 					s.add(e)
 				}
@@ -113,13 +116,15 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 		case err != nil, !sealed && s.Ahead > 0, sealed && (index.Count(seg.IndexBytes) > n || end > seg.Bytes):
 			row.IndexState, err = "damaged", s.mismatch(ctx, ly, seg, sealed)
 		case sealed && end < seg.Bytes:
-			if row.IndexState, err = "behind", s.mismatch(ctx, ly, seg, sealed); seg.IndexBytes < index.EntrySize {
+			row.IndexState, err = "behind", s.mismatch(ctx, ly, seg, sealed)
+			if seg.IndexBytes < index.EntrySize {
 				row.IndexState = "missing"
 			}
 		case sealed:
 			row.Offsets = n // any others belong to a missing segment
 		}
-		if s.add(err); err != nil && sealed && s.Index == "complete" {
+		s.add(err)
+		if err != nil && sealed && s.Index == "complete" {
 			s.Index = "incomplete"
 		}
 		s.Segments, covered = append(s.Segments, row), seg.Base+row.Offsets
@@ -138,7 +143,8 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 
 // readActiveIndex sets Index, Behind and Ahead, and returns the last segment's IndexState.
 func (s *Summary) readActiveIndex(log *reader.Log, info reader.Info, next uint64) string {
-	if s.Index = "none"; len(info.Segments) == 0 {
+	s.Index = "none"
+	if len(info.Segments) == 0 {
 		return ""
 	}
 	seg, state := info.Segments[len(info.Segments)-1], "missing"
@@ -182,7 +188,8 @@ func (s *Summary) add(err error) {
 // mismatch returns the error for a segment whose index does not match.
 func (s *Summary) mismatch(ctx context.Context, ly *layout, seg reader.SegmentInfo, sealed bool) error {
 	if sealed && seg.IndexBytes >= index.EntrySize { // a missing index needs no scan
-		if s.scans++; s.scans > maxScans {
+		s.scans++
+		if s.scans > maxScans {
 			return &segment.CorruptError{Path: seg.Index, Offset: seg.Base, Records: index.Count(seg.IndexBytes), End: seg.Bytes,
 				Err: errors.New("the index does not match the records; run 'jlq verify " + human.ShellPath(ly.Place.Path) + "' for the cause")}
 		}

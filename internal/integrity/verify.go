@@ -87,7 +87,8 @@ func (l *Log) VerifySealed(ctx context.Context, meta *segment.Meta, pair segment
 func (v *verifier) start(l *Log) (err error) {
 	for v.ctx.Err() == nil {
 		var problems []Problem
-		if v.layout, err = l.readLayout(); err == nil && !l.Place.Bare {
+		v.layout, err = l.readLayout()
+		if err == nil && !l.Place.Bare {
 			problems, err = v.layoutProblems()
 		}
 		if m := v.meta; m != nil && (err != nil || len(problems) > 0 || v.pairs[0].Base > m.Start) {
@@ -129,7 +130,8 @@ func (v *verifier) layoutProblems() (problems []Problem, err error) {
 		}
 		if !v.has(m.Synced.Base) {
 			p := v.missing(m.Synced.Base, 0, "partition.json refers to it")
-			if p.Length = m.Synced.Position; p.Length == 0 && len(v.pairs) == 0 {
+			p.Length = m.Synced.Position
+			if p.Length == 0 && len(v.pairs) == 0 {
 				p.Reason = fmt.Sprintf("segment %d is missing; it was empty, and %screates it again", p.Offset, nextWriter)
 			}
 			problems = append(problems, p)
@@ -233,12 +235,14 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	c, before := v.newClassifier(v.ctx, h, active), v.totals.Bytes
 	if v.Observer != nil {
 		var err error
-		if c.known.start, c.known.end, err = v.Observer.Segment(h, active); err != nil {
+		c.known.start, c.known.end, err = v.Observer.Segment(h, active)
+		if err != nil {
 			return err
 		}
 	}
 	c.onProgress = func(position int64) {
-		if v.totals.Bytes = before + position; v.Progress != nil {
+		v.totals.Bytes = before + position
+		if v.Progress != nil {
 			v.Progress(v.totals.Bytes, max(v.bytes, v.totals.Bytes))
 		}
 	}
@@ -255,7 +259,8 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 		if f.advice != "" {
 			f.Reason += "; " + f.advice
 		}
-		if v.report(f.Problem); v.stopped {
+		v.report(f.Problem)
+		if v.stopped {
 			return errStopped
 		}
 		return nil
@@ -290,10 +295,13 @@ func (v *verifier) report(p Problem) {
 	if g := &v.gap; p.Kind == kindGap && p.Saved == g.Saved && p.Position == g.Position+g.Length {
 		g.Records += p.Records
 		g.Length += p.Length
-	} else if v.flushGap(); p.Kind == kindGap {
-		v.gap = p
 	} else {
-		v.stopped = v.stopped || !v.yield(p)
+		v.flushGap()
+		if p.Kind == kindGap {
+			v.gap = p
+		} else {
+			v.stopped = v.stopped || !v.yield(p)
+		}
 	}
 }
 

@@ -66,7 +66,8 @@ func (p *prober) lacks(b *Block, need *words.Need) (bool, error) {
 func (p *prober) has(h words.Hash) bool {
 	const maxReads = 6 // reading a whole filter costs about as much as this many buckets
 	b, n := p.block, p.block.bucketOf(h)
-	if p.reads++; p.reads <= maxReads {
+	p.reads++
+	if p.reads <= maxReads {
 		p.read(n, 1)
 	} else if !p.whole {
 		p.read(0, b.buckets)
@@ -130,7 +131,8 @@ func (s *wordSet) add(h words.Hash, _, _ int) {
 		}
 	}
 	s.slots[i] = h
-	if s.n++; 2*s.n > len(s.slots) {
+	s.n++
+	if 2*s.n > len(s.slots) {
 		old := s.slots
 		s.slots, s.n = make([]words.Hash, 2*len(old)), 0
 		for _, h := range old {

@@ -44,7 +44,8 @@ func split(ctx context.Context, records io.ReaderAt, from, to int64, size int, w
 		for from < to && (!whole || to-from >= int64(size)) {
 			c := chunks.Get().(*chunk)
 			c.Block = Block{Position: from}
-			if c.err = c.read(ctx, records, to, size); c.err == nil && c.End == 0 {
+			c.err = c.read(ctx, records, to, size)
+			if c.err == nil && c.End == 0 {
 				return // the last line is incomplete
 			}
 			failed := c.err != nil
@@ -107,8 +108,11 @@ func (c *chunk) index(s *scratch, timeField string) {
 		if jsonl.CheckStrict(line, -1) == nil {
 			s.respelled = filter.AppendRespelled(s.respelled[:0], line)
 			words.Each(s.respelled, s.set.add)
-		} else if c.Flags |= Invalid; bytes.IndexByte(line, 0) >= 0 {
-			c.Flags |= Opaque
+		} else {
+			c.Flags |= Invalid
+			if bytes.IndexByte(line, 0) >= 0 {
+				c.Flags |= Opaque
+			}
 		}
 		t, ok, rivaled := (*jsonl.Origin)(nil).ReadTime(line, timeField)
 		if c.To == 0 {
@@ -126,7 +130,8 @@ func (c *chunk) index(s *scratch, timeField string) {
 		case c.Flags&Timed == 0:
 			c.Min, c.Max, c.Last, c.Flags = t, t, t, c.Flags|Timed
 		default:
-			if c.Last = t; t.Before(c.Min) {
+			c.Last = t
+			if t.Before(c.Min) {
 				c.Min = t
 			} else if t.After(c.Max) {
 				c.Max = t

@@ -120,7 +120,8 @@ func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
 	pairs := private.Of(log).Files()
 	files := make([]recordsFile, len(pairs))
 	for i, pair := range pairs {
-		if files[i] = (recordsFile{pair, private.Of(log).Place().Segments(fsys), noNext}); i > 0 {
+		files[i] = (recordsFile{pair, private.Of(log).Place().Segments(fsys), noNext})
+		if i > 0 {
 			files[i-1].next = pair.Base
 		}
 	}

@@ -151,7 +151,8 @@ func Check(ctx context.Context, log *reader.Log) (status Status, err error) {
 		if behindErr != nil {
 			return status, behindErr
 		}
-		if status.Behind += behind; wrong {
+		status.Behind += behind
+		if wrong {
 			status.Wrong = append(status.Wrong, problem)
 		}
 	}

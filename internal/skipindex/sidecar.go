@@ -45,11 +45,13 @@ func (r *recordsFile) read(use func(*opened) error) (err error) {
 		return fs.ErrNotExist // an update has just created it
 	}
 	s := &opened{file: file}
-	if s.records, err = r.store.Open(r.Pair); err != nil {
+	s.records, err = r.store.Open(r.Pair)
+	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.records.Close()) }()
-	if s.header, s.blocks, err = r.readSidecar(file, s.records); err == nil {
+	s.header, s.blocks, err = r.readSidecar(file, s.records)
+	if err == nil {
 		err = use(s)
 	}
 	if err != nil {

@@ -25,7 +25,8 @@ func Build(ctx context.Context, lines []byte, base uint64, timeField string) (si
 		if c.err != nil {
 			return nil, all, c.err
 		}
-		if c.index(&work, timeField); next == base {
+		c.index(&work, timeField)
+		if next == base {
 			all = c.Summary
 		}
 		all.Add(c.Summary)

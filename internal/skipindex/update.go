@@ -163,7 +163,8 @@ func (u *updater) update(r *recordsFile) (err error) {
 	}
 	defer closing(lock)
 	s := &opened{file: file}
-	if s.records, err = r.store.Open(r.Pair); err != nil {
+	s.records, err = r.store.Open(r.Pair)
+	if err != nil {
 		return err
 	}
 	defer closing(s.records)
@@ -196,7 +197,8 @@ func (u *updater) reuse(r *recordsFile, s *opened, info vfs.Info) (err error) {
 	if info.GID != records.GID {
 		wider |= info.Mode.Perm() &^ (records.Mode.Perm() << 3) & 0o040
 	}
-	switch s.header, s.blocks, err = r.readSidecar(s.file, s.records); {
+	s.header, s.blocks, err = r.readSidecar(s.file, s.records)
+	switch {
 	case err != nil:
 		return err
 	case s.oldTimes:
@@ -259,7 +261,8 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 	}
 	input := split(u.ctx, s.records.Rec, s.covered(), to, u.BlockBytes, u.WholeBlocks && r.next == noNext)
 	for result := range inorder.EachN(u.ctx, u.Workers, input, func(_ context.Context, c *chunk, result **chunk) {
-		if *result = c; c.err == nil {
+		*result = c
+		if c.err == nil {
 			work := <-idle
 			c.index(work, u.TimeField)
 			idle <- work
@@ -284,7 +287,8 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 		}
 		next, end, pending = c.To, end+int64(len(data)), append(pending, c.Block)
 		u.progress(c.End)
-		if chunks.Put(c); len(pending) == commitBlocks {
+		chunks.Put(c)
+		if len(pending) == commitBlocks {
 			if err := commit(); err != nil {
 				return err
 			}

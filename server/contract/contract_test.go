@@ -56,7 +56,8 @@ func TestEveryOperationMatchesItsSchema(t *testing.T) {
 		for _, key := range keys {
 			req.Header.Add("Idempotency-Key", key)
 		}
-		if req.Header.Set("Content-Type", "application/json"); strings.Contains(path, "/records") {
+		req.Header.Set("Content-Type", "application/json")
+		if strings.Contains(path, "/records") {
 			req.Header.Set("Content-Type", "application/x-ndjson")
 		}
 		route, params, err := router.FindRoute(req)

@@ -78,16 +78,19 @@ func run(ctx context.Context, args []string) error {
 		if err != nil {
 			return err
 		}
-		if p.samples, err = measure(ctx, root, c); err != nil {
+		p.samples, err = measure(ctx, root, c)
+		if err != nil {
 			return err
 		}
 		return os.WriteFile(filepath.Join(out, pageFile), []byte(p.withReads(string(published))), 0o644)
 	}
 	p.machine.peers = peerVersions(ctx, root)
-	if p.separate, err = separateRuns(root); err != nil {
+	p.separate, err = separateRuns(root)
+	if err != nil {
 		return err
 	}
-	if p.samples, err = measure(ctx, root, c); err != nil {
+	p.samples, err = measure(ctx, root, c)
+	if err != nil {
 		return err
 	}
 	return errors.Join(

@@ -138,7 +138,8 @@ func (b *Bucket) Freeze(moment, minBytes int) {
 }
 
 func (b *Bucket) set(key string, data []byte) (id string) {
-	if b.serial++; !b.Versioned {
+	b.serial++
+	if !b.Versioned {
 		delete(b.objects, key)
 	}
 	id = strconv.Itoa(b.serial)

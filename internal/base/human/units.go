@@ -47,7 +47,8 @@ func ParseAge(text string) (time.Duration, error) {
 	if daysErr != nil || err != nil || text == "" {
 		return 0, fmt.Errorf("%q is not a duration, such as 90s, 30m, 24h or 7d; give months and years in days", text)
 	}
-	if d += time.Duration(n) * day; d < 0 {
+	d += time.Duration(n) * day
+	if d < 0 {
 		return 0, fmt.Errorf("%q: want a positive duration", text)
 	}
 	return d, nil

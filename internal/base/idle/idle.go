@@ -59,7 +59,8 @@ func (t *Timer) Unless(busy func() bool) {
 func (t *Timer) Stop() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.rounds = 0; t.timer != nil {
+	t.rounds = 0
+	if t.timer != nil {
 		t.timer.Stop()
 	}
 }

@@ -60,7 +60,8 @@ func TestEachCanceled(t *testing.T) {
 	defer cancel()
 	n := 0
 	for range EachN(ctx, 0, upTo(1<<30), square) {
-		if n++; n == 5 {
+		n++
+		if n == 5 {
 			cancel()
 		}
 	}

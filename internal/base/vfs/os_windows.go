@@ -227,7 +227,8 @@ func (f *osFile) appendBytes(p []byte) (int, error) {
 			var n uint32
 			end := windows.Overlapped{Offset: 1<<32 - 1, OffsetHigh: 1<<32 - 1}
 			err := windows.WriteFile(h, p[written:min(len(p), written+1<<30)], &n, &end)
-			if written += int(n); err != nil {
+			written += int(n)
+			if err != nil {
 				return err
 			}
 		}

@@ -67,7 +67,8 @@ func (r *ration) Open(name string, flag int, perm fs.FileMode) (File, error) {
 		return f, nil
 	}
 	r.kept.Add(-1)
-	if f.info, err = file.Stat(); err == nil && f.info.Mode.IsRegular() {
+	f.info, err = file.Stat()
+	if err == nil && f.info.Mode.IsRegular() {
 		f.stamp, f.born = f.info.Stamp(), BirthTime(name, f.info.Ino)
 		f.head, err = headSum(file, f.info.Size)
 	}

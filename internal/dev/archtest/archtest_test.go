@@ -130,7 +130,8 @@ func sources(t *testing.T) []source {
 			return nil
 		}
 		s := source{name: d.Name(), fset: token.NewFileSet()}
-		if s.file, err = parser.ParseFile(s.fset, p, nil, parser.ParseComments|parser.SkipObjectResolution); err != nil {
+		s.file, err = parser.ParseFile(s.fset, p, nil, parser.ParseComments|parser.SkipObjectResolution)
+		if err != nil {
 			return err
 		}
 		dir, err := filepath.Rel(root, filepath.Dir(p))

@@ -114,7 +114,8 @@ func TestDiskFailsUnderAMember(t *testing.T) {
 					}
 					return
 				}
-				if n++; n == 5 {
+				n++
+				if n == 5 {
 					require.NoError(t, m.CommitSync())
 					undo = c.spoil(dir)
 				}

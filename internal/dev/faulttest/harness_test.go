@@ -35,7 +35,8 @@ func jlq(t testing.TB) string {
 	t.Helper()
 	testplan.Slow(t)
 	built.once.Do(func() {
-		if built.dir, built.err = os.MkdirTemp("", "jlq-fault"); built.err != nil {
+		built.dir, built.err = os.MkdirTemp("", "jlq-fault")
+		if built.err != nil {
 			return
 		}
 		cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(built.dir, "jlq"), "example.com/jlq/cmd/jlq")
@@ -73,7 +74,8 @@ func (p *process) pipes() (theirs []*os.File, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.stderr, err = os.CreateTemp(built.dir, "stderr"); err != nil {
+	p.stderr, err = os.CreateTemp(built.dir, "stderr")
+	if err != nil {
 		return nil, err
 	}
 	p.stdin, p.stdout = stdin, stdout

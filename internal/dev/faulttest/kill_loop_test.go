@@ -79,7 +79,8 @@ func killed(t testing.TB, role, mode string, round int, path string, after time.
 		var offset uint64
 		_, err = fmt.Sscan(line, &g, &n, &offset)
 		require.NoError(t, err, "%q", line)
-		if acked++; acked == 1 && round%2 == 0 {
+		acked++
+		if acked == 1 && round%2 == 0 {
 			timer.Reset(after)
 		}
 		all[g].acked[n] = offset

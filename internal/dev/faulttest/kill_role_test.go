@@ -90,7 +90,8 @@ func appendAndSync(p *partition.Partition, s *source, g int) {
 	for n := 0; ; n += syncEvery {
 		var err error
 		for i := range offsets {
-			if offsets[i], err = p.Append([]byte(s.record(n + i))); err != nil {
+			offsets[i], err = p.Append([]byte(s.record(n + i)))
+			if err != nil {
 				panic(err)
 			}
 		}

@@ -112,7 +112,8 @@ const modelToken = "a-token-for-the-model"
 func newModel(t *testing.T, partitions int) *model {
 	other := t.TempDir()
 	m := &model{T: t, rand: testplan.Rand(t), small: os.Geteuid() == 0, backup: filepath.Join(other, "backup"), key: filepath.Join(other, "key")}
-	if m.disk = t.TempDir(); m.small {
+	m.disk = t.TempDir()
+	if m.small {
 		m.disk = tmpfs(t, "size=16m,nr_inodes=0")
 	}
 	m.log, m.mirror = filepath.Join(m.disk, "log"), filepath.Join(m.disk, "mirror")

@@ -63,14 +63,16 @@ func (a *auditAccount) open(path string) (*partition.Partition, error) {
 	}
 	opts := &partition.Options{SigningKey: a.old}
 	_, err := audit.Checkpoint(path)
-	if a.converted = err == nil; a.saved == nil && errors.Is(err, audit.ErrNotAudit) {
+	a.converted = err == nil
+	if a.saved == nil && errors.Is(err, audit.ErrNotAudit) {
 		err = audit.Init(noContext, path, opts)
 	}
 	if err := errors.Join(err, a.verify(path)); err != nil {
 		return nil, fmt.Errorf("before recovery: %w", err)
 	}
 	p, err := partition.Open(path, opts)
-	if a.rotated = errors.Is(err, partition.ErrWrongKey); a.rotated {
+	a.rotated = errors.Is(err, partition.ErrWrongKey)
+	if a.rotated {
 		return partition.Open(path, &partition.Options{SigningKey: a.next})
 	}
 	return p, err

@@ -39,7 +39,8 @@ func addressMembers(v reflect.Value, depth int) (out reflect.Value, err error) {
 	if !traitsOf(v.Type()).inspect {
 		return unchanged, nil
 	}
-	if depth++; depth > maxWalk {
+	depth++
+	if depth > maxWalk {
 		return unchanged, fmt.Errorf("%w, or cyclic", jsonl.ErrDepth)
 	}
 	var n int

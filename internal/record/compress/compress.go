@@ -54,7 +54,8 @@ func (r *reader) Read(p []byte) (n int, err error) {
 		return 0, r.err
 	}
 	if r.decoded == nil {
-		if r.decoded, err = r.open(); err == io.EOF {
+		r.decoded, err = r.open()
+		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
 	}
@@ -137,7 +138,8 @@ func (g *gzipReader) Read(p []byte) (n int, err error) {
 		}
 		g.member.Multistream(false)
 		n, err = g.member.Read(p)
-		if g.ended = err == io.EOF; g.ended {
+		g.ended = err == io.EOF
+		if g.ended {
 			err = nil
 		}
 	}

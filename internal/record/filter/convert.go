@@ -49,7 +49,8 @@ func (p *parser) conversion(c conversion) (operand, error) {
 		return operand{}, p.fail(p.pos, "the argument of %s must be a path such as .a", name)
 	}
 	o, err := p.path()
-	if o.convert = c; err == nil && !p.take(")") {
+	o.convert = c
+	if err == nil && !p.take(")") {
 		err = p.fail(p.pos, "expected ) after the argument of %s", name)
 	}
 	return o, err
@@ -59,7 +60,8 @@ func (p *parser) conversion(c conversion) (operand, error) {
 // replaces names and quantities by numbers. A conversion of one path also applies to the other.
 func (p *parser) checkConversion(e *expr) error {
 	c := max(e.left.convert, e.right.convert)
-	if e.left.convert = c; c == asIs || e.op == opTruthy || e.op == opExists {
+	e.left.convert = c
+	if c == asIs || e.op == opTruthy || e.op == opExists {
 		return nil
 	}
 	for _, o := range e.others() {
@@ -73,7 +75,8 @@ func (p *parser) checkConversion(e *expr) error {
 			if o.isPath {
 				continue
 			}
-			if o.raw, o.kind = c.apply(o.raw), kindNumber; o.raw == nil {
+			o.raw, o.kind = c.apply(o.raw), kindNumber
+			if o.raw == nil {
 				return p.fail(e.start, "%s() can only be compared with a path or a string such as %s", conversionNames[c].function, conversionNames[c].example)
 			}
 			o.number, o.small = parseNumber(o.raw)

@@ -235,7 +235,8 @@ func (e *expr) doubtUnconverted(d *doc, o *operand, value []byte) bool {
 
 // doubtValue records one of valueDoubts. It reports whether the comparison must count as false.
 func (d *doc) doubtValue(doubt fact, o *operand, value []byte) bool {
-	if d.doubts[doubt] |= o.field; o.field == 0 || valueDoubts[d.without] != doubt {
+	d.doubts[doubt] |= o.field
+	if o.field == 0 || valueDoubts[d.without] != doubt {
 		return false
 	}
 	d.example = value
@@ -270,7 +271,8 @@ func (e *expr) judge(d *doc) (v verdict) {
 		return v
 	}
 	d.doubts = facts{}
-	switch v.value = e.eval(d); {
+	v.value = e.eval(d)
+	switch {
 	case v.value:
 	case d.without != nullDoubts:
 		doubt := valueDoubts[d.without]

@@ -104,7 +104,8 @@ func (e *Elements) Find(rec []byte, checked bool) ([][]byte, error) {
 	}
 	e.NotArray = nil
 	for _, f := range e.inner {
-		if e.Depths[f.index] = 0; !f.mayBeKey || values[f.index] == nil {
+		e.Depths[f.index] = 0
+		if !f.mayBeKey || values[f.index] == nil {
 			e.Depths[f.index], values[f.index] = f.depth, nil
 		}
 	}
@@ -138,7 +139,8 @@ func (e *Elements) walk(array []byte, depth, deepest int, visit func(depth int))
 				e.found[f.index] = follow(element, f.rest)
 			}
 		}
-		if visit(depth); depth < deepest {
+		visit(depth)
+		if depth < deepest {
 			e.walk(follow(element, e.arrays[depth]), depth+1, deepest, visit)
 		}
 	}

@@ -106,13 +106,15 @@ func (e *expr) testAny(d *doc, values [2][]byte, steps [2][]step) bool {
 	for side := range steps {
 		for len(steps[side]) > 0 {
 			s := steps[side][0]
-			if steps[side] = steps[side][1:]; !s.any {
+			steps[side] = steps[side][1:]
+			if !s.any {
 				values[side] = s.child(values[side])
 				continue
 			}
 			if kindOf(values[side]) == kindArray {
 				for element := range jsonl.Elements(values[side]) {
-					if values[side] = element; e.testAny(d, values, steps) {
+					values[side] = element
+					if e.testAny(d, values, steps) {
 						return true
 					}
 				}

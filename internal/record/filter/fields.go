@@ -116,7 +116,8 @@ func (f *Fields) Add(text string) (int, error) {
 	ownSlot := max(t.literal, t.path) == len(f.takes)-1
 	f.indirect = f.indirect || twoReadings || !ownSlot
 	f.doc.slots = make([][]byte, len(f.paths))
-	if f.found = f.doc.slots; f.indirect {
+	f.found = f.doc.slots
+	if f.indirect {
 		f.found = make([][]byte, len(f.takes))
 	}
 	return len(f.takes) - 1, nil
@@ -168,13 +169,16 @@ func (f *Fields) Find(rec []byte, checked bool) ([][]byte, error) {
 func (f *Fields) fillFound(rec []byte) {
 	for i := range f.takes {
 		t := &f.takes[i]
-		if f.found[i] = nil; t.function != nil {
-			if t.computed = t.function(t.computed[:0], rec, &f.Origin); len(t.computed) > 0 {
+		f.found[i] = nil
+		if t.function != nil {
+			t.computed = t.function(t.computed[:0], rec, &f.Origin)
+			if len(t.computed) > 0 {
 				f.found[i] = t.computed
 			}
 		} else if t.level {
 			level, rival := f.sequence.Level(rec, &f.structure)
-			if f.RivalLevel = rival != 0; level != 0 {
+			f.RivalLevel = rival != 0
+			if level != 0 {
 				t.computed = jsonl.AppendQuoted(t.computed[:0], level.String())
 				f.found[i] = t.computed
 			}

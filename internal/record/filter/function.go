@@ -18,7 +18,8 @@ type call struct {
 func (p *parser) computed(name string) (operand, error) {
 	start := p.pos
 	p.takeWord(p.peekWord())
-	if p.take("("); !p.take(")") {
+	p.take("(")
+	if !p.take(")") {
 		return operand{}, p.fail(p.pos, `%s takes no argument: %[1]s == "text"`, name)
 	}
 	slot := intern(&p.paths, []step{{key: name, element: true}}) // no path has such a step

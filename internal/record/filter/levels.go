@@ -57,7 +57,8 @@ func (n *Notes) addLevel(root *expr, d *doc, result bool) {
 	if selects := n.watch.Selects; selects != nil && !selects(d.line()) {
 		return
 	}
-	if n.levels.counts[problem]++; n.levels.first == nil {
+	n.levels.counts[problem]++
+	if n.levels.first == nil {
 		n.levels.first = bytes.Clone(bytes.TrimSpace(d.line()))
 	}
 }

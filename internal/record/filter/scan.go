@@ -58,12 +58,15 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 		}
 		if hit > end {
 			tally.Add(end+1-at, 0)
-		} else if tally.Add(start-at, end+1-start); err == nil {
-			if notes != nil {
-				notes.position = start
-			}
-			if ok = f.OnlyValidates(); !ok {
-				ok, err = f.decide(line, s, notes)
+		} else {
+			tally.Add(start-at, end+1-start)
+			if err == nil {
+				if notes != nil {
+					notes.position = start
+				}
+				if ok = f.OnlyValidates(); !ok {
+					ok, err = f.decide(line, s, notes)
+				}
 			}
 		}
 		if (ok || err != nil) && !yield(start, end, err) {

@@ -38,7 +38,8 @@ func suggest(want []step, samples [][]byte) (meant []step, how similarity) {
 	best := []int{int(unrelated)}
 	var visit func(path []step, value []byte)
 	visit = func(path []step, value []byte) {
-		if budget--; budget < 0 || len(path) > maxDepth {
+		budget--
+		if budget < 0 || len(path) > maxDepth {
 			return
 		}
 		keys, arrays := splitPath(path)

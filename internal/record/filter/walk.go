@@ -30,7 +30,8 @@ func (d *doc) line() []byte { return d.slots[len(d.slots)-1] }
 // read extracts the values of all paths from line, using the members that scanned lists if
 // there are any. It returns false if the part that it scanned is malformed.
 func (d *doc) read(root *node, line []byte, scanned *jsonl.Structure) bool {
-	if d.plain = scanned.Plain(line); scanned.Len() > 0 && !root.wanted {
+	d.plain = scanned.Plain(line)
+	if scanned.Len() > 0 && !root.wanted {
 		for i := range scanned.Len() {
 			c := d.child(root, scanned.Key(line, i))
 			if c == nil {
@@ -38,8 +39,11 @@ func (d *doc) read(root *node, line []byte, scanned *jsonl.Structure) bool {
 			}
 			if start, end := scanned.Value(line, i); c.leaf() {
 				d.slots[c.slot] = line[start:end:end]
-			} else if d.forget(c); d.value(c, line, start) < 0 {
-				return false
+			} else {
+				d.forget(c)
+				if d.value(c, line, start) < 0 {
+					return false
+				}
 			}
 		}
 		return true
@@ -128,7 +132,8 @@ func (d *doc) object(n *node, line []byte, i int, mayStop bool) int {
 			i = jsonl.SkipValue(line, start)
 		}
 		if c != nil {
-			if found++; c.leaf() {
+			found++
+			if c.leaf() {
 				d.slots[c.slot] = line[start:i:i]
 			}
 		}

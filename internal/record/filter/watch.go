@@ -87,7 +87,8 @@ func (f *Filter) Watch(live bool, warn func(error)) *Watch {
 	known := new(facts)
 	for _, field := range f.fields {
 		o := *field.uses[0].operand
-		if o.slot = 0; o.convert != toLevel {
+		o.slot = 0
+		if o.convert != toLevel {
 			o.convert = asIs
 		}
 		probe := &Filter{root: &expr{op: opExists, left: o, indirect: true}, slots: 1}
@@ -107,7 +108,8 @@ func (f *Filter) Watch(live bool, warn func(error)) *Watch {
 func (w *Watch) Scan(block []byte, checked bool, notes *Notes, yield func(start, end int, err error) bool) {
 	first := len(notes.list)
 	notes.watch = w
-	if notes.known.add(w.knownTo(notes)); notes.known[present] != w.all {
+	notes.known.add(w.knownTo(notes))
+	if notes.known[present] != w.all {
 		w.findFields(block, notes)
 	}
 	w.filter.scan(block, checked, notes, yield)
@@ -123,7 +125,8 @@ func (w *Watch) Match(line []byte, checked bool, notes *Notes) (bool, error) {
 	} else if notes.watch == nil || notes.known[present] != w.all {
 		notes.known.add(w.knownTo(notes))
 	}
-	if notes.watch = w; notes.known[present] != w.all {
+	notes.watch = w
+	if notes.known[present] != w.all {
 		w.findFields(jsonl.SkipBOM(line), notes)
 	}
 	return w.filter.match(line, checked, notes)
@@ -244,7 +247,8 @@ func (n *Notes) addDoubts(root *expr, d *doc) {
 		typeDoubts: d.doubts[otherType], conversionDoubts: d.doubts[unconverted],
 	}
 	for class, fields := range met {
-		if d.without = doubtClass(class); fields == 0 {
+		d.without = doubtClass(class)
+		if fields == 0 {
 			continue
 		}
 		if v := root.judge(d); v.doubts.beyond(&n.known) {

@@ -74,7 +74,8 @@ func AppendRespelled(dst, record []byte) []byte {
 			}
 		case '0' <= c && c <= '9':
 			number = record[start : start+scalarEnd(record[start:])]
-			if i += len(number) - 1; record[i] != '0' && !slices.ContainsFunc(number, isASCIILetter) {
+			i += len(number) - 1
+			if record[i] != '0' && !slices.ContainsFunc(number, isASCIILetter) {
 				continue // the notation is already plain
 			}
 		}

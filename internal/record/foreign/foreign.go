@@ -262,7 +262,8 @@ func (f *file) valueEnd(position int64) int64 {
 	var brackets jsonl.Brackets
 	for position += int64(i); position < f.size && f.err == nil; position += sampleBytes {
 		for i, c := range f.sample(position) {
-			if brackets.Step(c); brackets.Closed() {
+			brackets.Step(c)
+			if brackets.Closed() {
 				return position + int64(i) + 1
 			}
 		}

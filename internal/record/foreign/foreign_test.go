@@ -63,7 +63,8 @@ func FuzzCheck(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, record string, cut uint) {
-		if firstRefusal(t, record); jsonl.CheckStrict([]byte(record), 0) != nil {
+		firstRefusal(t, record)
+		if jsonl.CheckStrict([]byte(record), 0) != nil {
 			return
 		}
 		lines := strings.Repeat(record+"\n", 2)

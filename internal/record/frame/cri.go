@@ -28,7 +28,8 @@ func parseCRI(line []byte) (h criHeader) {
 	}
 	tags, content, _ := bytes.Cut(rest[len("stdout "):], []byte(" "))
 	tag, _, _ := bytes.Cut(bytes.TrimRight(tags, "\r"), []byte(":"))
-	if h.partial = string(tag) == "P"; !h.partial && string(tag) != "F" {
+	h.partial = string(tag) == "P"
+	if !h.partial && string(tag) != "F" {
 		return criHeader{}
 	}
 	h.length = len(line) - len(content)
@@ -88,7 +89,8 @@ func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 	if last := bytes.TrimRight(line, "\r"); len(last) > 0 || !l.header.partial {
 		l.split[l.header.stream] = l.header.partial && !bytes.HasSuffix(last, []byte("}"))
 	}
-	if *held = append(*held, line...); complete {
+	*held = append(*held, line...)
+	if complete {
 		*held = append(*held, '\n')
 	}
 	switch {
@@ -115,7 +117,8 @@ func (l *criLines) release(dst []byte, stream, n int) []byte {
 	held, base, later := l.held[stream], len(dst), l.starts[stream][:0]
 	dst = append(dst, held[:n]...)
 	for _, m := range l.starts[stream] {
-		if m.Position -= int64(n); m.Position < 0 {
+		m.Position -= int64(n)
+		if m.Position < 0 {
 			l.mark(dst[:base+n+int(m.Position)], m.Origin)
 		} else {
 			later = append(later, m)

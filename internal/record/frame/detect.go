@@ -61,7 +61,8 @@ type detector struct {
 // d.format is final.
 func (d *detector) scan(data []byte, atEOF bool) bool {
 	if d.pos == 0 {
-		if d.format = sniff(data); !d.format.Plain() {
+		d.format = sniff(data)
+		if !d.format.Plain() {
 			return true
 		}
 		d.pos = len(data) - len(jsonl.SkipBOM(data))
@@ -69,14 +70,16 @@ func (d *detector) scan(data []byte, atEOF bool) bool {
 	more := canGrow(data, atEOF)
 	for d.likely, d.lone = Auto, 0; d.votes+d.lines < enoughVotes && (d.votes > 0 || d.lines == 0 && d.text < maxBanner); {
 		n := d.next(data[d.pos:], more)
-		if d.pos += n; n == 0 {
+		d.pos += n
+		if n == 0 {
 			if more {
 				return false
 			}
 			break
 		}
 	}
-	if d.format.Kind = cmp.Or(d.guess(), Lines); d.votes+d.lines > 0 {
+	d.format.Kind = cmp.Or(d.guess(), Lines)
+	if d.votes+d.lines > 0 {
 		d.format.Maybe = Auto
 	}
 	if d.format.Kind == Values && beginsBatch(jsonl.SkipBOM(data[:d.pos])) {

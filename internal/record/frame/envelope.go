@@ -63,7 +63,8 @@ func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 	if len(e.line)+len(line) > e.limit {
 		return dst, 0, e.tooLarge("an entry")
 	}
-	if e.line, n = append(e.line, line...), min(len(line)+1, len(data)); !ended && !atEOF {
+	e.line, n = append(e.line, line...), min(len(line)+1, len(data))
+	if !ended && !atEOF {
 		return dst, n, nil
 	}
 	line, e.line = e.line, e.line[:0]

@@ -208,7 +208,8 @@ func TestRoundTrip(t *testing.T) {
 			in, want = in+l.item(t, i, record), want+record+"\n"
 		}
 		var e encoding
-		if in += l.closer; rng.IntN(2) == 0 {
+		in += l.closer
+		if rng.IntN(2) == 0 {
 			e = encodings[rng.IntN(len(encodings))]
 			in = encode(t, e, strings.Repeat(jsonl.BOM, rng.IntN(2))+in)
 		}

@@ -67,7 +67,8 @@ func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, erro
 		l.markLine(dst, line)
 	}
 	stripped := start > 0 || l.midLine
-	if l.midLine = !ended && !atEOF; stripped && !l.midLine {
+	l.midLine = !ended && !atEOF
+	if stripped && !l.midLine {
 		return append(append(dst, trimLineEnd(line[start:])...), '\n'), n, nil
 	}
 	return append(dst, data[start:n]...), n, nil
@@ -80,7 +81,8 @@ func (l *prefixedLines) markLine(dst, line []byte) {
 			origin = other
 		}
 	}
-	if l.name = origin.Name; origin != (jsonl.Origin{}) {
+	l.name = origin.Name
+	if origin != (jsonl.Origin{}) {
 		l.mark(dst, origin)
 	}
 }
@@ -118,7 +120,8 @@ func anyPrefix(line []byte) int {
 			if !ok || i+n == len(line) {
 				return i
 			}
-			if i += n - 1; line[i+1] == '{' || line[i+1] == '"' {
+			i += n - 1
+			if line[i+1] == '{' || line[i+1] == '"' {
 				break // concatenated records are not a prefix, nor is the start of a string
 			}
 		}

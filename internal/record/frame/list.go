@@ -71,7 +71,8 @@ func findLists(data []byte, i, depth int) (best []list, whole bool) {
 			return best, value < 0
 		}
 		i = jsonl.SkipSpace(data, jsonl.SkipValue(data, value))
-		if l.depth = depth; l.at > 0 && first && depth == 1 && !hasPrefix(data[i:], ",") {
+		l.depth = depth
+		if l.at > 0 && first && depth == 1 && !hasPrefix(data[i:], ",") {
 			l.rank, l.weak = max(l.rank, possibleList), false // the only member may hold any values
 		}
 		l.weak = l.weak || depth > 1 && !isListKey(l.key)
@@ -122,7 +123,8 @@ func (t *listTail) begin(object []byte, l list) (err error) {
 func (t *listTail) skip(data []byte, more bool) (n int, err error) {
 	if t.inValue != nil {
 		for i, c := range data {
-			if t.inValue.Step(c); t.inValue.Closed() {
+			t.inValue.Step(c)
+			if t.inValue.Closed() {
 				t.inValue = nil
 				return i + 1, nil
 			}

@@ -39,7 +39,8 @@ func (e *envelopes) appendLogfmt(dst, line []byte, origin jsonl.Origin) []byte {
 	}
 	// Any words are valid as bare keys, so a line is text unless it begins with a pair or is mostly pairs.
 	var pairs, bare int
-	if e.text, pairs, bare = appendPairs(e.text[:0], content); pairs <= bare && (pairs == 0 || !beginsPair(skipGap(content))) {
+	e.text, pairs, bare = appendPairs(e.text[:0], content)
+	if pairs <= bare && (pairs == 0 || !beginsPair(skipGap(content))) {
 		e.text = append(appendText(append(e.text[:0], `{"message":`...), trimLineEnd(text)), '}')
 	}
 	return e.appendRecord(dst, e.text, origin)
@@ -56,7 +57,8 @@ func appendPairs(dst, line []byte) (_ []byte, pairs, bare int) {
 	dst = append(dst, '{')
 	for i := skip(line, 0, blanks); i < len(line); i = skip(line, i, blanks) {
 		key := logfmtToken(line[i:], true)
-		if i += len(key); len(key) == 0 {
+		i += len(key)
+		if len(key) == 0 {
 			return dst, 0, 0
 		}
 		if dst = append(appendLogfmtString(separate(dst), key), ':'); !hasPrefix(line[i:], "=") {

@@ -124,7 +124,8 @@ func parseJournal(entry, buf []byte) (m message, ok bool) {
 	}
 	m.entry, m.origin.Name = entry, firstName(container, userUnit, unit, identifier)
 	// Without an ID, only the priority tells a container's stdout from its stderr.
-	if m.stream = cmp.Or(string(partialID), string(streamID)); m.stream == "" {
+	m.stream = cmp.Or(string(partialID), string(streamID))
+	if m.stream == "" {
 		m.stream = string(container) + string(pid) + string(priority)
 	}
 	m.text, ok = jsonl.AppendMessage(buf, text)

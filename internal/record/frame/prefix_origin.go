@@ -32,7 +32,8 @@ func prefixOrigin(line []byte, name string) (o jsonl.Origin, content []byte) {
 		if named == nil || o.Name != "" {
 			return o, content
 		}
-		if o.Name = name; name != string(named) {
+		o.Name = name
+		if name != string(named) {
 			o.Name = string(named)
 		}
 	}

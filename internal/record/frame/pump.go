@@ -57,7 +57,8 @@ func (p *pump) Read(b []byte) (int, error) {
 		if p.convert == nil && len(p.in) == 0 && p.err == nil && p.pending == nil {
 			return p.src.Read(b)
 		}
-		if p.drain(); len(p.out) > 0 {
+		p.drain()
+		if len(p.out) > 0 {
 			break
 		}
 		if p.err != nil && p.err != io.EOF && !p.dropsRest && len(p.in) > 0 && bytes.IndexByte(p.in, '\n') < 0 {
@@ -90,7 +91,8 @@ func (p *pump) drain() {
 		data, atEOF := p.peek()
 		out, n, err := p.convert(p.out, data, atEOF)
 		progress = n > 0 || len(out) > len(p.out)
-		if p.out, p.in = out, p.in[n:]; err != nil {
+		p.out, p.in = out, p.in[n:]
+		if err != nil {
 			p.convert, p.in, p.err = nil, nil, err
 			return
 		}

@@ -178,7 +178,8 @@ func (r *Reader) detect() {
 func (r *Reader) begin() {
 	p, f := &r.pump, r.Format()
 	r.decided = true
-	if p.in = p.in[r.released:]; f.Kind != Lines {
+	p.in = p.in[r.released:]
+	if f.Kind != Lines {
 		p.in = jsonl.SkipBOM(p.in)
 	}
 	if r.addedNewline {

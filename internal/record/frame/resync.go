@@ -102,7 +102,8 @@ func (r *roughValue) copy(dst, data []byte, atEOF bool) (_ []byte, n int, done b
 		case r.spaced && isWord(r.last) && isWord(c):
 			dst = append(dst, ' ')
 		}
-		if dst, r.last, r.spaced = append(dst, c), c, false; r.brackets.Closed() {
+		dst, r.last, r.spaced = append(dst, c), c, false
+		if r.brackets.Closed() {
 			return dst, i + 1, true
 		}
 	}

@@ -102,14 +102,16 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		v.midLine, v.inArray, v.bare = true, true, true
 		return dst, start + 1, nil
 	case isJSON && ok && (n < len(rest) || c == '{' || c == '[' || atEOF && !v.inArray):
-		if v.midLine = true; listless {
+		v.midLine = true
+		if listless {
 			v.found.Opaque++
 		}
 		return append(jsonl.AppendCompact(dst, rest[:n]), '\n'), start + n, nil
 	case n == len(rest) && more:
 		return dst, 0, nil
 	case isJSON && (c == '{' || c == '[' || c == '"'):
-		if v.midLine = true; listless {
+		v.midLine = true
+		if listless {
 			v.found.Opaque++
 		}
 		rough := &roughValue{indent: v.indent, invalid: n < len(rest) || atEOF}
@@ -126,7 +128,8 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		dst, n, _ = rough.copy(dst, rest[:1], true)
 		return dst, start + n, nil
 	}
-	if v.textEnds = "\n\x1e"; v.midLine && v.inArray {
+	v.textEnds = "\n\x1e"
+	if v.midLine && v.inArray {
 		v.textEnds = "\n\x1e{,]"
 	} else if v.midLine || c == 0 {
 		v.textEnds = "\n\x1e{"

@@ -132,7 +132,8 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 		after := `(` + expr + `)(?:$|` + notWord + `)`
 		expr, rest = `(?:^|`+notWord+`)`+after, notWord+after
 	}
-	if m.re, err = regexp.Compile(expr); err == nil && rest != "" {
+	m.re, err = regexp.Compile(expr)
+	if err == nil && rest != "" {
 		m.rest, err = regexp.Compile(rest)
 	}
 	if err != nil {

@@ -80,7 +80,8 @@ func requiredTexts(texts []string, fold bool) (sets [][]literal, whole bool) {
 	all := make([]literal, len(texts))
 	for i, text := range texts {
 		var ok bool
-		if all[i], ok = newLiteral(text, fold); !ok {
+		all[i], ok = newLiteral(text, fold)
+		if !ok {
 			return nil, false
 		}
 	}

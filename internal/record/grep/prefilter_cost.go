@@ -87,7 +87,8 @@ func (t *literal) anchor(seen *[256]int, size int) (cost int) {
 	for last+1 < len(t.text) && t.anchors(last+1) {
 		last++
 	}
-	if t.partner = first; last-t.at > t.at-first {
+	t.partner = first
+	if last-t.at > t.at-first {
 		t.partner = last
 	}
 	if first < last && rare.Paired() {

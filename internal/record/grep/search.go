@@ -103,7 +103,8 @@ func (s *search) begin(block []byte) {
 	if s.m.required == nil {
 		return
 	}
-	if s.since += len(block); !s.chosen || s.since > resampleBytes {
+	s.since += len(block)
+	if !s.chosen || s.since > resampleBytes {
 		s.choose(block)
 		s.since = 0
 	}

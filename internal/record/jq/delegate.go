@@ -59,7 +59,8 @@ func (r *Runner) delegate(i int, in []byte) {
 			return
 		}
 		start := len(e.built)
-		if e.built, err = r.encoder.append(e.built, v, r.program.subset.levels); err == nil {
+		e.built, err = r.encoder.append(e.built, v, r.program.subset.levels)
+		if err == nil {
 			e.push(e.built[start:])
 		}
 	}

@@ -89,7 +89,8 @@ func (e *evaluator) push(v []byte) {
 	if !e.isRecord(v) || e.structure.Len() == 0 { // a listed member is found without a scan
 		e.credit -= int64(len(v))
 	}
-	if e.pushed++; e.pushed > maxPushed || e.credit < 0 {
+	e.pushed++
+	if e.pushed > maxPushed || e.credit < 0 {
 		e.unsure, e.failed = true, true
 	}
 	if !e.unsure {
@@ -201,7 +202,8 @@ func (e *evaluator) element(in []byte, i int) []byte {
 		}
 	default:
 		for v := range jsonl.Elements(in) {
-			if i--; i < 0 {
+			i--
+			if i < 0 {
 				return v
 			}
 		}
@@ -213,7 +215,8 @@ func (e *evaluator) element(in []byte, i int) []byte {
 func (e *evaluator) elements(in []byte) {
 	e.unsure = e.unsure || in[0] != '['
 	for v := range jsonl.Elements(in) {
-		if e.push(v); e.unsure {
+		e.push(v)
+		if e.unsure {
 			return
 		}
 	}

@@ -46,9 +46,11 @@ const patternBytes = 16 << 20
 // startPart starts part i of the program on a valid JSON value.
 func (r *Runner) startPart(i int, input []byte) (_ *machine, err error) {
 	m, p := &r.machines[i], &r.program.parts[i]
-	if m.read += len(input); m.code == nil || r.program.uses.patterns && m.read > patternBytes {
+	m.read += len(input)
+	if m.code == nil || r.program.uses.patterns && m.read > patternBytes {
 		*m = machine{}
-		if m.code, err = r.compile(p.query, m); err != nil {
+		m.code, err = r.compile(p.query, m)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -97,7 +97,8 @@ func (m *meter) resume() {
 	if m.fresh {
 		m.base, m.fresh = m.last, false
 	}
-	if m.err = m.Context.Err(); m.err != nil { // Cause takes a lock that all runners share
+	m.err = m.Context.Err()
+	if m.err != nil { // Cause takes a lock that all runners share
 		m.err = context.Cause(m.Context)
 	}
 }
@@ -181,7 +182,8 @@ func (m *meter) measure() error {
 func (m *meter) tick() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.armed = m.running; !m.armed {
+	m.armed = m.running
+	if !m.armed {
 		return
 	}
 	defer time.AfterFunc(samplePeriod, m.tick)

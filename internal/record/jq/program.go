@@ -51,7 +51,8 @@ func Compile(text string, memory int64) (*Program, error) {
 		return nil, err
 	}
 	p.budget = &budget{bytes: memory, token: make(chan struct{}, 1)}
-	if p.prelude, err = addSizeChecks(query, p.uses.called); err != nil {
+	p.prelude, err = addSizeChecks(query, p.uses.called)
+	if err != nil {
 		return nil, err
 	}
 	if _, err := p.Runner().compile(query, nil); err != nil {

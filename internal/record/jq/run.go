@@ -129,8 +129,11 @@ func (r *Runner) Next() (result []byte, err error) {
 	}
 	if s, ok := v.(string); ok && r.Raw {
 		r.result = append(r.result[:0], s...)
-	} else if r.result, err = r.encoder.append(r.result[:0], v, 0); err != nil {
-		return nil, err
+	} else {
+		r.result, err = r.encoder.append(r.result[:0], v, 0)
+		if err != nil {
+			return nil, err
+		}
 	}
 	if r.result == nil { // an empty raw string is still a result
 		r.result = []byte{}

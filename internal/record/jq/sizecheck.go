@@ -109,7 +109,8 @@ func (b *budget) checkPath(v any, _ []any) any {
 	var elements float64
 	for _, key := range path {
 		if index, ok := gojq.ToFloat64(key); ok && index > 0 {
-			if elements += index; elements*elementBytes > float64(b.limit()) {
+			elements += index
+			if elements*elementBytes > float64(b.limit()) {
 				return fmt.Errorf("array index %s exceeds %v", gojq.Preview(key), b)
 			}
 		}

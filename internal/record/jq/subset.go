@@ -27,7 +27,8 @@ type subset struct {
 // the whole program. That includes one that writes messages, because a record can be run twice.
 func subsetOf(p *Program, q *gojq.Query) *subset {
 	s := &subset{program: p}
-	if s.run = s.expression(q); s.run == nil || s.levels > jsonl.MaxDepth || p.uses.logs || !utf8.ValidString(p.text) {
+	s.run = s.expression(q)
+	if s.run == nil || s.levels > jsonl.MaxDepth || p.uses.logs || !utf8.ValidString(p.text) {
 		return nil
 	}
 	return s
@@ -68,7 +69,8 @@ func (s *subset) expression(q *gojq.Query) step {
 		return func(e *evaluator, in []byte) {
 			base := len(e.stack)
 			left(e, in)
-			if e.stack = append(e.stack[:base], slices.DeleteFunc(e.stack[base:], isFalsy)...); len(e.stack) == base {
+			e.stack = append(e.stack[:base], slices.DeleteFunc(e.stack[base:], isFalsy)...)
+			if len(e.stack) == base {
 				right(e, in)
 			}
 		}

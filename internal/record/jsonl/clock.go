@@ -113,7 +113,8 @@ func (c *clock) date() (time.Time, bool) {
 		c.takeAll(gap)
 		day = c.dayOfMonth()
 		end := c.pos
-		if c.takeAll(gap); digits(c.text, c.pos) == c.pos+4 {
+		c.takeAll(gap)
+		if digits(c.text, c.pos) == c.pos+4 {
 			year = c.number(4, 0, 9999)
 			break
 		}

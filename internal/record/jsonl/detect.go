@@ -109,7 +109,8 @@ func (d *detector) level(logger *signature) (Level, candidate) {
 	case d.n >= 10 && (&d.number.scale[0] == &defaultScale[0] || general):
 		d.rival = python
 	}
-	if d.numbered = level; level != 0 && (name.losesTo(d.number.knownField) && !namedByPython || d.batch && level > d.named) {
+	d.numbered = level
+	if level != 0 && (name.losesTo(d.number.knownField) && !namedByPython || d.batch && level > d.named) {
 		return level, d.number
 	}
 	return d.named, name
@@ -206,7 +207,8 @@ func (d *detector) collect(f *knownField, value []byte) {
 	switch {
 	case f.role == markRole:
 		if f.mark == markV && d.levels == 0 && isDigit(value[0]) {
-			if d.verbosity = LevelDebug; string(value) == "0" {
+			d.verbosity = LevelDebug
+			if string(value) == "0" {
 				d.verbosity = LevelInfo
 			}
 		}

@@ -80,7 +80,8 @@ func ExplainNoTime(sample []byte, field string) string {
 			switch _, kind := fieldTime(key, value, layout, time.UTC); {
 			case kind == timestamp && (!isNumber || namesTime(name)), kind != notTime && isKnown:
 				before := len(candidates)
-				if suggest(name, layout); len(value) <= len(`"2006-01-02"`) && (!isNumber || len(unquote(value)) == len("20060102")) {
+				suggest(name, layout)
+				if len(value) <= len(`"2006-01-02"`) && (!isNumber || len(unquote(value)) == len("20060102")) {
 					dates = append(dates, candidates[before:]...)
 				}
 				return

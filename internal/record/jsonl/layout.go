@@ -132,7 +132,8 @@ func parseLayout(raw []byte, layout string, loc *time.Location) (time.Time, bool
 	}
 	var buf [64]byte
 	r := layoutReader{clock: clock{text: bytes.TrimSpace(plainSpaces(AppendUnescaped(buf[:0], unquote(raw))))}}
-	if r.read(strings.TrimSpace(layout)); r.hasMeridiem {
+	r.read(strings.TrimSpace(layout))
+	if r.hasMeridiem {
 		r.hour = r.hourOfDay(r.hour, r.pm)
 	}
 	if r.bad || !r.end() {
@@ -231,7 +232,8 @@ func (r *layoutReader) read(layout string) {
 			offset := r.take("+-")
 			for offset && (r.take("0123456789") || digits(r.text, r.pos+1) > r.pos+1 && r.take(":")) {
 			}
-			if r.bad = r.pos == start; r.zone == nil || verb == 'z' {
+			r.bad = r.pos == start
+			if r.zone == nil || verb == 'z' {
 				r.zone = r.text[start:r.pos]
 			}
 		case '%':

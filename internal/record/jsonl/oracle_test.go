@@ -60,7 +60,8 @@ func depthErrorAt(d []byte) int {
 			quoted = !quoted
 		case quoted:
 		case c == '[' || c == '{':
-			if depth++; depth > MaxDepth {
+			depth++
+			if depth > MaxDepth {
 				return i
 			}
 		case c == ']' || c == '}':
@@ -122,7 +123,8 @@ func jsonText(depth int) *rapid.Generator[string] {
 		values := rapid.SliceOfN(jsonText(depth-1), 0, 4).Draw(t, "values")
 		object := rapid.Bool().Draw(t, "object")
 		for i, v := range values {
-			if values[i] = sp() + v + sp(); object {
+			values[i] = sp() + v + sp()
+			if object {
 				values[i] = sp() + str.Draw(t, "key") + sp() + ":" + values[i]
 			}
 		}

@@ -65,7 +65,8 @@ func (d *timeDetector) settle() bool {
 		// Outside Python, created is the time of the record's subject.
 		if f := timeFields().child(key); f != nil && f.mayBeOwn() && (f.role == timeRole || bytes.Contains(d.record, []byte(`"leveln`))) {
 			t, kind := fieldTime(key, value, d.layout, time.UTC)
-			if m.readable = kind == timestamp; m.readable || kind == notTime && resemblesTime(value) {
+			m.readable = kind == timestamp
+			if m.readable || kind == notTime && resemblesTime(value) {
 				m.timeCandidate = timeCandidate{candidate{f, value}, t}
 			}
 		}

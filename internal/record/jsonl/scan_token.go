@@ -144,7 +144,8 @@ func scanNumber(d []byte, i int) (int, string) {
 		i = j
 	}
 	if i < len(d) && d[i]|0x20 == 'e' {
-		if i++; i < len(d) && (d[i] == '+' || d[i] == '-') {
+		i++
+		if i < len(d) && (d[i] == '+' || d[i] == '-') {
 			i++
 		}
 		if j = digits(d, i); j == i {

@@ -86,7 +86,8 @@ func (q *Sequence) Roles(rec []byte, s *Structure) *Roles {
 	n := 0
 	for _, i := range p.levels {
 		for at, end := s.Value(rec, int(i)); at <= end; at += 8 {
-			if n++; n > maxLevelWords {
+			n++
+			if n > maxLevelWords {
 				return nil
 			}
 			levels = levelWords{wordAt(rec, at) & lowBytes(end-at), levels.a, levels.b, levels.c}

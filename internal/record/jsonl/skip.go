@@ -50,14 +50,16 @@ func SkipSpace(d []byte, i int) int {
 // or len(d) if the string is unterminated.
 func SkipString(d []byte, i int) int {
 	// Most strings are short, so testing two words beats a call of IndexByte.
-	if i++; i+16 <= len(d) {
+	i++
+	if i+16 <= len(d) {
 		w := d[i : i+16 : i+16]
 		m := quotes(binary.LittleEndian.Uint64(w))
 		if m == 0 {
 			m = quotes(binary.LittleEndian.Uint64(w[8:]))
 			i += 8
 		}
-		if i += bits.TrailingZeros64(m) / 8; m != 0 && d[i-1] != '\\' {
+		i += bits.TrailingZeros64(m) / 8
+		if m != 0 && d[i-1] != '\\' {
 			return i + 1
 		}
 	}
@@ -65,7 +67,8 @@ func SkipString(d []byte, i int) int {
 	if n < 0 {
 		return len(d)
 	}
-	if i += n; d[i-1] != '\\' {
+	i += n
+	if d[i-1] != '\\' {
 		return i + 1
 	}
 	// The quote may be escaped. Decode from the first backslash before it. More
@@ -128,7 +131,8 @@ func SkipValue(d []byte, i int) int {
 		case '{', '[':
 			depth++
 		case '}', ']':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return i + 1
 			}
 		}

@@ -39,7 +39,8 @@ func (s *Splitter) Next(data []byte, atEOF bool) (start, end int, ok bool) {
 			return 0, 0, false
 		}
 		s.started = true
-		if s.SkippedBOM = bytes.HasPrefix(data, []byte(BOM)); s.SkippedBOM {
+		s.SkippedBOM = bytes.HasPrefix(data, []byte(BOM))
+		if s.SkippedBOM {
 			start = len(BOM)
 		}
 	}
@@ -89,7 +90,8 @@ func (p *partialRecord) valueEnd(data []byte) (n int, ok bool) {
 		case c == '\n' && p.Quoted:
 			return i + 1, true
 		default:
-			if p.Step(c); p.Closed() {
+			p.Step(c)
+			if p.Closed() {
 				return i + 1, true
 			}
 		}

@@ -130,7 +130,8 @@ func TestMemoryIsReserved(t *testing.T) {
 		full, reserved := errors.New("full"), 0
 		r := &Reader{Batch: in}
 		r.Reserve = func(n int) error {
-			if reserved += n; reserved > 200_000 {
+			reserved += n
+			if reserved > 200_000 {
 				return full
 			}
 			return nil

@@ -221,7 +221,8 @@ func quantity(s []byte) (n int, mask string) {
 		return n + len("µs"), "<duration>"
 	}
 	unit := s[n:][:span(s[n:], letter, "")]
-	switch n += len(unit); {
+	n += len(unit)
+	switch {
 	case len(unit) == 0:
 		return n, "<n>"
 	case sizeUnits[string(unit)] && !is(at(s, n), digit):
@@ -249,7 +250,8 @@ func isTerm(word []byte) bool {
 		return false
 	}
 	for i, c := range word {
-		if lower[i] = c; is(c, letter) {
+		lower[i] = c
+		if is(c, letter) {
 			lower[i] |= 'a' - 'A'
 		}
 	}

@@ -38,7 +38,8 @@ func Index(data []byte, text string, at, i int) int {
 			far = len(text) - 1
 		}
 		for end := len(data) - len(text) + 1; end-i >= 64; i++ {
-			if i += indexPairAVX2(&data[i+at], &data[i+far], end-i, rarest, text[far], 0); i == end {
+			i += indexPairAVX2(&data[i+at], &data[i+far], end-i, rarest, text[far], 0)
+			if i == end {
 				return len(data)
 			}
 			if string(data[i:i+len(text)]) == text {

@@ -123,7 +123,8 @@ func (f *object) append(dst []byte, rec *Record) ([]byte, error) {
 	}
 	f.buf = append(f.buf, '}')
 	if f.style == indented {
-		if f.shaped, err = jsonl.Indent(f.shaped[:0], f.buf, indent); err != nil {
+		f.shaped, err = jsonl.Indent(f.shaped[:0], f.buf, indent)
+		if err != nil {
 			return dst, err
 		}
 	} else {

@@ -139,7 +139,8 @@ func (l *Layout) Fork() (*Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	if fork.began = true; l.table != nil && !l.table.given {
+	fork.began = true
+	if l.table != nil && !l.table.given {
 		t := fork.table
 		t.columns, t.places, t.values = l.table.columns, l.table.places, make([][]byte, len(l.table.columns))
 	}

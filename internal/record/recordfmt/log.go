@@ -55,11 +55,13 @@ func (v *logView) decide(rec *Record) bool {
 func (v *logView) look(rec *Record) bool {
 	text, s := v.walker.text, &v.walker.structure
 	v.keys = v.sequences.Find(text, s)
-	if v.entry = v.keys.Detect(text, s); v.entry.Level == 0 && v.entry.Message == nil {
+	v.entry = v.keys.Detect(text, s)
+	if v.entry.Level == 0 && v.entry.Message == nil {
 		return false
 	}
 	v.at, v.rawTime, _ = v.keys.FindTime(text, s, v.opts.TimeField)
-	if v.timed = v.rawTime != nil; rec.Origin.Replaces(text, v.opts.TimeField, v.at, v.timed) {
+	v.timed = v.rawTime != nil
+	if rec.Origin.Replaces(text, v.opts.TimeField, v.at, v.timed) {
 		v.at, v.rawTime, v.timed = rec.Origin.Time, nil, true
 	}
 	return true

@@ -121,7 +121,8 @@ func (v *logView) appendPair(dst, text, key []byte, i int) (_ []byte, end int) {
 		}
 	case c == '{' && text[i+1] != '}':
 		parent := len(v.path)
-		if v.path = append(v.path, key...); len(v.path) > 0 {
+		v.path = append(v.path, key...)
+		if len(v.path) > 0 {
 			v.path = append(v.path, '.')
 		}
 		dst, end = v.appendObject(dst, text, i)
@@ -161,7 +162,8 @@ func appendArray(dst, text []byte, i int) ([]byte, int) {
 		case c == '[':
 			depth++
 		case c == ']':
-			if depth--; depth == 0 {
+			depth--
+			if depth == 0 {
 				return append(dst, text[begin:i+1]...), i + 1
 			}
 		}

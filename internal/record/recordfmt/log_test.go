@@ -48,7 +48,8 @@ func plainLog(o *Options, rec []byte) string {
 	}
 	if entry.Message != nil {
 		message, rest, _ := strings.Cut(strings.TrimRight(decode(entry.Message), "\r\n"), "\n")
-		if putBelow(rest); message != "" {
+		putBelow(rest)
+		if message != "" {
 			parts = append(parts, show(messageText, message))
 		}
 	}

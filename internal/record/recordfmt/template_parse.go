@@ -53,7 +53,8 @@ func newTemplate(o *Options) (*template, error) {
 				return fail("unknown token %%%c", r)
 			}
 		case '\\':
-			switch p.text = escapes[r]; {
+			p.text = escapes[r]
+			switch {
 			case rest == "":
 				return fail(`incomplete escape; use \\ for a backslash`)
 			case r == 'x':

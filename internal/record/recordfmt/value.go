@@ -45,7 +45,8 @@ func (v *value) append(dst []byte, rec *Record) ([]byte, error) {
 		return v.style.append(dst, rec)
 	}
 	var err error
-	if v.buf, err = v.style.append(v.buf[:0], rec); err != nil {
+	v.buf, err = v.style.append(v.buf[:0], rec)
+	if err != nil {
 		return dst, err
 	}
 	return AppendColored(dst, v.buf, v.opts.Palette), nil

@@ -52,7 +52,8 @@ func visiblePrefix(src []byte) int {
 		if size == 1 || hidden(r) { // a single byte is a control character or not UTF-8
 			break
 		}
-		if i += size; i < len(src) && src[i] < utf8.RuneSelf {
+		i += size
+		if i < len(src) && src[i] < utf8.RuneSelf {
 			i += plainPrefix(src[i:])
 		}
 	}

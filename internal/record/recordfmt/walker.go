@@ -10,7 +10,8 @@ type walker struct {
 
 // load starts on rec. It fails if rec is not JSON.
 func (w *walker) load(rec *Record) error {
-	if w.text = rec.json(); !rec.Checked {
+	w.text = rec.json()
+	if !rec.Checked {
 		return w.structure.Check(w.text)
 	}
 	w.structure.Scan(w.text)

@@ -38,7 +38,8 @@ func Distinct(from, to, n, seed uint64) iter.Seq[uint64] {
 				if rng.Uint64N(size-at) >= left {
 					continue
 				}
-				if left--; !yield(from + at) {
+				left--
+				if !yield(from + at) {
 					return
 				}
 			}
@@ -99,7 +100,8 @@ func ParseProbability(text string) (float64, error) {
 		digits, scale = text[:n], 100
 	}
 	p, err := strconv.ParseFloat(digits, 64)
-	if p /= scale; err != nil || !(p > 0 && p <= 1) {
+	p /= scale
+	if err != nil || !(p > 0 && p <= 1) {
 		return 0, fmt.Errorf("%q is not a valid fraction; use a value above 0 and at most 1, such as 0.01 or 1%%", text)
 	}
 	return p, nil

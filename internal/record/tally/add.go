@@ -79,7 +79,8 @@ func (t *Table) AddLine(line []byte, checked bool) error {
 	if t.fields.NotArray != nil {
 		t.NotArrays.add(t.fields.NotArray)
 	}
-	if t.seenAll = t.seenAll || !slices.Contains(t.seenField, false); !t.seenAll {
+	t.seenAll = t.seenAll || !slices.Contains(t.seenField, false)
+	if !t.seenAll {
 		t.sample(line)
 	}
 	return nil
@@ -96,7 +97,8 @@ func (t *Table) findBucket(record []byte) bool {
 		return false
 	}
 	if rivaled {
-		if t.Rivaled++; t.Rival == nil {
+		t.Rivaled++
+		if t.Rival == nil {
 			t.Rival = bytes.Clone(record)
 		}
 	}

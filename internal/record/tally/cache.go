@@ -64,7 +64,8 @@ func (t *Table) ticks() *Ticks {
 func (t *Table) AddTicks(ticks *Ticks) bool {
 	known := t.n
 	for _, c := range ticks.cells {
-		if t.value = append(t.value[:0], untimed); c.timed {
+		t.value = append(t.value[:0], untimed)
+		if c.timed {
 			first := time.Unix(c.start, 0)
 			start := t.clock.Start(first)
 			if !t.clock.Start(first.Add(ticks.length - 1)).Equal(start) {

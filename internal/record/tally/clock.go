@@ -61,7 +61,8 @@ func (c *Clock) Start(t time.Time) time.Time {
 // findEvenPeriod sets evenFrom and evenTo from a result of floor and the bounds of its zone.
 func (c *Clock) findEvenPeriod(boundary int64, change, next time.Time) {
 	const reach = 1 << 30 // Start can then divide in 32 bits, which is faster
-	if c.step = int64(c.Every / time.Second); c.Every%time.Second != 0 || c.step >= reach {
+	c.step = int64(c.Every / time.Second)
+	if c.Every%time.Second != 0 || c.step >= reach {
 		return
 	}
 	back := int64(reach)

@@ -63,7 +63,8 @@ func (s *valueSet) add(f fingerprint) (added bool) {
 		}
 	}
 	s.slots[i] = f
-	if s.n++; s.n > len(s.slots)*3/4 {
+	s.n++
+	if s.n > len(s.slots)*3/4 {
 		s.rebuild(2 * len(s.slots))
 	}
 	return true
@@ -110,7 +111,8 @@ func (t *Table) values(group uint32) *valueSet {
 }
 
 func (t *Table) postpone(group uint32, f fingerprint) {
-	if t.pendingValues = append(t.pendingValues, pendingValue{f, group}); len(t.pendingValues) == maxPendingValues {
+	t.pendingValues = append(t.pendingValues, pendingValue{f, group})
+	if len(t.pendingValues) == maxPendingValues {
 		t.addPendingValues()
 	}
 }

@@ -55,7 +55,8 @@ func TestDistinct(t *testing.T) {
 				require.NoError(t, err)
 				n, standardError := groups.Distinct(&g)
 				require.InDelta(t, c.sizes[group], n, 4*standardError*float64(c.sizes[group]), name)
-				if slots += len(g.values.slots); standardError > 0 {
+				slots += len(g.values.slots)
+				if standardError > 0 {
 					estimates++
 				}
 				results = append(results, fmt.Sprint(group, n, standardError))

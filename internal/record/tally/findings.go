@@ -36,7 +36,8 @@ type Misfits struct {
 }
 
 func (m *Misfits) add(raw []byte) {
-	if m.Count++; m.Example == "" {
+	m.Count++
+	if m.Example == "" {
 		m.Example = human.Excerpt(raw)
 	}
 }
@@ -49,7 +50,8 @@ func (m *Misfits) merge(later Misfits) {
 func (f *Findings) merge(other *Findings) {
 	f.Records, f.Empty, f.Untimed = f.Records+other.Records, f.Empty+other.Empty, f.Untimed+other.Untimed
 	f.Expanded, f.Whole, f.Nested = f.Expanded || other.Expanded, f.Whole || other.Whole, f.Nested || other.Nested
-	if f.Rivaled += other.Rivaled; f.Rival == nil {
+	f.Rivaled += other.Rivaled
+	if f.Rival == nil {
 		f.Rival = other.Rival
 	}
 	if f.Timeless == nil {

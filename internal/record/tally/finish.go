@@ -54,7 +54,8 @@ func (t *Table) largest(top int) (kept []ranked) {
 		if r.cut && t.byRank(group, r.groups[top-1]) > 0 {
 			continue
 		}
-		if r.groups = append(r.groups, group); len(r.groups)/2 >= top {
+		r.groups = append(r.groups, group)
+		if len(r.groups)/2 >= top {
 			slices.SortFunc(r.groups, t.byRank)
 			r.groups, r.cut = r.groups[:top], true
 		}

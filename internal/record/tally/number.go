@@ -38,7 +38,8 @@ func parseNumber(raw []byte, scratch *decimal) (n number, ok bool) {
 		return n, false
 	}
 	var err error
-	if n.value, err = strconv.ParseFloat(string(scratch.append(make([]byte, 0, 32))), 64); err != nil {
+	n.value, err = strconv.ParseFloat(string(scratch.append(make([]byte, 0, 32))), 64)
+	if err != nil {
 		return n, false
 	}
 	if len(scratch.digits) > limbDigits {

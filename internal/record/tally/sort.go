@@ -113,7 +113,8 @@ func leadingBytes(text string, n int) (number uint64) {
 		return binary.BigEndian.Uint64([]byte(text[:8])) >> (64 - 8*n)
 	}
 	for i := range n {
-		if number <<= 8; i < len(text) {
+		number <<= 8
+		if i < len(text) {
 			number |= uint64(text[i])
 		}
 	}

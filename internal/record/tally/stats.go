@@ -59,7 +59,8 @@ func (s *Stats) extend(n uint64, low, high *number) {
 	if s.n == 0 || s.max.less(high) {
 		s.max = *high
 	}
-	if s.n += n; s.n > maxExact && s.histogram == nil {
+	s.n += n
+	if s.n > maxExact && s.histogram == nil {
 		s.histogram = map[uint64]uint64{}
 		s.keep(s.values...)
 		s.values = nil
@@ -88,7 +89,8 @@ func round(v float64) float64 {
 		exponent++
 	}
 	// Powers of ten are exact up to 10^22.
-	switch exponent -= 2; {
+	exponent -= 2
+	switch {
 	case -22 <= exponent && exponent < 0:
 		return math.Round(v*math.Pow10(-exponent)) / math.Pow10(-exponent)
 	case 0 <= exponent && exponent <= 22:

@@ -227,7 +227,8 @@ func (t *Table) chargeGroups(known uint32) {
 }
 
 func (t *Table) grow(n int) {
-	if t.bytes += int64(n); t.bytes > t.opts.MaxBytes && !t.failed {
+	t.bytes += int64(n)
+	if t.bytes > t.opts.MaxBytes && !t.failed {
 		t.exceedBytes()
 	}
 }

@@ -28,7 +28,8 @@ func appendCanonical(dst, raw []byte, scratch *decimal) []byte {
 		// Decoding takes linear time, whereas skipping to each nested value does not.
 		var value any
 		decoder := json.NewDecoder(bytes.NewReader(raw))
-		if decoder.UseNumber(); decoder.Decode(&value) != nil {
+		decoder.UseNumber()
+		if decoder.Decode(&value) != nil {
 			return jsonl.AppendCompact(dst, raw) // too deep for the decoder
 		}
 		return appendDecoded(dst, value, scratch)

@@ -77,8 +77,11 @@ func (l *logSet) openMember(path string, follow bool) (*member, error) {
 	l.mu.Unlock()
 	if source.Streamed() {
 		err = l.spool(m, source, follow)
-	} else if m.source, err = private.Of(source).Pin(); err == nil {
-		m.closers = append(m.closers, m.source.Close)
+	} else {
+		m.source, err = private.Of(source).Pin()
+		if err == nil {
+			m.closers = append(m.closers, m.source.Close)
+		}
 	}
 	if err != nil {
 		return nil, errors.Join(err, l.close(m))
@@ -106,7 +109,8 @@ func (l *logSet) spool(m *member, stream *query.Source, follow bool) error {
 		return file.Close()
 	})
 	if !m.endless {
-		if m.stamp, err = vfs.StampFile(vfs.OS, m.path); err != nil {
+		m.stamp, err = vfs.StampFile(vfs.OS, m.path)
+		if err != nil {
 			return err
 		}
 	}

@@ -109,7 +109,8 @@ func New(ctx context.Context, c Config) (_ *Model, err error) {
 	if err := m.selection.compile(&c); err != nil {
 		return nil, err
 	}
-	if m.format, err = newRowFormat(&c); err != nil {
+	m.format, err = newRowFormat(&c)
+	if err != nil {
 		return nil, err
 	}
 	m.ctx, m.cancel = context.WithCancel(ctx)
@@ -117,7 +118,8 @@ func New(ctx context.Context, c Config) (_ *Model, err error) {
 	m.logs = newLogSet(m.ctx, &m.config, m.notices, m.markStale, m.forwardPanic)
 	m.follower.on = c.Follow
 	m.remember("&", m.selection.text())
-	if m.snap, err = m.logs.openAll(); err == nil {
+	m.snap, err = m.logs.openAll()
+	if err == nil {
 		err = m.goTo(cmp.Or(c.Start, "end"))
 	}
 	if err != nil {

@@ -98,7 +98,8 @@ func (m *Model) pressInPrompt(key string) {
 	case key != "Enter":
 		p.edit(key)
 	default:
-		if p.err = p.submit(text); p.err == nil {
+		p.err = p.submit(text)
+		if p.err == nil {
 			m.prompt = nil
 			m.remember(historyOf(p.key), text)
 		} else if e, ok := errors.AsType[*filter.Error](p.err); ok {

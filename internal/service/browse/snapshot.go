@@ -72,7 +72,8 @@ func (l *logSet) refresh(ctx context.Context, old *snapshot, q query.Query, opts
 
 	q.Range = s.bounds
 	q.OptionalOffsets = !opts.count
-	if s.Snapshot, err = paging.Take(ctx, &q, s.sources...); err != nil {
+	s.Snapshot, err = paging.Take(ctx, &q, s.sources...)
+	if err != nil {
 		return nil, err
 	}
 	for log, end := range s.End {
@@ -96,7 +97,8 @@ func (l *logSet) refresh(ctx context.Context, old *snapshot, q query.Query, opts
 		case ok && known.Offset == end.Offset:
 			s.ends[log] = known
 		default:
-			if s.ends[log], err = private.Of(in.Log).PositionAt(ctx, end.Offset); err != nil {
+			s.ends[log], err = private.Of(in.Log).PositionAt(ctx, end.Offset)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -35,10 +35,12 @@ func Open(path string, syncOutput func() error) (_ *File, err error) {
 	if _, err := read(f.Path); err != nil {
 		return nil, err
 	}
-	if f.lock, err = offsets.TryLock(vfs.OS, f.Path+filename.LockExt, 0o644); err != nil {
+	f.lock, err = offsets.TryLock(vfs.OS, f.Path+filename.LockExt, 0o644)
+	if err != nil {
 		return nil, err
 	}
-	if f.Cursor, err = read(f.Path); err != nil {
+	f.Cursor, err = read(f.Path)
+	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil

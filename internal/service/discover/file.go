@@ -61,10 +61,12 @@ func (f *File) Continues(old *File) bool {
 func Examine(path string, named bool, known []*File, opts Options) *File {
 	f := &File{Path: path, Counted: new(atomic.Pointer[Count])}
 	// The stamp comes first, so that it shows any change after the examination.
-	if f.stamp, f.Err = store.StampOf(path); f.Err != nil {
+	f.stamp, f.Err = store.StampOf(path)
+	if f.Err != nil {
 		return f
 	}
-	if f.Info, f.Err = os.Lstat(path); f.Err != nil || !f.Info.Mode().IsRegular() {
+	f.Info, f.Err = os.Lstat(path)
+	if f.Err != nil || !f.Info.Mode().IsRegular() {
 		return f
 	}
 	unchanged := func(old *File) bool { return old.Err == nil && old.stamp.Compare(f.stamp) == store.Unchanged }
@@ -82,7 +84,8 @@ func Examine(path string, named bool, known []*File, opts Options) *File {
 		return f
 	}
 	defer file.Close() // read-only
-	if f.Format, f.Err = frame.Detect(file, f.Info.Size()); f.Err != nil {
+	f.Format, f.Err = frame.Detect(file, f.Info.Size())
+	if f.Err != nil {
 		return f
 	}
 	data := opts.datasets && (named || jsonName(path))

@@ -52,7 +52,8 @@ func NewSearch(paths []string, input frame.Kind, follow bool, notify func(*notic
 		s.roots = append(s.roots, root{path, realPath(path), treeAt(path, Options{datasets: true, input: input})})
 	}
 	var err error
-	if s.logs, err = s.list(); err != nil {
+	s.logs, err = s.list()
+	if err != nil {
 		return nil, err
 	}
 	for _, log := range s.logs {

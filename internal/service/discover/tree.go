@@ -103,7 +103,8 @@ func (t *Tree) folder(name string) (f *folder, err error) {
 	}
 	now := folder{path: f.path, modified: info.ModTime(), read: time.Now(), folders: map[string]*folder{}, examined: map[string][]*File{}, managed: map[string]bool{}}
 	kind, err := inspect.DirKind(store.Local(nil, f.path))
-	if now.isLog = kind != ""; now.isLog {
+	now.isLog = kind != ""
+	if now.isLog {
 		*f = now
 		return f, nil
 	}

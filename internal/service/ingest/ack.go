@@ -23,8 +23,10 @@ func (a *Appender) acknowledge(ids []topic.ID) error {
 		if m.more {
 			continue
 		}
-		if a.acks = append(a.acks, id); m.wrapped && id != NotStored {
-			if a.Result.Wrapped++; m.continued {
+		a.acks = append(a.acks, id)
+		if m.wrapped && id != NotStored {
+			a.Result.Wrapped++
+			if m.continued {
 				a.Result.Split++
 			}
 		}

@@ -98,7 +98,8 @@ func TestFileStopsAtFailure(t *testing.T) {
 		writes, acked := 0, 0
 		fsys := vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpWrite && strings.HasSuffix(op.Path, filename.RecordsExt) {
-				if writes++; writes == 2 {
+				writes++
+				if writes == 2 {
 					return syscall.ENOSPC
 				}
 			}

@@ -265,7 +265,8 @@ func (d *Destination) openOnce(config partition.Config) error {
 			}
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			if d.opening = nil; err == nil {
+			d.opening = nil
+			if err == nil {
 				d.open = &session{t, config}
 			}
 			return err
@@ -283,7 +284,8 @@ func (d *Destination) openTarget() (_ target, err error) {
 	opts := d.opts.Log
 	if d.opts.Resident {
 		opts.NoCreate = true
-		if opts.SigningKey, err = KeyFor(d.loc, opts.SigningKey); err != nil {
+		opts.SigningKey, err = KeyFor(d.loc, opts.SigningKey)
+		if err != nil {
 			return nil, err
 		}
 	}

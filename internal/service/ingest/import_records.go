@@ -82,7 +82,8 @@ func ImportRecords(ctx context.Context, from string, to store.Location, opts Imp
 				moved++
 			}
 			if err := opts.Log.Validate.Check(items[i].data, opts.Log.MaxRecordBytes); err != nil {
-				if invalid++; first == nil {
+				invalid++
+				if first == nil {
 					first = fmt.Errorf("%s: record %d: %w", from, total+blank, err)
 				}
 			}

@@ -349,7 +349,8 @@ func (a *Appender) reject(name string, it *item) error {
 	if it.more {
 		return nil
 	}
-	if a.Result.Skipped++; a.Ack == nil {
+	a.Result.Skipped++
+	if a.Ack == nil {
 		return nil
 	}
 	a.waiting = append(a.waiting, mark{skipped: true})

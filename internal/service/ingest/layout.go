@@ -47,7 +47,8 @@ func (s *sequence) chooseLayout(t target, count int, earlier []batches.Entry) (e
 		if len(earlier) > 0 {
 			count = min(count, int(earlier[0].Layout>>layoutHashBits))
 		}
-		if s.targets, s.byKey, err = private.Of(t.Topic).Router(count); err != nil {
+		s.targets, s.byKey, err = private.Of(t.Topic).Router(count)
+		if err != nil {
 			return err
 		} else if len(s.targets) == 0 {
 			return s.fail(errLayout)

@@ -184,7 +184,8 @@ func (s *scanner) add(raw []byte, more bool) {
 		it.err = fmt.Errorf("%w: longer than %s", jsonl.ErrTooLarge, segment.Plural(uint64(s.limit), "byte"))
 	} else if s.split.Values {
 		var out []byte
-		if out, it.err = jsonl.Compact(s.compacted, raw); it.err == nil {
+		out, it.err = jsonl.Compact(s.compacted, raw)
+		if it.err == nil {
 			// If the buffer grew, earlier items keep the old one.
 			it.data, s.compacted = out[len(s.compacted):], out
 		}

@@ -133,7 +133,8 @@ func FindSymlink(loc store.Location) (link string, files int, err error) {
 			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
 				return nil // a reader may lack access to the files of groups
 			}
-			if files++; err == nil && entry.Type()&fs.ModeSymlink != 0 {
+			files++
+			if err == nil && entry.Type()&fs.ModeSymlink != 0 {
 				link, err = path, fs.SkipAll
 			}
 			return err

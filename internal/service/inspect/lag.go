@@ -40,7 +40,8 @@ func Lag(ctx context.Context, loc store.Location, logger *slog.Logger, names ...
 		if err != nil {
 			return nil, err
 		}
-		if lags[name], err = g.Lag(ctx); err != nil {
+		lags[name], err = g.Lag(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}

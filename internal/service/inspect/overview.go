@@ -87,7 +87,8 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 		}
 	} else if err == nil {
 		in := inputs[0]
-		if o.Topic, err = in.ID.Topic, add(in.Log, in.ID.Partition, ""); private.Of(in.Log).Place().Bare {
+		o.Topic, err = in.ID.Topic, add(in.Log, in.ID.Partition, "")
+		if private.Of(in.Log).Place().Bare {
 			o.Kind = KindFile
 		} else if loc.Can(store.Verification) {
 			checkpoint, auditErr := readAudit(loc)
@@ -108,7 +109,8 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 		own := rows[:g.Partitions]
 		rows = rows[g.Partitions:]
 		backlog, deadErr := BacklogOf(ctx, loc, g.Group, own)
-		if o.Groups, err = append(o.Groups, backlog), cmp.Or(err, deadErr); errors.Is(deadErr, store.ErrUnavailable) {
+		o.Groups, err = append(o.Groups, backlog), cmp.Or(err, deadErr)
+		if errors.Is(deadErr, store.ErrUnavailable) {
 			break
 		}
 		for _, row := range own {

@@ -135,7 +135,8 @@ func (m *measurer) addUnindexed(file reader.SegmentInfo) error {
 		}
 		end := position
 		for line := range bytes.Lines(buf[:n]) {
-			if end += int64(len(line)); line[len(line)-1] == '\n' {
+			end += int64(len(line))
+			if line[len(line)-1] == '\n' {
 				m.add(end - start - 1)
 				start = end
 			}

@@ -56,7 +56,8 @@ type Compression struct {
 func compressionOf(partitions ...Partition) (c Compression) {
 	for _, p := range partitions {
 		for _, s := range p.Segments {
-			if c.StoredBytes += cmp.Or(s.StoredBytes, s.Bytes); s.Compressed {
+			c.StoredBytes += cmp.Or(s.StoredBytes, s.Bytes)
+			if s.Compressed {
 				c.CompressedSegments++
 			}
 		}
@@ -195,7 +196,8 @@ func Stat(ctx context.Context, loc store.Location, opts *Options) (*Status, erro
 	}
 	s := &Status{Path: loc.String(), Streams: g == streamGauge{}, Partitions: []Partition{}}
 	var groupErr error
-	if s.Groups, groupErr = Lag(ctx, loc, o.Logger); errors.Is(groupErr, store.ErrUnavailable) {
+	s.Groups, groupErr = Lag(ctx, loc, o.Logger)
+	if errors.Is(groupErr, store.ErrUnavailable) {
 		return nil, groupErr
 	}
 	if replicas, current, err := loc.MetaReplicas(ctx); err != nil {

@@ -84,11 +84,13 @@ func (s *streamSampler) sample(now time.Time) (rows []Growth, replaced bool, err
 	ctx := context.Background()
 	before, compare := s.state, s.log != nil
 	if !compare {
-		if s.log, err = s.loc.OpenLog(ctx); err != nil {
+		s.log, err = s.loc.OpenLog(ctx)
+		if err != nil {
 			return nil, false, err
 		}
 	}
-	if s.state, err = s.log.State(ctx); errors.Is(err, partition.ErrReplaced) && compare {
+	s.state, err = s.log.State(ctx)
+	if errors.Is(err, partition.ErrReplaced) && compare {
 		s.log = nil
 		_, _, err = s.sample(now)
 		return nil, true, err

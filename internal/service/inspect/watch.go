@@ -83,7 +83,8 @@ func Watch(loc store.Location, opts *Options, notify func(path string, e Event))
 	if err != nil {
 		return nil, err
 	}
-	if w.Topic = meta != nil; !w.Topic {
+	w.Topic = meta != nil
+	if !w.Topic {
 		log, err := opts.open(loc)
 		if err != nil {
 			return nil, err
@@ -296,10 +297,12 @@ func (l *fileSampler) list(now time.Time) (replaced bool, err error) {
 // before its bytes.
 func (l *fileSampler) stat(pair segment.Pair, old watchedSegment) (s watchedSegment, err error) {
 	s.idx, err = l.store.StatIndex(pair)
-	if s.indexed = err == nil; err != nil && !errors.Is(err, fs.ErrNotExist) {
+	s.indexed = err == nil
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s, err
 	}
-	if s.rec, err = l.store.Stat(pair); err != nil {
+	s.rec, err = l.store.Stat(pair)
+	if err != nil {
 		return s, err
 	}
 	s.base, s.end = pair.Base, s.rec.Size

@@ -217,7 +217,8 @@ func CountsTable(w io.Writer, c *query.Counts, g *query.Grouping, width int) err
 				writeLine(fmt.Sprintf("… %.0f empty buckets", n))
 			}
 		}
-		if writeRow(row(i), group.Count); err != nil {
+		writeRow(row(i), group.Count)
+		if err != nil {
 			return err
 		}
 	}

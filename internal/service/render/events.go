@@ -43,7 +43,8 @@ func NewEvents(c *ui.Console, path string, size func() int64, streaming bool) *E
 		e.bar = c.Progress("read " + path)
 	}
 	if e.bar != nil {
-		if e.total = size(); !streaming || !c.Out.IsFile() {
+		e.total = size()
+		if !streaming || !c.Out.IsFile() {
 			c.Out.BeforeWrite(e.bar.Finish)
 		}
 	}
@@ -66,7 +67,8 @@ func (e *Events) Notify(event query.Event) {
 	switch event.Kind {
 	case query.Scanned:
 		const step = 1 << 20
-		if e.scanned += event.Bytes; e.scanned%step < event.Bytes {
+		e.scanned += event.Bytes
+		if e.scanned%step < event.Bytes {
 			e.bar.Set(e.scanned, e.total)
 		}
 	case query.Following:
@@ -86,7 +88,8 @@ func (e *Events) Notify(event query.Event) {
 	case query.JQMessage:
 		e.console.Report("%s: %s: %v", event.Path, RecordName(event.ID), event.Err)
 	case query.JQFailed:
-		if e.failed++; e.failed <= maxReports {
+		e.failed++
+		if e.failed <= maxReports {
 			e.console.Notices.Add(event.Notice())
 			e.console.Report("%s: %s: jq: %v", event.Path, RecordName(event.ID), event.Err)
 		}
@@ -96,7 +99,8 @@ func (e *Events) Notify(event query.Event) {
 			e.console.Notices.Add(event.Notice()) // it stands for all records of the summary
 			i, e.skipped = len(e.skipped), append(e.skipped, &skipped{Event: event})
 		}
-		if e.skipped[i].add(event); e.following {
+		e.skipped[i].add(event)
+		if e.following {
 			e.flush()
 		} else if out := e.console.Out; e.timer == nil && out.Terminal && out.Following() {
 			e.timer = time.AfterFunc(2*time.Second, func() { // the pipe may never end
@@ -112,7 +116,8 @@ func (e *Events) Notify(event query.Event) {
 func (e *Events) Finish() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.flush(); e.failed > maxReports {
+	e.flush()
+	if e.failed > maxReports {
 		e.console.Report("%s: jq failed on %s", e.path, ui.Records(e.failed))
 	}
 }

@@ -59,7 +59,8 @@ func Place(ctx context.Context, console *ui.Console, in query.Input, offset uint
 	}
 	name := fmt.Sprintf("offsets-%d-to-%d%s", span.From, span.To-1, filename.RecordsExt)
 	place := ui.Place{File: filepath.Join(dir, name), TempDir: dir}
-	if place.Position, err = copyRecords(ctx, console, in, span, offset, place.File); err != nil {
+	place.Position, err = copyRecords(ctx, console, in, span, offset, place.File)
+	if err != nil {
 		return ui.Place{}, errors.Join(err, place.Close())
 	}
 	return place, nil

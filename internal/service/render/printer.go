@@ -74,7 +74,8 @@ func (p *Printer) Print(rec *query.Record, valid bool) error {
 }
 
 func (p *Printer) print(rec *query.Record, data []byte, valid bool) (err error) {
-	if p.buf, err = p.own.append(p.buf[:0], p, p.Layout, rec, data, valid); err != nil {
+	p.buf, err = p.own.append(p.buf[:0], p, p.Layout, rec, data, valid)
+	if err != nil {
 		return &FormatError{err}
 	}
 	// One more warning names all later keys, unless the output may never end.
@@ -86,7 +87,8 @@ func (p *Printer) print(rec *query.Record, data []byte, valid bool) (err error) 
 	if !p.printed && len(p.Layout.Unmet()) > 0 {
 		p.fields = fieldstats.New(samplePaths)
 	}
-	if p.printed = true; p.fields != nil && p.fields.Records() < sampleRecords {
+	p.printed = true
+	if p.fields != nil && p.fields.Records() < sampleRecords {
 		p.fields.Add(data)
 	} else if !p.settled.Load() && p.Layout.Settled() {
 		p.settled.Store(true)
@@ -109,7 +111,8 @@ func (s *scratch) append(dst []byte, p *Printer, layout *recordfmt.Layout, rec *
 	if p.Prefix == nil {
 		return layout.Append(dst, &s.rec)
 	}
-	if s.text, err = layout.Append(s.text[:0], &s.rec); err != nil {
+	s.text, err = layout.Append(s.text[:0], &s.rec)
+	if err != nil {
 		return dst, err
 	}
 	prefix := p.Prefix(*rec)
@@ -167,7 +170,8 @@ func (p *Printer) PrintJQ(ctx context.Context, runner *jq.Runner, stored *query.
 
 // Reject reports a record that Print refused.
 func (p *Printer) Reject(rec *query.Record, err error) {
-	if p.rejected++; p.rejected <= maxReports {
+	p.rejected++
+	if p.rejected <= maxReports {
 		p.Console.Report("%s: %s: not shown: %v", p.Path, RecordName(rec.ID), err)
 	}
 }

@@ -112,7 +112,8 @@ func (r Range) extents() (extents []extent, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if e.to = info.Size; e.file == lastFile || pair.Compressed() == lastFile {
+		e.to = info.Size
+		if e.file == lastFile || pair.Compressed() == lastFile {
 			e.to = min(e.to, last+int64(length)+1) // a plain file may lack its last newline
 		}
 		extents = append(extents, e)
@@ -126,7 +127,8 @@ func scanRanges(ranges []Range, advance func(int) error) error {
 	for _, r := range ranges {
 		next := r.From
 		for rec, err := range r.Log.Range(r.From, r.To) {
-			if pending += len(rec.Data) + 1; err == nil && pending >= blockBytes {
+			pending += len(rec.Data) + 1
+			if err == nil && pending >= blockBytes {
 				err, pending = advance(pending), 0
 			}
 			if err != nil {
@@ -219,11 +221,14 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 			n -= ranges[k].To - ranges[k].From
 		}
 		t := target{log: ranges[k].Log, offset: ranges[k].From + n}
-		if t.path, t.position, t.length, err = t.log.Locate(t.offset); err != nil || ctx.Err() != nil {
+		t.path, t.position, t.length, err = t.log.Locate(t.offset)
+		if err != nil || ctx.Err() != nil {
 			return cmp.Or(context.Cause(ctx), err)
 		}
-		if t.file = files[t.path]; t.file == nil && len(files) < maxOpenFiles {
-			if t.file, err = openRecords(t.path); err != nil {
+		t.file = files[t.path]
+		if t.file == nil && len(files) < maxOpenFiles {
+			t.file, err = openRecords(t.path)
+			if err != nil {
 				return err
 			}
 			files[t.path] = t.file
@@ -237,7 +242,8 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 		return timed(func() (err error) {
 			for i, pending := 0, 0; i < len(targets) && err == nil; i++ {
 				err = read(&targets[i])
-				if pending += targets[i].length + 1; err == nil && i%256 == 255 {
+				pending += targets[i].length + 1
+				if err == nil && i%256 == 255 {
 					err, pending = advance(pending), 0
 				}
 			}

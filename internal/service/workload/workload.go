@@ -28,7 +28,8 @@ func Records() [][]byte {
 	for len(records) < Count {
 		next := make([]byte, RecordBytes)
 		for i, c := range records[len(records)-1] {
-			if next[i] = c + 1; c == 0x7f {
+			next[i] = c + 1
+			if c == 0x7f {
 				next[i] = '#'
 			}
 		}
@@ -123,7 +124,8 @@ func (s Log) Follow(n int, each func([]byte)) error {
 		if err != nil {
 			return err
 		}
-		if each(record.Data); record.Offset+1 >= uint64(n) {
+		each(record.Data)
+		if record.Offset+1 >= uint64(n) {
 			break
 		}
 	}

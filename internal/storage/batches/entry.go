@@ -38,7 +38,8 @@ var (
 func Fit(records [][]byte) int {
 	size := int64(0)
 	for i, record := range records {
-		if size += int64(len(record)) + 1; i > 0 && size > MaxBytes {
+		size += int64(len(record)) + 1
+		if i > 0 && size > MaxBytes {
 			return i
 		}
 	}

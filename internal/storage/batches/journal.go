@@ -73,7 +73,8 @@ func (j *Journal) open(flag int) error {
 	if err != nil && err != io.EOF {
 		return errors.Join(err, j.Close())
 	}
-	if j.header, err = parseHeader(b[:n]); err != nil {
+	j.header, err = parseHeader(b[:n])
+	if err != nil {
 		return errors.Join(&fs.PathError{Op: "read", Path: j.path, Err: err}, j.Close())
 	}
 	return nil
@@ -82,7 +83,8 @@ func (j *Journal) open(flag int) error {
 // Close closes the file, if it is open.
 func (j *Journal) Close() error {
 	file := j.file
-	if j.file = nil; file == nil {
+	j.file = nil
+	if file == nil {
 		return nil
 	}
 	return file.Close()

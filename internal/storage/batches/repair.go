@@ -43,7 +43,8 @@ func NewRepair(fsys vfs.FS, dir string, perm fs.FileMode) (Repair, error) {
 		return r, err
 	}
 	at := func(start int64) []byte { return b[min(int(start), len(b)):min(int(start)+EntrySize, len(b))] }
-	if r.header, err = parseHeader(at(0)); errors.Is(err, ErrDamaged) {
+	r.header, err = parseHeader(at(0))
+	if errors.Is(err, ErrDamaged) {
 		r.Damaged, r.headless = true, true
 		r.header.committed = uint32(min(len(b)/EntrySize, maxEntries))
 	} else if err != nil {
@@ -91,7 +92,8 @@ func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
 				sum.Add(record)
 			}
 		}
-		if e.Lost = sum.Sum() != e.Sum; e.Lost {
+		e.Lost = sum.Sum() != e.Sum
+		if e.Lost {
 			r.Forgotten++
 		} else {
 			r.confirmed = max(r.confirmed, r.unchecked[0]+1)

@@ -64,7 +64,8 @@ func (c *Checker) Uncovered(size int64) int64 { return max(0, size-c.covered-c.s
 func (c *Checker) Advance(position int64) (err error) {
 	for {
 		for ; len(c.queue) == 0 && c.read < c.file.entries; c.read += pageEntries {
-			if c.queue, err = c.file.read(c.read, pageEntries); err != nil {
+			c.queue, err = c.file.read(c.read, pageEntries)
+			if err != nil {
 				return err
 			}
 			c.Damaged = c.Damaged || int64(len(c.queue)) < min(pageEntries, c.file.entries-c.read)

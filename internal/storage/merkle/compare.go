@@ -20,7 +20,8 @@ func (t *Tree) FirstChanged(leaves iter.Seq2[tlog.Hash, error], start, from, end
 		if err != nil || next == end {
 			return 0, 0, err
 		}
-		if next++; next <= first {
+		next++
+		if next <= first {
 			continue
 		}
 		if tile = append(tile, leaf[:]...); next == end || next == t.tileStart(next) {

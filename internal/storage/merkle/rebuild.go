@@ -211,7 +211,8 @@ func (r *Rebuild) derive(tree *Tree, files []HashFile, use func(f HashFile, entr
 		return nil
 	}
 	add := func(level int, hash tlog.Hash) error {
-		if s.push(level, hash); len(s.levels[level]) < rebuildBytes {
+		s.push(level, hash)
+		if len(s.levels[level]) < rebuildBytes {
 			return nil
 		}
 		return flush()

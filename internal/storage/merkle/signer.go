@@ -231,18 +231,22 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	}
 	c.Time = now()
 	c.Marks = s.Policy().marks(&c)
-	if c.Root, err = s.root(c.Size); err != nil {
+	c.Root, err = s.root(c.Size)
+	if err != nil {
 		return err
 	}
-	if c.PlainSignature, err = s.key.signPlain(&c); err != nil {
+	c.PlainSignature, err = s.key.signPlain(&c)
+	if err != nil {
 		return err
 	}
 	if c.Size >= TileWidth {
-		if c.TileRoot, err = s.root(c.Size - c.Size%TileWidth); err != nil {
+		c.TileRoot, err = s.root(c.Size - c.Size%TileWidth)
+		if err != nil {
 			return err
 		}
 	}
-	if c.Note, err = note.Sign(&note.Note{Text: c.text()}, append(cosigners, s.key.signer)...); err != nil {
+	c.Note, err = note.Sign(&note.Note{Text: c.text()}, append(cosigners, s.key.signer)...)
+	if err != nil {
 		return err
 	}
 	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, filename.Checkpoint), c.Note, s.perm); err != nil {
@@ -263,7 +267,8 @@ func (s *Signer) root(size int64) (tlog.Hash, error) {
 		hashes = make([]tlog.Hash, len(indexes))
 		for i, index := range indexes {
 			tile := tlog.TileForIndex(TileHeight, index)
-			if hashes[i], err = tlog.HashFromTile(tile, s.levels[tile.L], index); err != nil {
+			hashes[i], err = tlog.HashFromTile(tile, s.levels[tile.L], index)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -35,7 +35,8 @@ func (t *Trusted) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
 	hashes := make([]tlog.Hash, len(indexes))
 	for i, index := range indexes {
 		var err error
-		if hashes[i], err = t.Hash(tlog.SplitStoredHashIndex(index)); err != nil {
+		hashes[i], err = t.Hash(tlog.SplitStoredHashIndex(index))
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -66,7 +67,8 @@ func (t *Trusted) fullTile(level int, number int64) *tile {
 	}
 	loaded := &tile{number: number}
 	var want tlog.Hash
-	if want, loaded.err = t.Hash((level+1)*TileHeight, number); loaded.err == nil {
+	want, loaded.err = t.Hash((level+1)*TileHeight, number)
+	if loaded.err == nil {
 		loaded = t.load(level, number, TileWidth)
 	}
 	if loaded.err == nil && loaded.rows[TileHeight][0] != want {

@@ -159,10 +159,12 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	if c.fold == nil {
 		c.fold = time.AfterFunc(foldAfter, c.foldInBackground)
 	}
-	if c.open.journal, err = fsys.Open(c.place.Journal(), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0); err != nil {
+	c.open.journal, err = fsys.Open(c.place.Journal(), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0)
+	if err != nil {
 		return err
 	}
-	if c.open.journalInfo, err = c.open.journal.Stat(); err != nil {
+	c.open.journalInfo, err = c.open.journal.Stat()
+	if err != nil {
 		return err
 	}
 	// The process that made either name may have been killed before it synced the directory.

@@ -140,7 +140,8 @@ func Import(p Place, perm fs.FileMode, all []Flat, check func(partition int, nex
 			return nil, fmt.Errorf("group %s: two offsets for %s", group, key)
 		}
 		e := Entry{Next: one.Next()}
-		if e.Check, err = check(one.Partition, e.Next); err != nil {
+		e.Check, err = check(one.Partition, e.Next)
+		if err != nil {
 			return nil, fmt.Errorf("group %s: %w", group, err)
 		}
 		entries[group][key] = e

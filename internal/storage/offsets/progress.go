@@ -117,10 +117,12 @@ func (d decoder) pairs(high uint64) (all [][2]uint64, err error) {
 		if err := d.delim('['); err != nil {
 			return nil, err
 		}
-		if pair[0], err = number[uint64](d, 0, MaxNext-1); err != nil {
+		pair[0], err = number[uint64](d, 0, MaxNext-1)
+		if err != nil {
 			return nil, err
 		}
-		if pair[1], err = number[uint64](d, 1, high); err != nil {
+		pair[1], err = number[uint64](d, 1, high)
+		if err != nil {
 			return nil, err
 		}
 		if err := d.delim(']'); err != nil {

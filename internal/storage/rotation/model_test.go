@@ -62,7 +62,8 @@ func (c *client) read(n int) {
 			require.NoError(c.t, err)
 		}
 		if line := string(firstLine(buf[:size])); line != "" {
-			if c.at += int64(len(line)); line[0] != '#' {
+			c.at += int64(len(line))
+			if line[0] != '#' {
 				c.got = append(c.got, strings.TrimSpace(strings.Split(line, " ")[0]))
 			}
 			n--
@@ -243,7 +244,8 @@ func (m *model) planRotation() {
 		})
 		m.then(func() {
 			m.must(m.out.Truncate(0))
-			if m.window = false; !m.holes {
+			m.window = false
+			if !m.holes {
 				m.end = 0
 			}
 			m.begin()

@@ -162,7 +162,8 @@ func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 	if regular := slices.IndexFunc(whole, func(s *Sibling) bool { return !s.lone() }); regular >= 0 && !stays() {
 		whole = filter(whole, func(s *Sibling) bool { return !s.lone() || isPrefix(whole[regular], s) })
 	}
-	if r.at = cmp.Or(l.oldestOriginal(whole), l.oldestOriginal(short)); r.at == nil || p.is(r.at) {
+	r.at = cmp.Or(l.oldestOriginal(whole), l.oldestOriginal(short))
+	if r.at == nil || p.is(r.at) {
 		return r, versions
 	}
 	// If only a header identifies the file, a later one can be mistaken for it. So can a changed predecessor.

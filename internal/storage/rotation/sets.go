@@ -28,7 +28,8 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 				}
 			}
 		}
-		if s.Path = name; base == "" || apart(base) || apart(name) || apart(plain) {
+		s.Path = name
+		if base == "" || apart(base) || apart(name) || apart(plain) {
 			sets[name] = []string{name}
 		} else if plain == name || !exists(plain) {
 			rotated[base] = append(rotated[base], s)

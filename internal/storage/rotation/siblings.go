@@ -49,10 +49,12 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 			return err
 		}
 		l := &listing{path: path, renamed: func(inode uint64) *Sibling { return findInode(fsys, path, inode) }}
-		if l.current, err = describe(fsys, path, false); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		l.current, err = describe(fsys, path, false)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if l.files, err = list(fsys, path); err != nil {
+		l.files, err = list(fsys, path)
+		if err != nil {
 			return err
 		}
 		// The current file is among them if path is a link.
@@ -110,7 +112,8 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 			}
 			s.Path = filepath.Join(dir, name)
 			// A link is not followed, because it could lead to any file.
-			if s.Info, err = fsys.Lstat(s.Path); errors.Is(err, fs.ErrNotExist) || errors.Is(err, vfs.ErrLink) {
+			s.Info, err = fsys.Lstat(s.Path)
+			if errors.Is(err, fs.ErrNotExist) || errors.Is(err, vfs.ErrLink) {
 				continue
 			} else if err != nil {
 				return nil, err
@@ -157,7 +160,8 @@ func findInode(fsys vfs.FS, path string, inode uint64) *Sibling {
 			continue
 		}
 		s := &Sibling{Path: filepath.Join(dir, name)}
-		if s.Info, err = fsys.Lstat(s.Path); err == nil && s.Info.Ino == inode && s.Info.Mode.IsRegular() {
+		s.Info, err = fsys.Lstat(s.Path)
+		if err == nil && s.Info.Ino == inode && s.Info.Mode.IsRegular() {
 			s.attach(fsys)
 			return s
 		}

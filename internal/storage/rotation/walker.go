@@ -168,7 +168,8 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker, err error) {
 	s := &Sibling{Path: path}
 	s.content = &content{load: func(off, n int64) ([]byte, int64, error) { return s.readFrom(blob, off, n) }}
-	if s.Info, err = blob.Stat(); err == nil {
+	s.Info, err = blob.Stat()
+	if err == nil {
 		s.head()
 		hole := s.hole
 		err = examine(fsys, path, func(l *listing) error {

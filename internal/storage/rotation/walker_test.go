@@ -97,7 +97,8 @@ func TestLateWriteIsReportedOnce(t *testing.T) {
 			c.read(-1)
 			m.must(m.fsys.Rename("app.log", "app.log.1"))
 			m.put("app.log", []byte("new\n"), time.Now())
-			if c.read(-1); stopped {
+			c.read(-1)
+			if stopped {
 				c.stop()
 			}
 			time.Sleep(time.Minute)

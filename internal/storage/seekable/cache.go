@@ -143,7 +143,8 @@ func (c *frameCache) markRead(f *frame) {
 }
 
 func (f *frame) unref() {
-	if f.refs--; f.refs == 0 && max(cap(f.stored), cap(f.content)) <= 2*FrameBytes {
+	f.refs--
+	if f.refs == 0 && max(cap(f.stored), cap(f.content)) <= 2*FrameBytes {
 		idleBuffers.Put(f.buffers)
 	}
 }

@@ -89,7 +89,8 @@ func TestSampleLog(t *testing.T) {
 	require.GreaterOrEqual(t, len(content), 8*file.Len())
 
 	cmd := exec.Command("zstdcat")
-	if cmd.Stdin = &file; cmd.Err == nil {
+	cmd.Stdin = &file
+	if cmd.Err == nil {
 		out, err := cmd.Output()
 		require.NoError(t, err)
 		require.True(t, bytes.Equal(content, out))

@@ -49,10 +49,12 @@ type Active struct {
 func openActive(fsys vfs.FS, pair Pair, end int64, n uint64) (*Active, error) {
 	a := &Active{Pair: pair, fsys: fsys, end: end, idxEnd: int64(n+1) * index.EntrySize}
 	var err error
-	if a.rec, a.recInfo, err = openAppend(fsys, pair.Records); err != nil {
+	a.rec, a.recInfo, err = openAppend(fsys, pair.Records)
+	if err != nil {
 		return nil, err
 	}
-	if a.idx, a.idxInfo, err = openAppend(fsys, pair.Index); err != nil {
+	a.idx, a.idxInfo, err = openAppend(fsys, pair.Index)
+	if err != nil {
 		return nil, errors.Join(err, a.rec.Close())
 	}
 	if err := a.Check(0); err != nil {
@@ -211,7 +213,8 @@ func (a *Active) Publish(ends []int64) (k int, err error) {
 		a.scratch = index.AppendEntry(a.scratch, end)
 	}
 	n, err := a.idx.Write(a.scratch[a.marked:])
-	if n += a.marked; n >= index.EntrySize {
+	n += a.marked
+	if n >= index.EntrySize {
 		a.marked = 0
 	}
 	if err == nil {

@@ -201,10 +201,12 @@ func (c *chain) finishRoll() error {
 // another program, and stay.
 func RemoveEmpty(fsys vfs.FS, pair Pair) (err error) {
 	f := Files{Pair: pair}
-	if f.HasRecords, err = exists(fsys, pair.Records); err != nil {
+	f.HasRecords, err = exists(fsys, pair.Records)
+	if err != nil {
 		return err
 	}
-	if f.HasIndex, err = exists(fsys, pair.Index); err != nil {
+	f.HasIndex, err = exists(fsys, pair.Index)
+	if err != nil {
 		return err
 	}
 	used, err := HasContent(fsys, f)

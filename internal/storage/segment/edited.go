@@ -213,7 +213,8 @@ func (e *edit) compare(saved vfs.Info) (stale bool, err error) {
 
 	from := e.size - int64(len(e.memory))
 	e.log, e.known = spliced{a.rec, from, e.memory}, e.recentAt
-	if e.common, err = firstDifference(a.rec, e.log, from, min(saved.Size, e.size)); err != nil {
+	e.common, err = firstDifference(a.rec, e.log, from, min(saved.Size, e.size))
+	if err != nil {
 		return false, err
 	}
 	// Lines written since the last check have landed after the editor's text. If they

@@ -42,7 +42,8 @@ var errUnfinished = errors.New(Unfinished)
 // durable, it syncs the mark. Publish completes the mark, and Withdraw removes it.
 func (a *Active) Announce(first uint64, lines []byte, count int, durable bool) (Intent, error) {
 	n, err := a.idx.Write(make([]byte, markBytes))
-	if a.marked = n; err != nil {
+	a.marked = n
+	if err != nil {
 		return Intent{}, err
 	}
 	// Published records cannot be withdrawn, so the disk must not fill up among their entries.
@@ -95,7 +96,8 @@ func (in Intent) Predict(h *Handle, recSize int64, meta *Meta) (o Outcome, err e
 		return o, nil
 	}
 	s := surveyor{pair: h.Pair, rec: h.Rec, idx: h.Idx, meta: meta, intent: in}
-	if s.recSize = recSize; h.Idx != nil {
+	s.recSize = recSize
+	if h.Idx != nil {
 		info, err := h.Idx.Stat()
 		if err != nil {
 			return o, err

@@ -217,7 +217,8 @@ func TestRecoverReplacedBeforeTheCut(t *testing.T) {
 	opens := 0
 	_, _, _, err := recoverState(vfstest.NewFault(mem, func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpOpen && op.Path == name {
-			if opens++; opens == 2 {
+			opens++
+			if opens == 2 {
 				return vfs.ReplaceFile(mem, name, []byte(saved), 0o600)
 			}
 		}

@@ -215,7 +215,8 @@ func (r *recovery) truncateTail() error {
 	}
 	defer rec.Close()
 	r.report.TornBytes, r.report.TornWhy = f.recSize-f.end.pos, f.bad.Error()
-	if r.report.TornPath, err = Quarantine(r.fsys, r.pair, rec, f.end.pos, f.recSize, r.opts.Perm); err != nil {
+	r.report.TornPath, err = Quarantine(r.fsys, r.pair, rec, f.end.pos, f.recSize, r.opts.Perm)
+	if err != nil {
 		return err
 	}
 	if err := r.unchanged(rec, f.recSize); err != nil {
@@ -293,7 +294,8 @@ func (r *recovery) saveMeta() error {
 		}
 		// A watermark may lag, as it does while a writer runs. The writer that filled the
 		// disk could not save its last one, and a trim must still be able to open the log.
-		if m.Synced.Position = old.Synced.Position; m != *old {
+		m.Synced.Position = old.Synced.Position
+		if m != *old {
 			return err
 		}
 		r.report.warn("the durable watermark was not updated", err)

@@ -54,16 +54,19 @@ func (a *Active) Next(base uint64, locks *Locks) (*Active, error) {
 // create creates both files. The index comes first, so that a records file never exists
 // without one.
 func (a *Active) create(old *Active) (err error) {
-	if a.idx, err = makeIndex(vfs.Like(a.fsys, old.Index), a.Pair); err != nil {
+	a.idx, err = makeIndex(vfs.Like(a.fsys, old.Index), a.Pair)
+	if err != nil {
 		return err
 	}
-	if a.idxInfo, err = a.idx.Stat(); err != nil {
+	a.idxInfo, err = a.idx.Stat()
+	if err != nil {
 		return err
 	}
 	if err := errors.Join(removeChecksums(a.fsys, a.Pair), DiscardSearch(a.fsys, a.Pair)); err != nil {
 		return err
 	}
-	if a.rec, err = vfs.Like(a.fsys, old.Records).Open(a.Records, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0); err != nil {
+	a.rec, err = vfs.Like(a.fsys, old.Records).Open(a.Records, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0)
+	if err != nil {
 		return err
 	}
 	a.recInfo, err = a.rec.Stat()

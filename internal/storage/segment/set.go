@@ -190,10 +190,12 @@ func (s Set) Open(p Pair) (h *Handle, err error) {
 func (s Set) open(p Pair, records string) (*Handle, error) {
 	h := &Handle{Pair: p}
 	var err error
-	if h.Rec, h.RecInfo, err = vfs.OpenRegular(s.FS, records); err != nil {
+	h.Rec, h.RecInfo, err = vfs.OpenRegular(s.FS, records)
+	if err != nil {
 		return nil, err
 	}
-	if h.Idx, h.IdxInfo, err = s.OpenIndex(p); ignoreMissing(err) != nil {
+	h.Idx, h.IdxInfo, err = s.OpenIndex(p)
+	if ignoreMissing(err) != nil {
 		return nil, errors.Join(err, h.Rec.Close())
 	}
 	return h, nil

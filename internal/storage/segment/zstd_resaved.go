@@ -66,7 +66,8 @@ func (r Resaved) Preview() (_ *Handle, err error) {
 	if err := r.decode(func(content io.Reader) error { return seekable.Compress(file, content) }); err != nil {
 		return nil, err
 	}
-	if h.RecInfo.Size, err = file.Seek(0, io.SeekCurrent); err != nil {
+	h.RecInfo.Size, err = file.Seek(0, io.SeekCurrent)
+	if err != nil {
 		return nil, err
 	}
 	z := &zstdBlob{file: h.Rec, h: h}

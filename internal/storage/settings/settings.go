@@ -80,15 +80,18 @@ func (c *Values) Set(s Mask, text string) (err error) {
 		case *time.Duration:
 			*v, err = human.ParseAge(text)
 		case *uint64:
-			if *v, err = strconv.ParseUint(text, 10, 64); err != nil {
+			*v, err = strconv.ParseUint(text, 10, 64)
+			if err != nil {
 				err = fmt.Errorf("%q is not a number of records", text)
 			}
 		case *int:
-			if *v, err = strconv.Atoi(text); err != nil || *v < 0 {
+			*v, err = strconv.Atoi(text)
+			if err != nil || *v < 0 {
 				err = fmt.Errorf("%q is not a number of segments", text)
 			}
 		case *bool:
-			if *v, err = strconv.ParseBool(text); err != nil {
+			*v, err = strconv.ParseBool(text)
+			if err != nil {
 				err = fmt.Errorf("%q is not true or false", text)
 			}
 		}

@@ -84,7 +84,8 @@ func DirMode(perm fs.FileMode) fs.FileMode {
 // takeExisting locks l.locked, and checks that the next process to lock that path will
 // meet this lock.
 func (l *fileLock) takeExisting() (err error) {
-	if l.lock, err = l.fs.Lock(l.locked); err != nil {
+	l.lock, err = l.fs.Lock(l.locked)
+	if err != nil {
 		return err
 	}
 	if err := l.check(); err != nil {
@@ -105,7 +106,8 @@ func (l *fileLock) takeFile() (err error) {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return errors.Join(err, l.fs.Remove(temp))
 	}
-	if l.lock, err = l.fs.Lock(temp); err != nil {
+	l.lock, err = l.fs.Lock(temp)
+	if err != nil {
 		return err
 	}
 	if err = l.fs.Rename(temp, l.name); err != nil {

@@ -22,7 +22,8 @@ type basis struct {
 // newBasis describes the log that the search has read. files were stamped before that.
 func (s *Search) newBasis(files []Stamped) (b basis, err error) {
 	b = basis{files: files, end: s.End}
-	if b.last, err = s.back(s.End, 1); err == nil {
+	b.last, err = s.back(s.End, 1)
+	if err == nil {
 		b.check, err = s.checkAt(b.last)
 	}
 	return b, err

@@ -59,7 +59,8 @@ func (s *Search) checkLog() error {
 	known := s.Checked.Load()
 	// A plain file is sampled by position, so its check cannot continue at a key.
 	reuse := known != nil && known.orderKey == key && (!s.Plain || known.end == s.End) && s.extends(&known.basis, files)
-	if s.untimed = s.untimed || reuse && known.untimed; reuse && known.end == s.End {
+	s.untimed = s.untimed || reuse && known.untimed
+	if reuse && known.end == s.End {
 		return nil
 	}
 	var o Order

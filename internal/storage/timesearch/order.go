@@ -29,7 +29,8 @@ func (o *Order) Add(key uint64, t time.Time) (distance uint64, late bool) {
 	switch {
 	case len(o.peaks) == 0 || t.After(o.Last):
 		o.Last = t
-		if o.peaks = append(o.peaks, stamp{key, t}); len(o.peaks) > maxPeaks {
+		o.peaks = append(o.peaks, stamp{key, t})
+		if len(o.peaks) > maxPeaks {
 			o.thin()
 		}
 	case t.Before(o.Last):

@@ -30,13 +30,15 @@ func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 			return nil
 		}
 		err := s.survey(keep, save)
-		if s.Damaged = err == errUnreadable; s.Damaged {
+		s.Damaged = err == errUnreadable
+		if s.Damaged {
 			s.found, err = nil, nil
 		}
 		s.surveyed, s.Notes.Zoned = !s.Damaged, !s.Damaged && s.Notes.Zones != nil
 		return err
 	}
-	if s.small, err = s.Log.Small(); err != nil {
+	s.small, err = s.Log.Small()
+	if err != nil {
 		return err
 	}
 	if indexed := s.Notes.Zones != nil; s.small || indexed || s.Scan {
@@ -45,13 +47,15 @@ func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 		}
 	}
 	// By position, an exact check of the slack would need offsets.
-	if s.Scan = s.Scan || s.small && s.File != nil; s.Scan {
+	s.Scan = s.Scan || s.small && s.File != nil
+	if s.Scan {
 		return nil
 	}
 	if err = s.checkLog(); err == nil {
 		err = binary()
 	}
-	if _, s.Scan = errors.AsType[*unorderedError](err); !s.Scan {
+	_, s.Scan = errors.AsType[*unorderedError](err)
+	if !s.Scan {
 		s.Notes.Assumed = s.Notes.Assumed || err == nil && !s.small && !s.stated && !fresh
 		return err
 	}

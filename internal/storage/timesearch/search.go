@@ -157,7 +157,8 @@ func (s *Search) boundary(t time.Time) (uint64, error) {
 // two boundaries are read.
 func (s *Search) search() (err error) {
 	at := s.Start
-	if s.inRange = s.Since.IsZero(); !s.inRange {
+	s.inRange = s.Since.IsZero()
+	if !s.inRange {
 		if at, err = s.boundary(s.Since); err != nil {
 			return err
 		}

@@ -71,7 +71,8 @@ func (s *Search) survey(keep int, save bool) error {
 	next := &Surveyed{field: s.Field, byBytes: s.File != nil}
 	if save {
 		var err error
-		if next.files, err = s.Log.Files(); err != nil {
+		next.files, err = s.Log.Files()
+		if err != nil {
 			return err
 		}
 		zones = s.savedZones(next)
@@ -95,7 +96,8 @@ func (s *Search) survey(keep int, save bool) error {
 			return errUnreadable
 		}
 		if z := p.known; z != nil && !z.Dated && !save {
-			if tally.mixed += z.To - z.From; !p.read {
+			tally.mixed += z.To - z.From
+			if !p.read {
 				tally.unread += z.To - z.From
 			}
 		}
@@ -111,7 +113,8 @@ func (s *Search) survey(keep int, save bool) error {
 			}
 		}
 		for _, r := range p.runs {
-			if tally.add(r.kind, int(r.side), group{n: r.n, key: r.key}); r.kind <= Number {
+			tally.add(r.kind, int(r.side), group{n: r.n, key: r.key})
+			if r.kind <= Number {
 				timed = true
 				cross(r.key, int(r.side))
 			}
@@ -133,7 +136,8 @@ func (s *Search) survey(keep int, save bool) error {
 	cross(s.End, 1)
 	if len(next.zones) > len(zones) && !s.Log.Changed() { // later searches must meet a change too
 		var err error
-		if next.basis, err = s.newBasis(next.files); err == nil { // otherwise the next search reads the log again
+		next.basis, err = s.newBasis(next.files)
+		if err == nil { // otherwise the next search reads the log again
 			s.Surveyed.Store(next)
 		}
 	}
@@ -198,7 +202,8 @@ func (s *Search) pieces(zones []Zone) (pieces []piece) {
 // readPiece reads p, if necessary, into out. It runs concurrently.
 func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 	p.runs, p.zones = out.runs[:0], out.zones[:0]
-	if *out = p; !p.read {
+	*out = p
+	if !p.read {
 		return
 	}
 	w := &Search{Range: s.Range, Config: s.Config, ctx: ctx}
@@ -206,7 +211,8 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 	w.untimed = true // spares walk its own test of each record
 	from, err := w.align(p.From, s.End)
 	to, err2 := w.align(p.To, s.End)
-	if out.err = errors.Join(err, err2); out.err != nil {
+	out.err = errors.Join(err, err2)
+	if out.err != nil {
 		return
 	}
 	var z *Zone
@@ -221,7 +227,8 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 		}
 		next, z.To, size = p.To, p.To, size+len(p.data)+1
 		kind, side := KindOf(p.data, s.Field, p.time, p.timed, p.rivaled), int8(0)
-		if z.Dated = z.Dated && kind == Dated; kind != blank {
+		z.Dated = z.Dated && kind == Dated
+		if kind != blank {
 			z.lines[kind].add(group{n: 1, key: p.From})
 		}
 		if p.timed {

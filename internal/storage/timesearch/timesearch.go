@@ -176,7 +176,8 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 			if s.File != nil {
 				p.Span = Span{uint64(positions[i]), min(uint64(end), s.End)}
 			}
-			if p.time, p.timed, p.rivaled, err = s.Origins.ReadTime(p.data, s.Field, positions[i]); err != nil {
+			p.time, p.timed, p.rivaled, err = s.Origins.ReadTime(p.data, s.Field, positions[i])
+			if err != nil {
 				return err
 			}
 			s.untimed = s.untimed || p.rivaled || !jsonl.Plausible(p.time) || Dated.Within(p.data, s.Field, p.time, s.Since, s.Until) == Day

@@ -104,7 +104,8 @@ func (t *Tally) add(kind Kind, side int, g group) {
 	if kind == blank {
 		return
 	}
-	if t.all[kind].add(g); kind > Number {
+	t.all[kind].add(g)
+	if kind > Number {
 		t.run[kind].add(g)
 		t.inRun = true
 	} else {
@@ -259,13 +260,15 @@ func (s *Search) noteDoubt(t *Tally, sampled bool) error {
 	t.Reach(s.Side(Never))
 	d := t.Doubt()
 	var err error
-	if d.Sampled = sampled; d.Matters {
+	d.Sampled = sampled
+	if d.Matters {
 		err = s.walk(d.key, s.reach(d.key, 1), true, func(p probe) bool {
 			d.Example = bytes.Clone(p.data)
 			return false
 		})
 	}
-	if s.Notes.Doubt = d; isTrimmed(err) {
+	s.Notes.Doubt = d
+	if isTrimmed(err) {
 		s.Notes.Doubt.Matters, err = false, nil
 	}
 	return err

@@ -51,7 +51,8 @@ func Load(path string) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if c.stateFile = cmp.Or(c.stateFile, abs+filename.AlertStateExt); !filepath.IsAbs(c.stateFile) {
+	c.stateFile = cmp.Or(c.stateFile, abs+filename.AlertStateExt)
+	if !filepath.IsAbs(c.stateFile) {
 		c.stateFile = filepath.Join(filepath.Dir(abs), c.stateFile)
 	}
 	if slices.Contains(c.files, c.stateFile) || filepath.Ext(c.stateFile) != filename.AlertStateExt {

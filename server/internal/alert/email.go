@@ -66,7 +66,8 @@ func newEmail(s *emailSpec, l *loader) (*email, error) {
 	case len(s.To) == 0:
 		return nil, errors.New("to must list at least one address")
 	}
-	if e.from, err = mail.ParseAddress(s.From); err != nil {
+	e.from, err = mail.ParseAddress(s.From)
+	if err != nil {
 		return nil, fmt.Errorf("from: %q is not an address, such as jlq@example.com", s.From)
 	}
 	for _, text := range s.To {
@@ -78,11 +79,13 @@ func newEmail(s *emailSpec, l *loader) (*email, error) {
 	}
 	e.pending = e.to
 	if s.PasswordFile != "" {
-		if e.password, err = l.read("password_file", s.PasswordFile); err != nil {
+		e.password, err = l.read("password_file", s.PasswordFile)
+		if err != nil {
 			return nil, err
 		}
 	}
-	if e.tls, err = l.tlsConfig(s.CAFile); err != nil {
+	e.tls, err = l.tlsConfig(s.CAFile)
+	if err != nil {
 		return nil, err
 	}
 	e.tls.ServerName = host

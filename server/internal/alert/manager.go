@@ -174,7 +174,8 @@ func (m *Manager) Update(ctx context.Context, now time.Time, logs []Log, outage 
 				save = true
 			}
 		}
-		if w.alerts, w.live = next, outage == nil; w.live {
+		w.alerts, w.live = next, outage == nil
+		if w.live {
 			w.measured, save = now, save || w.measured.IsZero()
 		}
 		if len(w.alerts) == 0 && !w.warned {
@@ -194,7 +195,8 @@ func (w *watch) measure(ctx context.Context, now, deadline time.Time, logs []Log
 		next[id] = w.measureLog(ctx, now, deadline, w.alerts[id], Log{Err: outage})
 	}
 	for _, l := range logs {
-		if failed[l.Name] = l.Err; w.Group == "" && match(w.Log, l.Name) {
+		failed[l.Name] = l.Err
+		if w.Group == "" && match(w.Log, l.Name) {
 			e, known := w.alerts[groupID{log: l.Name}]
 			// All records of a log that appears are new, unless it is the old file of another.
 			if !known && !w.measured.IsZero() && !slices.ContainsFunc(logs, func(o Log) bool { return l.Kind == inspect.KindFile && rotation.Holds(l.Name, o.Name) }) {

@@ -59,7 +59,8 @@ func (p *progress) readPartitions(ctx context.Context, l Log, s *query.Source, q
 		to := from
 		if from.Offset < end {
 			to.Offset = min(end, from.Offset+1+uint64(float64(stepBytes)*float64(e.Next-e.Start)/float64(e.Bytes+1)))
-			if to.Check, err = private.Of(log).CheckBefore(to.Offset); err != nil {
+			to.Check, err = private.Of(log).CheckBefore(to.Offset)
+			if err != nil {
 				return err
 			}
 			q.Range = query.Range{From: query.Bound{Kind: query.AtOffset, N: from.Offset}, To: query.Bound{Kind: query.AtOffset, N: to.Offset}}

@@ -64,14 +64,16 @@ func newRule(s ruleSpec, receivers map[string]receiver) (r rule, err error) {
 		return r, fmt.Errorf("where: %w", err)
 	}
 	if s.MaxLag != nil {
-		if r.MaxLag = *s.MaxLag; r.MaxLag == 0 {
+		r.MaxLag = *s.MaxLag
+		if r.MaxLag == 0 {
 			return r, errors.New("max_lag must be at least 1, because every new record is briefly unconsumed")
 		}
 	}
 	ages := []*time.Duration{&r.maxAge, &r.window, &r.maxSilence}
 	for i, text := range []*string{s.MaxAge, s.Window, s.MaxSilence} {
 		key := []string{"max_age", "window", "max_silence"}[i]
-		if *ages[i], err = human.ParseAge(*cmp.Or(text, new("0s"))); err != nil {
+		*ages[i], err = human.ParseAge(*cmp.Or(text, new("0s")))
+		if err != nil {
 			return r, fmt.Errorf("%s: %w", key, err)
 		} else if text != nil && *ages[i] == 0 {
 			return r, fmt.Errorf("%s must be more than 0; omit it for no limit", key)

@@ -199,7 +199,8 @@ func TestLokiReservesItsBuffers(t *testing.T) {
 	} {
 		l, out, reserved := &loki{req: new(http.Request)}, pushEvents(), 0
 		out.Reserve = func(n int) error {
-			if reserved += n; reserved > limit {
+			reserved += n
+			if reserved > limit {
 				return full
 			}
 			return nil

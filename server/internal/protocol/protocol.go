@@ -76,7 +76,8 @@ func (e *Events) Refuse(reason string) error {
 
 func (e *Events) next() error {
 	const step = 64 // saves an atomic operation for each event
-	if e.Count++; e.Count%step == 1 {
+	e.Count++
+	if e.Count%step == 1 {
 		return e.Reserve(step * Overhead)
 	}
 	return nil

@@ -202,7 +202,8 @@ func fields(ctx context.Context, args []string) (paths []string) {
 		for _, r := range []*reader.Reader{log.Reader(reader.Earliest), log.Tail(sampleRecords)} {
 			n := 0
 			for rec, err := range r.Records() {
-				if n++; err != nil || n > sampleRecords || ctx.Err() != nil {
+				n++
+				if err != nil || n > sampleRecords || ctx.Err() != nil {
 					break
 				}
 				if data := jsonl.SkipBOM(rec.Data); jsonl.CheckStrict(data, maxRecordBytes) == nil {

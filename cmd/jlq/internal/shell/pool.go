@@ -76,7 +76,8 @@ func (p *Pool) Consume(ctx context.Context, m *group.Member, messages func(conte
 				break
 			}
 			p.mu.Lock()
-			if p.running++; p.Idle != nil {
+			p.running++
+			if p.Idle != nil {
 				p.Idle.Stop()
 			}
 			p.unfinished[recordID{msg.Partition(), msg.Offset}] = true
@@ -151,7 +152,8 @@ func (p *Pool) process(ctx context.Context, stop context.CancelCauseFunc, msg *g
 
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.running--; p.running == 0 && p.Idle != nil {
+	p.running--
+	if p.running == 0 && p.Idle != nil {
 		p.Idle.Start()
 	}
 	if errors.Is(err, ErrCannotRun) {

@@ -167,7 +167,8 @@ func (n *node) subset(rng *rand.Rand) []byte {
 			if _, ok := keep[s]; !ok {
 				keep[s] = rng.IntN(left[s] + 1)
 			}
-			if keep[s]--; keep[s] >= 0 {
+			keep[s]--
+			if keep[s] >= 0 {
 				b = part.apply(b)
 			}
 		}

@@ -71,7 +71,8 @@ func parseRule(words []string) (*rule, error) {
 		return nil, fmt.Errorf("%q: no such operation", r.op)
 	}
 	var err error
-	if r.left, err = strconv.Atoi(words[1]); err != nil {
+	r.left, err = strconv.Atoi(words[1])
+	if err != nil {
 		return nil, err
 	}
 	if len(words) < 3 {

@@ -128,7 +128,8 @@ func (r *Runner) try(ctx context.Context, t *tree, m *Mutant, c *controls) Resul
 	begun := time.Now()
 	err := t.with(m, func() {
 		for _, test := range m.Kills {
-			if res.Outcome, res.Err = r.kill(ctx, t, test, c, &res.Late); res.Outcome != Killed {
+			res.Outcome, res.Err = r.kill(ctx, t, test, c, &res.Late)
+			if res.Outcome != Killed {
 				return
 			}
 		}

@@ -60,7 +60,8 @@ var (
 // build returns the path of the program.
 func (p *program) build() (string, error) {
 	p.once.Do(func() {
-		if p.dir, p.err = os.MkdirTemp("", "jlq-power"); p.err != nil {
+		p.dir, p.err = os.MkdirTemp("", "jlq-power")
+		if p.err != nil {
 			return
 		}
 		cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(p.dir, "program"), ".")

@@ -149,7 +149,8 @@ func (l screenLine) trim() screenLine {
 	l = slices.Clone(l)
 	for len(l) > 0 {
 		last := &l[len(l)-1]
-		if last.text = strings.TrimRight(last.text, " "); last.text != "" {
+		last.text = strings.TrimRight(last.text, " ")
+		if last.text != "" {
 			break
 		}
 		l = l[:len(l)-1]
