@@ -25,7 +25,7 @@ func (p *Partition) recoverChain(chain []segment.Files, opts segment.RecoverOpti
 		return nil, 0, RecoveryReport{}, err
 	}
 	opts.Intent, opts.Void = j.Intent(), j.Abort
-	a, next, report, err := segment.RecoverChain(p.opts.FS, p.place.Path, chain, opts)
+	a, next, report, err := segment.Recover(p.opts.FS, p.place.Path, chain, opts)
 	if err != nil {
 		return nil, 0, RecoveryReport{}, errors.Join(err, j.Close())
 	}

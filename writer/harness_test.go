@@ -42,7 +42,7 @@ func open(fsys vfs.FS, opts Options) (*Writer, *segment.Live, error) {
 	if ok {
 		ro.Meta = &meta
 	}
-	a, next, _, err := segment.Recover(fsys, dir, pair, ro)
+	a, next, _, err := segment.Recover(fsys, dir, []segment.Files{{Pair: pair, HasRecords: true, HasIndex: true}}, ro)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -14,49 +14,96 @@ import (
 
 // RecoverOptions configure [Recover].
 type RecoverOptions struct {
-	Meta    *Meta              // the content of partition.json; nil if it is missing
-	Mode    Meta               // the new writer's modes; recovery sets Synced, and Start if there is a Meta
-	Strict  func([]byte) error // validates a record in strict mode
-	MaxLine int                // bytes of the largest record
-	Perm    fs.FileMode        // of new files; 0 means that of the log, so create them through [vfs.Like]
+	// Meta is the content of partition.json, or nil if that file is missing.
+	Meta *Meta
+	// Mode holds the new writer's sync mode, validation mode and batch size, which Recover saves
+	// in partition.json. Its Start is used only if Meta is nil.
+	Mode Meta
 
-	Intent Intent       // the atomic write that was in progress, if any
-	Void   func() error // durably clears Intent
+	Strict  func([]byte) error // validates a record that was written in strict mode
+	MaxLine int                // the size limit of a record, in bytes
+	Perm    fs.FileMode        // the permission of new files; 0 means that of the log's files
+
+	Intent Intent       // the atomic append that was in flight; zero if there was none
+	Void   func() error // durably clears Intent in the batch journal
 }
 
-// Recover prepares a segment of dir for appending, and returns it with the offset of its next
-// record. It adopts whole lines after the last index entry, quarantines and truncates a torn
-// tail, and repairs or rebuilds the index. Damage below the durable watermark gives a
-// [*CorruptError]. Neither that nor a read error changes any file.
+// Recover prepares the partition in dir for appending. It returns the active segment, the offset
+// of the next record, and a report of what it did. The caller holds the writer's locks.
 //
-// The effect of a power loss before each step:
+// found lists the segments to check, in order. The first is the one that partition.json names or,
+// without that file, the last that is not empty. Any others were left by interrupted rolls, or are
+// newer than partition.json.
 //
-//	discard the search index  nothing has changed
-//	quarantine the torn tail  the same, without a search index
-//	truncate it               the next recovery reuses the identical copy
-//	void a dropped intent     the next recovery finds none of its bytes, and voids it
-//	rewrite and sync          the same as after the original crash
-//	repair the index          the next recovery derives it again
-//	sync, if no step has      a killed recovery's truncation may be undone, and is repeated
-//	save partition.json       the next recovery finds no damage, and saves it
+// Recover indexes complete lines after the last index entry, quarantines and truncates a torn
+// tail, repairs or rebuilds the index, and completes an interrupted roll. Damage below the durable
+// watermark gives a [*CorruptError]. Recover reads all segments before it changes any, so damage
+// or a read error leaves the files as they were. Only the missing files of a new first segment
+// are created earlier.
 //
-// The caller holds the writer's locks.
-func Recover(fsys vfs.FS, dir string, pair Pair, opts RecoverOptions) (*Active, uint64, Report, error) {
-	return RecoverChain(fsys, dir, []Files{{Pair: pair, HasRecords: true, HasIndex: true}}, opts)
+// A power loss during a roll leaves one of these states:
+//
+//	power loss before      the directory holds                   Recover
+//	creating the index     the old segment, synced               does nothing
+//	creating the records   an index of at most entry 0           creates the records, completes the roll
+//	the directory sync     either new file, both or neither      acts as in one of the adjacent rows
+//	saving partition.json  an empty segment after the old one    saves partition.json
+//	an append              the same, named in partition.json     starts there; the old one is sealed
+//
+// Recover itself may be interrupted. It repairs each segment in these steps:
+//
+//	step                        effect of a power loss before it
+//	discard the search index    nothing has changed
+//	quarantine the torn tail    the same, without a search index
+//	truncate it                 the next recovery reuses the identical copy
+//	void a dropped intent       the next recovery finds none of its bytes, and voids it
+//	rewrite unsynced records    the same as after the original crash
+//	repair the index            the next recovery derives it again
+//	sync, if no step has yet    a killed recovery's truncation may be undone, and is repeated
+//	save partition.json         the next recovery finds no damage, and saves it
+func Recover(fsys vfs.FS, dir string, found []Files, opts RecoverOptions) (*Active, uint64, Report, error) {
+	c := chain{fsys: fsys, dir: dir, opts: opts}
+	if err := c.classify(found); err != nil {
+		return nil, 0, Report{}, err
+	}
+	if err := c.survey(); err != nil {
+		return nil, 0, Report{}, err
+	}
+	report, err := c.repair()
+	if err != nil {
+		return nil, 0, Report{}, err
+	}
+	last := c.last()
+	a, err := openActive(fsys, last.pair, last.found.end.pos, last.found.end.n)
+	if err != nil {
+		return nil, 0, Report{}, err
+	}
+	// The previous writer may have stored its last records without saving their checksums, so the
+	// next save of checksums covers them. It does not if the index had to be rebuilt: that suggests
+	// an edit, which only a repair may accept.
+	f := &last.found
+	a.sums = &unsavedSums{maxLine: opts.MaxLine, from: f.end, to: f.end}
+	if opts.Meta != nil && f.rebuild == "" && f.anchor.pos == f.checkFrom {
+		a.sums.from = f.anchor
+	}
+	return a, last.next(), report, nil
 }
 
-// recovery recovers one segment.
+// recovery holds the state of the recovery of one segment.
 type recovery struct {
 	fsys   vfs.FS
 	dir    string
 	pair   Pair
 	opts   RecoverOptions
-	rec    vfs.Info // the records file that was surveyed
-	found  survey
-	sealed bool // a later segment gets the durable watermark
-	synced bool // the records were synced after the survey
+	rec    vfs.Info // identifies the records file that the survey read
+	found  survey   // what the survey, the read-only first phase, found in the files
+	sealed bool     // a later segment follows, so partition.json will not name this one
+	synced bool     // this recovery has synced the records file
 	report Report
 }
+
+// next returns the offset after the valid records.
+func (r *recovery) next() uint64 { return r.pair.Base + r.found.end.n }
 
 // create creates the files of a new or half-created segment. The index comes first, so that a
 // records file never exists without one.
@@ -79,7 +126,7 @@ func (r *recovery) create() error {
 		return err
 	}
 	r.report.Created = true
-	// Otherwise a power loss could lose the names and keep a partition.json that refers to
+	// Without this sync, a power loss could lose the new files but keep a partition.json that names
 	// them.
 	return r.fsys.SyncDir(r.dir)
 }
@@ -111,8 +158,8 @@ func createFile(fsys vfs.FS, name string, perm fs.FileMode) error {
 	return f.Close()
 }
 
-// survey reads the segment. It opens the files for writing too, so that a permission error
-// occurs before any change.
+// survey inspects the files of the segment without changing them, and stores the result in r.found.
+// It opens them for writing too, so that a permission error occurs before any change.
 func (r *recovery) survey() error {
 	rec, recInfo, err := openAppend(r.fsys, r.pair.Records)
 	if err != nil {
@@ -149,6 +196,7 @@ func (r *recovery) openRecords(flag int, size int64) (vfs.File, error) {
 	return f, nil
 }
 
+// unchanged returns an error unless f is the records file that the survey read, and has size bytes.
 func (r *recovery) unchanged(f vfs.File, size int64) error {
 	info, err := f.Stat()
 	switch {
@@ -162,10 +210,13 @@ func (r *recovery) unchanged(f vfs.File, size int64) error {
 	return nil
 }
 
-// repair applies the result of the survey, in the order that [Recover] documents.
+// repair changes the files of the segment as its survey requires. The order of the steps lets the
+// next recovery continue after a power loss at any point: records are durable before their index
+// entries, and both before the watermark.
 func (r *recovery) repair() error {
 	r.fillReport()
-	// New records will take the positions of those that are truncated or were lost.
+	// The search index describes records by position. New records will take the positions of those
+	// that are truncated or were lost, so it must be discarded first.
 	if f := &r.found; f.recSize > f.end.pos || f.indexed > f.end.n || f.rebuild != "" {
 		if err := DiscardSearch(r.fsys, r.pair); err != nil {
 			return err
@@ -271,9 +322,10 @@ func unsyncedFrom(end int64, maxLine int) int64 {
 	return max(0, end-MaxUnsynced-max(defaultBatch, int64(maxLine)+1))
 }
 
-// rewriteFrom returns the start of the bytes that a sync alone may not make durable. Without
-// partition.json, that is as far back as a writer's failed sync can reach. Earlier bytes,
-// such as those of a copied file, need only a sync.
+// rewriteFrom returns the position from which the records must be written again, because a sync
+// alone may not make them durable. With partition.json, that is the watermark durable. Without it,
+// it is as far back as a writer's failed sync can reach. Earlier bytes, such as those of a copied
+// file, need only a sync.
 func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 	if meta == nil {
 		return unsyncedFrom(end, maxLine)
@@ -292,16 +344,17 @@ func (r *recovery) saveMeta() error {
 		if old == nil || !vfs.IsDiskFull(err) || m.Synced.Position < old.Synced.Position {
 			return err
 		}
-		// A watermark may lag, as it does while a writer runs. The writer that filled the
-		// disk could not save its last one, and a trim must still be able to open the log.
+		// The disk is full. A trim must still be able to open the log, and the saved watermark may
+		// lag, as it does while a writer runs. The failure is therefore only a warning, provided
+		// that nothing but the watermark has changed.
 		m.Synced.Position = old.Synced.Position
 		if m != *old {
 			return err
 		}
 		r.report.warn("the durable watermark was not updated", err)
 	}
-	// An editor may have replaced one of the files. If the new name is not durable, a power
-	// loss would lose all later appends with it.
+	// An editor may have saved one of the files by renaming a new file over it. Unless that rename
+	// is durable, a power loss would undo it, and lose all later appends.
 	return r.fsys.SyncDir(r.dir)
 }
 

@@ -23,28 +23,32 @@ func (r *recovery) repairIndex() error {
 		if err := r.extendIndex(); err != nil {
 			return err
 		}
-	} else if synced, err := r.syncIndex(); synced || err != nil {
-		return err
+	} else {
+		wasDurable, err := r.syncIndex()
+		if wasDurable || err != nil {
+			return err
+		}
 	}
 	return ensureIndexOnDisk(r.fsys, r.pair.Index, int64(f.anchor.n)*index.EntrySize, r.opts.Perm, &r.report)
 }
 
-// syncIndex makes the index durable before partition.json marks its records as synced,
-// because the next recovery starts at that entry. It reports whether they were already
-// marked.
-func (r *recovery) syncIndex() (before bool, err error) {
+// syncIndex makes an index that needs no repair durable. That must precede the move of the durable
+// watermark, because the next recovery starts at the watermark's entry. syncIndex reports whether
+// the watermark was already at the end of the records.
+func (r *recovery) syncIndex() (wasDurable bool, err error) {
 	m := r.opts.Meta
-	before = m != nil && m.Synced == (Mark{r.pair.Base, r.found.end.pos})
-	// In the other modes the index can be ahead of the records, and a recovery
-	// that was killed may have truncated it without syncing.
-	if before && m.Sync == SyncAlwaysName {
+	wasDurable = m != nil && m.Synced == (Mark{r.pair.Base, r.found.end.pos})
+	// Only with the sync mode always does that prove the index durable. In the other modes the
+	// index can be ahead of the records, and a killed recovery may have truncated it without a
+	// sync.
+	if wasDurable && m.Sync == SyncAlwaysName {
 		return true, nil
 	}
 	idx, err := r.fsys.Open(r.pair.Index, os.O_RDWR, 0)
 	if err != nil {
 		return false, err
 	}
-	return before, errors.Join(idx.Sync(), idx.Close())
+	return wasDurable, errors.Join(idx.Sync(), idx.Close())
 }
 
 // extendIndex truncates the index after the last entry that matches the records, which
@@ -72,6 +76,7 @@ func (r *recovery) extendIndex() error {
 	return idx.Sync()
 }
 
+// replaceIndex builds a new index in a temporary file, and renames it over the old one.
 func (r *recovery) replaceIndex() error {
 	return vfs.Replace(vfs.Like(r.fsys, r.pair.Records), r.pair.Index, r.opts.Perm, func(w io.Writer) error {
 		if err := r.copyVerified(w); err != nil {
@@ -95,7 +100,8 @@ func (r *recovery) copyVerified(w io.Writer) error {
 	return err
 }
 
-// writeEntries writes entries for the valid records after the last matching entry.
+// writeEntries writes to w the index entries of the valid records that follow the last correct
+// entry. If withFirst is set, it begins with entry 0.
 func (r *recovery) writeEntries(w io.Writer, withFirst bool) error {
 	rec, err := r.openRecords(os.O_RDONLY, r.found.end.pos)
 	if err != nil {

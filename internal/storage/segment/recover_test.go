@@ -213,8 +213,13 @@ func entriesOf(positions ...uint64) []byte {
 	return b
 }
 
+// onlySegment returns the listing of a directory that has one segment.
+func onlySegment(pair Pair) []Files {
+	return []Files{{Pair: pair, HasRecords: true, HasIndex: true}}
+}
+
 func recoverState(fsys vfs.FS, meta *Meta) (*Active, uint64, Report, error) {
-	return Recover(fsys, "p", PairAt("p", 0), RecoverOptions{
+	return Recover(fsys, "p", onlySegment(PairAt("p", 0)), RecoverOptions{
 		Meta: meta, Mode: *always(0), MaxLine: 1 << 10, Perm: 0o600,
 		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, 1<<10) },
 	})

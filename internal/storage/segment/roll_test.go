@@ -41,7 +41,7 @@ func rollDir(t *testing.T, hook func(vfstest.Op) error) (*vfstest.Mem, *Active, 
 	t.Helper()
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("p", 0o700))
-	a, _, _, err := Recover(vfstest.NewFault(mem, hook), "p", PairAt("p", 0), RecoverOptions{
+	a, _, _, err := Recover(vfstest.NewFault(mem, hook), "p", onlySegment(PairAt("p", 0)), RecoverOptions{
 		Mode: Meta{Format: 1, Sync: SyncAlwaysName, Validate: ValidateStrictName}, MaxLine: 1 << 10, Perm: 0o600,
 	})
 	require.NoError(t, err)

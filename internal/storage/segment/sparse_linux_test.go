@@ -30,7 +30,7 @@ func TestRecoverHugeTail(t *testing.T) {
 
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	a, next, report, err := Recover(vfs.OS, dir, pair, RecoverOptions{Meta: weak(24), Mode: *always(0), MaxLine: 1 << 20, Perm: 0o600})
+	a, next, report, err := Recover(vfs.OS, dir, onlySegment(pair), RecoverOptions{Meta: weak(24), Mode: *always(0), MaxLine: 1 << 20, Perm: 0o600})
 	runtime.ReadMemStats(&after)
 	require.NoError(t, err)
 	require.NoError(t, a.Close())
