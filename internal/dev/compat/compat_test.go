@@ -39,7 +39,7 @@ var (
 
 const (
 	root   = "../../.."
-	latest = "a05cdbe9" // the newest release, 0.3.0
+	latest = "55e54f91" // the newest release, 0.4.0
 
 	beforeClusters = "9dfcf1d" // the only release that has no clusters
 )
