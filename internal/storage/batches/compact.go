@@ -11,19 +11,23 @@ const (
 	// maxEarlier is the number of entries that a compaction keeps besides the last one of each key.
 	// They have their own limit, so that a long input does not displace other keys.
 	maxEarlier = 50_000
-	// maxEntries is the number of entries that the file never exceeds.
+	// maxEntries is the most entries that a journal can hold.
 	maxEntries = 200_000
 )
 
-// compact replaces or creates the file, with only the entries that must be remembered.
+// compact creates or replaces the journal file. It keeps the last entry of each of the Window most recent
+// keys, and up to maxEarlier of their earlier entries.
 func (j *Journal) compact() error {
 	entries := make([]Entry, 0, j.header.committed)
 	if err := j.scan(0, j.header.committed, func(e Entry) { entries = append(entries, e) }); err != nil {
 		return err
 	}
-	// keys has the lowest From of the entries that each key keeps.
-	keys, earlier, start := make(map[Key]uint64, min(len(entries), Window)), 0, len(entries)
-	incomplete := map[Key]bool{} // without its lost entry, such a key would count for those records
+	// keys maps each key that is kept to the lowest From among its kept entries.
+	keys := make(map[Key]uint64, min(len(entries), Window))
+	earlier, start := 0, len(entries)
+	// A key whose Lost entry does not fit is forgotten entirely. Otherwise its later entries would suggest
+	// that the lost records are stored.
+	incomplete := map[Key]bool{}
 	for _, e := range slices.Backward(entries) {
 		from, kept := keys[e.Key]
 		switch {
@@ -50,7 +54,7 @@ func (j *Journal) compact() error {
 	if err := vfs.ReplaceFile(j.fsys, j.path, b, j.perm); vfs.IsDiskFull(err) {
 		return err
 	} else if err != nil {
-		return segment.Uncertain(err) // the new name may not be durable
+		return segment.Uncertain(err) // The rename may have happened without being durable.
 	}
 	return j.Open()
 }

@@ -14,7 +14,7 @@ import (
 const (
 	// MaxBytes limits the lines of a request with several records, including their newlines.
 	MaxBytes = 32 << 20
-	// Window is the number of most recent keys that a partition remembers at least.
+	// Window is the minimum number of recent idempotency keys that a partition remembers.
 	Window = 100_000
 	// EntrySize is the length of an encoded [Entry].
 	EntrySize = 80
@@ -23,9 +23,9 @@ const (
 var (
 	// ErrStale means that the last entry of a key is not [Request.After]. Nothing was stored.
 	ErrStale = errors.New("another append has used the idempotency key")
-	// ErrKeyReused is documented in package partition.
+	// ErrKeyReused reports an append whose records differ from those that were stored under its key.
 	ErrKeyReused = errors.New("the idempotency key was already used for other records")
-	// ErrNotAtomic is documented in package partition.
+	// ErrNotAtomic reports records that the log cannot store in one atomic append.
 	ErrNotAtomic = errors.New("the records cannot be stored atomically")
 
 	// ErrTooLarge reports a request above MaxBytes.
@@ -34,7 +34,7 @@ var (
 	ErrPlainFile = fmt.Errorf("%w or with an idempotency key in a plain file; use a partition directory", ErrNotAtomic)
 )
 
-// Fit returns how many leading records a request can have.
+// Fit returns how many of the leading records fit in one request of MaxBytes. The first record always fits.
 func Fit(records [][]byte) int {
 	size := int64(0)
 	for i, record := range records {
@@ -58,7 +58,8 @@ func NewKey(text string) (k Key) {
 	return k
 }
 
-// Digest identifies a sequence of records, however it is divided into batches. That of no records is 0.
+// Digest identifies a sequence of records, regardless of how it is divided into batches. The digest of no
+// records is 0.
 type Digest uint64
 
 // Add returns the digest of the sequence with one more record.
@@ -66,13 +67,13 @@ func (d Digest) Add(record []byte) Digest {
 	return Digest((bits.RotateLeft64(uint64(d), 31) + xxhash.Sum64(record)) * 0x9e3779b97f4a7c15)
 }
 
-// Input places a batch in the sequence of records that its key names. That sequence can span many
-// batches and partitions. Backends store an Input without interpreting more than its Key.
+// Input says which part of an input a batch holds. An input is the sequence of records that one idempotency
+// key names, and it can span many batches and partitions. Backends store an Input, but interpret only its Key.
 type Input struct {
 	Key      Key
 	From, To uint64 // the batch is this partition's share of the input's records [From, To)
-	Digest   Digest // of the input's records [0, To)
-	Layout   uint64 // how the input is divided among partitions; 0 if it is not
+	Digest   Digest // the digest of the input's records [0, To)
+	Layout   uint64 // identifies how the input is divided among partitions; 0 if it is not divided
 	Final    bool   // the input is known to end at To
 }
 
@@ -82,11 +83,12 @@ type Entry struct {
 	First uint64 // the offset of its first record
 	Count uint32 // its number of records
 	Sum   uint64 // the XXH64 of its lines, including their newlines
-	Lost  bool   // the log no longer has all of those lines, for another reason than a trim
-	Cut   uint32 // how many of its last records were truncated, so that others may have their offsets; implies Lost
+	Lost  bool   // some of the lines are missing or changed, for a reason other than a trim
+	Cut   uint32 // the number of its last records that were truncated, whose offsets may be reused; implies Lost
 }
 
-// Truncate marks the records of e from offset next on, if it has any.
+// Truncate records that the log was cut at offset next. If the batch reached past that offset, it sets Lost
+// and Cut.
 func (e *Entry) Truncate(next uint64) {
 	if next < e.Next() {
 		e.Lost, e.Cut = true, max(e.Cut, uint32(e.Next()-max(next, e.First)))
@@ -98,16 +100,16 @@ type Summer struct{ hash *xxhash.Digest }
 
 var newline = []byte{'\n'}
 
-// NewSummer returns the Summer of no records.
+// NewSummer returns a Summer to which no record has been added.
 func NewSummer() Summer { return Summer{xxhash.New()} }
 
 // Add adds a record without its newline.
 func (s Summer) Add(record []byte) {
-	s.hash.Write(record) // it never fails
+	s.hash.Write(record) // Writing to a hash never fails.
 	s.hash.Write(newline)
 }
 
-// Sum returns the result.
+// Sum returns the hash of the records that were added.
 func (s Summer) Sum() uint64 { return s.hash.Sum64() }
 
 // Sum returns the [Entry.Sum] of whole lines.
@@ -130,24 +132,25 @@ func Last(entries []Entry) Entry {
 	return entries[len(entries)-1]
 }
 
-// Request is one atomic append. Its key is tested before its expected offset.
+// Request is one atomic append. A backend tests the condition After before the condition Expect.
 type Request struct {
 	Records [][]byte // at least one, without newlines
 	Expect  *uint64  // if not nil, the offset that the first record must get
-	Input            // zero without a key
+	Input            // zero if the request has no idempotency key
 	After   Entry    // the last entry that the key must have; zero if it must have none
 }
 
-// The flags of an encoded entry. They share a sector with its CRC, so they can be changed in place.
+// These are the flags of an encoded entry. They share a disk sector with the entry's CRC, so overwriting them
+// is atomic.
 const (
 	flagFinal = 1 << iota
 	flagLost
-	flagBits = iota // Cut takes the higher bits
+	flagBits = iota // the number of flags; Entry.Cut is stored in the bits above them
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// appendCRC completes the entry or header at the end of b.
+// appendCRC appends the CRC of the entry or header with which b ends.
 func appendCRC(b []byte) []byte {
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b[len(b)-(EntrySize-crc32.Size):], castagnoli))
 }

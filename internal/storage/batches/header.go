@@ -17,9 +17,9 @@ const (
 // header starts the journal. It has the size of an entry, and lies within one sector, so a power
 // loss leaves its old or its new content.
 type header struct {
-	committed uint32         // the number of entries that count
-	pending   uint32         // the number of entries after those that belong to intent
-	next      uint64         // no entry that is not lost ends after this offset
+	committed uint32         // the number of entries whose append has completed
+	pending   uint32         // the number of further entries, which belong to the write that intent describes
+	next      uint64         // an offset at or before which every entry ends, except those that are Lost
 	released  uint64         // entries below this offset were checked before their records were trimmed
 	intent    segment.Intent // zero unless a write is in progress
 }
@@ -35,7 +35,7 @@ func (h header) encode() []byte {
 	return appendCRC(b[:EntrySize-4])
 }
 
-// file returns the content of a journal with this header.
+// file returns the bytes of a journal that consists of h and entries.
 func (h header) file(entries []Entry) []byte {
 	b := slices.Grow(h.encode(), len(entries)*EntrySize)
 	for _, e := range entries {

@@ -10,10 +10,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// The functions of this file only read, and need no lock.
-
-// Check reads the whole journal of the partition in dir, if there is one. A read that overlaps a
-// write can see a part of it, so [ErrDamaged] counts only if it recurs.
+// Check reads the whole journal of the partition in dir, if there is one. It takes no lock, so it can see half
+// of a concurrent write. [ErrDamaged] therefore means damage only if a second call returns it too.
 func Check(fsys vfs.FS, dir string) error {
 	j := NewJournal(fsys, dir, 0)
 	if err := j.open(os.O_RDONLY); err != nil {
@@ -22,8 +20,9 @@ func Check(fsys vfs.FS, dir string) error {
 	return errors.Join(j.scan(0, j.header.committed, func(Entry) {}), j.Close())
 }
 
-// Predict calls [segment.Intent.Predict] for the last segment of a partition. A journal that is
-// damaged, or that the user may not read, has no intent.
+// Predict returns what recovery would do with an interrupted atomic append in h, the last segment of a
+// partition. recSize is the size of its records file. Predict takes no lock and writes nothing. A journal that
+// is damaged, or that the user may not read, is treated as having no such append.
 func Predict(fsys vfs.FS, h *segment.Handle, recSize int64, meta *segment.Meta) (segment.Outcome, error) {
 	j := NewJournal(fsys, filepath.Dir(h.Records), 0)
 	if err := j.open(os.O_RDONLY); err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, fs.ErrPermission) {

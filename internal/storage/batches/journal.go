@@ -15,14 +15,18 @@ import (
 // MaxPending limits the entries of one call of [Journal.Begin].
 const MaxPending = 4096
 
-// growBytes is the step in which the file grows. A sync is cheaper if the size stays the same.
+// growBytes is the step in which the journal file grows. A sync is cheaper if the file's size has not changed.
 const growBytes = 16 << 10
 
 // ErrDamaged is matched by the error for a journal that cannot be read whole.
 var ErrDamaged = errors.New("the batch journal is damaged, so a repeated append could store duplicates; to preview a repair, run 'jlq repair' with the log's path")
 
-// Journal is the file in which a partition keeps its keys, and the intent of the write in progress.
-// The first atomic append creates it. It is not safe for concurrent use.
+// Journal is the file in which a partition keeps its idempotency keys and its intent, which describes the
+// atomic append in progress. The first atomic append creates the file. A Journal is not safe for concurrent
+// use.
+//
+// The caller holds the writer's locks from Open to Close. Other processes may change the file before the next
+// Open, so the first lookup after that checks the cached table of keys.
 //
 // The caller holds the writer's locks from Open to Close. Other processes may change the file
 // before the next Open, which keeps what is still valid of the table of keys.
@@ -32,9 +36,9 @@ type Journal struct {
 	perm fs.FileMode
 
 	file    vfs.File // nil if the journal is closed or does not exist
-	regular bool     // the file was found not to be a link
+	regular bool     // Open has checked that the file is not a link
 	header  header
-	written []Entry // by the last Begin
+	written []Entry // the entries that the last Begin wrote
 	table   table
 }
 
@@ -50,7 +54,8 @@ func (j *Journal) Open() error {
 	if err := j.open(os.O_RDWR); err != nil || j.file == nil || j.regular {
 		return err
 	}
-	// Through a link, two logs would share their keys. Checking once keeps appends cheap.
+	// If the journal were a link, two logs could share their keys. It is checked only once, to keep appends
+	// cheap.
 	if err := segment.RequireRegular(j.fsys, j.path); err != nil {
 		j.header = header{}
 		return errors.Join(err, j.Close())
@@ -119,8 +124,9 @@ func (j *Journal) Begin(intent segment.Intent, next uint64, entries []Entry) err
 	return j.Sync()
 }
 
-// Commit makes the entries of the last Begin count. Their records must be durable. After an error
-// or a power loss, [Journal.Settle] has the same result.
+// Commit makes the entries of the last Begin visible to lookups. Their records must be durable. Commit does
+// not sync, because after an error or a power loss, [Journal.Settle] finds the records and commits the
+// entries.
 func (j *Journal) Commit() error {
 	committed := header{committed: j.header.committed + j.header.pending, next: j.header.next, released: j.header.released}
 	if _, err := j.file.WriteAt(committed.encode(), 0); err != nil {
@@ -135,8 +141,8 @@ func (j *Journal) Commit() error {
 	return nil
 }
 
-// Abort durably voids any intent and its entries. No power loss may bring back any of its records.
-// An error matches [segment.ErrUncertain].
+// Abort durably discards the intent and its pending entries, if there is one. The caller must have made sure
+// that no power loss can bring back the intent's records. An error matches [segment.ErrUncertain].
 func (j *Journal) Abort() error {
 	if h := j.header; h.intent != (segment.Intent{}) {
 		j.header = header{committed: h.committed, next: h.intent.First, released: h.released}
@@ -159,7 +165,7 @@ func (j *Journal) Sync() error {
 	return nil
 }
 
-// position returns where entry i starts.
+// position returns the byte position of entry i in the journal file. The header has the size of one entry.
 func position(i uint32) int64 { return (int64(i) + 1) * EntrySize }
 
 func (j *Journal) entry(i uint32) (e Entry, err error) {

@@ -11,9 +11,9 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Repair makes a journal agree with the records that a repair of the log will leave. A lookup makes
-// the same comparison, but only until a trim drops the records. The caller holds the writer's lock,
-// and calls Compare for each segment, then Finish, and then Apply.
+// Repair makes a journal agree with the records that a repair of the log will leave. A lookup of a key also
+// compares entries with records, but cannot do so once a trim has dropped them. The caller holds the writer's
+// lock, and calls Compare for each segment, then Finish, and then Apply.
 //
 // An intent and its pending entries stay as they are, because [Journal.Settle] decides them.
 // The zero value is the repair of a log without a journal.
@@ -21,16 +21,17 @@ type Repair struct {
 	Damaged   bool // the file is damaged, so an unknown number of keys is forgotten
 	Forgotten int  // the number of intact entries whose records are lost or changed
 
-	journal   *Journal
-	header    header
-	headless  bool    // the header is damaged, so the last entries may never have been committed
-	entries   []Entry // the intact ones
-	pending   []Entry
-	unchecked []int // the indexes of the entries that Compare has not reached, by offset
-	confirmed int   // the number of entries up to the last one whose records were found
+	journal    *Journal
+	header     header
+	headerLost bool    // the header is damaged, so the last entries may never have been committed
+	entries    []Entry // the committed entries that are intact
+	pending    []Entry
+	unchecked  []int // indexes into entries that Compare has not reached yet, in offset order
+	confirmed  int   // the length of entries up to and including the last one whose records were found
 }
 
-// NewRepair reads what is intact of the journal of the partition in dir, which need not have one.
+// NewRepair reads the intact entries of the journal of the partition in dir. The partition need not have a
+// journal.
 func NewRepair(fsys vfs.FS, dir string, perm fs.FileMode) (Repair, error) {
 	r := Repair{journal: NewJournal(fsys, dir, perm)}
 	if err := segment.RequireRegular(fsys, r.journal.path); errors.Is(err, fs.ErrNotExist) {
@@ -45,7 +46,7 @@ func NewRepair(fsys vfs.FS, dir string, perm fs.FileMode) (Repair, error) {
 	at := func(start int64) []byte { return b[min(int(start), len(b)):min(int(start)+EntrySize, len(b))] }
 	r.header, err = parseHeader(at(0))
 	if errors.Is(err, ErrDamaged) {
-		r.Damaged, r.headless = true, true
+		r.Damaged, r.headerLost = true, true
 		r.header.committed = uint32(min(len(b)/EntrySize, maxEntries))
 	} else if err != nil {
 		return r, &fs.PathError{Op: "read", Path: r.journal.path, Err: err}
@@ -65,7 +66,7 @@ func NewRepair(fsys vfs.FS, dir string, perm fs.FileMode) (Repair, error) {
 	for i := range r.header.pending {
 		e, ok := ParseEntry(at(position(r.header.committed + i)))
 		if !ok {
-			break // Begin was interrupted
+			break // A crash interrupted the write of the pending entries.
 		}
 		r.pending = append(r.pending, e)
 	}
@@ -73,8 +74,8 @@ func NewRepair(fsys vfs.FS, dir string, perm fs.FileMode) (Repair, error) {
 	return r, nil
 }
 
-// Compare marks the entries of the segment [base, next) as lost, unless they match its records. It
-// reads those at most once, and only if there is such an entry. Segments must come in order.
+// Compare sets Lost in each entry of the segment [base, next) that does not match the segment's records. It
+// reads the records at most once, and only if the segment has an entry. Call it for the segments in order.
 func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
 	pull, stop := iter.Pull(records)
 	defer stop()
@@ -84,7 +85,7 @@ func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
 		if e.First >= next {
 			return
 		} else if e.First < base {
-			continue // its segment is trimmed, or may yet be restored
+			continue // The entry's segment was trimmed, or is missing and may yet be restored.
 		}
 		sum := NewSummer()
 		for ; offset < min(e.Next(), next); offset++ {
@@ -101,9 +102,10 @@ func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
 	}
 }
 
-// Finish removes the entries that cannot be trusted, and those from offset next on, where the log ends.
+// Finish removes the entries that start at or after offset next, where the repaired log ends. If the header
+// was damaged, it also removes the entries after the last confirmed one, which may never have been committed.
 func (r *Repair) Finish(next uint64) {
-	if r.headless {
+	if r.headerLost {
 		r.entries = r.entries[:r.confirmed]
 	}
 	before := len(r.entries)
@@ -124,8 +126,9 @@ func (r *Repair) Apply() error {
 	return vfs.ReplaceFile(j.fsys, j.path, r.header.file(append(r.entries, r.pending...)), j.perm)
 }
 
-// Void durably clears an intent that is dropped. It also syncs a journal without an intent, because a
-// killed process may have cleared one without syncing that.
+// Void durably clears the journal's intent if dropped is set, which means that the repair discards the
+// intent's records. It also syncs a journal that has no intent, because a killed process may have cleared one
+// without a sync.
 func (r *Repair) Void(dropped bool) error {
 	if r.journal == nil || !dropped && r.header.intent != (segment.Intent{}) {
 		return nil

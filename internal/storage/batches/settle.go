@@ -11,9 +11,9 @@ import (
 // Finder reports whether a log has the records of an entry now.
 type Finder func(Entry) (bool, error)
 
-// Settle makes the journal agree with a recovered log that ends at offset next. It decides the
-// entries of an intent that a crash has left, and removes those of records that were truncated.
-// Usually Settle does no I/O.
+// Settle makes the journal agree with a recovered log that ends at offset next. If a crash has left pending
+// entries, it commits those whose records are found. It removes the entries that start at or after next, and
+// flags as lost any others that it checks and does not find. Usually Settle does no I/O.
 func (j *Journal) Settle(next uint64, found Finder) error {
 	h := j.header
 	if h.intent == (segment.Intent{}) && max(h.next, h.released) <= next {
@@ -23,7 +23,7 @@ func (j *Journal) Settle(next uint64, found Finder) error {
 	for i := keep; i > 0; i-- {
 		e, err := j.entry(i - 1)
 		pending := i > h.committed
-		// Unless Begin returned, the place of a pending entry can hold anything.
+		// If a crash interrupted Begin, the slot of a pending entry can hold garbage or an old entry.
 		unwritten := pending && (errors.Is(err, ErrDamaged) || err == nil && e.First < h.intent.First)
 		if unwritten || err == nil && e.First >= next {
 			keep = i - 1
@@ -39,27 +39,29 @@ func (j *Journal) Settle(next uint64, found Finder) error {
 			continue
 		}
 		e.Truncate(next)
-		if err := j.markLost(i-1, e); err != nil {
+		if err := j.setLost(i-1, e); err != nil {
 			return err
 		}
-		if err := j.Sync(); err != nil { // before the header commits the entry
+		// The Lost flag must be durable before the header commits the entry.
+		if err := j.Sync(); err != nil {
 			return err
 		}
 	}
-	j.header, j.table.current = header{committed: keep, next: next, released: min(h.released, next)}, false
+	j.header = header{committed: keep, next: next, released: min(h.released, next)}
+	j.table.current = false
 	return j.Sync()
 }
 
-// Release checks the entries whose records a trim drops, because no lookup can do so afterwards.
-// The log starts at offset start, and ends has the end of each segment that is about to be dropped.
-// The journal must be settled. Without ends, Release usually does no I/O.
+// Release compares entries with the records that a trim is about to drop, because no lookup can do so
+// afterwards. The log starts at offset start, and ends holds the end offset of each segment that will be
+// dropped. Call Settle first. If ends is empty, Release usually does no I/O.
 func (j *Journal) Release(start uint64, ends []uint64, found Finder) error {
 	if j.file == nil || len(ends) == 0 && start <= j.header.released {
 		return nil
 	}
 	if start > j.header.released {
-		// An older release has trimmed the log, or the journal is left from another one. Only the
-		// first entry that remains can tell.
+		// Records were trimmed without this check: an older release did that, or the journal is left from
+		// another log. Only the first entry whose records should remain can tell those cases apart.
 		if err := j.check(j.header.released, start, 1, found); err != nil {
 			return err
 		}
@@ -74,9 +76,10 @@ func (j *Journal) Release(start uint64, ends []uint64, found Finder) error {
 	return j.Sync()
 }
 
-// check durably marks the lost entries among those that begin at the offsets [from, to), and extra
-// more. It reads no further if the last one is found: a truncation or a replacement would have
-// taken that too, and a repair marks entries itself.
+// check durably sets Lost in the entries whose records are not found. It examines the entries that begin at
+// the offsets [from, to), and the extra entries after those. If the records of the last one are found, it
+// skips the others: a truncation or a replacement of the log would have removed those records too, and a
+// repair sets Lost itself.
 func (j *Journal) check(from, to uint64, extra uint32, found Finder) (err error) {
 	search := func(offset uint64) uint32 {
 		return uint32(sort.Search(int(j.header.committed), func(i int) bool {
@@ -100,7 +103,7 @@ func (j *Journal) check(from, to uint64, extra uint32, found Finder) (err error)
 			return err
 		}
 		if !ok {
-			if err := j.markLost(i-1, e); err != nil {
+			if err := j.setLost(i-1, e); err != nil {
 				return err
 			}
 		}
@@ -108,8 +111,8 @@ func (j *Journal) check(from, to uint64, extra uint32, found Finder) (err error)
 	return j.Sync()
 }
 
-// markLost overwrites entry i, without a sync.
-func (j *Journal) markLost(i uint32, e Entry) error {
+// setLost overwrites entry i with e, flagged as Lost. It does not sync.
+func (j *Journal) setLost(i uint32, e Entry) error {
 	e.Lost = true
 	_, err := j.file.WriteAt(e.Append(nil), position(i))
 	return err

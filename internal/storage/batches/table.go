@@ -5,13 +5,14 @@ import (
 	"slices"
 )
 
-// table finds the committed entries of a key. It holds only their numbers, counted from 1, in one
-// chain for each prefix of a key. The first lookup builds it, so a writer without keys has none.
+// table is an in-memory hash table that finds the committed entries of a key. It holds only entry numbers,
+// counted from 1. Entries whose keys have the same first four bytes form a chain. The first lookup builds the
+// table, so a writer that uses no keys has none.
 type table struct {
-	newest   map[uint32]uint32 // the start of each chain
+	newest   map[uint32]uint32 // the number of the newest entry of each chain, by key prefix
 	previous []uint32          // for each entry, the one before it in its chain, or 0
 	last     Entry             // the entry that was added last
-	current  bool              // it has all entries of the open file
+	current  bool              // the table has every committed entry of the open journal
 }
 
 func (k Key) prefix() uint32 { return binary.BigEndian.Uint32(k[:]) }
@@ -32,7 +33,8 @@ func (j *Journal) load() error {
 	if t.current {
 		return nil
 	}
-	// Removing an entry moves all later ones, so the last one shows whether the table is still valid.
+	// Removing an entry from the file moves all later ones. The table is therefore still valid if its last
+	// entry has not moved.
 	valid := t.len() > 0 && t.len() <= j.header.committed
 	if valid {
 		e, err := j.entry(t.len() - 1)

@@ -21,14 +21,14 @@ type Checker struct {
 	file    *File
 	records io.ReaderAt
 	locate  func(n uint64) (int64, error)
-	growth  int64 // how far the records file extends past the last block
+	growth  int64 // the number of bytes by which the records file extends past the last block
 
-	read    int64  // entries read from the file
+	read    int64  // the number of entries that were read from the checksum file
 	queue   Blocks // blocks read but not yet checked
-	covered int64  // bytes of the blocks checked
-	end     int64  // where the previous block ended when it was written
-	shift   int64  // how far the last matching block has moved
-	search  bool   // the previous block did not match
+	covered int64  // the total length of the checked blocks, in bytes
+	end     int64  // the position at which the previous block ended when it was written
+	shift   int64  // the number of bytes by which the last matching block has moved
+	search  bool   // the previous block did not match, so the next one may have moved
 	buf     []byte
 	resized []resize
 }
@@ -36,7 +36,7 @@ type Checker struct {
 // resize is a range of changed blocks that moved the matching blocks after it.
 type resize struct {
 	Block
-	from, to int64 // the shift before and after it
+	from, to int64 // how many bytes the matching blocks before and after the range have moved
 }
 
 // OpenChecker opens the checksum file at path for a records file of the given size.
@@ -57,7 +57,8 @@ func OpenChecker(fsys vfs.FS, path string, records io.ReaderAt, size int64, loca
 // Close closes the checksum file.
 func (c *Checker) Close() error { return c.file.Close() }
 
-// Uncovered returns how many of size bytes are in none of the blocks checked so far.
+// Uncovered returns how many bytes of a records file of the given size lie in none of the blocks checked so
+// far.
 func (c *Checker) Uncovered(size int64) int64 { return max(0, size-c.covered-c.shift) }
 
 // Advance checks the remaining blocks that start before position.
@@ -84,14 +85,16 @@ func (c *Checker) Advance(position int64) (err error) {
 		} else if c.search && c.shift != shift {
 			c.resized = append(c.resized, resize{c.changedRange(len(c.Changed) - 1), shift, c.shift})
 		}
-		c.queue, c.end, c.search = c.queue[1:], b.End, !found
+		c.queue = c.queue[1:]
+		c.end = b.End
+		c.search = !found
 		c.covered += b.Len()
 	}
 }
 
-// Resized returns the range that contains the edits which changed the displacement of
-// the records from one number of bytes to another. It reports false unless the blocks
-// checked so far show such edits before position. A nil Checker shows none.
+// Resized looks for edits that explain why earlier records have moved by from bytes and later ones by to
+// bytes. It returns the range that contains those edits. It reports false if c is nil, or if the blocks
+// checked so far show no such edits before position.
 func (c *Checker) Resized(from, to, position int64) (span Block, ok bool) {
 	if c == nil || from == to {
 		return span, false
@@ -104,7 +107,8 @@ func (c *Checker) Resized(from, to, position int64) (span Block, ok bool) {
 			break
 		}
 		span = Block{First: r.First, Start: r.Start, Next: max(span.Next, r.Next), End: max(span.End, r.End)}
-		if to = r.from; to == from {
+		to = r.from
+		if to == from {
 			return span, true
 		}
 	}

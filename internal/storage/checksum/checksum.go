@@ -33,8 +33,7 @@ import (
 	"slices"
 )
 
-// BlockBytes is the length at which a block is full. It ends with the line that
-// reaches this length.
+// BlockBytes is the length at which a block is full. A block ends with the line that reaches this length.
 const BlockBytes = 64 << 10
 
 const (
@@ -59,10 +58,11 @@ func (b Block) Len() int64 { return b.End - b.Start }
 // Matches reports whether data has the block's checksum.
 func (b Block) Matches(data []byte) bool { return Update(0, data) == b.CRC }
 
-// Update returns the checksum of some bytes followed by data. crc is that of the former, or 0.
+// Update extends the checksum crc with data. The checksum of no bytes is 0.
 func Update(crc uint32, data []byte) uint32 { return crc32.Update(crc, castagnoli, data) }
 
-// accepts reports whether next can become a part of b.
+// accepts reports whether next can be joined to b: b has room, next follows it directly, and both are of one
+// kind.
 func (b Block) accepts(next Block) bool {
 	return b.Len() < BlockBytes && b.End == next.Start && b.Next == next.First && b.JSON == next.JSON
 }
@@ -95,8 +95,8 @@ func (bs *Blocks) merge(next Block) {
 		*bs = append(*bs, next)
 		return
 	}
-	// A CRC is linear: crc(a+b) is crc(a) shifted over len(b) zeros, xor crc(b).
-	// The complements cancel those that Update applies.
+	// A CRC is linear: crc(a+b) is crc(a) shifted over len(b) zeros, xor crc(b). crc32.Update inverts its
+	// input and its result, so both are inverted here to cancel that.
 	b := &(*bs)[len(*bs)-1]
 	b.CRC = ^crc32.Update(^b.CRC, castagnoli, zeros[:next.Len()]) ^ next.CRC
 	b.Next, b.End = next.Next, next.End

@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// pageEntries is the number of entries read at once. They cover about 4 MiB.
+// pageEntries is the number of checksum entries that are read at once. They cover about 4 MiB of records.
 const pageEntries = 64
 
 // File is an open checksum file. It is not safe for concurrent use, and must be closed.
@@ -122,8 +122,9 @@ func (f *File) Refresh() error {
 	return err
 }
 
-// Page returns a few consecutive blocks. They include the last one that ends by record n and the
-// first that ends after it, as far as those exist. With long, more blocks follow, for a scan.
+// Page returns a few consecutive blocks around record n. They include the last block that ends at or before n
+// and the first that ends after it, if those exist. If long is set, Page reads further ahead, which suits a
+// scan.
 func (f *File) Page(n uint64, long bool) (page Blocks, err error) {
 	size := int64(pageEntries)
 	if long {
@@ -144,11 +145,12 @@ func (f *File) Page(n uint64, long bool) (page Blocks, err error) {
 	return page, err
 }
 
-// search returns the number of an entry that ends by record n and is near it, or else 0.
+// search returns the number of an entry whose block ends at or shortly before record n. It returns 0 if it
+// finds none.
 func (f *File) search(n uint64) (int64, error) {
 	low, high := int64(0), f.entries
-	// Followers look for the end, so the first probe is there. It also shows how many records a
-	// block has on average, so the next two can usually enclose the entry.
+	// Followers look for the end of the file, so the first probe is there. That probe also gives the average
+	// number of records in a block, from which the next two probes can usually enclose the entry.
 	last := high - 2
 	guesses := []int64{last}
 	for high-low > pageEntries/2 {

@@ -11,8 +11,8 @@ import (
 // Owner holds the callbacks through which a writer changes the directory and locks
 // of its log. The writer calls one at a time.
 type Owner struct {
-	// Save durably records that the active segment is synced up to the byte position.
-	// It also records created, unless that is zero. Save is nil if the log has no
+	// Save durably records that the active segment is synced up to the byte position. It also records created,
+	// the time of the segment's first append, unless that is zero. Save is nil if the log has no
 	// partition.json.
 	Save func(position int64, created time.Time) error
 
@@ -22,7 +22,7 @@ type Owner struct {
 	// rolled.
 	Next func(old *segment.Active, next uint64) (*segment.Active, error)
 
-	// PutOff is called with the error when a roll fails and is deferred.
+	// PutOff is called with the cause when a roll fails and the writer continues in the old segment.
 	PutOff func(err error)
 
 	// Rolled is called after a successful roll. It must not block.
@@ -74,6 +74,6 @@ type Taken struct {
 	Active    *segment.Active // the segment passed to Enter, or its replacement
 	Next      uint64          // offset of the next record
 	Position  int64           // synced byte position, according to partition.json
-	Created   time.Time       // as in Owner
+	Created   time.Time       // the time of the first append to Active, or zero if unknown
 	Recovered bool            // recovery ran, so all records are durable
 }

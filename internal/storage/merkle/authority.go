@@ -7,34 +7,35 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// marksPerAge is the number of periods into which marks divide Policy.MaxAge. It bounds the
-// size of a checkpoint. A record can outlive MaxAge by one period.
-const marksPerAge = 32
+// periodsPerAge is the number of periods into which Policy.MaxAge is divided. A checkpoint has one age mark for
+// each period, so this bounds its size. A record can outlive MaxAge by one period.
+const periodsPerAge = 32
 
-// Policy is what the key holder lets happen without the key. It has only limits that a
-// checkpoint can prove, in every copy of the log. Zero means no limit, or no interval.
+// Policy is the signed retention rules of an audit log: which records may be trimmed without the key, and how
+// often the log is signed. It has only limits that a checkpoint can prove in every copy of the log. Zero means
+// no limit, or no interval.
 type Policy struct {
 	MaxAge       time.Duration `json:"max_age_ns,omitempty"`
 	MaxRecords   uint64        `json:"keep_records,omitempty"`
 	SignInterval time.Duration `json:"sign_interval_ns,omitempty"`
 }
 
-// period returns the time between two marks, in whole seconds.
+// period returns the time between two age marks of a checkpoint, in whole seconds.
 func (p *Policy) period() time.Duration {
-	return max(p.MaxAge/marksPerAge, time.Second).Truncate(time.Second)
+	return max(p.MaxAge/periodsPerAge, time.Second).Truncate(time.Second)
 }
 
-// Mark states that the records below Next existed at Time, which may be after the time of
-// the checkpoint. Marks are the only evidence of the age of trimmed records.
+// Mark is an age mark: it states that the records below offset Next existed at Time. That may be after the
+// time of the checkpoint. Age marks are the only evidence of the age of trimmed records.
 type Mark struct {
 	Next uint64
 	Time time.Time
 }
 
-// marks returns the marks for c, which is about to be signed. They prove all that c.Marks do
-// under p, so a trim that an earlier checkpoint allowed stays allowed. That is why a mark has
-// the end of its period as its time: later records can join it without making it newer.
-func (p *Policy) marks(c *Checkpoint) []Mark {
+// ageMarks returns the age marks for c, which is about to be signed. Each one states that the records below an
+// offset existed at a time. The result allows every trim that c.Marks allow under p. To keep that so, a new
+// mark gets the end of its period as its time: later records can then join it without making it newer.
+func (p *Policy) ageMarks(c *Checkpoint) []Mark {
 	marks := slices.Clone(c.Marks)
 	if p == nil || p.MaxAge == 0 {
 		return marks
@@ -53,15 +54,16 @@ func (p *Policy) marks(c *Checkpoint) []Mark {
 	return marks
 }
 
-// Authority is what a history says about changes that were made without the key.
+// Authority is the state that results from replaying an audit log's signed history. It says which records may
+// be absent, and which changes were made without the key.
 type Authority struct {
-	Policy    *Policy // the latest; nil if none was signed
-	Adoptions []Event // those that were not accepted, oldest first
+	Policy    *Policy // the latest signed policy; nil if there is none
+	Adoptions []Event // the ranges that were found unsigned and are not accepted yet, oldest first
 	Accepted  []Event // the acceptances of deleted and hidden partitions
 	Breach    *Event  // the first unauthorized trim that a writer found, until it is accepted
 
-	trimmed uint64 // the key holder has authorized the absence of the records below it
-	away    Event  // the latest of its kind; unless its range is empty, the policy stops before it
+	trimmed uint64 // the key holder has authorized the absence of the records below this offset
+	away    Event  // the latest report of missing segments; the policy allows no trim past their start
 }
 
 // AuthorityAt replays the history that c signs. The result is as trustworthy as c. If the file
@@ -85,7 +87,7 @@ func (a *Authority) apply(e Event) {
 	case EventPolicy:
 		a.Policy, a.trimmed = e.Policy, max(a.trimmed, e.To)
 	case EventTrim:
-		if a.Breach == nil { // otherwise it would cover the breach too; the acceptance covers both
+		if a.Breach == nil { // After a breach, this would authorize the breach too. Accepting the breach later covers both.
 			a.trimmed = max(a.trimmed, e.To)
 		}
 	case EventBreach:
@@ -113,7 +115,7 @@ func (a *Authority) MayTrim(c *Checkpoint, now time.Time) uint64 {
 	return max(c.First, a.trimmed, a.released(c, now))
 }
 
-// released returns the offset below which the policy releases the records.
+// released returns the offset below which the signed policy allows records to be trimmed at time now.
 func (a *Authority) released(c *Checkpoint, now time.Time) (limit uint64) {
 	if a.Policy == nil {
 		return 0
@@ -121,7 +123,7 @@ func (a *Authority) released(c *Checkpoint, now time.Time) (limit uint64) {
 	if keep := a.Policy.MaxRecords; keep > 0 {
 		limit = c.Next() - min(c.Next(), keep)
 	}
-	if c.Time.After(now) { // the writer has discarded marks by its own clock
+	if c.Time.After(now) { // The writer discarded old age marks by its own clock, so use no earlier time.
 		now = c.Time
 	}
 	for _, m := range c.Marks {
@@ -135,8 +137,8 @@ func (a *Authority) released(c *Checkpoint, now time.Time) (limit uint64) {
 	return limit
 }
 
-// Away reports whether a writer found signed records missing, below offset end. The policy
-// releases nothing from them on.
+// Away reports whether a writer found signed records missing below offset end. The policy allows no trim of
+// those records or later ones.
 func (a *Authority) Away(end uint64) bool { return a.away.From < min(a.away.To, end) }
 
 // MustKeep returns the offset from which absent records are a fault. Unlike [Authority.MayTrim],

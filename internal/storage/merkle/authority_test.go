@@ -22,8 +22,8 @@ func TestMarksKeepTheirEvidence(t *testing.T) {
 			for range r.IntN(3) {
 				c.Size, signedAt = c.Size+1, append(signedAt, c.Time)
 			}
-			c.Marks = a.Policy.marks(&c)
-			require.LessOrEqual(t, len(c.Marks), 2*marksPerAge+2)
+			c.Marks = a.Policy.ageMarks(&c)
+			require.LessOrEqual(t, len(c.Marks), 2*periodsPerAge+2)
 
 			now := c.Time.Add(time.Duration(r.Int64N(int64(2 * age))))
 			limit := a.MayTrim(&c, now)

@@ -19,7 +19,7 @@ import (
 
 const (
 	maxCheckpointBytes = 1 << 20
-	maxSize            = 1 << 56 // keeps tlog's indexes and file positions from overflowing
+	maxSize            = 1 << 56 // the most leaves in a tree, which keeps tlog's indexes and file positions from overflowing
 )
 
 // Checkpoint is a tree head in the C2SP tlog-checkpoint format. Its fields can be
@@ -30,18 +30,18 @@ type Checkpoint struct {
 	Root   tlog.Hash
 	Note   []byte // the encoded checkpoint with its signatures
 
-	PlainSignature string // the extension line that [Checkpoint.Plain] needs; 0.2.0 omits it
+	PlainSignature string // the signature of only Origin, Size and Root, for witnesses; release 0.2.0 omits it
 
 	// The remaining fields are extension lines.
-	Time         time.Time // of signing, by the writer's clock
+	Time         time.Time // the time of signing, by the writer's clock
 	First        uint64    // offset of leaf 0
 	TileRoot     tlog.Hash // root of the full tiles, which can be checked after any trim; zero if there are none
 	Member       Member
 	HistoryBytes int       // signed length of the history
 	HistoryHash  tlog.Hash // SHA-256 of those bytes
 	Adopted      Adopted
-	Marks        []Mark // oldest first
-	Closed       bool   // see [Signer.SetClosed]
+	Marks        []Mark // the evidence of the records' ages, oldest first
+	Closed       bool   // the writer closed the log cleanly, so no unsigned record should follow
 }
 
 // Member identifies a partition of a topic. It is zero outside a topic.
@@ -51,8 +51,8 @@ type Member struct {
 	Partitions int // the highest partition count that a writer has seen
 }
 
-// Adopted summarizes the adopt events of the history, for a verifier that has only
-// a proof. All adopted offsets are in [From, To), which may include others too.
+// Adopted summarizes the records that a writer found unsigned and then signed. It serves a verifier that has
+// only a proof, and not the history. All those offsets are in [From, To), which may include others too.
 type Adopted struct{ Records, From, To uint64 }
 
 // Next returns the offset of the first record that c does not cover.
@@ -141,7 +141,7 @@ func ParseCheckpoint(data []byte) (*Checkpoint, error) {
 		case key == "adopted":
 			_, err = fmt.Sscanf(value, "%d %d %d", &c.Adopted.Records, &c.Adopted.From, &c.Adopted.To)
 		case key == "marks":
-			c.Marks, err = parseMarks(value)
+			c.Marks, err = parseAgeMarks(value)
 		case line == "closed":
 			c.Closed = true
 		}
@@ -152,7 +152,7 @@ func ParseCheckpoint(data []byte) (*Checkpoint, error) {
 	return c, nil
 }
 
-func parseMarks(text string) (marks []Mark, err error) {
+func parseAgeMarks(text string) (marks []Mark, err error) {
 	for field := range strings.SplitSeq(text, " ") {
 		offset, seconds, _ := strings.Cut(field, "@")
 		next, nextErr := strconv.ParseUint(offset, 10, 63)
@@ -197,12 +197,13 @@ func ReadCheckpoint(fsys vfs.FS, dir string) (*Checkpoint, error) {
 	return CheckpointAt(store.Local(fsys, dir))
 }
 
-// CheckpointAt is [ReadCheckpoint] for a log in any backend.
+// CheckpointAt reads the latest checkpoint of a log in any backend, without verifying it. Its errors are those
+// of [ReadCheckpoint].
 func CheckpointAt(dir store.Location) (*Checkpoint, error) {
 	file := dir.Join(filename.Checkpoint)
 	data, err := file.Read(maxCheckpointBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		if !dir.Can(store.Segments) { // it has no partition.json
+		if !dir.Can(store.Segments) { // Such a log has no partition.json that could say that it is an audit log.
 			return nil, fmt.Errorf("%s: %w", dir, ErrNotAudit)
 		}
 		meta, _, metaErr := segment.ReadMeta(dir.FS(), dir.Path())

@@ -34,7 +34,9 @@ func (t *Tree) FirstChanged(leaves iter.Seq2[tlog.Hash, error], start, from, end
 	return 0, 0, nil
 }
 
-// compareTile is FirstChanged for the leaves of one tile that begin at offset first.
+// compareTile compares leaves, the hashes of the records from offset first on, with the stored hashes. The
+// records lie within one tile of 256. It returns the first range that contains a difference; n is 0 if there
+// is none.
 func (t *Tree) compareTile(first uint64, leaves []byte) (offset, n uint64, err error) {
 	// Use stored leaves for the tile's other records, so that its root can be compared.
 	base := t.tileStart(first)
@@ -56,7 +58,7 @@ func (t *Tree) compareTile(first uint64, leaves []byte) (offset, n uint64, err e
 		n = uint64(len(leaves) / tlog.HashSize)
 	}
 
-	stored := slices.Clone(leaves) // a leaf that is missing stays equal
+	stored := slices.Clone(leaves) // A hash that is not stored keeps this value, and so compares equal.
 	if err := t.readLeaves(first, stored); err != nil && !errors.Is(err, ErrMismatch) {
 		return 0, 0, err
 	}
@@ -68,8 +70,8 @@ func (t *Tree) compareTile(first uint64, leaves []byte) (offset, n uint64, err e
 	return first, n, nil
 }
 
-// isTile reports whether leaves have the stored root of the tile at offset base. An
-// incomplete last tile has none, and is compared with the checkpoint.
+// isTile reports whether leaves hash to the stored root of the tile that starts at offset base. An incomplete
+// last tile has no stored root, so it is compared with the checkpoint instead.
 func (t *Tree) isTile(base uint64, leaves []byte) (bool, error) {
 	if len(leaves) == tileBytes {
 		var root tlog.Hash

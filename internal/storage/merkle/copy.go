@@ -42,9 +42,9 @@ func LoadCopy(fsys vfs.FS, dir string, perm fs.FileMode, c, old *Checkpoint, sta
 	return s, err
 }
 
-// Accept durably stores a checkpoint that another writer signed, with its history. The
-// records must be durable and their index synced. If they do not have the root of c, the
-// error matches [ErrMismatch]. The steps are those of [Signer.Sign].
+// Accept durably stores a checkpoint that another writer signed, with its history. The records must be durable
+// and their index synced. If they do not have the root of c, the error matches [ErrMismatch]. The checkpoint
+// is replaced after the hashes and the history, so a crash before that leaves the old one valid.
 func (s *Signer) Accept(c *Checkpoint, history []byte) error {
 	if err := s.Flush(); err != nil {
 		return err

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// HashSource reads stored hashes, as [Tree.Read] does.
+// HashSource fills dst with consecutive stored hashes of a tile level, starting with hash number index. Level
+// 0 holds the hashes of the records.
 type HashSource func(level int, index int64, dst []byte) error
 
 // Frontier is the right edge of a tree: the root of one full subtree for each set bit of
@@ -80,7 +81,8 @@ func (f *Frontier) Add(lines []byte) { f.add(lines, nil) }
 // levels holds consecutive hashes of each tile level.
 type levels [64 / TileHeight][]byte
 
-// add is Add. It appends the new hashes to added, unless that is nil.
+// add hashes the next records, whose lines each end in a newline. It appends the new hashes of each tile level
+// to added, unless that is nil.
 func (f *Frontier) add(lines []byte, added *levels) {
 	for line := range bytes.Lines(lines) {
 		f.push(tlog.RecordHash(line[:len(line)-1]), 0, added)

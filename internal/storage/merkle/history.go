@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// maxHistoryBytes has room for about 800,000 adoptions.
+// maxHistoryBytes limits the size of the history file. It has room for about 800,000 events.
 const maxHistoryBytes = 64 << 20
 
 // Values of [Event.Kind].
@@ -20,10 +20,10 @@ const (
 	EventInit   = "init"   // the log became an audit log; the range is its existing records
 	EventAdopt  = "adopt"  // a writer found the range unsigned and signed it
 	EventRotate = "rotate" // the key changed; the range is empty and at the end of the log
-	EventPolicy = "policy" // the policy changed; the range was trimmed before, with authorization
+	EventPolicy = "policy" // the policy changed; the range had already been trimmed with authorization
 	EventTrim   = "trim"   // the key holder authorized dropping the range
 	EventBreach = "breach" // a writer found the range trimmed without authorization
-	EventAway   = "away"   // a writer found segments missing in the range; it is empty once none are
+	EventAway   = "away"   // a writer found segments missing in the range; an empty range means that none is missing now
 	EventAccept = "accept" // the key holder accepted a change
 )
 
@@ -44,9 +44,9 @@ type Event struct {
 	To   uint64    `json:"to"`            // end offset, exclusive
 	Key  string    `json:"key,omitempty"` // the public key from this event on
 
-	Policy    *Policy `json:"policy,omitempty"`    // from this event on
+	Policy    *Policy `json:"policy,omitempty"`    // the policy from this event on
 	Change    string  `json:"change,omitempty"`    // what was accepted; in an adoption, ChangeAfterClose or empty
-	Partition *int    `json:"partition,omitempty"` // the one whose change was accepted
+	Partition *int    `json:"partition,omitempty"` // the partition whose change was accepted
 }
 
 // currentKey returns the public key that is in use after events.

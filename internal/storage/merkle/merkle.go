@@ -44,7 +44,7 @@ var (
 type MismatchError struct {
 	Path   string // the file or directory; empty for a proof or a saved checkpoint
 	Reason string
-	Hashes bool // it concerns stored hashes, which a repair may be able to rebuild
+	Hashes bool // the mismatch is in the stored hashes, which a repair may be able to rebuild
 }
 
 // Error implements error.
@@ -67,15 +67,17 @@ func mismatch(path, format string, args ...any) error {
 	return &MismatchError{Path: path, Reason: fmt.Sprintf(format, args...)}
 }
 
-// markHashes sets Hashes in err if it is a [*MismatchError].
-func markHashes(err error) error {
+// blameHashes returns err. If it is a [*MismatchError], it first sets Hashes, so that the message suggests a
+// repair.
+func blameHashes(err error) error {
 	if e, ok := errors.AsType[*MismatchError](err); ok {
 		e.Hashes = true
 	}
 	return err
 }
 
-// required converts the error from reading a file that an audit log must have.
+// required turns the error from reading a file that an audit log must have into a [*MismatchError], if the
+// file is missing, too large or not a regular file. It returns other errors unchanged.
 func required(path string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -34,7 +34,8 @@ type Parts struct {
 	Dir   store.Location
 	First uint64 // the offset of leaf 0
 
-	// Fill, if not nil, supplies the hashes that a file should already hold when it is written.
+	// Fill, if not nil, supplies the earlier hashes that a file turns out to lack when later ones are written
+	// to it.
 	Fill HashSource
 }
 
@@ -48,7 +49,7 @@ func (p Parts) file(level int, index int64) (file store.Location, position, size
 	return file, int(index%PartHashes) * tlog.HashSize, PartHashes * tlog.HashSize
 }
 
-// lost returns the error for hashes that should be stored.
+// lost returns the error that reports missing hashes, with the remedy.
 func (p Parts) lost() error {
 	return mismatch(p.Dir.String(), "the hashes of the dropped records are lost, so the other records cannot be verified; "+
 		"'jlq mirror ORIGINAL %s' stores the hashes again if the original has them; 'jlq cat %[1]s' prints the records without verifying them",
@@ -104,7 +105,8 @@ func (p Parts) eachFile(level int, from, to int64, do func(from, to int64) error
 	return nil
 }
 
-// update makes one file hold all its hashes below number end, the last of which are given.
+// update rewrites the file that holds hash number end-1 of a level, so that hashes end there. If the file
+// lacks earlier hashes, update takes them from p.Fill, or fails if that is nil.
 func (p Parts) update(level int, end int64, hashes []byte) error {
 	file, last, _ := p.file(level, end-1)
 	size := last + tlog.HashSize
@@ -155,10 +157,9 @@ func (p Parts) writeLevels(size int64, added *levels) error {
 	return nil
 }
 
-// CheckTrimAt is [Tree.CheckTrim] for the log at dir, which has no segments. from is its
-// current start. It returns nil if the records below offset start can be dropped, or if the log is
-// not an audit log. If the others could then not be verified, the error matches [ErrMismatch]
-// and names the remedy.
+// CheckTrimAt checks that a log without segments can still be verified after a trim. from is the log's current
+// start, and start is the new one. It returns nil if the trim is safe, or if dir is not an audit log.
+// Otherwise the error matches [ErrMismatch] and names the remedy.
 func CheckTrimAt(dir store.Location, from, start uint64) error {
 	c, err := CheckpointAt(dir)
 	switch {

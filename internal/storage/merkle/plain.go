@@ -28,7 +28,8 @@ func (c *Checkpoint) Plain() []byte {
 	return fmt.Appendf(nil, "%s\n— %s %s\n", c.plainText(), c.Origin, c.PlainSignature)
 }
 
-// signPlain returns the value of [Checkpoint.PlainSignature] for c.
+// signPlain signs only the origin, size and root of c, which is the form that witnesses require. It returns
+// the signature as a signed note encodes it.
 func (k *Key) signPlain(c *Checkpoint) (string, error) {
 	public, err := k.public.named(c.Origin)
 	if err != nil {
@@ -39,8 +40,8 @@ func (k *Key) signPlain(c *Checkpoint) (string, error) {
 	return base64.StdEncoding.EncodeToString(append(id, signature...)), err
 }
 
-// named returns the same Ed25519 key under another name. With the origin of a log, that
-// is the key of its plain checkpoints.
+// named returns the same Ed25519 key under another name. The key that verifies a log's plain checkpoints is
+// named after the log's origin.
 func (k *PublicKey) named(name string) (*PublicKey, error) {
 	// ParsePublicKey has checked that the text is NAME+HASH+DATA, where DATA is an algorithm byte and the key.
 	data, err := base64.StdEncoding.DecodeString(strings.SplitN(k.text, "+", 3)[2])
@@ -73,7 +74,7 @@ func (c *Checkpoint) signerOf(key *PublicKey) *PublicKey {
 		return key
 	}
 	renamed, err := key.named(c.Origin)
-	if err != nil { // no log has such an origin
+	if err != nil { // No log has an origin that is not a valid key name.
 		return key
 	}
 	return renamed

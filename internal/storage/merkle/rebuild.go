@@ -31,19 +31,19 @@ type Rebuild struct {
 	Dir    string
 	Perm   fs.FileMode // 0 means the log's mode
 	Head   *Checkpoint
-	Start  uint64                      // of the log, from Head.First to Head.Next()
-	Bases  []uint64                    // of the retained segments, ascending
-	Leaves iter.Seq2[tlog.Hash, error] // of the records from Start on; iterated once for each call
+	Start  uint64                      // the first offset of the log, from Head.First to Head.Next()
+	Bases  []uint64                    // the first offsets of the retained segments, ascending
+	Leaves iter.Seq2[tlog.Hash, error] // the hashes of the records from Start on; each method iterates them once
 }
 
 // HashFile is the part of a file of hashes that a [Rebuild] can derive.
 type HashFile struct {
 	Path            string
-	Offset, Records uint64 // the records under those hashes
+	Offset, Records uint64 // the first offset and the number of the records that those hashes cover
 
 	level    int
-	origin   int64 // index within the level of the file's first entry
-	from, to int64 // likewise, of the derived entries
+	origin   int64 // the index within the tile level of the file's first hash
+	from, to int64 // the indexes [from, to) within the tile level of the hashes that can be derived
 }
 
 // Damaged returns the files whose hashes are wrong or missing. It changes nothing. The
@@ -163,8 +163,8 @@ func (r *Rebuild) files(tree *Tree) (files []HashFile, err error) {
 				origin: int64(base - first), from: int64(from - first), to: int64(to - first)})
 		}
 	}
-	// An interrupted trim, or a copy of a live log, can leave an edge file that reaches
-	// past the start. Its hashes take precedence over those of the segments.
+	// An edge file keeps the hashes of trimmed records. After an interrupted trim, or in a copy of a live log,
+	// it can reach past the start of the log. Its hashes then take precedence over those of the segments.
 	ends := map[uint64]uint64{edge: r.Start}
 	for _, base := range tree.edges {
 		info, err := r.FS.Stat(edgePath(r.Dir, base))
@@ -190,8 +190,8 @@ func (r *Rebuild) files(tree *Tree) (files []HashFile, err error) {
 	return files, nil
 }
 
-// derive computes the tree, and passes use the hashes that belong in each of files, with
-// the number of their first entry. They are authentic only if derive returns nil.
+// derive recomputes the tree from the records. It calls use with the hashes that belong in each of files, and
+// with the number within that file of the first one. The hashes are authentic only if derive returns nil.
 func (r *Rebuild) derive(tree *Tree, files []HashFile, use func(f HashFile, entry int64, hashes []byte) error) error {
 	s, start := new(Signer), int64(r.Start-r.Head.First)
 	first := [len(s.levels)]int64{start - start%TileWidth} // index of each level's first hash in memory

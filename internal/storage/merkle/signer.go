@@ -2,7 +2,6 @@ package merkle
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
@@ -36,12 +35,12 @@ type Signer struct {
 	perm fs.FileMode
 	key  *Key
 
-	signed    *Checkpoint // on disk; nil before the first
-	head      Checkpoint  // the next to be signed
+	signed    *Checkpoint // the checkpoint on disk; nil until the first is signed
+	head      Checkpoint  // the next checkpoint, which is not signed yet
 	history   []byte
-	authority Authority // of history
+	authority Authority // the result of replaying history
 
-	base    uint64 // of the segment that has the unflushed leaves
+	base    uint64 // the first offset of the segment whose leaves are not flushed yet
 	flushed int64  // number of leaves on disk
 	// levels holds each level's hashes, from the start of the tile that was incomplete
 	// at the last flush.
@@ -67,7 +66,7 @@ func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*
 	if err != nil {
 		return nil, err
 	}
-	if currentKey(events) != key.public.text { // both keys sign the checkpoint of a rotation
+	if currentKey(events) != key.public.text { // The old key also signs the checkpoint of a key rotation, so its signature is not enough.
 		return nil, fmt.Errorf("%s: %w: %s was replaced by a key rotation", dir, ErrWrongKey, key)
 	}
 	s, err := loadEdge(fsys, dir, perm, c)
@@ -75,13 +74,18 @@ func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*
 		return nil, err
 	}
 	s.key, s.signed, s.history, s.authority = key, c, history, replay(events)
-	if root, err := s.root(c.Size); err != nil || root != c.Root {
-		return nil, cmp.Or(err, wrongHashes(dir))
+	root, err := s.root(c.Size)
+	if err != nil {
+		return nil, err
+	}
+	if root != c.Root {
+		return nil, wrongHashes(dir)
 	}
 	return s, nil
 }
 
-// loadEdge returns a Signer with the right edge of the stored tree of c, unauthenticated.
+// loadEdge returns a Signer without a key that holds the incomplete last tile of each level of c's tree. It
+// reads those hashes from the files, and does not authenticate them.
 func loadEdge(fsys vfs.FS, dir string, perm fs.FileMode, c *Checkpoint) (*Signer, error) {
 	tree, err := OpenTree(fsys, dir, c)
 	if err != nil {
@@ -129,7 +133,7 @@ func (s *Signer) push(level int, hash tlog.Hash) {
 	}
 }
 
-// Join records the log's place in a topic in the next checkpoint.
+// Join makes the next checkpoint state which partition of which topic the log is.
 func (s *Signer) Join(m Member) { s.head.Member = m }
 
 // Adopt signs records that the writer found in the log instead of appending them, and
@@ -163,7 +167,7 @@ func (s *Signer) Rotate(next *Key) error {
 	return s.signEvent(Event{Kind: EventRotate, From: s.Next(), Key: next.public.text}, old.signer)
 }
 
-// signEvent signs an event whose range ends with the log.
+// signEvent sets the end of e's range to the end of the log, adds e to the history, and signs a checkpoint.
 func (s *Signer) signEvent(e Event, cosigners ...note.Signer) error {
 	e.To = s.Next()
 	if err := s.addEvent(e); err != nil {
@@ -216,7 +220,7 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 		if err == nil {
 			err = errors.Join(f.Sync(), f.Close())
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a removed index is rebuilt
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // A missing index will be rebuilt.
 			return err
 		}
 	}
@@ -230,7 +234,7 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 		}
 	}
 	c.Time = now()
-	c.Marks = s.Policy().marks(&c)
+	c.Marks = s.Policy().ageMarks(&c)
 	c.Root, err = s.root(c.Size)
 	if err != nil {
 		return err
@@ -251,7 +255,8 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	}
 	if err := vfs.ReplaceFile(fsys, filepath.Join(s.dir, filename.Checkpoint), c.Note, s.perm); err != nil {
 		if pe, ok := errors.AsType[*fs.PathError](err); ok && pe.Path == filepath.Clean(s.dir) {
-			// The checkpoint is already replaced, so the caller must not retry this as a write.
+			// Only the directory sync failed. The checkpoint is already replaced, so the caller must not retry
+			// this as a failed write.
 			return &fs.PathError{Op: "sync", Path: pe.Path, Err: pe.Err}
 		}
 		return err
@@ -311,7 +316,7 @@ func (s *Signer) Flush() error {
 			return err
 		}
 	}
-	if created { // otherwise a power loss could keep the checkpoint and lose the file
+	if created { // Otherwise a power loss could keep the checkpoint and lose the new hash file.
 		if err := s.fs.SyncDir(s.dir); err != nil {
 			return err
 		}

@@ -9,8 +9,8 @@ import (
 // The methods in this file prepare the next checkpoint, which [Signer.Sign] stores. A crash
 // before that loses the whole change. start is always the first offset of the log.
 
-// SetClosed states whether the log is at rest: every record is signed, and a writer will sign
-// a checkpoint without that statement before it stores another.
+// SetClosed sets whether the next checkpoint states that the log was closed cleanly. That promises that every
+// record is signed, and that a writer will withdraw the statement before it stores another.
 func (s *Signer) SetClosed(closed bool) { s.head.Closed = closed }
 
 // Policy returns the signed policy, or nil. It must not be modified.
@@ -28,22 +28,23 @@ func (s *Signer) UntilDue() time.Duration {
 	return p.SignInterval - max(time.Since(s.signed.Time), 0)
 }
 
-// ObserveStart records a trim that the policy does not allow. Call it before adding records,
-// because they could bring that trim within the policy.
+// ObserveStart adds a breach to the history if the log's first offset, start, shows a trim that the policy
+// does not allow. Call it before adding records, because they could bring that trim within the policy.
 func (s *Signer) ObserveStart(start uint64) error {
-	if s.Policy() == nil { // nothing but the key can authorize the trim later
+	if s.Policy() == nil { // Without a policy, later records cannot make the trim look authorized.
 		return nil
 	}
 	return s.noteBreach(start)
 }
 
-// MayTrim is [Authority.MayTrim] for the last checkpoint, and for the next one.
+// MayTrim returns the offset below which records may be absent, according to the last checkpoint and to the
+// next one.
 func (s *Signer) MayTrim() (last, next uint64) {
 	return s.authority.MayTrim(s.signed, now()), s.authority.MayTrim(&s.head, now())
 }
 
-// ObserveAway records that [from, to) spans the missing segments that are not released. Both are
-// 0 if there are none. It reports whether that is new.
+// ObserveAway adds to the history that segments are missing within the offsets [from, to), although no trim of
+// them is allowed. Both are 0 if none is missing. It reports whether that differs from the last observation.
 func (s *Signer) ObserveAway(from, to uint64) (changed bool, err error) {
 	if old := s.authority.away; old.From == from && old.To == to {
 		return false, nil
@@ -51,7 +52,8 @@ func (s *Signer) ObserveAway(from, to uint64) (changed bool, err error) {
 	return true, s.addEvent(Event{Kind: EventAway, From: from, To: to})
 }
 
-// noteBreach records only the first unauthorized trim, so repeated ones cannot fill the history.
+// noteBreach adds a breach to the history if the log's first offset, start, is beyond what may be trimmed. It
+// records only the first such trim, so that repeated ones cannot fill the history.
 func (s *Signer) noteBreach(start uint64) error {
 	allowed, _ := s.MayTrim()
 	if start <= allowed || s.authority.Breach != nil {
@@ -60,8 +62,9 @@ func (s *Signer) noteBreach(start uint64) error {
 	return s.addEvent(Event{Kind: EventBreach, From: allowed, To: start})
 }
 
-// SetPolicy replaces the policy. What the old one allowed and was trimmed stays authorized. What
-// it allowed but is still present gets the protection of the new one.
+// SetPolicy replaces the policy in the next checkpoint. start is the log's first offset. Trims that the old
+// policy allowed stay authorized. Records that are still present are protected by the new policy, even if the
+// old one had released them.
 func (s *Signer) SetPolicy(p Policy, start uint64) error {
 	if old := s.Policy(); old != nil && *old == p {
 		return nil
@@ -69,7 +72,8 @@ func (s *Signer) SetPolicy(p Policy, start uint64) error {
 	if err := s.noteBreach(start); err != nil {
 		return err
 	}
-	// The old period may end long after the new limit. Its records exist already.
+	// The last age mark has the end of its period as its time, which may be far ahead for the new age limit.
+	// Its records exist already, so move it to the present.
 	s.head.Marks = slices.Clone(s.head.Marks)
 	if last := len(s.head.Marks) - 1; last >= 0 && s.head.Marks[last].Time.After(now()) {
 		s.head.Marks[last].Time = now().Add(time.Second)

@@ -1,7 +1,6 @@
 package merkle
 
 import (
-	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -15,7 +14,8 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// A tile is a subtree. The roots of the tiles of one level are the hashes of the next.
+// The tree is stored in tiles, which are subtrees of height 8. The roots of one level's tiles are the hashes
+// of the next level.
 const (
 	TileHeight = 8
 	TileWidth  = 1 << TileHeight // hashes in a full tile
@@ -37,10 +37,11 @@ type Tree struct {
 	fs           vfs.FS
 	dir          string
 	head         *Checkpoint
-	bases, edges []uint64 // the first offsets of the leaf files and edge files
+	bases, edges []uint64 // the first offsets of the BASE.hashes files and of the audit.edge-OFFSET files
 }
 
-// OpenTree lists the hash files of a partition. c must have been read before the call.
+// OpenTree lists the hash files of a partition. Read c first, so that the listing includes every file that c
+// covers.
 func OpenTree(fsys vfs.FS, dir string, c *Checkpoint) (*Tree, error) {
 	names, err := fsys.List(dir)
 	if err != nil {
@@ -69,9 +70,9 @@ func (t *Tree) Read(level int, index int64, dst []byte) error {
 		path := tilesPath(t.dir, level)
 		n, err := t.readFile(path, uint64(index), dst)
 		if err == nil && n < len(dst) {
-			return markHashes(mismatch(path, "the file is truncated"))
+			return blameHashes(mismatch(path, "the file is truncated"))
 		}
-		return markHashes(required(path, err))
+		return blameHashes(required(path, err))
 	}
 	for {
 		err := t.readLeaves(t.head.First+uint64(index), dst)
@@ -85,7 +86,7 @@ func (t *Tree) Read(level int, index int64, dst []byte) error {
 		}
 		trimmed := len(t.bases) > 0 && !slices.Contains(now.bases, t.bases[0])
 		if !trimmed && slices.Equal(now.edges, t.edges) {
-			return markHashes(err)
+			return blameHashes(err)
 		}
 		t = now
 	}
@@ -142,7 +143,7 @@ func (t *Tree) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
 }
 
 func wrongHashes(dir string) error {
-	return markHashes(mismatch(dir, "the stored hashes do not match the checkpoint"))
+	return blameHashes(mismatch(dir, "the stored hashes do not match the checkpoint"))
 }
 
 // CheckTrim authenticates the stored hashes that will represent the records [from, start) once
@@ -161,7 +162,8 @@ func CheckRoot(read HashSource, path string, c *Checkpoint) error {
 	return err
 }
 
-// CheckTrim is [Tree.CheckTrim] for any source of the hashes of c. path names the log in errors.
+// CheckTrim authenticates the stored hashes that will represent the records [from, start) once those are
+// trimmed. read supplies the hashes of the checkpoint c, and path names the log in errors.
 func CheckTrim(read HashSource, path string, c *Checkpoint, from, start uint64) error {
 	if start <= c.First {
 		return nil
@@ -176,13 +178,17 @@ func CheckTrim(read HashSource, path string, c *Checkpoint, from, start uint64) 
 		height := (level + 1) * TileHeight
 		n := first >> height
 		if level == 0 {
-			n = (last + 1) >> height // only the leaves of the edge are kept
+			n = (last + 1) >> height // Leaves are kept only for the tile in which the log will start.
 		}
 		for ; n <= last>>height && n < c.Size>>height; n++ {
-			var root tlog.Hash
-			if err := cmp.Or(read(level, n*TileWidth, tile), read(level+1, n, root[:])); err != nil {
+			if err := read(level, n*TileWidth, tile); err != nil {
 				return err
-			} else if TileRoot(tile) != root {
+			}
+			var root tlog.Hash
+			if err := read(level+1, n, root[:]); err != nil {
+				return err
+			}
+			if TileRoot(tile) != root {
 				return wrongHashes(path)
 			}
 		}
@@ -200,7 +206,7 @@ func (t *Tree) SaveEdge(start uint64, perm fs.FileMode) error {
 	from := t.tileStart(start)
 	leaves := make([]byte, (start-from)*tlog.HashSize)
 	if err := t.readLeaves(from, leaves); err != nil {
-		return markHashes(err)
+		return blameHashes(err)
 	}
 	return vfs.ReplaceFile(inherit(t.fs, t.dir), edgePath(t.dir, from), leaves, perm)
 }

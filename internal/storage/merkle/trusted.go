@@ -22,10 +22,11 @@ type Trusted struct {
 type tile struct {
 	number int64
 	rows   [TileHeight + 1][]tlog.Hash // by height within the tile
-	err    error                       // why it cannot be trusted
+	err    error                       // why the tile cannot be trusted, or nil
 }
 
-// Trust returns the hashes of c that read supplies. path names the log in errors.
+// Trust returns a reader that authenticates the hashes from read against the checkpoint c. path names the log
+// in errors.
 func Trust(read HashSource, path string, c *Checkpoint) *Trusted {
 	return &Trusted{read: read, path: path, head: c}
 }
@@ -78,8 +79,8 @@ func (t *Trusted) fullTile(level int, number int64) *tile {
 	return loaded
 }
 
-// lastTile authenticates the incomplete tile of a level. Those above the leaves together make up
-// the checkpoint's TileRoot. With the last leaves, they make up its Root.
+// lastTile loads and authenticates the incomplete tile of a level. The incomplete tiles of all levels above 0
+// are checked together, against the checkpoint's TileRoot. That of level 0 is checked against its Root.
 func (t *Trusted) lastTile(level int) *tile {
 	if t.last[level] != nil {
 		return t.last[level]
@@ -92,7 +93,7 @@ func (t *Trusted) lastTile(level int) *tile {
 		count := t.head.Size >> (l * TileHeight)
 		t.last[l] = t.load(l, count/TileWidth, count%TileWidth)
 	}
-	root, err := tlog.TreeHash(size, t) // finds the tiles that were just loaded
+	root, err := tlog.TreeHash(size, t) // TreeHash reads from the tiles that were just cached in t.last.
 	if err == nil && root != want {
 		err = wrongHashes(t.path)
 	}

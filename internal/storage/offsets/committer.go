@@ -13,15 +13,15 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// foldAfter is how long a line stays only in the journal. It leaves time to replace
-// offsets.json within a second.
+// foldAfter is how long a commit stays only in the journal before it is folded into offsets.json. The value
+// leaves time to replace that file within a second of the commit.
 const foldAfter = 900 * time.Millisecond
 
-// maxBaseAge is the age of the oldest offsets.json that gets a journal. An older one may be in a backup,
-// and a copy that is restored with its time could not be told from the file that the journal extends.
+// maxBaseAge is the maximum age of an offsets.json for which a journal is started. An older file may be in a
+// backup. If that were restored with its modification time, the journal would wrongly apply to it.
 const maxBaseAge = time.Second
 
-// errReplace reports a commit that the journal cannot take.
+// errReplace reports that a commit cannot be appended to the journal, and must replace offsets.json instead.
 var errReplace = errors.New("the offsets file must be replaced")
 
 // Entries gives a change access to the entries of groups. A [*File] is one implementation.
@@ -30,38 +30,39 @@ type Entries interface {
 	Set(group, key string, e Entry)
 }
 
-// Committer stores the changes that one member makes to the entries that it has claimed.
-// It is safe for concurrent use, and must be closed.
+// Committer stores the commits of one member of a consumer group, for the partitions that it has claimed. It
+// is safe for concurrent use, and must be closed.
 type Committer struct {
-	place   Place
+	paths   Place
 	group   string
 	perm    fs.FileMode
 	logger  *slog.Logger
 	confirm func(key string, e Entry) error
 	loads   atomic.Uint64
 
-	turn    chan struct{}    // guards the rest; a mutex would stop the clock of testing/synctest
-	open    *openJournal     // nil until Append needs it
-	stored  map[string]Entry // the group's entries when the journal was opened, by key
-	pending map[string]Entry // those that were appended since
-	fold    *time.Timer      // not nil while offsets.json may lack a line of this Committer
-	replace bool             // the next change must replace offsets.json
-	closed  bool
+	turn        chan struct{}    // a lock for the fields below; a mutex would stop the clock of testing/synctest
+	open        *openJournal     // nil until Append needs it
+	stored      map[string]Entry // the group's entries when the journal was opened, by key
+	pending     map[string]Entry // the entries that were appended to the journal since, by key
+	fold        *time.Timer      // moves the journal into offsets.json; nil unless that file may lack a commit
+	mustReplace bool             // the next change must replace offsets.json
+	closed      bool
 }
 
-// NewCommitter returns a Committer for a group. It does no I/O. perm is as for [Update].
-// logger receives fallbacks to the previous version, and errors that fail no commit.
-// confirm returns an error unless an entry is valid in the log that is at p now. It runs on any
-// goroutine, under the lock of the file.
+// NewCommitter returns a Committer for a group of the log at p. It does no I/O. New files get the permission
+// perm, or that of the log if perm is 0. logger receives the problems that fail no commit.
+//
+// confirm must return an error unless an entry is valid in the log as it is now. The Committer calls it if
+// another program has replaced offsets.json. It runs on any goroutine, under the lock of that file.
 func NewCommitter(p Place, group string, perm fs.FileMode, logger *slog.Logger, confirm func(key string, e Entry) error) *Committer {
 	return &Committer{
-		place: p, group: group, perm: perm, logger: logger, confirm: confirm,
+		paths: p, group: group, perm: perm, logger: logger, confirm: confirm,
 		turn: make(chan struct{}, 1), pending: map[string]Entry{},
 	}
 }
 
-// Loads returns how often the Committer has read offsets.json. While the result stays the same,
-// nobody has restored or replaced that file. A change may call it.
+// Loads returns how often the Committer has read offsets.json. While the result stays the same, nobody has
+// restored or replaced that file. Loads takes no lock, so the callback of Append or Replace may call it.
 func (c *Committer) Loads() uint64 { return c.loads.Load() }
 
 func (c *Committer) lock() (unlock func()) {
@@ -69,13 +70,13 @@ func (c *Committer) lock() (unlock func()) {
 	return func() { <-c.turn }
 }
 
-// Append is like [Committer.Replace], but usually costs one write to the journal and one sync,
-// whatever the number of groups. offsets.json follows within a second. change may be called
-// twice. It may set only entries whose generation the caller holds, and must keep that generation.
-// After an error, readers may find either state.
+// Append durably stores the entries that change sets. It usually costs one write to the journal and one sync,
+// whatever the number of groups, and offsets.json is updated within a second. change may be called twice. It
+// may set only the entries of partitions that the caller has claimed, and must not alter their generation.
+// After an error, readers may find the old or the new entries.
 func (c *Committer) Append(change func(Entries) error) error {
 	defer c.lock()()
-	if _, local := c.place.protocol.(lockAndRename); !local || c.replace || c.closed {
+	if _, local := c.paths.protocol.(lockAndRename); !local || c.mustReplace || c.closed {
 		return c.replaceLocked(change)
 	}
 	changed := batch{c, map[string]Entry{}}
@@ -91,28 +92,29 @@ func (c *Committer) Append(change func(Entries) error) error {
 	case errors.Is(err, vfs.ErrLocked):
 		return err
 	}
-	// A failed sync is never repeated. The replacement writes a new file, and reports the errors
-	// that are not the journal's alone.
+	// A failed sync must not be repeated, so write a new offsets.json instead. If the error was not specific
+	// to the journal, that write reports it again.
 	c.logger.Debug("replacing the offsets file instead of appending to its journal", "group", c.group, "reason", err)
-	c.replace = true
+	c.mustReplace = true
 	return c.replaceLocked(change)
 }
 
-// write appends the entries that change sets, under the lock. A new generation always comes with
-// a new offsets.json, so while that file stays, no other process changes the caller's entries.
+// write locks offsets.json, and appends the entries that change sets to the journal without a sync. Claiming a
+// partition always replaces offsets.json. While that file is unchanged, no other process can therefore have
+// changed the caller's entries.
 func (c *Committer) write(changed batch, change func(Entries) error) (err error) {
-	fsys := c.place.inherit()
-	lock, err := takeLock(fsys, c.place, c.perm)
+	fsys := c.paths.inherit()
+	lock, err := takeLock(fsys, c.paths, c.perm)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, lock.Close()) }()
-	size, ok := c.open.current(fsys, c.place)
+	size, ok := c.open.current(fsys, c.paths)
 	if !ok {
 		if err := c.reopen(fsys); err != nil {
 			return err
 		}
-		if size, ok = c.open.current(fsys, c.place); !ok {
+		if size, ok = c.open.current(fsys, c.paths); !ok {
 			return errReplace
 		}
 	}
@@ -137,8 +139,8 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	if err := c.closeJournal(); err != nil {
 		return err
 	}
-	// If a person edits the file between these two steps, current notices it.
-	base, info, err := vfs.OpenRegular(fsys, c.place.File)
+	// The file is opened before it is read, so that the caller's next check notices an edit in between.
+	base, info, err := vfs.OpenRegular(fsys, c.paths.File)
 	if err != nil {
 		return err
 	}
@@ -146,7 +148,7 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	if time.Since(info.ModTime) > maxBaseAge {
 		return errReplace
 	}
-	s, err := load(fsys, c.place)
+	s, err := load(fsys, c.paths)
 	if err != nil {
 		return err
 	}
@@ -154,12 +156,12 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 		return errReplace
 	}
 	c.loads.Add(1)
-	c.forgetStored(&s.file)
+	c.prunePending(&s.file)
 	c.stored, c.open.version = s.file.Groups[c.group], versionOf(s.data, info.ModTime)
 	if c.fold == nil {
 		c.fold = time.AfterFunc(foldAfter, c.foldInBackground)
 	}
-	c.open.journal, err = fsys.Open(c.place.Journal(), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0)
+	c.open.journal, err = fsys.Open(c.paths.Journal(), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0)
 	if err != nil {
 		return err
 	}
@@ -167,14 +169,16 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	if err != nil {
 		return err
 	}
-	// The process that made either name may have been killed before it synced the directory.
-	return fsys.SyncDir(c.place.Dir.Path())
+	// The process that created offsets.json or the journal may have been killed before it synced the
+	// directory.
+	return fsys.SyncDir(c.paths.Dir.Path())
 }
 
-// forgetStored forgets the pending entries, except those that f still has in their earlier
-// state. Release 0.2.0 leaves them so, because it rewrites the file without reading the journal.
-// So does the restore of a backup, after which the log may have other records.
-func (c *Committer) forgetStored(f *File) {
+// prunePending decides which of the journal's commits to keep after offsets.json was read again as f. It keeps
+// a commit only if f still has the entry from before that commit, and the commit is valid in the log. That
+// happens after release 0.2.0 has rewritten the file, because it does not read the journal. It also happens
+// after a backup was restored, when the log may have other records.
+func (c *Committer) prunePending(f *File) {
 	maps.DeleteFunc(c.pending, func(key string, e Entry) bool {
 		now, ok := f.Lookup(c.group, key)
 		if !ok || !reflect.DeepEqual(now, c.stored[key]) || reflect.DeepEqual(now, e) {
@@ -198,9 +202,9 @@ func (c *Committer) replaceLocked(change func(Entries) error) error {
 	if err := c.closeJournal(); err != nil {
 		return err
 	}
-	fallback, err := Update(c.place, c.perm, func(f *File) error {
+	fallback, err := Update(c.paths, c.perm, func(f *File) error {
 		c.loads.Add(1)
-		c.forgetStored(f)
+		c.prunePending(f)
 		for key, e := range c.pending {
 			f.Set(c.group, key, e)
 		}
@@ -216,7 +220,7 @@ func (c *Committer) replaceLocked(change func(Entries) error) error {
 		c.fold.Stop()
 	}
 	clear(c.pending)
-	c.fold, c.replace = nil, false
+	c.fold, c.mustReplace = nil, false
 	return nil
 }
 
@@ -228,10 +232,10 @@ func (c *Committer) foldInBackground() {
 		return
 	}
 	if err := c.replaceLocked(unchanged); err != nil {
-		if !c.replace { // otherwise it was reported
+		if !c.mustReplace { // Warn only once while the failure lasts.
 			c.logger.Warn("cannot update the offsets file; the latest commits stay in its journal", "group", c.group, "error", err)
 		}
-		c.replace = true
+		c.mustReplace = true
 		c.fold.Reset(foldAfter)
 	}
 }
@@ -258,16 +262,17 @@ func (c *Committer) closeJournal() (err error) {
 	return err
 }
 
-// openJournal is a journal and the offsets.json that it extends. That file stays open, so
-// that no successor can have its inode number.
+// openJournal is an open journal and its base, the offsets.json that it extends. The base is kept open so that
+// a file that replaces it cannot get the same inode number.
 type openJournal struct {
 	base, journal         vfs.File
 	baseInfo, journalInfo vfs.Info
 	version               version
 }
 
-// current returns the size of the journal, and reports whether both files are still in place.
-// It refuses a link, through which a line would change another file.
+// current returns the size of the journal, and reports whether both paths still name the open files, with
+// offsets.json unchanged. It reports false if the journal is a link, because an append would then change
+// another file.
 func (o *openJournal) current(fsys vfs.FS, p Place) (size int64, ok bool) {
 	if o == nil {
 		return 0, false
@@ -280,7 +285,7 @@ func (o *openJournal) current(fsys vfs.FS, p Place) (size int64, ok bool) {
 	return journal.Size, err == nil && journal.Same(o.journalInfo) && journal.Links == 1
 }
 
-// batch collects the entries that one change sets.
+// batch collects the entries that one commit sets, and lets it look up the Committer's earlier ones.
 type batch struct {
 	c       *Committer
 	entries map[string]Entry

@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// maxFileBytes limits the size of the file, for reading and writing.
+// maxFileBytes limits the size of offsets.json, for reading and writing.
 const maxFileBytes = 64 << 20
 
 // maxAttempts limits [Entry.Attempts].
@@ -50,7 +50,7 @@ func decodeAll(data []byte, read func(decoder) error) error {
 	return nil
 }
 
-// encode is the inverse of decode.
+// encode returns the bytes of offsets.json for f. It discards progress from f if there is too much.
 func encode(f *File) ([]byte, error) {
 	f.Format = Format
 	if f.Groups == nil {
@@ -227,7 +227,8 @@ func number[T int | uint64](d decoder, low, high uint64) (T, error) {
 	return T(n), nil
 }
 
-// check reads a [position.Check], an ID, which has the same form, or an empty string.
+// check reads a string that is empty or has 16 hex digits, which is the form of a record's check and of a
+// log's ID.
 func (d decoder) check() (string, error) {
 	text, err := value[string](d)
 	if err == nil && text != "" && !position.ID(text).Valid() {

@@ -56,7 +56,8 @@ func DecodeFlat(data []byte) ([]Flat, error) {
 	return all, nil
 }
 
-// flat decodes the value of key: one offset, or an object of offsets by partition.
+// flat decodes the value of one key of an EQueue offsets file: one offset, or an object of offsets by
+// partition.
 func (d decoder) flat(group, key string) (found []Flat, err error) {
 	t, err := d.Token()
 	if err != nil {
@@ -97,8 +98,8 @@ func parseFlat(group, topic, number string, n json.Number) (Flat, error) {
 	return Flat{Group: group, Topic: topic, Partition: partition, Consumed: consumed}, nil
 }
 
-// EncodeFlat is the inverse of [DecodeFlat] and writes the first form. It uses
-// topic for entries whose key has no topic name.
+// EncodeFlat returns f as an offsets file of EQueue, in the form {"G":{"topic1-3":89055}}. It uses topic for
+// entries whose key has no topic name.
 func EncodeFlat(f *File, topic string) ([]byte, error) {
 	flat := map[string]map[string]int64{}
 	for group, entries := range f.Groups {

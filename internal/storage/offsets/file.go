@@ -18,7 +18,8 @@ type File struct {
 	Format int `json:"format"`
 	// Groups holds the entries by group name and [Place.Key].
 	Groups map[string]map[string]Entry `json:"groups"`
-	// Trims holds the start offset that the latest trim has announced, by [Place.Key]. See [Announce].
+	// Trims holds the offset to which the latest trim was about to advance each partition's start, by
+	// [Place.Key]. Only backends without file locks use it.
 	Trims map[string]uint64 `json:"trims,omitempty"`
 }
 
@@ -30,11 +31,12 @@ func (f *File) empty() bool { return len(f.Groups) == 0 && len(f.Trims) == 0 }
 type Entry struct {
 	Next     uint64 `json:"next"`     // offset that is read next
 	Check    string `json:"check"`    // the [position.Check] of record Next-1; "" if unknown
-	Gen      uint64 `json:"gen"`      // generation of the claim
+	Gen      uint64 `json:"gen"`      // the generation, which rises with each claim of the partition and each reset
 	Held     bool   `json:"held"`     // a member holds the claim, or died holding it
-	Attempts int    `json:"attempts"` // attempts at Next that ended in a crash
+	Attempts int    `json:"attempts"` // the number of deliveries of record Next that ended in a crash
 
-	// Log is the ID of the log to which Next refers. Older releases drop it, which leaves Check.
+	// Log is the ID of the log to which Next refers. Older releases drop this field, and then only Check
+	// identifies the log.
 	Log position.ID `json:"log,omitempty"`
 
 	Progress Progress  `json:"progress,omitzero"`

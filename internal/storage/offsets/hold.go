@@ -18,12 +18,12 @@ import (
 type Hold struct {
 	Group string
 	Next  uint64
-	Log   position.ID // as in the group's [Entry]
+	Log   position.ID // the ID of the log to which Next refers; "" if unknown
 	Check string
 }
 
-// From returns the first offset that the group needs in the log that resume examines. A group
-// whose position belongs to another history has consumed nothing of this one.
+// From returns the first offset that the group still needs. resume compares the group's position with the log.
+// If the log was replaced or restored since the commit, the group needs all of it.
 func (h Hold) From(resume func(context.Context, position.Position) (position.Result, error)) (uint64, error) {
 	if h.Next == 0 || h.Log == "" && h.Check == "" {
 		return h.Next, nil
@@ -64,18 +64,20 @@ func Holds(p Place, partition int) (holds []Hold, release func() error, err erro
 	return holds, lock.Close, nil
 }
 
-// settleJournal keeps a trim from relying on a commit that could be undone: by a power loss, or
-// by a reader that ignores the journal. The caller holds the lock.
+// settleJournal moves the journal's commits into offsets.json before a trim relies on them. Otherwise a power
+// loss, or a reader that ignores the journal, could move a group back to trimmed records. The caller holds the
+// lock of offsets.json.
 func settleJournal(p Place) error {
 	fsys := p.inherit()
 	if _, err := fsys.Lstat(p.Journal()); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	s, err := load(fsys, p)
-	if err != nil || s.fallback != nil || s.data == nil { // only an update may replace a damaged or missing file
+	if err != nil || s.fallback != nil || s.data == nil { // A damaged or missing file is left for the next commit to replace.
 		return err
 	}
-	if err = save(fsys, p, &s, 0); vfs.IsDiskFull(err) { // which must not stop the trim that frees it
+	// A full disk must not stop the trim that would free space.
+	if err = save(fsys, p, &s, 0); vfs.IsDiskFull(err) {
 		return syncJournal(fsys, p)
 	}
 	return err
@@ -86,7 +88,8 @@ func settleJournal(p Place) error {
 // by content and therefore never stale.
 var lastPeek atomic.Pointer[state]
 
-// Peek is like [Holds] but takes no lock, so the result may be stale.
+// Peek returns the offset from which each group needs the records of a partition. It takes no lock, so the
+// result may be stale.
 func Peek(p Place, partition int) (_ []Hold, err error) {
 	var journal journalFile
 	if _, local := p.protocol.(lockAndRename); local {
@@ -107,14 +110,15 @@ func Peek(p Place, partition int) (_ []Hold, err error) {
 	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, vfs.ErrTooLarge) {
 		return nil, err
 	}
-	f, _, err := Read(p) // handles a missing or damaged file
+	f, _, err := Read(p) // Read falls back to the previous version of a missing or damaged file.
 	if err != nil {
 		return nil, err
 	}
 	return f.Holds(p.Key(partition)), nil
 }
 
-// holds returns the holds on a partition after the lines of a journal. It does not change s.
+// holds returns each group's hold on the partition with that key, with the journal's commits applied. It does
+// not change s.
 func (s *state) holds(journal journalFile, key string) []Hold {
 	var part File
 	for group, entries := range s.file.Groups {
@@ -127,10 +131,10 @@ func (s *state) holds(journal journalFile, key string) []Hold {
 // ErrNewHold reports that a group was registered or moved back while a trim was planned.
 var ErrNewHold = errors.New("a consumer group needs records that the trim would drop")
 
-// Announce replaces the lock of [Holds] in a backend with compare-and-swap. It records that the
-// partition at p, which ends at next, is about to be trimmed to offset start. known holds the
-// offset of each group when that was planned. If a group now needs other records below start,
-// Announce changes nothing and returns [ErrNewHold].
+// Announce records that the partition at p, which ends at offset next, is about to be trimmed to offset start.
+// It protects groups from the trim in a backend that has compare-and-swap instead of file locks. known holds
+// the offset of each group when the trim was planned. If a group now needs other records below start, Announce
+// changes nothing and returns [ErrNewHold].
 //
 // Every later change of the file sees the announcement in [File.Trims], so it can avoid the
 // offsets below start. An announcement does not prove that the records are gone.
@@ -151,7 +155,8 @@ func Announce(p Place, start, next uint64, known map[string]uint64) error {
 		if f.Trims == nil {
 			f.Trims = map[string]uint64{}
 		}
-		// A concurrent trim may go further. One past the end was for an earlier log of this name.
+		// Keep a higher announcement, which a concurrent trim has made. If it is past the end of the log,
+		// however, it is left from an earlier log of this name.
 		if old := f.Trims[key]; old < start || old > next {
 			f.Trims[key] = start
 		}
@@ -160,8 +165,9 @@ func Announce(p Place, start, next uint64, known map[string]uint64) error {
 	if err == nil || errors.Is(err, ErrNewHold) {
 		return err
 	}
-	// Full storage must not stop the trim that frees it. A group that is reset during such a
-	// trim reports the records that it has lost.
+	// The announcement could not be stored, but full storage must not stop the trim that would free space.
+	// Check the groups without it. A group that is reset during such a trim reports the records that it has
+	// lost.
 	f, _, err := Read(p)
 	if err != nil {
 		return err

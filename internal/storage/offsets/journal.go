@@ -19,7 +19,7 @@ import (
 // maxJournalBytes limits the journal, which every reader of the offsets reads whole.
 const maxJournalBytes = 1 << 20
 
-// The fixed parts of a line of the journal. Names need no escapes, so none can contain these.
+// These are the fixed parts of a journal line. No valid group or partition name contains one of them.
 const (
 	groupField     = `{"group":"`
 	partitionField = `","partition":"`
@@ -28,19 +28,20 @@ const (
 	lineEnd        = `"}` + "\n"
 )
 
-// version identifies the offsets.json that a line of the journal extends. The time tells it
-// from a file with the same bytes that was restored or written again. It is in seconds, because
-// tar keeps no more.
+// version identifies the offsets.json that a journal line extends, by a hash and its modification time. The
+// time distinguishes it from a file with the same bytes that was restored or written again. The time is in
+// whole seconds, because tar keeps no more.
 type version string
 
 func versionOf(data []byte, modified time.Time) version {
 	return version(fmt.Sprintf("%s %d ", position.Check(data), modified.Unix()))
 }
 
-// sum returns the sum of a line, given the text before its sumField.
+// sum returns the checksum of a journal line that extends v. text is the part of the line before its "sum"
+// field.
 func (v version) sum(text []byte) string { return position.Check(append([]byte(v), text...)) }
 
-// appendLine appends the line that stores an entry.
+// appendLine appends to dst the journal line that stores a group's entry for the partition key.
 func (v version) appendLine(dst []byte, group, key string, e Entry) ([]byte, error) {
 	entry, err := json.Marshal(e)
 	if err != nil {
@@ -54,17 +55,18 @@ func (v version) appendLine(dst []byte, group, key string, e Entry) ([]byte, err
 type journalFile struct {
 	exists   bool
 	lines    []byte
-	modified time.Time // of offsets.json
+	modified time.Time // the modification time of offsets.json
 }
 
-// readJournal must run before offsets.json is read. An update in between then leaves a version
-// that includes the lines. In the other order, a reader without the lock could miss them in both.
+// readJournal reads the journal. Call it before reading offsets.json, so that an update in between leaves an
+// offsets.json that includes the journal's commits. In the other order, a reader without the lock could miss
+// them in both files.
 func readJournal(fsys vfs.FS, p Place) (journalFile, error) {
 	lines, err := vfs.ReadFile(fsys, p.Journal(), maxJournalBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return journalFile{}, nil
-	case errors.Is(err, vfs.ErrTooLarge): // no writer makes such a file
+	case errors.Is(err, vfs.ErrTooLarge): // jlq never writes so large a journal, so its lines are ignored.
 		return journalFile{exists: true}, nil
 	case err != nil:
 		return journalFile{}, err
@@ -84,7 +86,7 @@ func (j journalFile) replay(data []byte, f *File) {
 	}
 	v, done := versionOf(data, j.modified), map[string]bool{}
 	for _, line := range slices.Backward(slices.Collect(bytes.Lines(j.lines))) {
-		line = line[max(0, bytes.LastIndex(line, []byte(groupField))):] // it may follow a torn line
+		line = line[max(0, bytes.LastIndex(line, []byte(groupField))):] // Drop any torn line that precedes this one.
 		name, _, _ := bytes.Cut(line, []byte(entryField))
 		if done[string(name)] {
 			continue
@@ -101,8 +103,8 @@ func (j journalFile) replay(data []byte, f *File) {
 	}
 }
 
-// ignored returns a warning if a line is further than its entry in f, to which the journal was
-// applied. Such a line extends another offsets.json.
+// ignored returns a warning if the journal has a commit beyond the entry in f, or nil. The journal must have
+// been replayed into f already, so such a commit was written for another version of offsets.json.
 func (j journalFile) ignored(p Place, f *File) *Fallback {
 	seen, groups := map[string]bool{}, map[string]bool{}
 	for _, line := range slices.Backward(slices.Collect(bytes.Lines(j.lines))) {
@@ -151,9 +153,9 @@ func (j journalFile) remove(fsys vfs.FS, p Place) error {
 	return fsys.Remove(p.Journal())
 }
 
-// syncJournal makes the lines durable whose writers have not synced them yet.
+// syncJournal syncs the journal, which may have lines that their writers have not synced yet.
 func syncJournal(fsys vfs.FS, p Place) error {
-	f, err := fsys.Open(p.Journal(), os.O_WRONLY, 0) // Windows syncs only such a file
+	f, err := fsys.Open(p.Journal(), os.O_WRONLY, 0) // Windows can sync only a file that is open for writing.
 	if errors.Is(err, fs.ErrPermission) {
 		f, err = fsys.Open(p.Journal(), os.O_RDONLY, 0)
 	}

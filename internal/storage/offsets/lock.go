@@ -1,7 +1,6 @@
 package offsets
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -56,5 +55,9 @@ func TryLock(fsys vfs.FS, path string, perm fs.FileMode) (vfs.Lock, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	return nil, cmp.Or(errors.Join(err, l.Close()), error(&vfs.LockedError{Path: path}))
+	err = errors.Join(err, l.Close())
+	if err != nil {
+		return nil, err
+	}
+	return nil, &vfs.LockedError{Path: path}
 }

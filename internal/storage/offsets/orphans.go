@@ -24,15 +24,15 @@ func ForgetOrphans(log store.Location) (groups []string, err error) {
 	}
 	f, err := decode(orphaned)
 	if err != nil {
-		return nil, nil // no group can use it, and each reports that
+		return nil, nil // No group can use an invalid file, and each one reports that itself.
 	}
-	// If the log is missing after that read, the version cannot belong to a new one.
+	// The file was read first. If the log is missing now, those offsets cannot belong to a newly created log.
 	if _, err := log.OpenLog(context.Background()); !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	err = file.Update(0, func(old []byte) ([]byte, error) {
 		if !bytes.Equal(old, orphaned) {
-			return old, nil // another writer has created the log
+			return old, nil // Another writer has created the log meanwhile.
 		}
 		return []byte(`{"format":1,"groups":{}}` + "\n"), nil
 	})

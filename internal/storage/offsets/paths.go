@@ -1,7 +1,6 @@
 package offsets
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -54,9 +53,9 @@ func (p Place) Prev() string { return p.File + filename.PrevExt }
 // Journal returns the path of the journal of the offsets file.
 func (p Place) Journal() string { return p.File + filename.JournalExt }
 
-// Model returns the file of the log whose owner, group and mode the files of its
-// consumer groups inherit. The directory is no substitute: it is often readable
-// by users who must not read the records that dead letters contain.
+// Model returns the file of the log from which the files of its consumer groups inherit their owner, group and
+// mode. The directory's mode would not do: it often admits users who must not read the records in dead
+// letters.
 func (p Place) Model() string {
 	switch {
 	case p.Bare:
@@ -87,22 +86,22 @@ func (p Place) DeadDir(group string, partition int) store.Location {
 // so all names of a log share the same groups. Two hard links to one file are
 // separate logs.
 func Locate(log store.Location) (Place, error) {
-	if !log.Can(store.Segments) { // there are no plain files and no links
+	if !log.Can(store.Segments) { // Such a backend has no plain files and no links.
 		if _, err := log.Stat(); err != nil {
 			return Place{}, err
 		}
-		place, err := locateDir(log, partitionOf)
-		place.protocol = compareAndSwap{}
-		return place, err
+		paths, err := locateDir(log, partitionOf)
+		paths.protocol = compareAndSwap{}
+		return paths, err
 	}
 	fsys, path := log.FS(), log.Path()
 	info, err := fsys.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		// A plain file with groups may have been rotated, and not yet created again.
-		place := bareAt(fsys, path)
-		if _, err := fsys.Stat(place.File); err == nil {
+		paths := plainAt(fsys, path)
+		if _, err := fsys.Stat(paths.File); err == nil {
 			if set, err := rotation.Siblings(fsys, path); err == nil && len(set) > 0 {
-				return place, nil
+				return paths, nil
 			}
 		} else if errors.Is(err, syscall.EIO) {
 			return Place{}, err
@@ -112,24 +111,25 @@ func Locate(log store.Location) (Place, error) {
 	case err != nil:
 		return Place{}, err
 	case info.Mode.IsRegular():
-		return locateBare(fsys, path)
+		return locatePlain(fsys, path)
 	case !info.Mode.IsDir():
 		return Place{}, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
 	}
 	return locateDir(log, partitionByAnyName)
 }
 
-// In returns the place of a topic with the given name, or of a standalone partition if topic
-// is "". Unlike [Locate] it reads nothing, so the log may be damaged or missing.
+// In returns the paths for dir, which is a topic with the given name, or a standalone partition if topic is
+// "". Unlike [Locate] it reads nothing, so the log may be damaged or missing.
 func In(dir store.Location, topic string) Place {
-	place := dirAt(dir, topicMeta{Name: topic}, 0)
+	paths := dirAt(dir, topicMeta{Name: topic}, 0)
 	if !dir.Can(store.Segments) {
-		place.protocol = compareAndSwap{}
+		paths.protocol = compareAndSwap{}
 	}
-	return place
+	return paths
 }
 
-// locateDir locates a topic or a partition. inTopic finds the topic of a partition.
+// locateDir returns the paths for a topic or a partition. inTopic returns them if dir is a partition of a
+// topic.
 func locateDir(dir store.Location, inTopic func(store.Location) (Place, bool, error)) (Place, error) {
 	topic, ok, err := readTopic(dir)
 	if err != nil {
@@ -138,37 +138,37 @@ func locateDir(dir store.Location, inTopic func(store.Location) (Place, bool, er
 	if ok {
 		return dirAt(dir, topic, -1), nil
 	}
-	place, ok, err := inTopic(dir)
+	paths, ok, err := inTopic(dir)
 	if err != nil || ok {
-		return place, err
+		return paths, err
 	}
 	return dirAt(dir, topicMeta{}, 0), nil
 }
 
-// locateBare is Locate for a plain file. It fails if there is a separate offsets file
-// next to a symbolic link, left by a user or an older version. Either file could be
+// locatePlain returns the paths for a plain file. If path is a symbolic link, they are beside its target. It
+// fails if a user or an older release has left a separate offsets file beside the link. Either file could be
 // current, and ignoring one could silently restart a group.
-func locateBare(fsys vfs.FS, path string) (Place, error) {
+func locatePlain(fsys vfs.FS, path string) (Place, error) {
 	target, err := followLink(fsys, path)
 	if err != nil {
 		return Place{}, err
 	}
-	place := bareAt(fsys, target)
+	paths := plainAt(fsys, target)
 	if target == path {
-		return place, nil
+		return paths, nil
 	}
-	left := bareAt(fsys, path).File
+	left := plainAt(fsys, path).File
 	beside, err := fsys.Stat(left)
 	if errors.Is(err, fs.ErrNotExist) {
-		return place, nil
+		return paths, nil
 	}
 	if err != nil {
 		return Place{}, err
 	}
-	if kept, err := fsys.Stat(place.File); err == nil && kept.Same(beside) {
-		return place, nil
+	if kept, err := fsys.Stat(paths.File); err == nil && kept.Same(beside) {
+		return paths, nil
 	}
-	return Place{}, &fs.PathError{Op: "read", Path: left, Err: fmt.Errorf("%w: this log's offsets belong in %s; move the file there or remove it", ErrLeft, place.File)}
+	return Place{}, &fs.PathError{Op: "read", Path: left, Err: fmt.Errorf("%w: this log's offsets belong in %s; move the file there or remove it", ErrLeft, paths.File)}
 }
 
 func dirAt(dir store.Location, topic topicMeta, partition int) Place {
@@ -180,7 +180,7 @@ func dirAt(dir store.Location, topic topicMeta, partition int) Place {
 	}
 }
 
-func bareAt(fsys vfs.FS, path string) Place {
+func plainAt(fsys vfs.FS, path string) Place {
 	file := path + "." + filename.Offsets
 	return Place{
 		Dir: store.Local(fsys, path).Dir(), Groups: store.Local(fsys, path+"."+filename.Groups), Dead: store.Local(fsys, path+"."+filename.Dead),
@@ -188,21 +188,21 @@ func bareAt(fsys vfs.FS, path string) Place {
 	}
 }
 
-// partitionByAnyName is like partitionOf, but also accepts "." and a symbolic link, so
-// that a trim through the link sees the topic's consumer groups.
+// partitionByAnyName returns the paths for dir if it is a partition of a topic. It resolves "." and a symbolic
+// link, so that a trim through such a name sees the topic's consumer groups.
 func partitionByAnyName(dir store.Location) (Place, bool, error) {
 	fsys, path := dir.FS(), dir.Path()
-	place, ok, err := partitionOf(dir)
+	paths, ok, err := partitionOf(dir)
 	if err != nil || ok {
-		return place, ok, err
+		return paths, ok, err
 	}
-	full := filepath.Clean(path) // a trailing slash would hide a symbolic link
+	full := filepath.Clean(path) // A trailing slash would hide a symbolic link.
 	if base := filepath.Base(full); base == "." || base == ".." {
 		if full, err = filepath.Abs(path); err != nil {
 			return Place{}, false, err
 		}
-		if place, ok, err = partitionOf(store.Local(fsys, full)); err != nil || ok {
-			return place, ok, err
+		if paths, ok, err = partitionOf(store.Local(fsys, full)); err != nil || ok {
+			return paths, ok, err
 		}
 	}
 	target, err := followLink(fsys, full)
@@ -223,9 +223,9 @@ func followLink(fsys vfs.FS, path string) (string, error) {
 	return vfs.LocalPath(target), err
 }
 
-// partitionOf locates log if it has the form DIR/NUMBER and DIR is a topic.
+// partitionOf returns the paths for log, and true, if its name has the form DIR/NUMBER and DIR is a topic.
 func partitionOf(log store.Location) (Place, bool, error) {
-	log = log.Join() // cleans the name
+	log = log.Join() // Join cleans the name.
 	number, ok := ParsePartition(filepath.Base(log.Name()))
 	if !ok {
 		return Place{}, false, nil
@@ -260,10 +260,15 @@ func readTopic(dir store.Location) (topic topicMeta, ok bool, err error) {
 	var version struct {
 		Format int `json:"format"`
 	}
-	if err = json.Unmarshal(data, &version); err == nil && version.Format > topicFormat {
+	err = json.Unmarshal(data, &version)
+	if err == nil && version.Format > topicFormat {
 		err = fmt.Errorf("%w: format %d; the highest supported format is %d", ErrNewerFormat, version.Format, topicFormat)
-	} else if err == nil {
-		err = cmp.Or(json.Unmarshal(data, &topic), CheckName(topic.Name))
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &topic)
+	}
+	if err == nil {
+		err = CheckName(topic.Name)
 	}
 	return topic, err == nil, file.Error("open", err)
 }

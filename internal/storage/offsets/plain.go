@@ -7,8 +7,8 @@ import (
 	"example.com/jlq/internal/storage/rotation"
 )
 
-// PlainFile identifies the file of a rotated set to which an entry refers. Without it,
-// [Entry.Check] identifies the file.
+// PlainFile identifies the file of a rotated log to which a group's offset refers. If it is zero, only
+// [Entry.Check] identifies that file.
 type PlainFile struct {
 	rotation.Mark
 	Rotations uint64   `json:"rotations,omitempty"` // the number of files that the group has finished

@@ -66,7 +66,8 @@ func (p Progress) From(offset uint64) (rest Progress) {
 	return rest
 }
 
-// limitProgress discards the progress of the entries that exceed room pairs in total.
+// limitProgress keeps at most room acknowledged ranges and nack counts in the whole file. It discards the
+// progress of each entry that does not fit.
 func (f *File) limitProgress(room int) {
 	for _, group := range slices.Sorted(maps.Keys(f.Groups)) {
 		entries := f.Groups[group]

@@ -8,7 +8,8 @@ import (
 	"example.com/jlq/internal/base/filename"
 )
 
-// protocol is the way in which the offsets file is protected. [Locate] chooses it.
+// protocol reads and replaces the offsets file in a way that is safe against concurrent updates. There is one
+// for local files, and one for backends with compare-and-swap.
 type protocol interface {
 	read(p Place) (File, *Fallback, error)
 	update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, error)
@@ -39,7 +40,8 @@ func Update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, err
 // commit. It changes nothing if the current version is unusable.
 func Settle(p Place) error { return p.protocol.settle(p) }
 
-// lockAndRename is the protocol for local files; see the package comment.
+// lockAndRename is the protocol for local files. An update takes a file lock, renames a new version over
+// offsets.json, and keeps the previous version as a fallback.
 type lockAndRename struct{}
 
 // compareAndSwap is the protocol for a backend that protects its small files itself. It
@@ -63,7 +65,7 @@ func (compareAndSwap) update(p Place, perm fs.FileMode, change func(*File) error
 	limit := file.MaxBytes()
 	errEmpty := errors.New("nothing to store")
 	err := file.Update(perm, func(old []byte) ([]byte, error) {
-		if old == nil { // a later log must not inherit the groups of one that was just deleted
+		if old == nil { // Do not create the file for a log that was just deleted, or a later log would inherit its groups.
 			if _, err := p.Dir.Stat(); err != nil {
 				return nil, err
 			}
@@ -75,10 +77,11 @@ func (compareAndSwap) update(p Place, perm fs.FileMode, change func(*File) error
 		if err := change(&f); err != nil {
 			return nil, err
 		}
-		if old == nil && f.empty() { // a mirror must see that the file was lost
+		if old == nil && f.empty() { // An empty file would hide from a mirror that the real one was lost.
 			return nil, errEmpty
 		}
-		// Progress must not make a commit fail. A pair has up to 42 bytes.
+		// Discard progress until the file fits, so that it never makes a commit fail. A range or a nack count
+		// takes up to 42 bytes.
 		for pairs := maxFilePairs; ; pairs = min(pairs/2, limit/42) {
 			f.limitProgress(pairs)
 			if data, err := encode(&f); err != nil || len(data) <= limit || pairs == 0 {

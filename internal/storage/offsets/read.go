@@ -31,16 +31,16 @@ func (lockAndRename) read(p Place) (File, *Fallback, error) {
 	return s.file, s.fallback, err
 }
 
-// state is the usable version of the offsets file.
+// state is the committed offsets as they were loaded from offsets.json, or from its previous version.
 type state struct {
 	file     File
 	fallback *Fallback
 	data     []byte      // the bytes of offsets.json; nil unless it is usable
-	journal  journalFile // file includes its valid lines
+	journal  journalFile // the journal, whose valid lines are already applied to file
 }
 
-// load returns the usable version. If the file seems lost, load reads again: another process
-// may have created the file and its neighbors between the first reads.
+// load reads offsets.json and its journal, or the previous version if that file is unusable. If the file seems
+// lost, load reads again: another process may have been creating it for the first time.
 func load(fsys vfs.FS, p Place) (state, error) {
 	s, err := loadOnce(fsys, p)
 	if s.fallback != nil && errors.Is(s.fallback.Err, errNoFile) || errors.Is(err, errNoFile) {
@@ -69,7 +69,8 @@ func loadOnce(fsys vfs.FS, p Place) (state, error) {
 	case badPrev == nil:
 		return state{file: prev, fallback: &Fallback{File: p.File, Prev: p.Prev(), Err: bad}, journal: journal}, nil
 	case errors.Is(bad, errNoFile) && errors.Is(badPrev, errNoFile):
-		// Groups are registered before they have a directory, so that directory proves a loss.
+		// A group is registered before it gets a directory. If the groups directory exists, the offsets were
+		// therefore lost.
 		if _, err := fsys.Lstat(p.Groups.Path()); errors.Is(err, fs.ErrNotExist) {
 			return state{file: emptyFile(), journal: journal}, nil
 		} else if err != nil {
@@ -83,8 +84,8 @@ func loadOnce(fsys vfs.FS, p Place) (state, error) {
 
 var errNoFile = errors.New("the file is missing")
 
-// readVersion reads one version. bad reports that it is missing or damaged. err reports that
-// its state is unknown, because it is unreadable or has a newer format.
+// readVersion reads offsets.json or its previous version. bad reports that the file is missing or damaged. err
+// reports that its state is unknown, because it is unreadable or has a newer format.
 func readVersion(fsys vfs.FS, path string) (f File, data []byte, bad, err error) {
 	data, err = vfs.ReadFile(fsys, path, maxFileBytes)
 	switch {

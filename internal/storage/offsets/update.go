@@ -24,7 +24,8 @@ func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error)
 	if err != nil {
 		return nil, err
 	}
-	if fallback = s.fallback; fallback == nil {
+	fallback = s.fallback
+	if fallback == nil {
 		fallback = s.journal.ignored(p, &s.file)
 	}
 	if err := change(&s.file); err != nil {
@@ -33,7 +34,7 @@ func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error)
 	return fallback, save(fsys, p, &s, perm)
 }
 
-// save stores the new version, after it has quarantined an unusable one. It ends the journal.
+// save stores s.file as offsets.json, and removes the journal. It first quarantines an unusable offsets.json.
 func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 	data, err := encode(&s.file)
 	if err != nil {
@@ -44,26 +45,28 @@ func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 		if err := quarantine(fsys, p, s.fallback); err != nil {
 			return err
 		}
-		// .prev is the only usable version until this returns, so it is not replaced.
+		// The .prev file is the only usable version until this write is complete, so it is not replaced.
 		err = vfs.ReplaceFile(fsys, p.File, data, perm)
-	case s.data == nil && s.file.empty(): // the log may be deleted, and its directory used for a new one
+	case s.data == nil && s.file.empty(): // Create no empty file: the log may be deleted, and its directory reused.
 	case bytes.Equal(data, s.data):
-		// Its writer may have been killed, or have failed, before the sync. Until then, a power
-		// loss can bring back the version that needs the journal.
+		// The file is unchanged, but its writer may have failed before syncing the directory. Until that sync,
+		// a power loss can bring back the older version, which needs the journal.
 		if err := fsys.SyncDir(p.Dir.Path()); err != nil || !s.journal.exists {
 			return err
 		}
 		if err := s.journal.remove(fsys, p); err != nil {
 			return err
 		}
-		return fsys.SyncDir(p.Dir.Path()) // the version stays, so a journal that came back would be valid
+		// offsets.json has not changed, so the journal would be valid again if a power loss brought it back.
+		return fsys.SyncDir(p.Dir.Path())
 	default:
 		err = vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
 	}
 	if err != nil {
 		return err
 	}
-	return s.journal.remove(fsys, p) // if a power loss brings it back, it is stale
+	// The removal needs no sync: if a power loss brings the journal back, it does not match the new file.
+	return s.journal.remove(fsys, p)
 }
 
 // quarantine moves the unusable file to a free name. After a crash before the new version is
@@ -105,7 +108,8 @@ func (lockAndRename) settle(p Place) (err error) {
 	if err != nil {
 		return err
 	}
-	// An equal copy can stay. A hard link would be damaged together with the current version.
+	// Keep a previous version that is an equal copy. Replace a hard link, which would be damaged together with
+	// offsets.json.
 	prev, err := fsys.Lstat(p.Prev())
 	if err == nil && !prev.Same(now) && prev.Size == int64(len(s.data)) {
 		if old, err := vfs.ReadFile(fsys, p.Prev(), maxFileBytes); err != nil || bytes.Equal(old, s.data) {

@@ -15,13 +15,13 @@ import (
 // ID identifies a log and its copies. It has 16 hex digits, or is "" for a log without one.
 type ID string
 
-// firstFinal is the lowest ID that is not provisional.
+// firstFinal is the lowest ID that is not provisional. The hex form of a provisional ID starts with 0.
 const firstFinal = 1 << 60
 
-// NewID returns a random ID for a log that begins a history.
+// NewID returns a random ID for a new log.
 func NewID() ID { return ID(fmt.Sprintf("%016x", firstFinal+rand.Uint64N(15*firstFinal))) }
 
-// NewProvisionalID returns a random ID for a log whose history began without one.
+// NewProvisionalID returns a random ID for an existing log that was created without one.
 func NewProvisionalID() ID { return ProvisionalID(string(NewID())) }
 
 // ProvisionalID derives an ID from a backend's own identifier, such as the creation time of a stream.
@@ -51,8 +51,8 @@ func ReadID(fsys vfs.FS, dir string) (ID, error) {
 	return "", err
 }
 
-// VisibleID is [ReadID] for readers, to whom a file that they may not open also means no ID.
-// Their access may have been granted file by file, before this one existed.
+// VisibleID is like [ReadID], but also returns "" if the user may not open the ID file. A reader's access may
+// have been granted file by file, before the log had an ID.
 func VisibleID(fsys vfs.FS, dir string) (ID, error) {
 	id, err := ReadID(fsys, dir)
 	if errors.Is(err, fs.ErrPermission) {

@@ -1,8 +1,9 @@
-// Package position decides whether a saved place in a log may be continued.
+// Package position decides whether a reader may continue from an offset that it saved earlier.
 //
-// An offset means something only in one history. A [Position] therefore adds the log's [ID] and
-// a check of the record before the offset. Neither replaces the other. A restored copy has the same
-// ID but can get other records, and the record may be trimmed, or equal by chance.
+// After a log is replaced or restored, it has another history: the same offset can name another
+// record. A [Position] therefore adds the log's [ID] and a hash of the record before the offset. Both
+// are needed. A restored copy has the same ID but can get other records, and the hashed record may
+// be trimmed, or equal by chance.
 //
 // Every holder of a position asks [Position.Resume], usually through the Resume method of a reader.
 package position
@@ -18,11 +19,11 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Position is a place between two records of one partition or file. The zero value is the start
-// of any log.
+// Position is a saved offset in one partition or file, with the evidence that the log is still the same. The
+// zero value is the start of any log.
 type Position struct {
 	Log    ID     // "" if unknown
-	Offset uint64 // of the record that is read next
+	Offset uint64 // the offset of the record that is read next
 	Check  string // the [Check] of the record before Offset; "" if unknown
 }
 
@@ -57,9 +58,9 @@ func (v Verdict) String() string {
 
 // State is what a log holds now.
 type State struct {
-	Log         ID     // "" if it has none
-	Start, Next uint64 // it holds the offsets [Start, Next)
-	Check       string // of its record before the position; "" if that is absent or unreadable
+	Log         ID     // "" if the log has no ID
+	Start, Next uint64 // the log holds the offsets [Start, Next)
+	Check       string // the [Check] of the record before the saved offset; "" if that is absent or unreadable
 }
 
 // Result is the answer of [Position.Resume].
@@ -111,8 +112,9 @@ func (r Result) Err(log string) error {
 	return &Error{log, r}
 }
 
-// Doubt returns a notice for the log with this name if the position has an ID or a check that
-// should have confirmed it, and otherwise nil. A bare offset and a trimmed record give none.
+// Doubt returns a notice if the saved position has an ID or a check, but the log could not confirm it. log is
+// the name to show. Doubt returns nil for a position that is only an offset, and if the checked record was
+// trimmed.
 func (r Result) Doubt(log string) *notice.Notice {
 	const layout = "continuing at offset %d, although %s"
 	switch saved := r.Saved; {
@@ -128,7 +130,7 @@ func (r Result) Doubt(log string) *notice.Notice {
 // ErrDiverged is matched by the errors that report a position in another history.
 var ErrDiverged = errors.New("the position belongs to another history of the log")
 
-// Error states why a position cannot be continued. The holder adds the remedy.
+// Error states why a reader cannot continue from a position. Callers add the remedy to the message.
 type Error struct {
 	Log string // the path or name
 	Result

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// String returns OFFSET.ID.CHECK, without trailing dots. A bare offset is thus a position too.
+// String returns OFFSET.ID.CHECK, without trailing dots. An offset alone is thus a valid position too.
 func (p Position) String() string {
 	return strings.TrimRight(strconv.FormatUint(p.Offset, 10)+"."+string(p.Log)+"."+p.Check, ".")
 }

@@ -16,12 +16,12 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// content supplies the text of a listed file on demand. A file that cannot be read seems to end
-// early, and keeps the error for the decisions that depend on it.
+// content reads the text of a listed file on demand. A file that cannot be read seems to end early. The error
+// is kept in err, for callers whose decision depends on that file.
 type content struct {
 	load func(off, n int64) (text []byte, hole int64, err error)
 
-	start  []byte // the head, once loaded is set
+	start  []byte // the first bytes of the text; valid once loaded is set
 	hole   int64
 	loaded bool
 	err    error
@@ -44,7 +44,7 @@ func (c *content) head() []byte {
 
 func (c *content) isEmpty() bool { return len(c.head()) == 0 && c.err == nil }
 
-// attach adds what a stat does not tell about the file.
+// attach sets the creation time of s, and prepares s.content to read the file on demand.
 func (s *Sibling) attach(fsys vfs.FS) {
 	if fsys == vfs.OS && !s.Compressed {
 		s.created = vfs.BirthTime(s.Path, s.Info.Ino)
@@ -55,7 +55,7 @@ func (s *Sibling) attach(fsys vfs.FS) {
 		if err != nil {
 			return nil, 0, err
 		}
-		defer file.Close() // read-only
+		defer file.Close() // The file was only read, so the error does not matter.
 		return listed.readFrom(file, off, n)
 	}}
 }
@@ -83,7 +83,8 @@ func (s *Sibling) readFrom(file io.ReaderAt, off, n int64) (text []byte, hole in
 	return text, hole, err
 }
 
-// text returns the content of the open file from position off, and the size of its hole.
+// text returns the decompressed content of the open file from position off on. hole is the number of leading
+// NULs, which positions do not count.
 func (s *Sibling) text(file io.ReaderAt, off int64) (r io.Reader, hole int64, err error) {
 	if !s.Compressed {
 		hole, err = holeSize(file)
@@ -105,7 +106,7 @@ func holeSize(file io.ReaderAt) (int64, error) {
 	var sparse int64
 	if seeker, ok := file.(io.Seeker); ok && runtime.GOOS == "linux" {
 		const seekData = 3
-		if at, err := seeker.Seek(0, seekData); err == nil { // otherwise the hole is read
+		if at, err := seeker.Seek(0, seekData); err == nil { // If the seek fails, the hole is measured by reading it.
 			sparse = max(0, at-minHole)
 		}
 	}
@@ -113,7 +114,8 @@ func holeSize(file io.ReaderAt) (int64, error) {
 	return sparse + n, err
 }
 
-// minHole is the size of the shortest line. A single NUL can begin UTF-16 text.
+// minHole is the fewest leading NULs that count as a hole. It is the size of the shortest line, whereas a
+// single NUL can begin UTF-16 text.
 const minHole = 2
 
 // skipHole returns the rest of r after its leading NULs, and their number.
@@ -138,14 +140,14 @@ func skipHole(r io.Reader) (rest io.Reader, hole int64, err error) {
 	}
 }
 
-// openContent opens the file for reading from position floor on. It decompresses a compressed file
-// into a temporary one, which has no hole.
+// openContent opens the file for reading from position floor on. hole is the number of leading NULs in blob. A
+// compressed file is decompressed into a temporary one, without those NULs.
 func (s *Sibling) openContent(fsys vfs.FS, floor int64) (blob segment.Blob, hole int64, err error) {
 	file, err := s.open(fsys)
 	if err != nil || !s.Compressed {
 		return file, s.hole, err
 	}
-	defer file.Close() // read-only
+	defer file.Close() // The file was only read, so the error does not matter.
 	temp, err := os.CreateTemp("", "jlq-rotated-")
 	if err != nil {
 		return nil, 0, fmt.Errorf("%s: cannot decompress: %w", s.Path, err)
@@ -176,8 +178,11 @@ func (s *spool) fill(text io.Reader, floor int64) error {
 		return err
 	}
 	n, err := io.Copy(io.NewOffsetWriter(s, skipped), text)
+	if err != nil {
+		return err
+	}
 	s.info.Size = skipped + n
-	return cmp.Or(err, s.Truncate(s.info.Size))
+	return s.Truncate(s.info.Size)
 }
 
 func (s *spool) Stat() (vfs.Info, error) { return s.info, nil }

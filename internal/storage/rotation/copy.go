@@ -11,10 +11,9 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// IsCopy reports whether the file called original begins with the whole content of the file called
-// name, so that name adds no record. That holds for an empty file, and in both directions for equal
-// files. Either may be compressed, and an archive that is still being written counts as far as it
-// goes. Unlike a walker, it compares more than the first 64 KiB.
+// IsCopy reports whether the file called original begins with the whole content of the file called name, so
+// that name adds no record. That holds for an empty file, and in both directions for equal files. Either may
+// be compressed, and an archive that is still being written counts as far as it goes.
 func IsCopy(fsys vfs.FS, name, original string) (bool, error) {
 	a, errA := describeNamed(fsys, name)
 	b, errB := describeNamed(fsys, original)
@@ -31,7 +30,7 @@ func IsCopy(fsys vfs.FS, name, original string) (bool, error) {
 	return restMatches(fsys, a, b)
 }
 
-// restMatches continues the comparison of [common] to the end of s.
+// restMatches reports whether original has the same bytes as s, from position compareBytes to the end of s.
 func restMatches(fsys vfs.FS, s, original *Sibling) (bool, error) {
 	var texts [2]io.Reader
 	for i, listed := range []*Sibling{s, original} {
@@ -39,7 +38,7 @@ func restMatches(fsys vfs.FS, s, original *Sibling) (bool, error) {
 		if err != nil {
 			return false, err
 		}
-		defer file.Close() // read-only
+		defer file.Close() // The file was only read, so the error does not matter.
 		texts[i], _, err = listed.text(io.NewSectionReader(file, 0, listed.Info.Size), compareBytes)
 		if texts[i] == nil || ignoreEnd(err) != nil {
 			return false, fmt.Errorf("%s: %w", listed.Path, err)
@@ -73,10 +72,11 @@ func ignoreEnd(err error) error {
 // compareBytes limits the comparison of two listed files. Files that only share a header differ early.
 const compareBytes = 64 << 10
 
-// common returns the bytes with which both files begin, and whether that is all of a.
+// common returns the bytes with which both files begin, up to compareBytes, and whether a has no others within
+// that limit.
 func common(a, b *Sibling) (text []byte, all bool) {
 	x, y := a.head(), b.head()
-	if a.hole != b.hole { // each truncation lengthens the hole
+	if a.hole != b.hole { // Each truncation lengthens the run of leading NULs, so these are different generations.
 		return nil, len(x) == 0
 	}
 	if bytes.HasPrefix(x, y) || bytes.HasPrefix(y, x) {
@@ -91,7 +91,8 @@ func common(a, b *Sibling) (text []byte, all bool) {
 	return x[:n], n == len(x)
 }
 
-// isPrefix reports whether original begins with s, as far as [common] compares them. An unreadable file is no copy.
+// isPrefix reports whether original begins with the content of s. It compares at most compareBytes, and
+// reports false if s is unreadable.
 func isPrefix(s, original *Sibling) bool {
 	_, all := common(s, original)
 	return all && s.err == nil
@@ -107,8 +108,8 @@ func resembles(s, o *Sibling) bool {
 // the truncation that follows the copy is yet to come.
 func (l *listing) isBackup(s *Sibling) bool { return l.current != nil && isPrefix(s, l.current) }
 
-// copiesCurrent is isBackup for a file that has not been read. If that is older than the current
-// file, the program has only written the same lines again.
+// copiesCurrent reports whether s, a file that has not been read, is a copy of the start of the current file.
+// If s is older than the current file, it is no copy: the program has only written the same lines again.
 func (l *listing) copiesCurrent(s *Sibling) bool {
 	return l.isBackup(s) && cmp.Or(s.created, s.modified()) >= l.current.created
 }
@@ -133,13 +134,15 @@ func (l *listing) distinct(files []*Sibling) (kept []*Sibling) {
 	return kept
 }
 
-// supersedes reports whether s seems to be a backup of o. Within a series, only a date can be the
-// choice of a person, and a file that is a header or equal to o is a generation of its own.
+// supersedes reports whether s seems to be a backup of o, so that only o should be read. If both are named in
+// the same way, s must have a date in its name, because people do not number their backups. It must also be a
+// proper prefix of o, and more than a header that all files share.
 func (l *listing) supersedes(o, s *Sibling) bool {
 	if s.series == o.series {
 		return s.number() < 0 && resembles(s, o) && isPrefix(s, o) && (o.Compressed || s.Info.Size < o.Info.Size) && !repetitive(s) && !l.isHeader(s, o)
 	}
-	// Of two equal files, the rotated one has a count, or else the longer series, or else it was copied later.
+	// Of two equal files, the one that the rotation made has a number in its name. Failing that, it has more
+	// files that are named like it, or else the later time. rank is positive if that is o.
 	rank := cmp.Or(cmp.Compare(min(o.number(), 0), min(s.number(), 0)), cmp.Compare(o.peers, s.peers), cmp.Compare(o.modified(), s.modified()))
 	if isPrefix(o, s) {
 		return rank > 0 && isPrefix(s, o)
@@ -158,8 +161,9 @@ func (l *listing) oldestOriginal(files []*Sibling) *Sibling {
 	return nil
 }
 
-// resolveTwins handles names that exist both with and without compression. Usually one file is being
-// made from the other, and is dropped. Otherwise the rotation has left one behind, which is displaced.
+// resolveTwins handles names that exist both with and without compression. Usually one file is being made from
+// the other, and is left out of the result. Otherwise the rotation has left an older file behind, which is
+// flagged as displaced.
 func resolveTwins(files []*Sibling) []*Sibling {
 	var dropped []*Sibling
 	for _, plain := range filter(files, func(s *Sibling) bool { return !s.Compressed }) {

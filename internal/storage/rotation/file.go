@@ -3,8 +3,8 @@
 // A rotation renames or deletes the file at a log's path and creates another, or it copies
 // the file and truncates it. The old files, its siblings, may then be renamed again or
 // compressed. A [File] reads one generation of the log wherever that moves. A [Walker] passes from
-// one generation to the next, and a [Position] finds its place again after a restart. All three ask
-// one function, listing.route, which file holds a place and which files follow it.
+// one generation to the next, and a [Position] lets a reader continue after a restart. All three ask
+// one function, listing.route, in which file a reader stopped and which files follow it.
 //
 // A file is identified by its inode, its first kilobyte and the bytes that were read last.
 // The siblings of app.log have a number or date in their names, as in app.log.1,
@@ -30,39 +30,39 @@ import (
 // A File is safe for concurrent use.
 type File struct {
 	fsys    vfs.FS
-	path    string   // of the log
-	opened  vfs.Info // gives the File one identity, even if it moves to a copy
-	forward bool     // reads never go back
-	checked bool     // the reader detects changes beyond the head itself
+	path    string   // the path of the log, which may name a newer file by now
+	opened  vfs.Info // the file as it was opened; its identity is reported even after a move to a copy
+	forward bool     // no read starts before the previous one
+	checked bool     // the caller itself detects changes after the file's first kilobyte
 
 	mu       sync.Mutex
 	blob     segment.Blob
 	state    State
-	floor    int64  // no read starts before it, which saves temporary space
-	tail     []byte // the end of the furthest line that was read
+	floor    int64  // the lowest position that may be read; earlier bytes of an archive are not stored
+	tail     []byte // the last bytes of the furthest whole line that was read, which ends at tailEnd
 	tailEnd  int64
-	size     int64     // of blob when it was last verified
-	verified time.Time // when that was
-	notices  []error   // for the walker to report
+	size     int64     // the size of blob at the last check of its content
+	verified time.Time // the time of that check
+	notices  []error   // problems that the Walker has yet to report
 }
 
 // Open opens one of the [Siblings] of the log at path. No read may start before the previous one.
 func Open(fsys vfs.FS, path string, s Sibling) (*File, error) {
-	f, err := openFile(fsys, path, &s, new(listing).mark(&s), 0)
+	f, err := openFile(fsys, path, &s, new(listing).fingerprint(&s), 0)
 	if err == nil {
 		f.forward = true
 	}
 	return f, err
 }
 
-// openFile opens a listed file of the log at path. If its content has changed since it was marked,
-// the first read detects that.
-func openFile(fsys vfs.FS, path string, s *Sibling, mark Mark, floor int64) (*File, error) {
+// openFile opens s, a listed file of the log at path, for reading from position floor on. If its content no
+// longer matches fingerprint, the first read detects that.
+func openFile(fsys vfs.FS, path string, s *Sibling, fingerprint Mark, floor int64) (*File, error) {
 	blob, hole, err := s.openContent(fsys, floor)
 	if err != nil {
 		return nil, err
 	}
-	f := newFile(fsys, path, s, mark, blob, hole)
+	f := newFile(fsys, path, s, fingerprint, blob, hole)
 	if out, ok := blob.(*spool); ok {
 		f.opened = out.info
 	}
@@ -70,9 +70,9 @@ func openFile(fsys vfs.FS, path string, s *Sibling, mark Mark, floor int64) (*Fi
 	return f, nil
 }
 
-func newFile(fsys vfs.FS, path string, s *Sibling, mark Mark, blob segment.Blob, hole int64) *File {
+func newFile(fsys vfs.FS, path string, s *Sibling, fingerprint Mark, blob segment.Blob, hole int64) *File {
 	f := &File{fsys: fsys, path: path, opened: s.Info, blob: blob, size: s.Info.Size, verified: time.Now()}
-	f.state = State{Mark: mark, Name: s.Path, Hole: hole, Copied: s.Compressed}
+	f.state = State{Mark: fingerprint, Name: s.Path, Hole: hole, Copied: s.Compressed}
 	f.opened.Size = max(0, s.Info.Size-hole)
 	return f
 }
@@ -88,10 +88,10 @@ func (f *File) peek(buf []byte, off int64) ([]byte, error) {
 
 var scratch = sync.Pool{New: func() any { return new([MaxHeadBytes + checkBytes]byte) }}
 
-// verify checks that blob still has the marked content, and moves to a copy if it does not.
-// shifted reports that an earlier read or stat must be repeated.
+// verify checks that f.blob still has the content of its fingerprint, and switches to a rotated copy if it
+// does not. shifted reports that the caller must repeat its last read or stat. The caller holds f.mu.
 func (f *File) verify() (shifted bool, err error) {
-	mark := &f.state.Mark
+	fingerprint := &f.state.Mark
 	if f.state.Copied || f.state.Rewritten {
 		return false, nil
 	}
@@ -100,7 +100,7 @@ func (f *File) verify() (shifted bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if mark.Empty && info.Size > 0 {
+	if fingerprint.Empty && info.Size > 0 {
 		hole, err := holeSize(f.blob)
 		if err != nil {
 			return false, err
@@ -111,22 +111,22 @@ func (f *File) verify() (shifted bool, err error) {
 	defer scratch.Put(buf)
 	// A read beyond the end takes a second system call, which could add the bytes of the next generation.
 	known := max(info.Size-f.state.Hole, 0)
-	if !mark.Empty {
-		known = max(known, int64(mark.HeadBytes))
+	if !fingerprint.Empty {
+		known = max(known, int64(fingerprint.HeadBytes))
 	}
 	head, err := f.peek(buf[:min(known, MaxHeadBytes)], 0)
 	if err != nil {
 		return false, err
 	}
-	replaced := !mark.Empty && !mark.matchesHead(head)
+	replaced := !fingerprint.Empty && !fingerprint.matchesHead(head)
 	head = wholeLines(head)
-	if mark.Empty && bytes.HasPrefix(head, make([]byte, minHole)) {
-		head = nil // it was written after the search for a hole
+	if fingerprint.Empty && bytes.HasPrefix(head, make([]byte, minHole)) {
+		head = nil // The leading NULs were written after the search for them above.
 	}
-	changed := info.ModTime.UnixNano() != mark.Modified || info.Size != f.size || mark.Empty && len(head) > 0
+	changed := info.ModTime.UnixNano() != fingerprint.Modified || info.Size != f.size || fingerprint.Empty && len(head) > 0
 	// A matching head does not rule out new content if the head is short, the file has not grown, or
 	// there was time to refill it.
-	suspect := changed && (mark.Empty || mark.HeadBytes < MaxHeadBytes || info.Size <= f.size || time.Since(f.verified) > maxUnwatched)
+	suspect := changed && (fingerprint.Empty || fingerprint.HeadBytes < MaxHeadBytes || info.Size <= f.size || time.Since(f.verified) > maxUnwatched)
 	f.size, f.verified = info.Size, time.Now()
 	edited := false
 	if suspect || changed && !f.checked {
@@ -145,10 +145,11 @@ func (f *File) verify() (shifted bool, err error) {
 	if edited {
 		f.tail, f.tailEnd = f.tail[:0], 0
 	}
-	mark.Modified = info.ModTime.UnixNano()
-	// A deleted file keeps its head, because its compressed copy lacks any later line.
-	if len(head) > mark.HeadBytes && info.Links > 0 || len(head) > 0 && mark.Empty {
-		mark.setHead(head)
+	fingerprint.Modified = info.ModTime.UnixNano()
+	// Extend the fingerprint as the file grows, unless the file was deleted: its compressed copy lacks any
+	// later line.
+	if len(head) > fingerprint.HeadBytes && info.Links > 0 || len(head) > 0 && fingerprint.Empty {
+		fingerprint.setHead(head)
 	}
 	return shifted, nil
 }
@@ -169,14 +170,14 @@ func (f *File) fit(s *Sibling) Fit {
 func (f *File) endsWithinLine(end int64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return end > f.tailEnd+1 && !f.state.Rewritten // in UTF-16, a NUL can follow the newline
+	return end > f.tailEnd+1 && !f.state.Rewritten // In UTF-16, a NUL can follow the newline.
 }
 
 // useCopy switches to the rotated copy of the file, if there is one. replaced says that the file itself
 // has lost its content.
 func (f *File) useCopy(replaced bool) error {
 	return examine(f.fsys, f.path, func(l *listing) error {
-		r := l.route(place{f.state.Mark, func(s *Sibling) Fit {
+		r := l.route(readPoint{f.state.Mark, func(s *Sibling) Fit {
 			if replaced && s == l.current {
 				return Differs
 			}
@@ -189,24 +190,25 @@ func (f *File) useCopy(replaced bool) error {
 			f.state.Rewritten = replaced
 			if !replaced && r.at != nil && r.at.Info.Same(f.opened) && cmp.Or(r.lost, r.doubt) != nil {
 				f.notices = append(f.notices, r.lost, r.doubt)
-				f.state.Mark.Before = l.mark(r.at).Before // so that the same files raise no second doubt
+				f.state.Mark.Before = l.fingerprint(r.at).Before // Remember these files, so that they cause no second notice.
 			}
 			return nil
 		}
-		mark := l.mark(r.at)
+		fingerprint := l.fingerprint(r.at)
 		blob, hole, err := r.at.openContent(f.fsys, f.floor)
 		if err != nil {
 			return err
 		}
 		old := f.blob
-		f.blob, f.state = blob, State{Mark: mark, Name: r.at.Path, Hole: hole, Copied: true}
+		f.blob, f.state = blob, State{Mark: fingerprint, Name: r.at.Path, Hole: hole, Copied: true}
 		f.notices = append(f.notices, r.lost, r.doubt)
 		return old.Close()
 	})
 }
 
-// Invalidate tells f that bytes which were read have changed. If the log's path names f, it then
-// becomes either copied or rewritten. switched reports that it is worth reading again.
+// Invalidate tells f that bytes which were read have changed. If the log's path still names f, then f switches
+// to its rotated copy, or sets State.Rewritten if there is none. switched reports that the caller should read
+// again.
 func (f *File) Invalidate() (switched bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

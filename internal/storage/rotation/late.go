@@ -23,11 +23,11 @@ func (e *LateError) Error() string {
 	return fmt.Sprintf("%s: missed the records that were written to %s after its first %d bytes had been read", e.Log, e.Name, e.Size)
 }
 
-// leftFile watches a [Left].
+// leftFile watches the file that a walker finished last, to detect late writes to it.
 type leftFile struct {
 	Left
-	file *File     // nil until it was found
-	due  time.Time // the next check
+	file *File     // nil until the file has been found and opened
+	due  time.Time // the time of the next check
 }
 
 // CheckLeft reports any growth of the previous file, and returns what to store about that file. Unless
@@ -39,7 +39,7 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 	}
 	left.due = time.Now().Add(time.Second)
 	if left.file == nil {
-		if err := examine(w.fsys, w.path, w.openLeft); err != nil { // a damaged archive must not stop the reader
+		if err := examine(w.fsys, w.path, w.openLeft); err != nil { // The error is only a notice, because a damaged archive must not stop the reader.
 			w.notify(doubtf("%s: cannot check the previous file for late records: %w", w.path, err))
 		}
 		if left.file == nil {
@@ -56,9 +56,9 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 			state.Name = s.Path
 		}
 		w.notify(&LateError{w.path, state.Name, left.Size})
-		left.Size, left.due = info.Size, time.Now().Add(time.Minute) // the writer may continue
+		left.Size, left.due = info.Size, time.Now().Add(time.Minute) // The writer may continue, so report at most once a minute.
 	}
-	if info.Links == 0 || state.Copied { // an open file keeps its disk space
+	if info.Links == 0 || state.Copied { // Close the file, or it would keep its disk space.
 		err = left.forget()
 	}
 	return left.Left, err
@@ -67,16 +67,16 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 // openLeft opens the previous file, unless it is gone or cannot have grown.
 func (w *Walker) openLeft(l *listing) (err error) {
 	left := &w.left
-	r := l.route(place{left.Mark, anyFits})
+	r := l.route(readPoint{left.Mark, anyFits})
 	s := r.at
 	if err := cmp.Or(l.moved(), r.err); err != nil {
 		return err
 	}
 	switch {
-	case s == nil, s == l.current, s.Info.Same(w.file.opened): // it is gone
-	case s.Compressed && s.modified() <= left.Modified: // it has not grown
+	case s == nil, s == l.current, s.Info.Same(w.file.opened): // The previous file is gone.
+	case s.Compressed && s.modified() <= left.Modified: // The previous file has not grown.
 	case left.sameInode(s) || !left.Empty && !left.mayBeHeader(s):
-		left.file, err = openFile(w.fsys, w.path, s, l.mark(s), left.Size)
+		left.file, err = openFile(w.fsys, w.path, s, l.fingerprint(s), left.Size)
 	case !w.file.State().Mark.matches(s) && len(s.read(left.Size, 1)) > 0:
 		w.notify(doubtf("%s: %s begins like the previous file, and is longer; if they are the same file, its other lines were missed", w.path, s.name()))
 	}

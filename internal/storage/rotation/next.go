@@ -22,22 +22,22 @@ const (
 	lingerFor = 30 * time.Second
 )
 
-// watch is the state that Peek keeps between calls.
+// watch is what a walker remembers between its checks for the file that follows its own.
 type watch struct {
-	checked       time.Time  // the last call
-	mayHaveMissed bool       // a generation was, or may have been, created and removed between calls
+	checked       time.Time  // the time of the last check
+	mayHaveMissed bool       // a whole file may have been created and removed between two checks
 	other         *vfs.Info  // the other file that was last seen at the log's path
-	listed        time.Time  // the last listing
-	next          *Successor // its result
+	listed        time.Time  // when the directory was last listed
+	next          *Successor // the successor in that listing, or nil
 	noticed       time.Time  // when a successor was first found
-	size          int64      // of the old file
+	size          int64      // the size of the walker's own file
 	grown         time.Time  // when that size was first seen
 }
 
 // Step is the result of [Walker.Next].
 type Step int
 
-// These are the steps.
+// These are the results of [Walker.Next].
 const (
 	End      Step = iota // no file follows yet
 	Again                // a file follows, but File may have grown: read it again first
@@ -75,10 +75,12 @@ func (w *Walker) Next(at int64) (Step, error) {
 			w.notify(next.Missed)
 			moved.left.Left = w.Leave(next, info.Size).Left
 		}
-	} else if p, failed := w.Position(at); failed != nil {
-		return End, failed
 	} else {
-		moved, err = Resume(w.fsys, w.path, p, w.opts) // an editor may have saved the same lines
+		p, failed := w.Position(at)
+		if failed != nil {
+			return End, failed
+		}
+		moved, err = Resume(w.fsys, w.path, p, w.opts) // An editor may have saved the same lines in a new file.
 	}
 	if errors.Is(err, ErrMoved) {
 		return Again, nil
@@ -102,8 +104,8 @@ func (w *Walker) Next(at int64) (Step, error) {
 // Successor is the file that follows that of a [Walker].
 type Successor struct {
 	*Sibling
-	mark     Mark
-	noSeries bool // see route
+	fingerprint Mark
+	noSeries    bool // the old file is not among the rotated files, so files may be missing in between
 
 	// Rotated reports that the old file was kept, so that the successor continues the log.
 	// Otherwise the log may have been edited or written again.
@@ -117,7 +119,7 @@ type Successor struct {
 // Open returns a second walker at the start of next. If it fails with [ErrMoved], call Peek again.
 func (w *Walker) Open(next *Successor) (*Walker, error) {
 	w.watch.listed = time.Time{}
-	file, err := openFile(w.fsys, w.path, next.Sibling, next.mark, 0)
+	file, err := openFile(w.fsys, w.path, next.Sibling, next.fingerprint, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -127,16 +129,16 @@ func (w *Walker) Open(next *Successor) (*Walker, error) {
 
 // Leave returns the position at the start of next, for a reader that has finished size bytes of File.
 func (w *Walker) Leave(next *Successor, size int64) Position {
-	p := Position{Mark: next.mark}
+	p := Position{Mark: next.fingerprint}
 	if state := w.file.State(); !state.Copied && !state.Rewritten {
 		p.Left = Left{state.Mark, size}
 	}
 	return p
 }
 
-// Peek returns the file that follows File, or nil if there is none yet. An empty file does not count
-// while a program may still use the old one. It is the first half of [Walker.Next], for a reader that
-// decides itself when to Open the next file or to Leave this one.
+// Peek returns the file that follows File, or nil if there is none yet. An empty file does not count while a
+// program may still use the old one. Unlike [Walker.Next], Peek does not move: the caller decides when to Open
+// the next file or to Leave this one.
 func (w *Walker) Peek() (*Successor, error) {
 	f := w.file
 	f.mu.Lock()
@@ -157,15 +159,15 @@ func (w *watch) peek(f *File) (*Successor, error) {
 	if err != nil && !missing {
 		return nil, err
 	}
-	closed := f.state.Copied || f.state.Rewritten // no program writes to f
+	closed := f.state.Copied || f.state.Rewritten // No program writes to f any more.
 	if !missing && !closed && current.Same(f.opened) {
 		*w = watch{checked: now}
 		return nil, nil
 	}
-	again := w.other != nil && (missing || !w.other.Same(current)) // the log was rotated once more
+	again := w.other != nil && (missing || !w.other.Same(current)) // The log was rotated once more.
 	w.mayHaveMissed = w.mayHaveMissed || again || paused && w.other == nil
 	if again || w.other == nil && !missing {
-		other := current // the copy keeps current on the stack
+		other := current // Taking the address of a copy keeps current from escaping to the heap.
 		w.other, w.listed = &other, time.Time{}
 	}
 	if missing {
@@ -194,7 +196,8 @@ func (w *watch) peek(f *File) (*Successor, error) {
 		return nil, nil
 	}
 	next := *w.next
-	// Once the successor is rotated too, waiting would let unread files expire.
+	// If the successor was rotated too, do not wait for late writes, because unread files could be deleted
+	// meanwhile.
 	next.Settled = w.quiet(info, now) || closed || next.Path != f.path
 	return &next, nil
 }
@@ -211,12 +214,13 @@ func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 	return now.Sub(w.grown) >= quietFor || now.Sub(w.noticed) >= lingerFor
 }
 
-// successor adds to the route of f what only its open descriptor shows, which info describes.
+// successor returns the file in l that follows f, or nil if there is none yet. info describes the open
+// descriptor of f, which shows what the listing cannot, such as whether f was deleted or moved away.
 func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error) {
 	state := &f.state
-	r := l.route(place{state.Mark, func(s *Sibling) Fit {
+	r := l.route(readPoint{state.Mark, func(s *Sibling) Fit {
 		if state.Rewritten || s != l.current && len(s.read(info.Size-state.Hole, 1)) > 0 {
-			return Differs // no copy is longer than its original
+			return Differs // A copy cannot be longer than its original.
 		}
 		return f.fit(s)
 	}})
@@ -236,7 +240,7 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 	if next.Sibling == l.current && next.isEmpty() && !state.Copied && !state.Rewritten && !overtaken {
 		return nil, nil
 	}
-	next.mark = l.mark(next.Sibling)
+	next.fingerprint = l.fingerprint(next.Sibling)
 	next.Rotated = !state.Rewritten && (r.rotated || state.Mark.Empty || state.Name != f.path || r.at == nil && f.movedAway(info))
 	unwatched := w.mayHaveMissed || w.other != nil && l.current != nil && !w.other.Same(l.current.Info)
 	switch {

@@ -13,12 +13,14 @@ const (
 	// checkBytes is how many bytes before a position are compared.
 	checkBytes = 256
 
-	// overwritten is the check of bytes that the file at the log's path no longer has.
+	// overwritten is the value of Position.Check if the file was rewritten, so that the bytes before the
+	// position are gone.
 	overwritten = "-"
 )
 
-// Position is a place in a log. It is comparable, and is stored as JSON. The zero value is the
-// start of the file at the log's path. Mark and Byte suffice, as an older release stored them.
+// Position is a byte position in one file of a rotated log, with what identifies that file. It is comparable,
+// and is stored as JSON. The zero value is the start of the file at the log's path. Check and Left are
+// optional, because an older release did not store them.
 type Position struct {
 	Mark
 	Byte  int64  `json:"byte,omitempty"`
@@ -29,16 +31,16 @@ type Position struct {
 // Fit is the result of comparing a file with what a reader read last.
 type Fit int
 
-// These are the results.
+// These are the results of the comparison.
 const (
 	Differs Fit = iota
-	Short       // the file ends before that place
+	Short       // the file ends before the reader's position
 	Fits
 )
 
 func anyFits(*Sibling) Fit { return Fits }
 
-// fitOf compares text with the hash of n bytes. An empty check matches any bytes.
+// fitOf compares text, which should have n bytes, with the hash check. An empty check matches any bytes.
 func fitOf(text []byte, n int64, check string) Fit {
 	switch {
 	case int64(len(text)) < n:
@@ -49,7 +51,8 @@ func fitOf(text []byte, n int64, check string) Fit {
 	return Differs
 }
 
-// byteIn returns the position in s. An older release counted the hole.
+// byteIn returns p.Byte as a position in s that does not count leading NULs. An older release counted them,
+// both in the position and in the hash of the first bytes.
 func (p Position) byteIn(s *Sibling) int64 {
 	if p.matches(s) && !p.matchesHead(s.head()) {
 		p.Byte -= s.hole
@@ -60,7 +63,7 @@ func (p Position) byteIn(s *Sibling) int64 {
 // fit compares the bytes before p with those of s.
 func (p Position) fit(s *Sibling) Fit {
 	if p.Check == overwritten && !p.sameInode(s) && s.tag != "" {
-		p.Check = "" // a copy may have been restored since
+		p.Check = "" // s may be a copy that was restored since, so accept any bytes.
 	}
 	end := p.byteIn(s)
 	n := min(end, checkBytes)
@@ -74,7 +77,7 @@ func StartOf(fsys vfs.FS, name string) (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
-	return Position{Mark: (&listing{current: s}).mark(s)}, nil
+	return Position{Mark: (&listing{current: s}).fingerprint(s)}, nil
 }
 
 // EndOf is like [StartOf] for the end of the file.
@@ -83,7 +86,7 @@ func EndOf(fsys vfs.FS, name string) (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
-	p := Position{Mark: (&listing{current: s}).mark(s)}
+	p := Position{Mark: (&listing{current: s}).fingerprint(s)}
 	blob, hole, err := s.openContent(fsys, math.MaxInt64)
 	if err != nil {
 		return p, err
@@ -105,7 +108,7 @@ func (w *Walker) Position(at int64) (Position, error) {
 		return p, err
 	case state.Rewritten:
 		p.Check = overwritten
-	case n > 0 && n == len(before): // a copy can end before at
+	case n > 0 && n == len(before): // A short read gives no check: a rotated copy can end before at.
 		p.Check = position.Check(before)
 	}
 	return p, nil

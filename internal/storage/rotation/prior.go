@@ -7,12 +7,13 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// This file relates a listing to the rotated files that existed when a mark was made. Their content
+// This file relates a listing to the rotated files that existed when a fingerprint was taken. Their content
 // counts for more than their times, which an edit or a copy of the directory changes.
 
-// orient corrects the direction of each numbered series by what p knows. It reports whether that
-// shows the lowest number to be the newest.
-func (l *listing) orient(p place) (descending bool, doubt error) {
+// orient reverses each series of numbered files in l if p shows that it is sorted the wrong way round.
+// descending reports that the lowest number is known to be the newest. doubt describes an order that had to be
+// guessed.
+func (l *listing) orient(p readPoint) (descending bool, doubt error) {
 	series := map[string][]*Sibling{}
 	for _, s := range filter(l.files, (*Sibling).counted) {
 		series[s.series] = append(series[s.series], s)
@@ -23,7 +24,7 @@ func (l *listing) orient(p place) (descending bool, doubt error) {
 		}
 		upward, known := p.direction(files)
 		descending = descending || known && !upward
-		if upward && !known && files[0].modified() > p.Modified && len(filter(files, p.matches)) > 1 && !p.is(files[0]) {
+		if upward && !known && files[0].modified() > p.Modified && len(filter(files, p.matches)) > 1 && !p.sameFile(files[0]) {
 			doubt = doubtf("%s: only file times show that %s is the oldest file; if they were changed, records may be missed or repeated", l.path, files[0].name())
 		}
 		if upward == countsUp(files) {
@@ -43,17 +44,18 @@ func (l *listing) orient(p place) (descending bool, doubt error) {
 	return descending, doubt
 }
 
-// counted reports whether a rotation count tells the place of s.
+// counted reports whether s is ordered by a rotation count in its name, as app.log.2 is.
 func (s *Sibling) counted() bool { return s.number() >= 0 && !s.stray && !s.displaced }
 
 func countsUp(series []*Sibling) bool { return series[0].number() < series[len(series)-1].number() }
 
-// direction reports whether a series counts upward. The files are in the order that their ages suggest.
-func (p place) direction(files []*Sibling) (upward, known bool) {
+// direction reports whether higher numbers are newer in a series of files, and whether p proves that. The
+// files are in the order that their ages suggest.
+func (p readPoint) direction(files []*Sibling) (upward, known bool) {
 	if upward = countsUp(files); !upward && p.Before.Descending {
 		return false, true
 	}
-	holders := prefer(filter(files, func(s *Sibling) bool { return p.matches(s) || p.Empty && p.sameInode(s) }), p.is)
+	holders := prefer(filter(files, func(s *Sibling) bool { return p.matches(s) || p.Empty && p.sameInode(s) }), p.sameFile)
 	if upward && len(holders) > 1 {
 		holders = filter(holders, func(s *Sibling) bool { return p.fit(s) == Fits })
 	}
@@ -64,9 +66,10 @@ func (p place) direction(files []*Sibling) (upward, known bool) {
 	case !upward || p.Before.Descending:
 		return false, p.Before.Descending
 	case at == files[0] && at.number() <= 1 && p.Before.HeadBytes > 0:
-		return false, false // no number would be left for its predecessor
+		return false, false // Counting upward would leave no number for the file that preceded at.
 	}
-	// If the series counts upward, the lower numbers were finished before the mark.
+	// If the series counts upward, the files with lower numbers were finished before the fingerprint was
+	// taken.
 	lower := files[:max(0, slices.Index(files, cmp.Or(at, previous)))]
 	known = slices.ContainsFunc(lower, func(s *Sibling) bool { return s.modified() > max(p.Modified, p.Before.Modified) })
 	return !known, known
@@ -80,7 +83,7 @@ func only(files []*Sibling) *Sibling {
 	return files[0]
 }
 
-// predecessor returns the file that was the newest rotated one when m was made, or nil.
+// predecessor returns the file that was the newest rotated one when m was taken, or nil.
 func (l *listing) predecessor(m Mark) *Sibling {
 	head := m.previousHead()
 	var alike []*Sibling
@@ -95,7 +98,8 @@ func (l *listing) predecessor(m Mark) *Sibling {
 	if len(alike) == 0 && m.Before.Descending {
 		return l.editedPredecessor(m)
 	}
-	// Its time has changed. Its head identifies it, unless that is a header.
+	// The predecessor's time has changed. Its first bytes still identify it, unless other files share them as
+	// a header.
 	s := only(prefer(alike, func(s *Sibling) bool { return !s.lone() }))
 	if s == nil || m.matches(s) || l.current != nil && head.matches(l.current) {
 		return nil
@@ -103,15 +107,16 @@ func (l *listing) predecessor(m Mark) *Sibling {
 	return s
 }
 
-// editedPredecessor finds a predecessor that has lost its head. It cannot have expired before an older
-// file, so it has the next number.
+// editedPredecessor finds the file that was the newest rotated one when m was taken, if an edit has changed
+// its first bytes. That file cannot have been deleted before an older one, so it has the number that follows
+// the newest unchanged file. The result is nil if there is no such file.
 func (l *listing) editedPredecessor(m Mark) *Sibling {
 	for _, older := range slices.Backward(filter(l.files, (*Sibling).counted)) {
 		if older.modified() > m.Before.Modified {
 			continue
 		}
 		s := cmp.Or(l.after(older)...)
-		if s == nil || older.modified() == m.Before.Modified || l.nextIsMissing(older) || s.Compressed && !older.Compressed || m.matches(s) || m.is(s) {
+		if s == nil || older.modified() == m.Before.Modified || l.nextIsMissing(older) || s.Compressed && !older.Compressed || m.matches(s) || m.sameFile(s) {
 			return nil
 		}
 		return s
@@ -119,7 +124,8 @@ func (l *listing) editedPredecessor(m Mark) *Sibling {
 	return nil
 }
 
-// upTo reports whether s is last, which may be nil, or an older file of its series.
+// upTo reports whether s is the file last, or an older file of the same series. It reports false if last is
+// nil.
 func (l *listing) upTo(last, s *Sibling) bool {
 	if last == nil || !s.continues(last) {
 		return false
@@ -129,8 +135,8 @@ func (l *listing) upTo(last, s *Sibling) bool {
 	return !passed && slices.Index(l.files, s) <= slices.Index(l.files, last)
 }
 
-// withoutBystanders returns l without the files that have appeared since m, but are no new part of the
-// log: backups of older files, and other logs with names like app.2.log.
+// withoutBystanders returns l without the files that have appeared since m was taken but do not continue the
+// log. Those are backups of older files, and other logs with names like app.2.log.
 func (l *listing) withoutBystanders(m Mark) *listing {
 	view := *l
 	view.files = filter(l.files, func(s *Sibling) bool {
@@ -151,7 +157,8 @@ func (l *listing) withoutBystanders(m Mark) *listing {
 	return &view
 }
 
-// wentBack reports whether the current file is the predecessor of m, as in an older copy of the directory.
+// wentBack reports whether the current file is the one that preceded m's file, as after an older copy of the
+// directory was restored.
 func (l *listing) wentBack(m Mark) bool {
 	head := m.previousHead()
 	return l.current != nil && head.matches(l.current) && m.First != "" && position.Check(firstLine(l.current.head())) != m.First &&

@@ -8,25 +8,26 @@ import (
 	"time"
 )
 
-// This file decides where a reader is and what follows. It uses only a listing, and neither the
-// file system nor the clock.
+// This file decides which file a reader was in, and which files follow it. It uses only a listing, and neither
+// the file system nor the clock.
 
-// copySlack is how much older than the last write a copy may be. A program keeps writing
-// between the copy and the truncation.
+// copySlack is how much older a rotated copy may be than the last write to its original. A program keeps
+// writing between the copy and the truncation.
 const copySlack = time.Minute
 
-// place is the evidence of where a reader is.
-type place struct {
+// readPoint is the evidence of where a reader stopped: the fingerprint of its file, and a test of the bytes
+// that it read last.
+type readPoint struct {
 	Mark
 	fit func(*Sibling) Fit // compares a file with what the reader read last
 }
 
-// route is what remains of a log after a place. The current file comes last.
+// route lists the files of a log that a reader has yet to read: at, then later, and then the current file.
 type route struct {
-	at       *Sibling   // the file that holds the place, or nil if it is gone
+	at       *Sibling   // the file in which the reader stopped, or nil if it is gone
 	later    []*Sibling // the rotated files that follow, without empty files and copies
-	rotated  bool       // the log was rotated since
-	noSeries bool       // the place is in no series, so nothing shows whether later is complete
+	rotated  bool       // the log was rotated since the reader stopped
+	noSeries bool       // the reader's file is not named like a rotated one, so nothing shows whether later is complete
 
 	lost  error // records may be missing before at
 	gap   error // records may be missing between at and the next file
@@ -34,8 +35,27 @@ type route struct {
 	err   error // a file on which the route depends cannot be read
 }
 
-// route finds the file of a place, and the files after it.
-func (l *listing) route(p place) (r route) {
+// route finds the file in which a reader stopped, and the files after it.
+//
+// The files that follow are those named like the old file, in the order of their names. The lowest
+// number is the newest file, unless the predecessor of the old file has a lower number. The ages of
+// the files decide only if nothing else shows their order. Content decides the other cases:
+//
+//   - If the current file begins with all of a rotated file, or with its first 64 KiB, that file is a
+//     backup or an unfinished copytruncate. It is not read.
+//   - If a name exists with and without compression and one file is a copy, the copy is not read.
+//     Otherwise the modification time decides where the older file belongs in the order.
+//   - A copy may begin like the current file, differ, and then agree again, or the two may share over 50
+//     different first lines. If the current file still has the last line that was read, the copy is a
+//     backup from before an edit, and a warning names it. Files that share only their first lines
+//     have a header.
+//   - If the log was replaced, the old file may survive only as a single uncompressed copy with a date.
+//     The copy is a backup if the current file has its first two lines and the last line that was read,
+//     and otherwise a rotated file. A warning names it, unless an edit stops the reader.
+//   - If the next file begins with two or more lines of the old file, and no other rotated file does, it
+//     may have been restored from a copy. It is read from its start, with a warning of repeats. If the
+//     log has no other rotated file, only an edit or a next file without further lines causes the warning.
+func (l *listing) route(p readPoint) (r route) {
 	descending, doubt := l.orient(p)
 	l = l.withoutBystanders(p.Mark)
 	var versions []*Sibling
@@ -52,7 +72,7 @@ func (l *listing) route(p place) (r route) {
 		err := r.err
 		r = l.outsideSeries(p, versions)
 		if r.at == nil || r.at != l.current || !p.sameInode(r.at) {
-			r.err = err // an unreadable file must not stop the reader of a log that seems intact
+			r.err = err // An unreadable rotated file stops the reader only if its own file is no longer current.
 		}
 	} else if r.at != nil && r.at != l.current {
 		r.rotated, r.later = true, l.distinct(l.after(r.at))
@@ -62,8 +82,9 @@ func (l *listing) route(p place) (r route) {
 	return r
 }
 
-// newestFit finds the file of a place without a mark. The default is the current file.
-func (l *listing) newestFit(p place) *Sibling {
+// newestFit finds the file of a reader that saved no fingerprint. It returns the newest file that has the
+// bytes that were read last, or else the current file.
+func (l *listing) newestFit(p readPoint) *Sibling {
 	if l.current != nil && len(l.files) > 0 && p.fit(l.current) != Fits {
 		for _, s := range slices.Backward(l.files) {
 			if p.fit(s) == Fits {
@@ -74,9 +95,11 @@ func (l *listing) newestFit(p place) *Sibling {
 	return l.current
 }
 
-// firstWritten finds the oldest file that was written after a log was marked as empty.
+// firstWritten finds the oldest file that was written after m was taken. m describes a file that was empty
+// then.
 func (l *listing) firstWritten(m Mark) (r route) {
-	// A file that was never written has no copy, whatever times a later compression gave the older files.
+	// If the file is still empty and unmodified, it has no copy, whatever times a later compression gave the
+	// older files.
 	if i := slices.IndexFunc(l.files, func(s *Sibling) bool { return m.sameInode(s) && s.modified() == m.Modified && s.isEmpty() }); i >= 0 {
 		return route{at: l.files[i]}
 	}
@@ -103,9 +126,9 @@ func (l *listing) mayBeOlder(s *Sibling) error {
 	return doubtf("%s: %s is read as a new rotated file; if it is an older one that was changed, records are repeated", l.path, s.name())
 }
 
-// findCopy finds the rotated file that has the content of a place under another inode. versions are
-// the files that have it too, but seem to be backups of the current file.
-func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
+// findCopy finds the rotated file that is a copy of the file in which the reader stopped, under another inode.
+// versions are the files that have the same content, but seem to be backups of the current file.
+func (l *listing) findCopy(p readPoint) (r route, versions []*Sibling) {
 	inPlace := l.current != nil && p.sameInode(l.current)
 	sameHead := l.current != nil && p.matches(l.current)
 	stays := sync.OnceValue(func() bool { return sameHead && p.fit(l.current) == Fits })
@@ -115,7 +138,7 @@ func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 		if l.current == nil {
 			return false
 		}
-		// A rotation seldom both copies a file and replaces it.
+		// A rotation seldom both copies a file and replaces it, so a person probably made such a copy.
 		byHand := s.lone() && !inPlace && resembles(s, l.current)
 		if isVersion(s, l.current) {
 			return byHand || stays() && !isPrefix(l.current, s)
@@ -133,11 +156,11 @@ func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 			if inPlace && !p.Before.includes(s) && p.beginsWith(s) && s.modified() <= p.Modified && !l.isBackup(s) {
 				fit = Short
 			}
-		case p.is(s) && !inPlace:
+		case p.sameFile(s) && !inPlace:
 			fit = Fits
 		case l.isBackup(s):
 			if !s.lone() && repetitive(s) && p.Modified < s.modified() && s.modified() < l.current.modified() {
-				versions = append(versions, s) // the program may have written the same lines again
+				versions = append(versions, s) // The program may have written the same lines again.
 			}
 		case prior(s) && stays():
 		default:
@@ -153,20 +176,21 @@ func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 		case fit == Fits:
 			whole = append(whole, s)
 		case !prior(s) && (s.modified() <= p.Modified || !sameHead) && !stays():
-			short = append(short, s) // it lacks the lines that were written just before the truncation
+			short = append(short, s) // The copy lacks the lines that were written just before the truncation.
 		}
 	}
 
 	whole = prefer(whole, func(s *Sibling) bool { return s.modified() >= p.Modified })
-	whole = prefer(whole, func(s *Sibling) bool { return p.is(s) || !prior(s) })
+	whole = prefer(whole, func(s *Sibling) bool { return p.sameFile(s) || !prior(s) })
 	if regular := slices.IndexFunc(whole, func(s *Sibling) bool { return !s.lone() }); regular >= 0 && !stays() {
 		whole = filter(whole, func(s *Sibling) bool { return !s.lone() || isPrefix(whole[regular], s) })
 	}
 	r.at = cmp.Or(l.oldestOriginal(whole), l.oldestOriginal(short))
-	if r.at == nil || p.is(r.at) {
+	if r.at == nil || p.sameFile(r.at) {
 		return r, versions
 	}
-	// If only a header identifies the file, a later one can be mistaken for it. So can a changed predecessor.
+	// If only a header identifies the reader's file, a later file can be mistaken for it. So can the preceding
+	// file, if that was changed. changed reports whether it may have been.
 	changed := func() bool {
 		s := previous()
 		if s == nil {
@@ -184,9 +208,9 @@ func (l *listing) findCopy(p place) (r route, versions []*Sibling) {
 	return r, versions
 }
 
-// outsideSeries returns the route of a file that is not among the rotated ones. It is the current
-// file, it has an unknown name, or it is gone.
-func (l *listing) outsideSeries(p place, versions []*Sibling) route {
+// outsideSeries returns the route for a reader whose file is not among the rotated ones. That file is the
+// current one, has an unknown name, or is gone. versions are backups, which the route omits.
+func (l *listing) outsideSeries(p readPoint, versions []*Sibling) route {
 	m := p.Mark
 	previous := l.predecessor(m)
 	newer := filter(l.since(max(m.Modified, m.Before.Modified)), func(s *Sibling) bool {
@@ -196,7 +220,9 @@ func (l *listing) outsideSeries(p place, versions []*Sibling) route {
 		newer = nil
 	}
 	r := route{noSeries: true, rotated: len(newer) > 0, later: l.distinct(newer)}
-	// With the same head, the file was appended to, saved by an editor or restored, unless all files have that head.
+	// A current file with the same first bytes is the reader's file, after an append, an edit or a restore. If
+	// newer rotated files have those bytes too, they are a header, so the bytes that were read last must match
+	// as well.
 	same := l.current != nil && m.matches(l.current) && (!slices.ContainsFunc(newer, m.matches) || p.fit(l.current) == Fits)
 	if !same || !m.sameInode(l.current) {
 		if s := l.renamed(m.Inode); s != nil && m.matches(s) && m.sameInode(s) && !l.isBackup(s) {
@@ -217,11 +243,11 @@ func (l *listing) outsideSeries(p place, versions []*Sibling) route {
 	return r
 }
 
-// mayHaveExpired reports whether files that were rotated after m may have been deleted. The oldest
-// expire first, so none has while the marked file or its predecessor exists.
+// mayHaveExpired reports whether files that were rotated after m was taken may have been deleted. The oldest
+// are deleted first, so none is missing while m's file or its predecessor exists.
 func (l *listing) mayHaveExpired(m Mark) bool {
 	newer := filter(l.files, func(s *Sibling) bool { return s.modified() > m.Modified && !s.stray })
-	if len(newer) == 0 || m.Before == (priorFiles{}) && m.previousHead().HeadBytes == 0 || slices.ContainsFunc(l.files, m.is) {
+	if len(newer) == 0 || m.Before == (priorFiles{}) && m.previousHead().HeadBytes == 0 || slices.ContainsFunc(l.files, m.sameFile) {
 		return false
 	}
 	previous := l.predecessor(m)

@@ -24,7 +24,7 @@ const maxStep = 9
 var (
 	// logrotate adds a date and .backup to a file that appears just before it creates one.
 	tagPattern  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`) })
-	datePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) }) // or a Unix time
+	datePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) }) // A date starts with a year and a month, or is a Unix time.
 	digits      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d+`) })
 )
 
@@ -74,13 +74,13 @@ func byAge(a, b Sibling) int {
 	original := func(s Sibling) bool { return s.created != 0 && s.created <= s.Info.ModTime.UnixNano() }
 	byTime := a.Info.ModTime.Compare(b.Info.ModTime)
 	switch {
-	case a.Compressed && !b.Compressed: // a is older, unless a person has decompressed b
+	case a.Compressed && !b.Compressed: // a is older, unless a person has decompressed b.
 		return min(0, cmp.Or(byTime, -1))
 	case b.Compressed && !a.Compressed:
 		return max(0, cmp.Or(byTime, 1))
 	case original(a) && original(b):
 		return cmp.Compare(a.created, b.created)
-	case a.Info.Size == 0 || b.Info.Size == 0: // the file before an empty one can have a later write
+	case a.Info.Size == 0 || b.Info.Size == 0: // The file before an empty one can have a later write, so the times show no order.
 		return 0
 	}
 	return byTime
@@ -91,7 +91,9 @@ func byAge(a, b Sibling) int {
 func arrange(set []Sibling) {
 	slices.SortStableFunc(set, byName)
 	series := map[string][]Sibling{}
-	lowest, last := map[string]int{}, map[string]int{} // numbers of the current run, by naming
+	// For each naming pattern, these hold the lowest and the latest number of the current run of nearby
+	// numbers.
+	lowest, last := map[string]int{}, map[string]int{}
 	for i, s := range slices.Backward(set) {
 		if n := s.number(); n >= 0 {
 			if n-last[s.series] > maxStep {
@@ -119,13 +121,14 @@ func arrange(set []Sibling) {
 	}
 }
 
-// continues reports whether s is in the series of o. A .backup file of logrotate belongs to any
-// series.
+// continues reports whether s belongs to the same series of rotated files as o, which means that they are
+// named in the same way. A .backup file of logrotate belongs to any series.
 func (s Sibling) continues(o *Sibling) bool {
 	return s.series == o.series || strings.HasSuffix(s.tag, ".backup") || strings.HasSuffix(o.tag, ".backup") && !s.stray
 }
 
-// inOrder is like arrange. It puts a displaced file into the series of its twin by its time.
+// inOrder returns files from oldest to newest, with their series and peers set. A displaced file has lost its
+// number to another file, so it is inserted into that file's series by its modification time.
 func inOrder(files []*Sibling) (sorted []*Sibling) {
 	var set []Sibling
 	for _, s := range files {
@@ -176,7 +179,7 @@ func (l *listing) nextIsMissing(s *Sibling) bool {
 	}
 	series := filter(l.files, func(o *Sibling) bool { return o.series == s.series })
 	i := slices.Index(series, s)
-	if s.displaced { // it never expires, so only an older file shows that the next has not
+	if s.displaced { // The rotation never deletes a displaced file, so only an older regular file shows that the next one was not deleted.
 		return !slices.ContainsFunc(series[:i], func(o *Sibling) bool { return !o.displaced })
 	}
 	for between, o := range series[i+1:] {

@@ -13,13 +13,13 @@ import (
 func Sets(names []string, apart func(name string) bool) map[string][]string {
 	exists := func(name string) bool { _, ok := slices.BinarySearch(names, name); return ok }
 	sets, rotated := map[string][]string{}, map[string][]Sibling{}
-	archives := map[string][]string{} // by the name of their plain file
+	archives := map[string][]string{} // the compressed files, by the name of their uncompressed form
 	for _, name := range names {
 		plain, base, s := plainName(name), "", Sibling{}
 		for i := strings.LastIndexAny(plain, "._-"); i > 0; i = strings.LastIndexAny(plain[:i], "._-") {
 			for _, try := range []string{plain[:i] + filepath.Ext(plain), plain[:i]} {
 				found, ok := parseName(try, name)
-				if !ok || found.infix && found.number() >= 0 { // worker.1.log may be written beside worker.log
+				if !ok || found.infix && found.number() >= 0 { // worker.1.log may be another log that is written beside worker.log.
 					continue
 				}
 				// Without a current file, a name such as 10.0.0.1 is not taken for a rotated one.

@@ -18,11 +18,11 @@ type Copies struct {
 	files map[string]*setFile
 }
 
-// setFile is one version of a file of a set.
+// setFile caches what was read from one file of a rotated set. It is valid while stamp is unchanged.
 type setFile struct {
 	path     string
-	plain    string  // see plainName
-	name     Sibling // what its name tells
+	plain    string  // path without the extension of a compression format
+	name     Sibling // the number or date and the series that were parsed from the file's name
 	stamp    vfs.Stamp
 	head     []byte                // the first decompressed bytes, which rule out most pairs
 	compared map[string]comparison // by the path of the other file
@@ -33,9 +33,9 @@ type overlap int
 
 const (
 	separate  overlap = iota
-	edited            // the other seems to be a later version
-	contained         // the other begins with all its lines, which a program may have written twice
-	copied            // like contained, but their content and ages make that unlikely
+	edited            // the other file seems to be an edited version of this one
+	contained         // the other file begins with all lines of this one, which a program may have written twice
+	copied            // like contained, but content and times show that this file is a copy
 )
 
 type comparison struct {
@@ -45,12 +45,12 @@ type comparison struct {
 
 // Finding describes a file whose records may be in another file too.
 type Finding struct {
-	Omit   bool           // it is a copy; in doubt, a file is read
+	Omit   bool           // the file is certainly a copy, and should not be read
 	Notice *notice.Notice // nil for the compressed or decompressed form of another file
 }
 
-// Find returns the findings for the files of the log at path, which are oldest first. The file at
-// path has none.
+// Find returns a finding, by path, for each file of set that overlaps another. set lists the files of the log
+// at path, oldest first. The file at path itself never gets a finding.
 func (c *Copies) Find(fsys vfs.FS, path string, set []string) map[string]Finding {
 	if len(set) < 2 {
 		return nil
@@ -58,14 +58,15 @@ func (c *Copies) Find(fsys vfs.FS, path string, set []string) map[string]Finding
 	files := c.examine(fsys, set)
 	series := map[string]int{}
 	for _, f := range files {
-		f.name, _ = parseName(path, f.path) // a backup has no tag
+		f.name, _ = parseName(path, f.path) // A backup such as app.log.bak does not parse, and gets no tag.
 		series[f.name.series]++
 	}
 	for _, f := range files {
 		f.name.peers = series[f.name.series]
 	}
 	found := map[string]Finding{}
-	// Of two equal forms, the plain one stays, because the archive may lack its trailer.
+	// If a file and its compressed form are equal, keep the uncompressed one, because the archive may be
+	// unfinished.
 	for _, f := range slices.Backward(files) {
 		for _, original := range files {
 			if !found[original.path].Omit && f != original && f.plain == original.plain && f.compare(fsys, original, false) >= contained {
@@ -150,7 +151,7 @@ func (f *setFile) compare(fsys vfs.FS, original *setFile, edits bool) overlap {
 	s, errCopy := describeNamed(fsys, f.path)
 	o, errOriginal := describeNamed(fsys, original.path)
 	if cmp.Or(err, ignoreEnd(errCopy), ignoreEnd(errOriginal)) != nil {
-		return separate // both files are read, which reports the error
+		return separate // The caller then reads both files, and reports the error.
 	}
 	result := separate
 	switch {
@@ -165,14 +166,14 @@ func (f *setFile) compare(fsys vfs.FS, original *setFile, edits bool) overlap {
 	return result
 }
 
-// copiedLater reports whether s, with which the current file begins, was copied from it. A rotation
-// would have changed the current file afterwards.
+// copiedLater reports whether s, whose content the file current begins with, was copied from it by hand. A
+// rotation would have changed current afterwards. lone says that no other file is named like s.
 func copiedLater(s, current *Sibling, lone bool) bool {
 	untouched := s.modified() > current.modified() && lineCount(s.head()) > 1
 	return (&listing{current: current}).copiesCurrent(s) && (lone || untouched || isVersion(s, current))
 }
 
-// Backups returns those of some sorted names that an editor or a person gives to a backup of log.
+// Backups returns the backups of log, such as log.bak, that are among the sorted names.
 func Backups(log string, names []string) (backups []string) {
 	for _, suffix := range backupSuffixes {
 		if _, ok := slices.BinarySearch(names, log+suffix); ok {

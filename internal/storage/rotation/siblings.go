@@ -20,12 +20,12 @@ type Sibling struct {
 
 	tag     string // the number or date in its name
 	infix   bool   // the tag precedes the extension, as in app.1.log
-	series  string // equal for the files of one series
+	series  string // the naming pattern; equal for files that are named in the same way
 	stray   bool   // its series starts at a high number, so it may not be a rotated file
 	created int64  // creation time in Unix nanoseconds; 0 if unknown
 
 	peers     int  // the number of files in its series
-	displaced bool // another file has taken its number or date, so only its time tells its place
+	displaced bool // another file has taken its number or date, so only its time orders it
 	*content
 }
 
@@ -57,7 +57,7 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 		if err != nil {
 			return err
 		}
-		// The current file is among them if path is a link.
+		// If path is a symbolic link, its target may be named like a rotated file. Leave that one out.
 		files := resolveTwins(filter(l.files, func(s *Sibling) bool { return l.current == nil || !s.Info.Same(l.current.Info) }))
 		if l.moved() != nil || !slices.EqualFunc(first, l.files, func(a, b *Sibling) bool { return a.Path == b.Path && a.Info.Same(b.Info) }) {
 			return moved(path)
@@ -101,7 +101,7 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 		dir := filepath.Dir(path)
 		names, err := fsys.List(dir)
 		if errors.Is(err, fs.ErrPermission) {
-			continue // callers report a file that they cannot find
+			continue // Callers report it if they cannot find the file that they need.
 		} else if err != nil {
 			return nil, err
 		}
@@ -139,7 +139,8 @@ func describe(fsys vfs.FS, path string, compressed bool) (*Sibling, error) {
 	return s, s.err
 }
 
-// describeNamed is describe for a file that is compressed if its name says so.
+// describeNamed returns the file at path with its first bytes. It decompresses the file if its name has the
+// extension of a compression format.
 func describeNamed(fsys vfs.FS, path string) (*Sibling, error) {
 	return describe(fsys, path, plainName(path) != path)
 }
@@ -153,7 +154,7 @@ func findInode(fsys vfs.FS, path string, inode uint64) *Sibling {
 	dir, base := filepath.Dir(path), filepath.Base(path)
 	names, err := fsys.List(dir)
 	if err != nil {
-		return nil // callers report a file that they cannot find
+		return nil // Callers report it if they cannot find the file that they need.
 	}
 	for _, name := range names {
 		if suffix, ok := strings.CutPrefix(name, base); ok && (suffix == "" || slices.Contains(backupSuffixes, suffix)) {

@@ -11,7 +11,8 @@ import (
 // maxHeaderLines is the number of different first lines that two generations may share.
 const maxHeaderLines = 50
 
-// lone reports whether s is the only file with such a date in its name, which a person may have chosen.
+// lone reports whether s has a date in its name and no other file is named in the same way. A person may then
+// have made it as a backup.
 func (s *Sibling) lone() bool { return s.number() < 0 && s.peers <= 1 }
 
 // sharedLines returns the whole lines with which both files begin.
@@ -36,8 +37,8 @@ func repetitive(s *Sibling) bool {
 	return lineCount(s.head()) >= 2*max(1, len(tally(s.head())))
 }
 
-// isVersion reports whether o seems to be s after an edit. Generations have nothing in common after
-// their header, whereas versions agree again after the first difference.
+// isVersion reports whether o seems to be s after an edit. Successive log files have nothing in common after
+// their header, whereas two versions of one file agree again after the first difference.
 func isVersion(s, o *Sibling) bool {
 	shared := sharedLines(s, o)
 	if len(shared) == 0 {
@@ -72,7 +73,8 @@ func (l *listing) repeats(s, next *Sibling) bool {
 	return isVersion(s, next) || !isHeader && len(tally(shared)) > 1 && (len(witnesses) > 0 || isPrefix(next, s))
 }
 
-// isHeader reports whether s, with which o begins, is also the beginning of a third generation.
+// isHeader reports whether the content of s, with which o begins, is only a header. It is if a third file of
+// the log begins with it too.
 func (l *listing) isHeader(s, o *Sibling) bool {
 	text := s.read(0, compareBytes)
 	return slices.ContainsFunc(append([]*Sibling{l.current}, l.files...), func(third *Sibling) bool {

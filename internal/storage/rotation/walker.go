@@ -37,7 +37,7 @@ type Walker struct {
 	file    *File
 	start   int64
 	skipped bool
-	offered int64 // the size for which Next last returned Again
+	offered int64 // the file size at which Next last returned Again
 	watch   watch
 	left    leftFile
 }
@@ -52,8 +52,8 @@ type Options struct {
 	// Settle makes Next stay in a rotated file while a program may still write to it. Followers set it.
 	Settle bool
 
-	// Hurry suspends Settle for a file that has left the rotated set. Its successor may leave in the
-	// same way during the wait, and could then not be found.
+	// Hurry makes Next ignore Settle if the old file no longer has the name of a rotated file. Its successor
+	// could be moved away in the same way during the wait, and would then not be found.
 	Hurry bool
 
 	// Restart replaces [ErrReplaced] with a notice. The walker then reads the new content from its start.
@@ -67,8 +67,8 @@ type Options struct {
 	Fit func(*File) (Fit, error)
 }
 
-// ErrReplaced reports another history: the file was edited, truncated or replaced, and no rotated
-// file continues from the position.
+// ErrReplaced reports that a reader cannot continue: the file was edited, truncated or replaced, and no
+// rotated copy holds its position.
 var ErrReplaced = fmt.Errorf("%w: %s", position.ErrDiverged, rewrittenText)
 
 const rewrittenText = "the file was truncated or rewritten, and there is no rotated copy"
@@ -77,7 +77,7 @@ func lostByRewrite(path string) error {
 	return fmt.Errorf("%s: %s; any records that had not been read are lost", path, rewrittenText)
 }
 
-// Doubt is the cause of a notice about ambiguous evidence. In the likelier case, nothing was missed.
+// Doubt is the cause of a notice that records may have been missed or repeated, although probably none were.
 type Doubt struct{ error }
 
 func doubtf(layout string, args ...any) error { return Doubt{fmt.Errorf(layout, args...)} }
@@ -107,7 +107,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	fit := p.fit
 	if opts.Fit != nil {
 		fit = func(s *Sibling) (result Fit) {
-			file, err := openFile(fsys, l.path, s, l.mark(s), 0)
+			file, err := openFile(fsys, l.path, s, l.fingerprint(s), 0)
 			if err == nil {
 				result, err = opts.Fit(file)
 				err = errors.Join(err, file.Close())
@@ -116,17 +116,19 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 			return result
 		}
 	}
-	r := l.route(place{p.Mark, fit})
+	r := l.route(readPoint{p.Mark, fit})
 	if s := r.at; s != nil && !s.Compressed && p.Byte > 0 {
-		// A file that kept its inode can have been edited. Only a copy may end early.
+		// A file that kept its inode may have been edited, so compare the bytes before the position. Only a
+		// rotated copy may end before them.
 		if result := p.fit(s); result == Differs || result == Short && s == l.current {
 			r = route{err: s.err, later: r.later}
 		}
 	}
 	s := cmp.Or(r.at, cmp.Or(r.later...), l.current)
-	switch err := cmp.Or(l.moved(), r.err); {
-	case err != nil:
+	if err := cmp.Or(l.moved(), r.err); err != nil {
 		return nil, err
+	}
+	switch {
 	case s == nil:
 		return nil, &fs.PathError{Op: "stat", Path: l.path, Err: syscall.ENOENT}
 	case r.at != nil:
@@ -138,7 +140,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	default:
 		return nil, fmt.Errorf("%s: %w", l.path, ErrReplaced)
 	}
-	mark := l.mark(s)
+	fingerprint := l.fingerprint(s)
 	if err := l.moved(); err != nil {
 		return nil, err
 	}
@@ -146,7 +148,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	if !opts.Whole {
 		floor = max(0, p.Byte-checkBytes)
 	}
-	file, err := openFile(fsys, l.path, s, mark, floor)
+	file, err := openFile(fsys, l.path, s, fingerprint, floor)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +157,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	w.start, w.left.Left = p.Byte, p.Left
 	w.skipped = r.at == nil
 	if p.Byte > 0 {
-		if _, err := w.Position(p.Byte); err != nil { // the File remembers the bytes that this reads
+		if _, err := w.Position(p.Byte); err != nil { // This read gives the File the bytes by which it detects a later rewrite.
 			return nil, errors.Join(err, w.Close())
 		}
 	}
@@ -174,7 +176,7 @@ func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker
 		hole := s.hole
 		err = examine(fsys, path, func(l *listing) error {
 			l.current = s
-			w = newWalker(newFile(fsys, path, s, l.mark(s), blob, hole), opts)
+			w = newWalker(newFile(fsys, path, s, l.fingerprint(s), blob, hole), opts)
 			return cmp.Or(s.err, l.moved())
 		})
 	}
@@ -185,14 +187,14 @@ func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker
 	return w, nil
 }
 
-// Remaining returns the rotated files that a walker would read from m on, without opening them.
-// found is false if the marked file had lines and is gone.
+// Remaining returns the rotated files that a walker would read, starting with m's file. It keeps none of them
+// open. found is false if m's file had lines and is gone.
 func Remaining(fsys vfs.FS, path string, m Mark) (files []*Sibling, found bool, err error) {
 	if s, err := describe(fsys, path, false); m.Head == "" || err == nil && s.modified() == m.Modified && m.sameInode(s) && m.matches(s) {
 		return nil, true, nil
 	}
 	err = examine(fsys, path, func(l *listing) error {
-		r := l.route(place{m, anyFits})
+		r := l.route(readPoint{m, anyFits})
 		files, found = r.later, r.at != nil || m.Empty
 		if r.at != nil && r.at != l.current {
 			files = slices.Insert(files, 0, r.at)

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// The cache has room for the frames that a parallel scan has in progress.
+	// The cache holds up to baseFrames frames plus framesPerProc for each processor, which is enough for a
+	// parallel scan.
 	baseFrames    = 24
 	framesPerProc = 4
 	maxCacheBytes = 64 << 20
@@ -30,7 +31,7 @@ type frameCache struct {
 	unread int
 }
 
-// frame is a frame that is decoded, or about to be.
+// frame is the cache's entry for one zstd frame. It is decoded when it is first loaded.
 type frame struct {
 	reader *Reader
 	entry  format.FrameOffsetEntry
@@ -39,7 +40,7 @@ type frame struct {
 	*buffers
 	err error
 
-	// These are guarded by cache.mu.
+	// cache.mu guards refs and unread.
 	refs   int // one for the cache and one for each user
 	unread bool
 }
@@ -67,12 +68,13 @@ func (c *frameCache) acquire(r *Reader, e format.FrameOffsetEntry) *frame {
 	}
 	f := c.frames[i]
 	f.refs++
-	c.markRead(f)
+	c.clearUnread(f)
 	c.frames = append(slices.Delete(c.frames, i, i+1), f)
 	return f
 }
 
-// loadAhead decodes a frame in the background if that is useful.
+// loadAhead starts to decode a frame in the background. It does nothing if the frame is cached, if too many
+// frames are waiting to be read, or if there is only one processor.
 func (c *frameCache) loadAhead(r *Reader, e format.FrameOffsetEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -83,7 +85,7 @@ func (c *frameCache) loadAhead(r *Reader, e format.FrameOffsetEntry) {
 	f.unread = true
 	c.unread++
 	r.ahead.Go(func() {
-		_ = f.load() // the read that needs the frame tries again and reports the error
+		_ = f.load() // The read that needs the frame tries again and reports the error.
 		c.release(f)
 	})
 }
@@ -111,12 +113,12 @@ func (c *frameCache) close(r *Reader) {
 	}
 }
 
-// The functions below require cache.mu.
-
+// find returns the index in c.frames of frame id of r, or -1. The caller holds c.mu.
 func (c *frameCache) find(r *Reader, id int64) int {
 	return slices.IndexFunc(c.frames, func(f *frame) bool { return f.reader == r && f.entry.ID == id })
 }
 
+// add makes room for a new frame and returns it, with one reference for the caller. The caller holds c.mu.
 func (c *frameCache) add(r *Reader, e format.FrameOffsetEntry) *frame {
 	c.bytes += int64(e.DecompressedSize) + int64(e.CompressedSize)
 	for limit := baseFrames + framesPerProc*runtime.GOMAXPROCS(0); len(c.frames) >= limit || len(c.frames) > 0 && c.bytes > maxCacheBytes; {
@@ -127,21 +129,24 @@ func (c *frameCache) add(r *Reader, e format.FrameOffsetEntry) *frame {
 	return f
 }
 
+// evict removes c.frames[i] from the cache. The caller holds c.mu.
 func (c *frameCache) evict(i int) {
 	f := c.frames[i]
 	c.frames = slices.Delete(c.frames, i, i+1)
 	c.bytes -= int64(f.entry.DecompressedSize) + int64(f.entry.CompressedSize)
-	c.markRead(f)
+	c.clearUnread(f)
 	f.unref()
 }
 
-func (c *frameCache) markRead(f *frame) {
+// clearUnread stops counting f among the frames that were decoded ahead. The caller holds c.mu.
+func (c *frameCache) clearUnread(f *frame) {
 	if f.unread {
 		f.unread = false
 		c.unread--
 	}
 }
 
+// unref drops a reference to f, and recycles its buffers after the last one. The caller holds cache.mu.
 func (f *frame) unref() {
 	f.refs--
 	if f.refs == 0 && max(cap(f.stored), cap(f.content)) <= 2*FrameBytes {

@@ -38,7 +38,7 @@ const (
 	maxStoredBytes = maxFrameBytes + maxFrameBytes/128
 	maxFrames      = 1 << 18
 
-	headerBytes  = 8 // of the skippable frame
+	headerBytes  = 8 // the header of the skippable frame that holds the seek table
 	footerBytes  = 9
 	footerMagic  = 0x8F92EAB1
 	checksumFlag = 1 << 7
@@ -48,7 +48,7 @@ var errTooManyFrames = fmt.Errorf("a compressed segment is limited to %d frames 
 
 // DamageError reports content that cannot be decoded. It is never caused by an I/O error.
 type DamageError struct {
-	Start, End int64 // the content of the damaged frame
+	Start, End int64 // the positions [Start, End) of the damaged frame in the decoded content
 	Table      bool  // the seek table is damaged, so no frame can be located
 	Reason     string
 }
@@ -216,8 +216,9 @@ func Decode(dst, stored []byte, size int) (content []byte, err error) {
 			return dst, err
 		}
 	}
-	// A decoder has a channel, so one that was made in a testing/synctest bubble would
-	// crash the next test that used it. The clock of a bubble has no monotonic reading.
+	// A decoder contains a channel, so one that was made in a testing/synctest bubble would crash the next
+	// test that used it. A new decoder is therefore pooled only if the clock has a monotonic reading, which a
+	// bubble's lacks.
 	if now := time.Now(); ok || now != now.Round(0) {
 		defer decoders.Put(decoder)
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// maxStreamWindow is the window of zstd's highest preset.
+// maxStreamWindow is the largest zstd window that a Stream accepts, in bytes. The highest preset of zstd uses
+// it.
 const maxStreamWindow = 128 << 20
 
 // Stream decodes a zstd file from its start, and needs no seek table. Its owner must close it.
@@ -37,7 +38,7 @@ func NewStream(file io.ReaderAt, size int64) (_ *Stream, err error) {
 	if size < headerBytes {
 		return nil, errNoTable
 	}
-	// An editor that takes the file for text ends it with a newline.
+	// An editor that takes the file for text adds a final newline, which is not zstd data and is left out.
 	end := make([]byte, 5)
 	if err := readFull(file, end, size-int64(len(end))); err != nil {
 		return nil, err

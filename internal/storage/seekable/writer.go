@@ -16,7 +16,8 @@ func Compress(dst io.Writer, src io.Reader) error { return CompressFrames(dst, s
 // CompressFrames is like [Compress] with frames of up to frameBytes. Tests use it to get
 // many frames from little data.
 func CompressFrames(dst io.Writer, src io.Reader, frameBytes int) error {
-	// A single-segment frame always states its size, which CheckSizes relies on.
+	// A zstd frame of the single-segment kind always states its content size, which readers compare with the
+	// seek table.
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithSingleSegment(true), zstd.WithWindowSize(FrameBytes))
 	if err != nil {
 		return err

@@ -2,7 +2,6 @@ package settings
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,7 +25,7 @@ func Encode(c Values) []byte {
 		if text == "" {
 			continue
 		}
-		if !json.Valid([]byte(text)) { // it has a unit
+		if !json.Valid([]byte(text)) { // A value with a unit, such as 64M, is stored as a string.
 			text = strconv.Quote(text)
 		}
 		data = fmt.Appendf(data, ",\n  %q: %s", f.key(), text)
@@ -65,7 +64,10 @@ func Parse(data []byte) (Values, error) {
 	for dec.More() {
 		var value any
 		token, err := dec.Token()
-		if err = cmp.Or(err, dec.Decode(&value)); err != nil {
+		if err != nil {
+			return Values{}, err
+		}
+		if err := dec.Decode(&value); err != nil {
 			return Values{}, err
 		}
 		key := fmt.Sprint(token)

@@ -13,7 +13,8 @@ import (
 	"example.com/jlq/internal/base/human"
 )
 
-// Values is convertible to and from partition.Config, which documents the fields.
+// Values holds the segment limits and retention settings of a log. Zero means that a setting is unset. The
+// fields must match those of partition.Config, so that the two types are convertible.
 type Values struct {
 	SegmentBytes   int64
 	SegmentRecords uint64
@@ -33,8 +34,8 @@ type Mask uint32
 
 const all = ^Mask(0)
 
-// NeedSegments is the settings that have no meaning in a log without segments: the three segment
-// limits, keep-segments, compress and search-index.
+// NeedSegments selects the settings that have no meaning in a log without segments: the three segment limits,
+// keep-segments, compress and search-index.
 const NeedSegments Mask = 1<<0 | 1<<1 | 1<<2 | 1<<5 | 1<<9 | 1<<10
 
 // field is a setting's flag name and a pointer to its value.
@@ -46,7 +47,7 @@ type field struct {
 // fields returns the fields of c that are in set.
 func (c *Values) fields(set Mask) iter.Seq2[Mask, field] {
 	return func(yield func(Mask, field) bool) {
-		for i, f := range []field{ // in the order of the struct
+		for i, f := range []field{ // The order must be that of the fields of Values.
 			{"segment-bytes", &c.SegmentBytes}, {"segment-records", &c.SegmentRecords}, {"segment-age", &c.SegmentAge},
 			{"keep-bytes", &c.MaxBytes}, {"keep-records", &c.MaxRecords}, {"keep-segments", &c.MaxSegments}, {"max-age", &c.MaxAge},
 			{"max-held-bytes", &c.MaxHeldBytes}, {"max-held-age", &c.MaxHeldAge}, {"compress", &c.Compress},

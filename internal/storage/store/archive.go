@@ -8,15 +8,15 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Archive is the [Log] of a backend with [Archival]. Its Append, Skip and SetID fail with [ErrReadOnly].
-// If an object is missing, short or changed, a read fails with a [*Damage].
-// Its Trim takes an offset at which an [Extent] ends, and deletes no object.
+// Archive is a read-only copy of a log in object storage: the [Log] of a backend with [Archival]. Its Append,
+// Skip and SetID fail with [ErrReadOnly]. If an object is missing, short or changed, a read fails with a
+// [*Damage]. Its Trim takes an offset at which an [Extent] ends, and deletes no object.
 type Archive interface {
 	Log
 	// Cursor returns a cursor, which the caller should close.
 	Cursor() Cursor
-	// Hashes fills dst with consecutive stored hashes of a tile level of an audit log, from
-	// number index on. It is a merkle.HashSource, for a read of any length.
+	// Hashes fills dst with consecutive hashes from one stored level of an audit log's Merkle tree, starting
+	// with hash number index. dst may have any length.
 	Hashes(ctx context.Context, level int, index int64, dst []byte) error
 	// Verify reads every object whole. It passes the records that can be read to lines, in the
 	// order of their offsets, and each finding to report. The lines are valid until that call returns, and
@@ -25,18 +25,21 @@ type Archive interface {
 
 	// Extents returns the units in which the log can be trimmed, in order.
 	Extents(ctx context.Context) ([]Extent, error)
-	// Expired describes the oldest records if their objects have no current version, or returns nil.
+	// Expired describes the oldest records if the bucket has deleted the current versions of their objects.
+	// Otherwise it returns nil.
 	Expired(ctx context.Context) (*Damage, error)
-	// Missing describes the loss if no version of an object holds the record at offset, or returns nil.
-	// It usually makes one request. A cold object is not missing.
+	// Missing describes the loss if no version of an object holds the record at offset, or returns nil. It
+	// usually makes one request. An object in an archival storage class is not missing.
 	Missing(ctx context.Context, offset uint64) (*Damage, error)
-	// Unreadable describes the oldest records as far as they have expired or include cold ones, or returns
-	// nil. The later ones can be verified without them. The Reason counts them by cause, and Note
-	// means that none is missing. It makes a request for each object.
+	// Unreadable describes the oldest records, up to the last one whose object has expired or is in an
+	// archival storage class. It returns nil if there are none. The later records can still be verified. In
+	// the result, Reason counts the records by cause, and Note is set if none is missing. Unreadable makes a
+	// request for each object.
 	Unreadable(ctx context.Context) (*Damage, error)
 }
 
-// Extent is a records object of an [Archive], or all those of a page of the catalog that cannot be read.
+// Extent is the unit in which an [Archive] is trimmed. It is one object of records, or all the objects that an
+// unreadable page of the catalog lists.
 type Extent struct {
 	From, To      uint64
 	Bytes, Stored int64     // the sizes of the lines and of the objects
@@ -78,7 +81,7 @@ type Damage struct {
 	Path            string // the URL of the object
 	Offset, Records uint64 // the records that it affects, if any
 	Reason          string
-	Note            bool // it is no fault, such as a cold object or one of an unfinished copy; never in an error
+	Note            bool // this is information and not a fault, as for an unfinished copy; never set in an error
 }
 
 // Error implements error.

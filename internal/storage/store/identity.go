@@ -11,7 +11,7 @@ import (
 
 // Identity says what is at a location. A log and its mirror have the same Log and different Instances.
 type Identity struct {
-	// Log names the history. A topic and a plain file have none.
+	// Log is the ID that a log shares with its copies. It is "" for a topic and for a plain file.
 	Log position.ID
 	// Instance names the directory, file, stream or catalog. An open handle is valid for only one.
 	// A file system can reuse the value after a deletion.
@@ -50,7 +50,7 @@ func (b local) identify(path string) (id Identity, err error) {
 	return id, err
 }
 
-// RootID calls [Replicated.RootID]. It returns "" for any other backend.
+// RootID identifies the log or topic that is or contains l. It returns "" unless the backend is [Replicated].
 func (l Location) RootID() (id string, err error) {
 	if r, ok := l.backend.(Replicated); ok {
 		id, err = r.RootID(l.name)

@@ -13,12 +13,13 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Local locks are kernel locks, which end with their process. Their files and directories
-// hold no durable state, so they are never synced. Other releases follow the same protocols.
+// Local locks are kernel locks, which end with their process. Their files and directories hold no durable
+// state, so they are never synced. Other releases of jlq may use the same files at the same time, so the
+// locking steps must not change.
 
 const (
-	lockDepth    = 3 // directories above the name of a lock that may be missing
-	lockAttempts = 8 // another process may remove those directories while they are empty
+	lockDepth    = 3 // the number of parent directories that Lock creates if they are missing
+	lockAttempts = 8 // Lock retries because another process may remove those directories while they are empty
 	lockTimeout  = 10 * time.Second
 	lockPoll     = 2 * time.Millisecond
 )
@@ -29,11 +30,11 @@ var errReplaced = errors.New("was replaced while it was being locked")
 type fileLock struct {
 	fs        vfs.FS
 	lock      vfs.Lock
-	locked    string // path of what is locked
-	name      string // path of the file that holds data
+	locked    string // the path of the file or directory that is locked
+	name      string // the path of the file that describes the holder
 	perm      fs.FileMode
 	data      []byte
-	published bool // Close must remove name
+	published bool // Close must remove the file at name
 }
 
 func (b local) Lock(name string, kind LockKind, perm fs.FileMode, data []byte) (_ Lock, err error) {
@@ -72,8 +73,8 @@ func (l *fileLock) mkdirs(dir string, depth int) error {
 	return nil
 }
 
-// DirMode returns the permission of a directory for files with the permission perm. Zero
-// stays zero, which means that it is inherited; see [Location.Like].
+// DirMode returns the permission of a directory for files with the permission perm. Zero stays zero, which
+// means that the permission is inherited from the log.
 func DirMode(perm fs.FileMode) fs.FileMode {
 	if perm == 0 {
 		return 0
@@ -81,8 +82,8 @@ func DirMode(perm fs.FileMode) fs.FileMode {
 	return vfs.DirPerm(perm) | 0o300
 }
 
-// takeExisting locks l.locked, and checks that the next process to lock that path will
-// meet this lock.
+// takeExisting locks the file or directory at l.locked. It fails if that path was removed or replaced
+// meanwhile, because another process could then lock the replacement.
 func (l *fileLock) takeExisting() (err error) {
 	l.lock, err = l.fs.Lock(l.locked)
 	if err != nil {
@@ -142,7 +143,7 @@ func (l *fileLock) Publish() error {
 		return nil
 	}
 	l.published = true
-	if err := l.remove(); err != nil { // a holder that crashed leaves its file
+	if err := l.remove(); err != nil { // A holder that crashed has left its file.
 		return err
 	}
 	f, err := l.create(l.name)
@@ -153,8 +154,8 @@ func (l *fileLock) Publish() error {
 	return errors.Join(err, f.Close())
 }
 
-// Close removes the file before it unlocks, so that no stale file is ever visible. If the
-// directory of a Claim was replaced, the file belongs to the next holder.
+// Close removes the file that describes the holder before it unlocks, so that no stale file is ever visible.
+// If the locked directory was replaced, Close leaves the file, which then belongs to the next holder.
 func (l *fileLock) Close() (err error) {
 	if l.published && (l.locked == l.name || l.Intact()) {
 		err = l.remove()

@@ -101,9 +101,9 @@ func (l Location) Dir() Location {
 // Can reports whether the backend has all of the capabilities c.
 func (l Location) Can(c Capability) bool { return l.backend.Capabilities()&c == c }
 
-// Need returns an error that matches [ErrNeedsFiles] unless the backend has the
-// capabilities c. op names the operation that needs them. A backend with [Archival] lacks
-// only those of writers, besides Positions, so there the error is [ErrReadOnly].
+// Need returns nil if the backend has the capabilities c, and otherwise an error for the operation op. The
+// error is [ErrNoPositions] if c is Positions. For other capabilities it matches [ErrReadOnly] in object
+// storage, where only those of writers are lacking, and [ErrNeedsFiles] elsewhere.
 func (l Location) Need(op string, c Capability) error {
 	switch {
 	case l.Can(c):
@@ -130,7 +130,7 @@ func (l Location) Connected() error {
 	return nil
 }
 
-// MaxBytes calls [Backend.MaxBytes].
+// MaxBytes returns the size of the largest record or small file that can be stored at l. It does no I/O.
 func (l Location) MaxBytes() int { return l.backend.MaxBytes(l.name) }
 
 // FS returns the file system of a backend with [Segments]. With any other backend, its
@@ -157,12 +157,13 @@ func (l Location) Error(op string, err error) error {
 		return nil
 	}
 	if (errors.Is(err, ErrUnavailable) || l.Can(Archival) && !errors.Is(err, fs.ErrNotExist)) && l.isFile() {
-		l = l.Dir() // the user named the log, which may not have this file
+		l = l.Dir() // Name the log, as the user did, because it may not even have this file.
 	}
 	return &fs.PathError{Op: op, Path: l.String(), Err: err}
 }
 
-// isFile is [IsFile] for any backend. With [Archival], the name of a log can have dots too.
+// isFile reports whether l names a small file, as opposed to a log. In object storage a log's name can have
+// dots too, so there only jlq's own file names count.
 func (l Location) isFile() bool {
 	return IsFile(l.name) && (!l.Can(Archival) || filename.Classify(path.Base(l.name)).Owner != filename.Foreign)
 }
@@ -181,25 +182,27 @@ func (l Location) wrap(op string, err error) error {
 	return l.Error(op, err)
 }
 
-// Stat calls [Meta.Stat].
+// Stat describes the small file, log or topic at l.
 func (l Location) Stat() (Info, error) {
 	info, err := l.backend.Stat(l.name)
 	return info, l.wrap("stat", err)
 }
 
-// Read calls [Meta.Read].
+// Read returns the content of the small file at l. If it has more than limit bytes, the error matches
+// vfs.ErrTooLarge.
 func (l Location) Read(limit int64) ([]byte, error) {
 	data, err := l.backend.Read(l.name, limit)
 	return data, l.wrap("read", err)
 }
 
-// List calls [Meta.List].
+// List returns the sorted names in the directory at l.
 func (l Location) List() ([]string, error) {
 	names, err := l.backend.List(l.name)
 	return names, l.wrap("list", err)
 }
 
-// Update calls [Meta.Update]. It returns an error of change as it is.
+// Update atomically and durably replaces the small file at l with the result of change. old is nil if the file
+// does not exist. The backend may call change more than once. An error of change is returned as it is.
 func (l Location) Update(perm fs.FileMode, change func(old []byte) ([]byte, error)) error {
 	var refused error
 	err := l.backend.Update(l.name, perm, func(old []byte) (data []byte, _ error) {
@@ -212,19 +215,22 @@ func (l Location) Update(perm fs.FileMode, change func(old []byte) ([]byte, erro
 	return l.wrap("write", err)
 }
 
-// Lock calls [Locker.Lock].
+// Lock takes the lock of l without waiting. data describes the holder. If the lock has another holder, the
+// error matches fs.ErrExist.
 func (l Location) Lock(kind LockKind, perm fs.FileMode, data []byte) (Lock, error) {
 	lock, err := l.backend.Lock(l.name, kind, perm, data)
 	return lock, l.wrap("lock", err)
 }
 
-// Present calls [Locker.Present].
+// Present reports whether the [Presence] lock at l has a live holder. With reap, it removes what a dead holder
+// left.
 func (l Location) Present(reap bool) (bool, error) {
 	present, err := l.backend.Present(l.name, reap)
 	return present, l.wrap("lock", err)
 }
 
-// MetaReplicas calls [Replicated.MetaReplicas]. It returns zeros for any other backend.
+// MetaReplicas returns how many copies of the small files are configured, and how many are up to date. It
+// returns zeros unless the backend is [Replicated].
 func (l Location) MetaReplicas(ctx context.Context) (configured, current int, err error) {
 	if r, ok := l.backend.(Replicated); ok {
 		configured, current, err = r.MetaReplicas(ctx)
@@ -247,8 +253,8 @@ func (l Location) OpenOrCreateLog(ctx context.Context, first uint64) (Log, error
 	return l.OpenOrCreateCopy(ctx, first, position.NewID())
 }
 
-// OpenOrCreateCopy is like [Location.OpenOrCreateLog], but a new log continues the history id.
-// If that is "", it gets a provisional ID.
+// OpenOrCreateCopy is like [Location.OpenOrCreateLog], but gives a new log the ID id, which is that of the
+// original. If id is "", the log gets a provisional ID.
 func (l Location) OpenOrCreateCopy(ctx context.Context, first uint64, id position.ID) (Log, error) {
 	logs, ok := l.backend.(Logs)
 	if !ok {
@@ -263,7 +269,8 @@ func (l Location) OpenOrCreateCopy(ctx context.Context, first uint64, id positio
 	return log, l.Error("create", err)
 }
 
-// ListLogs calls [Logs.ListLogs].
+// ListLogs returns the names of the logs beneath l, relative to it. A backend with [Segments] does not support
+// it.
 func (l Location) ListLogs() ([]string, error) {
 	logs, ok := l.backend.(Logs)
 	if !ok {
@@ -273,7 +280,8 @@ func (l Location) ListLogs() ([]string, error) {
 	return names, l.Error("list", err)
 }
 
-// Remove calls [Logs.Remove].
+// Remove removes the log, topic or partition at l, with everything beneath it. A backend with [Segments] does
+// not support it.
 func (l Location) Remove() error {
 	logs, ok := l.backend.(Logs)
 	if !ok {

@@ -14,13 +14,14 @@ type Logs interface {
 	// nothing if the name is taken. If id is "", the log gets a provisional ID.
 	CreateLog(name string, first uint64, id position.ID) error
 	OpenLog(ctx context.Context, name string) (Log, error)
-	// ListLogs returns the logs beneath a name, relative to it, such as "1" and "dead/billing/1".
-	// A log outside a topic is listed as its own "0". A log can be listed although it cannot be
-	// opened: until its removal is complete, and a partition 0 until its topic is removed.
+	// ListLogs returns the logs beneath a name, relative to it, such as "1" and "dead/billing/1". If name is
+	// itself a log outside a topic, it is listed as "0". A log that is being removed is still listed, although
+	// it cannot be opened. So is a removed partition 0, until its topic is removed.
 	ListLogs(name string) ([]string, error)
-	// Remove removes a log, topic or partition, with the logs, small files and locks beneath its
-	// name. It consults nobody, and succeeds if there is nothing to remove. After an interruption,
-	// a call completes it, and until then the name of a log or topic cannot be created again.
+	// Remove removes a log, topic or partition, with the logs, small files and locks beneath its name. It does
+	// not check for writers or consumer groups, and succeeds if there is nothing to remove. If it is
+	// interrupted, another call completes the removal. Until then, a log or topic of that name cannot be
+	// created.
 	Remove(name string) error
 }
 
@@ -34,7 +35,7 @@ type Replicated interface {
 	RootID(name string) (string, error)
 }
 
-// MaxBatch is the most records that [Log.Append] accepts.
+// MaxBatch is the maximum number of records in one call of [Log.Append].
 const MaxBatch = 1000
 
 // Log is a sequence of records. It holds no resources and needs no Close.
@@ -62,9 +63,9 @@ type Log interface {
 	// Trim drops the records below offset before, which must not exceed the end of the log.
 	// It does not consult consumer groups.
 	Trim(ctx context.Context, before uint64) error
-	// Skip raises the next offset of a log without records from from to to. The error matches
-	// ErrConflict if the log has records or another next offset. That check is not atomic, so
-	// the log must have no other writer.
+	// Skip moves the next offset of an empty log forward, where from is its current value and to is the new
+	// one. The error matches ErrConflict if the log has records or another next offset. That check is not
+	// atomic, so the log must have no other writer.
 	Skip(ctx context.Context, from, to uint64) error
 	// SetID replaces the LogID of a log that becomes the copy of another.
 	SetID(ctx context.Context, id position.ID) error
@@ -73,20 +74,21 @@ type Log interface {
 
 	// MaxAtomic returns the most records that AppendAtomic accepts. It may ask the backend.
 	MaxAtomic() int
-	// AppendAtomic stores all records of r, or none unless the error matches ErrUnknown. A false
-	// condition is [batches.ErrStale] or ErrConflict.
+	// AppendAtomic stores all records of r or none. After an error none is stored, unless the error matches
+	// ErrUnknown. The error is [batches.ErrStale] if r.After does not hold, and ErrConflict if r.Expect does
+	// not.
 	AppendAtomic(r batches.Request) (batches.Entry, error)
 	// Entries returns the most recent entries of a key, oldest first.
 	Entries(ctx context.Context, key batches.Key) ([]batches.Entry, error)
-	// SettleKeys records the outcome of interrupted appends, which only their records show. Call
-	// it before a trim, and after the State that the trim is based on.
+	// SettleKeys durably records whether each interrupted append with a key was stored. Only its records show
+	// that, so call SettleKeys before a trim, and after reading the State on which the trim is based.
 	SettleKeys(ctx context.Context) error
 }
 
 // State describes a log.
 type State struct {
 	LogID       position.ID // shared with the copies of the log; provisional if none is stored
-	ID          string      // the Instance of its [Identity]; on a cluster, the same through every address and user
+	ID          string      // identifies this copy of the log; on a cluster, the same through every address and user
 	Start, Next uint64      // the log holds the offsets [Start, Next)
 	Bytes       int64       // what one replica stores, including the overhead of each record
 	LineBytes   int64       // in an [Archive], the size of the records with their newlines

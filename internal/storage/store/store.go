@@ -1,4 +1,5 @@
-// Package store is the seam between a log and where it is stored.
+// Package store gives uniform access to the backends that store logs: local files, a cluster or a
+// bucket.
 //
 // A public entry point calls [Resolve] once, and passes the [Location] down. Code above this
 // package uses the methods of Location, and asks it for a [Capability] where backends
@@ -30,8 +31,8 @@ type Backend interface {
 	Meta
 	Locker
 	Capabilities() Capability
-	// MaxBytes returns the size of the largest record or small file with a name. It does no I/O,
-	// so it includes the limit of a single log only after that was opened.
+	// MaxBytes returns the size of the largest record or small file that can be stored under name. It does no
+	// I/O, so it knows the limit of an individual log only after that log was opened.
 	MaxBytes(name string) int
 }
 
@@ -55,7 +56,7 @@ type Info struct {
 	Dir     bool
 	Size    int64 // in bytes
 	ModTime time.Time
-	Version uint64 // differs from that of the file that this one replaced
+	Version uint64 // changes whenever the file is replaced
 }
 
 // Locker grants the exclusive ownership of names.

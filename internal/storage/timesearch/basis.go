@@ -5,21 +5,23 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// Stamped is a records file of a log.
+// Stamped is one records file of a log: its first offset, and a stamp that shows whether it has changed.
 type Stamped struct {
 	Base  uint64
 	Stamp vfs.Stamp
 }
 
-// basis is the state of the log that a saved result describes.
+// basis describes a log at the time of a search, so that a later search can tell whether the saved result
+// still applies.
 type basis struct {
 	files []Stamped
-	last  uint64 // the key of the last record
-	end   uint64 // and the key after it
-	check string // of that record
+	last  uint64 // the offset or byte position of the last record
+	end   uint64 // the offset or byte position after the last record
+	check string // the hash of the last record
 }
 
-// newBasis describes the log that the search has read. files were stamped before that.
+// newBasis describes the log that the search has read. files must have been stamped before the search read
+// them.
 func (s *Search) newBasis(files []Stamped) (b basis, err error) {
 	b = basis{files: files, end: s.End}
 	b.last, err = s.back(s.End, 1)
@@ -52,7 +54,7 @@ func (s *Search) extends(b *basis, files []Stamped) bool {
 	if !grown {
 		return true
 	}
-	check, err := s.checkAt(b.last) // a file that was rewritten in place can be longer too
+	check, err := s.checkAt(b.last) // A file that was rewritten in place can be longer too.
 	return err == nil && check == b.check
 }
 

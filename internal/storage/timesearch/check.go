@@ -14,9 +14,9 @@ import (
 // only for two records that exceed the slack, so jitter never causes a scan.
 
 const (
-	samples       = 64   // evenly spaced runs that are read in a larger log
-	sampleRecords = 8    // records in each run
-	endRecords    = 1024 // records read at each end
+	samples       = 64   // the number of evenly spaced samples that are read from a large log
+	sampleRecords = 8    // the number of consecutive records in a sample
+	endRecords    = 1024 // the number of records that are read at each end of the log
 )
 
 // unorderedError names two records that are further out of order than the slack allows.
@@ -32,7 +32,7 @@ func (e *unorderedError) Error() string {
 
 func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 
-// Checked is a successful check of a log, saved for later searches.
+// Checked records that a log was found to be in time order, so that later searches check only the new records.
 type Checked struct {
 	orderKey
 	basis
@@ -40,16 +40,17 @@ type Checked struct {
 	untimed bool
 }
 
-// orderKey holds what must be unchanged for a Checked to apply.
+// orderKey holds the parameters of a check of time order. A saved check applies only to a search with the same
+// ones.
 type orderKey struct {
-	times   Range // without Since and Until
+	times   Range // the time field and the slack; Since and Until are zero
 	byBytes bool
 	small   bool
 	start   uint64
 }
 
-// checkLog returns an *unorderedError if it finds disorder, and ErrNoTime if it finds no
-// timestamp. It does not reread what the previous search checked.
+// checkLog checks that the log is ordered well enough for a binary search. It returns an *unorderedError if it
+// is not, and ErrNoTime if it finds no timestamp. It does not reread what the previous search checked.
 func (s *Search) checkLog() error {
 	files, err := s.Log.Files()
 	if err != nil {
@@ -57,7 +58,7 @@ func (s *Search) checkLog() error {
 	}
 	key := orderKey{Range{Field: s.Field, Slack: s.Slack, SlackTime: s.SlackTime}, s.File != nil, s.small, s.Start}
 	known := s.Checked.Load()
-	// A plain file is sampled by position, so its check cannot continue at a key.
+	// A plain file is sampled by byte position, so its saved check cannot be extended to new records.
 	reuse := known != nil && known.orderKey == key && (!s.Plain || known.end == s.End) && s.extends(&known.basis, files)
 	s.untimed = s.untimed || reuse && known.untimed
 	if reuse && known.end == s.End {
@@ -77,19 +78,22 @@ func (s *Search) checkLog() error {
 	switch {
 	case err != nil:
 		return err
+	case len(o.peaks) == 0 && s.unreadable.fatal != nil:
+		return s.unreadable.fatal
 	case len(o.peaks) == 0 && !s.small:
-		return cmp.Or(s.unreadable.fatal, fmt.Errorf("%w (only a sample was checked; --scan checks every record)", s.NoTime()))
+		return fmt.Errorf("%w (only a sample was checked; --scan checks every record)", s.NoTime())
 	case len(o.peaks) == 0:
-		return cmp.Or(s.unreadable.fatal, s.NoTime())
-	case s.unreadable.records == 0: // a missing segment may be restored
-		if b, err := s.newBasis(files); err == nil { // otherwise the next search checks again
+		return s.NoTime()
+	case s.unreadable.records == 0: // Save no check that skipped records, because a missing segment may be restored.
+		if b, err := s.newBasis(files); err == nil { // After an error, the next search checks again.
 			s.Checked.Store(&Checked{key, b, o.Last, s.untimed})
 		}
 	}
 	return nil
 }
 
-// sample is a run of records to check. In a search by position, at may be inside a line.
+// sample is a run of consecutive records to check. at is an offset, or a byte position that may be inside a
+// line.
 type sample struct{ at, records uint64 }
 
 func sortSamples(chosen []sample) {
@@ -101,16 +105,18 @@ func isTrimmed(err error) bool {
 	return trimmed
 }
 
-// checkFrom checks the records from key from on: all of them in a small log, and
+// checkFrom checks the time order of the records that start at from. It reads all of them in a small log, and
 // otherwise both ends and evenly spaced samples.
 func (s *Search) checkFrom(o *Order, from uint64) error {
 	if s.small {
 		o.peaks = slices.Grow(o.peaks, int(min(s.End-from, maxPeaks+1)))
 		return s.checkSamples(o, []sample{{from, s.End - from}})
 	}
-	if byBytes, err := s.Log.ByPosition(s.Range); err != nil {
+	byBytes, err := s.Log.ByPosition(s.Range)
+	if err != nil {
 		return err
-	} else if byBytes != nil {
+	}
+	if byBytes != nil {
 		defer byBytes.File.Close()
 		err = byBytes.checkFrom(o, 0)
 		s.unreadable, s.untimed = byBytes.unreadable, s.untimed || byBytes.untimed
@@ -135,8 +141,8 @@ func (s *Search) checkFrom(o *Order, from uint64) error {
 	return s.checkSamples(o, slices.DeleteFunc(chosen, func(p sample) bool { return p.at < from }))
 }
 
-// checkBoundary checks the surroundings of a boundary that a binary search has found.
-// low is the result of bisect.
+// checkBoundary checks the time order around the result of a binary search. low is where the bisection ended,
+// and boundary is the first record at or after the wanted time.
 func (s *Search) checkBoundary(low, boundary uint64) error {
 	if s.small {
 		return nil
@@ -183,7 +189,8 @@ func (s *Search) samplesAround(before, after uint64) ([]sample, error) {
 	return chosen, nil
 }
 
-// checkSamples adds the timestamps of the chosen samples to o, until they exceed the slack.
+// checkSamples adds the timestamps of the chosen samples to o. It returns an *unorderedError once two of them
+// are further out of order than the slack allows.
 func (s *Search) checkSamples(o *Order, chosen []sample) error {
 	sortSamples(chosen)
 	next := s.Start // the key after the last record read
@@ -192,11 +199,13 @@ func (s *Search) checkSamples(o *Order, chosen []sample) error {
 		if err != nil {
 			return err
 		}
-		var newer, older stamp // the worst pair so far, if it ends in this sample
+		var newer, older stamp // the two records that are furthest out of order so far, if older is in this sample
 		timed := false
 		for _, n := range [...]uint64{c.records, probeRecords} {
 			err = s.walk(from, s.reach(from, n), true, func(p probe) bool {
-				if next, n = p.To, n-1; !p.timed {
+				next = p.To
+				n--
+				if !p.timed {
 					return n > 0
 				}
 				st, distance, lag := stamp{p.From, p.time}, o.MostRecords, o.MostTime
@@ -209,7 +218,8 @@ func (s *Search) checkSamples(o *Order, chosen []sample) error {
 				}
 				return n > 0
 			})
-			if from = max(from, next); timed || err != nil {
+			from = max(from, next)
+			if timed || err != nil {
 				break
 			}
 		}
@@ -223,7 +233,8 @@ func (s *Search) checkSamples(o *Order, chosen []sample) error {
 	return nil
 }
 
-// checkPair returns an *unorderedError if older follows newer by more than the slack.
+// checkPair returns an *unorderedError if older, the record with the earlier time, follows newer in the log by
+// more than the slack.
 func (s *Search) checkPair(newer, older stamp) error {
 	if s.SlackTime > 0 {
 		if newer.time.Sub(older.time) <= s.SlackTime {

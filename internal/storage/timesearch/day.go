@@ -9,8 +9,9 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// Within returns Day for a Dated line that has only a date, t, if one of a query's bounds divides
-// that day. Otherwise it returns k. The result depends on the query, so summaries do not store it.
+// Within returns Day if k is Dated, the line's time t is only a date, and one of a query's bounds falls within
+// that day. Otherwise it returns k. The result depends on the query, so it must not be saved for other
+// queries.
 func (k Kind) Within(line []byte, field string, t time.Time, bounds ...time.Time) Kind {
 	if k != Dated || !dividesDay(t, field, bounds...) {
 		return k
@@ -35,6 +36,6 @@ func dividesDay(start time.Time, field string, bounds ...time.Time) bool {
 	if start.Unix()%quarterHour != 0 || start.Unix()%day != 0 && strings.LastIndexByte(field, '@') <= 0 {
 		return false
 	}
-	end := start.Add(24*time.Hour - time.Minute) // people write 23:59 for the end of a day
+	end := start.Add(24*time.Hour - time.Minute) // People write 23:59 for the end of a day.
 	return slices.ContainsFunc(bounds, func(b time.Time) bool { return b.After(start) && b.Before(end) })
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// maxPeaks limits the saved timestamps to 1.5 MiB. Beyond that, older peaks are thinned, and
-// distances to them are slightly overestimated.
+// maxPeaks limits the timestamps that an Order keeps, to 1.5 MiB. Beyond that, it merges older ones, and
+// slightly overestimates the distances to them.
 const maxPeaks = 64 << 10
 
 // stamp is a record with a timestamp.
@@ -18,8 +18,8 @@ type stamp struct {
 // Order measures how far timestamps are out of order. The zero value is ready for use.
 type Order struct {
 	Last        time.Time     // latest timestamp
-	MostRecords uint64        // greatest result of Add
-	MostTime    time.Duration // greatest lag behind an earlier record
+	MostRecords uint64        // the greatest distance from a record back to the first one with a later timestamp
+	MostTime    time.Duration // the greatest time by which a record is older than one before it
 	peaks       []stamp       // records that set a new latest timestamp, in order
 }
 

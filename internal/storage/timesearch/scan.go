@@ -11,19 +11,20 @@ import (
 
 // This file searches by time without relying on the order of the records.
 
-// maxSpans limits the result of a scan to 64 MiB.
+// maxSpans limits the number of separate ranges that a scan can return, so that they take at most 64 MiB.
 const maxSpans = 4 << 20
 
-// unreadable describes the records that a lenient walk has skipped.
+// unreadable describes the damaged or missing records that a search has skipped.
 type unreadable struct {
 	records uint64
 	cause   error // the first error
 	fatal   error // the first error that the log's options do not skip
 }
 
-// find surveys the log if it is small, has zones or has to be scanned, and sets s.surveyed.
-// Otherwise it runs the binary search. If neither applies, it sets s.Scan, and the caller scans.
-// keep is as in survey. With fresh, no record is taken on trust from an earlier search.
+// find chooses how to search the log. It surveys a log that is small, has a search index or must be scanned:
+// it sets s.surveyed, and leaves up to keep spans in s.found. Otherwise it checks the time order and calls
+// binary. If neither method works, it sets s.Scan, and the caller must test every record. With fresh, it
+// reuses no earlier survey.
 func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 	survey := func(save bool) error {
 		if s.Damaged {
@@ -46,7 +47,8 @@ func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 			return err
 		}
 	}
-	// By position, an exact check of the slack would need offsets.
+	// The slack is counted in records, so a search by byte position cannot check it exactly. A small log is
+	// scanned instead.
 	s.Scan = s.Scan || s.small && s.File != nil
 	if s.Scan {
 		return nil
@@ -97,7 +99,8 @@ func (s *Search) scan(firstOnly bool) error {
 	var omitted unreadable
 	at, side, timed := s.Start, s.Side(time.Time{}), false
 
-	// advance decides the records before key, at which a record on side next starts.
+	// advance adds the records from at to key to the result if they are in the range. next says whether the
+	// record at key is before (-1), in (0) or after (1) the range.
 	advance := func(key uint64, next int) error {
 		if side != next && s.unreadable.fatal != nil {
 			return s.unreadable.fatal
@@ -119,16 +122,20 @@ func (s *Search) scan(firstOnly bool) error {
 		if !p.timed {
 			return true
 		}
-		timed, failed = true, advance(p.From, s.Side(p.time))
+		timed = true
+		failed = advance(p.From, s.Side(p.time))
 		return failed == nil && !(firstOnly && side == 0)
 	})
 	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
-	if !timed {
-		return cmp.Or(s.unreadable.fatal, s.NoTime())
+	if !timed && s.unreadable.fatal != nil {
+		return s.unreadable.fatal
 	}
-	endSide := 1 // the end of the log counts as later than any time
+	if !timed {
+		return s.NoTime()
+	}
+	endSide := 1 // The end of the log counts as later than any time.
 	if s.Until.IsZero() {
 		endSide = 0
 	}

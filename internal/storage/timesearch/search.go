@@ -2,7 +2,6 @@ package timesearch
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"io"
 	"math"
@@ -13,18 +12,18 @@ import (
 
 const (
 	defaultSlack = 2048     // default of Range.Slack
-	probeRecords = 256      // records read at one key to find a timestamp
+	probeRecords = 256      // the number of records that are read at one point to find a timestamp
 	bisectBytes  = 64 << 10 // a byte range of this size is read instead of being halved
-	shortLine    = 4 << 10  // most lines have fewer bytes
+	shortLine    = 4 << 10  // a length in bytes that most lines stay below
 )
 
-// probe is the keys and the timestamp of one record.
+// probe is one record that a search has read, with its offset or byte range and its timestamp.
 type probe struct {
 	Span
 	time    time.Time
 	timed   bool
 	rivaled bool
-	data    []byte // valid only during the visit
+	data    []byte // the record; valid only until the callback that receives the probe returns
 }
 
 // NoTime returns ErrNoTime with an explanation that is based on the first JSON object.
@@ -38,7 +37,10 @@ func (s *Search) NoTime() error {
 		left--
 		return object == nil && left > 0
 	})
-	return cmp.Or(err, fmt.Errorf("%s: %w: %s", s.Name, ErrNoTime, jsonl.ExplainNoTime(object, s.Field)))
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("%s: %w: %s", s.Name, ErrNoTime, jsonl.ExplainNoTime(object, s.Field))
 }
 
 // align moves key forward to the start of a record, or to limit if there is none.
@@ -73,7 +75,8 @@ func (s *Search) forward(key, n uint64) (uint64, error) {
 	return s.File.Forward(key, s.End, n)
 }
 
-// reach returns a key up to which to read in order to see n records from key.
+// reach returns how far to read in order to see n records from key. By byte position that is unknown, so it
+// returns the end of the log.
 func (s *Search) reach(key, n uint64) uint64 {
 	if s.File != nil {
 		return s.End
@@ -111,13 +114,13 @@ func (s *Search) bisect(t time.Time) (uint64, error) {
 		p, err := s.first(from, high, 1, nil)
 		gap, missing := s.Log.Gap(err)
 		if missing {
-			// Probe after the gap. If t is not there, search before it:
-			// the caller then reads into the gap, and fails, only if it has to.
+			// The probe hit missing records, so probe after them. If t is not there, search before the gap.
+			// The caller then fails only if it really needs the missing records.
 			mid = min(mid, gap.From)
 		}
 		for ; missing; gap, missing = s.Log.Gap(err) {
 			from = max(from+1, gap.To)
-			p, err = s.first(from, high, high-min(from, high), nil) // an error then covers the whole gap
+			p, err = s.first(from, high, high-min(from, high), nil) // Read up to high, so that an error describes the whole gap.
 		}
 		switch {
 		case err != nil:
@@ -184,8 +187,9 @@ func (s *Search) search() (err error) {
 	return err
 }
 
-// collect tests each record from key at, for as long as records older than t can
-// still follow its boundary. It returns the key after the last record tested.
+// collect adds to s.found the records in the range that lie among the disorder after boundary, the first
+// record at or after t. It tests each record from key at on, for as long as the slack allows one that is older
+// than t. It returns the key after the last record tested.
 func (s *Search) collect(t time.Time, boundary, at uint64) (uint64, error) {
 	end, left, settled := s.End, s.Slack+1, t.Add(s.SlackTime)
 	if s.SlackTime <= 0 {
@@ -193,7 +197,7 @@ func (s *Search) collect(t time.Time, boundary, at uint64) (uint64, error) {
 	}
 	test := func(p probe) bool {
 		if s.inRange {
-			s.add(Span{at, p.From}) // unreadable records, which the caller's read must report
+			s.add(Span{at, p.From}) // Include any skipped records, so that the caller's read reports them.
 		}
 		if p.timed {
 			s.inRange, s.last = s.Holds(p.time), p.time
@@ -208,8 +212,9 @@ func (s *Search) collect(t time.Time, boundary, at uint64) (uint64, error) {
 		return left > 0 || s.last.Before(t)
 	}
 	err := s.walk(at, end, false, test)
-	if left = 0; err == nil && end < s.End && s.last.Before(t) {
-		// Records without a timestamp may follow the last late record, and go with it.
+	left = 0
+	if err == nil && end < s.End && s.last.Before(t) {
+		// Records without a timestamp take that of the record before them, so continue to the next timestamp.
 		err = s.walk(at, s.End, false, test)
 	}
 	return at, err
@@ -265,7 +270,8 @@ func (s *Search) Offset(verify bool) (key uint64, err error) {
 		if !s.surveyed {
 			err = s.scan(true)
 		}
-		if key = s.End; len(s.found) > 0 {
+		key = s.End
+		if len(s.found) > 0 {
 			key = s.found[0].From
 		}
 	}

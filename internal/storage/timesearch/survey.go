@@ -9,15 +9,16 @@ import (
 	"example.com/jlq/internal/base/inorder"
 )
 
-// This file finds a range in any order, by one parallel pass. The pass leaves a summary of each
-// zone of the log, so that later searches read only new records and the zones at their bounds.
+// This file implements the survey: one parallel pass that finds a time range in a log of any order. The pass
+// leaves a summary of each zone, which is a run of consecutive records. Later searches then read only the new
+// records and the zones at the bounds of their range.
 
 // ZoneBytes is the size at which a zone ends. Tests lower it.
 var ZoneBytes = 128 << 10
 
 const (
-	pieceBytes   = 2 << 20  // the most that a worker reads at once, by position
-	pieceRecords = 16 << 10 // and by offset
+	pieceBytes   = 2 << 20  // the most bytes that a worker reads at once in a search by byte position
+	pieceRecords = 16 << 10 // the most records that a worker reads at once in a search by offset
 
 	// manySpans is the number of spans at which testing each record costs less than listing them.
 	manySpans = 64 << 10
@@ -26,12 +27,12 @@ const (
 // Zone summarizes consecutive records, all of which are readable.
 type Zone struct {
 	Span
-	Timed    bool // a record has a time
+	Timed    bool // at least one record has a time
 	Min, Max time.Time
-	Dated    bool // every record is of that kind
+	Dated    bool // every record has a usable, undisputed timestamp
 	Read     bool // the search should read the records, to count those without a time
 
-	lines census // empty in the zones of a search index
+	lines census // the number of lines of each kind; empty in the zones of a search index
 }
 
 // Surveyed holds the zones of a small log, saved for later searches.
@@ -42,30 +43,33 @@ type Surveyed struct {
 	basis
 }
 
-// piece is one step of a survey: records to read, or a zone that lies on one side of the range.
+// piece is a worker's unit in a survey. It is either records to read, or a zone whose summary suffices.
 type piece struct {
 	Span
-	known *Zone // nil if the records are new
+	known *Zone // the zone that summarizes the records; nil if there is none
 	read  bool
 
-	// The results of reading.
+	// The worker that reads the records sets these fields.
 	runs  []run
 	zones []Zone
 	err   error
 }
 
-// run is consecutive records of one kind, on one side of the range.
+// run is n consecutive records, starting at key, that have the same kind and are all before (side -1), in (0)
+// or after (1) the time range.
 type run struct {
 	key, n uint64
 	kind   Kind
 	side   int8
 }
 
-// errUnreadable ends a survey. The other searches have the rules for damaged records.
+// errUnreadable ends a survey that meets damage. The search then falls back to a method that handles damaged
+// records.
 var errUnreadable = errors.New("the log has unreadable records")
 
-// survey sets s.found, up to its first keep spans, and tallies the records. With save, it uses
-// and saves the zones of an earlier survey.
+// survey sets s.found to the first keep spans of records in the range, whatever the order of the log. It also
+// counts the records without a usable time. With save, it reuses the zone summaries of the last survey, and
+// saves the new ones.
 func (s *Search) survey(keep int, save bool) error {
 	zones := s.Notes.Zones
 	next := &Surveyed{field: s.Field, byBytes: s.File != nil}
@@ -76,7 +80,7 @@ func (s *Search) survey(keep int, save bool) error {
 			return err
 		}
 		zones = s.savedZones(next)
-		next.zones = slices.Clip(zones) // other searches share the array
+		next.zones = slices.Clip(zones) // Other searches share the array, so an append must copy it.
 	}
 
 	s.found = nil
@@ -122,7 +126,8 @@ func (s *Search) survey(keep int, save bool) error {
 		if save && p.known == nil && (len(zones) == 0 || p.From > zones[0].From) {
 			next.zones = append(next.zones, p.zones...)
 		}
-		// Giving up early, by the rate so far, saves most of a second pass.
+		// Extrapolate the number of spans. If there will be too many, the caller tests each record itself, so
+		// giving up early saves most of a pass.
 		expected := float64(len(s.found)) * float64(s.End-s.Start) / float64(p.To-s.Start)
 		if len(s.found) > manySpans/16 && expected > manySpans && s.Notes.Scattered != nil {
 			return s.Notes.Scattered
@@ -134,10 +139,12 @@ func (s *Search) survey(keep int, save bool) error {
 		return err
 	}
 	cross(s.End, 1)
-	if len(next.zones) > len(zones) && !s.Log.Changed() { // later searches must meet a change too
+	// Save nothing after a checksum mismatch, because later searches must read those records and notice it
+	// too.
+	if len(next.zones) > len(zones) && !s.Log.Changed() {
 		var err error
 		next.basis, err = s.newBasis(next.files)
-		if err == nil { // otherwise the next search reads the log again
+		if err == nil { // After an error, the next search reads the log again.
 			s.Surveyed.Store(next)
 		}
 	}
@@ -155,7 +162,7 @@ func (s *Search) savedZones(now *Surveyed) []Zone {
 	}
 	zones := old.zones
 	if zones[len(zones)-1].To < s.End {
-		zones = zones[:len(zones)-1] // so that each append does not leave a tiny zone
+		zones = zones[:len(zones)-1] // Read the last zone again, so that each append does not leave a tiny zone.
 	}
 	for len(zones) > 0 && zones[0].From < s.Start {
 		zones = zones[1:]
@@ -175,7 +182,8 @@ func (s *Search) pieces(zones []Zone) (pieces []piece) {
 			pieces = append(pieces, piece{Span: Span{at, min(at+size, end)}, read: true})
 		}
 	}
-	// lies reports whether all times from zones[i], which is next to key, are on one side.
+	// lies reports whether zones[i] starts or ends at key, and all its times are on the given side of the
+	// range. An index outside zones stands for the start or the end of the log.
 	lies := func(i int, key uint64, side int) bool {
 		switch {
 		case i < 0:
@@ -193,7 +201,8 @@ func (s *Search) pieces(zones []Zone) (pieces []piece) {
 		side := s.Side(z.Min)
 		decided := lies(i, z.From, side) && (z.Dated || lies(i-1, z.From, side) && lies(i+1, z.To, side))
 		decided = decided && !dividesDay(z.Max, s.Field, s.Since, s.Until)
-		pieces, at = append(pieces, piece{Span: z.Span, known: z, read: z.Read || !decided}), z.To
+		pieces = append(pieces, piece{Span: z.Span, known: z, read: z.Read || !decided})
+		at = z.To
 	}
 	readUpTo(s.End)
 	return pieces
@@ -207,8 +216,8 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 		return
 	}
 	w := &Search{Range: s.Range, Config: s.Config, ctx: ctx}
-	w.Scan = true    // reads in large blocks
-	w.untimed = true // spares walk its own test of each record
+	w.Scan = true    // A scan reads in large blocks.
+	w.untimed = true // The records are classified below, so walk can skip its own test for unusable times.
 	from, err := w.align(p.From, s.End)
 	to, err2 := w.align(p.To, s.End)
 	out.err = errors.Join(err, err2)
@@ -218,7 +227,8 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 	var z *Zone
 	size, next, gap := ZoneBytes, from, false
 	out.err = w.walk(from, to, true, func(p probe) bool {
-		if gap = p.From != next; gap {
+		gap = p.From != next
+		if gap {
 			return false
 		}
 		if size >= ZoneBytes {

@@ -33,16 +33,18 @@ var Never = time.Unix(1<<60, 0)
 
 // Notes is what a caller tells its searches of one log, and what it learns from them.
 type Notes struct {
-	Zones     []Zone // of a search index, by offset, ascending
+	Zones     []Zone // the summaries from a search index, in offset order; nil without one
 	Workers   int    // the most goroutines of a survey; 0 means GOMAXPROCS
 	Scattered error  // if not nil, it ends a survey that finds very many spans
 
 	Zoned   bool // a search has used Zones
-	Assumed bool // a result depends on an order that was only sampled, and that no slack states
+	Assumed bool // a result relies on a time order that was only sampled, and the caller gave no slack
 	Doubt   Doubt
 }
 
-// Range has the fields of reader.Range, which documents them.
+// Range selects the records with times in [Since, Until). A zero time leaves that end open. Field names the
+// timestamp field, or is "" to detect it. Slack and SlackTime say how far records may be out of order, in
+// records and in time. Scan makes the search test every record. The fields must match those of reader.Range.
 type Range struct {
 	Since, Until time.Time
 	Field        string
@@ -56,23 +58,24 @@ func (r *Range) Holds(t time.Time) bool {
 	return (r.Since.IsZero() || !t.Before(r.Since)) && (r.Until.IsZero() || t.Before(r.Until))
 }
 
-// Span is a half-open range of keys.
+// Span is the half-open range [From, To) of keys, which are offsets or byte positions.
 type Span struct{ From, To uint64 }
 
 // Log is the log that a [Search] reads.
 type Log interface {
-	// Open returns a cursor over the keys [from, to), which are not empty. The caller closes
-	// it. short means that few records will be read.
+	// Open returns a cursor over the non-empty range [from, to) of offsets or byte positions. The caller
+	// closes it. short means that few records will be read.
 	Open(from, to uint64, short bool) (Cursor, error)
 	// Tolerates reports whether the caller's damage policy skips the records that caused err.
 	Tolerates(err error) bool
-	// Gap returns the keys of the damaged or missing records that err is about, if it is.
+	// Gap returns the range of damaged or missing records that err reports. It returns false for any other
+	// error.
 	Gap(err error) (Span, bool)
 	// SkippedBefore returns the start of the tolerated damage that ends at key, or key.
 	SkippedBefore(key uint64) (uint64, error)
 	// Small reports whether the log is small enough to check every record.
 	Small() (bool, error)
-	// Files stamps the records files, in order. Later reads use those files or newer ones.
+	// Files returns a stamp of each records file, in order. Later reads use those files or newer ones.
 	Files() ([]Stamped, error)
 	// Changed reports whether the search may have read records that fail their checksum.
 	Changed() bool
@@ -107,15 +110,15 @@ type Cursor interface {
 type Config struct {
 	Log        Log
 	File       File   // if set, keys are byte positions; otherwise they are offsets
-	Start, End uint64 // the keys of the log
-	Name       string // of the log, for messages
+	Start, End uint64 // the log spans the keys [Start, End)
+	Name       string // the name of the log, for messages
 	Notify     func(*notice.Notice)
-	Origins    jsonl.Origins             // may be nil
-	Checked    *atomic.Pointer[Checked]  // shared by the searches of one log
-	Surveyed   *atomic.Pointer[Surveyed] // likewise
-	Notes      *Notes                    // not nil
+	Origins    jsonl.Origins             // supplies the times in the lines' prefixes or envelopes; may be nil
+	Checked    *atomic.Pointer[Checked]  // the last check of time order, shared by the searches of one log
+	Surveyed   *atomic.Pointer[Surveyed] // the last survey, shared by the searches of one log
+	Notes      *Notes                    // must not be nil
 	Plain      bool                      // the log is one file, which another program may rewrite
-	Damaged    bool                      // the log is known to be, so it is not surveyed
+	Damaged    bool                      // the log is known to be damaged, so it is not surveyed
 
 	// Unordered is called before a large log is scanned because it is out of order. Its error
 	// ends the search. If it is nil, the reason goes to Notify.
@@ -127,15 +130,15 @@ type Search struct {
 	Range
 	Config
 	ctx      context.Context
-	grain    uint64 // the search stops halving at this many keys
+	grain    uint64 // the binary search stops at a range of this many offsets or bytes
 	small    bool   // the log is small enough to check every record
 	stated   bool   // the caller gave a slack
 	untimed  bool   // a record that was read may have no usable time
-	surveyed bool   // a survey has set found
+	surveyed bool   // found is the exact result of a survey
 
 	unreadable unreadable
-	inRange    bool      // the last timestamp that collect saw is in the range
-	last       time.Time // that timestamp
+	inRange    bool      // last is in the range
+	last       time.Time // the latest timestamp that was read while testing the records at a boundary
 	found      []Span
 }
 
@@ -145,7 +148,7 @@ func New(ctx context.Context, r Range, c Config) *Search {
 	if c.File != nil {
 		s.grain = bisectBytes
 	}
-	s.Slack = min(cmp.Or(s.Slack, defaultSlack), math.MaxInt64) // leaves room for additions
+	s.Slack = min(cmp.Or(s.Slack, defaultSlack), math.MaxInt64) // The limit keeps sums from overflowing.
 	return s
 }
 

@@ -17,11 +17,12 @@ import (
 // Kind says what a line tells about its time.
 type Kind uint8
 
-// The kinds of line. Those after Number have no time, and take that of their predecessor.
+// These are the kinds of line. A line whose kind is greater than Number has no time, and takes that of the
+// line before it.
 const (
 	Dated   Kind = iota // a timestamp
-	Day                 // only a date, and the query divides that day; see [Kind.Within]
-	Rivaled             // a timestamp, with which another that could be the record's disagrees
+	Day                 // only a date, and a bound of the query falls within that day
+	Rivaled             // a timestamp that disagrees with another one in the same record
 	Number              // only an implausible number, such as a duration, or an unset time
 	Unused              // a time that is unreadable or ambiguous
 	Bare                // an object that states no time
@@ -40,7 +41,7 @@ func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
 	if timed {
 		_, raw := jsonl.FindTime(line, field)
 		raw = bytes.Trim(raw, `"`)
-		date := t.Year() != 1970 && bytes.HasPrefix(raw, strconv.AppendInt(nil, int64(t.Year()), 10)) // as in 19850412
+		date := t.Year() != 1970 && bytes.HasPrefix(raw, strconv.AppendInt(nil, int64(t.Year()), 10)) // A number such as 19850412 spells a date.
 		if _, err := strconv.ParseFloat(string(raw), 64); err == nil && !date || t.IsZero() {
 			return Number
 		}
@@ -57,10 +58,10 @@ func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
 	return Bare
 }
 
-// group counts lines, and names the first.
+// group counts the lines of one kind, and keeps the first as an example.
 type group struct {
 	n, key uint64
-	line   []byte // nil if it has to be read at key
+	line   []byte // the example; nil if it must be read from the log at key
 }
 
 func (g *group) add(more group) {
@@ -74,14 +75,19 @@ func (g *group) add(more group) {
 // census counts lines by their kind.
 type census [blank]group
 
-// Tally follows the lines of one log in order. A line's side is a number that changes at each
-// bound of the query. Lines without a time are settled if the times around them have one side.
+// Tally counts the lines of one log, in order, to find out whether those without a time could change a query's
+// result. The query's bounds divide time into intervals, and a line's side is the number of its interval.
+// Lines without a time are harmless if the timestamps before and after them have the same side.
 type Tally struct {
-	side           int // of the last time
+	side int // the side of the last timestamp
+	// all counts every line. run counts the lines since the last timestamp. open counts the lines of earlier
+	// runs that lay between different sides.
 	all, run, open census
-	inRun          bool   // run has the lines since the last time; open has the unsettled runs
-	calendar       bool   // a bound of the query is a plausible date
-	mixed, unread  uint64 // the lines of a search index's zones that are not all Dated, and those not seen
+	inRun          bool // run is not empty
+	calendar       bool // a bound of the query is a plausible date
+	// mixed counts the lines in those zones of a search index that have a line without a usable time. unread
+	// counts how many of them the search did not read.
+	mixed, unread uint64
 }
 
 // NewTally returns a tally for a log whose start is on the given side. bounds are the times
@@ -126,17 +132,18 @@ func (t *Tally) Reach(side int) {
 
 // Doubt describes the records of a log that have no usable time.
 type Doubt struct {
-	Records, Of uint64 // their number, and that of all nonblank lines that were seen
-	Rivaled     uint64 // the number of records of that kind, which are not among Records
+	Records, Of uint64 // the number of such records, and of all nonblank lines that were seen
+	Rivaled     uint64 // the number of records with conflicting times, which Records does not include
 	Sampled     bool   // only a part of the log was seen
 	Matters     bool   // they could change the answer; Kind and Example then describe one
 	Kind        Kind
 	Example     []byte
 
-	key uint64 // of Example
+	key uint64 // the offset or byte position of Example
 }
 
-// Doubt returns the result so far. Nothing matters in a log without any time, which is an error.
+// Doubt summarizes the lines so far. If none has a time, Matters is false, because the search reports that as
+// an error.
 func (t *Tally) Doubt() (d Doubt) {
 	all := t.all
 	for _, g := range all {
@@ -145,13 +152,14 @@ func (t *Tally) Doubt() (d Doubt) {
 	d.Rivaled = all[Rivaled].n
 	timed := all[Dated].n + all[Day].n + d.Rivaled + all[Number].n
 	if timed == all[Number].n && !t.calendar {
-		all[Number] = group{} // the log counts from its own start
+		all[Number] = group{} // All times are small numbers, so the log probably counts from its own start.
 	}
 	d.Records = d.Of - timed + all[Number].n
-	// Neighbors settle only stray objects. More are likely to be the records of another program.
+	// A few objects without a time can take that of their neighbors. If there are more, they are probably the
+	// records of another program, and all of them matter.
 	const handful = 5
-	bare := float64(all[Bare].n) * float64(t.mixed+1) / float64(t.mixed-t.unread+1)
-	if bare <= float64(min(timed, max(handful, (d.Of+t.unread)/100))) {
+	timeless := float64(all[Bare].n) * float64(t.mixed+1) / float64(t.mixed-t.unread+1)
+	if timeless <= float64(min(timed, max(handful, (d.Of+t.unread)/100))) {
 		all[Bare] = t.open[Bare]
 	}
 	all[Text] = t.open[Text]
@@ -211,8 +219,9 @@ func Explain(line []byte, field string) string {
 	return fmt.Sprintf("for example, %s: %s", example, jsonl.ExplainNoTime(line, field))
 }
 
-// sampleDoubt tallies a log that survey could not read. Of a large log, it reads both ends,
-// evenly spaced samples, and the records around each of the edges.
+// sampleDoubt looks for records without a usable time in a log that was not surveyed, and notes them in
+// s.Notes.Doubt. In a large log, it reads only both ends, evenly spaced samples, and the records around the
+// first and last of edges.
 func (s *Search) sampleDoubt(edges []Span) error {
 	chosen := []sample{{s.Start, s.End - s.Start}}
 	whole := s.small || s.Scan
@@ -252,7 +261,8 @@ func (s *Search) sampleDoubt(edges []Span) error {
 	return s.noteDoubt(tally, !whole)
 }
 
-// noteDoubt ends a tally of the log, and reports it unless an earlier search had a doubt.
+// noteDoubt finishes t and stores its result, with an example line, in s.Notes.Doubt. It keeps an earlier
+// search's result if that already matters.
 func (s *Search) noteDoubt(t *Tally, sampled bool) error {
 	if s.Notes.Doubt.Matters {
 		return nil

@@ -9,21 +9,22 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// MaxHeadBytes limits the part of a file that identifies it.
+// MaxHeadBytes is the maximum length of a file's head: the leading bytes that identify it.
 const MaxHeadBytes = 1024
 
-// Mark identifies a file after it was renamed, copied or compressed.
+// Mark identifies a log file by its inode, first bytes and time, even after it was renamed, copied or
+// compressed.
 type Mark struct {
 	Inode     uint64 `json:"inode"`
 	Head      string `json:"head"` // the position.Check of the first HeadBytes bytes
 	HeadBytes int    `json:"head_bytes"`
 	Modified  int64  `json:"modified"` // in Unix nanoseconds
 
-	// First is the hash of the first line. It recognizes a copy that ends within the head.
+	// First is the hash of the first line. It identifies a copy that is shorter than HeadBytes.
 	First string `json:"first,omitempty"`
 
-	// Before describes the rotated files that existed when the mark was made. None of them is a
-	// copy of the file, even if it has the same head.
+	// Before describes the rotated files that existed when the fingerprint was taken. None of them is a copy
+	// of the file, even if it has the same first bytes.
 	Before priorFiles `json:"before,omitzero"`
 
 	// Empty reports that the file had no line yet. Head then describes the newest rotated
@@ -43,15 +44,15 @@ type priorFiles struct {
 	Descending bool `json:"descending,omitempty"`
 }
 
-// includes reports whether s is one of the files.
+// includes reports whether s is one of the rotated files that b summarizes.
 func (b priorFiles) includes(s *Sibling) bool {
 	sameInode := s.Info.Ino == b.Inode && !s.Compressed && s.created <= b.Modified
 	return s.modified() <= b.Modified || sameInode && Mark{Head: b.Head, HeadBytes: b.HeadBytes}.matches(s)
 }
 
-// previousHead returns a mark with the head of the rotated file that preceded m.
+// previousHead returns a fingerprint of only the first bytes of the rotated file that preceded m's file.
 func (m Mark) previousHead() Mark {
-	if m.Empty { // an older release may not have stored Before
+	if m.Empty { // An older release may not have stored Before.
 		return Mark{Head: m.Head, HeadBytes: m.HeadBytes}
 	}
 	return Mark{Head: m.Before.Head, HeadBytes: m.Before.HeadBytes}
@@ -63,7 +64,8 @@ func (m *Mark) setHead(head []byte) {
 
 func firstLine(head []byte) []byte { return head[:bytes.IndexByte(head, '\n')+1] }
 
-// wholeLines returns head without an incomplete line, which may still be rolled back.
+// wholeLines returns head without a final incomplete line, which its writer may still roll back. A head of the
+// maximum length is returned whole.
 func wholeLines(head []byte) []byte {
 	if len(head) == MaxHeadBytes {
 		return head
@@ -71,12 +73,13 @@ func wholeLines(head []byte) []byte {
 	return head[:bytes.LastIndexByte(head, '\n')+1]
 }
 
-// matchesHead reports whether head starts with the marked bytes.
+// matchesHead reports whether head starts with the bytes that m has hashed.
 func (m Mark) matchesHead(head []byte) bool {
 	return m.HeadBytes > 0 && len(head) >= m.HeadBytes && position.Check(head[:m.HeadBytes]) == m.Head
 }
 
-// matches reports whether s starts with the marked bytes. An older release included a hole in them.
+// matches reports whether s starts with the bytes that m has hashed. It also tries them with the file's
+// leading NULs, which an older release included in the hash.
 func (m Mark) matches(s *Sibling) bool {
 	if m.Empty || m.HeadBytes == 0 {
 		return false
@@ -84,39 +87,43 @@ func (m Mark) matches(s *Sibling) bool {
 	return m.matchesHead(s.head()) || s.hole > 0 && m.matchesHead(append(make([]byte, min(s.hole, MaxHeadBytes)), s.head()...))
 }
 
-// beginsWith reports whether s is shorter than the marked bytes, and has their first line.
+// beginsWith reports whether s could be a truncated copy of m's file: it is shorter than the hashed bytes, and
+// has the same first line.
 func (m Mark) beginsWith(s *Sibling) bool {
 	line := firstLine(s.head())
 	return len(s.head()) < m.HeadBytes && len(line) > 0 && position.Check(line) == m.First
 }
 
-// mayBeHeader reports whether the marked bytes are just the first line of s, which all files may share.
+// mayBeHeader reports whether m has hashed only the first line of s, which could be a header that all files
+// share.
 func (m Mark) mayBeHeader(s *Sibling) bool { return len(firstLine(s.head())) == m.HeadBytes }
 
-// sameInode reports whether s is the marked file, and not one that reuses its inode number.
+// sameInode reports whether s is m's file, and not a later one that reuses its inode number.
 func (m Mark) sameInode(s *Sibling) bool {
 	return s.Info.Ino == m.Inode && (s.modified() == m.Modified || !s.Compressed && s.created <= m.Modified)
 }
 
-// is reports whether more than its content shows that s is the marked file. Compression usually keeps the time.
-func (m Mark) is(s *Sibling) bool {
+// sameFile reports whether the metadata of s show that it is m's file: it has the same inode, or it is
+// compressed and has the same modification time, which compression usually keeps. Content alone cannot show
+// that, because a backup or a file with the same header begins alike.
+func (m Mark) sameFile(s *Sibling) bool {
 	return m.sameInode(s) || s.Compressed && s.modified() == m.Modified
 }
 
-// EmptyAt returns a mark that leads to the first file that was written after t. current is the file
-// at the log's path.
+// EmptyAt returns the fingerprint of a log that was empty at time t. A reader that resumes from it starts at
+// the first file that was written after t. current is the file at the log's path.
 func EmptyAt(current vfs.Info, t time.Time) Mark {
 	return Mark{Inode: current.Ino, Head: position.Check(nil), Modified: t.UnixNano(), Empty: true}
 }
 
-// mark returns the mark of a file of the log.
-func (l *listing) mark(s *Sibling) Mark {
+// fingerprint returns what identifies s, a file of the listing, and the rotated files before it.
+func (l *listing) fingerprint(s *Sibling) Mark {
 	m := EmptyAt(s.Info, s.Info.ModTime)
 	head, older := wholeLines(s.head()), l.files
 	if s != l.current {
 		older = filter(older[:max(0, slices.Index(older, s))], s.continues)
 		if len(head) == 0 {
-			head = s.head() // the incomplete line of a rotated file is final
+			head = s.head() // A rotated file is final, so its incomplete line can identify it.
 		}
 	}
 	b := &m.Before
@@ -127,7 +134,8 @@ func (l *listing) mark(s *Sibling) Mark {
 		if o.stray || o.Info.Same(s.Info) {
 			continue
 		}
-		// A copy of the current file may be the first half of its rotation.
+		// Do not count a copy of the current file as an older file. It may be the first half of a rotation
+		// that copies and then truncates.
 		newestPlain := b.Modified == 0 && !o.Compressed
 		if s == l.current && newestPlain && (!o.isEmpty() || o.modified() > m.Modified) && l.copiesCurrent(o) {
 			continue
@@ -138,7 +146,7 @@ func (l *listing) mark(s *Sibling) Mark {
 		}
 	}
 	if s != l.current {
-		b.Modified = min(b.Modified, m.Modified-1) // an older file may have been changed since
+		b.Modified = min(b.Modified, m.Modified-1) // An older file may have been modified after s.
 	}
 	if len(head) > 0 {
 		m.setHead(head)
