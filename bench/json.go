@@ -37,13 +37,13 @@ func JSON(n int) *Set {
 	return newSet(lines, ends)
 }
 
-// generator uses nothing of its source but Uint64: only that sequence is the
-// same in every release of Go.
+// generator produces the same pseudo-random records in every run. It calls only Uint64 of its source, because
+// only that sequence is the same in every release of Go.
 type generator struct {
 	src    *rand.PCG
-	at     time.Time // of the current record
-	count  int       // records started
-	spread int
+	at     time.Time // the timestamp of the current record
+	count  int       // the number of records begun so far
+	spread int       // how many bytes longer than the mean the current standard record is
 }
 
 func newGenerator() *generator {

@@ -37,9 +37,9 @@ func CheckJSON(record []byte) error {
 	return nil
 }
 
-// Naive is the writer that a good programmer would first write: two files,
-// each through a bufio.Writer. It knows neither locks nor rollback nor
-// recovery, never syncs, and is for one goroutine.
+// Naive is the baseline writer, as a good programmer would first write it: a records file and an index, each
+// behind a bufio.Writer. It has no locks, rollback or recovery, and never syncs. It is not safe for concurrent
+// use.
 type Naive struct {
 	check    Check
 	recFile  *os.File

@@ -6,8 +6,8 @@ import "path/filepath"
 // immutable and safe for concurrent use.
 type Set struct {
 	lines   []byte
-	records [][]byte // into lines, without the newlines
-	ends    []int64  // ends[i] is the position behind the newline of record i
+	records [][]byte // slices of lines, without the newlines
+	ends    []int64  // ends[i] is the position after the newline of record i
 }
 
 // newSet cuts lines, which ends with a newline, into n records.

@@ -74,8 +74,8 @@ type NaiveStore struct {
 
 	mu    sync.Mutex
 	more  sync.Cond
-	count int
-	err   error // why there will be no more
+	count int   // the number of flushed records
+	err   error // set when the store is closed, so that followers stop waiting
 }
 
 var errClosed = errors.New("store is closed")

@@ -31,7 +31,7 @@ func (p permission) appends() bool { return p == mayAppend || p == mayShip }
 // AppendToken is a token that can only append, and create the logs that it may append to.
 type AppendToken struct {
 	Token string
-	// Logs holds names, or patterns as in [path.Match]. Nil allows all logs.
+	// Logs lists the logs that the token may append to, as names or [path.Match] patterns. Nil allows all logs.
 	Logs []string
 }
 

@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/server/internal/protocol"
 )
 
-// call is one request. It is the [http.ResponseWriter] of its handler.
+// call is the state of one HTTP request. It is the [http.ResponseWriter] of its handler.
 type call struct {
 	http.ResponseWriter
 	params
@@ -25,18 +25,18 @@ type call struct {
 	exchange protocol.Exchange
 	ctx      context.Context
 	control  *http.ResponseController
-	status   int   // 0 until the response has begun
-	lost     error // why the client cannot be written to
+	status   int   // the HTTP status that was sent; 0 until the response has begun
+	writeErr error // the first failure to write to the client
 	cleanups []func()
-	room     struct { // saves most requests from growing these slices
+	room     struct { // initial storage for two slices, which saves most requests an allocation
 		accepted [8]string
 		cleanups [8]func()
 	}
 
-	turnedAway bool // a fetch was refused, and must not keep the server in the group
+	turnedAway bool // the request is a refused fetch, so it must not keep the server in the consumer group
 
-	shipper  bool  // the client has an append token, or uses the route of a shipper
-	reserved int64 // bytes of memory; see reserveMemory
+	shipper  bool  // the client has an append token, or uses the route of a log shipper
+	reserved int64 // the bytes of memory that the request has asked the server's quotas for
 }
 
 // serve applies the checks of a route, runs its handler and reports its error. exchange is
@@ -87,7 +87,7 @@ func (s *Server) serve(r route, exchange protocol.Exchange, w http.ResponseWrite
 	switch {
 	case c.isPush(r) && c.status == 0 && e.Next == nil: // a conflict with expect is routine
 		s.refusals.request(c, e)
-	case e == errShutdown || c.lost != nil || req.Context().Err() != nil:
+	case e == errShutdown || c.writeErr != nil || req.Context().Err() != nil:
 	case e.status >= http.StatusInternalServerError:
 		s.opts.Logger.Warn("request failed", "request", req.Method+" "+req.URL.EscapedPath(), "error", err)
 	}
@@ -95,7 +95,7 @@ func (s *Server) serve(r route, exchange protocol.Exchange, w http.ResponseWrite
 		// The status was sent. The text is not JSON, so it also stops a client behind a proxy
 		// that hides the broken connection.
 		if _, err := fmt.Fprintf(c, "error: %q", e.Message); err == nil {
-			c.lost = c.flush()
+			c.writeErr = c.flush()
 		}
 		panic(http.ErrAbortHandler)
 	}
@@ -177,25 +177,25 @@ func (c *call) WriteHeader(status int) {
 func (c *call) Write(p []byte) (written int, err error) {
 	c.status = cmp.Or(c.status, http.StatusOK)
 	for piece := range slices.Chunk(p, 1<<20) {
-		if c.lost != nil {
+		if c.writeErr != nil {
 			break
 		}
 		var n int
 		c.setDeadline(c.control.SetWriteDeadline, true)
-		n, c.lost = c.ResponseWriter.Write(piece)
+		n, c.writeErr = c.ResponseWriter.Write(piece)
 		written += n
 	}
 	c.setDeadline(c.control.SetWriteDeadline, false)
-	return written, c.lost
+	return written, c.writeErr
 }
 
 func (c *call) flush() error {
 	c.setDeadline(c.control.SetWriteDeadline, true)
 	defer c.setDeadline(c.control.SetWriteDeadline, false)
-	if err := c.control.Flush(); c.lost == nil && !errors.Is(err, http.ErrNotSupported) {
-		c.lost = err
+	if err := c.control.Flush(); c.writeErr == nil && !errors.Is(err, http.ErrNotSupported) {
+		c.writeErr = err
 	}
-	return c.lost
+	return c.writeErr
 }
 
 // reply sends v as JSON with the status 200.

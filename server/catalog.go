@@ -30,36 +30,40 @@ import (
 // catalog decides which names are served, keeps their logs open between requests, and appends
 // to them. It is independent of the protocol.
 type catalog struct {
-	*root                    // the first directory, which gets new logs; without one, the first log
-	others  map[string]*root // by label
-	life    context.Context
-	spooled atomic.Int64   // bytes in temporary copies
-	copying [16]sync.Mutex // by name, so that requests share the work on a copy
+	// The embedded root is the first served directory, in which new logs are created. If the server has no
+	// directory, it is the first served log.
+	*root
+	others  map[string]*root // every served path, including the embedded root, by its label
+	life    context.Context  // ends when the server closes
+	spooled atomic.Int64     // the total size of the temporary copies of logs, in bytes
+	// copying has the locks that guard the temporary copies. A hash of a log's name selects its lock, so
+	// concurrent requests for one log make only one copy.
+	copying [16]sync.Mutex
 
-	mu    sync.Mutex
-	logs  map[string]*openLog
-	known map[string]*logStatus // the last status of each log, whether that is open or not
+	mu    sync.Mutex            // guards logs and known
+	logs  map[string]*openLog   // the open logs, by name
+	known map[string]*logStatus // the last status of each log, open or not, by name
 }
 
-// openLog is a log that requests share.
+// openLog is an open log that concurrent requests share. It is closed when it has no users.
 type openLog struct {
 	name, kind  string
-	local       string // the name within its root
+	local       string // the log's name within the served directory that holds it
 	loc         store.Location
 	source      *query.Source
 	destination *ingest.Destination
-	pin         pin
-	set         *fileSet // as it was opened; empty for a log that is opened in the usual way
-	copy        string   // the temporary file that joins its files, if any
-	readOnly    error
+	pin         pin      // detects that the name now refers to another log
+	set         *fileSet // the log's files when it was opened; empty unless it was discovered or must be decoded
+	copy        string   // the path of the temporary file that joins those files, or ""
+	readOnly    error    // why the log cannot be changed, or nil
 
-	weight    int          // its partitions, as far as they count against Options.maxIdle
-	used      time.Time    // by a request
-	consumers atomic.Int32 // they keep it open
+	weight    int          // how many partitions it counts as in the limit on idle open partitions
+	used      time.Time    // when a request last used the log; guarded by catalog.mu
+	consumers atomic.Int32 // the consumer groups that the server reads it for; they keep it open
 
 	dropped context.Context // ends when the name no longer refers to this log
 	drop    context.CancelFunc
-	users   int // requests, plus one while the log is in catalog.logs
+	users   int // the active requests, plus one while the catalog lists the log; guarded by catalog.mu
 }
 
 // The reasons of a [refusal].

@@ -28,35 +28,38 @@ type consumers struct {
 	byKey map[consumerKey]*consumer
 }
 
+// consumerKey identifies one consumer group of one log.
 type consumerKey struct {
-	path  string
-	log   *openLog // the member of a replaced log reads the old files; nil for a file, whose member follows rotations
+	path string
+	// log distinguishes a log from one that later replaces it, because a group member keeps reading the old files.
+	// It is nil for a plain file, whose member follows rotations.
+	log   *openLog
 	group string
 }
 
-// consumer is the server's use of one group.
+// consumer is the state of one consumer group that the server reads for its HTTP clients.
 type consumer struct {
-	users int       // active requests; guarded by consumers.mu
-	used  time.Time // likewise
+	users int       // the number of active requests for the group; guarded by consumers.mu
+	used  time.Time // when the last request ended that was not refused; guarded by consumers.mu
 
-	mu         sync.RWMutex // held for writing to join, leave or seek
+	mu         sync.RWMutex // guards membership; held for writing to join, leave or seek
 	membership *membership  // nil if the server is not a member
 }
 
-// membership is a group member and the messages that clients hold.
+// membership is the server's member of a consumer group, and the messages that it has leased to HTTP clients.
 type membership struct {
-	ordered    bool // a partition is leased to one fetch at a time
+	ordered    bool // each partition is leased to only one fetch at a time, which keeps its order
 	onMismatch reader.MismatchPolicy
 	member     *group.Member
 	puller     *group.Puller
-	turn       chan struct{} // has an element while a fetch uses puller
-	life       context.Context
+	turn       chan struct{}   // a lock on puller: it holds an element while a fetch uses puller
+	life       context.Context // ends when the server leaves the group
 	end        context.CancelFunc
 
-	mu     sync.Mutex
-	prefix string // makes the receipts of other memberships invalid
-	issued uint64
-	leases map[string]lease // by receipt
+	mu     sync.Mutex       // guards issued and leases
+	prefix string           // the random start of each receipt, so that receipts of other memberships are invalid
+	issued uint64           // the number of receipts so far
+	leases map[string]lease // the messages that clients hold, by the receipt with which a client acks them
 }
 
 // consumer returns the consumer of the request's group, which stays in use until the call returns.

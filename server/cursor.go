@@ -32,11 +32,11 @@ func parseCursor(text string) (position.Set, error) {
 
 // offsetsOnly returns a cursor in the form that clients may parse.
 func offsetsOnly(at position.Set) string {
-	bare := make(position.Set, len(at))
+	offsets := make(position.Set, len(at))
 	for n, p := range at {
-		bare[n] = position.Position{Offset: p.Offset}
+		offsets[n] = position.Position{Offset: p.Offset}
 	}
-	return bare.String()
+	return offsets.String()
 }
 
 // isIssued reports whether p comes from a server. A client may have made up a bare offset.

@@ -26,7 +26,7 @@ import (
 type apiError struct {
 	status    int
 	Message   string   `json:"error"`
-	Reason    string   `json:"reason,omitempty"` // a stable code, where the status has several causes
+	Reason    string   `json:"reason,omitempty"` // a stable code that tells the causes of one status apart
 	Parameter string   `json:"parameter,omitempty"`
 	Line      int      `json:"line,omitempty"`
 	Column    int      `json:"column,omitempty"`

@@ -22,15 +22,17 @@ var errShifted = &apiError{
 	Message: "the log was rotated or replaced, which has changed its positions and record IDs; read it again",
 }
 
-// fileSet is the files of a log that the server only reads, oldest first.
+// fileSet is the files of a read-only log, such as a file and its rotated predecessors.
 type fileSet struct {
-	files     []*discover.File
-	last      *discover.File
-	copied    bool   // queries need a temporary copy, because the log is not just the lines of one file
-	version   uint32 // changes with any file that is not expected to grow
-	partition int    // in cursors and record IDs; a rotation shifts the offsets, so it also changes this
-	warnings  []query.Event
-	before    uint64 // the records before the last file, once they are copied
+	files   []*discover.File // oldest first
+	last    *discover.File   // the newest of files
+	copied  bool             // queries read a temporary copy, because the log is not one file of plain JSON lines
+	version uint32           // a checksum that changes if the warnings do, or any file that is not expected to grow
+	// partition is the partition number in the log's cursors and record IDs. A rotation shifts the offsets, so it
+	// also changes this number, which makes earlier cursors invalid.
+	partition         int
+	warnings          []query.Event
+	recordsBeforeLast uint64 // the number of records before the last file; set when the temporary copy is made
 }
 
 // newFileSet returns the set of a log's files, if any of them has records.

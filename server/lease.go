@@ -13,13 +13,14 @@ import (
 	"example.com/jlq/internal/base/private"
 )
 
-// lease is a message that a client holds. In ordered mode, the leases whose messages have the
-// same context are one batch: a partition has one at a time, and a new context with each claim.
+// lease is a message that an HTTP client has fetched and not yet acked or nacked. In ordered mode, the leases
+// whose messages have the same context form one batch. That holds because a partition has only one batch at a
+// time, and gets a new context whenever the group member claims it.
 type lease struct {
 	receipt string
 	message *group.Message
-	length  time.Duration // as the fetch requested it
-	until   time.Time
+	length  time.Duration // the duration that the fetch requested
+	until   time.Time     // when the message is nacked unless the client renews the lease
 }
 
 // lease starts the leases of a batch, which end together.

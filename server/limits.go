@@ -15,9 +15,9 @@ const maxReplyBytes = 4 << 20
 
 // quota limits a resource that requests share. A request never waits for it.
 type quota struct {
-	full  string // describes the state in which the quota is used up
+	full  string // the text that tells a client that the quota is used up
 	limit int64
-	spare int64 // beyond limit, so that large requests cannot block small ones
+	spare int64 // an allowance beyond limit for small requests, so that large ones cannot block them
 	used  atomic.Int64
 
 	garbage    atomic.Int64 // bytes of finished large requests, which may still be on the heap
@@ -57,19 +57,19 @@ const tailBytesPerSecond = 50 << 20
 // pacer makes live tails take turns. Without it, hundreds of tails that are catching up
 // are all runnable, and every step of an append waits for each of them.
 type pacer struct {
-	mu   sync.Mutex
-	free time.Time // when the next read may start
+	mu       sync.Mutex
+	nextRead time.Time // the earliest time at which any tail may read again
 }
 
 // wait charges for n bytes and sleeps until they are due, or until ctx is done.
 func (p *pacer) wait(ctx context.Context, n int64) {
 	const burst = 5 * time.Millisecond // makes up for late timers
 	p.mu.Lock()
-	if earliest := time.Now().Add(-burst); p.free.Before(earliest) {
-		p.free = earliest
+	if earliest := time.Now().Add(-burst); p.nextRead.Before(earliest) {
+		p.nextRead = earliest
 	}
-	p.free = p.free.Add(time.Duration(n) * time.Second / tailBytesPerSecond / time.Duration(runtime.GOMAXPROCS(0)))
-	delay := time.Until(p.free)
+	p.nextRead = p.nextRead.Add(time.Duration(n) * time.Second / tailBytesPerSecond / time.Duration(runtime.GOMAXPROCS(0)))
+	delay := time.Until(p.nextRead)
 	p.mu.Unlock()
 	if delay > 0 {
 		select {

@@ -15,19 +15,21 @@ import (
 // maxLagSamples is an hour at the default interval.
 const maxLagSamples = 720
 
-// history is what the monitor remembers of the logs and groups that still exist.
+// history holds the append rates of the logs and the recent lag of their consumer groups, as measured at each
+// interval. It forgets logs and groups that no longer exist.
 type history struct {
 	mu       sync.Mutex
 	measured time.Time
-	growth   map[string]growth // by log
+	growth   map[string]growth // by the log's name
 	lag      map[groupKey][]lagSample
 }
 
 type groupKey struct{ log, group string }
 
+// growth is how fast one log grew between the last two measurements.
 type growth struct {
-	next      map[int]uint64 // by partition
-	perSecond float64
+	next      map[int]uint64 // the next offset of each partition at the last measurement
+	perSecond float64        // records
 }
 
 type lagSample struct {

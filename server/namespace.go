@@ -142,15 +142,16 @@ func (n *fileNames) pin(l *openLog, info fs.FileInfo) (_ pin, err error) {
 	return p, err
 }
 
-// filePin keeps the file or directory of a log open, so that the system cannot reuse its inode number.
+// filePin detects that a local log was replaced. It keeps the log's file or directory open, so that the system
+// cannot reuse its inode number.
 type filePin struct {
 	io.Closer
 	loc store.Location
 
 	mu       sync.Mutex
 	info     fs.FileInfo
-	small    bool      // see smallLog
-	searched time.Time // the time of the directory at the last search for links
+	small    bool      // the log has so few files that a request can afford to search them for symbolic links
+	searched time.Time // the modification time of the directory at the last such search
 }
 
 func (p *filePin) check(info fs.FileInfo, _ *fileSet) error {

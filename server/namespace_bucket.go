@@ -15,12 +15,13 @@ import (
 // of logs in object storage. Each request there has a price, and a mirror uploads only every few minutes.
 const bucketStatusLife = time.Minute
 
-// bucketNames is the namespace of a prefix in object storage.
+// bucketNames finds the logs under a prefix in object storage. It caches the listing, because each request to
+// the store has a price.
 type bucketNames struct {
 	streamNames
 
 	mu     sync.Mutex
-	names  []string // without those that are known not to be logs
+	names  []string // the last listing, without the names that are known not to be logs
 	listed time.Time
 }
 

@@ -43,7 +43,7 @@ type apiNotice struct {
 	AffectsResult bool        `json:"affects_result"`
 	Log           string      `json:"log,omitempty"`
 	Records       *recordSpan `json:"records,omitempty"`
-	Omitted       int         `json:"omitted,omitempty"` // it stands for this many notices that are not listed
+	Omitted       int         `json:"omitted,omitempty"` // if not 0, this entry summarizes that many notices that are not listed
 }
 
 // recordSpan is the offsets [From, To) of a partition.
@@ -53,14 +53,15 @@ type recordSpan struct {
 	To        uint64 `json:"to"`
 }
 
-// findings collects the events of one request about one log. It is safe for concurrent use.
+// findings collects the notices and skipped records of one request about one log. It is safe for concurrent
+// use.
 type findings struct {
-	log       string // set by begin
+	log       string // the name of the log
 	collector notice.Collector
 
 	mu      sync.Mutex
 	listed  notes
-	changed []recordSpan // the blocks with a checksum mismatch, listed or not, in ascending order
+	changed []recordSpan // every range of records with a checksum mismatch, even if its notice is not listed; sorted
 }
 
 // begin names the log, and adds what was found when it was opened. It precedes the queries.

@@ -37,7 +37,7 @@ type entry struct {
 	Checksum  string    `json:"checksum"`
 	Data      string    `json:"data"`
 	Truncated bool      `json:"truncated,omitempty"`
-	Suspect   bool      `json:"suspect,omitempty"` // its block does not match its checksum
+	Suspect   bool      `json:"suspect,omitempty"` // the record is in a block that does not match its checksum, so it may be wrong
 }
 
 func (p *params) truncate() int { return int(p.number("truncate", math.MaxInt32, 0, math.MaxInt32)) }

@@ -24,9 +24,9 @@ var errEmptyValue = errors.New("the value is empty")
 // its parameters and then call checkParams once.
 type params struct {
 	values   url.Values
-	accepted []string
-	invalid  *apiError
-	selected *selection // nil if the request selects no records
+	accepted []string   // the names that the handler has asked for
+	invalid  *apiError  // the first error
+	selected *selection // the query that the parameters describe; nil if the route selects no records
 }
 
 // param calls parse with the value of a parameter, if the request has it.

@@ -17,9 +17,9 @@ type refusals struct {
 	logger *slog.Logger
 
 	mu      sync.Mutex
-	records map[string]uint64 // by route; a client chooses log names, so those are not bounded
-	since   time.Time
-	logged  map[warningKind]map[string]bool // the logs that were named since then
+	records map[string]uint64               // the number of refused records by route; log names would be unbounded keys, as clients choose them
+	since   time.Time                       // when logged was last cleared
+	logged  map[warningKind]map[string]bool // the names of the logs for which each kind of warning has been logged
 }
 
 // warningKind has its own limit, so that requests without a token cannot hide a full disk.

@@ -11,16 +11,18 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// root is one of the paths of a server.
+// root is one of the paths that a server was given: a directory of logs, or a single log.
 type root struct {
-	dir   store.Location
-	only  string // the one name that is served; "" for all logs in dir
-	label string // the name of that log, or the first part of all names; "" if they are as in dir
+	dir  store.Location
+	only string // the name in dir of the single log; "" if all logs in dir are served
+	// label is the name under which the single log is served, or the first path element of the names of a
+	// directory's logs. If it is "", the logs are served under their names in dir.
+	label string
 	opts  *Options
 	space namespace
-	fence store.Fence                   // the local logs that have been served; see links.go
-	tree  *tree                         // nil without discovery
-	file  atomic.Pointer[discover.File] // as only was last examined
+	fence store.Fence                   // the local logs that have been served, whose file operations refuse symbolic links
+	tree  *tree                         // the logs found beneath dir; nil without Options.Discover
+	file  atomic.Pointer[discover.File] // the last examination of the single log's file, reused while that is unchanged
 }
 
 // newRoot decides whether loc is a directory of logs or a single log.

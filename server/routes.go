@@ -16,11 +16,12 @@ import (
 //go:embed openapi.yaml
 var openAPI string
 
-// route is one operation. The console's files are the only ones not in openapi.yaml.
+// route is one operation of the HTTP API. openapi.yaml describes every route except those for the console's
+// files.
 type route struct {
 	pattern string
 	needs   permission
-	quota   *quota // nil if the handler applies its own limit
+	quota   *quota // limits concurrent requests; nil if there is no limit, or the handler applies its own
 	handle  func(*call) error
 }
 

@@ -29,7 +29,7 @@ type logResult struct {
 	Error   string `json:"error,omitempty"`
 	notes
 	newest newest
-	lacks  []string // the fields of the filter that no record has; nil if there is no record
+	lacks  []string // the fields that the filter names but no record has; nil if the log has no record in the range
 }
 
 // search runs one query for each log. A union would hold all logs open, and fail with any of them.
@@ -180,11 +180,13 @@ type hit struct {
 	suspect bool
 }
 
-// newest keeps the newest hits that fit in a response.
+// newest keeps the newest matches of a search, as many as fit in a response.
 type newest struct {
-	limit, truncate, added int // added counts bytes since the last cut
-	timeField              string
-	hits                   []*hit
+	limit     int // the most hits to keep
+	truncate  int // the most bytes of each record to send
+	added     int // the bytes of the hits that were added since the surplus was last dropped
+	timeField string
+	hits      []*hit
 }
 
 func (n *newest) add(h *hit) {

@@ -15,10 +15,10 @@ import (
 	"example.com/jlq/topic"
 )
 
-// selection is the query that the common parameters describe.
+// selection is the query that the parameters of a request describe, such as where, since and offset.
 type selection struct {
 	query.Query
-	now   time.Time // in the request's zone
+	now   time.Time // the time from which relative times count, in the request's time zone
 	found findings
 }
 

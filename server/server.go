@@ -1,6 +1,9 @@
 // Package server serves logs over HTTP. It provides the API, web console, metrics and
 // alerts of 'jlq serve' as an [net/http.Handler].
 //
+// Start with [New], which needs a path and [Options.Token]. Mount the [Server] that it returns
+// like any other handler, and call [Server.Close] when the program shuts down:
+//
 //	s, err := server.New("logs", &server.Options{Token: token, Write: true})
 //	...
 //	defer s.Close()
@@ -81,8 +84,8 @@ type Options struct {
 	// for shippers and AppendTokens, and no limit for Token on the other routes.
 	MaxLogs int
 
-	// MaxAttempts and RetryDelay apply to the messages that clients fetch. They are as in
-	// [example.com/jlq/group.Options].
+	// MaxAttempts is how often a fetched message is tried before it becomes a dead letter, and RetryDelay is the
+	// wait before its first retry. Their defaults are those of [example.com/jlq/group.Options].
 	MaxAttempts int
 	RetryDelay  time.Duration
 
@@ -111,9 +114,11 @@ type Options struct {
 	// Logger receives failed requests, crash recovery and alerts. Nil disables logging.
 	Logger *slog.Logger
 
-	lockWait                  time.Duration // how long an append waits for another writer; tests change it
-	maxIdle                   int           // partitions that stay open without a request
-	maxSpoolBytes, countBytes int64         // of all temporary copies; of the discovered files that one request counts
+	// Only tests set the remaining fields.
+	lockWait      time.Duration // how long an append waits for another writer
+	maxIdle       int           // how many partitions stay open while no request uses them
+	maxSpoolBytes int64         // the limit on the total size of temporary copies
+	countBytes    int64         // how many bytes of discovered files one request may read to count their records
 }
 
 // Server is an [http.Handler] for the logs in a directory, or for one log. It is safe for
@@ -131,13 +136,13 @@ type Server struct {
 	counts    tally.Cache
 
 	queries, statuses, waiting quota
-	bodyBytes, commandBytes    quota // separate, so that uploads cannot block acks
+	bodyBytes, commandBytes    quota // memory for appends and for other bodies; separate, so that appends cannot block acks
 	tailPace                   pacer
-	decoders                   chan *zstd.Decoder // the idle ones; each is nil until its first use
+	decoders                   chan *zstd.Decoder // the idle decoders of request bodies; each is nil until its first use
 
 	life       context.Context // ends with errShutdown when Close begins
 	end        context.CancelCauseFunc
-	admit      sync.RWMutex // orders the start of a request with the end of life
+	admit      sync.RWMutex // held for writing to end life, so that no request joins requests afterward
 	requests   sync.WaitGroup
 	background sync.WaitGroup
 	close      func() error

@@ -22,14 +22,15 @@ import (
 	"example.com/jlq/topic"
 )
 
-// spool is the pin of a log whose source is a temporary copy. A lock in catalog.copying guards it.
+// spool keeps a decoded copy of a log in a temporary file while requests read it. Compressed, rotated and
+// framed logs need one. The log's lock in catalog.copying guards it.
 type spool struct {
 	*catalog
 	*os.File
 	log        *openLog
-	last       *discover.File // as far as it is copied
-	bytes      int64          // as counted in catalog.spooled
-	appendable bool
+	last       *discover.File // the log's newest file, with the size up to which it has been copied
+	bytes      int64          // the temporary disk space that this copy counts against the server's limit
+	appendable bool           // new lines of the newest file can be added to the copy without decoding
 }
 
 // openCopy joins the files of l in a temporary one, and decodes that if it is not JSON lines.
@@ -53,7 +54,7 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 		}
 		if f == s.last && err == nil {
 			source, _ := query.FromReader(l.name, io.NewSectionReader(s, 0, s.bytes), nil) // only options can be invalid
-			l.set.before, err = source.Count(c.life, nil)
+			l.set.recordsBeforeLast, err = source.Count(c.life, nil)
 		}
 		err = cmp.Or(err, f.Read(0, s.copy))
 		if errors.Is(err, query.ErrMalformed) {
@@ -159,7 +160,7 @@ func (s *spool) Close() error {
 // followCopy reads the rotated files from the copy, and then follows the last file across rotations.
 func (l *openLog) followCopy(ctx context.Context, q query.Query, limit uint64, emit func(*query.Record) error) (err error) {
 	set := l.set
-	from, before := q.Spans[set.partition].From, set.before
+	from, before := q.Spans[set.partition].From, set.recordsBeforeLast
 	var sent query.Stats
 	if from < before {
 		stored := q

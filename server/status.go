@@ -22,12 +22,12 @@ type logStatus struct {
 	inspect.Overview
 	RecordsPerSecond float64 `json:"records_per_second"`
 	Error            string  `json:"error,omitempty"`
-	Files            int     `json:"files,omitempty"` // of a log that is read through a temporary copy
+	Files            int     `json:"files,omitempty"` // the number of files, if the log is read through a temporary copy
 
-	uncounted   bool
+	uncounted   bool // the number of records is not known yet
 	measured    time.Time
-	stamp       uint64              // of the files that it describes; 0 if it cannot be reused
-	destination *ingest.Destination // nil if the log cannot be opened
+	stamp       uint64              // a checksum of the metadata of the log's files; the status is reused while that is unchanged, unless it is 0
+	destination *ingest.Destination // appends to the log; nil if the log cannot be opened
 }
 
 // MarshalJSON makes an unknown count null.

@@ -7,16 +7,16 @@ import (
 	"example.com/jlq/topic"
 )
 
-// stored describes the records that an append stored.
+// stored is the response that tells a client which records its append has stored.
 type stored struct {
 	Partition  *int     `json:"partition,omitempty"`
 	First      *uint64  `json:"first,omitempty"`
 	Count      uint64   `json:"count"`
-	Repeated   uint64   `json:"repeated,omitempty"` // those of Count that an earlier request had stored
+	Repeated   uint64   `json:"repeated,omitempty"` // how many of Count an earlier request with the same idempotency key had stored
 	Keyless    uint64   `json:"keyless,omitempty"`
 	Partitions []stored `json:"partitions,omitempty"`
-	Runs       []run    `json:"runs,omitempty"`          // nil if the offsets are consecutive
-	Missing    []int    `json:"missing_lines,omitempty"` // of the body, from 1, if only some partitions of a topic failed
+	Runs       []run    `json:"runs,omitempty"`          // the ranges of offsets; nil if all offsets are consecutive
+	Missing    []int    `json:"missing_lines,omitempty"` // the lines of the body, from 1, that a topic failed to store while it stored others
 
 	Skipped  int      `json:"skipped,omitempty"`
 	Wrapped  int      `json:"wrapped,omitempty"`

@@ -22,16 +22,16 @@ import (
 type tail struct {
 	*call
 	*selection
-	cursor    position.Set // nil if the request has none
+	cursor    position.Set // the saved positions at which to start; nil if the request has none
 	entries   bool
-	positions bool // the ID of each event is a position
+	positions bool // the ID of each event is a full cursor, with the log's ID and a check of the record
 	truncate  int
 
-	mu      sync.Mutex // guards the rest and the response
-	pending []byte
+	mu      sync.Mutex // guards the fields below, and writing to the response
+	pending []byte     // events that are not yet written to the client
 	at      tailPosition
-	delayed bool // overdue is running
-	overdue *time.Timer
+	delayed bool        // the overdue timer is running
+	overdue *time.Timer // fires when an event with the current position is due
 	wake    chan struct{}
 }
 

@@ -8,18 +8,19 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// tailPosition is the position after the records that a tail has sent. It computes a check only
-// when the position is needed, so most records are never hashed.
+// tailPosition is the cursor after the records that a live tail has sent. A cursor includes a checksum of the
+// preceding record. That is computed only when the cursor is sent, so most records are never hashed.
 type tailPosition struct {
-	parts []tailPart // by ascending number
-	moved bool       // since the last call of text
+	parts []tailPart // one for each partition, sorted by number
+	moved bool       // the cursor has changed since it was last formatted
 }
 
+// tailPart is the cursor of a live tail in one partition.
 type tailPart struct {
 	number int
 	position.Position
-	last     []byte // the record before the offset, if unhashed is set
-	unhashed bool
+	last     []byte // a copy of the record before Offset; valid only if unhashed is set
+	unhashed bool   // Check has yet to be computed from last
 }
 
 func newTailPosition(at position.Set) tailPosition {

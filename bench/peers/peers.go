@@ -33,23 +33,21 @@ type Getter interface {
 	Get(dst []byte, offset uint64) ([]byte, error)
 }
 
-// Peer is a contestant.
+// Peer is another log implementation that jlq is compared with.
 type Peer struct {
 	Name string
-	// Open opens or creates the log in dir. It is for one goroutine unless
-	// Together is set.
+	// Open opens or creates the log in dir, for use by one goroutine.
 	Open func(dir string, sync bool) (Log, error)
-	// Together opens a log to which so many goroutines append at once, each
-	// record synced before it is acknowledged.
+	// Together opens a log to which the given number of goroutines append concurrently. Each record is synced
+	// before it is acknowledged. Together is nil if the peer is not measured that way.
 	Together func(dir string, goroutines int) (Log, error)
 	// AlwaysSyncs says that the peer cannot be told not to sync.
 	AlwaysSyncs bool
-	// Gathers says that appends which wait at the same time share a sync. The
-	// others have to sync for each, so fewer appends say as much.
+	// Gathers is set if concurrent appends share an fsync. A peer that syncs each append separately is measured
+	// with fewer appends.
 	Gathers bool
-	// Slow says that the peer takes so long to read that it is measured with
-	// fewer records and fewer reads; Slowest, that it takes as long to fill, and
-	// is measured with small logs only.
+	// Slow is set if the peer reads so slowly that it is measured with fewer records and fewer reads. Slowest is
+	// set if it also fills so slowly that it is measured only with small logs.
 	Slow, Slowest bool
 }
 

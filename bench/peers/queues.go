@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/bench"
 )
 
-// PeerQueue is a contestant of the queue workloads.
+// PeerQueue is another queue implementation that jlq is compared with.
 type PeerQueue struct {
 	Name string
 	// Open creates a queue in dir, which syncs each record before Enqueue
@@ -20,7 +20,7 @@ type PeerQueue struct {
 	Open func(dir string, sync bool) (bench.Queue, error)
 	// NeverSyncs says that the peer cannot be told to sync.
 	NeverSyncs bool
-	// Slow says that it is measured with fewer records.
+	// Slow is set if the queue is so slow that it is measured with fewer records.
 	Slow bool
 }
 

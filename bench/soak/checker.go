@@ -6,19 +6,19 @@ import (
 	"example.com/jlq/partition"
 )
 
-// checker is what one follower knows: which record comes next. It belongs to
-// one goroutine at a time.
+// checker verifies that one follower of the log receives every record once and in order. It is not safe for
+// concurrent use.
 type checker struct {
 	seed uint64
 	position
-	life int // of the last record
+	life int // which run of the writer process wrote the last record, counted from 1
 }
 
-// position is how far a follower has come.
+// position is how far a follower has read the log.
 type position struct {
-	Next      uint64 // the record that is to come
-	Overtaken uint64 // records that retention dropped before they were read
-	Jumps     int    // times that this happened
+	Next      uint64 // the offset of the next record to read
+	Overtaken uint64 // the number of records that retention dropped before they were read
+	Jumps     int    // how many times the follower had to skip such records
 }
 
 // see takes in the next record. Under the offset n lies record n, so that one

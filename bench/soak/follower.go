@@ -10,14 +10,17 @@ import (
 	"example.com/jlq/partition"
 )
 
-// follower reads everything, once.
+// follower reads every record of the log once, and checks it.
 type follower struct {
 	number int
 	log    *partition.Partition
-	stall  uint64 // it rests before this record until it is overtaken,
-	by     uint64 // by so many records: the segment that it is in it could read to its end
+	// To test being overtaken by retention, the follower pauses at offset stallAt until the log starts stallBy
+	// records later. That distance must exceed a segment, because a reader can finish a dropped segment that it
+	// has open. If stallAt is 0, the follower never pauses.
+	stallAt uint64
+	stallBy uint64
 
-	mu sync.Mutex // orders checker between the one who reads and the one who says how far
+	mu sync.Mutex // guards checker, which one goroutine advances and another reports
 	checker
 }
 
@@ -33,7 +36,7 @@ func (r *role) follow() error {
 	}
 	f := newFollower(r, p, followers-1)
 	if r.KeepBytes > 0 {
-		f.stall, f.by = r.Records/3, uint64(2*r.SegmentBytes/50)
+		f.stallAt, f.stallBy = r.Records/3, uint64(2*r.SegmentBytes/50)
 	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
@@ -74,7 +77,7 @@ func (f *follower) pass(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if f.Next == f.stall {
+		if f.Next == f.stallAt {
 			f.rest(ctx)
 		}
 	}
@@ -87,7 +90,7 @@ func (f *follower) rest(ctx context.Context) {
 	last, still := uint64(0), 0
 	for still < 200 && ctx.Err() == nil {
 		start, next := f.log.Bounds()
-		if start > f.Next+f.by {
+		if start > f.Next+f.stallBy {
 			return
 		}
 		still++

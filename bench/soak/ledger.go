@@ -10,18 +10,18 @@ import (
 // own.
 const followers = 3
 
-// ledger is the account of what processes said. It is told of everything in
-// the order in which one process said it.
+// ledger checks the reports of the writer and follower processes against each other. The reports of one
+// process arrive in order, but those of different processes may not.
 type ledger struct {
-	acked uint64 // records below were acknowledged
-	start uint64 // the log began here when it was last opened
-	end   uint64 // all that is to be written; known once ended
+	acked uint64 // every record below this offset was acknowledged
+	start uint64 // the first offset of the log when a writer last opened it
+	end   uint64 // the final end offset of the log; valid once ended is set
 	ended bool
-	lives []uint64 // where the records of each life begin; the first has number 1
+	lives []uint64 // the first offset of each run of the writer process, which is killed and restarted
 	at    [followers]position
 
-	// spawned is at as it was when the writer was started. A follower in another process can report
-	// that writer's records before its own report of the open arrives.
+	// spawned is a copy of at from when the current writer process was started. A follower in another process can
+	// report that writer's records before the writer's report of opening the log arrives.
 	spawned *[followers]position
 }
 

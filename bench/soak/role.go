@@ -18,12 +18,12 @@ import (
 // being the parent.
 const roleEnv = "JLQ_SOAK_ROLE"
 
-// role is what a child does.
+// role tells a child process of the soak test what to do.
 type role struct {
 	config
-	Name string // writer, follower or random
-	Life int    // of a writer, from 1
-	At   [followers]position
+	Name string              // "writer", "follower" or "random"
+	Life int                 // which run of the writer process this is, counted from 1
+	At   [followers]position // where each follower resumes
 }
 
 // How long followers go without saying where they are.

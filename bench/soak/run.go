@@ -16,7 +16,8 @@ const (
 	patience    = time.Minute
 )
 
-// run is the parent: it starts the others, kills the writer, and judges.
+// run is the parent process of the soak test. It starts the child processes, kills and restarts the writer,
+// and checks their reports.
 type run struct {
 	config
 	ledger   ledger
@@ -28,7 +29,7 @@ type run struct {
 
 	writer    *proc
 	others    []*proc
-	finishing bool // all was read, and the children were told to end
+	finishing bool // every record has been read, and the children were told to exit
 	killAt    uint64
 }
 

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// sample is what one process had at one moment.
+// sample is the resources that one process used at one moment.
 type sample struct {
-	anon  int64 // bytes of memory that are its own
-	all   int64 // with the pages of files that it has mapped
-	files int   // descriptors
+	anon  int64 // resident anonymous memory, in bytes
+	all   int64 // all resident memory, including mapped files, in bytes
+	files int   // the number of open file descriptors
 }
 
 // trace is the samples of one process, in order.

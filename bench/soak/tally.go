@@ -8,19 +8,21 @@ import (
 	"time"
 )
 
-// tally is the figures of a run.
+// tally holds the statistics of a soak test, in which the writer process is killed and restarted.
 type tally struct {
-	took, read time.Duration // until all had ended; until the last record was read by all
-	busy, life time.Duration // spent in appends by the lives before, by this one
-	kills      int
-	recovered  int             // openings that had something to mend
-	opens      []time.Duration // of the lives but the first
-	create     time.Duration
-	reads      uint64 // by the random reader
-	gone       uint64 // of these, records that were dropped meanwhile
-	start      uint64 // of the log in the end
+	took      time.Duration // until all processes had exited
+	read      time.Duration // until every follower had read the last record
+	busy      time.Duration // the time that earlier writer processes spent in appends
+	life      time.Duration // the time that the current one has spent in appends
+	kills     int
+	recovered int             // how many times opening the log required recovery
+	opens     []time.Duration // how long each restarted writer took to open the log
+	create    time.Duration
+	reads     uint64 // the number of reads at random offsets
+	gone      uint64 // how many of those found that retention had dropped the record
+	start     uint64 // the first offset of the log at the end of the test
 
-	seen    map[string]bool // segments, by name; true while it is there
+	seen    map[string]bool // every segment that has existed, by file name; true if it still does
 	maxDisk int64
 	disk    int64
 }

@@ -53,11 +53,11 @@ func (c *appendCommand) printAcks(ids []topic.ID) (err error) {
 	return c.out.Flush()
 }
 
-// poisonWarnings is a log handler that remembers reports of a poisoned writer. An
-// idle writer logs its failure immediately, and the next append returns it again.
+// poisonWarnings is a log handler that remembers the reports of a writer that has failed permanently. An idle
+// writer logs its failure immediately, and the next append returns it again, so it would be printed twice.
 type poisonWarnings struct {
 	slog.Handler
-	printed sync.Map // set of lines
+	printed sync.Map // the lines of those reports that have been printed, as keys
 }
 
 func (h *poisonWarnings) Handle(ctx context.Context, r slog.Record) error {

@@ -18,7 +18,7 @@ type bucketFlags struct {
 	instanceRole bool
 	timeout      ageFlag
 	headers      []string
-	objectLock   ageFlag // only mirror has this flag
+	objectLock   ageFlag // how long uploads are protected from deletion; only mirror has this flag
 	connected    []*bucket.Bucket
 }
 

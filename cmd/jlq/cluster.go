@@ -31,7 +31,7 @@ type clusterFlags struct {
 	opts           cluster.Options
 	timeout, lease ageFlag
 	connected      []*cluster.Cluster
-	args           []string // the command line, which may contain credentials
+	args           []string // the command line, kept so that the credentials in its URLs can be removed from messages
 }
 
 // add defines the flags. Passwords and tokens have none, because other users can see arguments.

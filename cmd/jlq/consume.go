@@ -77,9 +77,10 @@ Dead letters are reported on stderr. The exit code is 4 if --jq, --where or -F f
 a record; dead letters from --exec leave it 0. If retention removed records before the
 group consumed them, consume reports them, continues, and exits with code 2.`
 
+// consumeCommand holds the flags and the state of 'jlq consume'.
 type consumeCommand struct {
 	*app
-	loc                  store.Location // of path
+	loc                  store.Location // path, resolved to its kind of storage
 	path, group          string
 	opts                 group.Options
 	read                 readFlags
@@ -95,14 +96,14 @@ type consumeCommand struct {
 	parallel             int
 	onMismatch           choice
 
-	command *shell.Runner   // nil without --exec
-	printer *render.Printer // nil with --exec
+	command *shell.Runner   // runs --exec; nil without that flag
+	printer *render.Printer // prints the records; nil with --exec
 	events  *render.Events  // shows the progress of --where; nil with -f
-	runner  *jq.Runner      // nil without --jq
-	watch   *filter.Watch   // nil without --where and --level
+	runner  *jq.Runner      // runs --jq; nil without that flag
+	watch   *filter.Watch   // applies --where and --level; nil without those flags
 	member  *group.Member
-	idle    *idle.Timer // nil without a timeout
-	invalid uint64      // records on which --where, --jq or -F failed
+	idle    *idle.Timer // ends the run after --timeout or --idle-timeout; nil without those flags
+	invalid uint64      // the number of records on which --where, --jq or -F failed
 	code    int         // exit code of the partition errors reported so far
 }
 

@@ -139,10 +139,10 @@ func brokenPipe(err error) bool {
 
 // complain reports an error and its hint, unless it is quiet or was just reported.
 func (a *app) complain(err error) {
-	if err == nil || quiet(err) || errors.Is(err, a.told) {
+	if err == nil || quiet(err) || errors.Is(err, a.lastReported) {
 		return
 	}
-	a.told = err
+	a.lastReported = err
 	a.report("%s", a.ui.Applicable(err.Error()))
 	if usage, ok := errors.AsType[*usageError](err); ok {
 		a.hint(usage.hint)

@@ -111,11 +111,11 @@ func parseMode(command, text string) (fs.FileMode, error) {
 	return fs.FileMode(mode), nil
 }
 
-// parsedFlag is a flag whose value is stored by a function.
+// parsedFlag is a flag whose argument is parsed and stored by the function set.
 type parsedFlag struct {
 	typ    string
-	text   string   // the default, and then the last argument
-	offers []string // for completion
+	text   string   // the last argument given, or else the default
+	offers []string // the values that shell completion suggests
 	set    func(string) error
 }
 
@@ -136,7 +136,7 @@ const minWatch = 10 * time.Millisecond
 // watchFlags are the flags of commands that repeat at an interval.
 type watchFlags struct {
 	interval time.Duration // 0 means run once
-	count    int           // 0 means no limit
+	count    int           // the number of repetitions; 0 means no limit
 }
 
 func (f *watchFlags) add(cmd *cobra.Command, usage string) {

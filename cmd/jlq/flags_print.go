@@ -31,7 +31,7 @@ type printFlags struct {
 	pager  string
 	limit  countFlag
 
-	// Only some of the commands register these.
+	// The remaining flags exist in only some of these commands. In the others they stay zero.
 	context          contextFlags
 	cursorFile       string
 	step             uint64

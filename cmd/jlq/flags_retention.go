@@ -47,10 +47,10 @@ func settingNames() (names []string) {
 	return names
 }
 
-// settingFlags are the flags of the settings that can be stored.
+// settingFlags are the flags of the settings that 'jlq config' can store, such as --keep-bytes.
 type settingFlags struct {
 	values settings.Values
-	given  partition.Setting // includes the flags that are 0 or false
+	given  partition.Setting // the set of flags that were given, even as 0 or false
 }
 
 func (f *settingFlags) add(cmd *cobra.Command, which partition.Setting) {
@@ -115,7 +115,7 @@ type beforeFlags struct {
 	text  string
 	field fieldFlag
 	scan  bool
-	bound query.Bound // set by parse
+	bound query.Bound // the offset or time of --before, once text has been parsed
 }
 
 func (f *beforeFlags) add(cmd *cobra.Command, usage string) {

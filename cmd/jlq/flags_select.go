@@ -27,11 +27,11 @@ const offsetsHelp = "for example 100:200, -10 or @-1h (see 'jlq help offsets')"
 // readFlags are the flags of every command that reads records.
 type readFlags struct {
 	max   sizeFlag
-	onBad choice // registered by addOnBad
-	input choice // registered by addInput
+	onBad choice // --on-bad; empty in commands without that flag
+	input choice // --input; empty in commands without that flag
 
-	keepPrefixes bool                       // see query.Options
-	counting     func(position, size int64) // likewise; nil means a progress bar
+	keepPrefixes bool                       // keep the Compose or CRI prefix of each line, so that a text search covers it
+	counting     func(position, size int64) // reports progress while a file's lines are counted; nil selects a progress bar
 }
 
 // addInput registers --input, for a command that reads other programs' logs.
@@ -86,10 +86,10 @@ type selectFlags struct {
 	offsets      rangeFlag
 	since, until momentFlag
 	field        fieldFlag
-	slack        reader.TimeRange // only Slack, SlackTime and Scan
-	where        whereFlag        // registered by the command, since filter takes it as an argument
+	slack        reader.TimeRange // --slack and --scan; only the fields Slack, SlackTime and Scan are set
+	where        whereFlag        // --where and --level, or the EXPR argument of 'jlq filter'
 
-	latest, related        string // registered by addValueFlags
+	latest, related        string // the fields that --latest and --related name, or ""
 	explain, noSearchIndex bool
 	recursive              bool
 }
@@ -213,7 +213,7 @@ func (f whereFlag) compile(cmd *cobra.Command) (*query.Filter, error) {
 	return compiled, err
 }
 
-// momentFlag is a TIME. The @ of the offset syntax is optional.
+// momentFlag is a flag that takes a time, such as --since. A leading @ is optional.
 type momentFlag struct {
 	text string
 	time time.Time // zero if the flag is not set

@@ -39,6 +39,7 @@ text after a tab, so it accepts the output of --offsets and --ids.
 
 LOG may also be a compressed file or stdin; see 'jlq help input'.`
 
+// getCommand holds the flags and the state of 'jlq get'.
 type getCommand struct {
 	*app
 	readFlags
@@ -53,10 +54,10 @@ type getCommand struct {
 	policy  query.BadPolicy
 	events  *render.Events
 	printer *render.Printer
-	runner  *jq.Runner // nil without --jq
+	runner  *jq.Runner // runs --jq; nil without that flag
 	buf     []byte
 	code    int  // the exit code so far
-	halted  bool // the jq program ended the command
+	halted  bool // the jq program or a failure of the output has ended the command
 }
 
 func (a *app) getCmd() *cobra.Command {

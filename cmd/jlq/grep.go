@@ -113,7 +113,7 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		logs, c.names, c.recursive = found.Paths, true, false
 	}
 	c.names = (c.names || len(logs) > 1) && !c.noNames
-	if (c.quiet || c.with || c.without) && c.limit != 0 {
+	if (c.quiet || c.filesWithMatches || c.filesWithoutMatch) && c.limit != 0 {
 		c.limit = 1
 	}
 
@@ -160,7 +160,9 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 }
 
 // summary reports whether grep prints one line, or none, for each log.
-func (c *grepCommand) summary() bool { return c.count || c.quiet || c.with || c.without }
+func (c *grepCommand) summary() bool {
+	return c.count || c.quiet || c.filesWithMatches || c.filesWithoutMatch
+}
 
 // search searches logs as one and returns the number of matches.
 func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.Grep) (matches uint64, err error) {
@@ -224,8 +226,8 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 
 // printSummary prints the output of -l, -L or -c for one log.
 func (c *grepCommand) printSummary(style *render.Grep, matches uint64) error {
-	switch list := c.with || c.without; {
-	case c.quiet, list && c.with != (matches > 0):
+	switch list := c.filesWithMatches || c.filesWithoutMatch; {
+	case c.quiet, list && c.filesWithMatches != (matches > 0):
 		return nil
 	case list:
 		return c.out.WriteLine(style.AppendPath(nil, ""), "\n")
@@ -235,14 +237,16 @@ func (c *grepCommand) printSummary(style *render.Grep, matches uint64) error {
 	return c.out.WriteText(ui.Int(matches))
 }
 
+// grepCommand holds the flags of 'jlq grep'.
 type grepCommand struct {
 	*app
 	printFlags
-	options                          query.GrepOptions
-	patterns                         []string
-	count, quiet, with, without      bool // -c, -q, -l, -L
-	only, names, noNames, lineNumber bool
-	noMessages, lineBuffered         bool
+	options                             query.GrepOptions
+	patterns                            []string
+	count, quiet                        bool
+	filesWithMatches, filesWithoutMatch bool
+	only, names, noNames, lineNumber    bool
+	noMessages, lineBuffered            bool
 }
 
 // otherGrepFlags are hidden flags of grep and ripgrep. Those with a hint are
@@ -276,8 +280,8 @@ func (c *grepCommand) addFlags(cmd *cobra.Command) {
 	flags.BoolVar(&c.options.Decoded, "decoded", false, `match the text with its JSON escapes, such as \u00e9, decoded`)
 	flags.BoolVarP(&c.options.Invert, "invert-match", "v", false, "select the records that do not match")
 	flags.BoolVarP(&c.count, "count", "c", false, "print the number of selected records")
-	flags.BoolVarP(&c.with, "files-with-matches", "l", false, "print the paths of the LOGs that have a match")
-	flags.BoolVarP(&c.without, "files-without-match", "L", false, "print the paths of the LOGs that have no match")
+	flags.BoolVarP(&c.filesWithMatches, "files-with-matches", "l", false, "print the paths of the LOGs that have a match")
+	flags.BoolVarP(&c.filesWithoutMatch, "files-without-match", "L", false, "print the paths of the LOGs that have no match")
 	flags.BoolVarP(&c.quiet, "quiet", "q", false, "print nothing and exit at the first match")
 	flags.BoolVarP(&c.noMessages, "no-messages", "s", false, "do not report missing or unreadable LOGs; the exit code is still 2")
 	flags.BoolVar(&c.lineBuffered, "line-buffered", false, "print matches as they are found (always on when reading a pipe)")

@@ -96,18 +96,20 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 
 // app is one run of the program.
 type app struct {
-	stdin io.Reader
-	out   *ui.Output  // stdout, buffered
-	ui    *ui.Console // stderr: messages and progress bars
-	told  error       // the last error reported
+	stdin        io.Reader
+	out          *ui.Output  // stdout, buffered
+	ui           *ui.Console // stderr: messages and progress bars
+	lastReported error
 
-	args     []string // the command line, as rewriteArgs returns it
+	args     []string // the command line, after shorthands such as 'head -5' have been expanded
 	shutdown shutdown
 	cluster  clusterFlags
 	buckets  bucketFlags
 
-	fromEnv        []string                                 // the environment variables that set flags
-	variablesApply map[*pflag.Flag]func(args []string) bool // see readVariablesIf
+	fromEnv []string // the environment variables that set flags
+	// variablesApply has a test for each flag that only some invocations accept. The flag's environment variables
+	// are ignored unless the test returns true for the arguments.
+	variablesApply map[*pflag.Flag]func(args []string) bool
 }
 
 func newApp(stdin io.Reader, stdout, stderr io.Writer) *app {

@@ -27,8 +27,8 @@ import (
 type source struct {
 	*query.Source
 	path     string          // names the source in messages
-	names    []string        // of each LOG
-	opened   []*query.Source // each LOG, and then any temporary copy
+	names    []string        // the name of each LOG argument in messages
+	opened   []*query.Source // what must be closed: the source of each LOG argument, and then any temporary copy
 	pipes    []*pipeInput
 	inputs   []query.Input
 	counting []*ui.Counting

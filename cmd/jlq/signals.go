@@ -34,17 +34,18 @@ const (
 	forcedExit = 2 * time.Second
 )
 
-// shutdown is the state of the handling of SIGINT, SIGTERM and SIGHUP.
+// shutdown is the state of the handling of SIGINT, SIGTERM and SIGHUP. If a signal arrives while a pipe is
+// being read, the command first drains the pipe: it keeps reading until the writer closes it.
 type shutdown struct {
-	drain   time.Duration
+	drain   time.Duration   // the longest time to keep reading
 	stopped <-chan struct{} // closed when the command must stop
-	first   chan os.Signal  // holds the first signal until poll takes it
+	first   chan os.Signal  // holds the first signal until it is stored in received
 	arrived chan struct{}   // closed after the first signal
 
 	mu       sync.Mutex
-	pipes    []*pipeInput // those that are open
+	pipes    []*pipeInput // the open pipes
 	received error        // the first signal, or nil
-	draining bool         // it arrived while a pipe was being read
+	draining bool         // the first signal arrived while a pipe was being read
 }
 
 // addDrain registers --drain, for a command that can read a pipe.
@@ -173,8 +174,8 @@ func (s *shutdown) interrupted() error {
 	return nil
 }
 
-// pipeInput is stdin or a FIFO that is drained after a signal. Read and Close may be
-// called concurrently.
+// pipeInput is stdin or a FIFO. After a signal it is drained, which means read until its writer closes it.
+// Read and Close may be called concurrently.
 type pipeInput struct {
 	*app
 	name string
@@ -186,8 +187,8 @@ type pipeInput struct {
 
 	ended   atomic.Pointer[time.Time]
 	midLine atomic.Bool
-	file    *os.File // once it is open; guarded by shutdown.mu
-	closed  bool     // likewise
+	file    *os.File // nil until the pipe is open, and after Close; guarded by shutdown.mu
+	closed  bool     // guarded by shutdown.mu
 }
 
 // openPipe returns a reader for path, or for stdin if path is "-". It returns nil unless

@@ -74,14 +74,15 @@ the command line, and JLQ_SIGNING_KEY does not apply.
 
 The exit code is 1 if there is nothing to drop, and 6 if a writer holds the lock.`
 
+// trimCommand holds the flags and the state of 'jlq trim'.
 type trimCommand struct {
 	*app
 	readFlags
 	keep    settingFlags
 	before  beforeFlags
 	key     signingKeyFlag
-	stored  bool // the limits come from jlq-config.json
-	expired bool // no limit is set for a log in object storage
+	stored  bool // no flag sets a limit, so the limits come from jlq-config.json
+	expired bool // no flag sets a limit for a log in object storage, so the objects that have expired are dropped
 	execute bool
 	force   bool
 	json    bool

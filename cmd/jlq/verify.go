@@ -134,7 +134,7 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 	var read partition.Verified
 	var problems, notes int
 	var absent, edited partition.Problem // the first problems that may deserve a hint
-	bare, advice := private.Of(p.Log()).Place().Bare, ""
+	plainFile, advice := private.Of(p.Log()).Place().Bare, ""
 	for found, err := range p.VerifyCount(ctx, &read) {
 		if err == nil {
 			err = c.show(found)
@@ -148,13 +148,13 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 		}
 		problems++
 		// There can be millions of these, so the summary gives their advice once.
-		if advice == "" && (found.Kind == partition.KindNUL || found.Kind == partition.KindRecord && !bare) {
+		if advice == "" && (found.Kind == partition.KindNUL || found.Kind == partition.KindRecord && !plainFile) {
 			advice = "; run 'jlq repair " + human.ShellPath(path) + "' to preview a repair"
 		}
 		if absent.Kind == "" && found.Kind == partition.KindSegment {
 			absent = found
 		}
-		if edited.Kind == "" && found.Position == 0 && found.Records > 0 && !bare && found.Kind != partition.KindObject {
+		if edited.Kind == "" && found.Position == 0 && found.Records > 0 && !plainFile && found.Kind != partition.KindObject {
 			edited = found
 		}
 	}

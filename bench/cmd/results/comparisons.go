@@ -7,7 +7,7 @@ import (
 
 // step is one run of a benchmark binary.
 type step struct {
-	peers     bool   // runs in bench/peers
+	peers     bool   // the benchmark is in the module bench/peers, instead of in bench
 	bench     string // the value of -test.bench, without "Benchmark"
 	benchtime string
 }
@@ -48,13 +48,14 @@ var roundSteps = []step{
 	{false, "(FetchAck|QueueDurable|ConsumePipe)$", "3x"},
 }
 
-// comparison is a row of the table and a bar of the chart.
+// comparison is one workload on which jlq is compared with another program. It becomes a row of the results
+// table and a bar of the chart.
 type comparison struct {
 	work, against string
-	bench         string // the parent of both benchmarks; "*" stands for each shape
-	own, peer     string
+	bench         string // the name of the parent benchmark; a "*" is replaced by each shape of record
+	own, peer     string // the names of the sub-benchmarks for jlq and for the other program
 	unit          string
-	target        float64 // the highest acceptable ratio, or 0
+	target        float64 // the highest acceptable ratio of jlq's time to the other's; 0 if there is no target
 }
 
 // shapes are the shapes of record. Targets and the chart refer to the first.

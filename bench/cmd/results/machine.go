@@ -12,11 +12,11 @@ import (
 	"strings"
 )
 
-// machine describes where the figures come from. Unknown fields are empty.
+// machine describes the computer and the software on which the benchmarks ran. Unknown fields are empty.
 type machine struct {
 	cpu, kernel, fileSystem, build string
 	cores                          int
-	peers                          []string // names and versions
+	peers                          []string // the name and version of each program that jlq is compared with
 }
 
 func describe(ctx context.Context, root, dir string) machine {

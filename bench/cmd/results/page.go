@@ -13,14 +13,14 @@ import (
 // The page and its chart are written to one directory.
 const pageFile, chartFile = "RESULTS.md", "results.svg"
 
-// page is a completed run.
+// page holds what the results page shows of a completed benchmark run.
 type page struct {
 	config  config
 	machine machine
 	start   time.Time
 	samples *samples
 
-	separate string // the sections that this program does not measure
+	separate string // the sections of the published page that this program does not measure, and copies unchanged
 }
 
 // separateRuns returns the end of the published page in root, which is edited by hand.

@@ -20,9 +20,9 @@ const (
 	stopped   = "stopped" // present if the time is a lower bound
 )
 
-// key names a figure: that of a benchmark in one of the units it reports.
+// key identifies a measurement by its benchmark and one of the units that the benchmark reports.
 type key struct {
-	bench, unit string // "Scan/jlq", "ns/rec"
+	bench, unit string // such as "Scan/jlq" and "ns/rec"
 }
 
 // samples holds one figure of each kind for each round.

@@ -15,13 +15,13 @@ import (
 	"example.com/jlq/query"
 )
 
-// field is a value that the user has pointed at.
+// field is a value within a record that the user has selected, for example to filter by it.
 type field struct {
-	path     string // as in a filter; "" for the whole record
-	anyPath  string // with [] for each index
+	path     string // its path in filter syntax, such as .items[0].id; "" for the whole record
+	anyPath  string // path with [] in place of each array index, such as .items[].id
 	value    []byte
 	text     bool // value is a line that is not JSON
-	shadowed bool // a later member has the same key
+	shadowed bool // its object repeats the key later, so filters cannot see this value
 }
 
 const (
@@ -82,8 +82,8 @@ func (m *Model) showRelated(f field) error {
 
 // looselyEqual returns a condition for the value, in which 7 equals "7".
 func (f field) looselyEqual() string {
-	if bare := filter.Unquoted(f.value); bare[0] != '"' && !isContainer(bare) {
-		return fmt.Sprintf(`%s in [%s, "%[2]s"]`, f.anyPath, bare)
+	if unquoted := filter.Unquoted(f.value); unquoted[0] != '"' && !isContainer(unquoted) {
+		return fmt.Sprintf(`%s in [%s, "%[2]s"]`, f.anyPath, unquoted)
 	}
 	return f.anyPath + " == " + f.literal()
 }

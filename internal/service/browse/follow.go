@@ -9,15 +9,15 @@ import (
 	"example.com/jlq/reader"
 )
 
-// follower is the state of following.
+// follower is the state of following a log, in which new records appear as they are appended.
 type follower struct {
-	on      bool // the user has asked for it
+	on      bool // the user has turned following on
 	atEnd   bool // the last record stays selected; otherwise following is paused
-	watched int  // the number of logs that jobWatch covers
+	watched int  // the number of logs that the background task watches for changes
 
-	pausedAt  paging.Place // the end when following was paused
-	countedTo paging.Place
-	arrived   uint64 // the selected records between those places
+	pausedAt  paging.Place // the end of the logs when following was paused
+	countedTo paging.Place // how far the records after pausedAt have been counted
+	arrived   uint64       // the number of records between pausedAt and countedTo that match the filter
 }
 
 // live reports whether new records appear without a key.

@@ -11,26 +11,27 @@ import (
 	"example.com/jlq/internal/service/ui"
 )
 
-// rowFormat lays out rows: a gutter with the offset, any columns, and the record in the log format.
-// A table has only the first two.
+// rowFormat lays out the rows of the record list. A row has a gutter with the offset, then any columns, and
+// then the record in the log format. In a table, the log format is left out.
 type rowFormat struct {
 	log     *recordfmt.Layout
 	columns []column
-	fields  *filter.Fields // of the columns
+	fields  *filter.Fields // extracts the values of the columns from a record
 	table   bool
 	wrap    bool
-	left    int // the cells that are scrolled out of view
+	left    int // how many screen cells the rows are scrolled sideways
 
 	sampled        int  // the number of records from which the format was chosen
 	fixed          bool // the user has chosen the columns
-	timed, leveled bool // some record had a time, or a level
+	timed, leveled bool // some record so far had a time; some record had a level
 
-	nameWidth, sourceWidth int // of the two parts of the gutter
+	nameWidth, sourceWidth int // the screen cells of the gutter for the offset or ID, and for the record's origin
 }
 
+// column shows one field of each record in the list. Widths are in screen cells.
 type column struct {
 	field  string
-	widest int // of its values so far
+	widest int // the width of the widest value or heading so far
 	width  int
 }
 

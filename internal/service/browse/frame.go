@@ -13,7 +13,7 @@ import (
 // Frame is the content of the screen.
 type Frame struct {
 	Lines            []Line
-	CursorX, CursorY int // of a prompt, or -1
+	CursorX, CursorY int // the screen cell of the text cursor; both are -1 unless a prompt is open
 }
 
 // Frame returns what the screen must show. Each line has the width of the screen.

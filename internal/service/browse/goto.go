@@ -13,12 +13,13 @@ import (
 	"example.com/jlq/reader"
 )
 
-// goal is a jump, a search or an edit. It starts with the next snapshot, so that it covers the newest records.
+// goal is a jump, search or edit that the user has asked for. It waits for the next snapshot of the logs, so
+// that it covers the newest records.
 type goal struct {
-	start     func() // must clear the goal, at once or in the update of jobSeek
-	needs     need
-	relative  bool // it starts from the selected row
-	refreshed bool // a snapshot was taken for it
+	start     func() // begins the work; it must set Model.goal to nil, at once or when its task ends
+	needs     need   // how much of any streamed input must have arrived first
+	relative  bool   // the goal starts from the selected row
+	refreshed bool   // a snapshot has been taken since the goal was set
 }
 
 // need is how much of the streams a goal must wait for.

@@ -38,12 +38,13 @@ const maxSamples = 500
 // histogram counts records by time and level, as a [query.Aggregator]. Unlike [query.Source.CountBy], it
 // needs no width for its buckets, and so no earlier pass to find the range of the times.
 type histogram struct {
-	total       bandCounts           // includes the records without a time
-	buckets     map[int64]bandCounts // by milliseconds since 1970, shifted right
+	total       bandCounts           // the counts of all records, including those without a time
+	buckets     map[int64]bandCounts // the key is a time in Unix milliseconds, shifted right by shift bits
 	shift       int
-	first, last int64 // milliseconds; valid if there are buckets
+	first, last int64 // the earliest and latest time in Unix milliseconds; valid if there are buckets
 
-	// The scan also finds the fields for completion, in the first record of each sequence of keys.
+	// The scan also collects field paths for the completion in the filter prompt. It samples the first record with
+	// each distinct sequence of keys.
 	fields  fieldSet
 	samples int
 
@@ -146,11 +147,11 @@ func (h *histogram) cells(width int) []bandCounts {
 	return cells
 }
 
-// survey is the histogram of the selection.
+// survey is the histogram of the records that match the filter. It is computed in the background.
 type survey struct {
 	*histogram              // nil until the first scan ends
-	end        paging.Place // of the counted records
-	asked      bool         // the user wants it, even of a large remote log
+	end        paging.Place // how far the logs have been counted
+	asked      bool         // the user has requested the histogram, so it is computed even for a large remote log
 }
 
 // maxRemoteSurvey is the number of records above which a remote log is surveyed only on request,

@@ -13,9 +13,9 @@ import (
 
 // item is a member of an object or an element of an array.
 type item struct {
-	key   []byte // with its quotes; nil in an array
+	key   []byte // the member's key, with its quotes; nil in an array
 	value []byte
-	end   int // in the list, after any comma
+	end   int // where the next item starts, in the text between the brackets
 }
 
 func isContainer(value []byte) bool { return value[0] == '{' || value[0] == '[' }

@@ -9,8 +9,8 @@ import (
 
 // placedRow is a row on the screen.
 type placedRow struct {
-	index int // in the window
-	top   int // its first line within the list; negative if that is out of view
+	index int // the row's index among the loaded rows
+	top   int // the line of the list at which the row starts; negative if its start is scrolled out of view
 	lines []Line
 }
 

@@ -20,30 +20,31 @@ type logSet struct {
 	config  *Config
 	notices *noticeLog
 	changed func() // called when a temporary copy has grown or is complete
-	onPanic func() // deferred by each goroutine
+	onPanic func() // each goroutine defers it, so that the terminal is restored after a panic
 
-	decoders chan struct{} // limits the files that are decoded at once, and so the memory
-	spooled  atomic.Int64  // bytes
+	decoders chan struct{} // a semaphore that limits how many files are decoded at once, to bound memory
+	spooled  atomic.Int64  // the total size of the temporary copies, in bytes
 
-	countedBytes, countedSize atomic.Int64 // of the file whose lines are being counted
+	countedBytes, countedSize atomic.Int64 // the progress and size of the file whose lines are being counted
 
 	mu   sync.Mutex
 	open map[*member]bool
 }
 
-// member is one open LOG.
+// member is one open log of the viewer. A stream, such as a pipe or a compressed file, is read through a
+// temporary copy.
 type member struct {
 	path    string
-	source  *query.Source  // with random access
-	closers []func() error // run last first
+	source  *query.Source  // the log or its temporary copy, which both allow random access
+	closers []func() error // called in reverse order to close the member
 
-	// These describe the temporary copy of a stream.
+	// The remaining fields describe the temporary copy, and apply only if copied is set.
 	copied  bool
-	endless bool                  // it reads a pipe or follows a file
+	endless bool                  // the copy reads a pipe or follows a file, so it may never be complete
 	frozen  bool                  // the file can grow, but the copy does not follow it
-	stamp   vfs.Stamp             // of the file, before it was copied
+	stamp   vfs.Stamp             // the state of the file before it was copied, to detect later changes
 	stop    func(cause error)     // ends the copy early
-	outcome atomic.Pointer[error] // nil until the copy has ended
+	outcome atomic.Pointer[error] // the error, or nil error, with which the copy ended; a nil pointer until then
 }
 
 func newLogSet(ctx context.Context, c *Config, notices *noticeLog, changed, onPanic func()) *logSet {

@@ -24,23 +24,23 @@ import (
 // Config describes what a viewer shows.
 type Config struct {
 	Logs []string
-	// Open opens one of Logs, and again if it is replaced. It may be called on any goroutine.
-	// counting is for query.Options.
+	// Open opens one of Logs. It is called again if the log is replaced, and may be called on any goroutine. It
+	// must pass counting on as query.Options.Counting, which reports progress while lines are counted.
 	Open func(path string, counting func(position, size int64)) (_ *query.Source, close func() error, _ error)
 	// Edit shows a record in the user's editor. Its offset may be unknown.
 	Edit func(ctx context.Context, in query.Input, offset uint64, position int64) error
 
-	Query      query.Query // Range, Times, Order, Latest, Related and NoSearchIndex apply
-	Where      string      // the first filter, as an expression; Query.Related belongs to it
-	Range      string      // the text of Query.Range, or ""
+	Query      query.Query // only its Range, Times, Order, Latest, Related and NoSearchIndex are used
+	Where      string      // the initial filter expression; changing the filter also discards Query.Related
+	Range      string      // Query.Range as the user wrote it, or ""
 	Flags      []string    // the arguments that give 'jlq cat' the same input and Query, apart from Range and Related
-	Start      string      // a position, as [CheckPosition] accepts it; "" is the end
-	Columns    []string    // fields
+	Start      string      // the record to show first: an offset, record ID, @TIME or percentage; "" is the end
+	Columns    []string    // the fields to show as columns
 	Follow     bool
 	Zone       *time.Location
-	SpoolLimit int64 // of all temporary copies, in bytes
+	SpoolLimit int64 // the limit on the total size of the temporary copies of streams, in bytes
 
-	Console *ui.Console // the model takes its messages until Close
+	Console *ui.Console // the viewer shows this console's messages itself until it is closed
 }
 
 // Host is the terminal, as far as a model acts on it.
@@ -53,33 +53,33 @@ type Host interface {
 
 // Model is the state of a viewer. It is not safe for concurrent use.
 type Model struct {
-	Host Host // must be set before the first key
+	Host Host // the terminal; it must be set before the first key is handled
 
 	config        Config
 	width, height int
 	quit          bool
-	err           error // the reason to quit, if any
+	err           error // the failure that made the viewer quit, if any
 
 	ctx     context.Context
 	cancel  context.CancelFunc
 	updates chan Update
-	running *sync.WaitGroup // the tasks that may use the logs of snap
+	running *sync.WaitGroup // the background tasks that may still use the logs of snap
 	tasks   [jobs]*task
-	halted  [jobs]bool // the job was canceled or has failed, so plan must not start it
+	halted  [jobs]bool // whether each kind of task was canceled or failed, and so must not restart by itself
 
 	busySince    time.Time
-	largeRecords bool // a row had more than a megabyte
+	largeRecords bool // a record over 1 MiB was seen, so fewer reads run at once to save memory
 
 	logs       *logSet
 	snap       *snapshot
-	stale      atomic.Bool // the logs may have changed since snap
+	stale      atomic.Bool // the logs may have changed since snap was taken
 	refreshed  time.Time
-	unreadable bool // the last refresh has failed
-	reread     bool // for the next refresh; see refreshOptions
-	counted    bool // the lines of all files are counted
+	unreadable bool // the last attempt to take a snapshot failed
+	reread     bool // the next snapshot must decode files again that have changed or were copied only in part
+	counted    bool // the lines of all files have been counted, so offsets are known
 
 	selection *selection
-	earlier   []*selection // for Esc
+	earlier   []*selection // the previous filters, to which Esc returns, the latest last
 	window    window
 	goal      *goal
 	search    *search
@@ -87,13 +87,13 @@ type Model struct {
 	follower  follower
 
 	format  *rowFormat
-	panels  []*panel // the last one covers the list
+	panels  []*panel // the open panels; the last one is shown in place of the record list
 	prompt  *prompt
-	history map[string][]string // by the key that opens the prompt
+	history map[string][]string // the earlier inputs of each prompt, by the key that opens it
 	fields  fieldSet
 
 	notices *noticeLog
-	message Line // shown until the next key
+	message Line // the text below the status line, shown until the next key
 }
 
 // An Update is a result of background work, for [Model.Apply].

@@ -18,14 +18,14 @@ const (
 // noticeLog collects the warnings that other commands print on stderr. It is safe for concurrent use.
 type noticeLog struct {
 	console *ui.Console
-	restore func() // gives the console its messages back
+	restore func() // makes the console print its messages on stderr again
 	wake    func()
 	limits  atomic.Pointer[notice.Collector]
 
 	mu       sync.Mutex
 	texts    []string
-	ofFilter []string // those with filterCodes
-	latest   string   // not yet shown
+	ofFilter []string // the texts that apply only to the current filter, and are removed with it
+	latest   string   // the newest text if it has not been shown yet, or ""
 }
 
 func newNoticeLog(console *ui.Console, wake func()) *noticeLog {

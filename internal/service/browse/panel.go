@@ -5,18 +5,18 @@ import (
 	"strings"
 )
 
-// panel is a scrolling text that covers the list.
+// panel is a scrolling text that is shown in place of the record list.
 type panel struct {
 	title  Line
-	keys   string                 // for keyHints
-	layout func(width int) []Line // at least one line
-	press  func(key string) bool  // handles a key, or returns false; may be nil
+	keys   string                 // the hints below the status line, such as "y copy, q quit"
+	layout func(width int) []Line // returns the text for a screen width; it must return at least one line
+	press  func(key string) bool  // handles a key and reports whether it did; may be nil
 	reveal func(*search) bool     // unfolds the selected line if it hides a match; may be nil
 
-	selects     bool // a line is selected; otherwise the text only scrolls
+	selects     bool // the panel highlights the line at cursor; otherwise the text only scrolls
 	cursor, top int
 	lines       []Line
-	width       int // of lines
+	width       int // the screen width for which lines was laid out
 }
 
 // panel returns the open panel, or nil.

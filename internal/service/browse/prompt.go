@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/service/ui"
 )
 
-// prompt is the line editor of the keys : / ? and &.
+// prompt is the line editor in which the user types a position (:), a search (/ or ?) or a filter (&).
 type prompt struct {
 	key    string
 	hint   string
@@ -20,12 +20,12 @@ type prompt struct {
 	text   []rune
 	cursor int
 
-	history  []string // ends with the text that is being typed
-	recalled int      // the index of text in history
+	history  []string // the earlier inputs, oldest first, and then the one being typed
+	recalled int      // the index of the history entry that text shows
 
-	fields     []string // sorted; nil if the prompt has no completion
-	candidates []string // of the last Tab
-	err        error    // of the last Enter
+	fields     []string // the sorted words that Tab completes; nil if the prompt has no completion
+	candidates []string // the completions that Tab has just found
+	err        error    // why the last Enter or Tab failed, or nil
 }
 
 // maxHistory limits the entries of each prompt, and maxFields the paths for completion.

@@ -20,16 +20,17 @@ import (
 // rowBytes is about the most that a row keeps of its record.
 const rowBytes = 16 << 10
 
-// row is a record or a gap in the list. Only the owner of the model may use it, once it is in the window.
+// row is one entry of the record list: a record, or a gap of records that cannot be read. Once a row has been
+// added to the list, only the goroutine that owns the model may use it.
 type row struct {
-	paging.Item // Data is abridged if size exceeds rowBytes
+	paging.Item // its Data is shortened if the record is large
 
-	size    int
-	valid   bool // it is JSON; Data then has no byte order mark or surrounding space
-	suspect bool // its block does not match its checksum
+	size    int  // the length of the whole record, in bytes
+	valid   bool // the record is JSON; Data then has no byte order mark or surrounding space
+	suspect bool // the record is in a block that does not match its checksum, so it may be wrong
 	time    time.Time
 	level   jsonl.Level
-	logLike bool // it has a level, or a time and a message
+	logLike bool // the record looks like a log event: it has a level, or a time and a message
 }
 
 func (r *row) log() paging.Log { return paging.LogOf(&r.Record) }

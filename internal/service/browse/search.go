@@ -15,11 +15,11 @@ import (
 	"example.com/jlq/query"
 )
 
-// search is the pattern of / or ?.
+// search is a text pattern that the user has entered with the key / or ?.
 type search struct {
 	text      string
-	grep      *query.Grep // for stored records
-	highlight *query.Grep // for text on the screen, which is already decoded
+	grep      *query.Grep // matches stored records, whose JSON escapes it decodes
+	highlight *query.Grep // matches text on the screen, which is already decoded
 	side      side
 }
 
@@ -127,9 +127,9 @@ func (m *Model) findError(s side) {
 
 // target describes the records that a search looks for.
 type target struct {
-	absent  string
+	absent  string // the message to show if there is no such record
 	matches func(*query.Record) (message Line, ok bool)
-	narrow  func(*query.Query) // lets the engine skip other records, which is faster; may be nil
+	narrow  func(*query.Query) // restricts a query so that it skips other records, which is faster; may be nil
 }
 
 // find selects the nearest target on one side. At the end of the log, it continues at the other end.

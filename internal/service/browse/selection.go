@@ -22,11 +22,13 @@ import (
 type selection struct {
 	words   []string
 	expr    string
-	related string // as in query.Query
+	related string // the field of --related: records that share its value with a match are selected too
 
-	now     time.Time // from which relative times count
-	query   query.Query
-	passEnd paging.Place // the end of the logs when the first rows were read; see rereads
+	now   time.Time // the time from which relative times in expr count
+	query query.Query
+	// passEnd is the end of the logs when the first rows were read. With --latest or --related, later records can
+	// change which earlier ones are selected, so the rows are outdated once the logs grow beyond it.
+	passEnd paging.Place
 }
 
 // parseSelection parses "WORDS", "EXPR" or "WORDS && EXPR". Double quotes make one word of a phrase.

@@ -17,29 +17,30 @@ import (
 
 // snapshot is the state of the logs at one time. It does not change.
 type snapshot struct {
-	*paging.Snapshot // nil until the range is known
+	*paging.Snapshot // nil while the range counts from the end of a stream that is still being read
 
 	bounds     query.Range
-	boundsText string // for -o
+	boundsText string // bounds as an argument of the -o flag
 
 	members  []*member
-	rotated  []*member       // those that are kept beside the file that has taken their name
-	sources  []*query.Source // of each member
+	rotated  []*member       // the members whose file was rotated, but is still shown before its successor
+	sources  []*query.Source // sources[i] reads members[i]
 	inputs   map[paging.Log]query.Input
-	ends     map[paging.Log]position.Position // show later whether a log still has this history
-	copying  bool                             // a temporary copy may still grow
-	decoding bool                             // one of those has a known end
-	cut      bool                             // a temporary copy has ended early, or a log was deleted
-	outdated bool                             // a path has newer content, which G opens
+	ends     map[paging.Log]position.Position // a cursor at the end of each log, to detect later that it was truncated or replaced
+	copying  bool                             // the temporary copy of some stream may still grow
+	decoding bool                             // one of the growing copies is of a finite file, so it will end
+	cut      bool                             // records are missing, because a temporary copy ended early or a log was deleted
+	outdated bool                             // some path has newer content than is shown; the key G opens it
 	remote   bool                             // a log is read over the network
-	bytes    func() int64                     // the size of the local logs; its first call does I/O
+	bytes    func() int64                     // returns the total size of the local logs; its first call does I/O
 }
 
+// refreshOptions control how the next snapshot of the logs is taken.
 type refreshOptions struct {
-	count   bool // count the lines of every file
-	follow  bool // the user follows the logs
-	advance bool // the user is at the end, so rotated files may be closed
-	reread  bool // decode a file again if it has changed, or if its copy is incomplete
+	count   bool // count the lines of every file, so that offsets are known
+	follow  bool // the user has turned following on
+	advance bool // the user is at the end of the logs, so files that were rotated away may be closed
+	reread  bool // decode a file again if it has changed, or if its temporary copy is incomplete
 }
 
 // refresh returns the snapshot that follows old. It opens each log again that was replaced.

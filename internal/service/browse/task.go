@@ -33,24 +33,25 @@ const (
 	firstBackgroundJob = jobCountLines
 )
 
-// task is one run of a job. Its function may use these fields, and only the immutable ones of the model.
+// task is one run of a background job, such as a search. Its goroutine may use these fields, but only those
+// fields of model that never change.
 type task struct {
 	ctx   context.Context
 	snap  *snapshot
-	query query.Query // the selection, with the task's Notify
+	query query.Query // the current filter, with a Notify function that reports to this task
 
 	// wholeLog is set if the task reads all records. Warnings about the filter are reported only then, because
 	// a field is often absent from the few records of a page.
 	wholeLog bool
 
-	growing bool // the last line of a file is likely to be finished soon
+	growing bool // the user is following, so an unfinished last line is expected and gets no warning
 	model   *Model
 	job     job
-	label   string // names the progress; "" hides the task
+	label   string // the text before the progress in the status line; "" hides the task
 	began   time.Time
 	cancel  context.CancelFunc
 
-	scanned, total atomic.Int64 // bytes; total is 0 if it is unknown
+	scanned, total atomic.Int64 // the bytes read so far and the bytes to read; total is 0 if it is unknown
 }
 
 // start runs work in the background, in place of any task of the same job. If work succeeds and

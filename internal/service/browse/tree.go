@@ -17,18 +17,19 @@ const (
 	partItems = 1000
 )
 
-// node is a value of a record, or a part of one.
+// node is a JSON value in the foldable tree that shows one record. A large value has children that are parts,
+// each with a run of its members, elements or text.
 type node struct {
 	parent *node
 	label  string
-	field  // a part has that of its whole value
+	field  // the value and its path; in a part, those of the whole value
 
 	part    bool
-	content []byte // the list of a container, or the text of another value; for a part, a run of that
-	first   int    // the index of the first item in content
+	content []byte // the value without its brackets or quotes; in a part, only its own run
+	first   int    // in a part, the index of its first member or element within the whole value
 
 	unfolded bool
-	children []*node // nil while it is folded
+	children []*node // nil while the node is folded
 }
 
 func newNode(parent *node, label string, f field) *node {
@@ -124,11 +125,11 @@ func (n *node) divide() {
 	}
 }
 
-// tree is the panel of one record.
+// tree is the panel that shows one record as foldable JSON.
 type tree struct {
 	panel
 	root  *node
-	nodes []*node // of each line
+	nodes []*node // nodes[i] is the node that line i of the panel shows
 }
 
 // openRecord shows the selected record as a tree.

@@ -18,20 +18,22 @@ const (
 func (s side) opposite() side { return 1 - s }
 func (s side) job() job       { return jobAfter + job(s) }
 
-// window is the loaded rows: a few pages around the selected one.
+// window holds the loaded rows of the record list, which are a few pages around the selected row. Its arrays
+// are indexed by side: after or before the rows.
 type window struct {
 	rows  []*row
-	edges [2]paging.Place // by side; nil until a place is chosen
-	// exhausted has, for each side, the end of the snapshot in which no rows were left.
+	edges [2]paging.Place // where loading continues on each side; nil until a start has been chosen
+	// exhausted is nil for a side that may have more rows. Otherwise it is the end that the logs had when that
+	// side was found to have none, because new records can change that.
 	exhausted [2]paging.Place
 
 	// cursor is the index of the selected row. It is len(rows) while the next row is awaited,
 	// and the last row then counts as selected.
 	cursor   int
-	pending  int          // the rows by which the selection must still move, once they are loaded
+	pending  int          // how many rows the selection must still move once they are loaded; negative is up
 	above    int          // the number of screen lines to put above the selected row
-	anchor   *row         // stands for the selected row while there are none
-	previous paging.Place // where the user was before a new filter, until a place is chosen
+	anchor   *row         // the row that was selected before the filter changed; used while rows is empty
+	previous paging.Place // the view before the filter changed, restored if the user cancels the jump
 }
 
 // selected returns the selected row and its index, or nil.

@@ -17,8 +17,8 @@ import (
 
 // File is a stored cursor, locked against other runs. It is not safe for concurrent use.
 type File struct {
-	Path   string       // without symbolic links
-	Cursor query.Cursor // as it is stored; zero if the file is missing or empty
+	Path   string       // the file's path, with symbolic links resolved
+	Cursor query.Cursor // the cursor that the file holds; zero if the file is missing or empty
 
 	lock       vfs.Lock
 	syncOutput func() error

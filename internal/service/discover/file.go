@@ -22,7 +22,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// File is what the start of a file shows about it.
+// File describes a file that may be a log, as judged from its first records.
 type File struct {
 	Path         string
 	Info         fs.FileInfo
@@ -30,13 +30,13 @@ type File struct {
 	IsLog, Empty bool
 	Format       frame.Format
 	Head         uint32                 // the checksum of the first line
-	Counted      *atomic.Pointer[Count] // for the caller; it is kept while the file only grows
+	Counted      *atomic.Pointer[Count] // a cache for the caller's count of the records; it is kept while the file only grows
 
 	stamp      store.Stamp
-	began      time.Time // the first time in it, if any
-	sums       []uint32  // the checksums of its first objects
-	unfinished bool      // it has only the start of a line so far
-	plausible  bool      // it starts like JSON lines, even if it is not a log
+	began      time.Time // the first timestamp in the file; zero if there is none
+	sums       []uint32  // the checksums of the file's first JSON objects, by which copies are recognized
+	unfinished bool      // the file has only the start of its first line so far
+	plausible  bool      // the file starts like JSON lines, even if IsLog is false
 }
 
 // Count is the number of records in the first Size bytes of a file.

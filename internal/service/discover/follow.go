@@ -26,18 +26,18 @@ const (
 	rememberFor = 10 * time.Second
 )
 
-// follower lists the logs of a search again and again, and decides which have new records.
+// follower follows all logs of a search. It lists them repeatedly, and reads those that have new records.
 type follower struct {
 	*Search
 	opts *query.Options
-	all  query.Query
+	all  query.Query // the query for a log that is new, and so is read from its start
 	emit func(string, *query.Source, *query.Record) error
 	fail context.CancelCauseFunc
 
 	tails     map[string]*tail
 	known     map[string]seenFile // the files of the recent listings, by path
-	displaced []seenFile          // files that have recently lost their path to another
-	slots     chan struct{}       // for the files that stay open
+	displaced []seenFile          // the files whose path another file has recently taken, as in a rotation
+	slots     chan struct{}       // a semaphore that limits how many files stay open while waiting for records
 	running   sync.WaitGroup
 }
 
@@ -138,13 +138,13 @@ func (f *follower) checkRotated(t *tail, file, current *File) {
 	}
 	old, listed := f.known[file.Path]
 	switch {
-	case t.warned, file.Format.Compression != "":
+	case t.warnedOfRotatedWrite, file.Format.Compression != "":
 	case listed && (old.Info.Size() == file.Info.Size() || !os.SameFile(old.Info, file.Info)):
 	case file.Info.ModTime().Before(current.Info.ModTime()): // it was only renamed
 	case t.former != nil && os.SameFile(t.former.Info, file.Info): // the cursor accounts for late writes
 	case !was.Info.ModTime().Equal(current.Info.ModTime()), current.startsLike(file): // it may be a copy
 	default:
-		t.warned = true
+		t.warnedOfRotatedWrite = true
 		f.notify(notice.Newf(notice.RecordsMissed, file.Path, "its new records may be missed, because it is named like a rotated file of %s; move that file away, or follow this one without --recursive", current.Path))
 	}
 }

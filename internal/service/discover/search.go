@@ -17,30 +17,30 @@ import (
 	"example.com/jlq/internal/storage/rotation"
 )
 
-// Search is the logs that some paths name, or have beneath them. It is not safe for concurrent use.
+// Search holds the logs at or beneath the paths that a command was given. It is not safe for concurrent use.
 type Search struct {
-	// Paths has each log once, and each file of a rotated one, oldest first.
+	// Paths lists each log once. For a rotated log, it lists each of its files, oldest first.
 	Paths []string
-	// Others has the files that are left out without a notice, because they do not seem to be logs.
+	// Others lists the files that were left out without a warning, because they do not seem to be logs.
 	Others []string
-	// Incomplete reports that a possible log was left out, with a notice.
+	// Incomplete is set if something that may be a log was left out. That causes a warning.
 	Incomplete bool
 
 	roots   []root
-	logs    []*Log          // of the last listing
-	rotated map[string]bool // the Paths that precede a current file
+	logs    []*Log          // the logs that the last listing found
+	rotated map[string]bool // whether each of Paths is an older file of a log that still has a current file
 	notify  func(*notice.Notice)
-	inSet   map[string]bool // the Paths that belong to a rotated set
+	inSet   map[string]bool // whether each of Paths is one of the files of a rotated log
 	follow  bool
 
-	warned, warnedBefore map[string]bool // the notices of this listing and of the previous one
+	warned, warnedBefore map[string]bool // the warnings of this listing and of the previous one, so that none is repeated
 }
 
 // root is one of the paths of a search.
 type root struct {
 	path string
-	real string // absolute, and without links
-	tree *Tree  // nil unless it is a directory of logs
+	real string // path made absolute, with symbolic links resolved
+	tree *Tree  // the logs beneath path; nil if path is itself taken as a log
 }
 
 // NewSearch finds the logs beneath each of paths that is a directory, and takes any other path for

@@ -24,26 +24,28 @@ const openFor = 30 * time.Second
 
 var errInTopic = errors.New("the partition is read as part of its topic")
 
-// tail reads one log of a follower. While it runs in the background, that goroutine owns its progress.
+// tail reads the new records of one of the logs that are being followed. While it runs in the background, only
+// that goroutine may use the fields that record its progress.
 type tail struct {
 	*follower
 	name string
 	seen time.Time   // when the log was last listed
-	next query.Query // for the unread records
-	read []*File     // as they were before the last read
+	next query.Query // the query that continues with the unread records
+	read []*File     // the log's files as they were before the last read; a change calls for another
 
-	vanished bool  // the log was lost after some records, and next has been reset
-	whole    bool  // see Log.Whole
-	hadFiles bool  // unlike a log at a URL
-	moved    *File // as it was found after a rename; whatever takes its new name does not continue it
-	former   *File // the previous file at its path
-	warned   bool  // of a write to a rotated file
+	vanished             bool  // the log disappeared after some records were read, so next starts from the beginning
+	whole                bool  // the log is opened by its path alone, and not as a set of rotated files
+	hadFiles             bool  // the log existed on the local disk, so a missing path means that it was deleted
+	moved                *File // the log's file as found after a rename; a later file with that name is another log
+	former               *File // the file that had the log's path before the last rotation
+	warnedOfRotatedWrite bool
 
-	// A listing can show a partition of a topic that is still being created. Its first record settles that.
+	// mayJoinTopic is set while the log could be a partition of a topic that is still being created. That is
+	// checked when its first record arrives, so that the record is not read a second time through the topic.
 	mayJoinTopic bool
 
 	cancel context.CancelFunc
-	done   chan struct{} // nil unless it has run in the background
+	done   chan struct{} // closed when the background goroutine ends; nil if none was started
 }
 
 // start calls do in the background.

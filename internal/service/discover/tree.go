@@ -34,13 +34,15 @@ var ErrShifted = errors.New("the log is being rotated or replaced")
 type Options struct {
 	Secrets []string // the paths of files that are never logs
 
-	// ManagedApart keeps a file with an index or groups out of any rotated set. It is for a caller
-	// that numbers the records of a set as one, because the stored offsets refer to that file alone.
+	// ManagedApart makes a file that has an index or consumer groups a log of its own, and never part of a rotated
+	// log. A caller needs it if it numbers records across the files of a rotated log, because the stored offsets
+	// refer to that one file.
 	ManagedApart bool
 
-	// A search accepts more files than a server, which shows them to other people.
-	datasets bool       // extensions in upper case count, and so does a .json file with several records
-	input    frame.Kind // is tried on a file that is not a log as detected
+	// The remaining fields accept more files as logs. Commands set them. The server does not, because it shows the
+	// files to other people.
+	datasets bool       // accept extensions in upper case, and a .json file with several records
+	input    frame.Kind // the framing to try on a file that is not a log with the detected framing
 }
 
 // Tree remembers what it has found beneath a directory. It is safe for concurrent use.
@@ -53,28 +55,29 @@ type Tree struct {
 // NewTree returns the tree of dir. It follows no symbolic links.
 func NewTree(dir string, opts Options) *Tree { return &Tree{opts: opts, top: folder{path: dir}} }
 
-// folder is a directory of a tree. That of a partition or topic has no entries.
+// folder is the cached listing of one directory. If the directory is a partition or topic, isLog is set and
+// its entries are not listed.
 type folder struct {
 	path           string
 	modified, read time.Time
 	isLog          bool
 	folders        map[string]*folder
 	links          []string
-	sets           map[string][]string // the files of each name that may be a log
+	sets           map[string][]string // the names of the files of each possible log, including rotated ones, by the log's name
 	examined       map[string][]*File
 	copies         map[string]*rotation.Copies
-	managed        map[string]bool // files with an index or groups
+	managed        map[string]bool // whether each file has an index or consumer groups
 }
 
-// Log is what a tree has under one name.
+// Log is a log that was found beneath a directory, with its rotated files.
 type Log struct {
-	Name  string // within the tree, with slashes
-	Path  string // of the directory or the current file, which may not exist
-	Whole bool   // it is opened by Path alone: a directory, or see Options.ManagedApart
+	Name  string // the path relative to the searched directory, with slashes
+	Path  string // the path of the log's directory or current file; a rotation may have removed that file
+	Whole bool   // the log is opened by Path alone and Files is empty, as for a partition or topic
 
 	Files  []*File          // oldest first; only the current one may be empty
-	Others []*File          // left out, because they are not JSON logs or cannot be read
-	Doubts []*notice.Notice // about files that may be copies
+	Others []*File          // files with this log's name that are left out, because they are not JSON logs or cannot be read
+	Doubts []*notice.Notice // warnings about files that may be copies of each other
 }
 
 // HasRecords reports whether any of the files is a log that is not empty.
@@ -254,12 +257,12 @@ func (t *Tree) shifted(f *folder, base string, files []*File) bool {
 	return err != nil || !slices.Equal(t.sets(f, names)[base], f.sets[base])
 }
 
-// Listing is the content of a tree.
+// Listing is the result of searching a directory tree for logs.
 type Listing struct {
-	Logs       []*Log           // sorted by name; they include those that have only Others
-	Unreadable map[string]error // directories and rotated sets, by path
-	Links      []string         // the paths of symbolic links
-	Beyond     string           // the first directory that the limits have left out, if any
+	Logs       []*Log           // sorted by name; it includes entries whose files were all left out
+	Unreadable map[string]error // the error for each directory or log that could not be listed, by path
+	Links      []string         // the paths of symbolic links, which are not followed
+	Beyond     string           // the first directory left out by the limits on depth and directories, or ""
 }
 
 // List searches the tree. It fails only if the top directory cannot be read.

@@ -6,8 +6,9 @@ import (
 	"example.com/jlq/topic"
 )
 
-// mark is what an [Appender] keeps of an item until its outcome is known.
-type mark struct{ skipped, more, continued, wrapped bool }
+// pendingItem is what an [Appender] keeps of an input line, or of a fragment of one, until it
+// knows whether that was stored.
+type pendingItem struct{ skipped, more, continued, wrapped bool }
 
 // acknowledge takes the IDs of the next records that are waiting. It passes one ID for each line to
 // Ack, and counts the wrapped lines. A partition stores a prefix of its records, so a line whose last

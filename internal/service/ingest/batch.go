@@ -12,12 +12,12 @@ import (
 // Batch is the records of one [Destination.Append]. Reusing a Batch reuses its buffers.
 type Batch struct {
 	Records [][]byte // without newlines; Append does not retain them
-	// Keys is nil, or has an element for each record. One that is not nil selects the
-	// partition of a topic in place of the Key field.
+	// Keys is nil, or has an element for each record. An element that is not nil selects the record's partition in
+	// a topic, in place of the field that Routing.Key names.
 	Keys [][]byte
-	// Sources is nil, or has an element for each record. One that is not nil is compared in place of the
-	// record when an append is repeated, because the record has a part that varies, such as the current time.
-	// With an idempotency key, the Key field is also read from it.
+	// Sources is nil, or has an element for each record. It is for records with a part that differs between
+	// attempts, such as the current time. When an append with an idempotency key is repeated, an element that is
+	// not nil is compared in place of its record. The field that Routing.Key names is then also read from it.
 	Sources [][]byte
 	Routing
 	NoIDs bool // the caller does not need IDs, so Append may omit them
@@ -29,11 +29,11 @@ type Batch struct {
 	keyed []topic.Keyed
 	valid bool // Records have passed the validation of the log
 
-	// An [Appender] passes one input in several calls. IDs then receives those of the records that
-	// the sequence has released, which can belong to earlier calls.
+	// An [Appender] passes an atomic or idempotent input in several batches, and sequence carries the state
+	// between them. It can hold records back, so IDs may then belong to records of earlier batches.
 	sequence  *sequence
 	more      bool // the input continues after Records
-	noOffsets bool // IDs only has to show which records are stored
+	noOffsets bool // IDs only has to show which records are stored, so their offsets may be unknown
 }
 
 // partitionKey returns the key that routes record i, whose content is data, or nil if it has none.
@@ -101,25 +101,26 @@ var (
 // Result counts the records of any number of appends.
 type Result struct {
 	Stored   uint64
-	Repeated uint64 // those of them that an earlier append with the same idempotency key had stored
-	Again    uint64 // those of them that it had stored, but that were lost; readers may get them twice
-	Unknown  bool   // a failed append may have stored more; reopening the log decides
+	Repeated uint64 // how many of Stored an earlier append with the same idempotency key had stored
+	Again    uint64 // how many of Stored replace records of such an append that the log lost; readers may get them twice
+	Unknown  bool   // a failed append may have stored more records; that is known once the log is reopened
 
-	// For one partition: the stored records are in [First, Next), possibly among those
-	// of other writers. That does not hold for repeated records.
+	// First and Next are set by appends to one partition. The newly stored records have offsets in [First, Next),
+	// possibly among those of other writers. Repeated records may lie outside.
 	First, Next uint64
 
-	// For a whole topic: the stored records by partition, and how many lacked the Key field.
+	// PerPartition and Keyless are set by appends to a whole topic. They count the records stored in each
+	// partition, and the records that lacked the field that selects a partition.
 	PerPartition map[int]uint64
 	Keyless      uint64
 
 	// Only an [Appender] sets the remaining fields.
-	Skipped uint64
-	Wrapped uint64 // lines that were stored as text
-	Split   uint64 // those of them that needed several records
+	Skipped uint64 // invalid records that were not stored
+	Wrapped uint64 // lines that were not JSON, and were stored as text inside a record
+	Split   uint64 // how many of Wrapped needed several records
 
-	// Uncertain names the input of a failed batch that may be stored in part, such as
-	// "stdin:7 to 12". All earlier records are stored, and no later ones. It is "" if the
-	// stored records are known to be a prefix of the input, and for an atomic or repeatable input.
+	// Uncertain names the input lines of a failed batch that may be stored in part, such as "stdin:7 to 12". All
+	// earlier records are stored, and no later ones. It is "" if the stored records are known to be a prefix of
+	// the input, and for an input that is atomic or has an idempotency key.
 	Uncertain string
 }

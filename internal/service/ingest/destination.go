@@ -28,15 +28,15 @@ import (
 // Options configures a [Destination].
 type Options struct {
 	Log   partition.Options // for the log, or for each partition of the topic
-	Topic bool              // the location is a topic, which is never created
+	Topic bool              // the destination is a topic, which must already exist
 
-	// Resident is for a process that runs while others change the log. Each append then
-	// uses the current stored settings and partitions, and reopens a failed writer. Only
-	// [Destination.Create] creates the log, and Log.SigningKey is ignored for an existing
-	// log that is not an audit log.
+	// Resident is for a long-running process, such as the server, while others may change the log. Each append
+	// then uses the current stored settings and partitions, and reopens a failed writer. Only [Destination.Create]
+	// creates the log, and Log.SigningKey is ignored for an existing log that is not an audit log.
 	Resident bool
 
-	// Opened, if not nil, receives the stored settings each time a resident destination has opened the log.
+	// Opened, if not nil, is called with the log's stored settings each time the log has been opened. The settings
+	// are read only if Resident is set.
 	Opened func(partition.Config)
 }
 
@@ -46,20 +46,20 @@ type Destination struct {
 	loc  store.Location
 	opts Options
 
-	mu      sync.RWMutex // held for reading during an append
-	open    *session     // nil while it is closed
-	opening func() error // opens it once for all calls that are waiting; nil if none is
+	mu      sync.RWMutex // guards open and opening; held for reading during an append
+	open    *session     // the open log or topic; nil while it is closed
+	opening func() error // the attempt to open it that concurrent calls share; nil if none is in progress
 
-	keys   sync.Map // see lockKey
+	keys   sync.Map // the idempotency keys in use, each with a channel that is closed when its append ends
 	counts counts
-	recent atomic.Pointer[recentConfig] // see settings
-	expiry atomic.Int64                 // when Expire is due, in Unix nanoseconds; 0 if it is not
+	recent atomic.Pointer[recentConfig] // caches the log's stored settings, so that an append need not read them
+	expiry atomic.Int64                 // when to apply the age limit to the log while it is closed, in Unix nanoseconds; 0 is never
 }
 
-// session is a target from its opening until it is closed.
+// session is a log or topic from when it is opened for appending until it is closed.
 type session struct {
 	target
-	config partition.Config // the stored settings at its opening, if the destination is resident
+	config partition.Config // the log's stored settings when it was opened; zero without Options.Resident
 }
 
 // NewDestination returns the destination at loc, which the caller must close. It does no I/O.
@@ -211,11 +211,11 @@ func (d *Destination) use(f func(target) error) (err error) {
 	}
 }
 
-// recentConfig is stored settings, and when they were read.
+// recentConfig is a cached copy of a log's stored settings.
 type recentConfig struct {
 	partition.Config
 	read time.Time
-	file vfs.Stamp // the local settings file before it was read; zero if there is none
+	file vfs.Stamp // the state of the local settings file just before it was read; zero if there is none
 }
 
 // settings returns the stored settings. From a cluster it reads them at most once a second, so
@@ -382,7 +382,7 @@ func (d *Destination) close(s *session) error {
 // Stats counts the work of a [Destination].
 type Stats struct {
 	Records, Bytes uint64
-	Fsync          partition.Histogram // in nanoseconds
+	Fsync          partition.Histogram // the durations of the fsyncs, in nanoseconds
 }
 
 func (s *Stats) add(other Stats) {

@@ -18,39 +18,42 @@ import (
 // ErrKeyBusy means that another process stored records with the key of an [Appender].
 var ErrKeyBusy = errors.New("another append has used the same idempotency key since this one began; repeat this one when no other is running")
 
-// history is what the earlier attempts of a sequence have stored.
+// history is what earlier appends with the same idempotency key have stored. The log keeps an entry for each
+// of their batches, with a digest of the input up to that batch. The new input is compared with those digests.
 type history struct {
-	entries []batches.Entry // of all partitions, ordered by To
-	shares  []share         // by partition; a single log has one
+	entries []batches.Entry // the entries of all partitions, ordered by where they end in the input
+	shares  []share         // the state of each partition, by number; a log that is not a topic has one
 
-	checks   []batches.Entry // those whose digest is not compared yet
-	verified uint64          // the leading records that are known to equal the earlier input
-	horizon  uint64          // the leading records that must equal it
-	final    bool            // the input must end at horizon
+	checks   []batches.Entry // the entries whose digest has not been compared yet
+	verified uint64          // how many leading records are known to equal the earlier input
+	horizon  uint64          // how many leading records must equal the earlier input
+	final    bool            // the earlier input ended after horizon records, so this one must too
 
-	repeats uint64 // the records that find has found
-	lost    bool   // it has missed one that an earlier attempt stored
+	repeats uint64 // how many records of this input were found in the log already
+	lost    bool   // the log has lost a record of this input that an earlier append stored
 }
 
-// share is the state of a sequence in one partition.
+// share is one partition's part of an append that is atomic or has an idempotency key. An entry describes a
+// batch that an earlier append with that key stored, and covers the input's records [From, To).
 type share struct {
-	spans    []span        // those that the input has not reached, ordered by From
-	open     []span        // those that have the partition's next record, newest first
-	intact   uint64        // the highest To of an entry that is not lost
-	refilled uint64        // the highest To of an entry that stored lost records again
-	last     batches.Entry // the condition of the next request
+	spans    []span        // the entries that the input has not reached yet, ordered by From
+	open     []span        // the entries that cover the partition's next record, newest first
+	intact   uint64        // the highest To among the entries whose records the log still has
+	refilled uint64        // the highest To among the entries that stored lost records again
+	last     batches.Entry // the key's newest entry; the next write fails if another process has added a newer one
 
-	skipped bool // the partition's previous record was repeated
-	warned  bool
+	skipped bool // the partition's previous record was stored already, and so was skipped
+	warned  bool // the warning that lost records were stored again has been given
 
-	records [][]byte // those of the current flush
-	slots   []int    // their indexes in sequence.held
+	records [][]byte // the records of the write that is being prepared
+	slots   []int    // the index of each of records in sequence.held
 }
 
-// span is an entry, and the position of the input in it.
+// span is a batch that an earlier append with the same idempotency key stored, and how far the repeated input
+// has advanced through it.
 type span struct {
 	batches.Entry
-	used uint32 // its records that the input has passed
+	used uint32 // how many of the batch's records the input has passed
 }
 
 // recall sets the history and the layout. Without lookup it assumes that the key is new, and flush

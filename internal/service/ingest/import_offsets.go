@@ -24,7 +24,7 @@ var ErrNotOffsets = errors.New("not a consumer offsets file")
 // SelectionError reports that no entry of an offsets file was selected for the log.
 type SelectionError struct {
 	Log     string
-	Choices []string // the names that would select entries
+	Choices []string // the names of the topics or partitions that the file has offsets for
 }
 
 func (e *SelectionError) Error() string { return "no offsets in the file match " + e.Log }

@@ -30,11 +30,11 @@ var (
 
 // ImportOptions configure [ImportRecords].
 type ImportOptions struct {
-	Log  partition.Options // for the destination
+	Log  partition.Options // the options of the log that receives the records
 	Wrap bool              // store each record as a JSON string
 
-	// Progress, if set, is called at the start of each ignore the source. The
-	// function that it returns receives the progress of that pass in bytes.
+	// Progress, if set, is called at the start of each pass over the source. The function that it returns receives
+	// the progress of that pass in bytes.
 	Progress func(pass string) func(done, total int64)
 }
 

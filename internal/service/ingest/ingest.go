@@ -36,11 +36,11 @@ import (
 // With Atomic or IdempotencyKey, all calls of Append form one input, which [Appender.Finish] ends.
 // Such an Appender must not be used after an error.
 type Appender struct {
-	To      *Destination // the caller closes it
-	Routing              // Expect applies only to the first record
+	To      *Destination // where the records go; the caller closes it
+	Routing              // its Expect applies only to the first record
 
-	// Input is how records are delimited. Auto detects that only if an invalid line would
-	// stop Append. With Compact, WrapText, Skip or frame validation it means Lines.
+	// Input is how the stream delimits records. frame.Auto detects that from the content, but only if an invalid
+	// line would stop Append. With Compact, WrapText, Skip or frame validation, frame.Auto means frame.Lines.
 	Input frame.Kind
 	// Compact reads JSON values instead of lines, and removes their whitespace.
 	Compact bool
@@ -49,7 +49,8 @@ type Appender struct {
 	// as text in several, all but the last with "partial":true. If Skip is set, a line that is
 	// itself longer than the limit is skipped instead.
 	WrapText bool
-	// RejectBlank treats a blank line before a record like any other that is not JSON. Otherwise it is passed over.
+	// RejectBlank makes a blank line before a record invalid, like any other line that is not JSON. Otherwise
+	// blank lines are ignored.
 	RejectBlank bool
 
 	// Skip, if set, is called for each invalid record, and Append continues.
@@ -66,11 +67,11 @@ type Appender struct {
 	// Result accumulates over all calls of Append, including those that fail.
 	Result Result
 
-	reframed  bool // see InvalidError
+	reframed  bool // the input's records are not lines, so messages count records instead of lines
 	wrapped   []item
-	suggested []string // the values of Input that wrapText has suggested
-	unwrapped []byte   // the text of a long line that waits for its next fragment
-	waiting   []mark   // the items that are not acknowledged, if Ack or WrapText is set
+	suggested []string      // the framings that a notice has already suggested for lines stored as text
+	unwrapped []byte        // the text of an overlong line that is not yet in a record, because more of the line follows
+	waiting   []pendingItem // the input records whose outcome is not reported yet; used only with Ack or WrapText
 	acks      []topic.ID
 	batch     Batch
 }
@@ -78,11 +79,12 @@ type Appender struct {
 // InvalidError describes input that is not a valid record.
 type InvalidError struct {
 	Input string // the name passed to Append
-	Line  int    // where Raw begins, from 1
-	Raw   []byte // the input, or its start if it is too large; Skip must not retain it
-	Err   error  // a *partition.SyntaxError, or matches partition.ErrTooLarge
+	Line  int    // the line of the input at which Raw begins, counted from 1
+	Raw   []byte // the invalid input, or its start if it is too large; valid only during a call of Appender.Skip
+	Err   error  // a *partition.SyntaxError, or an error that matches partition.ErrTooLarge
 
-	// Reframed means that Raw was converted to one line, and that Line counts records.
+	// Reframed is set if the input's records are not lines, as in a JSON array. Raw has then been converted to one
+	// line, and Line counts records.
 	Reframed bool
 }
 
@@ -284,7 +286,7 @@ func (a *Appender) store(name string, items []item) error {
 		}
 		// The stored records are acknowledged even if others failed.
 		for i := 0; i < n && (a.Ack != nil || a.WrapText); i++ {
-			a.waiting = append(a.waiting, mark{skipped: items[i].blank, more: items[i].more, continued: items[i].continued, wrapped: items[i].wrapped})
+			a.waiting = append(a.waiting, pendingItem{skipped: items[i].blank, more: items[i].more, continued: items[i].continued, wrapped: items[i].wrapped})
 		}
 		if stored > 0 {
 			err = cmp.Or(err, a.acknowledge(a.batch.IDs))
@@ -353,7 +355,7 @@ func (a *Appender) reject(name string, it *item) error {
 	if a.Ack == nil {
 		return nil
 	}
-	a.waiting = append(a.waiting, mark{skipped: true})
+	a.waiting = append(a.waiting, pendingItem{skipped: true})
 	return a.acknowledge(nil)
 }
 

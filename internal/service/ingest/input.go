@@ -10,11 +10,11 @@ import (
 	"example.com/jlq/partition"
 )
 
-// decoder converts an input to UTF-8 lines. The read-ahead goroutine calls Read.
+// decoder converts an input to UTF-8 lines. One goroutine calls Read while another inspects the atomic fields.
 type decoder struct {
 	r       *frame.Reader
 	format  atomic.Pointer[frame.Format]
-	stamped atomic.Bool // a prefix or envelope had a time
+	stamped atomic.Bool // some line had a timestamp in a prefix or envelope around its record
 }
 
 func (d *decoder) Read(p []byte) (int, error) {

@@ -18,13 +18,14 @@ const layoutHashBits = 40
 
 var errLayout = fmt.Errorf("%w, or with other routing: to repeat the first append, use the same key field or partition, and restore the partitions that were then visible to producers", partition.ErrKeyReused)
 
-// layout divides a sequence among partitions in the same way in every attempt. Stored entries
-// depend on its formulas, so they are part of the format.
+// layout assigns the records of an input to partitions, in the same way each time that the input is repeated
+// with its idempotency key. What earlier appends stored depends on its formulas, so they are part of the
+// format.
 type layout struct {
-	id      topic.ID // the fields that all IDs share
-	code    uint64   // see [batches.Input.Layout]
-	targets []int    // the partitions that receive records; nil for a single log
-	start   uint64   // where round-robin starts
+	id      topic.ID // the fields that the IDs of all records share
+	code    uint64   // identifies the assignment; it is stored with each batch, so that a repeat detects other routing
+	targets []int    // the partitions that receive records; nil if all go to one log
+	start   uint64   // record n without a key goes to targets[(start+n) % len(targets)]
 	byKey   func(key []byte) int
 }
 

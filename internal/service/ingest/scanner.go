@@ -33,13 +33,13 @@ var newline = []byte{'\n'}
 type item struct {
 	data      []byte // the record to store
 	raw       []byte // the input bytes, including a newline
-	line      int    // where raw begins, from 1
-	err       error  // why the record is invalid, if that is known; set in every fragment that is not wrapped
-	continued bool   // a fragment other than the first
-	more      bool   // a fragment other than the last
-	wrapped   bool   // data holds the text of raw, or of a part of it; see wrapText
+	line      int    // the line of the input at which raw begins, counted from 1
+	err       error  // why the record is invalid, if that is known; every fragment has one unless wrapped is set
+	continued bool   // the item is a fragment, and not the first of its record
+	more      bool   // the item is a fragment, and not the last of its record
+	wrapped   bool   // raw is not JSON, and data is a record that holds all or part of it as text
 	cut       bool   // the input failed before the end of the line
-	blank     bool   // the line is passed over
+	blank     bool   // the line is blank, and is ignored
 	valid     bool   // data has passed the validation of the log
 }
 
@@ -63,27 +63,27 @@ type block struct {
 // and one record, or twice that for a file.
 type scanner struct {
 	split       jsonl.Splitter
-	limit       int                    // most input bytes buffered for one record
-	batch       int                    // bytes at which fill stops reading
-	fullBatches bool                   // the input never pauses, so waiting for more delays nothing
-	mayBeCut    bool                   // the end of the input completes only a whole object or array
-	blank       func(line []byte) bool // sets item.blank; may be nil
+	limit       int                    // the most input bytes that are buffered for one record
+	batch       int                    // the number of buffered bytes that completes a batch
+	fullBatches bool                   // the input never pauses, so it costs no delay to wait for a full batch
+	mayBeCut    bool                   // the input may end within a record, so a last line without a newline must be a whole object or array
+	blank       func(line []byte) bool // reports whether a line is ignored as blank; nil ignores none
 
 	blocks  chan block
 	free    chan []byte
-	stopped <-chan struct{} // closed when the goroutine must stop reading
+	stopped <-chan struct{} // closed when the goroutine that reads ahead must stop
 
 	buf       []byte
-	pos       int // buf[:pos] is consumed
-	line      int // of buf[pos]
+	pos       int // buf[:pos] has been split into items
+	line      int // the line number of buf[pos], counted from 1
 	compacted []byte
 	items     []item
-	oversized bool  // inside a record that exceeds limit
+	oversized bool  // buf[pos] is in the middle of a record that exceeds limit
 	err       error // why no more input will arrive
 	canceled  bool  // err is a cancellation, so the input itself may continue
 
-	previous *buffers // for a file, those of the previous batch; otherwise nil
-	bufInUse bool     // the previous batch refers to buf
+	previous *buffers // for a file, the buffers of the previous batch, which may still be in use; otherwise nil
+	bufInUse bool     // the items of the previous batch point into buf, so it must not be overwritten
 }
 
 // buffers is the memory that the items of a batch refer to.

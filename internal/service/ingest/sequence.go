@@ -36,33 +36,34 @@ type sequence struct {
 	layout
 	history
 
-	count  uint64         // the records that were added
-	digest batches.Digest // of those
-	size   int64          // of their lines
+	count  uint64         // the number of records added so far
+	digest batches.Digest // the digest of those records
+	size   int64          // their total size in bytes, including newlines
 
-	held    []slot // the last of those records, which are not released
-	copied  int    // held[:copied] do not refer to the caller's memory
-	missing int    // the size of the lines in held that no earlier attempt stored
-	lines   []byte // an atomic input before its last batch
+	held    []slot // the last of those records, whose outcome has not been reported to the caller yet
+	copied  int    // the data of held[:copied] has been copied out of the caller's memory
+	missing int    // the bytes of the lines in held that no earlier attempt stored
+	lines   []byte // the lines of an atomic input before its last batch, kept until the input ends
 }
 
-// slot is a record of a sequence. In an atomic one, it is a run of records in the same state, without
-// data or digest.
+// slot is a record of an atomic or idempotent append whose outcome has not been reported yet. In an atomic
+// append, one slot stands for count consecutive records in the same state, and has no data or digest.
 type slot struct {
-	data   []byte         // nil if it is repeated
-	digest batches.Digest // of the input up to and including it
-	offset uint64         // if it is stored; it can be UnknownOffset
+	data   []byte         // the record; nil if an earlier attempt stored it
+	digest batches.Digest // the digest of the input up to and including this record
+	offset uint64         // the record's offset once it is stored, or UnknownOffset if the log has forgotten that
 	count  uint32
 	slotState
 }
 
+// slotState is the outcome of one record of an append that may repeat an earlier attempt.
 type slotState struct {
 	partition int32
 	stored    bool
-	repeated  bool // an earlier attempt stored it
-	again     bool // it is not repeated, but readers may have got it from an earlier attempt
-	afterGap  bool // the previous record of its partition is repeated
-	keyless   bool // it was routed round-robin
+	repeated  bool // an earlier attempt stored the record, and the log still has it
+	again     bool // the log lost the record after an earlier attempt stored it, so readers may get it twice
+	afterGap  bool // the previous record for this partition is repeated, so this one starts a new batch
+	keyless   bool // the record has no key, and was assigned a partition round-robin
 }
 
 const slotBytes = 56

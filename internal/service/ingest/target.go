@@ -32,6 +32,7 @@ type target interface {
 	Close() error
 }
 
+// logTarget appends to one open partition or plain file.
 type logTarget struct {
 	*partition.Partition
 	id topic.ID // the fields that the IDs of all its records share
@@ -71,9 +72,10 @@ func (l *logTarget) append(ctx context.Context, b *Batch, total *Result) (stored
 	return stored, err
 }
 
+// topicTarget appends to an open topic.
 type topicTarget struct {
 	*topic.Topic
-	refresh bool // otherwise the topic notices a new or hidden partition only within a second
+	refresh bool // reload the partitions before each append; otherwise a new or hidden one is noticed only within a second
 }
 
 func (t *topicTarget) route(r Routing) (target, error) {

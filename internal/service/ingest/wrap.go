@@ -24,8 +24,8 @@ var splitKey = []byte("partial")
 
 // Wrapper stores lines of text in records.
 type Wrapper struct {
-	start []byte
-	room  int // for the escaped text of one record
+	start []byte // the start of each record, up to the opening quote of its text
+	room  int    // the most bytes of escaped text that fit in one record
 }
 
 // NewWrapper returns a Wrapper whose records have the current time, and up to limit bytes.

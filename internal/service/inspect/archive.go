@@ -13,7 +13,7 @@ import (
 
 // Archive describes how a bucket stores a partition or topic.
 type Archive struct {
-	Objects     int64     `json:"objects"`      // that hold records
+	Objects     int64     `json:"objects"`      // the number of objects that hold records
 	StoredBytes int64     `json:"stored_bytes"` // the size of those objects
 	LastUpload  time.Time `json:"last_upload,omitzero"`
 }

@@ -28,10 +28,10 @@ const (
 // Copy is a file or log that keeps the content of records after a trim. Its JSON keys are stable.
 type Copy struct {
 	Kind    string `json:"kind"`
-	Path    string `json:"path"`              // the dead-letter partition, the quarantine file or the records file
-	Group   string `json:"group,omitempty"`   // the owner of the dead letters
-	Records uint64 `json:"records,omitempty"` // dead letters that hold a dropped record, pending or not
-	Others  uint64 `json:"others,omitempty"`  // the other dead letters there, which Remove also deletes
+	Path    string `json:"path"`              // the path of the dead-letter partition, quarantine file or restored records file
+	Group   string `json:"group,omitempty"`   // the consumer group that owns the dead letters
+	Records uint64 `json:"records,omitempty"` // the number of dead letters, pending or not, that hold a trimmed record
+	Others  uint64 `json:"others,omitempty"`  // the number of other dead letters at Path, which Remove also deletes
 	Remove  string `json:"remove"`            // a shell command that deletes the copies
 }
 

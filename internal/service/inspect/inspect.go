@@ -31,7 +31,7 @@ import (
 
 // Options configures Stat and Watch. A nil *Options selects the defaults.
 type Options struct {
-	MaxRecordBytes int          // see [reader.Options]
+	MaxRecordBytes int          // the size of the largest record to read; 0 selects the reader's default
 	Logger         *slog.Logger // nil disables logging
 }
 

@@ -72,7 +72,7 @@ type GroupSummary struct {
 	Group      string        `json:"group"`
 	Partitions int           `json:"partitions"`
 	Lag        uint64        `json:"lag"`
-	Members    int           `json:"members"` // processes that hold a partition
+	Members    int           `json:"members"` // the number of processes that hold a partition
 	Age        time.Duration `json:"-"`       // age of the oldest unconsumed record
 }
 
@@ -115,7 +115,7 @@ func Duration(seconds float64) time.Duration {
 type Alarm struct {
 	MaxLag       uint64        // 0 means no limit
 	MaxAge       time.Duration // 0 means no limit
-	ClearPercent uint64        // 0 to 100
+	ClearPercent uint64        // from 0 to 100
 	Firing       bool
 }
 

@@ -17,16 +17,16 @@ import (
 // Overview is the size and backlog of a log. Unlike a [Status], it is cheap enough to poll.
 type Overview struct {
 	Kind       string    `json:"kind"`
-	Topic      string    `json:"topic,omitempty"` // the name in record IDs
+	Topic      string    `json:"topic,omitempty"` // the topic's name, as in record IDs; "" outside a topic
 	Records    uint64    `json:"records"`
-	Bytes      int64     `json:"bytes"` // before compression; on a cluster, as in [store.State]
+	Bytes      int64     `json:"bytes"` // the size before compression; on a cluster, what one replica stores
 	LastAppend time.Time `json:"last_append,omitzero"`
 	Audit      bool      `json:"audit,omitempty"`
 	Cluster    bool      `json:"cluster,omitempty"`
 	Archive    bool      `json:"archive,omitempty"` // the log is in object storage
-	Partitions []Extent  `json:"partitions"`        // including hidden ones
+	Partitions []Extent  `json:"partitions"`        // all partitions, including hidden ones
 	Groups     []Backlog `json:"groups"`
-	Waits      Waits     `json:"-"` // for the next call of Describe
+	Waits      Waits     `json:"-"` // when the unconsumed records were first seen; pass it to the next call of Describe
 }
 
 // Extent is the offsets and size of one partition.
@@ -35,18 +35,18 @@ type Extent struct {
 	Start     uint64 `json:"start"`
 	Next      uint64 `json:"next"`
 	Bytes     int64  `json:"bytes"`
-	Hidden    string `json:"hidden,omitempty"` // as in [Partition]
+	Hidden    string `json:"hidden,omitempty"` // "from producers", "from consumers", "from all" or ""
 
-	Log position.ID `json:"-"` // of a local partition
+	Log position.ID `json:"-"` // the partition's random ID; set only for a local partition
 }
 
 // Backlog is the unfinished work of one group.
 type Backlog struct {
 	Group       string  `json:"group"`
 	Lag         uint64  `json:"lag"`
-	AgeSeconds  float64 `json:"age_seconds"` // of the oldest unconsumed record
+	AgeSeconds  float64 `json:"age_seconds"` // the age of the oldest unconsumed record
 	DeadLetters uint64  `json:"dead_letters"`
-	Active      bool    `json:"active"` // a member holds a partition
+	Active      bool    `json:"active"` // some member of the group holds a partition
 }
 
 // EmptyOverview returns the overview of a log without partitions in the backend of loc.

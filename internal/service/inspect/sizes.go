@@ -62,14 +62,14 @@ func (h *histogram) quantile(q float64) int64 {
 	return h.max
 }
 
-// measurer collects the record sizes of one log. In a large log it measures only
-// every step-th chunk, which bounds its running time.
+// measurer collects the record sizes of one log from its index. It divides the records into chunks, and in a
+// large log measures only every step-th chunk, which bounds its running time.
 type measurer struct {
 	ctx     context.Context
 	store   segment.Set
 	step    uint64
-	chunks  uint64 // seen so far, over all segments
-	indexed int64  // the last result of addIndex
+	chunks  uint64 // the number of chunks passed so far, in all segments
+	indexed int64  // the position after the last indexed record of the segment that was measured last
 	histogram
 }
 

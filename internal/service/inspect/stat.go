@@ -31,17 +31,17 @@ const (
 type Status struct {
 	Path       string      `json:"log"`
 	Kind       string      `json:"kind"`
-	Name       string      `json:"name"` // of a topic
+	Name       string      `json:"name"` // the topic's name; "" for other kinds of log
 	Records    uint64      `json:"records"`
 	Bytes      int64       `json:"bytes"`
 	IndexBytes int64       `json:"index_bytes"`
 	Deleted    []int       `json:"deleted,omitempty"`
 	Partitions []Partition `json:"partitions"`
 	Groups     []GroupLag  `json:"groups,omitempty"`
-	Bucket     *Bucket     `json:"bucket,omitempty"`  // nil unless a cluster has one
+	Bucket     *Bucket     `json:"bucket,omitempty"`  // where a cluster stores topics, groups and settings; nil if there is no such store
 	Archive    *Archive    `json:"archive,omitempty"` // the total of the partitions; nil unless they are in object storage
 	Errors     []error     `json:"-"`                 // why partitions or groups of a topic are omitted
-	Streams    bool        `json:"-"`                 // each partition has a Stream instead of segments
+	Streams    bool        `json:"-"`                 // the log is on a cluster, so each partition has a Stream instead of segments
 
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
@@ -96,26 +96,26 @@ type Log struct {
 	IndexBytes int64         `json:"index_bytes"`
 	BOM        bool          `json:"bom,omitempty"`
 	Sizes      *Sizes        `json:"sizes,omitempty"`   // nil if no record was measured
-	Index      string        `json:"index"`             // see [integrity.Summary]
+	Index      string        `json:"index"`             // the index's state, such as complete, behind, damaged or none
 	Behind     uint64        `json:"behind,omitempty"`  // complete lines without an index entry
 	Ahead      uint64        `json:"ahead,omitempty"`   // trailing index entries without a line
-	Meta       *segment.Meta `json:"promise,omitempty"` // partition.json
+	Meta       *segment.Meta `json:"promise,omitempty"` // the content of partition.json, or nil
 	Segments   []Segment     `json:"segments"`
-	Groups     []GroupLag    `json:"groups,omitempty"` // nil within the Status of a topic
+	Groups     []GroupLag    `json:"groups,omitempty"` // nil in a partition of a topic, whose Status lists the groups
 	Problems   []Problem     `json:"problems,omitempty"`
 	Audit      *Audit        `json:"audit,omitempty"`   // nil unless this is an audit log
 	Stream     *Stream       `json:"stream,omitempty"`  // nil unless the log is on a cluster
 	Archive    *Archive      `json:"archive,omitempty"` // nil unless the log is in object storage
-	Bucket     *Bucket       `json:"bucket,omitempty"`  // as in Status; nil within the Status of a topic
+	Bucket     *Bucket       `json:"bucket,omitempty"`  // where a cluster stores groups and settings; nil in a partition of a topic
 
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
 
 	LastAppend time.Time       `json:"-"` // zero if the log is empty
-	Unfinished int64           `json:"-"` // see [integrity.Summary]
-	Diagnosis  string          `json:"-"` // see [integrity.Summary]
+	Unfinished int64           `json:"-"` // the bytes of an interrupted atomic batch, whose lines Behind excludes
+	Diagnosis  string          `json:"-"` // why the index of the last segment does not match its records, if that is known
 	MetaErr    error           `json:"-"` // why partition.json is unusable
-	Outside    segment.Outside `json:"-"` // segments restored below Start
+	Outside    segment.Outside `json:"-"` // trimmed segments below Start that are in the directory again, as after a restore
 }
 
 // Audit is what the checkpoint of an audit log states. Its signature is not checked.
@@ -145,8 +145,8 @@ type Segment struct {
 	Bytes      int64     `json:"bytes"`
 	IndexBytes int64     `json:"index_bytes"`
 	LastAppend time.Time `json:"last_append,omitzero"` // modification time of File, in UTC
-	State      string    `json:"state"`                // sealed, active or away
-	Index      string    `json:"index"`                // ok, missing, behind, damaged or unknown
+	State      string    `json:"state"`                // sealed, active, or away if the records file is missing
+	Index      string    `json:"index"`                // the index's state: ok, missing, behind, damaged or unknown
 	File       string    `json:"file"`                 // the records file
 
 	Compressed  bool  `json:"compressed,omitempty"`

@@ -17,16 +17,16 @@ import (
 // Stream describes how a cluster stores one partition.
 type Stream struct {
 	Name       string    `json:"name"`
-	Leader     string    `json:"leader,omitempty"` // "" on a single server
-	Replicas   int       `json:"replicas"`         // as configured
-	Current    int       `json:"current_replicas"` // online and up to date
+	Leader     string    `json:"leader,omitempty"` // the server that accepts appends; "" on a single server
+	Replicas   int       `json:"replicas"`         // the configured number of copies
+	Current    int       `json:"current_replicas"` // the number of copies that are online and up to date
 	LastAppend time.Time `json:"last_append,omitzero"`
 }
 
 // Bucket describes how a cluster stores the topics, groups and settings of all its logs.
 type Bucket struct {
-	Replicas int `json:"replicas"`         // as configured
-	Current  int `json:"current_replicas"` // online and up to date
+	Replicas int `json:"replicas"`         // the configured number of copies
+	Current  int `json:"current_replicas"` // the number of copies that are online and up to date
 }
 
 // stat omits Sizes, because only a scan could measure the records.
@@ -73,11 +73,12 @@ func (streamGauge) kind(loc store.Location) (string, error) {
 
 func (streamGauge) sampler(loc store.Location) sampler { return &streamSampler{loc: loc} }
 
-// streamSampler returns one row for each sample.
+// streamSampler measures the growth of a log without local files, by comparing its state with that at the
+// previous sample.
 type streamSampler struct {
 	loc   store.Location
-	log   store.Log   // nil without a baseline
-	state store.State // of log at the last sample
+	log   store.Log   // nil if there is no previous sample to compare with
+	state store.State // the state of log at the previous sample
 }
 
 func (s *streamSampler) sample(now time.Time) (rows []Growth, replaced bool, err error) {

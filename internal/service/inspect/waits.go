@@ -13,11 +13,12 @@ import (
 // an age to records without a usable timestamp. It is immutable, may be nil, and is stored as JSON.
 type Waits map[string]wait
 
+// wait records since when the unconsumed records of one consumer group in one partition have existed.
 type wait struct {
-	First   int64      `json:"first"`             // no earlier record is unconsumed
-	Rotated bool       `json:"rotated,omitempty"` // the offsets refer to a rotated file
-	Seen    [][2]int64 `json:"seen"`              // ascending next offsets, each with a time in Unix milliseconds
-	End     string     `json:"end,omitempty"`     // the position after the records that were seen; "" in a file
+	First   int64      `json:"first"`             // the lowest offset that may be unconsumed
+	Rotated bool       `json:"rotated,omitempty"` // the group's offsets refer to a file that has since been rotated
+	Seen    [][2]int64 `json:"seen"`              // ascending pairs {offset, time}: the records below offset existed at that time, in Unix milliseconds
+	End     string     `json:"end,omitempty"`     // a cursor after the records that were seen, to detect a replaced log; "" for a plain file
 }
 
 func waitKey(r GroupLag) string { return fmt.Sprint(r.Group, "/", r.Partition) }

@@ -19,13 +19,13 @@ import (
 type Growth struct {
 	Time       time.Time `json:"time"`
 	Partition  *int      `json:"partition,omitempty"`
-	Partitions int       `json:"partitions,omitempty"` // in a topic's total: how many grew
-	Segment    *uint64   `json:"segment,omitempty"`    // base offset
-	Segments   int       `json:"segments,omitempty"`   // in a log's total: how many grew
-	Records    *uint64   `json:"records,omitempty"`    // nil without an up-to-date index
+	Partitions int       `json:"partitions,omitempty"` // the number of partitions that grew; set only in a topic's total
+	Segment    *uint64   `json:"segment,omitempty"`    // the first offset of the segment
+	Segments   int       `json:"segments,omitempty"`   // the number of segments that grew; set only in a partition's total
+	Records    *uint64   `json:"records,omitempty"`    // the number of new records; nil without an up-to-date index
 	Bytes      int64     `json:"bytes"`
 	Next       *uint64   `json:"next,omitempty"` // offset after the last record
-	Size       int64     `json:"size"`           // current bytes of the segments concerned
+	Size       int64     `json:"size"`           // the current size of the segments that this value covers, in bytes
 
 	RecordsPerSecond *float64 `json:"records_per_second,omitempty"`
 	BytesPerSecond   float64  `json:"bytes_per_second"`
@@ -65,13 +65,13 @@ const (
 // file metadata and the last entry of a changed index, so its cost does not depend
 // on the size of the log. It keeps no file open and is not safe for concurrent use.
 type Watcher struct {
-	Topic bool // the path is a topic
+	Topic bool // the watched log is a topic
 
 	gauge   gauge
 	loc     store.Location
 	notify  func(path string, e Event)
-	logs    map[int]*watchedLog // by partition
-	removed map[string]bool     // by path
+	logs    map[int]*watchedLog // by partition number
+	removed map[string]bool     // whether each path was missing at the last sample
 	sampled time.Time
 }
 
@@ -179,10 +179,10 @@ func (w *Watcher) track(path string, err error, replaced bool) error {
 	return nil
 }
 
-// watchedLog is the state of one partition or plain file.
+// watchedLog measures the growth of one partition or plain file.
 type watchedLog struct {
 	sampler
-	idle *Growth // its share of a topic's total while it cannot be sampled
+	idle *Growth // its last known size and append time, used in a topic's total while it cannot be sampled
 }
 
 // sampler returns the growth of one log since the previous sample, without rates. It returns
@@ -191,25 +191,26 @@ type sampler interface {
 	sample(now time.Time) (rows []Growth, replaced bool, err error)
 }
 
-// fileSampler returns a row for each segment that grew. Only the last segment can grow, so
-// no other is remembered.
+// fileSampler measures the growth of each segment of a local log between two samples. Only the last segment
+// can grow, so it remembers no other.
 type fileSampler struct {
 	loc      store.Location
 	store    segment.Set
 	dir      vfs.Info
 	pairs    []segment.Pair
-	cached   bool // pairs is valid until dir changes
-	baseline bool // last can be compared with the next sample
+	cached   bool // pairs can be reused until the directory's modification time differs from that in dir
+	baseline bool // last holds an earlier sample, with which the next one can be compared
 	last     watchedSegment
 }
 
 func (fileGauge) sampler(loc store.Location) sampler { return &fileSampler{loc: loc} }
 
+// watchedSegment is the state of a segment's records file and index at one sample.
 type watchedSegment struct {
 	base     uint64
 	rec, idx vfs.Info
 	indexed  bool
-	end      int64 // position after the last published record
+	end      int64 // the position after the last indexed record; without a usable index, or in a plain file, the file's size
 }
 
 func (l *fileSampler) sample(now time.Time) (rows []Growth, replaced bool, err error) {

@@ -12,20 +12,20 @@ import (
 // Item is a record of a page, or a gap. Its Data is valid only during the call that receives it.
 type Item struct {
 	query.Record
-	From, To Point        // before and after the item in its log
+	From, To Point        // the points just before and just after the item in its log
 	Gap      *query.Event // if not nil, the item stands for records that cannot be read
 }
 
 // Request describes a page.
 type Request struct {
-	Query query.Query // its Take is ignored
-	At    Place
-	Limit uint64 // of records
+	Query query.Query // selects the records; its Take is ignored
+	At    Place       // where the page starts
+	Limit uint64      // the most records in the page
 
-	// Gaps also delivers the damaged, missing and oversized records that the query skips. They keep
-	// their order only in a serial read, so the query must select every record, and Limit must
-	// be at most MaxSerial. In a merge, a gap directly follows the item of its log that was read
-	// before it. A loss at the end of a log is not a gap; an event reports it.
+	// Gaps makes the page include an item for each run of damaged, missing or oversized records that the query
+	// skips. Such items keep their order only if the query does not read ahead, so it must select every record,
+	// and Limit must be at most MaxSerial. When logs are merged, a gap directly follows the preceding item of its
+	// own log. A loss at the end of a log is reported by an event instead.
 	Gaps bool
 }
 

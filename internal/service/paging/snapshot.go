@@ -29,7 +29,7 @@ func (l Log) compare(other Log) int {
 // Point lies before a record of one log, or at its end.
 type Point struct {
 	Offset   uint64 // reader.UnknownOffset in a large file whose lines are not counted yet
-	Position int64  // in bytes, if Offset is unknown; otherwise 0
+	Position int64  // the byte position if Offset is unknown; otherwise 0
 }
 
 // Counted reports whether p has an offset.
@@ -63,14 +63,14 @@ func (p Place) Counted() bool {
 	return true
 }
 
-// Snapshot is the extent that the range of a query had at one time. It does not change, and is
-// safe for concurrent use.
+// Snapshot is where the range of a query started and ended in each of its logs at one time. It does not
+// change, and is safe for concurrent use.
 type Snapshot struct {
-	Source     *query.Source // the union of the members
+	Source     *query.Source // reads all members as one
 	Start, End Place
 
-	members []*query.Source
-	single  map[Log]query.Input // the members that are not topics
+	members []*query.Source     // the logs and topics that the query reads
+	single  map[Log]query.Input // the input of each member that is not a topic
 }
 
 // Take resolves q.Range in each member, which is a log or a topic. With q.OptionalOffsets, it

@@ -28,8 +28,8 @@ type Events struct {
 	scanned, total int64
 	failed         int
 	following      bool
-	suggested      bool        // a hint has named --input
-	timer          *time.Timer // reports skipped early
+	suggested      bool        // a message has already suggested the --input flag
+	timer          *time.Timer // prints the summary of skipped records early, because a pipe may never end
 	skipped        []*skipped
 }
 
@@ -148,14 +148,14 @@ func (e *Events) flush() {
 
 // skipped sums up the records of one log that were skipped for one reason.
 type skipped struct {
-	query.Event // the first one
+	query.Event // the event of the first skipped record
 
 	records  uint64
 	bytes    int64
 	runs     []reader.Span
 	moreRuns int
 	causes   []string // the first distinct syntax errors
-	inputs   []string // the values of --input that would read some of the records
+	inputs   []string // the values of the --input flag that would make some of the records readable
 }
 
 func (s *skipped) add(e query.Event) {

@@ -17,15 +17,15 @@ type FieldsReport struct {
 	Log      string        `json:"log"`
 	Records  uint64        `json:"records"`
 	Invalid  uint64        `json:"invalid,omitempty"`  // lines that are not JSON; not included in Records
-	Unpathed uint64        `json:"unpathed,omitempty"` // values skipped at the limits on paths
+	Unpathed uint64        `json:"unpathed,omitempty"` // values that are not described, because there were too many field paths or theirs was too long
 	Fields   []fieldReport `json:"fields"`
 }
 
-// fieldReport is one field.
+// fieldReport holds the statistics of one field of a log's records.
 type fieldReport struct {
 	Path     string                   `json:"path"`
 	Records  uint64                   `json:"records"`
-	Coverage float64                  `json:"coverage"` // of all records, from 0 to 1
+	Coverage float64                  `json:"coverage"` // the fraction of all records that have the field, from 0 to 1
 	Values   uint64                   `json:"values"`
 	Types    map[string]uint64        `json:"types"`
 	Distinct uint64                   `json:"distinct"`
@@ -35,7 +35,7 @@ type fieldReport struct {
 	Number   *bounds[json.RawMessage] `json:"number,omitempty"`
 	Text     *bounds[string]          `json:"string,omitempty"`
 	Time     *bounds[string]          `json:"time,omitempty"`
-	Length   *bounds[uint64]          `json:"length,omitempty"` // of arrays
+	Length   *bounds[uint64]          `json:"length,omitempty"` // the lengths of the shortest and longest array value
 
 	field fieldstats.Field
 }

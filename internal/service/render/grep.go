@@ -10,14 +10,14 @@ import (
 
 // Grep formats records as grep(1) does. Its methods may be called concurrently.
 type Grep struct {
-	Patterns     *query.Grep // nil if matches are not located within a record
+	Patterns     *query.Grep // finds the matches within a record, for colors and columns; nil if they do not apply
 	Invert       bool
 	OnlyMatching bool // print each match instead of the record
 	Escape       bool // escape terminal control characters
 	Color        bool
 
-	// These select the prefix of each line.
-	Paths       []string // by Record.Source
+	// The remaining fields select the prefix of each line.
+	Paths       []string // the path of each log, indexed by Record.Source
 	ShowPath    bool
 	Lines       Lines // if not nil, show line numbers, and the file instead of the path
 	Column      bool

@@ -21,21 +21,22 @@ type Lines map[logKey]*logFiles
 
 type logKey struct{ source, partition int }
 
-// logFiles holds the files of one log.
+// logFiles finds the file and line number of each record of one log.
 type logFiles struct {
 	ctx context.Context
 	log *reader.Log
 
 	mu    sync.Mutex
 	files []segment.Pair
-	known uint64 // files covers every offset below this one
+	known uint64 // files has the segment of every offset below this one
 
-	named segment.Pair // the segment of the previous record
-	name  string       // its file, which may be compressed
+	named segment.Pair // the segment of the record that was looked up last
+	name  string       // the path of that segment's records file, or of its compressed form
 
-	// What find has returned so far.
-	used, anyCompressed bool
-	lost                bool // a record without a segment
+	// The remaining fields decide whether the user is warned about the line numbers.
+	used          bool // some record has been looked up
+	anyCompressed bool // one of those was in a compressed segment
+	lost          bool // the segment of one of those had been removed
 }
 
 // NewLines returns a map for the records of inputs.

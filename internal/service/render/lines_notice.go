@@ -10,7 +10,7 @@ import (
 // Shown lists the parts of a location that a command prints besides the line number.
 type Shown struct {
 	File   bool
-	Column bool // that of a match, rather than always 1
+	Column bool // the column is that of a match, rather than always 1
 }
 
 // Notice explains why the locations that [Lines.Find] has returned for an input may not lead an

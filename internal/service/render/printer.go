@@ -33,20 +33,20 @@ type Printer struct {
 	Console *ui.Console
 	Layout  *recordfmt.Layout
 	Path    string                    // names the log in messages
-	Valid   bool                      // all matches are known to be valid JSON
-	RawText bool                      // records are raw jq strings, which may span lines
-	Prefix  func(query.Record) []byte // if not nil, starts each line
+	Valid   bool                      // the records that match the query are known to be valid JSON
+	RawText bool                      // the records are unquoted strings from a jq program, which may span lines
+	Prefix  func(query.Record) []byte // if not nil, returns the text that starts each line of a record
 
 	own      scratch
 	buf      []byte
 	rejected int
 	printed  bool
-	named    int                 // the keys of Layout.Omitted that were reported
-	fields   *fieldstats.Profile // of the first records, while a requested field is absent
+	named    int                 // how many of the keys that Layout omits have been named in a warning
+	fields   *fieldstats.Profile // the fields of the first records, to suggest one if a requested field is absent; otherwise nil
 
-	settled atomic.Bool // later records do not affect the layout or fields
-	mu      sync.Mutex  // guards forks
-	forks   []*recordfmt.Layout
+	settled atomic.Bool         // later records affect neither Layout nor fields, so workers may format them in parallel
+	mu      sync.Mutex          // guards forks
+	forks   []*recordfmt.Layout // the workers' copies of Layout
 }
 
 // FormatError reports a record that the layout cannot show.
@@ -98,7 +98,7 @@ func (p *Printer) print(rec *query.Record, data []byte, valid bool) (err error) 
 
 // scratch holds the buffers that one goroutine needs to format records.
 type scratch struct {
-	rec  recordfmt.Record // the layout makes it escape to the heap
+	rec  recordfmt.Record // kept here because a local variable would be allocated on the heap for each record
 	text []byte
 }
 

@@ -25,11 +25,12 @@ type Console struct {
 	// Notices has every notice of the command, including those that only a summary shows.
 	Notices notice.Collector
 
-	// CanAdd, if not nil, reports whether a flag with the word after it would change the running command.
+	// CanAdd, if not nil, reports whether adding a flag, followed by word, would change what the running command
+	// does. It keeps hints from suggesting flags that would not help.
 	CanAdd func(flag, word string) bool
 
 	bar      atomic.Pointer[Progress]             // the active bar, or nil
-	diverted atomic.Pointer[func(message string)] // see Divert
+	diverted atomic.Pointer[func(message string)] // if not nil, receives the messages in place of stderr, while a viewer uses the screen
 
 	mu       sync.Mutex
 	deferred []byte // messages held until the pager exits

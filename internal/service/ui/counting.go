@@ -18,7 +18,7 @@ type Counting struct {
 	mu    sync.Mutex
 	bar   *Progress // nil while nothing is counted, or another bar is shown
 	last  int64
-	bytes int64 // counted in all passes
+	bytes int64 // the bytes scanned so far, in all passes over the file
 }
 
 // Counting returns the progress display for the file at path.

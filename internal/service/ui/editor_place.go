@@ -10,8 +10,8 @@ import (
 // Place is a line of a text file, for [Console.Edit].
 type Place struct {
 	File     string
-	Position int64  // of the start of the line, in bytes
-	Line     uint64 // counted from 1; set only if the position is unknown
+	Position int64  // the byte position at which the line starts
+	Line     uint64 // the line number, counted from 1; set only if Position is unknown
 	TempDir  string // the directory of File, if that is a temporary copy
 }
 

@@ -13,10 +13,10 @@ const excerptColumns = 64
 
 // Spot is a position in text of one or more lines.
 type Spot struct {
-	Line   int // newlines before it
-	Column int // characters before it in its line, plus 1
-	text   []byte
-	at     int // byte position in text
+	Line   int    // the line number, counted from 0
+	Column int    // the column in characters, counted from 1
+	text   []byte // the line that holds the spot
+	at     int    // byte position in text
 }
 
 // Locate returns the spot at byte pos of raw, clamped to its length. The spot refers to raw.

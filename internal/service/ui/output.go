@@ -32,21 +32,21 @@ func (e *OutputError) Unwrap() error { return e.err }
 // Output is buffered stdout. Its first error is sticky and is an [*OutputError]. It
 // is safe for concurrent use.
 type Output struct {
-	Raw      io.Writer // unbuffered, for child processes
+	Raw      io.Writer // stdout without the buffer, for child processes
 	Terminal bool      // Raw is a terminal
 
-	mu      sync.Mutex
-	buf     *bufio.Writer
-	escaped []byte // scratch space for writes to a terminal
-	err     error
-	live    bool
-	whole   bool // see KeepLinesWhole
-	timer   *time.Timer
-	delay   time.Duration // of the next use of timer
-	bursts  idle.Bursts
-	failed  func(error)
-	first   func() // see BeforeWrite
-	pager   *pager // between buf and Raw, or nil
+	mu             sync.Mutex
+	buf            *bufio.Writer
+	escaped        []byte // scratch space for writes to a terminal
+	err            error
+	live           bool
+	keepLinesWhole bool          // flush only between lines, so that killing the process seldom cuts one
+	timer          *time.Timer   // flushes buf while a log is being followed
+	delay          time.Duration // how long timer waits the next time that it is started
+	bursts         idle.Bursts
+	failed         func(error)
+	beforeWrite    func() // called once before the next byte is written, or nil
+	pager          *pager // receives what buf flushes, in place of Raw; nil if output is not paged
 }
 
 func newOutput(w io.Writer) *Output {
@@ -105,11 +105,11 @@ func (o *Output) write(p []byte, end string) error {
 		o.escaped = recordfmt.AppendVisibleKeepC0(o.escaped[:0], p)
 		p = o.escaped
 	}
-	if o.first != nil && len(p) > 0 {
-		o.first()
-		o.first = nil
+	if o.beforeWrite != nil && len(p) > 0 {
+		o.beforeWrite()
+		o.beforeWrite = nil
 	}
-	if o.whole && len(p)+len(end) > o.buf.Available() && o.flush() != nil {
+	if o.keepLinesWhole && len(p)+len(end) > o.buf.Available() && o.flush() != nil {
 		return o.err
 	}
 	wasEmpty := o.buf.Buffered() == 0
@@ -147,7 +147,7 @@ func (o *Output) Flush() error {
 func (o *Output) KeepLinesWhole() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.whole = true
+	o.keepLinesWhole = true
 }
 
 // Sync is like Flush, and also makes the output durable if it is a regular file.
@@ -197,7 +197,7 @@ func (o *Output) Follow(failed func(error)) {
 func (o *Output) BeforeWrite(do func()) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.first = do
+	o.beforeWrite = do
 }
 
 // Following reports whether Follow was called.

@@ -67,10 +67,10 @@ type pager struct {
 	terminal *os.File
 	command  string
 	columns  int
-	room     int // unused lines on the screen
+	room     int // how many more lines fit on the screen
 
 	held    []byte
-	direct  bool // no pager will be started
+	direct  bool // output goes straight to the terminal, and no pager will be started
 	process *exec.Cmd
 	in      *os.File
 }

@@ -28,12 +28,12 @@ type Progress struct {
 
 	mu       sync.Mutex
 	begun    time.Time
-	first    int64 // done at the first update
+	first    int64 // the bytes that were already done at the first update, which the rate excludes
 	stepped  bool
 	drawn    time.Time
 	onScreen bool
 	finished bool
-	width    func() int // columns of the terminal, which may change
+	width    func() int // returns the terminal's current number of columns
 }
 
 // Progress starts a bar. It returns nil if stderr cannot show one.

@@ -14,7 +14,7 @@ import (
 type originalWorkload struct {
 	name    string
 	readers int
-	filled  bool // the records are written before the clock starts
+	filled  bool // the log is filled with the records before the clock starts
 	run     func(s Store, readers ...func([]byte)) error
 }
 

@@ -22,7 +22,7 @@ type Result struct {
 	Workload         string  `json:"workload"`
 	Readers          int     `json:"readers"`
 	Records          uint64  `json:"records"`
-	Bytes            int64   `json:"bytes"` // including newlines
+	Bytes            int64   `json:"bytes"` // the size of the records, including newlines
 	Seconds          float64 `json:"seconds"`
 	RecordsPerSecond float64 `json:"records_per_second"`
 	BytesPerSecond   float64 `json:"bytes_per_second"`

@@ -202,7 +202,7 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 		log      *reader.Log
 		offset   uint64
 		path     string
-		file     recordsFile // nil beyond maxOpenFiles
+		file     recordsFile // the open file at path; nil if too many are open, in which case each read opens it
 		position int64
 		length   int
 	}

@@ -125,7 +125,7 @@ func claimName(taken map[string]bool, name string) error {
 
 // loader reads the files that a configuration names, and remembers their paths.
 type loader struct {
-	dir      string // where relative names start
+	dir      string // the directory against which relative names are resolved
 	readFile func(string) ([]byte, error)
 	files    []string
 }

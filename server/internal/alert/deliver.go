@@ -34,7 +34,7 @@ type partialError struct {
 
 // notification is what a receiver learns of an event. The JSON is part of the webhook body.
 type notification struct {
-	ID          string    `json:"id"` // the same for all attempts and receivers
+	ID          string    `json:"id"` // random, and the same for all delivery attempts and receivers
 	Time        time.Time `json:"time"`
 	Rule        string    `json:"rule"`
 	Log         string    `json:"log"`
@@ -61,7 +61,7 @@ func (n notification) text() string {
 type job struct {
 	notification
 	Receiver string    `json:"receiver"`
-	progress *Delivery // guarded by Manager.mu
+	progress *Delivery // the state of this delivery; guarded by Manager.mu
 }
 
 // deliver sends j with retries. Later jobs of the receiver wait, which keeps them in order.

@@ -36,16 +36,17 @@ type emailSpec struct {
 // email is a receiver that submits each notification to an SMTP server.
 type email struct {
 	server             string // host:port
-	mode               string // "starttls", "implicit" or "none"
+	mode               string // how TLS is used: "starttls", "implicit" or "none"
 	tls                *tls.Config
 	username, password string
 	from               *mail.Address
 	to                 []*mail.Address
 
-	// These change only in the copy that retries a notification.
+	// If the SMTP server defers some recipients, the retry uses a copy of the receiver. The following fields
+	// change only in that copy.
 	pending []*mail.Address // the recipients still to try
-	refused []error         // permanent refusals of the others
-	sent    bool            // whether any recipient has the message
+	refused []error         // the error for each recipient that was refused permanently
+	sent    bool            // some recipient has already been sent the message
 }
 
 func newEmail(s *emailSpec, l *loader) (*email, error) {

@@ -33,48 +33,49 @@ const maxEvents, saveEvery = 100, 15 * time.Second
 type Log struct {
 	Name string
 	inspect.Overview
-	Err error                                                                 // why the overview is incomplete
-	Use func(name string, use func(path string, s *query.Source) error) error // calls use with the log open
+	Err error // why the overview is incomplete, or nil
+	// Use opens the named log, and calls use with its path and source.
+	Use func(name string, use func(path string, s *query.Source) error) error
 }
 
 // Manager applies rules to measurements and delivers notifications.
 // It is safe for concurrent use. The caller must close it.
 type Manager struct {
 	logger  *slog.Logger
-	notices notice.Collector // of the reads of all rules
-	backoff time.Duration    // the wait before the first retry
-	queues  map[string]chan job
+	notices notice.Collector    // limits the warnings that are logged while rules read records
+	backoff time.Duration       // the wait before the first retry of a delivery
+	queues  map[string]chan job // by the name of the receiver
 	workers sync.WaitGroup
 	closing chan struct{}      // closed when Close starts
-	abort   context.CancelFunc // ends all deliveries
+	abort   context.CancelFunc // cancels all deliveries
 
-	mu        sync.Mutex // guards the rest, and sending to and closing the queues
+	mu        sync.Mutex // guards the fields below, and sending to and closing the queues
 	rules     []watch
-	events    []Event // oldest first
+	events    []Event // the latest times that an alert fired or resolved, oldest first
 	closed    bool
-	unsent    uint64                   // notifications that failed after Close started
-	waits     map[string]inspect.Waits // by log
-	pending   []job                    // queued or being sent
+	unsent    uint64                   // the number of notifications that failed after Close started
+	waits     map[string]inspect.Waits // when the unconsumed records of each log were first seen, by the log's name
+	pending   []job                    // the notifications that are queued or being sent
 	stateFile string
 	saved     time.Time
-	unsaved   bool // the last save failed
+	unsaved   bool // the last write of stateFile failed
 }
 
 // watch is a rule with the state of the logs or groups that it covers.
 type watch struct {
 	rule
-	notify   func(query.Event) // for its reads
+	notify   func(query.Event) // receives the events of the queries that the rule runs
 	alerts   map[groupID]entry
-	measured time.Time // when all logs last were; zero for a new rule
-	live     bool      // that was this Manager's previous measurement
-	warned   bool      // whether the log says that the rule matches nothing
+	measured time.Time // when the rule last measured all logs; zero for a new rule
+	live     bool      // measured is the time of this Manager's previous update, so none was missed
+	warned   bool      // the warning that the rule matches no log or group has been logged
 }
 
 // entry is an alert with what its next measurement needs.
 type entry struct {
 	Alert
 	Progress progress `json:"progress,omitzero"`
-	over     []string // describes each limit that is exceeded
+	over     []string // a description of each limit that is exceeded
 	hold     bool     // the measurement is incomplete, so the alert must not resolve
 }
 

@@ -24,16 +24,17 @@ import (
 // A measurement reads one step of each changed file or partition, and more while its budget lasts.
 var stepBytes, readBudget = 2 << 20, time.Second
 
-// progress is what a rule on records knows of one log. Changing a copy does not affect the original.
+// progress is how far an alert rule has read one log, and what it has counted there. It is stored in the state
+// file. Changing a copy does not affect the original.
 type progress struct {
-	Seen    time.Time         `json:"seen,omitzero"`    // the last complete measurement
-	Arrived time.Time         `json:"arrived,omitzero"` // the last record
+	Seen    time.Time         `json:"seen,omitzero"`    // when the log was last measured completely
+	Arrived time.Time         `json:"arrived,omitzero"` // when the last record arrived
 	Version logVersion        `json:"version"`
 	Behind  bool              `json:"behind,omitempty"`  // new records remain to be read
-	Cursor  string            `json:"cursor,omitempty"`  // a position.Set
-	Offsets map[int]uint64    `json:"offsets,omitempty"` // those of Cursor, for release 0.3.0
+	Cursor  string            `json:"cursor,omitempty"`  // where reading continues in each partition, as the text of a position.Set
+	Offsets map[int]uint64    `json:"offsets,omitempty"` // the offsets in Cursor by partition, which release 0.3.0 reads instead
 	File    rotation.Position `json:"file,omitzero"`
-	Byte    int64             `json:"position,omitempty"` // in File
+	Byte    int64             `json:"position,omitempty"` // the position in File at which reading continues
 	Counts  []bucket          `json:"counts,omitempty"`
 	Example string            `json:"example,omitempty"`
 }

@@ -13,11 +13,11 @@ import (
 	"example.com/jlq/internal/service/inspect"
 )
 
-// state is the layout of the state file; see docs/format.md.
+// state is the JSON layout of the file in which alerts are kept across restarts. docs/format.md specifies it.
 type state struct {
 	Format  int                      `json:"format"`
 	Rules   []savedRule              `json:"rules"`
-	Waits   map[string]inspect.Waits `json:"waits,omitempty"` // by log
+	Waits   map[string]inspect.Waits `json:"waits,omitempty"` // when the unconsumed records of each log were first seen, by the log's name
 	Pending []job                    `json:"pending,omitempty"`
 }
 

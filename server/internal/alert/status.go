@@ -15,8 +15,8 @@ const (
 
 // Status is a snapshot of a [Manager]. It holds no secrets, and its slices are never nil.
 type Status struct {
-	Rules  []Rule  `json:"rules"`  // in the order of the file
-	Alerts []Alert `json:"alerts"` // by rule, then sorted by log and group
+	Rules  []Rule  `json:"rules"`  // in the order of the configuration file
+	Alerts []Alert `json:"alerts"` // in the order of their rules, and then sorted by log and group
 	Events []Event `json:"events"` // the last 100, newest first
 }
 
@@ -24,17 +24,17 @@ type Status struct {
 type Rule struct {
 	Name              string   `json:"name"`
 	Log               string   `json:"log"`   // a path.Match pattern; "*" also matches names with slashes
-	Group             string   `json:"group"` // likewise; empty in a rule on records
+	Group             string   `json:"group"` // a pattern like Log; empty if the rule is about records instead of groups
 	MaxLag            uint64   `json:"max_lag,omitempty"`
 	MaxAgeSeconds     float64  `json:"max_age_seconds,omitempty"`
 	MaxDeadLetters    *uint64  `json:"max_dead_letters,omitempty"` // nil means no limit
 	Where             string   `json:"where,omitempty"`
-	MaxMatches        uint64   `json:"max_matches,omitempty"` // applies if there is a window
+	MaxMatches        uint64   `json:"max_matches,omitempty"` // the most records that may match Where within WindowSeconds, if that is set
 	WindowSeconds     float64  `json:"window_seconds,omitempty"`
 	MaxSilenceSeconds float64  `json:"max_silence_seconds,omitempty"`
 	Unreadable        bool     `json:"unreadable,omitempty"`
-	Below             uint64   `json:"below"`   // percent of the limits at which an alert resolves
-	Notify            []string `json:"notify"`  // names of receivers
+	Below             uint64   `json:"below"`   // an alert resolves once its values are down to this percentage of the limits
+	Notify            []string `json:"notify"`  // the names of the receivers to notify
 	Matched           int      `json:"matched"` // number of logs or groups that the rule covers
 }
 
@@ -48,7 +48,7 @@ type Alert struct {
 	Lag         uint64    `json:"lag"`
 	AgeSeconds  float64   `json:"age_seconds"`
 	DeadLetters uint64    `json:"dead_letters"`
-	Matches     uint64    `json:"matches,omitempty"` // in the window
+	Matches     uint64    `json:"matches,omitempty"` // the number of matching records in the rule's time window
 	Error       string    `json:"error,omitempty"`   // why the log could not be measured last time
 }
 

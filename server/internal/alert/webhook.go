@@ -33,10 +33,10 @@ type webhookSpec struct {
 
 // webhook is a receiver that posts each notification to a URL.
 type webhook struct {
-	request   *http.Request // cloned for each attempt
+	request   *http.Request // a template that is cloned for each attempt
 	transport *http.Transport
-	body      string // with placeholders; empty for the standard JSON
-	form      bool
+	body      string // the template of the body, with {{placeholders}}; "" selects the standard JSON
+	form      bool   // the body is URL-encoded instead of JSON
 }
 
 func newWebhook(s *webhookSpec, l *loader) (w *webhook, err error) {

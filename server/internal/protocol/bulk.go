@@ -13,10 +13,10 @@ import (
 type bulk struct {
 	merger
 	req     *http.Request
-	actions []string // of each event, in quotes
-	index   pair     // the default of _index
-	extra   []pair   // the metadata of the current action
-	longest int      // of the documents, for which the merger has memory
+	actions []string // the action name of each event, as a JSON string such as "index"
+	index   pair     // the _index member for actions that name no index
+	extra   []pair   // the metadata members of the current action
+	longest int      // the size of the longest document so far, for which memory is already reserved
 }
 
 // Bulk begins an Elasticsearch bulk request. The path value "index" is the default of _index.

@@ -14,9 +14,10 @@ import (
 // loki is a request to the push API of Grafana Loki.
 type loki struct {
 	merger
-	req              *http.Request
-	labels, metadata []pair // of the current stream and entry
-	buf, message     []byte
+	req          *http.Request
+	labels       []pair // the labels of the stream that is being decoded
+	metadata     []pair // the structured metadata of the entry that is being decoded
+	buf, message []byte
 }
 
 // Loki begins a Loki push. Any content type but JSON stands for protobuf in a snappy block.

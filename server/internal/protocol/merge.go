@@ -51,14 +51,17 @@ func findPair(pairs []pair, key []byte) []byte {
 	return nil
 }
 
-// merger builds records from the fields of an application and those of its shipper. The former
-// come first and stay unchanged, because detection recognizes a logger by their order.
+// merger builds a record from the fields that an application logged and those that its log shipper adds. The
+// application's fields come first and stay unchanged, because a logger's format is detected by their order.
 type merger struct {
-	own, record, stamp []byte          // the application's object or nil; the result without its closing brace; a buffer
-	fields             []pair          // of the record
-	level              jsonl.Level     // of the record, or 0 if that is not yet known
-	scanned            jsonl.Structure // of own
-	budget             wire.Budget
+	own    []byte // the application's JSON object, or nil
+	record []byte // the record so far, without its closing brace
+	stamp  []byte // a buffer for a quoted time
+
+	fields  []pair          // the members of record
+	level   jsonl.Level     // the level of record, or 0 if it is not known yet
+	scanned jsonl.Structure // the positions of the members of own
+	budget  wire.Budget
 }
 
 // begin starts a record with the fields of a JSON object. After an error, the record is empty.

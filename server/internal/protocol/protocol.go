@@ -24,25 +24,26 @@ type Exchange interface {
 // ErrMediaType reports a Content-Type that the protocol does not have.
 var ErrMediaType = errors.New("unsupported content type")
 
-// Events holds the records of one request. It is not safe for concurrent use.
+// Events holds the log events that one request of a shipper contains. Each event becomes a record or is
+// refused. It is not safe for concurrent use.
 type Events struct {
-	Received time.Time // the time of an event that has none
-	MaxBytes int       // of a body that Decode decompresses itself
-	// Reserve must be called before n bytes are allocated whose number the client controls.
-	// It fails if the request is too large, or if the server is busy.
+	Received time.Time // when the request arrived; it is the time of events that have none
+	MaxBytes int       // the size limit for a body that the protocol decompresses itself
+	// Reserve accounts for n bytes of memory. It must be called before each allocation whose size the client
+	// controls. It fails if the request is too large, or if the server is busy.
 	Reserve func(n int) error
 
-	Count   int       // of the events, stored or not
+	Count   int       // the number of events, including refused ones
 	Records [][]byte  // JSON lines, without their newlines
-	Numbers []int     // of each record's event, from 0
+	Numbers []int     // Numbers[i] is the number of the event of Records[i], counted from 0
 	Refused []Refusal // in the order of the events
 
-	free []byte // the unused end of the memory that holds the last records
+	free []byte // the unused end of the buffer into which records are copied
 }
 
 // Refusal is an event that is not stored, and that a retry would not store either.
 type Refusal struct {
-	Number int // of the event, from 0
+	Number int // the number of the event in its request, counted from 0
 	Reason string
 }
 

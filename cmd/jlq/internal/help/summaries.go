@@ -3,7 +3,7 @@ package help
 // summary is what -h shows of a command besides its usage and examples.
 type summary struct {
 	note  string       // explains the arguments, or what a first use most needs to know
-	flags []commonFlag // the most useful first
+	flags []commonFlag // the flags to show, the most useful first
 }
 
 // commonFlag is a flag with a description that fits on its line.

@@ -31,19 +31,20 @@ const handledSkew = 20 * time.Millisecond
 type Pool struct {
 	Runner   *Runner
 	Parallel int         // maximum number of concurrent commands, at least 1
-	Limit    int64       // records to finish; negative means no limit
-	Idle     *idle.Timer // optional; stopped while any command runs
+	Limit    int64       // how many records to ack or dead-letter before stopping; negative means no limit
+	Idle     *idle.Timer // an optional timer for inactivity, which the pool stops while any command runs
 
-	// Stopping is optional. It is called if the context is done while commands run.
+	// Stopping, if not nil, is called with the number of running commands if the context of Consume ends while
+	// there are any.
 	Stopping func(running int)
 
 	mu         sync.Mutex
 	exited     sync.Cond // signaled when a command exits
 	running    int
-	finished   int64 // acked or dead-lettered
+	finished   int64 // the number of records that were acked or became dead letters
 	dead       uint64
-	unfinished map[recordID]bool // running, or waiting for a retry
-	cannotRun  error             // the last ErrCannotRun
+	unfinished map[recordID]bool // the records whose command is running or waits for a retry
+	cannotRun  error             // the last error that matched ErrCannotRun, or nil
 }
 
 type recordID struct {

@@ -33,8 +33,8 @@ done`
 // parent-death signal of Linux would reach only the shell, and not its children.
 type supervisor struct {
 	mu      sync.Mutex
-	running map[string]int // the process group of each job
-	cmd     *exec.Cmd      // nil until the first job
+	running map[string]int // the process group of each running command, by the ID of its run
+	cmd     *exec.Cmd      // the supervising process; nil until the first command runs
 	input   io.WriteCloser
 }
 
@@ -97,11 +97,12 @@ const markerName = "JLQ_RUN"
 // killAfter is how long the processes of a command may take to exit after a signal.
 var killAfter = 30 * time.Second
 
-// job is the processes of one run of a command: its process group and, on Linux, those of
-// all processes that inherited its marker. timeout and setsid start new groups.
+// job identifies the processes of one run of a command. They are its process group and, on Linux, the groups
+// of all processes that have its id in their environment. The id is needed because programs such as timeout
+// and setsid start new groups.
 type job struct {
 	id    string
-	group int // 0 until the command has started
+	group int // the ID of the process group; 0 until the command has started
 }
 
 func (j job) marker() string { return markerName + "=" + j.id }

@@ -32,16 +32,16 @@ var asciiForms = map[rune]string{
 	'▁': ".", '▂': ".", '▃': ":", '▄': ":", '▅': "|", '▆': "|", '▇': "#",
 }
 
-// terminal implements [browse.Host].
+// terminal draws a viewer on the screen and passes input to it. It implements [browse.Host].
 type terminal struct {
 	screen    tcell.Screen
 	model     *browse.Model
-	signals   <-chan os.Signal // those that end the viewer
+	signals   <-chan os.Signal // delivers the signals that end the viewer
 	continued chan os.Signal
 	drawn     browse.Frame
 	pasting   bool
-	signal    os.Signal // the one that has ended the viewer
-	err       error     // the terminal is unusable
+	signal    os.Signal // the signal that has ended the viewer, or nil
+	err       error     // why the terminal can no longer be used, or nil
 }
 
 // Run shows m until the user quits or a signal arrives, which it returns. It restores the terminal
