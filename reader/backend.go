@@ -224,7 +224,7 @@ func (r *backendCursor) read(from, to uint64, size int) ([][]byte, error) {
 	case from < start || from >= next:
 		return nil, &segment.RangeError{Offset: from, Start: start, Next: next}
 	}
-	return nil, r.markDamaged(&segment.CorruptError{Path: l.loc.String(), Offset: from, Records: 1, Position: -1, Err: store.ErrMissing})
+	return nil, r.skippable(&segment.CorruptError{Path: l.loc.String(), Offset: from, Records: 1, Position: -1, Err: store.ErrMissing})
 }
 
 // readable reports whether a message can be a line. Other programs can publish anything.
@@ -242,7 +242,7 @@ func (r *backendCursor) unreadable(offset uint64, data []byte) error {
 	if bytes.IndexByte(data, '\n') >= 0 {
 		cause = jsonl.ErrNewline
 	}
-	return r.markDamaged(&segment.CorruptError{Path: path, Offset: offset, Records: 1, Position: -1, Err: cause})
+	return r.skippable(&segment.CorruptError{Path: path, Offset: offset, Records: 1, Position: -1, Err: cause})
 }
 
 // setBlock makes records the current block.

@@ -28,9 +28,9 @@ type badRange struct {
 	end       int64  // 0 if unknown
 }
 
-// markDamaged marks err as skippable, unless it is an I/O error, which says nothing
+// skippable marks err as skippable, unless it is an I/O error, which says nothing
 // about the records.
-func (r *Reader) markDamaged(err error) error {
+func (r *Reader) skippable(err error) error {
 	if !isIOError(err) {
 		r.bad = badRange{set: true, records: 1}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // fileCursor reads blocks through the index of one segment at a time. It is the common part
-// of segmentCursor and plainCursor.
+// of partitionCursor and plainCursor.
 type fileCursor struct {
 	Reader
 	files     *fileSource
@@ -31,8 +31,8 @@ type fileCursor struct {
 	before []byte // those bytes, as far as the file has them
 }
 
-func (r *fileCursor) init(l *fileSource, cursor blockCursor, pool *sync.Pool, pooled bool) {
-	r.Reader.init(&l.Log, cursor, pool)
+func (r *fileCursor) init(l *fileSource, c cursor, pool *sync.Pool, pooled bool) {
+	r.Reader.init(&l.Log, c, pool)
 	r.files, r.segEnd, r.indexed, r.scannedTo, r.lead = l, 0, 0, 0, 0
 	if r.lease == nil {
 		r.lease = new(lease)
@@ -105,7 +105,7 @@ func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
 		positions, err = r.window.ahead(seg, k, n)
 	}
 	if err != nil {
-		return r.markDamaged(r.indexError(seg, r.next, err))
+		return r.skippable(r.indexError(seg, r.next, err))
 	}
 	if len(positions) < 2 {
 		return nil
@@ -179,7 +179,7 @@ func (r *fileCursor) readBlock(positions []int64, c coverage, final bool) error 
 	seg, offset := r.lease.seg, r.next
 	r.block = block{positions: positions, noNUL: r.log.opts.rejectsNUL()}
 	if offset == seg.Base && positions[0] != 0 {
-		return r.markDamaged(r.indexError(seg, offset, mismatch("the first entry is %d, not 0", positions[0])))
+		return r.skippable(r.indexError(seg, offset, mismatch("the first entry is %d, not 0", positions[0])))
 	}
 	n := len(positions) - 1
 	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
@@ -226,7 +226,7 @@ func (r *fileCursor) readBytes(seg *openSegment, start, end int64) (err error) {
 func (r *fileCursor) mismatchAt(seg *openSegment, offset uint64, i int) error {
 	start, end, defect := r.block.positions[i], r.block.positions[i+1], r.block.defect(i)
 	r.block.n = 0
-	return r.markDamaged(seg.corrupt(offset, start, end, mismatch("%s", defect)))
+	return r.skippable(seg.corrupt(offset, start, end, mismatch("%s", defect)))
 }
 
 // loadIndexedBack is loadIndexed for the records before r.next.
@@ -247,7 +247,7 @@ func (r *fileCursor) loadIndexedBack(n uint64, live, final bool) (err error) {
 		positions, err = r.window.behind(seg, k, n)
 	}
 	if err != nil {
-		return r.markDamaged(r.indexError(seg, r.next-1, err))
+		return r.skippable(r.indexError(seg, r.next-1, err))
 	}
 	if uint64(len(positions)) < 2 {
 		return nil
@@ -368,9 +368,9 @@ func (r *fileCursor) checkLength(seg *openSegment, offset uint64, start, end int
 	case err != nil:
 		return err
 	case end <= start || start < 0:
-		return r.markDamaged(seg.corrupt(offset, start, 0, mismatch("the record's index entries do not increase")))
+		return r.skippable(seg.corrupt(offset, start, 0, mismatch("the record's index entries do not increase")))
 	case end > size && r.log.live == nil:
-		return r.markDamaged(seg.corrupt(offset, start, end, mismatch("the records file ends at %d", size)))
+		return r.skippable(seg.corrupt(offset, start, end, mismatch("the records file ends at %d", size)))
 	}
 	return r.checkLimit(seg.Path(), offset, start, end-start-1)
 }

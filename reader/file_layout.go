@@ -130,7 +130,7 @@ func slotsOf(pairs []segment.Pair, old *layout) (slots, gone []*slot) {
 // readLayout reads the inputs of a layout. It reads partition.json first, so that the
 // listing includes every segment that the file mentions.
 func (l *fileSource) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, error) {
-	if l.bare {
+	if l.isPlain {
 		return &layout{limit: l.opts.limit(0)}, []segment.Pair{l.store.Pair(0)}, nil
 	}
 	var seen *vfs.Info // identifies the partition.json that is about to be read
@@ -379,7 +379,7 @@ func (l *fileSource) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 
 // endsWithLeftover reports whether the empty last segment of ly starts inside the previous
 // segment.
-func (l *segmentSource) endsWithLeftover(ly *layout) (bool, error) {
+func (l *partitionSource) endsWithLeftover(ly *layout) (bool, error) {
 	last := len(ly.slots) - 1
 	if last < 1 || ly.known && ly.slots[last].Base <= ly.synced.Base {
 		return false, nil

@@ -50,7 +50,7 @@ func (r *fileCursor) widenDamage(err error, backward bool) error {
 	if err != nil {
 		return err
 	}
-	if hole && !seg.bare {
+	if hole && !seg.isPlain {
 		wide.Err = jsonl.ErrNUL // the records are damaged, not the index
 	}
 	return &wide

@@ -26,7 +26,7 @@ type openSegment struct {
 	counts *segmentCounts // shared with the slot
 
 	useIndex     bool                            // the index exists and may be used
-	bare         bool                            // a plain file, whose index is used entirely or not at all
+	isPlain      bool                            // a plain file, whose index is used entirely or not at all
 	count        atomic.Uint64                   // records in the index at the last recount
 	checkedCount atomic.Uint64                   // last count whose final entry was found to increase
 	indexedTo    atomic.Int64                    // the value of that entry
@@ -57,7 +57,7 @@ func (s *openSegment) Close() error { return errors.Join(s.Handle.Close(), s.kep
 // openSlot opens the files that are currently at the paths of s.
 func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 	h, err := l.store.Open(s.Pair)
-	if l.bare && errors.Is(err, fs.ErrPermission) {
+	if l.isPlain && errors.Is(err, fs.ErrPermission) {
 		// A plain file can be read without its index. If the records are forbidden too,
 		// the error recurs.
 		denied := err
@@ -70,7 +70,7 @@ func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 	}
 	l.stats.opens.Add(1)
 	s.misses.Add(missesPerOpen)
-	seg := &openSegment{Handle: h, slot: s, counts: loadOrNew(&s.counts), bare: l.bare}
+	seg := &openSegment{Handle: h, slot: s, counts: loadOrNew(&s.counts), isPlain: l.isPlain}
 	seg.counts.size.Store(h.RecInfo.Size)
 	if err := l.checkIndex(seg); err != nil {
 		return nil, errors.Join(err, h.Close())
@@ -205,7 +205,7 @@ func (s *openSegment) recount() (uint64, error) {
 		return 0, nil
 	}
 	n, err := s.Published()
-	if err == nil && n > 0 && !s.bare && n != s.checkedCount.Load() {
+	if err == nil && n > 0 && !s.isPlain && n != s.checkedCount.Load() {
 		// The size has changed, so check the last entry, once.
 		var end int64
 		if _, end, err = index.Span(s.Idx, n-1); err == nil {

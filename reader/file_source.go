@@ -27,7 +27,7 @@ type fileSource struct {
 type fileSet struct {
 	root    *fileSource // of the Log that Open returns
 	store   segment.Set
-	bare    bool // the log is a plain file
+	isPlain bool // the log is a plain file
 	foreign bool // and another program writes it, so that the index may be outdated
 
 	layoutMu sync.Mutex // serializes changes of layout
@@ -46,11 +46,11 @@ func openFileSource(loc store.Location, place segment.Place, live *segment.Live,
 	var all struct { // one allocation, because a query may open thousands of logs
 		shared   shared
 		set      fileSet
-		segments segmentSource
+		segments partitionSource
 		plain    plainSource
 	}
 	set := &all.set
-	set.store, set.bare, set.foreign = place.Segments(opts.FS), place.Bare, place.Bare && live == nil
+	set.store, set.isPlain, set.foreign = place.Segments(opts.FS), place.Bare, place.Bare && live == nil
 	if live == nil {
 		set.store.FS = vfs.Rationed(opts.FS)
 		set.metaPath = filepath.Join(place.Path, filename.Partition)
@@ -62,12 +62,12 @@ func openFileSource(loc store.Location, place segment.Place, live *segment.Live,
 			return nil, err
 		}
 	}
-	var source blockSource = &all.segments
+	var src source = &all.segments
 	if set.foreign {
-		source = &all.plain
+		src = &all.plain
 	}
-	set.root = source.files()
-	l := set.root.init(all.shared.init(loc, place.Path, live, opts), set, source)
+	set.root = src.files()
+	l := set.root.init(all.shared.init(loc, place.Path, live, opts), set, src)
 	if err := set.root.probe(pairs); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
@@ -80,9 +80,9 @@ func openFileSource(loc store.Location, place segment.Place, live *segment.Live,
 }
 
 // init makes l a part of source, and returns its Log.
-func (l *fileSource) init(base Log, set *fileSet, source blockSource) *Log {
-	l.Log, l.fileSet, l.source = base, set, source
-	if set.bare {
+func (l *fileSource) init(base Log, set *fileSet, src source) *Log {
+	l.Log, l.fileSet, l.source = base, set, src
+	if set.isPlain {
 		l.opts.RejectNUL, l.opts.OnMismatch = false, MismatchIgnore // they apply only to partitions
 	}
 	return &l.Log
@@ -128,7 +128,7 @@ func (l *fileSource) probe(pairs []segment.Pair) error {
 			seg.release()
 			return nil
 		}
-		if l.bare || !errors.Is(failed, fs.ErrNotExist) {
+		if l.isPlain || !errors.Is(failed, fs.ErrNotExist) {
 			return failed
 		}
 		if dangling, err := l.danglingLink(s); dangling || err != nil {

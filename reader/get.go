@@ -38,7 +38,7 @@ var scratches = sync.Pool{New: func() any { return new([]byte) }}
 // The whole capacity of dst may be overwritten.
 func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	// This is the one path that runs per record, so it avoids a call through the interface.
-	segments, ok := l.source.(*segmentSource)
+	segments, ok := l.source.(*partitionSource)
 	if !ok {
 		return l.getUnmapped(dst[:0], offset, false)
 	}
@@ -102,7 +102,7 @@ func (l *Log) Locate(offset uint64) (path string, position int64, length int, er
 	if err := l.loc.Need("locate", store.Positions); err != nil {
 		return "", 0, 0, err
 	}
-	if s, ok := l.source.(*segmentSource); ok {
+	if s, ok := l.source.(*partitionSource); ok {
 		if h, _, ok := s.pinRecent(s.layout.Load(), offset); ok {
 			defer h.Release()
 			return s.store.Pair(h.Base()).Records, h.Position(offset), h.Size(offset, offset+1) - 1, nil

@@ -44,7 +44,7 @@ func (l *fileSource) info() Info {
 	if err != nil {
 		ly = l.layout.Load()
 	}
-	info := Info{Bare: l.bare, Start: ly.start}
+	info := Info{Bare: l.isPlain, Start: ly.start}
 	info.note(err)
 	for i, s := range ly.slots {
 		si := l.segmentInfo(s, &info)
@@ -113,7 +113,7 @@ func (l *fileSource) inspect(s *slot, info *Info) {
 	switch {
 	case !seg.useIndex:
 		last.Count = 0
-	case !l.bare && l.live == nil:
+	case !l.isPlain && l.live == nil:
 		last.Count, err = l.validRecords(seg)
 		info.note(err)
 	}

@@ -18,7 +18,7 @@ import (
 type Log struct {
 	logKey //lint:ignore U1000 private.Of uses it
 	*shared
-	source blockSource
+	source source
 	opts   Options
 	ctx    context.Context // life, or the context of a view
 	isView bool

@@ -119,7 +119,7 @@ func TestClosed(t *testing.T) {
 		_, writeErr := log.Reader(0).WriteTo(io.Discard)
 		_, nextErr := log.Tail(3).Next()
 		errs := []error{getErr, boundsErr, locateErr, timeErr, writeErr, nextErr, log.Close(), r.Seek(0)}
-		if !log.source.files().bare {
+		if !log.source.files().isPlain {
 			_, _, err := log.Behind()
 			errs = append(errs, err)
 		}

@@ -47,7 +47,7 @@ func (l *privateLog) WithNotices(policy MismatchPolicy, notify func(*Notice)) *L
 		v.opts.Notify = notify
 	}
 	view := l.source.view(v)
-	if segments, ok := view.source.(*segmentSource); ok {
+	if segments, ok := view.source.(*partitionSource); ok {
 		segments.hasRead.Store(true) // a view for each Get must still use the remembered checks
 	}
 	return view

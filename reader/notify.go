@@ -26,7 +26,7 @@ type target struct {
 
 func (l *fileSource) watchTarget() target {
 	switch last := l.layout.Load().last(); {
-	case l.bare:
+	case l.isPlain:
 		return plainTarget(l.path)
 	case watchFiles && last != nil:
 		return target{path: last.Index}

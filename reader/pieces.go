@@ -30,8 +30,8 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	if from == Earliest {
 		from = 0
 	}
-	segments, ok := l.source.(*segmentSource)
-	if !ok || segments.bare || l.opts.Skip != nil {
+	segments, ok := l.source.(*partitionSource)
+	if !ok || segments.isPlain || l.opts.Skip != nil {
 		return l.serialPieces(from, to)
 	}
 	return func(yield func(Piece) bool) {
@@ -57,7 +57,7 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 
 // pieceEnd returns the end offset of the [Piece] that starts at from. It stays within
 // one segment to avoid opening another. Errors are left for the read to report.
-func (l *segmentSource) pieceEnd(from, to uint64) uint64 {
+func (l *partitionSource) pieceEnd(from, to uint64) uint64 {
 	n := min(pieceRecords, to-from)
 	s, segEnd := l.layout.Load().find(from)
 	if s == nil {
@@ -69,7 +69,7 @@ func (l *segmentSource) pieceEnd(from, to uint64) uint64 {
 	if err != nil {
 		return from + n
 	}
-	r := l.borrowRange(from, true).cursor.(*segmentCursor)
+	r := l.borrowRange(from, true).cursor.(*partitionCursor)
 	defer r.recycle()
 	r.hold(seg, segEnd)
 	k := from - seg.Base
@@ -126,7 +126,7 @@ func (g *gapGuard) omit(from uint64) bool {
 
 // piece reads [from, to). The range lies in one segment, so a trim removes all of
 // it or nothing.
-func (l *segmentSource) piece(from, to uint64, gaps *gapGuard) Piece {
+func (l *partitionSource) piece(from, to uint64, gaps *gapGuard) Piece {
 	return func(yield func(Lines, error) bool) {
 		empty := true
 		for lines, err := range l.Blocks(from, to) {

@@ -193,7 +193,7 @@ func (l *fileSource) indexOutdated(seg *openSegment) bool {
 func (g *generation) detach() {
 	r, l := g.r, g.r.files
 	slot := l.layout.Load().last()
-	seg := &openSegment{Handle: &segment.Handle{Pair: slot.Pair, Rec: g.file, RecInfo: g.file.Opened()}, slot: slot, counts: loadOrNew(&slot.counts), bare: true}
+	seg := &openSegment{Handle: &segment.Handle{Pair: slot.Pair, Rec: g.file, RecInfo: g.file.Opened()}, slot: slot, counts: loadOrNew(&slot.counts), isPlain: true}
 	seg.refs.Store(1)
 	seg.lines.start(mark{})
 	r.lease.set(seg)

@@ -40,9 +40,9 @@ func (l *plainSource) bounds(ctx context.Context) (start, next uint64, err error
 }
 
 // plainFile returns the files of a log that can be read by byte position. That includes a
-// plain file that this process writes, although it has a segmentSource.
+// plain file that this process writes, although it has a partitionSource.
 func (l *Log) plainFile() (*fileSource, error) {
-	if files := l.source.files(); files != nil && files.bare {
+	if files := l.source.files(); files != nil && files.isPlain {
 		return files, nil
 	}
 	return nil, fmt.Errorf("%s: cannot read a partition by byte range; use offsets", l.loc)

@@ -120,7 +120,7 @@ func (l *Log) recordBefore(dst []byte, offset uint64, limit int) ([]byte, error)
 
 // reopenAt makes the next read of an offset use the files that are at the path now.
 func (l *Log) reopenAt(offset uint64) error {
-	segments, ok := l.external()
+	segments, ok := l.externalPartition()
 	if !ok {
 		return nil
 	}
@@ -138,7 +138,7 @@ func (l *Log) reopenAt(offset uint64) error {
 }
 
 func (l *fileSource) id(context.Context) (position.ID, error) {
-	if l.bare {
+	if l.isPlain {
 		return "", nil
 	}
 	return position.VisibleID(l.opts.FS, l.path)

@@ -51,7 +51,7 @@ func (l *privateLog) Location() store.Location { return l.loc }
 // Place returns the path of the log, and whether it is a plain file.
 func (l *privateLog) Place() segment.Place {
 	files := l.source.files()
-	return segment.Place{Path: l.path, Bare: files != nil && files.bare}
+	return segment.Place{Path: l.path, Bare: files != nil && files.isPlain}
 }
 
 // Files returns the file names of the known segments, in order. It does no I/O.

@@ -26,8 +26,8 @@ type Reader struct {
 	next  uint64 // its offset
 	step  uint64 // 1, or 0 if offsets are unknown
 
-	cursor blockCursor // embeds this Reader
-	pool   *sync.Pool  // receives cursor after use
+	cursor cursor     // embeds this Reader
+	pool   *sync.Pool // receives cursor after use
 
 	limit   uint64 // the offset at which the read ends
 	to      uint64 // the limit that the caller asked for
@@ -47,7 +47,7 @@ type Reader struct {
 	single    bool // it reads one record, and may be asked for its file
 	remembers bool // it relies on the checks of earlier point reads, and adds its own
 	following bool // it belongs to a follower; see followBytes
-	lasting   bool // it may continue after any pause; see landmark
+	lasting   bool // it may continue after any pause; see lastRecord
 	ranging   bool // it scans a range, which may be scanned again
 }
 
@@ -55,8 +55,8 @@ type Reader struct {
 func (l *Log) borrow() *Reader { return l.source.newReader(true) }
 
 // init prepares the Reader that cursor embeds, and keeps its buffers.
-func (r *Reader) init(l *Log, cursor blockCursor, pool *sync.Pool) {
-	*r = Reader{log: l, cursor: cursor, pool: pool, buffers: r.buffers, step: 1, limit: math.MaxUint64, skip: l.opts.skip(), onMismatch: l.opts.OnMismatch, ctx: l.ctx}
+func (r *Reader) init(l *Log, c cursor, pool *sync.Pool) {
+	*r = Reader{log: l, cursor: c, pool: pool, buffers: r.buffers, step: 1, limit: math.MaxUint64, skip: l.opts.skip(), onMismatch: l.opts.OnMismatch, ctx: l.ctx}
 }
 
 // recycle returns a borrowed Reader to its pool.
@@ -177,7 +177,7 @@ func (r *Reader) Seek(offset uint64) error {
 // false for a removed file and for a partition.
 func (r *Reader) Replaced() (bool, error) {
 	seg := r.cursor.current()
-	if seg == nil || !seg.bare {
+	if seg == nil || !seg.isPlain {
 		return false, nil
 	}
 	info, err := r.log.source.files().store.Stat(seg.slot.Pair)

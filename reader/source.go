@@ -7,15 +7,15 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// blockSource is what a [Log] reads from. Open chooses one of three:
+// source is what a [Log] reads from. Open chooses one of three:
 //
-//	segmentSource  a partition, or any log that this process writes; the index defines its end
+//	partitionSource  a partition, or any log that this process writes; the index defines its end
 //	plainSource    a plain file that another program writes; its last newline defines its end
 //	backendSource  a [store.Log], such as a log on a cluster
 //
 // The first two share a [fileSource]. A source embeds the Log that it serves, so it has the
 // context and the options of that view.
-type blockSource interface {
+type source interface {
 	// view returns base with a source that shares the files and caches of this one.
 	view(base Log) *Log
 	// newReader returns a Reader at offset 0. The caller must recycle a pooled one.
@@ -46,9 +46,9 @@ type blockSource interface {
 	close() error
 }
 
-// blockCursor is the part of a [Reader] that depends on the source. Each implementation
+// cursor is the part of a [Reader] that depends on the source. Each implementation
 // embeds the Reader. Its methods are called at most once per block, never per record.
-type blockCursor interface {
+type cursor interface {
 	// forward loads the block that starts at r.next, and backward the block that ends
 	// before it. They return io.EOF if there is none.
 	forward() error

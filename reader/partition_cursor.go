@@ -11,36 +11,36 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// segmentCursor is the cursor of a segmentSource.
-type segmentCursor struct {
+// partitionCursor is the cursor of a partitionSource.
+type partitionCursor struct {
 	fileCursor
-	source   *segmentSource
-	idle     idleChecks
-	landmark landmark
+	source     *partitionSource
+	idle       idleChecks
+	lastRecord lastRecord
 }
 
-var segmentCursors sync.Pool
+var partitionCursors sync.Pool
 
-func (l *segmentSource) newReader(pooled bool) *Reader {
-	r := newCursor[segmentCursor](&segmentCursors, pooled)
-	r.init(&l.fileSource, r, &segmentCursors, pooled)
+func (l *partitionSource) newReader(pooled bool) *Reader {
+	r := newCursor[partitionCursor](&partitionCursors, pooled)
+	r.init(&l.fileSource, r, &partitionCursors, pooled)
 	r.source = l
 	return &r.Reader
 }
 
-func (r *segmentCursor) reset() {
+func (r *partitionCursor) reset() {
 	r.fileCursor.reset()
-	r.source, r.idle, r.landmark = nil, idleChecks{}, landmark{}
+	r.source, r.idle, r.lastRecord = nil, idleChecks{}, lastRecord{}
 }
 
-func (r *segmentCursor) skipped(bool) error {
+func (r *partitionCursor) skipped(bool) error {
 	if r.bad.boundary {
 		r.releaseSegment()
 	}
 	return nil
 }
 
-func (r *segmentCursor) loadForward() error {
+func (r *partitionCursor) loadForward() error {
 	final := false
 	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
 		r.bad = badRange{}
@@ -77,7 +77,7 @@ func (r *segmentCursor) loadForward() error {
 }
 
 // ready opens the segment of the next record, or returns io.EOF.
-func (r *segmentCursor) ready() error {
+func (r *partitionCursor) ready() error {
 	if r.next >= r.limit {
 		if r.next == UnknownOffset && !r.bounded {
 			return r.log.rangeError(r.next)
@@ -99,7 +99,7 @@ func (r *segmentCursor) ready() error {
 
 // visible returns a lower bound of the number of records in the segment from record k. live
 // reports that their positions are not yet in the index, but in the writer of this process.
-func (r *segmentCursor) visible(k uint64) (n uint64, live bool, err error) {
+func (r *partitionCursor) visible(k uint64) (n uint64, live bool, err error) {
 	if k < r.indexed {
 		return r.indexed - k, false, nil
 	}
@@ -122,7 +122,7 @@ func (r *segmentCursor) visible(k uint64) (n uint64, live bool, err error) {
 	return r.indexed - min(r.indexed, k), false, err
 }
 
-func (r *segmentCursor) backward() error {
+func (r *partitionCursor) backward() error {
 	final := false
 	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
 		r.bad = badRange{}
@@ -163,7 +163,7 @@ func (r *segmentCursor) backward() error {
 }
 
 // visibleBack is like visible for the records before record k of seg.
-func (r *segmentCursor) visibleBack(seg *openSegment, k uint64) (n uint64, live bool, err error) {
+func (r *partitionCursor) visibleBack(seg *openSegment, k uint64) (n uint64, live bool, err error) {
 	if w := r.log.live; w != nil && w.Base() == seg.Base {
 		if published := w.Published() - seg.Base; k > published {
 			return k - published, true, nil
@@ -179,17 +179,17 @@ func (r *segmentCursor) visibleBack(seg *openSegment, k uint64) (n uint64, live 
 	}
 	r.indexed = min(count, r.segEnd-seg.Base)
 	if k > r.indexed {
-		return 0, false, r.markLost(r.gapError(seg, count, seg.Base+count), k-r.indexed)
+		return 0, false, r.skippableLoss(r.gapError(seg, count, seg.Base+count), k-r.indexed)
 	}
 	return k, false, nil
 }
 
 // enterAt makes the segment that holds offset the current one.
-func (r *segmentCursor) enterAt(offset uint64) error {
+func (r *partitionCursor) enterAt(offset uint64) error {
 	slot, end, err := r.files.find(offset)
 	if err != nil {
 		if ly := r.files.layout.Load(); isMissingSegment(err) && len(ly.slots) > 0 && offset < ly.slots[0].Base {
-			r.markMissing(ly.start, offset, ly.slots[0].Base)
+			r.allowSkipOfMissing(ly.start, offset, ly.slots[0].Base)
 		}
 		return err
 	}
@@ -204,8 +204,8 @@ func (r *segmentCursor) enterAt(offset uint64) error {
 // openFailed handles a segment that could not be opened. If its file does not exist, the layout
 // is reloaded. A segment that is still listed then may be a dangling link into cold storage, or
 // may have reappeared only briefly.
-func (r *segmentCursor) openFailed(s *slot, offset uint64, err error) error {
-	if !errors.Is(err, fs.ErrNotExist) || r.files.bare {
+func (r *partitionCursor) openFailed(s *slot, offset uint64, err error) error {
+	if !errors.Is(err, fs.ErrNotExist) || r.files.isPlain {
 		return err
 	}
 	if _, err := r.files.reload(nil); err != nil {
@@ -218,13 +218,13 @@ func (r *segmentCursor) openFailed(s *slot, offset uint64, err error) error {
 	if _, err := r.files.store.Stat(s.Pair); !errors.Is(err, fs.ErrNotExist) {
 		return err // the file has reappeared, or Stat failed
 	}
-	r.markMissing(s.Base, offset, end)
+	r.allowSkipOfMissing(s.Base, offset, end)
 	return r.files.missingSegment(s.Base)
 }
 
-// markMissing marks the missing records [base, end) as skippable, if their end is known. offset
+// allowSkipOfMissing marks the missing records [base, end) as skippable, if their end is known. offset
 // is the one that is read next.
-func (r *segmentCursor) markMissing(base, offset, end uint64) {
+func (r *partitionCursor) allowSkipOfMissing(base, offset, end uint64) {
 	end = min(end, r.limit)
 	switch {
 	case offset < r.next: // backwards
@@ -236,7 +236,7 @@ func (r *segmentCursor) markMissing(base, offset, end uint64) {
 
 // reopen refreshes the layout and reopens the segment of offset if its files were
 // replaced. cause is the error of the read, if it failed.
-func (r *segmentCursor) reopen(offset uint64, cause error) error {
+func (r *partitionCursor) reopen(offset uint64, cause error) error {
 	r.dropCaches()
 	if _, err := r.files.reload(nil); err != nil {
 		return err
@@ -246,8 +246,8 @@ func (r *segmentCursor) reopen(offset uint64, cause error) error {
 	if err != nil || fresh {
 		return err
 	}
-	if cause == segment.ErrChecksum && r.landmark.offset == 0 {
-		// The checksums at the path may be another log's. A scan has no landmark that would show it.
+	if cause == segment.ErrChecksum && r.lastRecord.offset == 0 {
+		// The checksums at the path may be another log's. A scan has no lastRecord that would show it.
 		if dir, err := r.log.opts.FS.Stat(r.log.path); err != nil || !dir.Same(r.files.dir) {
 			return cmp.Or(err, r.log.errReplaced())
 		}
@@ -265,7 +265,7 @@ func (r *segmentCursor) reopen(offset uint64, cause error) error {
 
 // makeRoom releases the reader's segment between blocks if too many are open. A plainCursor
 // never does that, because its offsets are valid only for the file that it has open.
-func (r *segmentCursor) makeRoom() {
+func (r *partitionCursor) makeRoom() {
 	if openFiles.overLimit() && !r.single {
 		r.releaseSegment()
 	}

@@ -14,7 +14,7 @@ import (
 
 // atSegmentEnd handles a segment that has no record at r.next. It returns nil if the read should
 // be retried, and io.EOF at the end of the log.
-func (r *segmentCursor) atSegmentEnd() error {
+func (r *partitionCursor) atSegmentEnd() error {
 	seg := r.lease.seg
 	switch {
 	case r.next == r.segEnd:
@@ -36,7 +36,7 @@ func (r *segmentCursor) atSegmentEnd() error {
 
 // leaveSealed leaves a sealed segment after checking its record count against the base
 // offset of the next one.
-func (r *segmentCursor) leaveSealed(seg *openSegment) error {
+func (r *partitionCursor) leaveSealed(seg *openSegment) error {
 	n, err := seg.recount()
 	if err != nil {
 		return err
@@ -56,7 +56,7 @@ func (r *segmentCursor) leaveSealed(seg *openSegment) error {
 
 // gap handles an index that ends before the next segment, or before a high watermark
 // that was seen earlier.
-func (r *segmentCursor) gap(seg *openSegment) error {
+func (r *partitionCursor) gap(seg *openSegment) error {
 	if left, err := r.releaseIfMoved(seg, r.next); left || err != nil {
 		return err // the missing data was restored, or the check failed
 	}
@@ -73,14 +73,14 @@ func (r *segmentCursor) gap(seg *openSegment) error {
 	}
 	err = r.gapError(seg, n, r.next)
 	if end := min(r.segEnd, r.limit); end != math.MaxUint64 {
-		err = r.markLost(err, end-r.next)
+		err = r.skippableLoss(err, end-r.next)
 	}
 	return err
 }
 
 // releaseIfMoved refreshes the layout. It leaves seg if offset now belongs to another
 // segment, or if the end of this segment has changed.
-func (r *segmentCursor) releaseIfMoved(seg *openSegment, offset uint64) (left bool, err error) {
+func (r *partitionCursor) releaseIfMoved(seg *openSegment, offset uint64) (left bool, err error) {
 	ly, err := r.files.reload(nil)
 	if err != nil {
 		return false, err
@@ -92,9 +92,9 @@ func (r *segmentCursor) releaseIfMoved(seg *openSegment, offset uint64) (left bo
 	return true, nil
 }
 
-// markLost extends an error about a short index to all the records it lacks, so that
+// skippableLoss extends an error about a short index to all the records it lacks, so that
 // they can be skipped.
-func (r *segmentCursor) markLost(err error, records uint64) error {
+func (r *partitionCursor) skippableLoss(err error, records uint64) error {
 	e, corrupt := errors.AsType[*segment.CorruptError](err)
 	if corrupt {
 		e.Records = records
@@ -108,7 +108,7 @@ func (r *segmentCursor) markLost(err error, records uint64) error {
 // gapError distinguishes a missing segment from a truncated index. If the n indexed
 // records fill the records file, seg is intact and the next segment is missing. offset
 // is the first unavailable record.
-func (r *segmentCursor) gapError(seg *openSegment, n, offset uint64) error {
+func (r *partitionCursor) gapError(seg *openSegment, n, offset uint64) error {
 	size, err := seg.size()
 	if err != nil {
 		return err
@@ -132,7 +132,7 @@ func (r *segmentCursor) gapError(seg *openSegment, n, offset uint64) error {
 }
 
 // atEnd checks whether another process has published more records or segments.
-func (r *segmentCursor) atEnd() error {
+func (r *partitionCursor) atEnd() error {
 	_, next, err := r.source.watermark()
 	if r.next != next {
 		r.idle.missing = time.Time{}
@@ -163,7 +163,7 @@ const missingFor = 3 * time.Second
 
 // checkFiles returns an error if the partition was removed, emptied or cut short while the reader
 // was at its end, because the open files would never grow. It checks once a second.
-func (r *segmentCursor) checkFiles() error {
+func (r *partitionCursor) checkFiles() error {
 	l, seg, idle := r.files, r.lease.seg, &r.idle
 	if idle.checked.IsZero() {
 		idle.checked = time.Now()

@@ -32,7 +32,7 @@ func (s *openSegment) measure(size int64) (records uint64, fits bool, err error)
 
 // checkSealed warns if the cursor has entered a sealed segment with the wrong sizes. A read of
 // some records may not notice that, because after an edit their entries can match other lines.
-func (r *segmentCursor) checkSealed(seg *openSegment) error {
+func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	if r.segEnd == math.MaxUint64 || r.remembered().has(r.next-seg.Base) {
 		return nil
 	}
@@ -86,7 +86,7 @@ func (l *privateLog) Complete(ctx context.Context, from, to uint64) bool {
 		d, err := archive.Missing(ctx, from)
 		return d == nil && err == nil
 	}
-	segments, ok := l.source.(*segmentSource)
+	segments, ok := l.source.(*partitionSource)
 	if !ok {
 		return true
 	}
@@ -112,7 +112,7 @@ func (l *privateLog) Complete(ctx context.Context, from, to uint64) bool {
 
 // endsWithChecksum reports whether the last checksum shows that h has n records, although its
 // index is missing or short.
-func (l *segmentSource) endsWithChecksum(h *segment.Handle, n uint64) bool {
+func (l *partitionSource) endsWithChecksum(h *segment.Handle, n uint64) bool {
 	f, err := checksum.Open(l.opts.FS, h.Checksums())
 	if err != nil {
 		return false

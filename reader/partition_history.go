@@ -10,12 +10,12 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// landmarkBytes limits the part of a record that a cursor keeps, so that large records cost no more.
-const landmarkBytes = 4 << 10
+// lastRecordBytes limits the part of a record that a cursor keeps, so that large records cost no more.
+const lastRecordBytes = 4 << 10
 
-// landmark is the position of a cursor that outlives changes to another process's partition.
+// lastRecord is the position of a cursor that outlives changes to another process's partition.
 // It keeps the record itself instead of its check, so that most blocks need no hash.
-type landmark struct {
+type lastRecord struct {
 	identified bool // log was read
 	log        position.ID
 	offset     uint64 // after the last block that was loaded; 0 if there was none
@@ -28,11 +28,11 @@ type landmark struct {
 
 // forward loads the next block, and fails if that may belong to another history than the last one.
 // The check follows the read, so it also covers a change during the read.
-func (r *segmentCursor) forward() (err error) {
+func (r *partitionCursor) forward() (err error) {
 	if !r.lasting || r.log.live != nil {
 		return r.loadForward()
 	}
-	m := &r.landmark
+	m := &r.lastRecord
 	first := !m.identified
 	if first {
 		m.log, err = r.source.id(r.ctx)
@@ -59,10 +59,10 @@ func (r *segmentCursor) forward() (err error) {
 	}
 	if b := &r.block; err == nil {
 		last := b.data(b.n - 1)
-		m.record = append(m.record[:0], last[:min(len(last), landmarkBytes)]...)
+		m.record = append(m.record[:0], last[:min(len(last), lastRecordBytes)]...)
 		m.offset, m.seg, m.at = r.next+uint64(b.n), r.lease.seg, b.positions[b.n-1]
 	} else if err == io.EOF && m.offset == 0 && r.next > 0 {
-		m.record, err = r.log.recordBefore(m.record, r.next, landmarkBytes)
+		m.record, err = r.log.recordBefore(m.record, r.next, lastRecordBytes)
 		if err != nil {
 			return err
 		}
@@ -71,10 +71,10 @@ func (r *segmentCursor) forward() (err error) {
 	return err
 }
 
-// disturbed reports whether the landmark must be compared with the files at the log's path, after
+// disturbed reports whether the lastRecord must be compared with the files at the log's path, after
 // a read that returned err. It need not be while its file is unchanged, or is open and has the same bytes.
-func (r *segmentCursor) disturbed(err error) bool {
-	m, seg := &r.landmark, r.lease.seg
+func (r *partitionCursor) disturbed(err error) bool {
+	m, seg := &r.lastRecord, r.lease.seg
 	switch {
 	case err == io.EOF:
 		return seg != nil && seg.slot.seg.Load() != seg
@@ -94,15 +94,15 @@ func (r *segmentCursor) disturbed(err error) bool {
 	return err != nil || !bytes.Equal(m.scratch[:n], m.record)
 }
 
-// resume compares the landmark with the log. It leaves the bounds to the read itself, which can
+// resume compares the lastRecord with the log. It leaves the bounds to the read itself, which can
 // wait for an index that is being rebuilt.
-func (r *segmentCursor) resume() (_ position.Result, err error) {
-	m, now := &r.landmark, position.State{Next: math.MaxUint64}
+func (r *partitionCursor) resume() (_ position.Result, err error) {
+	m, now := &r.lastRecord, position.State{Next: math.MaxUint64}
 	now.Log, err = r.source.id(r.ctx)
 	if err != nil {
 		return position.Result{}, err
 	}
-	m.scratch, err = r.log.recordBefore(m.scratch, m.offset, landmarkBytes)
+	m.scratch, err = r.log.recordBefore(m.scratch, m.offset, lastRecordBytes)
 	if err != nil {
 		return position.Result{}, err
 	}
@@ -111,7 +111,7 @@ func (r *segmentCursor) resume() (_ position.Result, err error) {
 }
 
 // seek forgets the last record, because the caller no longer continues after it.
-func (r *segmentCursor) seek() {
+func (r *partitionCursor) seek() {
 	r.fileCursor.seek()
-	r.landmark.offset, r.landmark.record = 0, r.landmark.record[:0]
+	r.lastRecord.offset, r.lastRecord.record = 0, r.lastRecord.record[:0]
 }

@@ -160,7 +160,7 @@ func (t *timeLog) Files() ([]timesearch.Stamped, error) {
 
 // statForRead describes the records file that the next read of s uses. It reopens a segment that was replaced.
 func (l *fileSource) statForRead(s *slot) (vfs.Info, error) {
-	if l.bare { // it stays open through a rotation
+	if l.isPlain { // it stays open through a rotation
 		seg, err := l.acquire(s)
 		if err != nil {
 			return vfs.Info{}, err

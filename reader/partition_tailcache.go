@@ -12,7 +12,7 @@ import (
 // pinRecent pins the cached lines that include offset, if offset is retained in ly and is
 // below the high watermark. The caller must keep using ly for these lines, because a
 // newer layout may start after them.
-func (l *segmentSource) pinRecent(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
+func (l *partitionSource) pinRecent(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
 	if l.live == nil {
 		return h, 0, false
 	}
@@ -26,7 +26,7 @@ func (l *segmentSource) pinRecent(ly *layout, offset uint64) (h segment.Held, ne
 }
 
 // loadRecent loads the block that starts at r.next from the tail cache, if it is there.
-func (r *segmentCursor) loadRecent() (done bool, err error) {
+func (r *partitionCursor) loadRecent() (done bool, err error) {
 	if r.next >= r.limit {
 		return false, nil
 	}
@@ -51,7 +51,7 @@ func (r *segmentCursor) loadRecent() (done bool, err error) {
 
 // endRecent returns io.EOF if the reader is at the high watermark next. The next call
 // then reads any newer records from the cache instead of from the files.
-func (r *segmentCursor) endRecent(next uint64) error {
+func (r *partitionCursor) endRecent(next uint64) error {
 	if r.log.live == nil || r.next != next || r.log.alive() != nil {
 		return nil
 	}
@@ -59,7 +59,7 @@ func (r *segmentCursor) endRecent(next uint64) error {
 }
 
 // loadRecentBack is loadRecent for the lines that end before r.next.
-func (r *segmentCursor) loadRecentBack() (done bool, err error) {
+func (r *partitionCursor) loadRecentBack() (done bool, err error) {
 	if r.next == 0 {
 		return false, nil
 	}
@@ -83,13 +83,13 @@ func (r *segmentCursor) loadRecentBack() (done bool, err error) {
 }
 
 // tooLarge is checkLimit for a cached line.
-func (r *segmentCursor) tooLarge(h segment.Held, offset uint64) error {
+func (r *partitionCursor) tooLarge(h segment.Held, offset uint64) error {
 	start := h.Position(offset)
 	return r.checkLimit(r.files.store.Pair(h.Base()).Records, offset, start, int64(h.Size(offset, offset+1))-1)
 }
 
 // copyRecent copies the cached lines [from, to) into the current block.
-func (r *segmentCursor) copyRecent(h segment.Held, from, to uint64) {
+func (r *partitionCursor) copyRecent(h segment.Held, from, to uint64) {
 	size, position := h.Size(from, to), h.Position(from)
 	positions := r.positionBuffer(int(to-from) + 1)
 	buf := r.bytes(size, position, r.log.opts.Retain)
@@ -102,14 +102,14 @@ func (r *segmentCursor) copyRecent(h segment.Held, from, to uint64) {
 }
 
 // countRecent adds a tail cache read to the statistics of the segment of offset.
-func (l *segmentSource) countRecent(offset uint64, bytes int) {
+func (l *partitionSource) countRecent(offset uint64, bytes int) {
 	if s, _ := l.layout.Load().find(offset); s != nil {
 		loadOrNew(&s.counts).tail.count(bytes)
 	}
 }
 
 // recent appends the record at offset to dst, if the tail cache can serve it.
-func (l *segmentSource) recent(dst []byte, offset uint64) ([]byte, bool) {
+func (l *partitionSource) recent(dst []byte, offset uint64) ([]byte, bool) {
 	ly := l.layout.Load()
 	h, _, ok := l.pinRecent(ly, offset)
 	if !ok {

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// segmentSource reads a log through its indexes: a partition, or any log that this process writes.
-type segmentSource struct {
+// partitionSource reads a log through its indexes: a partition, or any log that this process writes.
+type partitionSource struct {
 	fileSource
 
 	// The first point read of a view relies on no earlier check, so that a request for one
@@ -16,26 +16,26 @@ type segmentSource struct {
 	hasRead atomic.Bool
 }
 
-func (l *segmentSource) view(base Log) *Log {
-	v := new(segmentSource)
+func (l *partitionSource) view(base Log) *Log {
+	v := new(partitionSource)
 	return v.init(base, l.fileSet, v)
 }
 
 // external returns the source of a partition that this process does not write. Only the end
 // of such a log is inferred from files, which a crash may have left inconsistent.
-func (l *Log) external() (*segmentSource, bool) {
-	s, ok := l.source.(*segmentSource)
+func (l *Log) externalPartition() (*partitionSource, bool) {
+	s, ok := l.source.(*partitionSource)
 	return s, ok && l.live == nil
 }
 
-func (l *segmentSource) bounds(context.Context) (start, next uint64, err error) {
+func (l *partitionSource) bounds(context.Context) (start, next uint64, err error) {
 	if start, next, err = l.watermark(); err == nil {
 		next, err = l.validEnd(next)
 	}
 	return start, next, err
 }
 
-func (l *segmentSource) watermark() (start, next uint64, err error) {
+func (l *partitionSource) watermark() (start, next uint64, err error) {
 	if err := l.alive(); err != nil {
 		return 0, 0, err
 	}
@@ -64,7 +64,7 @@ func (l *segmentSource) watermark() (start, next uint64, err error) {
 
 // lastSegmentEnd returns the end offset of the last segment of ly. more reports that ly is stale,
 // because a segment was added or the last one was removed.
-func (l *segmentSource) lastSegmentEnd(ly *layout) (next uint64, more bool, err error) {
+func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, err error) {
 	if ly.missing != nil {
 		if _, err := l.store.Stat(l.store.Pair(ly.missing.Base)); err == nil {
 			return 0, true, nil // the segment was restored
@@ -132,7 +132,7 @@ func (l *segmentSource) lastSegmentEnd(ly *layout) (next uint64, more bool, err 
 // metaAhead reports whether partition.json has a later segment or a later start than ly.
 // The next segment may be missing, compressed or trimmed while later ones exist, and a trim
 // may have been killed before it deleted a file. The file is read only if it has changed.
-func (l *segmentSource) metaAhead(ly *layout) (bool, error) {
+func (l *partitionSource) metaAhead(ly *layout) (bool, error) {
 	info, err := l.opts.FS.Stat(l.metaPath)
 	if err != nil {
 		return false, ignoreMissing(err)
@@ -150,7 +150,7 @@ func (l *segmentSource) metaAhead(ly *layout) (bool, error) {
 }
 
 // unlinked reports whether the segment's directory entry no longer exists.
-func (l *segmentSource) unlinked(s *slot) (bool, error) {
+func (l *partitionSource) unlinked(s *slot) (bool, error) {
 	_, err := l.store.Lstat(s.Pair)
 	return errors.Is(err, fs.ErrNotExist), ignoreMissing(err)
 }

@@ -43,7 +43,7 @@ func (l *privateLog) WithMissingEnd(report func(error)) *Log {
 
 // checkEnd is CheckEnd without ViewOptions.LostEnd.
 func (l *Log) checkEnd() error {
-	files, ok := l.external()
+	files, ok := l.externalPartition()
 	if !ok {
 		return nil
 	}
@@ -84,7 +84,7 @@ func (l *Log) reportEnd(err error) error {
 // ends before the durable watermark. The caller has just called watermark, so an intact
 // log needs no I/O.
 func (l *Log) truncated() error {
-	files, ok := l.external()
+	files, ok := l.externalPartition()
 	if !ok {
 		return nil
 	}
@@ -177,7 +177,7 @@ func (l *fileSource) countValid(seg *openSegment, n uint64) (uint64, error) {
 }
 
 // validEnd lowers next to exclude invalid entries at the end of the index.
-func (l *segmentSource) validEnd(next uint64) (uint64, error) {
+func (l *partitionSource) validEnd(next uint64) (uint64, error) {
 	s := l.layout.Load().last()
 	if s == nil || l.live != nil || next <= s.Base {
 		return next, nil
@@ -199,7 +199,7 @@ func (l *segmentSource) validEnd(next uint64) (uint64, error) {
 // entries without records there. Recovery or repair removes them. The result is 0
 // for a plain file and in the writer's process.
 func (l *Log) Ahead() (uint64, error) {
-	files, ok := l.external()
+	files, ok := l.externalPartition()
 	if !ok {
 		return 0, nil
 	}
@@ -262,7 +262,7 @@ func (l *Log) Behind() (lines uint64, size int64, err error) {
 
 // Unpublished is [Log.Behind], and also returns the size of a partly written atomic batch.
 func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err error) {
-	files, ok := (*Log)(l).external()
+	files, ok := (*Log)(l).externalPartition()
 	if !ok {
 		return 0, 0, 0, nil
 	}
@@ -329,7 +329,7 @@ func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err er
 // invisible until the partition is opened for writing. The result is false for a
 // plain file and in the writer's process. [Log.CheckEnd] reports this and other losses.
 func (l *Log) Unindexed() (bool, error) {
-	files, ok := l.external()
+	files, ok := l.externalPartition()
 	if !ok {
 		return false, nil
 	}
@@ -349,7 +349,7 @@ func (l *Log) Unindexed() (bool, error) {
 
 // hasUnindexed reports whether the last segment may have data after the end of its index.
 func (l *Log) hasUnindexed() bool {
-	files, ok := l.external()
+	files, ok := l.externalPartition()
 	if !ok {
 		return false
 	}
