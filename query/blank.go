@@ -20,19 +20,21 @@ const (
 	omitEveryBlank
 )
 
-func (r *run) chooseBlankRule() blankRule {
-	parses := r.parses() || r.timed() && r.readsFiles()
+// chooseBlankRule returns the blank lines that q leaves out when it reads s.
+func chooseBlankRule(q *Query, s *Source) blankRule {
+	parses := q.parses() || q.timed() && s.hasPlainFile()
 	switch {
-	case !parses && !r.TrimBlankLines:
+	case !parses && !q.TrimBlankLines:
 		return keepBlank
-	case r.passBlank, parses && r.OnBad != Fail:
+	case q.frontEnd.passBlank, parses && q.OnBad != Fail:
 		return omitEveryBlank
 	}
 	return omitTrailing
 }
 
-func (r *run) readsFiles() bool {
-	return slices.ContainsFunc(r.source.sources(), func(s *Source) bool { return s.plain })
+// hasPlainFile reports whether s or one of its members is a plain file or a stream.
+func (s *Source) hasPlainFile() bool {
+	return slices.ContainsFunc(s.sources(), func(s *Source) bool { return s.plain })
 }
 
 // omits reports whether line is blank and is left out without counting as skipped, as it would under [Skip].
@@ -40,8 +42,8 @@ func (r *run) omits(line []byte) bool {
 	if r.blank != omitEveryBlank || !jsonl.IsBlank(line) || r.OnBad == Skip {
 		return false
 	}
-	if !r.readsFiles() { // an append stores no blank line
-		r.warn(notice.BlankLine, r.source.path, "ignored a blank line, such as a repair leaves for a lost record")
+	if !r.source.hasPlainFile() { // an append stores no blank line
+		r.notices.warn(notice.BlankLine, r.source.path, "ignored a blank line, such as a repair leaves for a lost record")
 	}
 	return true
 }
@@ -55,7 +57,7 @@ func (in *input) trimBlankLines() error {
 	var rest records
 	if in.byteRanges != nil {
 		rest = log.BackwardAt(reader.Stretch{To: in.fileSize()})
-	} else if uncounted, err := log.Uncounted(); err != nil || uncounted && in.run.interactive {
+	} else if uncounted, err := log.Uncounted(); err != nil || uncounted && in.run.paging.interactive {
 		return err // a page must not wait for the count; it skips those lines when it reaches them
 	} else if err := in.loadBounds(); err != nil {
 		return err
@@ -74,15 +76,15 @@ func (in *input) trimBlankLines() error {
 
 // sparse reports whether offsets do not tell the number of records, because blank lines may lie
 // between them. They are too rare in a partition to give up its index arithmetic.
-func (r *run) sparse() bool { return r.blank == omitEveryBlank && r.readsFiles() }
+func (r *run) sparse() bool { return r.blank == omitEveryBlank && r.source.hasPlainFile() }
 
 // linesOfLast returns how many lines at the end of the range hold its last n records.
 func (in *input) linesOfLast(n uint64) uint64 {
 	if n == 0 || !in.run.sparse() {
 		return n
 	}
-	wasQuiet := in.run.quiet.Swap(true)
-	defer in.run.quiet.Store(wasQuiet)
+	wasQuiet := in.run.notices.quiet.Swap(true)
+	defer in.run.notices.quiet.Store(wasQuiet)
 	var records, blank uint64
 	for rec, err := range in.backward {
 		switch {
@@ -102,8 +104,8 @@ func (in *input) linesOfLast(n uint64) uint64 {
 // countBlankLines returns the number of blank lines in spans of a file, if the query is a plain count.
 func (in *input) countBlankLines(spans ...reader.Span) (uint64, error) {
 	r := in.run
-	countsLines := r.countOnly && r.bulk && r.everyRecord() && r.blank == keepBlank
-	if !countsLines || r.unheard {
+	countsLines := r.form.countOnly && r.bulk && r.everyRecord() && r.blank == keepBlank
+	if !countsLines || r.notices.unheard {
 		return 0, nil
 	}
 	return private.Of(in.log).BlankLines(spans)
@@ -125,7 +127,7 @@ func (in *input) settleBlankLines() error {
 func (in *input) reportBlankLines(n uint64) {
 	if n > 0 && in.run.Take.kind == takeAll {
 		remedy := "add --where true"
-		if in.run.OnBad == Fail && !in.run.passBlank {
+		if in.run.OnBad == Fail && !in.run.frontEnd.passBlank {
 			remedy = "replace --on-bad fail with --where true"
 		}
 		in.warn(notice.BlankLine, fmt.Errorf("%s: the count includes %s; to count only records, %s", in.path, human.Count(n, "blank line"), remedy))

@@ -87,12 +87,12 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	}
 	scan := *cmp.Or(q, &Query{})
 	scan.JQ, scan.Context = nil, nil
-	scan.reads = slices.Concat(g.By, []string{g.Stats, g.Distinct})
+	scan.frontEnd.reads = slices.Concat(g.By, []string{g.Stats, g.Distinct})
 	if g.Every > 0 {
-		scan.reads = append(scan.reads, timeKey)
+		scan.frontEnd.reads = append(scan.frontEnd.reads, timeKey)
 	}
 	if g.Share != nil {
-		scan.reads = append(scan.reads, g.Share.compiled.FirstKeys()...)
+		scan.frontEnd.reads = append(scan.frontEnd.reads, g.Share.compiled.FirstKeys()...)
 	}
 	warnOf := func(code notice.Code, path, layout string, args ...any) {
 		if scan.Notify != nil {
@@ -123,7 +123,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		opts.Share = g.Share.compiled.Watch(false, func(err error) { warn(filterCode(err), "share: %s%v", scope, err) })
 		opts.Share.WarnLog = func(member int, err error) { warnOf(notice.LevelUncertain, s.sources()[member].path, "share: %v", err) }
 	}
-	scan.histogram = newHistogram(&scan, opts)
+	scan.parent.histogram = newHistogram(&scan, opts)
 	table, stats, err := Aggregate(ctx, s, &scan, func() *tally.Table { return tally.New(opts) })
 	table.Flush() // it may cancel ctx
 	if err = cmp.Or(context.Cause(ctx), err); err != nil && err != ErrSkipped {
@@ -218,7 +218,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	switch {
 	case groups.Len() == 0 && len(g.By) == 0 && g.Every == 0:
 		counts.Groups = []Group{{}}
-	case scan.defersGroups:
+	case scan.frontEnd.defersGroups:
 		counts.deferred = &groups
 	default:
 		// Percentiles and many groups are slow to describe, so this runs in parallel.

@@ -35,7 +35,7 @@ type histogram struct {
 func newHistogram(q *Query, opts *tally.Options) *histogram {
 	byLevel := opts.Clock.Every > 0 && slices.Equal(opts.By, []string{filter.LevelField})
 	onlyCounts := opts.Stats == "" && opts.Distinct == "" && opts.Share == nil
-	if q.cache == nil || !byLevel || !onlyCounts || q.NoSearchIndex || q.Related != "" || q.Latest != "" || q.Filter.compiled.HasTime() {
+	if q.frontEnd.cache == nil || !byLevel || !onlyCounts || q.NoSearchIndex || q.Related != "" || q.Latest != "" || q.Filter.compiled.HasTime() {
 		return nil
 	}
 	var patterns grepSource
@@ -77,7 +77,7 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 		return nil // the scan reports err
 	}
 	log.ReleaseStale() // a stamp describes the file at a path, so that is the one to read
-	selection := digest(r.histogram.selection, in.path, in.name)
+	selection := digest(r.parent.histogram.selection, in.path, in.name)
 	var stamped segment.Pair
 	var stamp tally.Digest
 	for _, b := range index.Blocks {
@@ -89,7 +89,7 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 		}
 		tick := tally.TickFor(b.Max.Sub(b.Min))
 		within := max(start, spans[0].From) <= b.From && b.To <= min(next, spans[0].To)
-		if !within || b.Flags&skipindex.Invalid != 0 || in.mustRead(b) || r.histogram.opts.Clock.Every%tick != 0 {
+		if !within || b.Flags&skipindex.Invalid != 0 || in.mustRead(b) || r.parent.histogram.opts.Clock.Every%tick != 0 {
 			continue
 		}
 		if stamped != files[0] {
@@ -179,13 +179,13 @@ func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 	r := in.run
 	out.reset(in)
 	out.span, out.counted, out.intact = b.Span, false, false
-	counted, found := r.cache.Get(b.key)
+	counted, found := r.frontEnd.cache.Get(b.key)
 	if !found || counted.Stamp != b.stamp || b.stamp == (tally.Digest{}) {
 		visit := func(lines reader.Lines) { out.scanned += int64(len(lines.Data)) }
 		var ticks *tally.Table
 		t := task{run: r, in: in, rec: out.rec, notes: filter.Notes{Complete: true}}
 		if !found {
-			opts := *r.histogram.opts
+			opts := *r.parent.histogram.opts
 			opts.Clock = tally.NewClock(b.tick, time.UTC)
 			opts.MaxGroups, opts.MaxBytes = math.MaxInt, math.MaxInt64 // the size of a block limits them
 			ticks = tally.New(&opts)
@@ -199,7 +199,7 @@ func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 			counted, out.scanned = tally.NewCounted(ticks, &t.notes), t.scanned
 		}
 		counted.Stamp = b.stamp
-		r.cache.Put(b.key, counted)
+		r.frontEnd.cache.Put(b.key, counted)
 	}
 	table := out.partial.(*tally.Table)
 	out.intact, out.counted, out.notes = true, table.AddTicks(counted.Ticks), counted.Notes

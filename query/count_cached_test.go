@@ -162,7 +162,7 @@ func (l *changingLog) histogram() (Query, *Grouping, string) {
 
 // countWith returns all that a count reports, and the number of bytes that it read.
 func countWith(t *testing.T, s *Source, q Query, g *Grouping, cache *tally.Cache) (report []string, scanned int64) {
-	q.cache, q.Notify = cache, func(e Event) {
+	q.frontEnd.cache, q.Notify = cache, func(e Event) {
 		scanned += e.Bytes
 		if e.Kind != Scanned {
 			report = append(report, fmt.Sprint(e.Kind, e.ID, e.Records, e.Err))

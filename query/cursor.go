@@ -83,7 +83,7 @@ type tracker struct {
 	moved bool // since the last checkpoint
 }
 
-// resumeCursor replaces the start of the query by Query.Cursor. If it succeeds, the caller must call finishCursor.
+// resumeCursor replaces the start of the query by Query.Cursor. If it succeeds, it sets r.tracker.
 func (r *run) resumeCursor() (err error) {
 	s, saved := r.source, *r.Cursor
 	switch {
@@ -112,23 +112,15 @@ func (r *run) resumeCursor() (err error) {
 		r.Take = Take{}
 	}
 	r.tracker, r.Range.From = t, Bound{Kind: AtStart}
-	r.acceptsBulk, r.OptionalOffsets = false, false // the tracker needs each record and its offset
-	if r.checkpoint != nil {
+	r.form.acceptsBulk, r.OptionalOffsets = false, false // the tracker needs each record and its offset
+	if r.frontEnd.checkpoint != nil {
 		r.background.Go(func() {
-			if err := t.checkpoints(r.ctx, r.checkpoint); err != nil {
+			if err := t.checkpoints(r.ctx, r.frontEnd.checkpoint); err != nil {
 				r.cancel(err)
 			}
 		})
 	}
 	return nil
-}
-
-// finishCursor ends the query, and returns its place.
-func (r *run) finishCursor() (Cursor, error) {
-	r.cancel(nil)
-	r.background.Wait()
-	defer r.tracker.place.close()
-	return r.tracker.place.cursor(nil)
 }
 
 // firstOffsets returns the offset of the first result of q in each partition that has one. It is

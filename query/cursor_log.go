@@ -49,7 +49,7 @@ func (r *run) resumeLog(saved Cursor) (_ cursorPlace, err error) {
 			return nil, fmt.Errorf("%s: %w: it includes a partition %d", s.path, position.ErrDiverged, n)
 		}
 		if s.topic != nil && slices.Contains(s.topic.Meta().Deleted, n) {
-			r.warn(notice.RecordsTrimmed, topic.PartitionPath(s.path, n), fmt.Sprintf("the partition was deleted, with any records from offset %d on", p.at[n].Offset))
+			r.notices.warn(notice.RecordsTrimmed, topic.PartitionPath(s.path, n), fmt.Sprintf("the partition was deleted, with any records from offset %d on", p.at[n].Offset))
 			delete(p.at, n)
 		}
 	}
@@ -64,9 +64,9 @@ func (r *run) resumeLog(saved Cursor) (_ cursorPlace, err error) {
 		switch now, doubt := result.Now, result.Doubt(in.Path); {
 		case saved.text == "":
 		case result.Verdict == position.Trimmed:
-			r.notifyTrimmed(in.Path, in.ID, &partition.RangeError{Offset: from.Offset, Start: now.Start, Next: now.Next})
+			r.notices.notifyTrimmed(in.Path, in.ID, &partition.RangeError{Offset: from.Offset, Start: now.Start, Next: now.Next})
 		case doubt != nil:
-			r.notify(warning(doubt))
+			r.notices.notify(warning(doubt))
 		}
 		p.at[n] = result.At()
 		p.end[n], err = log.PositionAt(r.ctx, result.Now.Next)
@@ -167,7 +167,7 @@ func (p *logPlace) scan(emit func(*row) error) error {
 		}
 		return err
 	}
-	err := r.tracker.track(r.screen(r.forward))(func(row *row) error {
+	err := r.tracker.track(r.bad.screen(r.forward))(func(row *row) error {
 		if n := row.ID.Partition; time.Since(began)-confirmed[n] > confirmPeriod {
 			i := slices.IndexFunc(r.inputs, func(in *input) bool { return in.id.Partition == n })
 			if err := confirm(r.inputs[i]); err != nil {

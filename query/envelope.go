@@ -28,11 +28,12 @@ const (
 // envelopeWatch warns once if a [Framing] that yields the records inside an envelope could
 // change the result for one source. It is safe for concurrent use, except for list.
 type envelopeWatch struct {
-	run    *run
-	source *Source
-	uses   map[frame.Kind]frame.Use
-	keys   []string // that the query names
-	grep   *Grep
+	notices *notifier
+	follows bool
+	source  *Source
+	uses    map[frame.Kind]frame.Use
+	keys    []string // that the query names
+	grep    *Grep
 
 	patience atomic.Int32 // the lines to examine before the source counts as having no envelope
 	found    atomic.Bool  // a line was an envelope
@@ -57,7 +58,7 @@ func (r *run) watchEnvelopes() {
 		if len(uses) == 0 || r.envelopes[in.member] != nil || cmp.Or(s.opts, &Options{}).Framing != "" {
 			continue
 		}
-		w := &envelopeWatch{run: r, source: s, uses: uses, keys: keys, grep: r.Grep}
+		w := &envelopeWatch{notices: r.notices, follows: r.Follow, source: s, uses: uses, keys: keys, grep: r.Grep}
 		w.patience.Store(64)
 		r.envelopes[in.member] = w
 		if !onlyText && !s.streamed && private.Of(in.log).Location().Can(store.Segments) {
@@ -67,21 +68,21 @@ func (r *run) watchEnvelopes() {
 }
 
 // firstKeys returns the top-level keys and the functions that the query names.
-func (r *run) firstKeys() (keys []string) {
-	for _, field := range r.reads {
+func (q *Query) firstKeys() (keys []string) {
+	for _, field := range q.frontEnd.reads {
 		keys = append(keys, filter.FirstKey(field))
 	}
-	if r.Filter != nil {
-		keys = append(keys, r.Filter.compiled.FirstKeys()...)
+	if q.Filter != nil {
+		keys = append(keys, q.Filter.compiled.FirstKeys()...)
 	}
-	for _, key := range r.Sort {
+	for _, key := range q.Sort {
 		_, field := key.reading()
 		keys = append(keys, filter.FirstKey(field))
 	}
-	if r.JQ != nil {
-		keys = append(keys, r.JQ.program.Keys()...)
+	if q.JQ != nil {
+		keys = append(keys, q.JQ.program.Keys()...)
 	}
-	for _, pattern := range cmp.Or(r.Grep, &Grep{source: new(grepSource)}).source.patterns {
+	for _, pattern := range cmp.Or(q.Grep, &Grep{source: new(grepSource)}).source.patterns {
 		// A pattern such as "n":1 cannot match the escaped text in an envelope.
 		if strings.Contains(pattern, `"`) && !strings.Contains(pattern, `\"`) {
 			keys = append(keys, regexp.MustCompile(`\w+`).FindString(pattern))
@@ -89,7 +90,7 @@ func (r *run) firstKeys() (keys []string) {
 			keys = append(keys, pattern) // it may be escaped twice
 		}
 	}
-	return append(keys, filter.FirstKey(r.Related), filter.FirstKey(r.Latest))
+	return append(keys, filter.FirstKey(q.Related), filter.FirstKey(q.Latest))
 }
 
 // envelopeUse returns what the query takes from the records in an envelope. A query that
@@ -99,7 +100,7 @@ func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 	if timed && (r.Times.Field == "" || !kind.Owns(r.Times.Field)) {
 		use |= frame.UseTime
 	}
-	counts := r.countOnly || r.newPartial != nil
+	counts := r.form.summarizes()
 	for _, key := range keys {
 		switch {
 		case key == filter.LevelField:
@@ -138,7 +139,7 @@ func (w *envelopeWatch) probe(in *input) {
 	}
 	// Only such a count would otherwise see no record, and it has to read the whole file anyway.
 	r := in.run
-	all := r.countOnly && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
+	all := r.form.countOnly && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
 	first := true
 	for lines, err := range log.Blocks(0, unlimited) {
 		if err != nil {
@@ -163,7 +164,7 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 	w.examine(lines.Data)
 	w.list = ""
 	switch {
-	case !first || w.found.Load() || w.uses[frame.Array] == 0 || w.run.Follow:
+	case !first || w.found.Load() || w.uses[frame.Array] == 0 || w.follows:
 	case lines.Large != nil:
 		w.list = "the input is one large value, which may hold an array of records"
 	default:
@@ -243,6 +244,6 @@ func (w *envelopeWatch) warn(kind frame.Kind, reason string) {
 	w.patience.Store(0)
 	if path := w.source.path; !w.warned.Swap(true) {
 		doubt := &frame.AmbiguousError{Path: path, Maybe: kind, Reason: reason, Stored: !w.source.plain}
-		w.run.notify(warning(notice.New(notice.InputAmbiguous, path, doubt)))
+		w.notices.notify(warning(notice.New(notice.InputAmbiguous, path, doubt)))
 	}
 }

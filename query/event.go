@@ -1,13 +1,11 @@
 package query
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/record/frame"
-	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -36,6 +34,11 @@ func (e *RecordError) Error() string {
 
 // Unwrap returns the cause.
 func (e *RecordError) Unwrap() error { return e.Err }
+
+// recordError returns err as the error of a result of a query on s.
+func (s *Source) recordError(rec *Record, err error) *RecordError {
+	return &RecordError{Path: s.pathOfRecord(rec), ID: rec.ID, Err: err}
+}
 
 // Event reports progress, or a problem that does not stop the query; see [Event.Notice].
 type Event struct {
@@ -66,119 +69,16 @@ const (
 	Explained                  // with Query.Explain, Err is one line of the plan, for people to read
 )
 
-var errBlank = errors.New("blank line")
-
-// oversized carries a record that is too large to read through a block scan, so
-// that it is reported in order.
-type oversized struct{ reader.Damage }
-
-func (e oversized) Error() string { return e.Err.Error() }
-
-func (r *run) notify(e Event) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch {
-	case r.repeats(e):
-		return
-	case e.Kind >= Damaged && e.Kind <= Invalid:
-		if r.quiet.Load() {
-			return
-		}
-		r.stats.Skipped += e.Records
-	case e.Kind == JQFailed:
-		r.stats.Failed++
-	}
-	if r.Notify != nil {
-		if e.Path == "" && e.Kind != Scanned && e.Kind != Following {
-			e.Path = r.source.pathOf(e.ID)
-		}
-		r.Notify(e)
-	}
-}
-
-// skipDamage applies the policy to unreadable records of the partition id at path.
-// It returns nil if reading continues after them.
-func (r *run) skipDamage(path string, id topic.ID, d reader.Damage) error {
-	e := damageEvent(path, id, d)
-	if r.OnBad != Skip && !(e.Kind == TooLarge && r.OnBad == Report && (r.parses() || r.parsedLater)) {
-		return d.Err
-	}
-	r.notify(e)
-	if r.unheard && e.Kind != TooLarge {
-		return r.source.notifyLog(e.Notice())
-	}
-	return nil
-}
-
-func damageEvent(path string, id topic.ID, d reader.Damage) Event {
-	kind := Damaged
-	if _, ok := errors.AsType[*partition.SegmentAwayError](d.Err); ok {
-		kind, d.End = Missing, 0
-	} else if errors.Is(d.Err, jsonl.ErrTooLarge) {
-		kind = TooLarge
-	} else if d.Records == 0 {
-		kind = Warning
-	}
-	if d.Position < 0 { // the log has no byte positions
-		d.End = d.Position
-	}
-	id.Offset = d.Offset
-	e := Event{Kind: kind, Path: path, ID: id, Records: d.Records, Bytes: max(0, d.End-d.Position), Err: d.Err}
-	if kind == Warning {
-		e.Err = notice.New(notice.IndexMismatch, path, d.Err)
-	}
-	return e
-}
-
-// skipInvalid applies the policy to a record that was rejected with err. It returns
-// nil if reading continues after it.
-func (r *run) skipInvalid(rec *Record, err error) error {
-	if large, ok := err.(oversized); ok {
-		return r.skipDamage(r.pathOf(rec), rec.ID, large.Damage)
-	}
-	if r.OnBad == Fail {
-		return r.recordError(rec, fmt.Errorf("not valid JSON: %w", err))
-	}
-	kind := Invalid
-	switch r.filler(rec.Data) {
-	case errBlank:
-		kind = Blank
-	case jsonl.ErrNUL:
-		kind, err = Damaged, jsonl.ErrNUL
-	}
-	r.notify(Event{Kind: kind, Path: r.pathOf(rec), ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1, Err: err})
-	return nil
-}
-
-// filler returns the reason why the Skip policy omits a readable line, or nil. In
-// a partition the reader already reports NUL bytes as damage.
-func (r *run) filler(line []byte) error {
-	switch {
-	case !r.skipsFiller():
-	case jsonl.IsBlank(line):
-		return errBlank
-	case r.source.plain && bytes.IndexByte(line, 0) >= 0:
-		return jsonl.ErrNUL
-	}
-	return nil
-}
-
-func (r *run) pathOf(rec *Record) string { return r.source.sources()[rec.Source].pathOf(rec.ID) }
-
-func (r *run) recordError(rec *Record, err error) *RecordError {
-	return &RecordError{Path: r.pathOf(rec), ID: rec.ID, Err: err}
-}
-
 // reportFraming warns if the detected format may not be the one that the caller expects.
 func (in *input) reportFraming(f frame.Format) {
 	for _, text := range f.Warnings() {
-		in.run.warn(notice.InputIncomplete, in.path, text)
+		in.run.notices.warn(notice.InputIncomplete, in.path, text)
 	}
 	switch opts := in.source.opts; {
 	case f.Maybe != frame.Auto && !(f.Maybe == frame.Prefixed && opts.KeepPrefixes):
 		in.warn(notice.InputAmbiguous, &frame.AmbiguousError{Path: in.path, Maybe: f.Maybe})
 	case (f.Kind == frame.Prefixed || f.Kind == frame.CRI || !in.source.origins.empty()) && in.run.Grep != nil && opts.Framing == "":
-		in.run.warn(notice.InputAmbiguous, in.path, "line prefixes were removed before the search; to select a service, use source() in a filter, or run a plain text search first and pipe its output")
+		in.run.notices.warn(notice.InputAmbiguous, in.path, "line prefixes were removed before the search; to select a service, use source() in a filter, or run a plain text search first and pipe its output")
 	}
 }
 

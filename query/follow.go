@@ -8,6 +8,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/base/idle"
@@ -36,7 +37,7 @@ func (in *input) arrivals(live records) arrivals {
 			resume = false
 			for rec, err := range live {
 				if gone := trimmed(err); gone != nil {
-					in.run.notifyTrimmed(in.path, in.id, gone)
+					in.run.notices.notifyTrimmed(in.path, in.id, gone)
 					live, resume = in.log.Follow(in.ctx, gone.Start), true
 				} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, in.member, in.marks.at(rec.Position)}, err) {
 					return
@@ -83,7 +84,7 @@ func (r *run) followStart(in *input) (records, error) {
 		position = in.byteRanges[0].To
 	}
 	if search {
-		r.quiet.Store(true)
+		r.notices.quiet.Store(true)
 		err := r.searchBackward(r.backward, nil)(func(row *row) error {
 			offset, position, before = row.ID.Offset, row.Position, cmp.Or(r.Context, &Context{}).Before
 			return nil
@@ -162,11 +163,11 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 		OnMismatch:  r.mismatchPolicy(),
 		ByPartition: r.Order == ByPartition,
 		TimeField:   r.Times.Field,
-		Skip:        func(i int, d reader.Damage) error { return r.skipDamage(s.pathOf(id(i)), id(i), d) },
-		Dropped:     func(i int, gone *partition.RangeError) { r.notifyTrimmed(s.pathOf(id(i)), id(i), gone) },
+		Skip:        func(i int, d reader.Damage) error { return r.bad.skipDamage(s.pathOf(id(i)), id(i), d) },
+		Dropped:     func(i int, gone *partition.RangeError) { r.notices.notifyTrimmed(s.pathOf(id(i)), id(i), gone) },
 	}
-	if !r.unheard {
-		opts.Notify = func(i int, n *reader.Notice) { r.noticesOf(s.pathOf(id(i)), id(i))(n) }
+	if !r.notices.unheard {
+		opts.Notify = func(i int, n *reader.Notice) { r.notices.forReader(s.pathOf(id(i)), id(i))(n) }
 	}
 	live := s.topic.Follow(r.ctx, from, opts)
 	return func(yield func(arrival, error) bool) {
@@ -183,11 +184,11 @@ func (r *run) follow(live arrivals) stream {
 		var out row
 		var scanned int64
 		tooEarly := map[logKey]bool{} // also applies to following records without a timestamp
-		r.quiet.Store(false)
+		r.notices.quiet.Store(false)
 		var timeout time.Duration
 		if r.Follow { // a cursor in a file comes here too
 			timeout = r.IdleTimeout
-			r.notify(Event{Kind: Following})
+			r.notices.notify(Event{Kind: Following})
 		}
 		timer := idle.NewTimer(timeout, r.cancel)
 		timer.Unless(func() bool { return r.busy.Load() > 0 })
@@ -200,7 +201,7 @@ func (r *run) follow(live arrivals) stream {
 			}
 			scanned += int64(len(rec.Data)) + 1
 			if scanned >= followProgressBytes {
-				r.notify(Event{Kind: Scanned, Bytes: scanned})
+				r.notices.notify(Event{Kind: Scanned, Bytes: scanned})
 				scanned = 0
 			}
 			log := logKey{rec.member, rec.ID.Partition}
@@ -208,10 +209,10 @@ func (r *run) follow(live arrivals) stream {
 				if at, ok, rivaled := rec.marked.ReadTime(rec.Data, r.Times.Field); ok {
 					tooEarly[log] = !r.Times.Holds(at)
 					if rivaled {
-						r.warnOfUnusedTime(rec.member, timesearch.Rivaled, rec.Data)
+						r.notices.warnOfUnusedTime(rec.member, timesearch.Rivaled, rec.Data)
 					}
 				} else if jsonl.HasUnusedTime(rec.Data, r.Times.Field) {
-					r.warnOfUnusedTime(rec.member, timesearch.Unused, rec.Data)
+					r.notices.warnOfUnusedTime(rec.member, timesearch.Unused, rec.Data)
 				}
 			}
 			// Each new line of a file is its last, so a blank one counts as trailing.
@@ -229,15 +230,10 @@ func (r *run) follow(live arrivals) stream {
 	})
 }
 
-func (r *run) notifyTrimmed(path string, id topic.ID, gone *partition.RangeError) {
-	id.Offset = gone.Offset
-	r.notify(Event{Kind: Trimmed, Path: path, ID: id, Records: gone.Start - gone.Offset, Err: gone})
-}
-
 // followSources follows a stream or the members of a union. It first reads the stored
 // records in the requested order.
 func (r *run) followSources(emit func(*row) error) error {
-	live := &fanIn{run: r, messages: make(chan message, 8)}
+	live := &fanIn{ctx: r.ctx, readers: &r.background, messages: make(chan message, 8)}
 	ends := map[int]map[int]uint64{} // of the partitions of each topic
 	var streams []*input
 	for i, s := range r.source.sources() {
@@ -257,7 +253,7 @@ func (r *run) followSources(emit func(*row) error) error {
 				in.next--
 				in.clip(reader.Span{To: in.next})
 			}
-			if r.feed != nil {
+			if r.frontEnd.feed != nil {
 				continue
 			}
 			// The follower starts now, so that it holds the file if that is rotated soon.
@@ -279,7 +275,7 @@ func (r *run) followSources(emit func(*row) error) error {
 				return err
 			}
 		}
-		if r.feed != nil {
+		if r.frontEnd.feed != nil {
 			return r.follow(r.fed)(emit)
 		}
 		for _, in := range streams {
@@ -295,7 +291,8 @@ func (r *run) followSources(emit func(*row) error) error {
 
 // fanIn combines several sequences in order of arrival.
 type fanIn struct {
-	run      *run
+	ctx      context.Context
+	readers  *sync.WaitGroup // counts the goroutines that read the sequences
 	messages chan message
 	open     int // sequences that have not ended
 }
@@ -312,12 +309,12 @@ func (f *fanIn) add(from arrivals) {
 		select {
 		case f.messages <- message{rec, err}:
 			return true
-		case <-f.run.ctx.Done():
+		case <-f.ctx.Done():
 			return false
 		}
 	}
 	f.open++
-	f.run.background.Go(func() {
+	f.readers.Go(func() {
 		from(send)
 		send(arrival{}, io.EOF)
 	})
@@ -332,8 +329,8 @@ func (f *fanIn) all(yield func(arrival, error) bool) {
 			} else if !yield(m.arrival, m.err) {
 				return
 			}
-		case <-f.run.ctx.Done():
-			yield(arrival{}, context.Cause(f.run.ctx))
+		case <-f.ctx.Done():
+			yield(arrival{}, context.Cause(f.ctx))
 			return
 		}
 	}

@@ -29,17 +29,19 @@ type feed interface {
 }
 
 // final reports whether a file of a following query gets no more records.
-func (r *run) final(s *Source) bool { return r.feed != nil && r.feed.Rotated(s.path) }
+func (q *Query) final(s *Source) bool {
+	return q.frontEnd.feed != nil && q.frontEnd.feed.Rotated(s.path)
+}
 
 // extensible returns a union of the members of s, even of a single one, that files can join.
 func (s *Source) extensible() *Source {
 	return &Source{path: "the followed logs", members: new(slices.Clone(s.sources())), plain: true, streamed: s.streamed}
 }
 
-// markFiles notes which file each input is, so that a feed can find it after a rotation.
-func (r *run) markFiles() error {
-	for _, in := range r.inputs {
-		if !in.source.plain || in.source.format.Compression != "" || r.final(in.source) {
+// identifyFiles notes which file each input is, so that a feed can find it after a rotation.
+func identifyFiles(inputs []*input) error {
+	for _, in := range inputs {
+		if !in.source.plain || in.source.format.Compression != "" || in.run.final(in.source) {
 			continue
 		}
 		start, err := rotation.StartOf(vfs.OS, in.path)
@@ -59,10 +61,10 @@ func (r *run) markFiles() error {
 	return nil
 }
 
-// unread returns, by path, the variant of all that continues each member of the source.
-func (r *run) unread(all Query) (map[string]Query, error) {
+// unreadQueries returns, by path, the variant of all that continues each member of the source.
+func unreadQueries(inputs []*input, all Query) (map[string]Query, error) {
 	rest := map[string]Query{}
-	for _, in := range r.inputs {
+	for _, in := range inputs {
 		q, ok := rest[in.source.path]
 		if !ok {
 			q = all
@@ -90,14 +92,15 @@ func (r *run) unread(all Query) (map[string]Query, error) {
 // fed yields the records of the feed. Their logs become members of the source. The names of a
 // member are kept until the query ends, because a result refers to it by number.
 func (r *run) fed(yield func(arrival, error) bool) {
-	all := Query{OnBad: r.OnBad, Order: r.Order, Positions: r.Positions, parsedLater: r.parses(), forFeed: true}
+	all := Query{OnBad: r.OnBad, Order: r.Order, Positions: r.Positions}
+	all.parent = parentOptions{parsedLater: r.parses(), forFeed: true}
 	all.Times.Field = r.Times.Field
 	all.Notify = func(e Event) {
 		if e.Kind != Scanned && e.Kind != Following {
-			r.notify(e)
+			r.notices.notify(e)
 		}
 	}
-	rest, err := r.unread(all)
+	rest, err := unreadQueries(r.inputs, all)
 	if err != nil {
 		yield(arrival{}, err)
 		return
@@ -110,7 +113,7 @@ func (r *run) fed(yield func(arrival, error) bool) {
 	deliveries := make(chan delivery, 64)
 	r.background.Go(func() {
 		defer close(deliveries)
-		err = r.feed.Follow(r.ctx, rest, all, func(path string, s *Source, rec *Record) error {
+		err = r.frontEnd.feed.Follow(r.ctx, rest, all, func(path string, s *Source, rec *Record) error {
 			d := delivery{*rec, path, s}
 			d.Data = bytes.Clone(rec.Data)
 			select {
@@ -157,6 +160,6 @@ func (r *run) join(path string, s *Source, taken map[string]bool) int {
 	taken[filepath.Base(name)] = true
 	*r.source.members = append(*r.source.members, member)
 	r.names, r.envelopes = append(r.names, name), append(r.envelopes, nil)
-	r.feed.Joined(path, member)
+	r.frontEnd.feed.Joined(path, member)
 	return len(r.names) - 1
 }

@@ -32,8 +32,8 @@ type growingFile struct {
 // open starts the walker at a position.
 func (g *growingFile) open(from rotation.Position, opts rotation.Options) (err error) {
 	g.limit = math.MaxInt64
-	opts.Settle, opts.Notify = g.run.Follow, func(n *notice.Notice) { g.run.notify(warning(n)) }
-	opts.Hurry = g.run.forFeed
+	opts.Settle, opts.Notify = g.run.Follow, func(n *notice.Notice) { g.run.notices.notify(warning(n)) }
+	opts.Hurry = g.run.parent.forFeed
 	g.walker, err = rotation.Resume(vfs.OS, g.path, from, opts)
 	return err
 }
@@ -46,7 +46,7 @@ func openGrowing(d *decoder) (*growingFile, error) {
 			d.send(chunk{caughtUp: true})
 			d.next.caughtUp = true
 		}
-		if d.query.feed != nil {
+		if d.query.frontEnd.feed != nil {
 			return rotation.End, errCaughtUp
 		}
 		step, err := g.next()

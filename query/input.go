@@ -79,8 +79,8 @@ func (r *run) openInputs() error {
 			return err
 		}
 	}
-	if err == nil && r.feed != nil {
-		return r.markFiles()
+	if err == nil && r.frontEnd.feed != nil {
+		return identifyFiles(r.inputs)
 	}
 	return err
 }
@@ -88,10 +88,10 @@ func (r *run) openInputs() error {
 // openViews applies the context and policy of the query to a log.
 func (in *input) openViews(log *reader.Log) {
 	r := in.run
-	opts := reader.ViewOptions{RejectNUL: true, OnMismatch: r.mismatchPolicy(), Notify: r.noticesOf(in.path, in.id)}
+	opts := reader.ViewOptions{RejectNUL: true, OnMismatch: r.mismatchPolicy(), Notify: r.notices.forReader(in.path, in.id)}
 	if r.OnBad == Skip {
 		opts.Skip = in.skipDamage
-	} else if r.OnBad == Report && (r.parses() || r.parsedLater) {
+	} else if r.bad.skipsLarge {
 		opts.SkipLarge = in.skipDamage
 	}
 	opts.Unordered = func(reason error) error { // before a search by time falls back to a scan
@@ -104,10 +104,10 @@ func (in *input) openViews(log *reader.Log) {
 	}
 	opts.LostEnd = func(d reader.Damage) error { in.lost.Store(&d); return nil }
 	view := log.View(r.ctx, opts)
-	if r.rereads() || r.ends != nil || r.interactive { // each reads the log more than once
+	if r.rereads() || r.ends != nil || r.paging.interactive { // each reads the log more than once
 		private.Of(view).KeepScansUnmapped()
 	}
-	if r.interactive {
+	if r.paging.interactive {
 		view = private.Of(view).WithMissingEnd(func(err error) { in.warn(notice.SegmentMissing, err) })
 	}
 	in.setLog(view)
@@ -144,7 +144,7 @@ func (in *input) skipDamage(d reader.Damage) error {
 		}
 		d.Offset, d.Records, d.End = d.Offset+before, d.Records-before, 0
 	}
-	if err := in.run.skipDamage(in.path, in.id, d); err != nil {
+	if err := in.run.bad.skipDamage(in.path, in.id, d); err != nil {
 		return err
 	}
 	return in.reportGap(d)
@@ -152,16 +152,16 @@ func (in *input) skipDamage(d reader.Damage) error {
 
 // reportLost applies the policy to the records that are lost at the end of each log, unless
 // the query stopped before them. It runs last, so that all readable results are delivered.
-func (r *run) reportLost() error {
-	for _, in := range r.inputs {
+func reportLost(inputs []*input) error {
+	for _, in := range inputs {
 		d := in.lost.Load()
 		if from, to := in.bounds(); d == nil || in.stopped && from.Kind != BeforeEnd && to.Kind != BeforeEnd {
 			continue
 		}
-		if d.Records == 0 && !r.interactive {
+		if d.Records == 0 && !in.run.paging.interactive {
 			return d.Err // their number is unknown
 		}
-		if err := r.skipDamage(in.path, in.id, *d); err != nil {
+		if err := in.run.bad.skipDamage(in.path, in.id, *d); err != nil {
 			return err
 		}
 	}
@@ -245,9 +245,9 @@ func (in *input) size() (n uint64) {
 	return n
 }
 
-// size returns the number of records in the spans of all inputs.
-func (r *run) size() (n uint64) {
-	for _, in := range r.inputs {
+// totalSize returns the number of records in the spans of all inputs.
+func totalSize(inputs []*input) (n uint64) {
+	for _, in := range inputs {
 		n += in.size()
 	}
 	return n

@@ -49,67 +49,99 @@ func CompileJQ(text string, opts *JQOptions) (*JQ, error) {
 	return &JQ{p, *opts}, nil
 }
 
-func (r *run) newRunner() *jq.Runner {
-	runner := r.JQ.program.Runner()
-	runner.Raw = r.JQ.opts.Raw
-	if abort := r.JQ.opts.Abort; abort != nil {
-		runner.Abort = func(e *jq.LimitError) { abort(r.limitError(e)) }
+// jqStage runs the program of Query.JQ for one run, and handles the program's errors.
+type jqStage struct {
+	*JQ
+	ctx     context.Context
+	cancel  context.CancelCauseFunc // ends ctx, and with it the scan that supplies the records
+	source  *Source
+	topic   string // the topic in the IDs of all records; empty for a union
+	workers int
+
+	prompt        bool // records are live or move a cursor, so none may wait for a batch to fill
+	countsResults bool // First and Last ignore the records for which the program has no result
+
+	notices *notifier
+	bad     *badRecords
+	results *results
+}
+
+// newJQStage returns the stage for a run whose inputs are open, or nil if the run has no program.
+func newJQStage(r *run) *jqStage {
+	if r.JQ == nil {
+		return nil
+	}
+	j := &jqStage{
+		JQ: r.JQ, ctx: r.ctx, cancel: r.cancel, source: r.source, workers: r.Workers,
+		prompt:        r.Follow || r.Cursor != nil || slices.ContainsFunc(r.inputs, (*input).pipe),
+		countsResults: r.countsResults(),
+		notices:       r.notices, bad: &r.bad, results: &r.results,
+	}
+	if len(r.inputs) > 0 && r.source.members == nil {
+		j.topic = r.inputs[0].id.Topic
+	}
+	return j
+}
+
+// newRunner returns a runner of the program for one goroutine.
+func (j *jqStage) newRunner() *jq.Runner {
+	runner := j.program.Runner()
+	runner.Raw = j.opts.Raw
+	if abort := j.opts.Abort; abort != nil {
+		runner.Abort = func(e *jq.LimitError) { abort(j.limitError(e)) }
 	}
 	return runner
 }
 
 // limitError names the record that used the memory, which may be another worker's.
-func (r *run) limitError(e *jq.LimitError) *RecordError {
-	id := topic.ID{Partition: e.Record.Partition, Offset: e.Record.Offset}
-	if len(r.inputs) > 0 && r.source.members == nil {
-		id.Topic = r.inputs[0].id.Topic
-	}
-	return &RecordError{Path: r.source.pathOf(id), ID: id, Err: fmt.Errorf("jq: %w", e)}
+func (j *jqStage) limitError(e *jq.LimitError) *RecordError {
+	id := topic.ID{Topic: j.topic, Partition: e.Record.Partition, Offset: e.Record.Offset}
+	return &RecordError{Path: j.source.pathOf(id), ID: id, Err: fmt.Errorf("jq: %w", e)}
 }
 
-func (r *run) jqInput(rec *Record) jq.Record {
+func (j *jqStage) input(rec *Record) jq.Record {
 	in := jq.Record{Data: rec.Data, Offset: rec.ID.Offset, Partition: rec.ID.Partition}
-	if r.JQ.program.Numbered() && in.Offset != reader.UnknownOffset {
+	if j.program.Numbered() && in.Offset != reader.UnknownOffset {
 		in.ID = rec.ID.String()
 	}
 	return in
 }
 
-// jqError applies the policy to an error of the program. It returns nil if the query
+// handleError applies the policy to an error of the program. It returns nil if the query
 // continues.
-func (r *run) jqError(rec *Record, err error) error {
+func (j *jqStage) handleError(rec *Record, err error) error {
 	switch e := err.(type) {
 	case *jq.LimitError:
-		return r.limitError(e)
+		return j.limitError(e)
 	case *jq.Halt:
 	case *jq.Failure:
-		if r.OnBad != Fail {
-			r.notify(Event{Kind: JQFailed, Path: r.pathOf(rec), ID: rec.ID, Records: 1, Err: err})
+		if j.bad.policy != Fail {
+			j.notices.notify(Event{Kind: JQFailed, Path: j.source.pathOfRecord(rec), ID: rec.ID, Records: 1, Err: err})
 			return nil
 		}
 	default:
-		if r.ctx.Err() != nil {
-			return context.Cause(r.ctx)
+		if j.ctx.Err() != nil {
+			return context.Cause(j.ctx)
 		}
-		return r.skipInvalid(rec, err)
+		return j.bad.skipInvalid(rec, err)
 	}
-	return r.recordError(rec, fmt.Errorf("jq: %w", err))
+	return j.source.recordError(rec, fmt.Errorf("jq: %w", err))
 }
 
 // project replaces rows by the results of the program, and applies First if that counts results.
-func (r *run) project(rows stream) stream {
+func (j *jqStage) project(rows stream, first uint64) stream {
 	return func(deliver func(*row) error) error {
-		// Batching would delay live records, run past a limit or a cursor, and reorder messages.
-		if !r.Follow && r.Cursor == nil && !slices.ContainsFunc(r.inputs, (*input).pipe) && r.first == unlimited && !r.JQ.program.Speaks() {
-			return r.projectBatches(rows, deliver)
+		// Batching would run past a limit, and reorder the messages of debug and stderr.
+		if !j.prompt && first == unlimited && !j.program.Speaks() {
+			return j.projectBatches(rows, deliver)
 		}
 		var b jqBatch
-		left := r.first
+		left := first
 		return ignoreDone(rows(func(row *row) error {
-			before := r.stats.Results + r.stats.Failed
-			b.start(r.ctx, r, append(b.records[:0], jqRecord{row.Record, row.count, row.jq}))
-			err := b.drain(r, deliver)
-			if err == nil && r.countsResults() && r.stats.Results+r.stats.Failed > before {
+			before := j.results.delivered + j.notices.failed
+			b.start(j.ctx, j, append(b.records[:0], jqRecord{row.Record, row.count, row.jq}))
+			err := b.drain(j, deliver)
+			if err == nil && j.countsResults && j.results.delivered+j.notices.failed > before {
 				left--
 				if left == 0 {
 					return errDone
@@ -120,8 +152,40 @@ func (r *run) project(rows stream) stream {
 	}
 }
 
+// counted drops the rows that do not count toward First or Last: those that are not matches and,
+// if results are counted, those for which the program has no result. j is nil without a program.
+func (j *jqStage) counted(rows stream) stream {
+	var runner *jq.Runner
+	if j != nil && j.countsResults {
+		runner = j.newRunner()
+	}
+	return func(emit func(*row) error) error {
+		return rows(func(row *row) (err error) {
+			counts := row.kind == match
+			if counts && runner != nil {
+				counts = false
+				err = runner.Run(j.ctx, j.input(&row.Record), func([]byte) bool {
+					counts = true
+					return false
+				})
+				switch err.(type) {
+				case nil:
+				case *jq.Failure, *jq.Halt: // reported when the record is projected
+					counts = true
+				default:
+					return j.handleError(&row.Record, err)
+				}
+			}
+			if !counts {
+				return nil
+			}
+			return emit(row)
+		})
+	}
+}
+
 // projectBatches runs the program on all workers.
-func (r *run) projectBatches(rows stream, deliver func(*row) error) error {
+func (j *jqStage) projectBatches(rows stream, deliver func(*row) error) error {
 	type copies struct {
 		records []jqRecord
 		data    []byte
@@ -155,17 +219,17 @@ func (r *run) projectBatches(rows stream, deliver func(*row) error) error {
 		jqBatch
 		input *copies
 	}
-	for w := range inorder.EachN(r.ctx, r.Workers, batches, func(ctx context.Context, c *copies, w *work) {
+	for w := range inorder.EachN(j.ctx, j.workers, batches, func(ctx context.Context, c *copies, w *work) {
 		w.input = c
-		w.start(ctx, r, c.records)
+		w.start(ctx, j, c.records)
 	}) {
-		if err := w.drain(r, deliver); err != nil {
-			r.cancel(err) // the scan may be far from its next match
+		if err := w.drain(j, deliver); err != nil {
+			j.cancel(err) // the scan may be far from its next match
 			return err
 		}
 		pool.Put(w.input)
 	}
-	return cmp.Or(context.Cause(r.ctx), readErr)
+	return cmp.Or(context.Cause(j.ctx), readErr)
 }
 
 // jqBatch runs the program on some records. One record can have any number of
@@ -194,20 +258,20 @@ type jqResult struct {
 	err    error
 }
 
-func (b *jqBatch) start(ctx context.Context, r *run, records []jqRecord) {
+func (b *jqBatch) start(ctx context.Context, j *jqStage, records []jqRecord) {
 	if b.runner == nil {
-		b.runner = r.newRunner()
+		b.runner = j.newRunner()
 		b.runner.Note = func(kind, text string) {
 			rec := &b.records[b.current].Record
-			r.notify(Event{Kind: JQMessage, Path: r.pathOf(rec), ID: rec.ID, Err: errors.New(kind + ": " + text)})
+			j.notices.notify(Event{Kind: JQMessage, Path: j.source.pathOfRecord(rec), ID: rec.ID, Err: errors.New(kind + ": " + text)})
 		}
 	}
 	b.records, b.current, b.running = records, 0, false
-	b.fill(ctx, r)
+	b.fill(ctx, j)
 }
 
 // fill replaces the buffered results by the next ones.
-func (b *jqBatch) fill(ctx context.Context, r *run) {
+func (b *jqBatch) fill(ctx context.Context, j *jqStage) {
 	const maxText, maxResults = 1 << 20, 16 << 10
 	b.results, b.text = b.results[:0], b.text[:0]
 	for b.current < len(b.records) && len(b.text) < maxText && len(b.results) < maxResults {
@@ -222,7 +286,7 @@ func (b *jqBatch) fill(ctx context.Context, r *run) {
 		var result []byte
 		err := rec.err
 		if err == nil && !b.running {
-			err = b.runner.Start(ctx, r.jqInput(&rec.Record))
+			err = b.runner.Start(ctx, j.input(&rec.Record))
 		}
 		if err == nil {
 			result, err = b.runner.Next()
@@ -242,26 +306,26 @@ func (b *jqBatch) fill(ctx context.Context, r *run) {
 }
 
 // drain delivers all results of the batch.
-func (b *jqBatch) drain(r *run, deliver func(*row) error) (err error) {
+func (b *jqBatch) drain(j *jqStage, deliver func(*row) error) (err error) {
 	for i := range b.records {
 		if !b.records[i].Context {
-			r.stats.Matched += max(b.records[i].count, 1)
+			j.results.matched += max(b.records[i].count, 1)
 		}
 	}
-	for ; len(b.results) > 0; b.fill(r.ctx, r) {
+	for ; len(b.results) > 0; b.fill(j.ctx, j) {
 		start := 0
 		for _, result := range b.results {
 			rec := &b.records[result.record]
-			if r.ctx.Err() != nil {
-				err = context.Cause(r.ctx)
+			if j.ctx.Err() != nil {
+				err = context.Cause(j.ctx)
 			} else if result.err != nil {
-				err = r.jqError(&rec.Record, result.err)
+				err = j.handleError(&rec.Record, result.err)
 			} else {
 				b.out.Record, b.out.count, rec.Gap = rec.Record, rec.count, false
 				if rec.count == 0 {
 					b.out.Data = b.text[start:result.end:result.end]
 				}
-				r.stats.Results += max(rec.results, 1)
+				j.results.delivered += max(rec.results, 1)
 				err = deliver(&b.out)
 			}
 			if start = result.end; err != nil {

@@ -9,7 +9,7 @@ import (
 
 // projectsInScan reports whether the workers of a scan can run the program and format its results.
 func (r *run) projectsInScan() bool {
-	return r.format != nil && r.Take.kind == takeAll && !r.JQ.program.Speaks() && r.JQ.maxScanWorkers() >= 2
+	return r.form.format != nil && r.Take.kind == takeAll && !r.JQ.program.Speaks() && r.JQ.maxScanWorkers() >= 2
 }
 
 // maxScanWorkers limits the workers of a scan that runs the program. Their text counts against
@@ -39,11 +39,11 @@ func (t *task) addResults() (added bool, err error) {
 		return false, nil
 	}
 	if t.runner == nil {
-		t.runner = r.newRunner()
+		t.runner = r.jq.newRunner()
 	}
 	line, text, results := t.rec.Data, t.data, uint64(0)
 	added = true
-	err = t.runner.Run(t.in.ctx, r.jqInput(&t.rec), func(result []byte) bool {
+	err = t.runner.Run(t.in.ctx, r.jq.input(&t.rec), func(result []byte) bool {
 		if added = t.format != nil && len(text) <= maxTaskText && results < maxScanResults; added {
 			t.rec.Data = result
 			text, added = t.format(text, &t.rec, false)

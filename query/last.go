@@ -7,7 +7,6 @@ import (
 	"errors"
 	"slices"
 
-	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/reader"
 )
@@ -16,7 +15,7 @@ import (
 var lastBuffer = 8 << 20
 
 // searchesLast reports whether the last matches cannot be found from offsets alone.
-func (r *run) searchesLast() bool { return r.matches() || r.JQ != nil }
+func (q *Query) searchesLast() bool { return q.matches() || q.JQ != nil }
 
 // last emits the last Take.n matches and their context, in forward order.
 func (r *run) last(emit func(*row) error) error {
@@ -74,7 +73,7 @@ func (r *run) last(emit func(*row) error) error {
 		for i := range kept {
 			kept[i].Gap, gap = gap, kept[i].Gap
 		}
-		return r.replay(kept, emit)
+		return replay(r.ctx, kept, emit)
 	}
 
 	for _, in := range r.inputs {
@@ -82,49 +81,18 @@ func (r *run) last(emit func(*row) error) error {
 		in.clip(e.offsets)
 		in.clipBytes(e.bytes)
 	}
-	r.quiet.Store(true)
+	r.notices.quiet.Store(true)
 	return r.selected(r.forward)(emit)
 }
 
 // searchBackward reduces rows, which run backward, to Take.n > 0 matches and, if
 // size is not nil, their context.
 func (r *run) searchBackward(rows stream, size *Context) stream {
-	rows = r.screen(rows)
+	rows = r.bad.screen(rows)
 	if size != nil {
 		return withContext(rows, Context{Before: size.After, After: size.Before}, r.Take.n, false)
 	}
-	return limit(r.counted(rows), r.Take.n)
-}
-
-// counted drops the rows that do not count toward Last.
-func (r *run) counted(rows stream) stream {
-	var runner *jq.Runner
-	if r.countsResults() {
-		runner = r.newRunner()
-	}
-	return func(emit func(*row) error) error {
-		return rows(func(row *row) (err error) {
-			counts := row.kind == match
-			if counts && runner != nil {
-				counts = false
-				err = runner.Run(r.ctx, r.jqInput(&row.Record), func([]byte) bool {
-					counts = true
-					return false
-				})
-				switch err.(type) {
-				case nil:
-				case *jq.Failure, *jq.Halt: // reported when the record is projected
-					counts = true
-				default:
-					return r.jqError(&row.Record, err)
-				}
-			}
-			if !counts {
-				return nil
-			}
-			return emit(row)
-		})
-	}
+	return limit(r.jq.counted(rows), r.Take.n)
 }
 
 // lastInOnePass is last for inputs that cannot be read backward.
@@ -140,7 +108,7 @@ func (r *run) lastInOnePass(emit func(*row) error) error {
 	var kept []Record // kept[head:] are the results so far; the buffers of the others are reused
 	var matches uint64
 	head := 0
-	err := r.counted(r.selected(r.forward))(func(row *row) error {
+	err := r.jq.counted(r.selected(r.forward))(func(row *row) error {
 		if head > len(kept)/2 {
 			for i := head; i < len(kept); i++ {
 				kept[i-head], kept[i] = kept[i], kept[i-head]
@@ -170,7 +138,7 @@ func (r *run) lastInOnePass(emit func(*row) error) error {
 	leading := uint64(slices.IndexFunc(kept, func(rec Record) bool { return !rec.Context }))
 	kept = kept[leading-min(leading, cmp.Or(r.Context, &Context{}).Before):]
 	kept[0].Gap = false
-	return cmp.Or(r.replay(kept, emit), err)
+	return cmp.Or(replay(r.ctx, kept, emit), err)
 }
 
 // lastRecords emits the last Take.n records. They are among the last Take.n of
@@ -181,12 +149,12 @@ func (r *run) lastRecords(emit func(*row) error) error {
 			return err
 		}
 	}
-	total, sparse := r.size(), r.sparse()
+	total, sparse := totalSize(r.inputs), r.sparse()
 	counts := func(row *row) bool { return !sparse || !jsonl.IsBlank(row.Data) }
 	if total > r.Take.n && (r.OnBad == Skip || sparse) || r.source.members != nil {
 		// Some of these records may be unreadable or blank, or selected by their positions.
 		total = 0
-		r.quiet.Store(true)
+		r.notices.quiet.Store(true)
 		err := r.forward(func(row *row) error {
 			if counts(row) {
 				total++
@@ -196,7 +164,7 @@ func (r *run) lastRecords(emit func(*row) error) error {
 		if err != nil {
 			return err
 		}
-		r.quiet.Store(false)
+		r.notices.quiet.Store(false)
 	}
 	return r.forward(func(row *row) error {
 		if total > r.Take.n && counts(row) {
@@ -213,10 +181,10 @@ func (rec Record) clone() Record {
 }
 
 // replay emits records that were held in memory.
-func (r *run) replay(kept []Record, emit func(*row) error) error {
+func replay(ctx context.Context, kept []Record, emit func(*row) error) error {
 	var out row
 	for _, out.Record = range kept {
-		if err := cmp.Or(emit(&out), context.Cause(r.ctx)); err != nil {
+		if err := cmp.Or(emit(&out), context.Cause(ctx)); err != nil {
 			return err
 		}
 	}

@@ -108,7 +108,7 @@ func (r *run) findLatest() (err error) {
 	}
 	pass := r.newPass()
 	pass.Filter, pass.Grep, pass.Order = validRecords, nil, l.order
-	pass.acceptsBulk, pass.keyReader = true, l.serial
+	pass.form = resultForm{acceptsBulk: true, keyReader: l.serial}
 
 	var table latestTable
 	var single []byte
@@ -119,13 +119,13 @@ func (r *run) findLatest() (err error) {
 		n, known := l.numbers[key]
 		if !known {
 			n = uint32(len(l.logs))
-			l.numbers[key], l.logs = n, append(l.logs, survivors{member: row.Source, path: r.pathOf(&row.Record)})
+			l.numbers[key], l.logs = n, append(l.logs, survivors{member: row.Source, path: r.source.pathOfRecord(&row.Record)})
 		}
 		log, data := &l.logs[n], row.Data
 		if row.count == 0 {
 			var err error
 			if single, err = r.appendEntryOf(single[:0], &row.Record, l.serial); err != nil {
-				return r.skipInvalid(&row.Record, err)
+				return r.bad.skipInvalid(&row.Record, err)
 			}
 			data = single
 		}
@@ -133,7 +133,7 @@ func (r *run) findLatest() (err error) {
 		for s := range keyEntries(data) {
 			if len(s.key()) > 0 {
 				if oldLog, oldTime := table.put(s, n); oldLog != n && !doubted {
-					doubted = r.doubtOrder(&l.logs[oldLog], log, oldTime, s.time())
+					doubted = l.doubtOrder(r.notices, &l.logs[oldLog], log, oldTime, s.time())
 				}
 				continue
 			}
@@ -143,7 +143,7 @@ func (r *run) findLatest() (err error) {
 			log.valueless.To = s.offset() + 1
 		}
 		if table.bytes > limit {
-			return r.tooManyValues(l.field, table.keys, limit)
+			return tooManyValues(r.source.path, l.field, table.keys, limit)
 		}
 		return nil
 	})
@@ -153,11 +153,11 @@ func (r *run) findLatest() (err error) {
 	l.collect(&table)
 
 	switch {
-	case r.unheard, stats.Matched == 0:
+	case r.notices.unheard, stats.Matched == 0:
 	case l.values == 0:
-		r.warn(notice.FieldAbsent, r.source.path, fmt.Sprintf("no record has a value in %s, so every record counts as the latest%s", l.field, similarField(l.field, r.source.firstRecords(r.ctx))))
+		r.notices.warn(notice.FieldAbsent, r.source.path, fmt.Sprintf("no record has a value in %s, so every record counts as the latest%s", l.field, similarField(l.field, r.source.firstRecords(r.ctx))))
 	default:
-		r.source.reportOtherNames(r.ctx, l.field, r.notify)
+		r.source.reportOtherNames(r.ctx, l.field, r.notices.notify)
 	}
 	return nil
 }
@@ -187,13 +187,13 @@ func (l *latest) collect(table *latestTable) {
 
 // doubtOrder warns, and returns true, if a record may be older than the one in another log that
 // it replaces. The times are those of entries.
-func (r *run) doubtOrder(old, next *survivors, oldTime, nextTime int64) bool {
+func (l *latest) doubtOrder(notices *notifier, old, next *survivors, oldTime, nextTime int64) bool {
 	timed := oldTime != 0 && nextTime != 0
 	var text string
 	switch {
 	case timed && nextTime > oldTime:
 		return false
-	case old.member == next.member, r.latest.order == ByTime && (!timed || nextTime < oldTime):
+	case old.member == next.member, l.order == ByTime && (!timed || nextTime < oldTime):
 		text = "the timestamps do not show which record is the latest"
 	case timed && nextTime < oldTime:
 		text = "an older record counts as the latest, because its log is read later; add --order time"
@@ -202,6 +202,6 @@ func (r *run) doubtOrder(old, next *survivors, oldTime, nextTime int64) bool {
 	default:
 		return false
 	}
-	r.warn(notice.OrderDoubtful, next.path, fmt.Sprintf("a value of %s is also in %s, and %s", r.Latest, old.path, text))
+	notices.warn(notice.OrderDoubtful, next.path, fmt.Sprintf("a value of %s is also in %s, and %s", l.field, old.path, text))
 	return true
 }

@@ -106,7 +106,7 @@ func (g *Grep) selects(line []byte) bool {
 // classify matches one line. valid reports that the line is known to be JSON. The caller
 // passes notes to observe. An error is the reason to call skipInvalid.
 func (r *run) classify(line []byte, source string, valid bool, notes *filter.Notes) (rowKind, error) {
-	if err := r.filler(line); err != nil || r.omits(line) {
+	if err := r.bad.filler(line); err != nil || r.omits(line) {
 		return excluded, err
 	}
 	var err error
@@ -125,7 +125,7 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 
 // hidesMatch reports whether Grep would treat one of the lines differently if it decoded them.
 func (r *run) hidesMatch(lines []byte, source string) bool {
-	if r.Grep == nil || r.unheard || r.hiddenReported.Load() && r.histogram == nil { // a block that is cached needs its own answer
+	if r.Grep == nil || r.notices.unheard || r.notices.escapesReported.Load() && r.parent.histogram == nil { // a block that is cached needs its own answer
 		return false
 	}
 	for line := range r.Grep.matcher.Hidden(lines) {
@@ -139,34 +139,27 @@ func (r *run) hidesMatch(lines []byte, source string) bool {
 	return false
 }
 
-// reportHiddenMatch warns once for the query, which then stops looking for such lines.
-func (r *run) reportHiddenMatch(member int) {
-	if !r.hiddenReported.Swap(true) {
-		r.warn(notice.MatchEscaped, r.source.sources()[member].path, `some records match only if their JSON escapes, such as \u00e9 or \n, are decoded`)
-	}
-}
-
-// watchFilter replaces r.Filter by a copy that reports warnings, because the original
-// may be shared by other queries. piped reports that an input may never end. The caller
-// passes the outcome of the query to finish.
-func (r *run) watchFilter(piped bool) (finish func(error)) {
+// watchFilter replaces r.Filter by a copy that warns if the filter does not fit the records. It
+// makes a copy because other queries may share the original.
+func (r *run) watchFilter() {
 	if r.Filter == nil || r.Notify == nil {
-		return func(error) {}
+		return
 	}
+	endless := r.Follow || slices.ContainsFunc(r.inputs, (*input).pipe)
 	scope := ""
 	if r.latest != nil {
 		scope = "among the latest records, "
 	} else if r.timed() || !r.wholeRange() {
 		scope = "in the selected range, "
 	}
-	watch := r.Filter.compiled.Watch(r.Follow || piped, func(err error) {
-		r.notify(warning(notice.Newf(filterCode(err), r.source.path, "%s%w", scope, err)))
+	watch := r.Filter.compiled.Watch(endless, func(err error) {
+		r.notices.notify(warning(notice.Newf(filterCode(err), r.source.path, "%s%w", scope, err)))
 	})
 	watch.WarnLog = func(member int, err error) {
-		r.warn(notice.LevelUncertain, r.source.sources()[member].path, err.Error())
+		r.notices.warn(notice.LevelUncertain, r.source.sources()[member].path, err.Error())
 	}
 	watch.Selects = func(line []byte) bool {
-		if r.quiet.Load() && !r.Follow || !r.Grep.selects(line) {
+		if r.notices.quiet.Load() && !r.Follow || !r.Grep.selects(line) {
 			return false
 		}
 		if r.timed() && r.merged { // a merge also reads the records between the spans
@@ -176,21 +169,27 @@ func (r *run) watchFilter(piped bool) (finish func(error)) {
 		return true
 	}
 	r.Filter = &Filter{r.Filter.compiled, watch}
-	return func(err error) {
-		complete := err == nil
-		switch r.Take.kind {
-		case takeFirst:
-			complete = complete && (r.stats.Matched < r.Take.n || r.sorter != nil)
-		case takeLast: // Step drops matches after they were counted
-			complete = complete && r.stats.Matched*max(r.Step, 1) < r.Take.n
-		case takeFraction:
-			complete = complete && r.Take.fraction == 1
-		}
-		if complete && slices.ContainsFunc(r.inputs, func(in *input) bool { return len(in.skipped) > 0 }) {
-			watch.FinishSkipped()
-		} else {
-			watch.Finish(complete)
-		}
+}
+
+// finishFilterWatch sends the filter's remaining warnings. err is the outcome of the query. Some
+// warnings hold only if the filter has seen every record of the range.
+func (r *run) finishFilterWatch(err error) {
+	if r.Filter == nil || r.Filter.watch == nil {
+		return
+	}
+	complete := err == nil
+	switch r.Take.kind {
+	case takeFirst:
+		complete = complete && (r.results.matched < r.Take.n || r.sorter != nil)
+	case takeLast: // Step drops matches after Last has counted them.
+		complete = complete && r.results.matched*max(r.Step, 1) < r.Take.n
+	case takeFraction:
+		complete = complete && r.Take.fraction == 1
+	}
+	if complete && slices.ContainsFunc(r.inputs, func(in *input) bool { return len(in.skipped) > 0 }) {
+		r.Filter.watch.FinishSkipped()
+	} else {
+		r.Filter.watch.Finish(complete)
 	}
 }
 

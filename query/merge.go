@@ -15,10 +15,10 @@ import (
 	"example.com/jlq/internal/storage/timesearch"
 )
 
-// groups divides the inputs into the sets that are merged by time.
-func (r *run) groups() (groups [][]*input) {
-	for i, in := range r.inputs {
-		if i == 0 || r.Order == ByPartition || r.Order == BySource && in.member != r.inputs[i-1].member {
+// mergeGroups divides the inputs into the sets that are merged by time.
+func mergeGroups(inputs []*input, order Order) (groups [][]*input) {
+	for i, in := range inputs {
+		if i == 0 || order == ByPartition || order == BySource && in.member != inputs[i-1].member {
 			groups = append(groups, nil)
 		}
 		groups[len(groups)-1] = append(groups[len(groups)-1], in)
@@ -28,7 +28,7 @@ func (r *run) groups() (groups [][]*input) {
 
 // combine concatenates or merges one stream per input.
 func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) error) (err error) {
-	groups := r.groups()
+	groups := mergeGroups(r.inputs, r.Order)
 	if reverse {
 		slices.Reverse(groups)
 	}
@@ -101,12 +101,12 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		case at == nil:
 		case !c.row.key.IsZero():
 			*at = c.row.key
-		case reverse && !r.interactive && at.IsZero() && jsonl.IsBlank(c.row.Data):
+		case reverse && !r.paging.interactive && at.IsZero() && jsonl.IsBlank(c.row.Data):
 			*at = timesearch.Never // without a time, it would hold back its whole log
 		default:
 			t, ok := r.timeOf(&c.row.Record)
 			// The order must not depend on the direction of a page, or on where it starts.
-			inherits := !ok && r.interactive && (first || reverse && !c.untimed)
+			inherits := !ok && r.paging.interactive && (first || reverse && !c.untimed)
 			c.untimed = !ok
 			if inherits {
 				t, ok = inputs[i].inheritedTime(&c.row.Record)
@@ -156,9 +156,12 @@ func (in *input) shrinkBuffers(active int) {
 // timestamp, and app.log* lists the newer file first. It warns of sources that a merge
 // cannot put in order.
 func (r *run) sortOldestFirst() {
+	if r.Order != ByTime || r.source.members == nil {
+		return
+	}
 	const sampleRecords = 1000
 	begins, exact := map[*Source]time.Time{}, map[*Source]bool{}
-	r.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
+	r.notices.mergeDoubts = make([]timesearch.Doubt, len(r.source.sources()))
 	for member, s := range r.source.sources() {
 		begins[s] = timesearch.Never
 		if s.pipe() {
@@ -186,12 +189,12 @@ func (r *run) sortOldestFirst() {
 		switch {
 		case err != nil: // the query itself reports any error that affects it
 		case stats.Results > 0 && begins[s].Equal(timesearch.Never) && !r.timed():
-			r.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; "+timesearch.Explain(example, r.Times.Field))
+			r.notices.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; "+timesearch.Explain(example, r.Times.Field))
 		case trend < 0:
-			r.warn(notice.OrderDoubtful, s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or use --sort 'time()'")
+			r.notices.warn(notice.OrderDoubtful, s.path, "the log starts with its newest records, and merging does not sort it; reverse it first, or use --sort 'time()'")
 		}
-		r.mergeDoubts[member] = tally.Doubt()
-		r.mergeDoubts[member].Sampled = stats.Results == sampleRecords
+		r.notices.mergeDoubts[member] = tally.Doubt()
+		r.notices.mergeDoubts[member].Sampled = stats.Results == sampleRecords
 	}
 	for _, in := range r.inputs {
 		if exact[in.source] {

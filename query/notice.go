@@ -5,15 +5,106 @@ import (
 	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/storage/timesearch"
+	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
 
-// This file converts between events and notices, and connects a query to the checks of its logs.
+// notifier delivers the events of one run to Query.Notify. It drops repeated problems, and counts
+// the records that were skipped or failed. Its methods are safe for concurrent use.
+type notifier struct {
+	callback  func(Event) // Query.Notify; may be nil
+	source    *Source     // supplies the paths in events
+	timeField string      // Query.Times.Field, which warnings about timestamps name
+
+	// unheard is set if the caller takes no events. Damage is then reported to each log's own
+	// logger, and checks that could only produce a warning are left out.
+	unheard bool
+
+	rereads   bool        // the query reads its logs in several passes, which can meet the same damage
+	afterPass bool        // an earlier pass has already reported every invalid, blank or oversized line
+	quiet     atomic.Bool // skipped records are not reported, because another read of them does that
+
+	seen            notice.Collector   // the problems that were reported
+	escapesReported atomic.Bool        // the warning about matches that JSON escapes hide was sent
+	timesReported   sync.Map           // the indexes of the members whose unusable timestamps were reported
+	mergeDoubts     []timesearch.Doubt // for each member of a union that is merged by time, the unusable timestamps in its first records
+
+	mu      sync.Mutex // serializes the calls of callback, and the changes of skipped and failed
+	skipped uint64     // becomes Stats.Skipped
+	failed  uint64     // becomes Stats.Failed
+}
+
+// notify counts e and passes it to the caller, unless it repeats an earlier event.
+func (n *notifier) notify(e Event) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case n.repeats(e):
+		return
+	case e.Kind >= Damaged && e.Kind <= Invalid:
+		if n.quiet.Load() {
+			return
+		}
+		n.skipped += e.Records
+	case e.Kind == JQFailed:
+		n.failed++
+	}
+	if n.callback != nil {
+		if e.Path == "" && e.Kind != Scanned && e.Kind != Following {
+			e.Path = n.source.pathOf(e.ID)
+		}
+		n.callback(e)
+	}
+}
+
+// repeats reports whether the problem of e was reported before, and remembers it if not.
+func (n *notifier) repeats(e Event) bool {
+	switch e.Kind {
+	case Warning:
+		return !n.seen.Add(e.Notice())
+	case TooLarge, Blank, Invalid: // The first of several passes meets every such line.
+		return n.afterPass
+	case Damaged, Missing: // The search index can hide these from the first pass.
+		return n.rereads && !n.seen.Add(e.Notice())
+	}
+	return false
+}
+
+// warn sends a Warning event about the log at path. The message is the path followed by text.
+func (n *notifier) warn(code notice.Code, path, text string) {
+	n.notify(warning(notice.Newf(code, path, "%s", text)))
+}
+
+// notifyTrimmed reports that retention removed records of the partition id before they were read.
+func (n *notifier) notifyTrimmed(path string, id topic.ID, gone *partition.RangeError) {
+	id.Offset = gone.Offset
+	n.notify(Event{Kind: Trimmed, Path: path, ID: id, Records: gone.Start - gone.Offset, Err: gone})
+}
+
+// reportHiddenMatch warns that JSON escapes keep Grep from matching a record in a member of the
+// source. It warns only once for the whole query.
+func (n *notifier) reportHiddenMatch(member int) {
+	if !n.escapesReported.Swap(true) {
+		n.warn(notice.MatchEscaped, n.source.sources()[member].path, `some records match only if their JSON escapes, such as \u00e9 or \n, are decoded`)
+	}
+}
+
+// forReader returns a callback that turns the notices of the reader of one log into Warning
+// events. It returns nil if the caller takes no events, so that the log's own callback or logger
+// receives them.
+func (n *notifier) forReader(path string, id topic.ID) func(*reader.Notice) {
+	if n.unheard {
+		return nil
+	}
+	return func(problem *reader.Notice) { n.notify(Event{Kind: Warning, Path: path, ID: id, Err: problem}) }
+}
 
 var eventCodes = map[EventKind]notice.Code{
 	Trimmed:  notice.RecordsTrimmed,
@@ -50,11 +141,7 @@ func warning(n *reader.Notice) Event { return Event{Kind: Warning, Path: n.Log, 
 
 // warn reports a problem of one input. err starts with its path.
 func (in *input) warn(code notice.Code, err error) {
-	in.run.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: notice.New(code, in.path, err)})
-}
-
-func (r *run) warn(code notice.Code, path, text string) {
-	r.notify(warning(notice.Newf(code, path, "%s", text)))
+	in.run.notices.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: notice.New(code, in.path, err)})
 }
 
 // filterCode returns the code for a warning of a [filter.Watch].
@@ -63,28 +150,6 @@ func filterCode(err error) notice.Code {
 		return notice.FieldAbsent
 	}
 	return notice.FilterDoubtful
-}
-
-// repeats reports whether the query has reported the problem of e before.
-func (r *run) repeats(e Event) bool {
-	switch e.Kind {
-	case Warning:
-		return !r.notices.Add(e.Notice())
-	case TooLarge, Blank, Invalid: // the first pass meets every such line
-		return r.passed
-	case Damaged, Missing: // the search index can hide these from that pass
-		return r.rereads() && !r.notices.Add(e.Notice())
-	}
-	return false
-}
-
-// noticesOf returns the Notify option for reading the partition id at path. It is nil if the
-// caller takes no events, which leaves notices to the log's own callback or logger.
-func (r *run) noticesOf(path string, id topic.ID) func(*reader.Notice) {
-	if r.unheard {
-		return nil
-	}
-	return func(n *reader.Notice) { r.notify(Event{Kind: Warning, Path: path, ID: id, Err: n}) }
 }
 
 // pointNotices is noticesOf for [Source.Get], which would spend most of its time creating a run.
@@ -115,11 +180,11 @@ func (s *Source) notifyLog(n *reader.Notice) error {
 func (q *Query) mismatchPolicy() reader.MismatchPolicy {
 	switch q.OnBad {
 	case Fail:
-		return cmp.Or(q.onMismatch, reader.MismatchFail)
+		return cmp.Or(q.frontEnd.onMismatch, reader.MismatchFail)
 	case Skip:
-		return cmp.Or(q.onMismatch, reader.MismatchSalvage) // one hole must not cost a whole block
+		return cmp.Or(q.frontEnd.onMismatch, reader.MismatchSalvage) // one hole must not cost a whole block
 	}
-	return q.onMismatch
+	return q.frontEnd.onMismatch
 }
 
 // peekOptions configures a side read whose records do not become results. It is silent, because
@@ -130,5 +195,5 @@ func peekOptions() reader.ViewOptions {
 
 // peekQuery is like peekOptions for the first n records of a source.
 func peekQuery(n uint64) *Query {
-	return &Query{Take: First(n), OnBad: Skip, Notify: func(Event) {}, onMismatch: reader.MismatchIgnore}
+	return &Query{Take: First(n), OnBad: Skip, Notify: func(Event) {}, frontEnd: frontEndOptions{onMismatch: reader.MismatchIgnore}}
 }

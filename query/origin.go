@@ -22,8 +22,8 @@ type Origin struct {
 }
 
 // timeOf returns the time by which the query selects and merges a record.
-func (r *run) timeOf(rec *Record) (time.Time, bool) {
-	return (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, r.Times.Field)
+func (q *Query) timeOf(rec *Record) (time.Time, bool) {
+	return (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, q.Times.Field)
 }
 
 // names returns the source() of each member of s, for records without a prefix or envelope.

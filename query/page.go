@@ -3,6 +3,7 @@ package query
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/private"
@@ -11,23 +12,37 @@ import (
 
 // This file has what internal/service/paging needs from the engine.
 
+// pagingOptions holds the settings of a query that is read one page at a time.
+type pagingOptions struct {
+	page  pageLimits // gives the part of each log to read; nil if Query.Range or Query.Spans does
+	onGap gapFunc    // receives the records that are skipped as unreadable; may be nil
+
+	// interactive is set if the query serves a viewer, which reads a log many times and shows
+	// everything that is readable.
+	interactive bool
+
+	// keptPasses lets the copies of an interactive query share the results of the earlier passes
+	// that Query.Latest and Query.Related need. It is nil for other queries.
+	keptPasses *atomic.Pointer[passResults]
+}
+
 // pageLimits returns the part of one log to read. If bytes is not nil, it replaces offsets.
 type pageLimits = func(member, partition int) (offsets reader.Span, bytes *reader.Stretch)
 
 // SetPage is like Query.Spans, but also applies to a [Union] and to a file whose lines are not counted.
 // The records of a byte range have positions, and no offsets.
-func (q *privateQuery) SetPage(limits pageLimits) { q.page = limits }
+func (q *privateQuery) SetPage(limits pageLimits) { q.paging.page = limits }
 
 // gapFunc receives unreadable records of a member. In a byte range, they take e.Bytes from position on.
 type gapFunc = func(member int, position int64, e Event)
 
 // SetOnGap passes the records that the reader skips to f. In a serial read, the calls are in order
 // with the results of each log.
-func (q *privateQuery) SetOnGap(f gapFunc) { q.onGap = f }
+func (q *privateQuery) SetOnGap(f gapFunc) { q.paging.onGap = f }
 
 // reportGap passes skipped records to Query.onGap.
 func (in *input) reportGap(d reader.Damage) (err error) {
-	if in.run.onGap == nil || d.Records == 0 {
+	if in.run.paging.onGap == nil || d.Records == 0 {
 		return nil
 	}
 	if d.Offset == reader.UnknownOffset && d.End == 0 { // the reader has seen only the start of a long line
@@ -36,7 +51,7 @@ func (in *input) reportGap(d reader.Damage) (err error) {
 			return err
 		}
 	}
-	in.run.onGap(in.member, d.Position, damageEvent(in.path, in.id, d))
+	in.run.paging.onGap(in.member, d.Position, damageEvent(in.path, in.id, d))
 	return nil
 }
 
@@ -45,8 +60,10 @@ func (in *input) reportGap(d reader.Damage) (err error) {
 // They also share the passes of Latest and Related, so the copies must keep the range and, with
 // Related, the filter.
 func (q *privateQuery) SetInteractive() {
-	q.interactive, q.keptPasses = true, new(keptPasses)
-	q.OnBad, q.onMismatch = Skip, reader.MismatchWarn
+	q.paging.interactive = true
+	q.paging.keptPasses = new(atomic.Pointer[passResults])
+	q.OnBad = Skip
+	q.frontEnd.onMismatch = reader.MismatchWarn
 }
 
 // AddGrep restricts q to the records that also match g.
@@ -65,13 +82,11 @@ func (s *privateSource) Pin() (*Source, error) {
 // the logs, without their readers, in the order that decides ties.
 func (q *privateQuery) MergeKey(ctx context.Context, s *Source, rec *Record) (at time.Time, order []Input, err error) {
 	r := newRun((*Query)(q))
-	r.ctx, r.source = ctx, s
+	r.bind(ctx, s)
 	if err := r.openInputs(); err != nil {
 		return at, nil, err
 	}
-	if r.Order == ByTime && s.members != nil {
-		r.sortOldestFirst()
-	}
+	r.sortOldestFirst()
 	for _, in := range r.inputs {
 		order = append(order, Input{ID: in.id, Path: in.path, Source: in.member})
 		if r.Order == ByTime && in.member == rec.Source && in.id.Partition == rec.ID.Partition {
@@ -109,11 +124,11 @@ func (in *input) inheritedTime(rec *Record) (at time.Time, known bool) {
 	return time.Time{}, true
 }
 
-func (q *Query) paged() bool { return q.Spans != nil || q.page != nil }
+func (q *Query) paged() bool { return q.Spans != nil || q.paging.page != nil }
 
 // pageSpan returns the offsets that replace Query.Range in this input, if any.
 func (in *input) pageSpan() (span reader.Span, ok bool) {
-	if limits := in.run.page; limits != nil {
+	if limits := in.run.paging.page; limits != nil {
 		span, _ = limits(in.member, in.id.Partition)
 		return span, true
 	}
@@ -123,7 +138,7 @@ func (in *input) pageSpan() (span reader.Span, ok bool) {
 
 // pageBytes returns the byte range that replaces Query.Range in this input, or nil.
 func (in *input) pageBytes() (bytes *reader.Stretch) {
-	if limits := in.run.page; limits != nil {
+	if limits := in.run.paging.page; limits != nil {
 		_, bytes = limits(in.member, in.id.Partition)
 	}
 	return bytes

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync/atomic"
 
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/reader"
@@ -24,8 +23,8 @@ func (r *run) runEarlierPasses() error {
 	}
 	// Ends are offsets, so no pass may read by byte ranges.
 	r.OptionalOffsets, r.ends = false, map[logKey]reader.Span{}
-	if r.keptPasses != nil {
-		if earlier := r.keptPasses.Load(); earlier != nil {
+	if r.paging.keptPasses != nil {
+		if earlier := r.paging.keptPasses.Load(); earlier != nil {
 			r.reusePasses(earlier)
 			return nil
 		}
@@ -47,18 +46,23 @@ func (r *run) runEarlierPasses() error {
 			return err
 		}
 	}
-	if r.keptPasses != nil {
-		r.keptPasses.Store(r)
+	if r.paging.keptPasses != nil {
+		r.paging.keptPasses.Store(&passResults{r.ends, r.latest, r.relation})
 	}
 	return nil
 }
 
-// keptPasses holds a run whose earlier passes serve later runs of the same query.
-type keptPasses = atomic.Pointer[run]
+// passResults is what the earlier passes of a query found. Later runs of the query can share it.
+type passResults struct {
+	ends     map[logKey]reader.Span // the offsets of each log that the passes read
+	latest   *latest                // nil without Query.Latest
+	relation *relation              // nil without Query.Related
+}
 
 // reusePasses takes the results of the passes of another run, which may still be using them.
-func (r *run) reusePasses(earlier *run) {
-	r.ends, r.passed = earlier.ends, true
+func (r *run) reusePasses(earlier *passResults) {
+	r.ends = earlier.ends
+	r.notices.afterPass = true
 	if l := earlier.latest; l != nil {
 		r.latest = new(*l)
 		r.latest.serial = l.serial.fork()
@@ -84,10 +88,10 @@ func (in *input) checkOfEnd() string {
 }
 
 // confirmEnds fails if a file was truncated or rewritten between the passes, as by copytruncate.
-func (r *run) confirmEnds() error {
-	for _, in := range r.inputs {
+func confirmEnds(inputs []*input) error {
+	for _, in := range inputs {
 		if in.endCheck != "" && in.checkOfEnd() != in.endCheck {
-			return cmp.Or(context.Cause(r.ctx), fmt.Errorf("%s: %w; run the query again", in.path, reader.ErrChanged))
+			return cmp.Or(context.Cause(in.ctx), fmt.Errorf("%s: %w; run the query again", in.path, reader.ErrChanged))
 		}
 	}
 	return nil
@@ -98,26 +102,27 @@ func (r *run) newPass() *run {
 	q := r.Query
 	q.Latest, q.Related, q.Sort, q.Spans, q.JQ, q.Take, q.Step = "", "", nil, nil, nil, Take{}, 0
 	q.Order, q.Reverse, q.Shuffle, q.Positions = ByPartition, false, false, false
-	q.page, q.onGap = nil, nil
+	q.paging.page, q.paging.onGap = nil, nil
 	name := "first"
-	if r.passed {
+	if r.notices.afterPass {
 		name = "second"
 	}
 	q.Notify = func(e Event) {
 		if e.Kind == Explained {
 			e.Err = fmt.Errorf("%s pass: %w", name, e.Err)
 		}
-		r.notify(e)
+		r.notices.notify(e)
 	}
+	q.parent.unheard = r.notices.unheard
 	pass := newRun(&q)
-	pass.ends, pass.unheard = r.ends, r.unheard
+	pass.ends = r.ends
 	return pass
 }
 
 // runPass executes a result of newPass.
 func (r *run) runPass(pass *run, deliver func(*row) error) (Stats, error) {
 	stats, err := pass.execute(r.ctx, r.source, deliver)
-	r.passed = true
+	r.notices.afterPass = true
 	if err == ErrSkipped { // r has counted the skipped records
 		err = nil
 	}

@@ -41,8 +41,8 @@ func (s *Source) pin() (_ *Source, release func(), err error) {
 
 // reportUnread warns of each file whose last line is not a record yet. That is never an error,
 // because the result for a live log would then depend on when its writer flushes.
-func (r *run) reportUnread() error {
-	for _, in := range r.inputs {
+func reportUnread(inputs []*input) error {
+	for _, in := range inputs {
 		spooled := in.source.origins != nil // its last line is unfinished only during a write
 		if !in.source.plain || in.source.streamed || spooled || in.stopped {
 			continue

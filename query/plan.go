@@ -25,6 +25,17 @@ type plan struct {
 	bulk  bool   // the consumer accepts bulk rows, and no stage needs single records
 }
 
+// rows returns the results of the plan, which are the rows of its access path after all stages.
+func (p *plan) rows() stream {
+	rows := p.access.rows
+	for _, s := range p.stages {
+		if s.apply != nil {
+			rows = s.apply(rows)
+		}
+	}
+	return rows
+}
+
 // accessPath is a way to read the matches and the candidates for context.
 type accessPath struct {
 	name  string
@@ -51,7 +62,7 @@ type stage struct {
 // newPlan plans the query for its open inputs. It reads no records.
 func (r *run) newPlan() plan {
 	p := plan{first: unlimited}
-	p.byTime = len(r.groups()) < len(r.inputs)
+	p.byTime = len(mergeGroups(r.inputs, r.Order)) < len(r.inputs)
 	p.merged = p.byTime || r.Take.each
 	if r.Take.each {
 		members := uint64(max(len(r.source.sources()), 1))
@@ -59,20 +70,20 @@ func (r *run) newPlan() plan {
 	} else if r.Take.kind == takeFirst {
 		p.first = r.Take.n
 	}
-	simpleTail := r.Take.kind == takeLast && r.seekable() && !r.matches() && !r.sparse()
-	simpleHead := r.Take.kind == takeFirst && r.format == nil && r.newPartial == nil // limit can cut plain lines
-	p.bulk = r.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.sorter == nil
+	simpleTail := r.Take.kind == takeLast && r.source.seekable() && !r.matches() && !r.sparse()
+	simpleHead := r.Take.kind == takeFirst && r.form.format == nil && r.form.newPartial == nil // limit can cut plain lines
+	p.bulk = r.form.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.sorter == nil
 	p.bulk = p.bulk && (r.JQ == nil || r.projectsInScan())
 	p.access = r.chooseAccess(p.bulk)
 	p.stages = r.chooseStages(p.access.does, p.first)
 	return p
 }
 
-// seekable reports whether the source is one log with random access.
-func (r *run) seekable() bool { return r.source.single() && !r.source.streamed }
+// seekable reports whether s is one log with random access.
+func (s *Source) seekable() bool { return s.single() && !s.streamed }
 
 // everyRecord reports whether each record of the range is a match.
-func (r *run) everyRecord() bool { return !r.matches() && r.OnBad != Skip }
+func (q *Query) everyRecord() bool { return !q.matches() && q.OnBad != Skip }
 
 // minStride is the smallest Step for which point reads cost less than a scan.
 const minStride = 16
@@ -83,13 +94,13 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 	case r.relation != nil && len(r.relation.values) == 0:
 		return accessPath{"read nothing", needEnd, func(func(*row) error) error { return nil }, 0}
 	case r.tracker != nil && r.source.plain:
-		return accessPath{"read the files from the cursor", needNothing, r.screen(r.follow(r.tracker.place.(*filePlace).arrivals)), 0}
+		return accessPath{"read the files from the cursor", needNothing, r.bad.screen(r.follow(r.tracker.place.(*filePlace).arrivals)), 0}
 	case r.tracker != nil && !r.Follow:
 		return accessPath{"scan forward from the cursor", needStart, r.tracker.place.(*logPlace).scan, doesScan}
-	case r.Follow && r.seekable():
+	case r.Follow && r.source.seekable():
 		in := r.inputs[0]
 		live := func(emit func(*row) error) error { return r.follow(in.arrivals(in.live))(emit) }
-		return accessPath{"follow the log", needFollower, r.screen(live), 0}
+		return accessPath{"follow the log", needFollower, r.bad.screen(live), 0}
 	case r.Follow && r.source.topic != nil:
 		return accessPath{"follow all partitions", needEnd, r.followTopic, doesContext}
 	case r.Follow:
@@ -99,15 +110,15 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 	case r.Take.kind == takeSample && (r.matches() || r.source.streamed):
 		return accessPath{"sample in one pass", needStart, r.reservoir, doesScan}
 	case r.samples():
-		return accessPath{"sample by offset", needOffsets, r.screen(r.draw), 0}
-	case bulk && r.countOnly && r.everyRecord() && r.blank != omitEveryBlank && r.onMismatch != reader.MismatchFail:
+		return accessPath{"sample by offset", needOffsets, r.bad.screen(r.draw), 0}
+	case bulk && r.form.countOnly && r.everyRecord() && r.blank != omitEveryBlank && r.frontEnd.onMismatch != reader.MismatchFail:
 		return accessPath{"count the range", needEnd, r.countAll, 0}
-	case r.Step >= minStride && r.everyRecord() && !r.sparse() && r.seekable() && r.Context == nil && !r.timed() && r.inputs[0].indexed():
-		return accessPath{"read single records by offset", needOffsets, r.screen(r.inputs[0].stride(r.Step)), doesStep}
+	case r.Step >= minStride && r.everyRecord() && !r.sparse() && r.source.seekable() && r.Context == nil && !r.timed() && r.inputs[0].indexed():
+		return accessPath{"read single records by offset", needOffsets, r.bad.screen(r.inputs[0].stride(r.Step)), doesStep}
 	case r.Reverse:
-		return accessPath{"scan backward", needEnd, r.screen(r.backward), 0}
+		return accessPath{"scan backward", needEnd, r.bad.screen(r.backward), 0}
 	}
-	return accessPath{"scan forward", needStart, r.screen(r.forward), doesScan}
+	return accessPath{"scan forward", needStart, r.bad.screen(r.forward), doesScan}
 }
 
 // anyValidRecord is a filter that only validates the records.
@@ -117,7 +128,7 @@ var validRecords, _ = CompileFilter(anyValidRecord, time.Time{}) // a constant c
 
 // prepareKeys sets up Sort, Related and Latest, which read fields and so need valid records.
 func (r *run) prepareKeys() {
-	if len(r.Sort) > 0 && !r.countOnly {
+	if len(r.Sort) > 0 && !r.form.countOnly {
 		r.sorter, r.Filter = r.newSorter(), cmp.Or(r.Filter, validRecords)
 	}
 	if r.Related != "" {
@@ -148,9 +159,9 @@ func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 		{limited && r.Context != nil, true, stage{name: "limit"}},
 		{r.Step > 1, does&doesStep != 0, stage{"step", func(rows stream) stream { return every(rows, r.Step) }}},
 		{limited && r.Context == nil && !r.countsResults(), false, stage{"limit", func(rows stream) stream { return limit(rows, first) }}},
-		{r.JQ != nil, false, stage{"jq", r.project}},
+		{r.JQ != nil, false, stage{"jq", func(rows stream) stream { return r.jq.project(rows, first) }}},
 		{limited && r.countsResults(), true, stage{name: "limit"}},
-		{r.newPartial != nil, true, stage{name: "aggregate"}},
+		{r.form.newPartial != nil, true, stage{name: "aggregate"}},
 	} {
 		if s.pushedDown {
 			s.apply = nil
@@ -182,11 +193,11 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 		return "blocks, ahead of the merge", in.scan(in.readAhead(slots))
 	case r.Positions || r.merged || in.scattered():
-	case r.interactive && r.Workers == 1 && (r.matches() || r.bulk): // a parallel scan would copy several large records
+	case r.paging.interactive && r.Workers == 1 && (r.matches() || r.bulk): // a parallel scan would copy several large records
 		return "blocks on one goroutine", in.scan(in.readAhead(slots))
-	case r.histogram != nil && r.bulk:
+	case r.parent.histogram != nil && r.bulk:
 		return "blocks in parallel, unless their counts are cached", in.scan(in.cachedTasks)
-	case r.matches() || r.JQ != nil && !short || r.bulk && (r.format != nil || r.newPartial != nil || r.blank == omitEveryBlank):
+	case r.matches() || r.JQ != nil && !short || r.bulk && (r.form.format != nil || r.form.newPartial != nil || r.blank == omitEveryBlank):
 		return "blocks in parallel", in.scan(in.parallel(in.readSpans(), 0))
 	case r.bulk && r.OnBad != Skip:
 		return "whole blocks, without splitting them", in.copyBlocks
@@ -196,7 +207,7 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 
 // explainPlan reports the plan and, for each input, what is read and how.
 func (r *run) explainPlan() {
-	say := func(path, text string) { r.notify(Event{Kind: Explained, Path: path, Err: errors.New(text)}) }
+	say := func(path, text string) { r.notices.notify(Event{Kind: Explained, Path: path, Err: errors.New(text)}) }
 	text := "plan: " + r.access.name
 	if r.byTime && r.Order == BySource {
 		text += ", merging the partitions of each topic by time"

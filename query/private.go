@@ -18,31 +18,43 @@ type (
 func (*privateQuery) Bind(q *Query) *privateQuery    { return (*privateQuery)(q) }
 func (*privateSource) Bind(s *Source) *privateSource { return (*privateSource)(s) }
 
+// frontEndOptions holds the settings of a query that only the jlq command, the server and the
+// viewer can choose. Each has a setter on privateQuery.
+type frontEndOptions struct {
+	onMismatch   reader.MismatchPolicy // overrides what Query.OnBad implies for checksum mismatches, unless it is zero
+	passBlank    bool                  // a query that omits trailing blank lines also omits those between records
+	reads        []string              // the fields that the caller takes from the results
+	cache        *tally.Cache          // counts that CountBy may reuse and add to, or nil
+	defersGroups bool                  // CountBy leaves Counts.Groups empty, and groups are built on demand
+	checkpoint   func(Cursor) error    // periodically saves the cursor of a running query; may be nil
+	feed         feed                  // supplies the new records of a following query; may be nil
+}
+
 // SetReads lists the fields that the caller takes from the results, as in Grouping.By. A
 // warning suggests a [Framing] if they are inside an envelope.
-func (q *privateQuery) SetReads(fields []string) { q.reads = fields }
+func (q *privateQuery) SetReads(fields []string) { q.frontEnd.reads = fields }
 
 // SetCheckpoint makes a query with a cursor pass its place to save a few times a second, on another
 // goroutine. The results before that place have been delivered. An error of save ends the query.
-func (q *privateQuery) SetCheckpoint(save func(Cursor) error) { q.checkpoint = save }
+func (q *privateQuery) SetCheckpoint(save func(Cursor) error) { q.frontEnd.checkpoint = save }
 
 // SetFeed makes a query with Follow take its new records from f.
-func (q *privateQuery) SetFeed(f feed) { q.feed = f }
+func (q *privateQuery) SetFeed(f feed) { q.frontEnd.feed = f }
 
 // SetCache lets [Source.CountBy] keep its counts by time and level() for later queries.
-func (q *privateQuery) SetCache(c *tally.Cache) { q.cache = c }
+func (q *privateQuery) SetCache(c *tally.Cache) { q.frontEnd.cache = c }
 
 // DeferGroups lets [Source.CountBy] leave Counts.Groups empty, for a caller that reads a few groups
 // at a time with [privateCounts.Slice]. A Group takes several times the memory of its key and count.
-func (q *privateQuery) DeferGroups() { q.defersGroups = true }
+func (q *privateQuery) DeferGroups() { q.frontEnd.defersGroups = true }
 
 // SetPartition sets the number in the record IDs and spans of s, which is a single file.
 func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
 
 // SetOnMismatch overrides what OnBad implies for checksum mismatches. With MismatchFail,
 // even a plain count reads the records.
-func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.onMismatch = policy }
+func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.frontEnd.onMismatch = policy }
 
 // PassOverBlankLines omits every blank line wherever those at the end are omitted. It is for a caller
 // that parses the results itself, or whose [Fail] is only a default.
-func (q *privateQuery) PassOverBlankLines() { q.passBlank = true }
+func (q *privateQuery) PassOverBlankLines() { q.frontEnd.passBlank = true }

@@ -52,7 +52,6 @@ import (
 	"fmt"
 	"time"
 
-	"example.com/jlq/internal/record/tally"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
 )
@@ -189,21 +188,19 @@ type Query struct {
 	// damage go to the logger of the source, as Options.Logger describes.
 	Notify func(Event)
 
-	onMismatch   reader.MismatchPolicy // see privateQuery.SetOnMismatch
-	passBlank    bool                  // see privateQuery.PassOverBlankLines
-	reads        []string              // see privateQuery.SetReads
-	cache        *tally.Cache          // see privateQuery.SetCache
-	defersGroups bool                  // see privateQuery.DeferGroups
-	checkpoint   func(Cursor) error    // see privateQuery.SetCheckpoint
-	feed         feed                  // see privateQuery.SetFeed
-	page         pageLimits            // see privateQuery.SetPage
-	onGap        gapFunc               // see privateQuery.SetOnGap
-	interactive  bool                  // see privateQuery.SetInteractive
-	keptPasses   *keptPasses           // likewise
+	// The other settings are not part of the API. They are grouped by the code that sets them.
+	frontEnd frontEndOptions
+	paging   pagingOptions
+	parent   parentOptions
+}
 
-	parsedLater bool       // the results go to a query that parses them
-	forFeed     bool       // the query reads one log of a feed
-	histogram   *histogram // set by CountBy if it can use cache
+// parentOptions holds the settings that this package chooses when it runs a query as a part of
+// another query or of [Source.CountBy], which is then its parent.
+type parentOptions struct {
+	parsedLater bool       // the parent parses the results, so oversized records are skipped as if this query did
+	forFeed     bool       // the query follows one of the logs that a parent follows in a directory
+	unheard     bool       // Query.Notify only forwards to a parent whose caller takes no events
+	histogram   *histogram // set if the parent is a CountBy that can use cached counts
 }
 
 // Order is a way to combine the partitions of a topic and the members of a [Union].
@@ -368,7 +365,7 @@ func (q *Query) countsResults() bool { return q.JQ != nil && q.Grep == nil && q.
 func (q *Query) reportsInvalid() bool { return q.parses() || q.skipsFiller() }
 
 // skipsFiller reports whether blank lines and lines with NUL bytes are bad records.
-func (q *Query) skipsFiller() bool { return q.OnBad == Skip && (!q.interactive || q.parses()) }
+func (q *Query) skipsFiller() bool { return q.OnBad == Skip && (!q.paging.interactive || q.parses()) }
 
 func (q *Query) wholeRange() bool {
 	return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd && !q.paged()

@@ -135,10 +135,10 @@ func TestUnreadableRecordInATimeRangeIsReported(t *testing.T) {
 
 func TestDamageBeforeTheRangeIsNotReported(t *testing.T) {
 	in := &input{run: newRun(&Query{OnBad: Skip}), spans: []reader.Span{{From: 10, To: 20}}}
-	in.run.source = Union()
+	in.run.bind(t.Context(), Union())
 	require.NoError(t, in.skipDamage(reader.Damage{Offset: 8, Records: 3}))
 	require.NoError(t, in.skipDamage(reader.Damage{Offset: 7, Records: 1}))
-	require.EqualValues(t, 1, in.run.stats.Skipped)
+	require.EqualValues(t, 1, in.run.stats().Skipped)
 }
 
 func TestLastHoldsBoundedMemory(t *testing.T) {
@@ -167,7 +167,7 @@ func TestSampleReadsOnlyChosenRecords(t *testing.T) {
 	s := open(t, dir)
 	var offsets []uint64
 	// A checked read also loads the block around each record.
-	for rec, err := range s.Records(t.Context(), &Query{Take: Sample(50, 1), onMismatch: reader.MismatchIgnore}) {
+	for rec, err := range s.Records(t.Context(), &Query{Take: Sample(50, 1), frontEnd: frontEndOptions{onMismatch: reader.MismatchIgnore}}) {
 		require.NoError(t, err)
 		require.Equal(t, fmt.Sprintf(`{"n":%d}`, rec.ID.Offset), string(rec.Data))
 		offsets = append(offsets, rec.ID.Offset)

@@ -283,14 +283,14 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	}
 	spans, timed := make(map[int]reader.Span, len(inputs)), false
 	var noTime error
-	r.ctx, r.source = ctx, s
+	r.bind(ctx, s)
 	for _, in := range inputs {
 		bounds := &input{run: r, source: s, path: in.Path, id: in.ID}
 		bounds.ctx = ctx
-		if r.interactive { // damage must not stop a search by time
+		if r.paging.interactive { // damage must not stop a search by time
 			bounds.openViews(in.Log)
 		} else {
-			bounds.setLog(private.Of(in.Log).WithNotices(reader.MismatchDefault, r.noticesOf(in.Path, in.ID)))
+			bounds.setLog(private.Of(in.Log).WithNotices(reader.MismatchDefault, r.notices.forReader(in.Path, in.ID)))
 		}
 		r.inputs = append(r.inputs, bounds)
 		span, err := bounds.span(r.Range)
@@ -301,7 +301,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 		} else {
 			timed = timed || span.To > 0
 		}
-		if err == nil && r.interactive { // a page that ends with the last record does not reach a loss
+		if err == nil && r.paging.interactive { // a page that ends with the last record does not reach a loss
 			err = bounds.log.CheckEnd()
 		}
 		spans[in.ID.Partition] = span
@@ -309,13 +309,13 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 			return nil, err
 		}
 	}
-	if err := r.reportLost(); err != nil {
+	if err := reportLost(r.inputs); err != nil {
 		return nil, err
 	}
 	if r.Range.From.Kind == AtTime {
 		r.watchEnvelopes()
 	}
-	r.reportTimes()
+	r.notices.reportTimes(&r.Query, r.inputs)
 	if timed {
 		return spans, nil
 	}

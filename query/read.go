@@ -77,7 +77,7 @@ func (in *input) rows(from records) stream {
 			}
 			scanned += int64(len(rec.Data)) + 1
 			if scanned >= step && in.window == nil {
-				in.run.notify(Event{Kind: Scanned, Bytes: scanned})
+				in.run.notices.notify(Event{Kind: Scanned, Bytes: scanned})
 				scanned = 0
 			}
 			if in.scattered() && !in.run.merged && in.betweenSpans(rec.Offset) {
@@ -113,7 +113,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 		return emit(out)
 	}
 	if r.hidesMatch(rec.Data, out.Origin.Name) {
-		r.reportHiddenMatch(out.Source)
+		r.notices.reportHiddenMatch(out.Source)
 	}
 	var notes filter.Notes
 	out.kind, out.err = r.classify(rec.Data, out.Origin.Name, false, &notes)
@@ -135,7 +135,7 @@ func (in *input) copyBlocks(emit func(*row) error) error {
 		if err = cmp.Or(err, context.Cause(in.ctx)); err != nil {
 			return in.explain(err)
 		}
-		in.run.notify(Event{Kind: Scanned, Bytes: int64(len(lines.Data))})
+		in.run.notices.notify(Event{Kind: Scanned, Bytes: int64(len(lines.Data))})
 		out.Data, out.count = terminated(lines.Data), uint64(lines.Count)
 		if err := emit(&out); err != nil {
 			return err

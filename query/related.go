@@ -70,8 +70,8 @@ func (v *valueReader) read(rec *Record, checked bool) ([]byte, error) {
 	return value, nil
 }
 
-func (r *run) tooManyValues(field string, n int, limit int64) error {
-	return fmt.Errorf("%s: %w: %d values of %s take more than %s", r.source.path, ErrMemoryLimit, n, field, human.Size(limit))
+func tooManyValues(path, field string, n int, limit int64) error {
+	return fmt.Errorf("%s: %w: %d values of %s take more than %s", path, ErrMemoryLimit, n, field, human.Size(limit))
 }
 
 // relates reports whether a record has one of the values. *v is created on first use.
@@ -85,7 +85,7 @@ func (r *run) relates(v **valueReader, rec *Record, checked bool) (ok bool, err 
 	}
 	rel := r.relation
 	if types := rel.types | filter.TypeOf(raw); types.Wrapped() && rel.doubted.CompareAndSwap(false, true) {
-		r.warn(notice.TypesMixed, r.source.path, r.Related+" is an array or object in only some records, and nested values are not matched; give it one type with --jq and pipe the records in")
+		r.notices.warn(notice.TypesMixed, r.source.path, r.Related+" is an array or object in only some records, and nested values are not matched; give it one type with --jq and pipe the records in")
 	}
 	_, ok = rel.values[string((*v).key)]
 	return ok, nil
@@ -110,12 +110,12 @@ func (r *run) relate() (err error) {
 		const valueOverhead = 64 // bytes
 		raw, err := rel.serial.read(&row.Record, true)
 		if err != nil {
-			return r.skipInvalid(&row.Record, err)
+			return r.bad.skipInvalid(&row.Record, err)
 		}
 		if raw == nil {
 			left++
 			if left == 1 {
-				example = fmt.Sprintf("offset %d of %s", row.ID.Offset, r.pathOf(&row.Record))
+				example = fmt.Sprintf("offset %d of %s", row.ID.Offset, r.source.pathOfRecord(&row.Record))
 			}
 			lacking.add(row.Data)
 			return nil
@@ -127,7 +127,7 @@ func (r *run) relate() (err error) {
 		}
 		size += int64(len(key)) + valueOverhead
 		if size > limit {
-			return r.tooManyValues(r.Related, len(rel.values), limit)
+			return tooManyValues(r.source.path, r.Related, len(rel.values), limit)
 		}
 		rel.values[string(key)] = struct{}{}
 		if len(rel.values) <= maxIndexedValues && size <= maxIndexedBytes {
@@ -148,10 +148,10 @@ func (r *run) relate() (err error) {
 		} else if _, err := filter.ParsePath(path); err == nil && (path == r.Related || !strings.Contains(r.Related, ".")) { // a.b can also be a key
 			advice = "; to see them, replace --related by --where " + human.ShellQuote(path+` in [null, ""]`)
 		}
-		r.warn(notice.ValuesOmitted, r.source.path, fmt.Sprintf("left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice))
+		r.notices.warn(notice.ValuesOmitted, r.source.path, fmt.Sprintf("left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice))
 	}
 	if len(rel.values) > 0 && r.Notify != nil {
-		r.source.reportOtherNames(r.ctx, r.Related, r.notify)
+		r.source.reportOtherNames(r.ctx, r.Related, r.notices.notify)
 	}
 	r.Filter, r.Grep = validRecords, nil
 	return nil

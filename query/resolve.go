@@ -31,7 +31,7 @@ func (r *run) resolve(n need) (err error) {
 	}
 	if n == needFollower {
 		r.inputs[0].live, err = r.followStart(r.inputs[0])
-		r.reportTimes()
+		r.notices.reportTimes(&r.Query, r.inputs)
 		return err
 	}
 	for _, in := range r.inputs {
@@ -44,7 +44,7 @@ func (r *run) resolve(n need) (err error) {
 		}
 		switch {
 		case err != nil:
-		case r.Times.Scan && r.canTestEachRecord() && (r.newPartial == nil || in.zonesOf(in.index) == nil || in.index.Uncovered > maxUncovered):
+		case r.Times.Scan && r.canTestEachRecord() && (r.form.newPartial == nil || in.zonesOf(in.index) == nil || in.index.Uncovered > maxUncovered):
 			err = errSequential // with a search index, a survey is as exact, and lets an aggregate run in parallel
 		case in.source.topic != nil || r.Follow:
 			// Fix the end of every partition before reading the first.
@@ -71,24 +71,24 @@ func (r *run) resolve(n need) (err error) {
 	}
 	r.sequential = slices.ContainsFunc(r.inputs, (*input).sequential)
 	if r.Follow || !r.sequential {
-		r.reportTimes()
+		r.notices.reportTimes(&r.Query, r.inputs)
 	}
 	if r.sequential {
 		return nil // only reading shows whether it has timestamps
 	}
-	return r.reportUntimed()
+	return reportUntimed(r.inputs)
 }
 
 // reportUntimed warns of inputs without timestamps. It fails if there are no others.
-func (r *run) reportUntimed() error {
+func reportUntimed(inputs []*input) error {
 	timed := func(in *input) bool {
 		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
 	}
-	for _, in := range r.inputs {
+	for _, in := range inputs {
 		if in.noTime == nil {
 			continue
 		}
-		if !slices.ContainsFunc(r.inputs, timed) {
+		if !slices.ContainsFunc(inputs, timed) {
 			return in.noTime
 		}
 		outcome := "skipping this log"
@@ -104,10 +104,10 @@ func (r *run) reportUntimed() error {
 
 // reportTrimmed warns of a range that starts in trimmed records, unless offset 0 may just mean
 // the start. It follows the first read, which has found the start of each log.
-func (r *run) reportTrimmed() {
-	for _, in := range r.inputs {
+func reportTrimmed(inputs []*input) {
+	for _, in := range inputs {
 		from, to := in.bounds()
-		if from.Kind != AtOffset || in.source.plain || r.Follow || r.Cursor != nil {
+		if from.Kind != AtOffset || in.source.plain || in.run.Follow || in.run.Cursor != nil {
 			continue
 		}
 		start, end := private.Of(in.log).KnownStart(), uint64(unlimited)
@@ -119,19 +119,18 @@ func (r *run) reportTrimmed() {
 			gone := &partition.RangeError{Offset: from.N, Start: start, Next: in.next}
 			lost := notice.Newf(notice.RecordsTrimmed, in.path, "%w", gone)
 			lost.From, lost.To = from.N, min(start, end)
-			r.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: lost})
+			in.run.notices.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: lost})
 		}
 	}
 }
 
 // reportBeyondEnd warns of a range that starts after the next offset, which no reader of this log
 // can have reached. It follows a read without matches, because the end of a file is costly to find.
-func (r *run) reportBeyondEnd() {
-	from := r.Range.From
-	if from.Kind != AtOffset || r.stats.Matched > 0 {
+func reportBeyondEnd(inputs []*input, from Bound) {
+	if from.Kind != AtOffset {
 		return
 	}
-	in := r.inputs[0] // an offset refers to a single log
+	in := inputs[0] // an offset refers to a single log
 	if in.source.streamed && !in.window.exhausted {
 		return
 	}
@@ -190,7 +189,7 @@ func (in *input) resolve(n need) (err error) {
 				return err
 			}
 			in.byteRanges = nil // only spans can be scattered
-		case r.timed(), r.countOnly && !r.matches():
+		case r.timed(), r.form.countOnly && !r.matches():
 		case from.Kind == BeforeEnd:
 			return cmp.Or(in.selectAll(), in.keepLast(from.N))
 		case from.Kind == AtStart && (r.Reverse || r.Take.kind == takeLast):
@@ -221,7 +220,7 @@ func (in *input) resolve(n need) (err error) {
 	switch {
 	case r.timed():
 		in.spans, err = in.between()
-	case r.interactive && r.page != nil && in.source.plain:
+	case r.paging.interactive && r.paging.page != nil && in.source.plain:
 		in.spans = []reader.Span{span} // the lines after it need not be counted
 	case n == needStart && (in.source.plain || !r.paged() && from.Kind != BeforeEnd && from.Kind != AtTime):
 		// The range is not clamped, so the read reports a loss at the end.

@@ -13,6 +13,57 @@ import (
 	"example.com/jlq/reader"
 )
 
+// resultForm says in which form the caller takes the results of a run. A caller that accepts bulk
+// rows, each of which stands for many matches, lets the workers of a scan do most of its work.
+// By default, a bulk row holds the matching lines.
+type resultForm struct {
+	acceptsBulk bool
+	countOnly   bool             // a bulk row holds only the number of its matches
+	format      func() Formatter // if set, a bulk row holds the text that a Formatter from it made
+	newPartial  func() partial   // if set, a bulk row holds a summary that this function created
+	keyReader   *valueReader     // if set, a bulk row holds a keyEntry with this field of each match
+	prints      bool             // the caller is Source.Print, whose text can be much longer than the records
+}
+
+// summarizes reports whether the caller takes only a count or an aggregate.
+func (f *resultForm) summarizes() bool { return f.countOnly || f.newPartial != nil }
+
+// results delivers the rows of a run to the caller, and counts them. Only the caller's goroutine uses it.
+type results struct {
+	each func(*row) error // the caller's function
+
+	// countedByJQ is set if the jq stage updates the counts, because only it sees the matches
+	// that have no result.
+	countedByJQ bool
+
+	matched   uint64 // becomes Stats.Matched
+	delivered uint64 // becomes Stats.Results
+}
+
+// deliver passes rows to the caller. It calls begin once: before the first row or, if there is
+// none, after rows has ended without an error.
+func (res *results) deliver(rows stream, begin func()) error {
+	begun := false
+	err := rows(func(row *row) error {
+		if !begun {
+			begun = true
+			begin()
+		}
+		if !res.countedByJQ {
+			n := max(row.count, 1)
+			res.delivered += n
+			if !row.Context {
+				res.matched += n
+			}
+		}
+		return res.each(row)
+	})
+	if err == nil && !begun {
+		begin()
+	}
+	return err
+}
+
 // Run calls each for every result of q, in order, on the calling goroutine. The
 // record is valid only during the call. An error from each stops the query and is
 // returned.
@@ -41,14 +92,14 @@ func (s *Source) Records(ctx context.Context, q *Query) iter.Seq2[Record, error]
 // it. Each write holds one or more whole results, so w should be buffered.
 func (s *Source) Copy(ctx context.Context, q *Query, w io.Writer) (Stats, error) {
 	r := newRun(q)
-	r.acceptsBulk = true
+	r.form.acceptsBulk = true
 	r.OptionalOffsets = r.OptionalOffsets || r.Format == nil
 	format := appendLine
 	if r.Format != nil {
 		format = r.Format
 	}
 	if r.Format != nil || r.JQ != nil {
-		r.format = func() Formatter {
+		r.form.format = func() Formatter {
 			return func(dst []byte, rec *Record, _ bool) ([]byte, bool) { return format(dst, rec), true }
 		}
 	}
@@ -86,7 +137,7 @@ const maxFormatters = 8
 // After an error, formatters may have seen results that were not written.
 func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() Formatter, each func(rec *Record, valid bool) error) (Stats, error) {
 	r := newRun(q)
-	r.acceptsBulk, r.format, r.prints = r.Take.kind == takeAll, fork, true
+	r.form = resultForm{acceptsBulk: r.Take.kind == takeAll, format: fork, prints: true}
 	if r.JQ == nil && !r.matches() {
 		r.Workers = min(r.Workers, maxFormatters)
 	}
@@ -105,8 +156,10 @@ func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() F
 // With [ErrSkipped], the count covers all other records.
 func (s *Source) Count(ctx context.Context, q *Query) (uint64, error) {
 	r := newRun(q)
-	r.JQ, r.Context, r.Order, r.OptionalOffsets = nil, nil, ByPartition, true
-	r.acceptsBulk, r.countOnly = true, true
+	r.JQ, r.Context = nil, nil
+	r.Order = ByPartition
+	r.OptionalOffsets = true
+	r.form = resultForm{acceptsBulk: true, countOnly: true}
 	stats, err := r.execute(ctx, s, func(*row) error { return nil })
 	return stats.Matched, err
 }
@@ -132,8 +185,8 @@ func Aggregate[A Aggregator[A]](ctx context.Context, s *Source, q *Query, empty 
 	if r.Take.kind == takeAll && r.Step <= 1 && r.Context == nil {
 		r.Order = ByPartition
 	}
-	r.acceptsBulk, r.OptionalOffsets = true, true
-	r.newPartial = func() partial { return empty() }
+	r.OptionalOffsets = true
+	r.form = resultForm{acceptsBulk: true, newPartial: func() partial { return empty() }}
 	total := empty()
 	stats, err := r.execute(ctx, s, func(row *row) error {
 		if row.count == 0 {

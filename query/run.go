@@ -8,18 +8,15 @@ import (
 	"iter"
 	"math"
 	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/idle"
-	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/words"
-	"example.com/jlq/internal/storage/timesearch"
 	"example.com/jlq/reader"
 )
 
@@ -61,53 +58,44 @@ var errDone = errors.New("query is done")
 // unlimited is the limit of a query without First, and the end of an open range.
 const unlimited = math.MaxUint64
 
-// run is one execution of a query.
+// run is one execution of a query. It has its own copy of the Query, which it adjusts while it
+// opens the inputs.
 type run struct {
 	Query
 	plan
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	source *Source
-	inputs []*input
-	names  []string           // of the members of source; see Origin.Name
-	words  func() *words.Need // neededWords, computed once
+	ctx     context.Context
+	cancel  context.CancelCauseFunc // ends ctx; nil until the source is ready
+	source  *Source                 // the caller's source, or the partition or temporary copy that is read in its place
+	inputs  []*input                // one for each log of source
+	form    resultForm
+	blank   blankRule
+	bad     badRecords
+	notices *notifier
 
-	mergeDoubts []timesearch.Doubt     // of the first records of each member, if they are merged by time
-	sorter      *sorter                // nil without Sort
-	tracker     *tracker               // nil without Cursor
-	relation    *relation              // nil without Related
-	latest      *latest                // nil without Latest
-	passed      bool                   // an earlier pass has ended
-	ends        map[logKey]reader.Span // the bounds of each log, if several passes must agree on them
-	envelopes   []*envelopeWatch       // for each member of the source; nil where none is needed
+	jq       *jqStage  // nil without Query.JQ
+	sorter   *sorter   // nil without Query.Sort
+	tracker  *tracker  // nil without Query.Cursor
+	relation *relation // nil without Query.Related
+	latest   *latest   // nil without Query.Latest
 
-	sequential bool           // some input is sequential; set by resolve
-	background sync.WaitGroup // goroutines that exit when ctx ends
+	names     []string               // the default Origin.Name of each member of source
+	envelopes []*envelopeWatch       // one for each member of source; nil where no warning is possible
+	ends      map[logKey]reader.Span // the offsets that each log had when the first of several passes began; nil for a single pass
+	words     func() *words.Need     // returns the words that every match contains, and computes them only once
 
-	// If the consumer accepts bulk rows, the next four fields determine their content.
-	acceptsBulk bool
-	countOnly   bool
-	format      func() Formatter
-	newPartial  func() partial
-	keyReader   *valueReader // the rows hold a keyEntry of this field for each record
+	sequential bool // at least one input cannot be searched, so each of its records is tested against the range
 
-	blank  blankRule
-	prints bool // the run serves Source.Print
+	busy       atomic.Int32   // the number of readers whose wait, as for a backend, does not count toward IdleTimeout
+	background sync.WaitGroup // the goroutines that exit when ctx ends
+	cleanup    closers        // releases the pinned files and the temporary copies
 
-	unheard        bool // the caller has no Query.Notify
-	notices        notice.Collector
-	hiddenReported atomic.Bool // see reportHiddenMatch
-
-	quiet   atomic.Bool  // skipped records are reported by another pass over them
-	busy    atomic.Int32 // readers that are waiting for a backend, or to move to the next file; see [idle.Busy]
-	doubted sync.Map     // the members whose records without a time were reported
-	mu      sync.Mutex   // serializes Notify; guards stats.Skipped and stats.Failed
-	stats   Stats
+	// results changes with every result, so it lies far from the fields that workers read for every record.
+	results results
 }
 
+// newRun returns a run of q, which may be nil.
 func newRun(q *Query) *run {
 	r := &run{Query: *cmp.Or(q, &Query{})}
-	r.unheard = r.Notify == nil
 	r.latest = newLatest(&r.Query)
 	r.words = sync.OnceValue(r.neededWords)
 	if r.Workers <= 0 {
@@ -116,134 +104,192 @@ func newRun(q *Query) *run {
 	return r
 }
 
-// execute plans the query, runs the plan and passes the results to deliver.
-func (r *run) execute(ctx context.Context, s *Source, deliver func(*row) error) (stats Stats, err error) {
-	defer func() {
-		if r.Cursor != nil { // a query that fails early must not make the next one start again
-			stats.Cursor = cmp.Or(stats.Cursor, *r.Cursor)
-		}
-		if vfs.Exhausted(err) {
-			err = fmt.Errorf("%w; name fewer logs, or %s", err, vfs.RaiseLimit())
-		}
-	}()
-	if err := cmp.Or(r.Range.normalize(), r.validate(), context.Cause(ctx)); err != nil {
-		return Stats{}, err
-	}
-	if r.Spans != nil && (s.streamed || s.members != nil) {
-		return Stats{}, errNoSpans
-	}
-	if r.feed != nil {
-		s = s.extensible()
-	}
-	r.source, err = s.narrow(r.Range)
-	if err != nil {
-		return Stats{}, err
-	}
-	if r.source.plain && !r.Follow && r.Cursor == nil {
-		var release func()
-		r.source, release, err = r.source.pin()
-		if err != nil {
-			return Stats{}, err
-		}
-		defer release()
-	}
-	if from := r.Range.From; r.source.streamed && r.Follow && from.Kind == BeforeEnd && r.Cursor == nil {
-		if r.searchesLast() || r.timed() || r.Take.kind != takeAll {
-			return Stats{}, fmt.Errorf("%s: a filtered stream cannot be followed from a negative offset; ask for a number of matches instead", s.path)
-		}
-		r.Range.From, r.Take = Bound{Kind: AtStart}, Last(from.N)
-	}
-	r.prepareKeys()
-	r.blank = r.chooseBlankRule()
-	// One forward pass in bounded memory cannot answer these queries.
-	randomAccess := r.Reverse || r.Range.From.Kind == BeforeEnd || r.Range.To.Kind == BeforeEnd || r.Shuffle && r.Take.kind == takeFraction
-	if r.source.streamed && (randomAccess || r.rereads()) && r.Cursor == nil {
-		r.source, err = r.source.spool(ctx, r.Notify, r.OnBad)
-		if err != nil {
-			return Stats{}, err
-		}
-		defer func() { err = cmp.Or(err, r.source.Close()) }()
-	}
-	if r.IdleTimeout > 0 && !r.forFeed {
-		ctx = idle.WithBusy(ctx, &r.busy)
-	}
-	r.ctx, r.cancel = context.WithCancelCause(ctx)
-	defer r.cancel(nil)
-	if r.Cursor != nil {
-		if err := r.resumeCursor(); err != nil {
-			return Stats{}, err
-		}
-		defer func() {
-			at, failed := r.finishCursor()
-			stats.Cursor, err = at, cmp.Or(err, failed)
-		}()
-	}
-	if err := r.openInputs(); err != nil {
+// execute runs the query on s and passes each result to each. A run can be executed only once.
+func (r *run) execute(ctx context.Context, s *Source, each func(*row) error) (stats Stats, err error) {
+	defer func() { stats.Cursor, err = r.close(err) }()
+
+	// Step 1: open the inputs. Latest and Related then read them once in advance.
+	if err := r.open(ctx, s); err != nil {
 		return Stats{}, err
 	}
 	if err := r.runEarlierPasses(); err != nil {
-		return r.stats, err
+		return r.stats(), err
 	}
 	r.watchEnvelopes()
-	finishWatch := r.watchFilter(slices.ContainsFunc(r.inputs, (*input).pipe))
-	if r.Order == ByTime && r.source.members != nil {
-		r.sortOldestFirst()
-	}
-	r.Take.each = r.Take.each && r.source.members != nil
-	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
+	r.watchFilter()
+
+	// Step 2: plan the order of the inputs, the access path and the stages.
+	r.sortOldestFirst()
 	r.plan = r.newPlan()
-	if err = r.resolveToEnds(r.access.needs); err == nil && r.Explain {
+
+	// Step 3: resolve the range to the offsets or bytes to read in each input.
+	if err := r.resolveToEnds(r.access.needs); err != nil {
+		return r.stats(), err
+	}
+	if r.Explain {
 		r.explainPlan()
 	}
-	if err != nil || r.first == 0 {
-		return r.stats, err
+
+	// Step 4: run the plan, unless the query is First(0).
+	if r.first > 0 {
+		r.results = results{each: each, countedByJQ: r.JQ != nil}
+		err = r.results.deliver(r.plan.rows(), func() { reportTrimmed(r.inputs) })
+		err = r.conclude(err)
+	}
+	return r.stats(), err
+}
+
+// open checks the query, adapts it to s, and opens an input for each log. The caller must call
+// close, even if open fails.
+func (r *run) open(ctx context.Context, s *Source) error {
+	if err := r.Range.normalize(); err != nil {
+		return err
+	}
+	if err := r.validate(); err != nil {
+		return err
+	}
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	if r.Spans != nil && (s.streamed || s.members != nil) {
+		return errNoSpans
 	}
 
-	rows := r.access.rows
-	for _, s := range r.stages {
-		if s.apply != nil {
-			rows = s.apply(rows)
+	if r.frontEnd.feed != nil {
+		s = s.extensible()
+	}
+	path := s.path
+	s, err := s.narrow(r.Range)
+	if err != nil {
+		return err
+	}
+	if s.plain && !r.Follow && r.Cursor == nil {
+		pinned, release, err := s.pin()
+		if err != nil {
+			return err
+		}
+		s = pinned
+		r.cleanup = append(r.cleanup, func() error { release(); return nil })
+	}
+	if from := r.Range.From; s.streamed && r.Follow && from.Kind == BeforeEnd && r.Cursor == nil {
+		// The end of a stream is not known in advance, but Last can keep its newest records while it reads.
+		if r.searchesLast() || r.timed() || r.Take.kind != takeAll {
+			return fmt.Errorf("%s: a filtered stream cannot be followed from a negative offset; ask for a number of matches instead", path)
+		}
+		r.Range.From = Bound{Kind: AtStart}
+		r.Take = Last(from.N)
+	}
+	r.prepareKeys()
+	r.blank = chooseBlankRule(&r.Query, s)
+
+	// One forward pass in bounded memory cannot answer these queries, so they read a copy of a stream.
+	randomAccess := r.Reverse || r.Range.From.Kind == BeforeEnd || r.Range.To.Kind == BeforeEnd || r.Shuffle && r.Take.kind == takeFraction
+	if s.streamed && (randomAccess || r.rereads()) && r.Cursor == nil {
+		s, err = s.spool(ctx, r.Notify, r.OnBad)
+		if err != nil {
+			return err
+		}
+		r.cleanup = append(r.cleanup, s.Close)
+	}
+
+	if r.IdleTimeout > 0 && !r.parent.forFeed {
+		ctx = idle.WithBusy(ctx, &r.busy)
+	}
+	ctx, r.cancel = context.WithCancelCause(ctx)
+	r.bind(ctx, s)
+	if r.Cursor != nil {
+		if err := r.resumeCursor(); err != nil {
+			return err
 		}
 	}
-	started := false
-	err = rows(func(row *row) error {
-		if !started {
-			started = true
-			r.reportTrimmed()
-		}
-		if n := max(row.count, 1); r.JQ == nil { // jq also counts the matches that have no result
-			r.stats.Results += n
-			if !row.Context {
-				r.stats.Matched += n
-			}
-		}
-		return deliver(row)
-	})
-	if err == nil && !started {
-		r.reportTrimmed()
+	if err := r.openInputs(); err != nil {
+		return err
 	}
+	r.jq = newJQStage(r)
+	r.Take.each = r.Take.each && s.members != nil
+	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
+	return nil
+}
+
+// bind sets the context and the source of the run, and prepares it to report problems.
+func (r *run) bind(ctx context.Context, s *Source) {
+	r.ctx, r.source = ctx, s
+	r.notices = &notifier{
+		callback:  r.Notify,
+		source:    s,
+		timeField: r.Times.Field,
+		unheard:   r.Notify == nil || r.parent.unheard,
+		rereads:   r.rereads(),
+	}
+	r.bad = badRecords{
+		policy:      r.OnBad,
+		skipsLarge:  r.OnBad == Report && (r.parses() || r.parent.parsedLater),
+		skipsFiller: r.skipsFiller(),
+		source:      s,
+		notices:     r.notices,
+	}
+}
+
+// conclude stops the readers after the last result, and reports the problems that show only then.
+// err is the error of the read. conclude returns the error of the query.
+func (r *run) conclude(err error) error {
 	if err == nil && !r.Follow {
-		r.reportBeyondEnd()
-		err = cmp.Or(r.confirmEnds(), r.reportUnread())
+		if r.results.matched == 0 {
+			reportBeyondEnd(r.inputs, r.Range.From)
+		}
+		err = confirmEnds(r.inputs)
+		if err == nil {
+			err = reportUnread(r.inputs)
+		}
 	}
 	r.cancel(nil)
 	r.background.Wait()
 	if errors.Is(err, idle.ErrTimeout) {
 		err = nil
 	}
-	if err == nil && !r.Follow { // a follower reads on into the loss
-		err = r.reportLost()
+	if err == nil && !r.Follow { // A following query meets lost records as it reads on.
+		err = reportLost(r.inputs)
 	}
-	if err == nil && r.sequential {
-		if err = r.reportUntimed(); !r.Follow {
-			r.reportTimes()
+	if err == nil && r.sequential { // The timestamps of such an input are known only now.
+		err = reportUntimed(r.inputs)
+		if !r.Follow {
+			r.notices.reportTimes(&r.Query, r.inputs)
 		}
 	}
-	finishWatch(err)
-	if err == nil && (r.stats.Failed > 0 || r.stats.Skipped > 0 && r.OnBad == Report) {
-		err = ErrSkipped
+	r.finishFilterWatch(err)
+	if stats := r.stats(); err == nil && (stats.Failed > 0 || stats.Skipped > 0 && r.OnBad == Report) {
+		return ErrSkipped
 	}
-	return r.stats, err
+	return err
+}
+
+// stats returns the counts of a run whose readers have stopped.
+func (r *run) stats() Stats {
+	return Stats{Matched: r.results.matched, Results: r.results.delivered, Skipped: r.notices.skipped, Failed: r.notices.failed}
+}
+
+// close releases what open acquired. err is the outcome of the query so far. close returns the
+// cursor at which a later query continues, and the final error.
+func (r *run) close(err error) (Cursor, error) {
+	if r.cancel != nil {
+		r.cancel(nil)
+	}
+	var next Cursor
+	if r.tracker != nil {
+		r.background.Wait() // No checkpoint may run from here on.
+		var failed error
+		next, failed = r.tracker.place.cursor(nil)
+		err = cmp.Or(err, failed)
+		r.tracker.place.close()
+	}
+	if r.Cursor != nil { // A query that fails early must not make the next one start over.
+		next = cmp.Or(next, *r.Cursor)
+	}
+	err = cmp.Or(err, r.cleanup.Close())
+	if vfs.Exhausted(err) {
+		err = fmt.Errorf("%w; name fewer logs, or %s", err, vfs.RaiseLimit())
+	}
+	return next, err
 }
 
 // forward reads the resolved range of every input.

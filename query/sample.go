@@ -43,21 +43,21 @@ func (r *run) reservoir(emit func(*row) error) error {
 	if r.Shuffle {
 		sample.Shuffle(kept, r.Take.seed)
 	}
-	return r.replay(kept, emit)
+	return replay(r.ctx, kept, emit)
 }
 
 // draw samples by offset. If a blank line would leave the sample short, it samples in one pass
 // instead. Both choices are uniform, and so is their mixture.
 func (r *run) draw(emit func(*row) error) error {
-	if r.Take.kind == takeSample && r.sparse() && r.Take.n < r.size() {
-		r.quiet.Store(true)
+	if r.Take.kind == takeSample && r.sparse() && r.Take.n < totalSize(r.inputs) {
+		r.notices.quiet.Store(true)
 		err := r.readChosen(func(row *row) error {
 			if jsonl.IsBlank(row.Data) {
 				return errBlank
 			}
 			return nil
 		})
-		r.quiet.Store(false)
+		r.notices.quiet.Store(false)
 		if err == errBlank { // the second read repeats any other error, after the records before it
 			return r.reservoir(emit)
 		}
@@ -134,7 +134,7 @@ func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
 	}
 
 	// Number the records of all spans consecutively, and sample those numbers.
-	numbers := sample.Distinct(0, r.size(), r.Take.n, r.Take.seed)
+	numbers := sample.Distinct(0, totalSize(r.inputs), r.Take.n, r.Take.seed)
 	var all []uint64
 	if len(r.inputs) > 1 {
 		for n := range numbers {
@@ -172,7 +172,7 @@ func (r *run) dense(in *input) bool {
 		pointReadRecords = 8         // the cost of a point read with an index
 		pointReadBytes   = 128 << 10 // and without one
 	)
-	size := r.size()
+	size := totalSize(r.inputs)
 	n := max(min(r.Take.n, size), uint64(r.Take.fraction*float64(size)))
 	if !in.indexed() {
 		return n > uint64(in.fileSize())/pointReadBytes

@@ -74,10 +74,10 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 	return func(emit func(*row) error) error {
 		out := row{Record: Record{ID: in.id, Position: -1, Source: in.member}}
 		for t := range tasks {
-			in.run.notify(Event{Kind: Scanned, Bytes: t.scanned})
+			in.run.notices.notify(Event{Kind: Scanned, Bytes: t.scanned})
 			in.run.observe(in.member, &t.notes)
-			if t.hidden && !(in.run.countOnly && t.full()) { // a count at its limit is right anyway
-				in.run.reportHiddenMatch(in.member)
+			if t.hidden && !(in.run.form.countOnly && t.full()) { // a count at its limit is right anyway
+				in.run.notices.reportHiddenMatch(in.member)
 			}
 			out.partial = t.partial
 			start := 0
@@ -218,8 +218,8 @@ func (t *task) reset(in *input) {
 	*t = task{run: in.run, in: in, sieve: t.sieve, values: t.values, latest: t.latest, runner: t.runner, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
 		t.partial.Reset()
-	} else if t.run.bulk && t.run.newPartial != nil {
-		t.partial = t.run.newPartial()
+	} else if t.run.bulk && t.run.form.newPartial != nil {
+		t.partial = t.run.form.newPartial()
 	}
 	t.setOrigin(nil)
 }
@@ -265,11 +265,11 @@ func (t *task) add(lines reader.Lines) {
 	if !t.notes.Complete { // cachedTasks reads such a block again if it may matter
 		r.envelopes[t.rec.Source].stored(block)
 	}
-	if r.bulk && r.format != nil && t.format == nil {
-		t.format = r.format()
+	if r.bulk && r.form.format != nil && t.format == nil {
+		t.format = r.form.format()
 	}
 	t.hidden = t.hidden || r.hidesMatch(block, t.in.name)
-	onlyGrep := !r.merged && r.Grep != nil && r.Grep.and == nil && r.Filter == nil && !r.skipsFiller()
+	onlyGrep := !r.merged && r.Grep != nil && r.Grep.and == nil && r.Filter == nil && !r.bad.skipsFiller
 	onlyFilter := !r.merged && r.latest == nil && r.Filter != nil && r.Grep == nil && r.Context == nil && (len(t.marks) == 0 || !r.Filter.compiled.UsesSource())
 	table, isTable := t.partial.(*tally.Table)
 
@@ -278,14 +278,14 @@ func (t *task) add(lines reader.Lines) {
 		t.addLines(0, len(block), match)
 	case onlyFilter && r.Filter.compiled.OnlyValidates() && isTable && r.relation == nil:
 		t.countLines(table, lines.Valid)
-	case onlyFilter && r.Filter.compiled.OnlyValidates() && (r.sorter != nil || r.relation != nil || r.keyReader != nil && r.bulk):
+	case onlyFilter && r.Filter.compiled.OnlyValidates() && (r.sorter != nil || r.relation != nil || r.form.keyReader != nil && r.bulk):
 		t.unchecked = !lines.Valid
 		for start := 0; start < len(block) && !t.full(); {
 			end := start + bytes.IndexByte(block[start:], '\n')
 			t.addLine(start, end, match, nil)
 			start = end + 1
 		}
-	case onlyGrep && r.bulk && r.countOnly && !t.omitsAny(block):
+	case onlyGrep && r.bulk && r.form.countOnly && !t.omitsAny(block):
 		t.addBulk(r.Grep.matcher.Count(block))
 	case onlyGrep:
 		previous := 0
@@ -340,7 +340,7 @@ func (t *task) addEachLine(lines reader.Lines) {
 	var kept survivors
 	if r.latest != nil {
 		kept = r.latest.from(&t.rec)
-		lines.Valid = lines.Valid || r.countOnly // the first pass has validated them
+		lines.Valid = lines.Valid || r.form.countOnly // the first pass has validated them
 		if t.latest == nil {
 			t.latest = r.latest.serial.fork()
 		}
@@ -396,8 +396,8 @@ var newline = []byte{'\n'}
 
 // addLines adds the whole lines block[start:end].
 func (t *task) addLines(start, end int, kind rowKind) {
-	if r := t.run; r.bulk && r.format == nil && t.partial == nil && !t.omitsAny(t.block[start:end]) {
-		if !r.countOnly {
+	if r := t.run; r.bulk && r.form.format == nil && t.partial == nil && !t.omitsAny(t.block[start:end]) {
+		if !r.form.countOnly {
 			t.data = append(t.data, t.block[start:end]...)
 		}
 		t.addBulk(bytes.Count(t.block[start:end], newline))
@@ -426,7 +426,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		return
 	}
 	bulk := r.bulk && kind == match
-	if (!bulk || r.format != nil || r.keyReader != nil || t.unchecked) && t.rec.ID.Offset != reader.UnknownOffset {
+	if (!bulk || r.form.format != nil || r.form.keyReader != nil || t.unchecked) && t.rec.ID.Offset != reader.UnknownOffset {
 		if between := t.block[t.counted:start]; len(between) == 1 {
 			t.rec.ID.Offset++ // the usual case: the newline of the previous line
 		} else {
@@ -436,7 +436,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	}
 	t.rec.Data = t.block[start:end:end]
 	t.seekOrigin(start)
-	if r.prints && r.bulk && len(t.data) > maxTaskText/16 && cap(t.data) < maxTaskText {
+	if r.form.prints && r.bulk && len(t.data) > maxTaskText/16 && cap(t.data) < maxTaskText {
 		// Growing step by step would leave garbage of several times the final size.
 		t.data = append(make([]byte, 0, maxTaskText*5/4), t.data...)
 	}
@@ -463,10 +463,10 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	}
 	var outcome jqOutcome
 	switch {
-	case !bulk, r.countOnly:
-	case r.keyReader != nil:
+	case !bulk, r.form.countOnly:
+	case r.form.keyReader != nil:
 		if t.latest == nil {
-			t.latest = r.keyReader.fork()
+			t.latest = r.form.keyReader.fork()
 		}
 		t.data, err = r.appendEntryOf(t.data, &t.rec, t.latest)
 		if err != nil {
@@ -479,7 +479,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		if bulk {
 			return
 		}
-	case r.format == nil:
+	case r.form.format == nil:
 		t.data = appendLine(t.data, &t.rec)
 	case t.format == nil || len(t.data) > maxTaskText:
 		bulk = false

@@ -55,8 +55,8 @@ func (w *window) count(line []byte, t time.Time, timed, rivaled bool) {
 	r, kind := w.in.run, timesearch.KindOf(line, w.times.Field, t, timed, rivaled)
 	kind = kind.Within(line, w.times.Field, t, w.times.Since, w.times.Until, w.from.Time, w.to.Time)
 	w.tally.Add(kind, w.side(t), line)
-	if (kind == timesearch.Unused || kind == timesearch.Day || rivaled) && (r.Follow || w.in.pipe() && !r.countOnly && r.newPartial == nil) {
-		r.warnOfUnusedTime(w.in.member, kind, line)
+	if (kind == timesearch.Unused || kind == timesearch.Day || rivaled) && (r.Follow || w.in.pipe() && !r.form.summarizes()) {
+		r.notices.warnOfUnusedTime(w.in.member, kind, line)
 	}
 }
 
@@ -141,7 +141,7 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 			yield(nil, err)
 			return
 		}
-		in.run.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
+		in.run.notices.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
 		in.next = c.First + uint64(max(c.Count, 1))
 		parts = w.appendSelected(parts[:0], c)
 		if !yield(parts, nil) || w.done() {

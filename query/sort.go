@@ -98,7 +98,7 @@ func (s *sorter) sort(rows stream) stream {
 				samples.add(row.Data)
 				if key = row.sortKey; len(key) == 0 { // no worker has scanned the record
 					if key, err = s.keyOf(&own, &row.Record, true); err != nil {
-						return r.skipInvalid(&row.Record, err)
+						return r.bad.skipInvalid(&row.Record, err)
 					} else if key == nil {
 						return nil
 					}
@@ -107,7 +107,7 @@ func (s *sorter) sort(rows stream) stream {
 			})
 		})
 		if s.keep != unlimited {
-			candidates = r.counted(candidates)
+			candidates = r.jq.counted(candidates)
 		}
 
 		var held pile
@@ -187,9 +187,9 @@ func (s *sorter) reportDoubts(samples [][]byte) {
 			all.merge(&profiles[i])
 		}
 		if text := all.doubt(key, s.run.Times.Field, samples); text != "" && len(samples) > 0 {
-			s.run.warn(notice.OrderDoubtful, s.run.source.path, text)
+			s.run.notices.warn(notice.OrderDoubtful, s.run.source.path, text)
 		} else if _, field := key.reading(); field != "" && all.values > 0 && s.run.Notify != nil {
-			s.run.source.reportOtherNames(s.run.ctx, field, s.run.notify)
+			s.run.source.reportOtherNames(s.run.ctx, field, s.run.notices.notify)
 		}
 	}
 }

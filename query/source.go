@@ -194,12 +194,16 @@ func (s *Source) narrow(r Range) (*Source, error) {
 	return &Source{path: p.Log().Path(), opts: s.opts, log: Input{Log: p.Log(), ID: *id}}, nil
 }
 
+// pathOf returns the path of the log that holds the record id. s must not be a union.
 func (s *Source) pathOf(id topic.ID) string {
 	if s.topic == nil {
 		return s.path
 	}
 	return topic.PartitionPath(s.topic.Path(), id.Partition)
 }
+
+// pathOfRecord returns the path of the partition or file that holds a result of a query on s.
+func (s *Source) pathOfRecord(rec *Record) string { return s.sources()[rec.Source].pathOf(rec.ID) }
 
 // Union returns a source that borrows several sources and reads them as one log, in the
 // order that Query.Order selects. A source that is itself a union contributes its

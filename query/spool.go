@@ -117,7 +117,7 @@ func (f *spoolFile) Grows() bool { return f.from.grows() }
 // wrote is called after each write, on any goroutine, and its error ends the copy.
 func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), wrote func(bytes int) error) error {
 	f.wrote = wrote
-	err := f.fill(ctx, &Query{Follow: follow && f.Grows(), Notify: notify, parsedLater: true})
+	err := f.fill(ctx, &Query{Follow: follow && f.Grows(), Notify: notify, parent: parentOptions{parsedLater: true}})
 	if errors.Is(err, ErrSkipped) { // the copy is complete, and notify has the details
 		return nil
 	}

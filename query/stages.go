@@ -3,7 +3,7 @@ package query
 import "bytes"
 
 // selected reduces rows to the matches and their context.
-func (r *run) selected(rows stream) stream { return r.addContext(r.screen(rows)) }
+func (r *run) selected(rows stream) stream { return r.addContext(r.bad.screen(rows)) }
 
 // addContext applies Query.Context, and with it First.
 func (r *run) addContext(rows stream) stream {
@@ -11,24 +11,6 @@ func (r *run) addContext(rows stream) stream {
 		return rows
 	}
 	return withContext(rows, *r.Context, r.first, r.Grep != nil)
-}
-
-// screen applies the bad-record policy and drops excluded rows. It runs after the
-// merge, so a query reports exactly the invalid lines that precede its last result.
-func (r *run) screen(rows stream) stream {
-	return func(emit func(*row) error) error {
-		return rows(func(row *row) error {
-			if row.err != nil {
-				if err := r.skipInvalid(&row.Record, row.err); err != nil {
-					return err
-				}
-			}
-			if row.kind == excluded {
-				return nil
-			}
-			return emit(row)
-		})
-	}
 }
 
 // every keeps the first of every step rows.

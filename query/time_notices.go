@@ -15,18 +15,18 @@ import (
 
 // reportTimes warns once if the order of any log was assumed, and once for each log or topic
 // in which records without a usable time could change the answer.
-func (r *run) reportTimes() {
+func (n *notifier) reportTimes(q *Query, inputs []*input) {
 	var assumed []*Source
-	doubts := make([]timesearch.Doubt, len(r.source.sources()))
+	doubts := make([]timesearch.Doubt, len(n.source.sources()))
 	indexable := false
-	for _, in := range r.inputs {
+	for _, in := range inputs {
 		if in.notes.Assumed && !in.sequential() && (assumed == nil || assumed[len(assumed)-1] != in.source) {
 			assumed = append(assumed, in.source)
 			indexable = indexable || private.Of(in.log).Location().Can(store.Segments) && (in.source.topic != nil || in.source.path == in.log.Path()) // not a temporary copy
 		}
 		d, sum := in.notes.Doubt, &doubts[in.member]
 		if in.sequential() {
-			if r.Follow {
+			if q.Follow {
 				continue // it has not been read yet
 			}
 			d = in.window.doubt()
@@ -47,34 +47,34 @@ func (r *run) reportTimes() {
 			others = " here and in " + human.Count(len(assumed)-1, "more log")
 		}
 		err := fmt.Errorf("%s: time order was assumed%s, because the log is too large to check", path, others)
-		if indexable && !r.NoSearchIndex {
+		if indexable && !q.NoSearchIndex {
 			command := "jlq index --search "
-			if r.Times.Field != "" {
-				command += jsonl.TimeFlags(r.Times.Field) + " "
+			if n.timeField != "" {
+				command += jsonl.TimeFlags(n.timeField) + " "
 			}
 			err = &notice.Preventable{Err: err, Command: command + human.ShellPath(path)}
 		}
-		r.notify(warning(notice.New(notice.TimeOrderAssumed, path, err)))
+		n.notify(warning(notice.New(notice.TimeOrderAssumed, path, err)))
 	}
 	for i, d := range doubts {
-		if !d.Matters && r.mergeDoubts != nil {
-			d = r.mergeDoubts[i]
+		if !d.Matters && n.mergeDoubts != nil {
+			d = n.mergeDoubts[i]
 		}
-		if d.Matters && r.firstDoubt(i) {
-			r.warn(notice.TimeUncertain, r.source.sources()[i].path, d.Describe(r.Times.Field))
+		if d.Matters && n.firstDoubt(i) {
+			n.warn(notice.TimeUncertain, n.source.sources()[i].path, d.Describe(n.timeField))
 		}
 	}
 }
 
 // firstDoubt reports whether this is the first call for a member of the source.
-func (r *run) firstDoubt(member int) bool {
-	_, repeated := r.doubted.LoadOrStore(member, true)
+func (n *notifier) firstDoubt(member int) bool {
+	_, repeated := n.timesReported.LoadOrStore(member, true)
 	return !repeated
 }
 
 // warnOfUnusedTime warns at once of a record whose time cannot be used, in a log that may never end.
-func (r *run) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
-	if r.firstDoubt(member) {
-		r.warn(notice.TimeUncertain, r.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(r.Times.Field))
+func (n *notifier) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
+	if n.firstDoubt(member) {
+		n.warn(notice.TimeUncertain, n.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(n.timeField))
 	}
 }

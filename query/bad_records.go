@@ -1,0 +1,117 @@
+package query
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// badRecords applies Query.OnBad. For each record that cannot be read or parsed, it either reports
+// that the record is skipped or returns the error that ends the query. It is safe for concurrent use.
+type badRecords struct {
+	policy      BadPolicy
+	skipsLarge  bool // oversized records are skipped although the policy is Report
+	skipsFiller bool // blank lines and lines with NUL bytes are bad records
+	source      *Source
+	notices     *notifier
+}
+
+var errBlank = errors.New("blank line")
+
+// oversized carries a record that is too large to read through a block scan, so
+// that it is reported in order.
+type oversized struct{ reader.Damage }
+
+func (e oversized) Error() string { return e.Err.Error() }
+
+// skipDamage applies the policy to unreadable records of the partition id at path.
+// It returns nil if reading continues after them.
+func (b *badRecords) skipDamage(path string, id topic.ID, d reader.Damage) error {
+	e := damageEvent(path, id, d)
+	if b.policy != Skip && !(e.Kind == TooLarge && b.skipsLarge) {
+		return d.Err
+	}
+	b.notices.notify(e)
+	if b.notices.unheard && e.Kind != TooLarge {
+		return b.source.notifyLog(e.Notice())
+	}
+	return nil
+}
+
+// damageEvent returns the event for unreadable records of the partition id at path.
+func damageEvent(path string, id topic.ID, d reader.Damage) Event {
+	kind := Damaged
+	if _, ok := errors.AsType[*partition.SegmentAwayError](d.Err); ok {
+		kind, d.End = Missing, 0
+	} else if errors.Is(d.Err, jsonl.ErrTooLarge) {
+		kind = TooLarge
+	} else if d.Records == 0 {
+		kind = Warning
+	}
+	if d.Position < 0 { // the log has no byte positions
+		d.End = d.Position
+	}
+	id.Offset = d.Offset
+	e := Event{Kind: kind, Path: path, ID: id, Records: d.Records, Bytes: max(0, d.End-d.Position), Err: d.Err}
+	if kind == Warning {
+		e.Err = notice.New(notice.IndexMismatch, path, d.Err)
+	}
+	return e
+}
+
+// skipInvalid applies the policy to a record that was rejected with err. It returns
+// nil if reading continues after it.
+func (b *badRecords) skipInvalid(rec *Record, err error) error {
+	if large, ok := err.(oversized); ok {
+		return b.skipDamage(b.source.pathOfRecord(rec), rec.ID, large.Damage)
+	}
+	if b.policy == Fail {
+		return b.source.recordError(rec, fmt.Errorf("not valid JSON: %w", err))
+	}
+	kind := Invalid
+	switch b.filler(rec.Data) {
+	case errBlank:
+		kind = Blank
+	case jsonl.ErrNUL:
+		kind, err = Damaged, jsonl.ErrNUL
+	}
+	b.notices.notify(Event{Kind: kind, Path: b.source.pathOfRecord(rec), ID: rec.ID, Records: 1, Bytes: int64(len(rec.Data)) + 1, Err: err})
+	return nil
+}
+
+// filler returns an error if the policy skips line because it is blank or has a NUL byte.
+// It looks for NUL bytes only in plain files, because the reader of a partition reports them as damage.
+func (b *badRecords) filler(line []byte) error {
+	switch {
+	case !b.skipsFiller:
+	case jsonl.IsBlank(line):
+		return errBlank
+	case b.source.plain && bytes.IndexByte(line, 0) >= 0:
+		return jsonl.ErrNUL
+	}
+	return nil
+}
+
+// screen applies the policy to the rows that carry an error, and drops the excluded rows. It runs
+// after any merge, so a query reports exactly the invalid lines that precede its last result.
+func (b *badRecords) screen(rows stream) stream {
+	return func(emit func(*row) error) error {
+		return rows(func(row *row) error {
+			if row.err != nil {
+				if err := b.skipInvalid(&row.Record, row.err); err != nil {
+					return err
+				}
+			}
+			if row.kind == excluded {
+				return nil
+			}
+			return emit(row)
+		})
+	}
+}
