@@ -57,11 +57,17 @@ func (in *input) trimBlankLines() error {
 	var rest records
 	if in.byteRanges != nil {
 		rest = log.BackwardAt(reader.Stretch{To: in.fileSize()})
-	} else if uncounted, err := log.Uncounted(); err != nil || uncounted && in.run.paging.interactive {
-		return err // a page must not wait for the count; it skips those lines when it reaches them
-	} else if err := in.loadBounds(); err != nil {
-		return err
 	} else {
+		uncounted, err := log.Uncounted()
+		if err != nil {
+			return err
+		}
+		if uncounted && in.run.paging.interactive {
+			return nil // A page must not wait until the lines are counted. It skips the blank ones when it reaches them.
+		}
+		if err := in.loadBounds(); err != nil {
+			return err
+		}
 		rest = log.Backward(in.next)
 	}
 	for rec, err := range rest {

@@ -254,7 +254,8 @@ func (g *Grouping) columns(warn func(notice.Code, string, ...any)) ([]string, er
 	for _, field := range g.By {
 		name := recordfmt.ColumnName(field)
 		if slices.Contains(bucket, name) || slices.Contains(results, name) || g.Distinct != "" && name == estimatedKey {
-			if name = "." + name; name != field {
+			name = "." + name
+			if name != field {
 				warn(notice.ColumnRenamed, "the field %s is shown as %s, because the result has a column of that name", field, name)
 			}
 		}

@@ -62,11 +62,11 @@ func (r Record) Cursor() (Cursor, error) {
 	if t.current == nil || t.current.ID != r.ID {
 		return Cursor{}, errors.New("query: Record.Cursor must be called before the next record is delivered")
 	}
-	return t.place.cursor(t.current)
+	return t.progress.cursor(t.current)
 }
 
-// cursorPlace is how far a query has come in the partitions of a log, or in the files of a rotated set.
-type cursorPlace interface {
+// progress is how far a query has come in the partitions of a log, or in the files of a rotated set.
+type progress interface {
 	// pass moves past a stored record.
 	pass(*Record) error
 	// cursor returns the place or, if next is not nil, the one after that record.
@@ -78,9 +78,9 @@ type cursorPlace interface {
 type tracker struct {
 	current *Record // the stored record that is being delivered
 
-	mu    sync.Mutex // guards the place against checkpoints
-	place cursorPlace
-	moved bool // since the last checkpoint
+	mu       sync.Mutex // guards the place against checkpoints
+	progress progress
+	moved    bool // since the last checkpoint
 }
 
 // resumeCursor replaces the start of the query by Query.Cursor. If it succeeds, it sets r.tracker.
@@ -101,9 +101,9 @@ func (r *run) resumeCursor() (err error) {
 	}
 	t := &tracker{moved: true}
 	if s.plain {
-		t.place, err = r.resumeFile(t, saved)
+		t.progress, err = r.resumeFile(t, saved)
 	} else {
-		t.place, err = r.resumeLog(saved)
+		t.progress, err = r.resumeLog(saved)
 	}
 	if err != nil {
 		return err
@@ -111,7 +111,8 @@ func (r *run) resumeCursor() (err error) {
 	if r.Take.kind == takeLast {
 		r.Take = Take{}
 	}
-	r.tracker, r.Range.From = t, Bound{Kind: AtStart}
+	r.tracker = t
+	r.Range.From = Bound{Kind: AtStart}
 	r.form.acceptsBulk, r.OptionalOffsets = false, false // the tracker needs each record and its offset
 	if r.frontEnd.checkpoint != nil {
 		r.background.Go(func() {
@@ -160,7 +161,7 @@ func (t *tracker) track(rows stream) stream {
 			t.mu.Lock()
 			defer t.mu.Unlock()
 			t.moved = true
-			return cmp.Or(t.place.pass(&stored), err)
+			return cmp.Or(t.progress.pass(&stored), err)
 		})
 	}
 }
@@ -182,7 +183,7 @@ func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error) erro
 		var err error
 		t.mu.Lock()
 		if t.moved {
-			at, err = t.place.cursor(nil)
+			at, err = t.progress.cursor(nil)
 		}
 		t.moved = false
 		t.mu.Unlock()

@@ -45,9 +45,9 @@ func (c Cursor) file() (f fileCursor, err error) {
 	return f, err
 }
 
-// filePlace is the place of a cursor in a rotated set. It also reads the files, on the goroutine of
+// fileProgress is the place of a cursor in a rotated set. It also reads the files, on the goroutine of
 // the query, so that the walker never leaves a file whose records are still to be delivered.
-type filePlace struct {
+type fileProgress struct {
 	growingFile
 	tracker *tracker // its mutex guards the walker, at and known
 
@@ -66,8 +66,8 @@ type lineEnd struct {
 }
 
 // resumeFile opens the file of a cursor.
-func (r *run) resumeFile(t *tracker, saved Cursor) (_ cursorPlace, err error) {
-	p := &filePlace{growingFile: growingFile{run: r, path: r.source.path}, tracker: t}
+func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
+	p := &fileProgress{growingFile: growingFile{run: r, path: r.source.path}, tracker: t}
 	var from fileCursor
 	if saved.text != "" {
 		from, err = saved.file()
@@ -122,7 +122,7 @@ func (r *run) startInFile() (uint64, error) {
 }
 
 // after returns the place that follows a record. It borrows the record's data.
-func (p *filePlace) after(rec *Record) lineEnd {
+func (p *fileProgress) after(rec *Record) lineEnd {
 	switch {
 	case p.left: // the decoder has completed a last line that had no newline
 		return lineEnd{}
@@ -132,18 +132,18 @@ func (p *filePlace) after(rec *Record) lineEnd {
 	return lineEnd{byte: rec.Position + int64(len(rec.Data)) + 1, offset: rec.ID.Offset + 1}
 }
 
-func (p *filePlace) pass(rec *Record) error {
+func (p *fileProgress) pass(rec *Record) error {
 	p.moveTo(p.after(rec))
 	p.known = Cursor{}
 	return nil
 }
 
-func (p *filePlace) moveTo(at lineEnd) {
+func (p *fileProgress) moveTo(at lineEnd) {
 	at.record = append(p.at.record[:0], at.record...)
 	p.at = at
 }
 
-func (p *filePlace) cursor(next *Record) (_ Cursor, err error) {
+func (p *fileProgress) cursor(next *Record) (_ Cursor, err error) {
 	if next != nil {
 		return p.encode(p.after(next))
 	}
@@ -153,7 +153,7 @@ func (p *filePlace) cursor(next *Record) (_ Cursor, err error) {
 	return p.known, err
 }
 
-func (p *filePlace) encode(at lineEnd) (_ Cursor, err error) {
+func (p *fileProgress) encode(at lineEnd) (_ Cursor, err error) {
 	c := fileCursor{Log: filepath.Base(p.path), Offset: at.offset}
 	c.File, err = p.walker.Position(at.byte)
 	if err != nil {
@@ -174,7 +174,7 @@ func (c fileCursor) cursor() (Cursor, error) {
 var errCaughtUp = errors.New("the end of the newest file")
 
 // arrivals yields the records after the place, of one file after another.
-func (p *filePlace) arrivals(yield func(arrival, error) bool) {
+func (p *fileProgress) arrivals(yield func(arrival, error) bool) {
 	in := p.run.inputs[0]
 	ctx, stop := context.WithCancelCause(p.run.ctx)
 	defer stop(nil)
@@ -207,7 +207,7 @@ func (p *filePlace) arrivals(yield func(arrival, error) bool) {
 
 // beginFile prepares to decode the walker's file, and returns a source with its format. That of
 // the query's source may not apply, because a rotation leaves an empty file at the path.
-func (p *filePlace) beginFile() (*Source, error) {
+func (p *fileProgress) beginFile() (*Source, error) {
 	p.tracker.mu.Lock()
 	defer p.tracker.mu.Unlock()
 	s, file := new(*p.run.source), p.walker.File()
@@ -239,7 +239,7 @@ func (p *filePlace) beginFile() (*Source, error) {
 }
 
 // deliver yields the records of a chunk that are not to be skipped.
-func (p *filePlace) deliver(in *input, c chunk, yield func(arrival, error) bool) error {
+func (p *fileProgress) deliver(in *input, c chunk, yield func(arrival, error) bool) error {
 	if c.Large != nil && c.First >= p.skip.Offset {
 		return in.skipDamage(*c.Large)
 	}
@@ -250,7 +250,7 @@ func (p *filePlace) deliver(in *input, c chunk, yield func(arrival, error) bool)
 			p.moveTo(p.after(&Record{Data: rec.Data, ID: topic.ID{Offset: rec.Offset}, Position: rec.Position}))
 		} else if err := p.endSkip(); err != nil {
 			return err
-		} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, 0, c.marks.at(rec.Position)}, nil) {
+		} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, 0, c.origins.at(rec.Position)}, nil) {
 			return errDone
 		}
 		rec.Offset++
@@ -260,7 +260,7 @@ func (p *filePlace) deliver(in *input, c chunk, yield func(arrival, error) bool)
 }
 
 // endSkip checks that the skipped records are those that an earlier query delivered.
-func (p *filePlace) endSkip() error {
+func (p *fileProgress) endSkip() error {
 	if p.skip.Offset == 0 {
 		return nil
 	}
@@ -277,7 +277,7 @@ func (p *filePlace) endSkip() error {
 }
 
 // endOfFile moves to the next file, or ends a query that does not follow the log.
-func (p *filePlace) endOfFile() (rotation.Step, error) {
+func (p *fileProgress) endOfFile() (rotation.Step, error) {
 	step, err := p.nextWithCursor()
 	if step != rotation.End || err != nil {
 		return step, err
@@ -289,7 +289,7 @@ func (p *filePlace) endOfFile() (rotation.Step, error) {
 }
 
 // nextWithCursor is like next, but first computes the cursor, which needs the old file.
-func (p *filePlace) nextWithCursor() (rotation.Step, error) {
+func (p *fileProgress) nextWithCursor() (rotation.Step, error) {
 	p.tracker.mu.Lock()
 	defer p.tracker.mu.Unlock()
 	if _, err := p.cursor(nil); err != nil {

@@ -1,7 +1,6 @@
 package query
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,8 +17,8 @@ import (
 	"example.com/jlq/topic"
 )
 
-// logPlace is the place of a cursor in a partition or a topic.
-type logPlace struct {
+// logProgress is the place of a cursor in a partition or a topic.
+type logProgress struct {
 	run        *run
 	at         position.Set // also of hidden partitions, which may become visible again
 	start, end position.Set // when the query began
@@ -30,8 +29,8 @@ type logPlace struct {
 }
 
 // resumeLog checks a cursor, and sets Query.Spans to the records after it.
-func (r *run) resumeLog(saved Cursor) (_ cursorPlace, err error) {
-	s, p := r.source, &logPlace{run: r, end: position.Set{}}
+func (r *run) resumeLog(saved Cursor) (_ progress, err error) {
+	s, p := r.source, &logProgress{run: r, end: position.Set{}}
 	inputs, err := s.Inputs()
 	if err != nil {
 		return nil, err
@@ -58,7 +57,10 @@ func (r *run) resumeLog(saved Cursor) (_ cursorPlace, err error) {
 		n, log := in.ID.Partition, private.Of(in.Log)
 		from := p.at[n] // a partition that was added since is read from offset 0
 		result, err := log.Resume(r.ctx, from)
-		if err = cmp.Or(err, result.Err(in.Path)); err != nil {
+		if err != nil {
+			return nil, err
+		}
+		if err := result.Err(in.Path); err != nil {
 			return nil, err
 		}
 		switch now, doubt := result.Now, result.Doubt(in.Path); {
@@ -105,7 +107,7 @@ func (r *run) startPositions() (position.Set, error) {
 	return start, err
 }
 
-func (p *logPlace) pass(rec *Record) error {
+func (p *logProgress) pass(rec *Record) error {
 	if p.pending && p.last.ID.Partition != rec.ID.Partition {
 		if err := p.advance(p.at, &p.last); err != nil {
 			return err
@@ -115,7 +117,7 @@ func (p *logPlace) pass(rec *Record) error {
 	return nil
 }
 
-func (p *logPlace) cursor(next *Record) (Cursor, error) {
+func (p *logProgress) cursor(next *Record) (Cursor, error) {
 	if p.pending {
 		if err := p.advance(p.at, &p.last); err != nil {
 			return Cursor{}, err
@@ -132,10 +134,10 @@ func (p *logPlace) cursor(next *Record) (Cursor, error) {
 	return Cursor{at.String()}, nil
 }
 
-func (*logPlace) close() {}
+func (*logProgress) close() {}
 
 // advance moves a set past a record.
-func (p *logPlace) advance(set position.Set, rec *Record) error {
+func (p *logProgress) advance(set position.Set, rec *Record) error {
 	n := rec.ID.Partition
 	at, known := set[n]
 	if !known { // the partition was added during the query
@@ -156,7 +158,7 @@ func (p *logPlace) advance(set position.Set, rec *Record) error {
 const confirmPeriod = 100 * time.Millisecond
 
 // scan reads the records up to the end that the log had when the query began.
-func (p *logPlace) scan(emit func(*row) error) error {
+func (p *logProgress) scan(emit func(*row) error) error {
 	r, began := p.run, time.Now()
 	confirmed := map[int]time.Duration{} // since began, by partition
 	confirm := func(in *input) error {

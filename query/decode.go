@@ -29,7 +29,7 @@ const (
 type chunk struct {
 	reader.Lines
 	position int64 // in the decoded text
-	marks    marks
+	origins  lineOrigins
 	caughtUp bool // instead of lines: a followed file was read to its current end
 }
 
@@ -141,7 +141,7 @@ func (d *decoder) decode(raw io.Reader) error {
 // split sends the lines of r as soon as they are complete.
 func (d *decoder) split(r *frame.Reader) error {
 	base := d.next.position // not 0 after a rotation
-	d.next.marks = nil
+	d.next.origins = nil
 	var buf, spare []byte // the receiver may still use spare
 	complete := 0         // buf[:complete] is whole lines
 	discarding := false   // inside an oversized line
@@ -149,8 +149,9 @@ func (d *decoder) split(r *frame.Reader) error {
 		old, size := len(buf), cmp.Or(d.readBytes, chunkBytes)
 		buf = slices.Grow(buf, size)
 		n, err := r.Read(buf[old : old+size])
-		d.next.marks = r.Marks(d.next.marks, base)
-		if buf = buf[:old+n]; discarding {
+		d.next.origins = r.Marks(d.next.origins, base)
+		buf = buf[:old+n]
+		if discarding {
 			_, rest, ended := bytes.Cut(buf, newline)
 			d.next.position += int64(len(buf) - len(rest))
 			buf, discarding = append(buf[:0], rest...), !ended
@@ -169,7 +170,8 @@ func (d *decoder) split(r *frame.Reader) error {
 		if d.trimBlank && !discarding {
 			// Hold back a bounded run of blank lines until a record follows it.
 			if text := len(bytes.TrimRight(buf[:end], blankBytes)); end-text <= chunkBytes {
-				if end = 0; text > 0 {
+				end = 0
+				if text > 0 {
 					end = text + bytes.IndexByte(buf[text:], '\n') + 1
 				}
 			}
@@ -202,8 +204,8 @@ func (d *decoder) sendLines(data []byte) {
 			err := fmt.Errorf("%s: record at offset %d: %w: more than %d bytes", d.source.path, c.First, jsonl.ErrTooLarge, d.limit)
 			c.Large = &reader.Damage{Offset: c.First, Records: 1, Position: c.position, Err: err}
 		}
-		c.marks = d.next.marks
-		d.next.marks.at(c.position + int64(n))
+		c.origins = d.next.origins
+		d.next.origins.at(c.position + int64(n))
 		d.send(c)
 		d.next.First += uint64(max(c.Count, 1))
 		d.next.position += int64(n)

@@ -22,8 +22,8 @@ import (
 // arrival is a new record of one member of the source.
 type arrival struct {
 	topic.Record
-	member int
-	marked *jsonl.Origin // from a prefix or envelope
+	member     int
+	lineOrigin *jsonl.Origin // from a prefix or envelope
 }
 
 // arrivals is a sequence of new records that ends at its first error.
@@ -39,7 +39,7 @@ func (in *input) arrivals(live records) arrivals {
 				if gone := trimmed(err); gone != nil {
 					in.run.notices.notifyTrimmed(in.path, in.id, gone)
 					live, resume = in.log.Follow(in.ctx, gone.Start), true
-				} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, in.member, in.marks.at(rec.Position)}, err) {
+				} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, in.member, in.origins.at(rec.Position)}, err) {
 					return
 				}
 			}
@@ -53,14 +53,15 @@ func (r *run) followStart(in *input) (records, error) {
 	from, _ := in.bounds()
 	search := r.Take.kind == takeLast && r.Take.n > 0 && (r.searchesLast() || r.sparse())
 	if from.Kind == AtEnd || r.Take.kind == takeLast && !search {
-		if from = (Bound{Kind: BeforeEnd}); r.Take.kind == takeLast {
+		from = Bound{Kind: BeforeEnd}
+		if r.Take.kind == takeLast {
 			from.N = r.Take.n
 		}
 	}
 	switch {
 	case r.timed():
 		// The end is fixed first, so that a record appended during the search is not lost.
-		err := cmp.Or(in.loadBounds(), in.resolve(needOffsets))
+		err := in.resolveToPresentEnd()
 		if errors.Is(err, reader.ErrNoTime) {
 			err = nil // later records may have timestamps
 		}
@@ -137,7 +138,8 @@ func (r *run) followTopic(emit func(*row) error) error {
 			return emit(row)
 		})
 		// After a trim, following reports the loss and delivers the remaining records.
-		if caughtUp = err == nil; !caughtUp && (trimmed(err) == nil || len(from) == 0) {
+		caughtUp = err == nil
+		if !caughtUp && (trimmed(err) == nil || len(from) == 0) {
 			return err
 		}
 	}
@@ -206,7 +208,7 @@ func (r *run) follow(live arrivals) stream {
 			}
 			log := logKey{rec.member, rec.ID.Partition}
 			if r.timed() {
-				if at, ok, rivaled := rec.marked.ReadTime(rec.Data, r.Times.Field); ok {
+				if at, ok, rivaled := rec.lineOrigin.ReadTime(rec.Data, r.Times.Field); ok {
 					tooEarly[log] = !r.Times.Holds(at)
 					if rivaled {
 						r.notices.warnOfUnusedTime(rec.member, timesearch.Rivaled, rec.Data)
@@ -217,7 +219,7 @@ func (r *run) follow(live arrivals) stream {
 			}
 			// Each new line of a file is its last, so a blank one counts as trailing.
 			trailing := r.blank == omitTrailing && r.OnBad != Skip && r.source.plain && jsonl.IsBlank(rec.Data)
-			out.Origin = originOf(rec.marked, r.names[rec.member])
+			out.Origin = originOf(rec.lineOrigin, r.names[rec.member])
 			out.Source = rec.member
 			if !tooEarly[log] && !trailing {
 				if err := r.emitRecord(&out, rec.ID, rec.Record.Record, emit); err != nil {

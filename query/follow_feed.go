@@ -53,7 +53,7 @@ func identifyFiles(inputs []*input) error {
 			}
 		}
 		if err == nil {
-			in.mark = &start
+			in.fileStart = &start
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -70,8 +70,8 @@ func unreadQueries(inputs []*input, all Query) (map[string]Query, error) {
 			q = all
 		}
 		switch {
-		case in.mark != nil:
-			cursor, err := fileCursor{Log: filepath.Base(in.path), File: *in.mark, Offset: in.next}.cursor()
+		case in.fileStart != nil:
+			cursor, err := fileCursor{Log: filepath.Base(in.path), File: *in.fileStart, Offset: in.next}.cursor()
 			if err != nil {
 				return nil, err
 			}

@@ -21,14 +21,14 @@ import (
 // input is one log of a running query and the part of it to read.
 type input struct {
 	resolver
-	run    *run
-	source *Source
-	member int // the index of source in a union
-	path   string
-	id     topic.ID
-	name   string    // see Origin.Name
-	marks  marks     // of the records that sequentialRecords is yielding
-	begins time.Time // of the first record of source; zero if that is unknown
+	run     *run
+	source  *Source
+	member  int // the index of source in a union
+	path    string
+	id      topic.ID
+	name    string      // see Origin.Name
+	origins lineOrigins // of the records that sequentialRecords is yielding
+	begins  time.Time   // of the first record of source; zero if that is unknown
 
 	// The part to read is ascending spans of offsets or, in a large unindexed file,
 	// ascending ranges of bytes. At most one of the two is set.
@@ -47,7 +47,7 @@ type input struct {
 	disordered bool     // the log was found not to be in time order
 	noTime     error    // the query selects by time, but no record has a timestamp
 
-	mark *rotation.Position // the start of a file that a feed continues
+	fileStart *rotation.Position // the start of a file that a feed continues
 
 	lost     atomic.Pointer[reader.Damage] // records of the range that are lost at the end of the log
 	endCheck string                        // see confirmEnds
@@ -67,7 +67,8 @@ func (r *run) openInputs() error {
 		in := &input{run: r, source: r.source.sources()[l.Source], member: l.Source, path: l.Path, id: l.ID, name: r.names[l.Source]}
 		r.inputs = append(r.inputs, in)
 		if in.source.streamed {
-			in.ctx, in.window = r.ctx, newWindow(in)
+			in.ctx = r.ctx
+			in.window = newWindow(in)
 			continue
 		}
 		if loc := private.Of(l.Log).Location(); r.Positions && !loc.Can(store.Positions) {
@@ -120,7 +121,8 @@ func (in *input) openViews(log *reader.Log) {
 func (in *input) setLog(log *reader.Log) {
 	r := in.run
 	in.resolver = resolver{ctx: r.ctx, times: r.Times, noSearchIndex: r.NoSearchIndex}
-	in.log, in.notes.Workers = private.Of(log).WithTimeNotes(&in.notes), r.Workers
+	in.log = private.Of(log).WithTimeNotes(&in.notes)
+	in.notes.Workers = r.Workers
 }
 
 func (in *input) pipe() bool       { return in.source.pipe() }

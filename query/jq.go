@@ -328,7 +328,8 @@ func (b *jqBatch) drain(j *jqStage, deliver func(*row) error) (err error) {
 				j.results.delivered += max(rec.results, 1)
 				err = deliver(&b.out)
 			}
-			if start = result.end; err != nil {
+			start = result.end
+			if err != nil {
 				return err
 			}
 		}

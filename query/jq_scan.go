@@ -44,7 +44,8 @@ func (t *task) addResults() (added bool, err error) {
 	line, text, results := t.rec.Data, t.data, uint64(0)
 	added = true
 	err = t.runner.Run(t.in.ctx, r.jq.input(&t.rec), func(result []byte) bool {
-		if added = t.format != nil && len(text) <= maxTaskText && results < maxScanResults; added {
+		added = t.format != nil && len(text) <= maxTaskText && results < maxScanResults
+		if added {
 			t.rec.Data = result
 			text, added = t.format(text, &t.rec, false)
 			results++

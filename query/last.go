@@ -59,7 +59,8 @@ func (r *run) last(emit func(*row) error) error {
 		if !row.Context {
 			extend(row)
 		}
-		if room = max(-1, room-len(row.Data)-recordOverhead); room >= 0 {
+		room = max(-1, room-len(row.Data)-recordOverhead)
+		if room >= 0 {
 			kept = append(kept, row.clone())
 		}
 		return nil

@@ -119,7 +119,8 @@ func (r *run) findLatest() (err error) {
 		n, known := l.numbers[key]
 		if !known {
 			n = uint32(len(l.logs))
-			l.numbers[key], l.logs = n, append(l.logs, survivors{member: row.Source, path: r.source.pathOfRecord(&row.Record)})
+			l.numbers[key] = n
+			l.logs = append(l.logs, survivors{member: row.Source, path: r.source.pathOfRecord(&row.Record)})
 		}
 		log, data := &l.logs[n], row.Data
 		if row.count == 0 {

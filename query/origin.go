@@ -55,10 +55,10 @@ func (s *Source) names() []string {
 }
 
 // marks holds the origins of consecutive lines of a stream, in ascending order.
-type marks []frame.Mark
+type lineOrigins []frame.Mark
 
 // at returns the origin of the line at position, or nil. It drops those of earlier lines.
-func (m *marks) at(position int64) *jsonl.Origin {
+func (m *lineOrigins) at(position int64) *jsonl.Origin {
 	for ; len(*m) > 0 && (*m)[0].Position <= position; *m = (*m)[1:] {
 		if (*m)[0].Position == position {
 			return &(*m)[0].Origin
@@ -68,11 +68,11 @@ func (m *marks) at(position int64) *jsonl.Origin {
 }
 
 // originOf completes the origin that a prefix or envelope gave to a record, if any.
-func originOf(marked *jsonl.Origin, logName string) Origin {
-	if marked == nil {
+func originOf(lineOrigin *jsonl.Origin, logName string) Origin {
+	if lineOrigin == nil {
 		return Origin{Name: logName}
 	}
-	return Origin{cmp.Or(marked.Name, logName), marked.Time}
+	return Origin{cmp.Or(lineOrigin.Name, logName), lineOrigin.Time}
 }
 
 // setOrigin describes the next records to an aggregator of this module that needs it.
@@ -85,8 +85,8 @@ func setOrigin(to partial, rec *Record) {
 // originAt returns the origin of a record that is read by itself.
 func (in *input) originAt(position int64) (Origin, error) {
 	if in.source.origins.empty() {
-		return originOf(in.marks.at(position), in.name), nil
+		return originOf(in.origins.at(position), in.name), nil
 	}
-	marked, err := in.source.origins.at(position)
-	return originOf(marked, in.name), err
+	lineOrigin, err := in.source.origins.at(position)
+	return originOf(lineOrigin, in.name), err
 }

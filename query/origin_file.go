@@ -22,11 +22,11 @@ type originFile struct {
 	page originPage // the page that is being written
 	buf  []byte     // its content
 
-	used   atomic.Bool // there are pages
-	mu     sync.Mutex
-	pages  []originPage
-	cached int // 1 + the index of the page in marks
-	marks  marks
+	used    atomic.Bool // there are pages
+	mu      sync.Mutex
+	pages   []originPage
+	cached  int // 1 + the index of the page in marks
+	origins lineOrigins
 }
 
 type originPage struct {
@@ -103,13 +103,13 @@ func (f *originFile) at(position int64) (*jsonl.Origin, error) {
 			data = data[size:]
 			return n
 		}
-		f.cached, f.marks = n, make(marks, 0, len(f.marks)) // callers may still use the old ones
+		f.cached, f.origins = n, make(lineOrigins, 0, len(f.origins)) // callers may still use the old ones
 		for len(data) > 0 {
 			at, seconds, nanos, size := next(), next(), next(), next()
-			f.marks = append(f.marks, frame.Mark{Position: at, Origin: jsonl.Origin{Name: string(data[:size]), Time: time.Unix(seconds, nanos).UTC()}})
+			f.origins = append(f.origins, frame.Mark{Position: at, Origin: jsonl.Origin{Name: string(data[:size]), Time: time.Unix(seconds, nanos).UTC()}})
 			data = data[size:]
 		}
 	}
-	rest := f.marks[sort.Search(len(f.marks), func(i int) bool { return f.marks[i].Position >= position }):]
+	rest := f.origins[sort.Search(len(f.origins), func(i int) bool { return f.origins[i].Position >= position }):]
 	return rest.at(position), nil
 }

@@ -22,7 +22,8 @@ func (r *run) runEarlierPasses() error {
 		return nil
 	}
 	// Ends are offsets, so no pass may read by byte ranges.
-	r.OptionalOffsets, r.ends = false, map[logKey]reader.Span{}
+	r.OptionalOffsets = false
+	r.ends = map[logKey]reader.Span{}
 	if r.paging.keptPasses != nil {
 		if earlier := r.paging.keptPasses.Load(); earlier != nil {
 			r.reusePasses(earlier)

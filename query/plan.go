@@ -94,9 +94,9 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 	case r.relation != nil && len(r.relation.values) == 0:
 		return accessPath{"read nothing", needEnd, func(func(*row) error) error { return nil }, 0}
 	case r.tracker != nil && r.source.plain:
-		return accessPath{"read the files from the cursor", needNothing, r.bad.screen(r.follow(r.tracker.place.(*filePlace).arrivals)), 0}
+		return accessPath{"read the files from the cursor", needNothing, r.bad.screen(r.follow(r.tracker.progress.(*fileProgress).arrivals)), 0}
 	case r.tracker != nil && !r.Follow:
-		return accessPath{"scan forward from the cursor", needStart, r.tracker.place.(*logPlace).scan, doesScan}
+		return accessPath{"scan forward from the cursor", needStart, r.tracker.progress.(*logProgress).scan, doesScan}
 	case r.Follow && r.source.seekable():
 		in := r.inputs[0]
 		live := func(emit func(*row) error) error { return r.follow(in.arrivals(in.live))(emit) }
@@ -129,7 +129,8 @@ var validRecords, _ = CompileFilter(anyValidRecord, time.Time{}) // a constant c
 // prepareKeys sets up Sort, Related and Latest, which read fields and so need valid records.
 func (r *run) prepareKeys() {
 	if len(r.Sort) > 0 && !r.form.countOnly {
-		r.sorter, r.Filter = r.newSorter(), cmp.Or(r.Filter, validRecords)
+		r.sorter = r.newSorter()
+		r.Filter = cmp.Or(r.Filter, validRecords)
 	}
 	if r.Related != "" {
 		r.relation = &relation{values: map[string]struct{}{}}

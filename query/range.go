@@ -1,7 +1,6 @@
 package query
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,9 +87,15 @@ func (r Range) Resolve(ctx context.Context, log *reader.Log, times reader.TimeRa
 
 // span is [Range.Resolve] for a normalized range.
 func (r *resolver) span(of Range) (reader.Span, error) {
-	from, fromErr := r.offset(of.From)
-	to, toErr := r.offset(of.To)
-	if err := cmp.Or(fromErr, toErr, r.loadBounds()); err != nil {
+	from, err := r.offset(of.From)
+	if err != nil {
+		return reader.Span{}, err
+	}
+	to, err := r.offset(of.To)
+	if err != nil {
+		return reader.Span{}, err
+	}
+	if err := r.loadBounds(); err != nil {
 		return reader.Span{}, err
 	}
 	from = min(max(from, r.start), r.next)
@@ -232,7 +237,10 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 	case AtOffset:
 		return b.N, nil
 	case BeforeEnd:
-		err := cmp.Or(r.loadBounds(), r.log.CheckEnd())
+		err := r.loadBounds()
+		if err == nil {
+			err = r.log.CheckEnd()
+		}
 		return r.next - min(b.N, r.next-r.start), err
 	case AtTime:
 		times := r.times
@@ -274,7 +282,10 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	}
 	r := newRun(q)
 	s, err := s.narrow(r.Range)
-	if err = cmp.Or(err, r.Range.normalize()); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := r.Range.normalize(); err != nil {
 		return nil, err
 	}
 	inputs, err := s.Inputs()

@@ -73,7 +73,7 @@ func (in *input) rows(from records) stream {
 		step := int64(progressBytes / max(1, len(in.run.inputs)/maxReadAhead)) // a wide merge reads little of each log
 		for rec, err := range from {
 			if err != nil {
-				return in.explain(err)
+				return in.readError(err)
 			}
 			scanned += int64(len(rec.Data)) + 1
 			if scanned >= step && in.window == nil {
@@ -133,7 +133,7 @@ func (in *input) copyBlocks(emit func(*row) error) error {
 	var out row
 	for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
 		if err = cmp.Or(err, context.Cause(in.ctx)); err != nil {
-			return in.explain(err)
+			return in.readError(err)
 		}
 		in.run.notices.notify(Event{Kind: Scanned, Bytes: int64(len(lines.Data))})
 		out.Data, out.count = terminated(lines.Data), uint64(lines.Count)
@@ -197,8 +197,8 @@ func (in *input) get(rec *reader.Record, offset uint64) (found bool, err error) 
 	return err == nil, err
 }
 
-// explain replaces a read error by its cause if the partition was deleted.
-func (in *input) explain(err error) error {
+// readError replaces a read error by its cause if the partition was deleted.
+func (in *input) readError(err error) error {
 	if t := in.source.topic; t != nil && in.ctx.Err() == nil && t.Refresh() == nil {
 		_, deleted := t.Partition(in.id.Partition)
 		return cmp.Or(deleted, err)

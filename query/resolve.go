@@ -2,7 +2,6 @@ package query
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -48,12 +47,14 @@ func (r *run) resolve(n need) (err error) {
 			err = errSequential // with a search index, a survey is as exact, and lets an aggregate run in parallel
 		case in.source.topic != nil || r.Follow:
 			// Fix the end of every partition before reading the first.
-			err = cmp.Or(in.loadBounds(), in.resolve(needOffsets))
+			err = in.resolveToPresentEnd()
 		default:
 			err = in.resolve(n)
 		}
 		if errors.Is(err, errSequential) {
-			in.window, in.byteRanges, in.spans, err = newWindow(in), nil, []reader.Span{{To: unlimited}}, nil
+			in.window = newWindow(in)
+			in.byteRanges, in.spans = nil, []reader.Span{{To: unlimited}}
+			err = nil
 		}
 		if err == nil {
 			err = in.settleBlankLines()
@@ -166,6 +167,15 @@ func (in *input) lastLine() (reader.Record, bool) {
 	return reader.Record{}, false
 }
 
+// resolveToPresentEnd fixes the end of the log, and then resolves the range to offsets before it.
+func (in *input) resolveToPresentEnd() error {
+	if err := in.loadBounds(); err != nil {
+		return err
+	}
+	return in.resolve(needOffsets)
+}
+
+// resolve sets in.spans or in.byteRanges to the part of the log that the query selects.
 func (in *input) resolve(n need) (err error) {
 	r := in.run
 	from, to := in.bounds()
@@ -191,7 +201,10 @@ func (in *input) resolve(n need) (err error) {
 			in.byteRanges = nil // only spans can be scattered
 		case r.timed(), r.form.countOnly && !r.matches():
 		case from.Kind == BeforeEnd:
-			return cmp.Or(in.selectAll(), in.keepLast(from.N))
+			if err := in.selectAll(); err != nil {
+				return err
+			}
+			return in.keepLast(from.N)
 		case from.Kind == AtStart && (r.Reverse || r.Take.kind == takeLast):
 			return in.selectAll()
 		}
@@ -243,13 +256,16 @@ func (in *input) resolve(n need) (err error) {
 // selectAll selects the log up to its current end, by bytes if that saves counting lines.
 func (in *input) selectAll() error {
 	uncounted, err := in.log.Uncounted()
+	if err != nil {
+		return err
+	}
 	if uncounted && in.run.OptionalOffsets {
 		if size := in.fileSize(); size > 0 {
 			in.byteRanges = []reader.Stretch{{To: size}}
 			return nil
 		}
 	}
-	err = cmp.Or(err, in.loadBounds())
+	err = in.loadBounds()
 	in.spans = []reader.Span{{From: in.start, To: in.next}}
 	return err
 }

@@ -282,9 +282,11 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 		if available >= at.N {
 			return rec, nil
 		}
-	} else if offset, err := r.offset(at); err != nil {
-		return rec, err
 	} else {
+		offset, err := r.offset(at)
+		if err != nil {
+			return rec, err
+		}
 		rec.ID.Offset, available = offset, r.next-r.start
 	}
 	if at.Kind == BeforeEnd && at.N > available {

@@ -278,9 +278,9 @@ func (r *run) close(err error) (Cursor, error) {
 	if r.tracker != nil {
 		r.background.Wait() // No checkpoint may run from here on.
 		var failed error
-		next, failed = r.tracker.place.cursor(nil)
+		next, failed = r.tracker.progress.cursor(nil)
 		err = cmp.Or(err, failed)
-		r.tracker.place.close()
+		r.tracker.progress.close()
 	}
 	if r.Cursor != nil { // A query that fails early must not make the next one start over.
 		next = cmp.Or(next, *r.Cursor)

@@ -138,7 +138,8 @@ func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
 	var all []uint64
 	if len(r.inputs) > 1 {
 		for n := range numbers {
-			if all = append(all, n); r.ctx.Err() != nil {
+			all = append(all, n)
+			if r.ctx.Err() != nil {
 				break
 			}
 		}

@@ -51,9 +51,9 @@ type task struct {
 	unchecked bool // addLine validates the matches, in the scan that finds their fields
 
 	// In a stream, block is at position, and marks has the origins of its remaining lines.
-	position int64
-	marks    marks
-	marked   *jsonl.Origin // the element of marks in rec.Origin, or nil
+	position   int64
+	origins    lineOrigins
+	lineOrigin *jsonl.Origin // the element of marks in rec.Origin, or nil
 }
 
 // entry is a row in compact form.
@@ -66,7 +66,7 @@ type entry struct {
 	jq            jqOutcome
 	key           time.Time
 	err           error
-	marked        *jsonl.Origin
+	lineOrigin    *jsonl.Origin
 }
 
 // scan emits the rows of tasks.
@@ -91,7 +91,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 					out.Data, out.sortKey = out.Data[:n:n], out.Data[n:]
 				}
 				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
-				out.Origin, out.jq = originOf(e.marked, in.name), e.jq
+				out.Origin, out.jq = originOf(e.lineOrigin, in.name), e.jq
 				out.valid, out.Position = e.valid, -1
 				if e.first {
 					out.Position = 0
@@ -99,12 +99,13 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 				if err := emit(&out); err != nil {
 					return err
 				}
-				if start = e.end; e.count > 0 {
+				start = e.end
+				if e.count > 0 {
 					out.partial = nil // the first bulk row carries the whole summary
 				}
 			}
 			if t.err != nil {
-				return in.explain(t.err)
+				return in.readError(t.err)
 			}
 		}
 		return context.Cause(in.ctx)
@@ -224,15 +225,15 @@ func (t *task) reset(in *input) {
 	t.setOrigin(nil)
 }
 
-func (t *task) setOrigin(marked *jsonl.Origin) {
-	t.marked, t.rec.Origin = marked, originOf(marked, t.in.name)
+func (t *task) setOrigin(lineOrigin *jsonl.Origin) {
+	t.lineOrigin, t.rec.Origin = lineOrigin, originOf(lineOrigin, t.in.name)
 	setOrigin(t.partial, &t.rec)
 }
 
 // seekOrigin sets the origin to that of the line at block[start:].
 func (t *task) seekOrigin(start int) {
-	if len(t.marks) > 0 || t.marked != nil {
-		t.setOrigin(t.marks.at(t.position + int64(start)))
+	if len(t.origins) > 0 || t.lineOrigin != nil {
+		t.setOrigin(t.origins.at(t.position + int64(start)))
 	}
 }
 
@@ -270,7 +271,7 @@ func (t *task) add(lines reader.Lines) {
 	}
 	t.hidden = t.hidden || r.hidesMatch(block, t.in.name)
 	onlyGrep := !r.merged && r.Grep != nil && r.Grep.and == nil && r.Filter == nil && !r.bad.skipsFiller
-	onlyFilter := !r.merged && r.latest == nil && r.Filter != nil && r.Grep == nil && r.Context == nil && (len(t.marks) == 0 || !r.Filter.compiled.UsesSource())
+	onlyFilter := !r.merged && r.latest == nil && r.Filter != nil && r.Grep == nil && r.Context == nil && (len(t.origins) == 0 || !r.Filter.compiled.UsesSource())
 	table, isTable := t.partial.(*tally.Table)
 
 	switch {
@@ -350,7 +351,7 @@ func (t *task) addEachLine(lines reader.Lines) {
 		line := block[start:end:end]
 		t.seekOrigin(start)
 		if r.merged {
-			if at, ok := t.marked.TimeOf(line, r.Times.Field); ok && at.After(t.key) {
+			if at, ok := t.lineOrigin.TimeOf(line, r.Times.Field); ok && at.After(t.key) {
 				t.key = at
 			}
 		}
@@ -494,7 +495,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		return
 	}
 	t.data = append(append(t.data, t.rec.Data...), sortKey...)
-	t.push(entry{kind: kind, valid: valid, first: first, sortKey: uint32(len(sortKey)), offset: t.rec.ID.Offset, err: err, marked: t.marked, jq: outcome})
+	t.push(entry{kind: kind, valid: valid, first: first, sortKey: uint32(len(sortKey)), offset: t.rec.ID.Offset, err: err, lineOrigin: t.lineOrigin, jq: outcome})
 	if kind == match {
 		t.matches++
 	}

@@ -68,9 +68,9 @@ func (w *window) doubt() timesearch.Doubt {
 }
 
 // keeps reports whether the next record is selected. line is empty if it is oversized.
-func (w *window) keeps(offset uint64, line []byte, marked *jsonl.Origin) bool {
+func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) bool {
 	if w.timed {
-		t, ok, rivaled := marked.ReadTime(line, w.times.Field)
+		t, ok, rivaled := lineOrigin.ReadTime(line, w.times.Field)
 		w.count(line, t, ok, rivaled)
 		if ok {
 			w.sawTime, w.inTime = true, w.times.Holds(t)
@@ -105,14 +105,14 @@ func (w *window) done() bool {
 // appendSelected appends the runs of selected lines of c to parts.
 func (w *window) appendSelected(parts []chunk, c chunk) []chunk {
 	all := w.started && w.to.Kind == AtEnd && !w.timed && w.sampled == nil
-	if all || c.Large != nil && w.keeps(c.First, nil, c.marks.at(c.position)) {
+	if all || c.Large != nil && w.keeps(c.First, nil, c.origins.at(c.position)) {
 		return append(parts, c)
 	}
 	offset, start, adjacent := c.First, 0, false
 	for line := range bytes.Lines(c.Data) {
-		keep := w.keeps(offset, bytes.TrimSuffix(line, newline), c.marks.at(c.position+int64(start)))
+		keep := w.keeps(offset, bytes.TrimSuffix(line, newline), c.origins.at(c.position+int64(start)))
 		if keep && !adjacent {
-			parts = append(parts, chunk{Lines: reader.Lines{First: offset, Data: c.Data[start:start], Valid: c.Valid}, position: c.position + int64(start), marks: c.marks})
+			parts = append(parts, chunk{Lines: reader.Lines{First: offset, Data: c.Data[start:start], Valid: c.Valid}, position: c.position + int64(start), origins: c.origins})
 		}
 		if keep {
 			part := &parts[len(parts)-1]
@@ -164,7 +164,7 @@ func (in *input) sequentialTasks(yield func(*task) bool) {
 	for parts, err := range in.selectedParts {
 		t.reset(in)
 		for _, part := range parts {
-			t.marks, t.position = part.marks, part.position
+			t.origins, t.position = part.origins, part.position
 			t.add(part.Lines)
 		}
 		if in.run.merged {
@@ -185,7 +185,7 @@ func (in *input) sequentialRecords(yield func(reader.Record, error) bool) {
 			if part.Large != nil {
 				err = in.skipDamage(*part.Large)
 			}
-			in.marks = part.marks
+			in.origins = part.origins
 			rec := reader.Record{Offset: part.First, Position: part.position}
 			for line := range bytes.Lines(part.Data) {
 				rec.Data = bytes.TrimSuffix(line, newline)

@@ -96,7 +96,8 @@ func (s *sorter) sort(rows stream) stream {
 		candidates := stream(func(emit func(*row) error) error {
 			return rows(func(row *row) (err error) {
 				samples.add(row.Data)
-				if key = row.sortKey; len(key) == 0 { // no worker has scanned the record
+				key = row.sortKey
+				if len(key) == 0 { // no worker has scanned the record
 					if key, err = s.keyOf(&own, &row.Record, true); err != nil {
 						return r.bad.skipInvalid(&row.Record, err)
 					} else if key == nil {

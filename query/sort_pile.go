@@ -19,9 +19,9 @@ type pile struct {
 	blocks [][]byte // each record is a header, its key and its data
 	size   int64    // the estimated memory, in bytes
 
-	places  []place
-	placeOf map[place]uint32 // the index in places
-	latest  uint32           // of the last record
+	labels     []label
+	labelIndex map[label]uint32 // the index in places
+	lastLabel  uint32           // of the last record
 }
 
 // rank has what most comparisons need, so that they touch no other memory.
@@ -33,7 +33,7 @@ type rank struct {
 const headSize = 16
 
 // place is the part of a Record that many records share.
-type place struct {
+type label struct {
 	topic, name       string
 	partition, source int
 }
@@ -41,23 +41,24 @@ type place struct {
 // The positions in a header.
 const (
 	atNumber, atOffset, atPosition, atSeconds       = 0, 8, 16, 24 // of 8 bytes
-	atNanos, atPlace, atKeySize, atSize, headerSize = 32, 36, 40, 44, 48
+	atNanos, atLabel, atKeySize, atSize, headerSize = 32, 36, 40, 44, 48
 )
 
 var le = binary.LittleEndian
 
 // add copies a record. number decides ties.
 func (p *pile) add(rec *Record, key []byte, number uint64) {
-	const rankBytes, placeBytes = 2 * 24, 160
-	if at := (place{rec.ID.Topic, rec.Origin.Name, rec.ID.Partition, rec.Source}); p.places == nil || at != p.places[p.latest] {
+	const rankBytes, labelBytes = 2 * 24, 160
+	if at := (label{rec.ID.Topic, rec.Origin.Name, rec.ID.Partition, rec.Source}); p.labels == nil || at != p.labels[p.lastLabel] {
 		var known bool
-		p.latest, known = p.placeOf[at]
+		p.lastLabel, known = p.labelIndex[at]
 		if !known {
-			if p.placeOf == nil {
-				p.placeOf = map[place]uint32{}
+			if p.labelIndex == nil {
+				p.labelIndex = map[label]uint32{}
 			}
-			p.latest, p.places = uint32(len(p.places)), append(p.places, at)
-			p.placeOf[at], p.size = p.latest, p.size+placeBytes+int64(len(at.name))
+			p.lastLabel, p.labels = uint32(len(p.labels)), append(p.labels, at)
+			p.labelIndex[at] = p.lastLabel
+			p.size += labelBytes + int64(len(at.name))
 		}
 	}
 	n, last := headerSize+len(key)+len(rec.Data), len(p.blocks)-1
@@ -74,7 +75,7 @@ func (p *pile) add(rec *Record, key []byte, number uint64) {
 	for _, n := range [...]uint64{number, rec.ID.Offset, uint64(rec.Position), uint64(rec.Origin.Time.Unix())} {
 		b = le.AppendUint64(b, n)
 	}
-	for _, n := range [...]int{rec.Origin.Time.Nanosecond(), int(p.latest), len(key), len(rec.Data)} {
+	for _, n := range [...]int{rec.Origin.Time.Nanosecond(), int(p.lastLabel), len(key), len(rec.Data)} {
 		b = le.AppendUint32(b, uint32(n))
 	}
 	p.blocks[last] = append(append(b, key...), rec.Data...)
@@ -104,7 +105,7 @@ func (p *pile) key(r rank) ([]byte, uint64) {
 // get sets rec to a record, whose data stays in the pile.
 func (p *pile) get(rec *Record, r rank) {
 	b := p.blocks[r.block][r.at:]
-	at := &p.places[le.Uint32(b[atPlace:])]
+	at := &p.labels[le.Uint32(b[atLabel:])]
 	*rec = Record{
 		Data:     slices.Clip(b[headerSize+le.Uint32(b[atKeySize:]):][:le.Uint32(b[atSize:])]),
 		ID:       topic.ID{Topic: at.topic, Partition: at.partition, Offset: le.Uint64(b[atOffset:])},
@@ -181,7 +182,8 @@ func (p *pile) sort(workers int) {
 				next[to]++
 			}
 			part := ranks[start:end[c]]
-			if start = end[c]; len(part) >= minParallelSort && len(part) <= len(ranks)/2 {
+			start = end[c]
+			if len(part) >= minParallelSort && len(part) <= len(ranks)/2 {
 				select {
 				case slots <- struct{}{}:
 					others.Go(func() { sortFrom(part, depth+1); <-slots })

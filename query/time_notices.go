@@ -60,21 +60,21 @@ func (n *notifier) reportTimes(q *Query, inputs []*input) {
 		if !d.Matters && n.mergeDoubts != nil {
 			d = n.mergeDoubts[i]
 		}
-		if d.Matters && n.firstDoubt(i) {
+		if d.Matters && n.firstTimeWarning(i) {
 			n.warn(notice.TimeUncertain, n.source.sources()[i].path, d.Describe(n.timeField))
 		}
 	}
 }
 
 // firstDoubt reports whether this is the first call for a member of the source.
-func (n *notifier) firstDoubt(member int) bool {
+func (n *notifier) firstTimeWarning(member int) bool {
 	_, repeated := n.timesReported.LoadOrStore(member, true)
 	return !repeated
 }
 
 // warnOfUnusedTime warns at once of a record whose time cannot be used, in a log that may never end.
 func (n *notifier) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
-	if n.firstDoubt(member) {
+	if n.firstTimeWarning(member) {
 		n.warn(notice.TimeUncertain, n.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(n.timeField))
 	}
 }
