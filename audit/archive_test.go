@@ -107,7 +107,7 @@ func TestArchiveEqualsItsSource(t *testing.T) {
 }
 
 func TestArchiveDamageIsAFinding(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	a := newArchived(t, true)
 	for _, key := range a.Keys("") {
 		if strings.Contains(key, "audit.edge-") || strings.HasSuffix(key, filename.Probe) {
@@ -139,7 +139,7 @@ func TestArchiveDamageIsAFinding(t *testing.T) {
 
 // Each request in turn starts an outage, or fails alone.
 func TestArchiveOutageIsNoFinding(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	a := newArchived(t, true)
 	for i, operation := range a.operations() {
 		a.Hook(nil)

@@ -120,7 +120,7 @@ func FuzzCheckConsistency(f *testing.F) {
 	want, err := CheckConsistency(proof, bytes.NewReader(saved), keys...)
 	require.NoError(f, err)
 	r := testplan.Rand(f)
-	for range testplan.Count(100, 1000) {
+	for range testplan.Count(100, 100, 1000) {
 		f.Add(uint16(r.IntN(len(proof))), uint8(r.IntN(3)), []byte{"\n\r 019A=\xff"[r.IntN(9)]})
 	}
 	f.Fuzz(func(t *testing.T, position uint16, remove uint8, insert []byte) {

@@ -133,9 +133,9 @@ func backup(rng *rand.Rand, history []moment, first int, sorted bool, dst files)
 
 // TestRestoreLiveCopy follows the procedure of the manual for copies that mix moments.
 func TestRestoreLiveCopy(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	rng, actions := testplan.Rand(t), map[string]int{}
-	for round := range testplan.Count(4, 40) {
+	for round := range testplan.Count(4, 4, 40) {
 		l := &ledger{T: t, opts: partition.Options{FS: vfstest.NewMem(), SegmentRecords: 300}}
 		if round%2 == 0 {
 			l.opts.SigningKey = memoryKey(t)

@@ -18,7 +18,7 @@ import (
 // TestBackupTools follows the backup procedure of the manual with the real programs, while
 // a writer appends, signs, rolls and compresses.
 func TestBackupTools(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for tool, script := range map[string]string{
 		"rsync":  `rsync -a --bwlimit=500 --exclude='*.tmp' log/ backup/ && mkdir restored && cp -a backup restored/log`,
 		"tar":    `tar -cf backup.tar --exclude='*.tmp' log; [ $? -le 1 ] && mkdir restored && tar -xf backup.tar -C restored`,

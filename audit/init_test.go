@@ -55,7 +55,7 @@ func TestInterruptedTopicChange(t *testing.T) {
 			whole := vfstest.NewFault(fresh(), nil)
 			require.NoError(t, c.do(whole))
 			writes := slices.DeleteFunc(whole.Ops(), func(op vfstest.Op) bool { return !op.Kind.Changes() })
-			for _, op := range testplan.Sample(t, writes, 8) {
+			for _, op := range testplan.Sample(t, writes, 8, 8) {
 				mem := fresh()
 				require.Error(t, c.do(vfstest.NewFault(mem, vfstest.CrashAt(op.N))))
 				mem = mem.Crash(vfstest.CrashConfig{Data: vfstest.DataLost, Names: vfstest.NamesSubset, Seed: testplan.Seed(t) + uint64(op.N)})

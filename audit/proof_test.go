@@ -147,7 +147,7 @@ func FuzzCheck(f *testing.F) {
 	want, err := Check(proof, numberedRecord(2), key.Public())
 	require.NoError(f, err)
 	r := testplan.Rand(f)
-	for range testplan.Count(100, 1000) {
+	for range testplan.Count(100, 100, 1000) {
 		f.Add(uint16(r.IntN(len(proof))), uint8(r.IntN(3)), []byte{"\n\r 019A=\xff"[r.IntN(9)]})
 	}
 	f.Fuzz(func(t *testing.T, position uint16, remove uint8, insert []byte) {
@@ -188,9 +188,9 @@ func TestProveWaitsForTheSignature(t *testing.T) {
 
 // A trim runs before each file operation of Prove in turn.
 func TestProveDuringTrim(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, offset := range []uint64{50, 210} {
-		for n, reached := 1, true; reached; n += testplan.Count(3, 1) {
+		for n, reached := 1, true; reached; n += testplan.Count(3, 3, 1) {
 			mem, p, key := provableLog(t, 260)
 			reached = false
 			fsys := vfstest.NewFault(mem, func(op vfstest.Op) (err error) {

@@ -25,7 +25,7 @@ var execute = partition.RepairOptions{Execute: true}
 
 // Each derived file is damaged in each way. Repair restores full function, or says that it cannot.
 func TestRepairDerivedFiles(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	damages := map[string]func(all files, name string){
 		"removed":   func(all files, name string) { delete(all, name) },
 		"emptied":   func(all files, name string) { all[name] = nil },
@@ -82,7 +82,7 @@ func TestRepairDerivedFiles(t *testing.T) {
 }
 
 func TestRepairLargeTree(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n = 1<<16 + 1000
 	l := newLedger(t, 0)
 	l.opts.SegmentRecords = 0
@@ -110,7 +110,7 @@ func TestRepairAfterInitOfTrimmedLog(t *testing.T) {
 }
 
 func TestRepairConcealsNothing(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	junk, last := []byte("XXXX"), ledgerPair(900)
 	for name, tamper := range map[string]func(*ledger){
 		"edit":              func(l *ledger) { l.edit(300, "400", "4", 0) },
@@ -238,7 +238,7 @@ func TestRewindIsExplicit(t *testing.T) {
 
 // A repair that loses power or fails at any step ends the same way when it runs again.
 func TestRepairCopyCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	l, all := mixedCopy(t)
 	how := partition.RepairOptions{Execute: true, Rewind: true}
 	run := func(hook func(vfstest.Op) error) (*vfstest.Mem, []vfstest.Op, error) {
@@ -278,7 +278,7 @@ func TestRepairCopyCrash(t *testing.T) {
 			requireRestored(c, what)
 		}
 	}
-	for _, op := range testplan.Sample(t, ops, 60) {
+	for _, op := range testplan.Sample(t, ops, 60, 60) {
 		mem, _, err := run(func(now vfstest.Op) error {
 			if now.N == op.N && now.Kind != vfstest.OpClose {
 				return syscall.EIO
@@ -336,12 +336,12 @@ func TestStalePlainFileOutlivesUnsyncedCopy(t *testing.T) {
 // Damage can leave partition.json valid but wrong. Repair must not then report success
 // for a log that still fails.
 func TestRepairFlippedMeta(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	l := newLedger(t, 1000)
 	l.compress()
 	l.trim(300)
 	intact := l.files(l.opts.FS)
-	for _, i := range testplan.Indexes(t, 2*len(intact[filename.Partition]), 80) {
+	for _, i := range testplan.Indexes(t, 2*len(intact[filename.Partition]), 80, 80) {
 		all := maps.Clone(intact)
 		all[filename.Partition] = slices.Clone(intact[filename.Partition])
 		all[filename.Partition][i/2] ^= 1 << (i % 2)

@@ -72,9 +72,9 @@ func TestVerifyNamesEveryChange(t *testing.T) {
 }
 
 func TestVerifyLocatesRandomChanges(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	r := testplan.Rand(t)
-	for range testplan.Count(10, 300) {
+	for range testplan.Count(10, 10, 300) {
 		l := newLedger(t, 1500)
 		l.trim(300)
 		l.swap(301, 302, "0\n", 0)
@@ -108,7 +108,7 @@ func TestVerifyAlignsEqualRecords(t *testing.T) {
 }
 
 func TestVerifyBoundsChanges(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n = alignWindow + 5000
 	l := newLedger(t, 0)
 	l.opts.SegmentRecords = 0

@@ -24,7 +24,7 @@ func (l *ledger) plain() []byte {
 }
 
 func TestManySavedCheckpoints(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	l := newLedger(t, 300)
 	l.save()
 	l.append(300, 1000)

@@ -349,7 +349,7 @@ func TestRunningWriterSeesAnEditedStart(t *testing.T) {
 }
 
 func TestPolicyReleasesNoMissingRecords(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for name, end := range map[string]func(l *ledger, moveBack func()){
 		"moved back": func(l *ledger, moveBack func()) {
 			moveBack()
@@ -416,7 +416,7 @@ func TestPolicyReleasesNoMissingRecords(t *testing.T) {
 }
 
 func TestPartialLineAfterACleanClose(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, tail := range []string{`{"forged":1}`, `{"for`, "\x00\x00", " "} {
 		eachWriter(t, 2, func(l *ledger) {
 			var crash func()

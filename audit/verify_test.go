@@ -166,7 +166,7 @@ func (l *ledger) fails(kind string, affected, verified Range) {
 }
 
 func TestVerifyNamesTheFirstAffectedRecord(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	junk := []byte("12345678")
 	tiles, meta, middle, last := ledgerFile("audit.tiles1"), ledgerFile(filename.Partition), ledgerPair(300), ledgerPair(900)
 	for name, c := range map[string]struct {
@@ -285,7 +285,7 @@ func TestVerifyAtTileBoundaries(t *testing.T) {
 }
 
 func TestVerifyLargeTree(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n = 1<<16 + 1000
 	l := newLedger(t, 0)
 	l.opts.SegmentRecords = 0
@@ -335,7 +335,7 @@ func TestVerifyHashesLinesOverTheLimit(t *testing.T) {
 
 // Each file operation in turn fails, or is preceded by a change to the log.
 func TestVerifyRaisesNoFalseAlarm(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	changes := []func(*ledger){
 		(*ledger).compress,
 		func(l *ledger) { l.append(320, 620) },
@@ -356,7 +356,7 @@ func TestVerifyRaisesNoFalseAlarm(t *testing.T) {
 		}))
 		require.True(t, err == nil || errors.Is(err, syscall.EIO), "%v: %v", counter.Ops()[n], err)
 		for i, change := range changes {
-			if !testplan.Full() && i != n%len(changes) {
+			if !testplan.Runs(testplan.Full) && i != n%len(changes) {
 				continue
 			}
 			undo := l.snapshot()

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"example.com/jlq/cluster"
+	"example.com/jlq/internal/dev/jlqtest"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/mirror"
 	"example.com/jlq/partition"
@@ -123,7 +124,7 @@ func BenchmarkCluster(b *testing.B) {
 	}
 
 	b.Run("memory", func(b *testing.B) {
-		jlq, url := buildJLQ(b), servers.Nodes[0].Address+"/log"
+		jlq, url := jlqtest.Binary(b), servers.Nodes[0].Address+"/log"
 		for _, n := range []int{100_000, 400_000} {
 			b.Run(fmt.Sprintf("n=%d", n), func(b *testing.B) {
 				dir := fixture(b, JSON(n))

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/jlqtest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
@@ -74,7 +75,7 @@ func BenchmarkCommands(b *testing.B) {
 	if *big {
 		sizes = append(sizes, largest)
 	}
-	jlq := buildJLQ(b)
+	jlq := jlqtest.Binary(b)
 	for _, n := range sizes {
 		dir := b.TempDir()
 		require.NoError(b, shortLog(dir, n))
@@ -162,16 +163,6 @@ func childRun(string, int) error {
 	return err
 }
 
-func buildJLQ(tb testing.TB) string {
-	tb.Helper()
-	path := filepath.Join(tb.TempDir(), "jlq.exe")
-	if _, err := exec.LookPath("go"); err != nil {
-		tb.Skip("building jlq needs the go command")
-	}
-	mustRun(tb, "go", "build", "-o", path, "../cmd/jlq")
-	return path
-}
-
 // shortTime is the time of record i of a short log: one each millisecond.
 func shortTime(i int) time.Time {
 	return time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).Add(time.Duration(i) * time.Millisecond)
@@ -204,12 +195,10 @@ func shortLog(dir string, n int) error {
 // TestCommandMemory bounds the memory of the commands on a log of a million
 // records, 35 MB of them and 8 MB of index: reading it into memory would show.
 func TestCommandMemory(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() || raceEnabled {
-		t.Skip("builds jlq and writes 120 MB")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	const n = 1_000_000
-	jlq, dir := buildJLQ(t), t.TempDir()
+	jlq, dir := jlqtest.Binary(t), t.TempDir()
 	require.NoError(t, shortLog(dir, n))
 	// With a collector, the peak would depend on when it gets a processor.
 	t.Setenv("GOGC", "off")

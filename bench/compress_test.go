@@ -10,6 +10,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/jlqtest"
 )
 
 // BenchmarkCompress compresses one sealed segment with jlq and with zstd.
@@ -22,7 +24,7 @@ func BenchmarkCompress(b *testing.B) {
 		end += int64(len(line))
 		ends = append(ends, end)
 	}
-	jlq := buildJLQ(b)
+	jlq := jlqtest.Binary(b)
 	for name, set := range map[string]*Set{"sample": newSet(sample, ends), "json": JSON(ShortAppend)} {
 		run := func(b *testing.B, program string, args func(dir string) []string) {
 			if _, err := exec.LookPath(program); err != nil {
@@ -53,7 +55,7 @@ func BenchmarkCompress(b *testing.B) {
 // BenchmarkCompressed reads a compressed segment of a million records.
 func BenchmarkCompressed(b *testing.B) {
 	const reads = 1000
-	set, jlq := JSON(ManyRecords), buildJLQ(b)
+	set, jlq := JSON(ManyRecords), jlqtest.Binary(b)
 	dir := sealedLog(b, set, nil)
 	require.NoError(b, exec.Command(jlq, "compress", dir).Run())
 	require.NoFileExists(b, RecordsPath(dir))

@@ -42,7 +42,7 @@ func TestDistinctShareAndElementsAgreeWithDuckDB(t *testing.T) {
 		return "[" + strings.Join(elements, ", ") + "]"
 	}
 	var data []byte
-	for i := range testplan.Count(3000, 20_000) {
+	for i := range testplan.Count(3000, 20_000, 20_000) {
 		items := array(func() string {
 			return fmt.Sprintf(`{%s"qty":%d,"tags":%s}`, pick(`"name":"A",`, `"name":"\u0041",`, `"name":"é",`, ""), r.IntN(9),
 				array(func() string { return pick(`"x"`, `"y"`, `"z"`, "null") }))

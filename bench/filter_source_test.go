@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/jlqtest"
 )
 
 // BenchmarkFilterSource filters 256 MB that arrive through a pipe or in a gzip file.
@@ -17,7 +19,7 @@ func BenchmarkFilterSource(b *testing.B) {
 		b.Skip(err)
 	}
 	set, f := JSON(ManyRecords), filters[0]
-	dir, jlq := fixture(b, set), buildJLQ(b)
+	dir, jlq := fixture(b, set), jlqtest.Binary(b)
 	want, err := NaiveFilter(dir, f.keep)
 	require.NoError(b, err)
 	plain, compressed := RecordsPath(dir), filepath.Join(b.TempDir(), "log.jsonl.gz")

@@ -76,7 +76,7 @@ func runFilter(b *testing.B, set *Set, want int, count func() (int, error)) {
 // Who is measured must find the same, and what is not JSON where it is looked
 // for.
 func TestFiltersAgree(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	set := JSON(5000)
 	for _, f := range filters {
 		dir := t.TempDir()

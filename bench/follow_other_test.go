@@ -232,7 +232,7 @@ func childFollowFile(dir string, n int) error {
 
 // What is measured must be all of the records, in order, and by both floors.
 func TestFollowersInOtherProcesses(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for job, open := range map[string]sender{
 		"follow-pipe": sendPipe, "follow-file": sendFile, "follow": sendJLQ(partition.SyncOS),
 	} {

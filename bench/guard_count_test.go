@@ -13,7 +13,7 @@ import (
 
 // A count allocates for batches of groups, from the scan to the output, and not for each group.
 func TestManyGroupsAllocateLittle(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const records = 20_000
 	dir := t.TempDir()
 	guardedLog(t, dir, records)
@@ -26,7 +26,7 @@ func TestManyGroupsAllocateLittle(t *testing.T) {
 		require.Len(t, counts.Groups, records)
 		require.NoError(t, render.CountsTSV(io.Discard, counts))
 	})
-	if !raceEnabled {
+	if !testplan.Race {
 		require.Less(t, allocs, float64(records/10))
 	}
 }

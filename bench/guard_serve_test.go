@@ -68,7 +68,7 @@ var requestLimits = map[string]int{
 
 // The system calls of a request do not depend on the number of segments, groups and dead letters.
 func TestRequestsDoNotGrow(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	strace, dir, trace := findStrace(t), t.TempDir(), filepath.Join(t.TempDir(), "trace")
 	for size, n := range map[string]int{"small": 1, "large": 300} {
 		partitionDir, topicDir := filepath.Join(dir, "partition-"+size), filepath.Join(dir, "topic-"+size)

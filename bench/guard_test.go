@@ -36,11 +36,11 @@ const attempts = 8
 // stands still while the operation computes or waits for the disk. Timers, such as
 // a member's poll, therefore add no work on a slow machine.
 func TestGuard(t *testing.T) {
-	if raceEnabled {
+	if testplan.Race {
 		t.Skip("the race detector allocates, and makes slow what is done by the clock")
 	}
 	for _, guards := range [][]guard{appendGuards(), readGuards(), jqGuards(), openGuards(), groupGuards()} {
-		for _, g := range testplan.Few(t, guards, 1) {
+		for _, g := range testplan.Sample(t, guards, 1, testplan.All) {
 			t.Run(g.name, func(t *testing.T) { synctest.Test(t, g.check) })
 		}
 	}

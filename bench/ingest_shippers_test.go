@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"example.com/jlq/internal/dev/jlqtest"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/otlp"
 )
@@ -45,7 +46,7 @@ func otlpBatch(n int) []byte {
 // turns with each batch, so that they meet the same load.
 func BenchmarkIngest(b *testing.B) {
 	const batchSize = 1000
-	jlq, set := buildJLQ(b), JSON(50*batchSize)
+	jlq, set := jlqtest.Binary(b), JSON(50*batchSize)
 	nested := func(dst []byte, number protowire.Number, content []byte) []byte {
 		return protowire.AppendBytes(protowire.AppendTag(dst, number, protowire.BytesType), content)
 	}

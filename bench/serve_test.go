@@ -17,6 +17,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/jlqtest"
 )
 
 // webServer is a server in another process.
@@ -139,7 +141,7 @@ func (s webServer) startTails(log string, tails, n int) (wait func()) {
 
 // BenchmarkServe measures jlq serve on loopback, from a client in another process.
 func BenchmarkServe(b *testing.B) {
-	jlq, buf := buildJLQ(b), make([]byte, 256<<10)
+	jlq, buf := jlqtest.Binary(b), make([]byte, 256<<10)
 
 	b.Run("stream", func(b *testing.B) {
 		set, dir := JSON(ManyRecords), b.TempDir()

@@ -37,7 +37,7 @@ func TestSortRelatedAndLatestAgreeWithDuckDB(t *testing.T) {
 	d, r := startDuckDB(t), testplan.Rand(t)
 	one := func(from ...string) string { return from[r.IntN(len(from))] }
 	var data []byte
-	for i := range testplan.Count(6000, 20_000) {
+	for i := range testplan.Count(6000, 20_000, 20_000) {
 		at := time.Unix(1774746000, r.Int64N(1e5)*1e8).In(time.FixedZone("", 3600*(r.IntN(5)-2)))
 		data = fmt.Appendf(data, `{"i":%d,"ts":%q,"k":%s,"big":%d,"text":"%d"%s}`+"\n", i, at.Format(time.RFC3339Nano),
 			one(`"A"`, `"\u0041"`, `"é"`, `"a b"`, `"a"`, "null"), 1<<53+r.Int64N(2000), r.IntN(2000), one("", `,"v":null`, `,"v":1e3`, `,"v":1000`, fmt.Sprintf(`,"v":%.2f`, r.NormFloat64()*900)))

@@ -26,10 +26,8 @@ const traced = "read,pread64,readv,preadv,write,pwrite64,writev,pwritev,fsync,fd
 // appends also grow with the time: Go's runtime writes to wake its poller, and saving
 // checksums takes up to 20 calls every 100 ms.
 func TestSystemCalls(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of another process")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	strace := findStrace(t)
 	for _, c := range []struct {
 		job       string

@@ -28,12 +28,7 @@ func TestMain(m *testing.M) {
 	must(os.Setenv("AWS_SHARED_CREDENTIALS_FILE", os.DevNull))
 	must(os.Setenv("AWS_EC2_METADATA_DISABLED", "true"))
 	must(flag.Set("test.parallel", "8")) // the tests mostly wait; the command line overrides this value
-	var err error
-	binDir, err = os.MkdirTemp("", "bucket")
-	must(err)
-	code := s3test.Main(m)
-	must(os.RemoveAll(binDir))
-	os.Exit(code)
+	os.Exit(s3test.Main(m))
 }
 
 func must(err error) {

@@ -8,25 +8,18 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/jlqtest"
 	"example.com/jlq/internal/dev/natstest"
 	"example.com/jlq/internal/dev/s3test"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/mirror"
 )
-
-// binDir receives the command. TestMain removes it.
-var binDir string
-
-var build = sync.OnceValues(func() ([]byte, error) {
-	return exec.Command("go", "build", "-o", binDir, "example.com/jlq/cmd/jlq").CombinedOutput()
-})
 
 // host runs the command in a directory that has the log orders.
 type host struct {
@@ -40,8 +33,6 @@ type host struct {
 }
 
 func newHost(t *testing.T, b *s3test.Bucket, audit bool) *host {
-	out, err := build()
-	require.NoError(t, err, "%s", out)
 	h := &host{t: t, bucket: b, dir: t.TempDir(), url: b.Address + "/shop/orders", audit: audit}
 	if audit {
 		h.run("audit", "keygen", "example.com/shop", "shop.key")
@@ -51,7 +42,7 @@ func newHost(t *testing.T, b *s3test.Bucket, audit bool) *host {
 }
 
 func (h *host) command(args ...string) *exec.Cmd {
-	cmd := exec.Command(filepath.Join(binDir, "jlq"), args...)
+	cmd := exec.Command(jlqtest.Binary(h.t), args...)
 	cmd.Dir, cmd.Env = h.dir, append(h.bucket.Environ(), "JLQ_S3_TIMEOUT=2m")
 	return cmd
 }
@@ -118,7 +109,7 @@ func (h *host) check() {
 	require.Equal(h.t, h.records, h.run("cat", h.url))
 	h.run("verify", h.url)
 	h.restore()
-	if installed(h.t, "zstdcat") {
+	if _, err := exec.LookPath("zstdcat"); err == nil {
 		require.Equal(h.t, h.records, output(h.t, exec.Command("zstdcat", h.download()...)))
 	}
 }
@@ -131,18 +122,9 @@ func (h *host) restore() {
 	h.run("verify", restored)
 }
 
-// installed reports whether a program is in PATH. With CI=true, it must be.
-func installed(t *testing.T, program string) bool {
-	_, err := exec.LookPath(program)
-	if os.Getenv("CI") == "true" {
-		require.NoError(t, err)
-	}
-	return err == nil
-}
-
 // eachLog runs test with a plain log and an audit log on each server.
 func eachLog(t *testing.T, test func(*testing.T, *host)) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	for name, audit := range map[string]bool{"plain": false, "audit": true} {
 		t.Run(name, func(t *testing.T) {
@@ -293,7 +275,7 @@ func TestFollower(t *testing.T) {
 }
 
 func TestCostOfGet(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	h := newHost(t, s3test.NewBucket(t, s3test.MinIO), false)
 	for range 3 {
@@ -308,7 +290,7 @@ func TestCostOfGet(t *testing.T) {
 }
 
 func TestOutageAndDenial(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	h := newHost(t, s3test.NewBucket(t, s3test.MinIO), false)
 	for range 2 {
@@ -339,11 +321,9 @@ func TestOutageAndDenial(t *testing.T) {
 }
 
 func TestDuckDBReadsObjects(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
-	if !installed(t, "duckdb") {
-		t.Skip("needs duckdb")
-	}
+	testplan.Program(t, "duckdb")
 	h := newHost(t, s3test.NewBucket(t, s3test.MinIO), true)
 	for range 2 {
 		h.add(50_000)
@@ -355,7 +335,7 @@ func TestDuckDBReadsObjects(t *testing.T) {
 
 // TestRestoreOfLockedObjects does to every object what Object Lock still permits.
 func TestRestoreOfLockedObjects(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	for name, harm := range map[string]func(b *s3test.Bucket, key string){
 		"deleted":     (*s3test.Bucket).Delete,

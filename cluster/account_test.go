@@ -69,7 +69,7 @@ func TestManagedAccount(t *testing.T) {
 }
 
 func TestLostReplyToPartOfBatch(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	network := startProxy(t, natstest.Start(t, 1, `jetstream {limits {batch {max_msgs: 10}}}`).Nodes[0])
 	p := open(t, connect(t, network.address, cluster.Options{}).Path("orders"), nil)
@@ -83,7 +83,7 @@ func TestLostReplyToPartOfBatch(t *testing.T) {
 
 // Both domains have a log of the same name.
 func TestDomains(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	port := natstest.Ports(t, 1)
 	remote := fmt.Sprintf(`leafnodes {remotes: [{url: "nats://127.0.0.1:%d"}]}`, port)
@@ -103,7 +103,7 @@ func TestDomains(t *testing.T) {
 }
 
 func TestLimitsAreNamed(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	servers := natstest.Start(t, 3, "jetstream {max_file_store: 2MB}")
 	c, js := connect(t, servers.Address(), cluster.Options{}), plainClient(t, servers)
@@ -129,7 +129,7 @@ func TestLimitsAreNamed(t *testing.T) {
 }
 
 func TestBucketGetsReplicasOfItsLogs(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	servers := natstest.Start(t, 3)
 	js := plainClient(t, servers)

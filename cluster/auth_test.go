@@ -77,7 +77,7 @@ func TestToken(t *testing.T) {
 }
 
 func TestPassword(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	const password = secret + "@/:" + secret
 	address := natstest.Start(t, 1, fmt.Sprintf(`authorization {timeout: 120, users: [

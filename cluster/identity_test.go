@@ -112,7 +112,7 @@ func TestBackupOutlivesBucket(t *testing.T) {
 }
 
 func TestOutageDoesNotHideTopic(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	require.NoError(t, topic.Create(connect(t, node.Address, cluster.Options{}).Path("orders"), 2, nil))
@@ -129,7 +129,7 @@ func TestOutageDoesNotHideTopic(t *testing.T) {
 
 // With a subscriber, the server no longer reports that a request has nobody to answer it.
 func TestSubscriberToEverything(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	servers := natstest.Start(t, 1)
 	js := plainClient(t, servers)
@@ -147,7 +147,7 @@ func TestSubscriberToEverything(t *testing.T) {
 }
 
 func TestProducerUnderRetention(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	start := func(t *testing.T) (*proxy, *partition.Partition, jetstream.Stream) {
 		t.Parallel()

@@ -26,10 +26,8 @@ import (
 // proxiedCluster is like faultCluster, but the test can disturb the routes between the servers.
 func proxiedCluster(t *testing.T) *natstest.Cluster {
 	t.Helper()
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("waits for elections")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	t.Parallel()
 	return natstest.StartProxied(t, 3)
 }
@@ -250,10 +248,8 @@ func TestIsolatedLeader(t *testing.T) {
 // Each transfer takes 7 seconds. That outlasts the first attempts of a request, and the pings
 // that wait behind the data.
 func TestSlowLink(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("waits for a slow link")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	t.Parallel()
 	const rate, size = 64_000, 450_000
 	node := natstest.Start(t, 1).Nodes[0]

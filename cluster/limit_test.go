@@ -95,7 +95,7 @@ func (s *fullServer) requireRecords(want [][]byte) {
 }
 
 func TestPartialBatchIsCompleted(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	for name, store := range map[string]func(t *testing.T, path string){
 		"AppendBatch": func(t *testing.T, path string) {
@@ -123,7 +123,7 @@ func TestPartialBatchIsCompleted(t *testing.T) {
 }
 
 func TestRivalAfterPartialBatch(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	t.Run("AppendBatch stops", func(t *testing.T) {
 		s := startFullServer(t)
@@ -144,7 +144,7 @@ func TestRivalAfterPartialBatch(t *testing.T) {
 }
 
 func TestPartialBatchIsCounted(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	s := startFullServer(t)
 	_, err := open(t, s.path, nil).AppendBatch(large(0, 100))
 	failed := as[*partition.BatchError](t, err)
@@ -169,7 +169,7 @@ func TestPartialBatchIsCounted(t *testing.T) {
 // A server that restarts stores the rest of a partial batch by itself. The client must
 // recognize those records, although it has begun to send them again.
 func TestServerCompletesPartialBatch(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	s := startFullServer(t)
 	p := open(t, s.path, nil)
 	s.beforeRetry(func(int) error {

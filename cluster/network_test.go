@@ -30,12 +30,12 @@ import (
 func TestNetworkHistory(t *testing.T) {
 	servers := proxiedCluster(t)
 	random := testplan.Rand(t)
-	for round := range testplan.Count(1, 3) {
+	for round := range testplan.Count(1, 1, 3) {
 		w := startWorkload(t, servers, fmt.Sprint("round", round), random)
 		others := slices.Sorted(maps.Keys(networkFaults))
 		random.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 		others = slices.DeleteFunc(others, func(name string) bool { return name == isolation })
-		others = others[:testplan.Count(4, len(others))]
+		others = others[:testplan.Count(4, 4, len(others))]
 		for _, name := range slices.Insert(others, random.IntN(len(others)+1), isolation) {
 			leader := servers.Nodes[random.IntN(len(servers.Nodes))]
 			moveLeaders(t, leader, "jlq~"+w.name+"~0", "KV_jlq")
@@ -283,7 +283,7 @@ func readWords(file store.Location) ([]string, error) {
 }
 
 // length returns the number of calls that a hold lasts. In a full run, some outlast an election.
-func (w *workload) length() int64 { return 1 + w.random.Int64N(testplan.Count[int64](1, 8)) }
+func (w *workload) length() int64 { return 1 + w.random.Int64N(testplan.Count[int64](1, 1, 8)) }
 
 // awaitCalls waits until every pinned client has begun and ended n more calls, with any outcome.
 // The others have a longer timeout, so some of their calls outlast a fault.

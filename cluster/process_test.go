@@ -133,10 +133,8 @@ func (c *child) killAfter(n int) (lines [][2]int) {
 // faultCluster starts three nodes for a slow test that runs in parallel with the others.
 func faultCluster(t *testing.T) *natstest.Cluster {
 	t.Helper()
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("waits for elections or leases")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	t.Parallel()
 	return natstest.Start(t, 3, natstest.SyncAlways)
 }

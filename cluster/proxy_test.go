@@ -48,7 +48,7 @@ var listen = natstest.Listen
 const recordAck = `{"stream":"jlq~orders~0",`
 
 func TestLostMessages(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		batch   int // selects the size: 1 record for batch 0, and 20 for batch 1
@@ -90,7 +90,7 @@ func TestLostMessages(t *testing.T) {
 
 // AppendAt must not mistake an equal batch of a rival for its own.
 func TestLostAppendAtLosesToRival(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	network := startProxy(t, node)
@@ -131,7 +131,7 @@ func TestRivalBetweenPartsOfABatch(t *testing.T) {
 }
 
 func TestLostReplyToReader(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	network := startProxy(t, node)
@@ -144,10 +144,8 @@ func TestLostReplyToReader(t *testing.T) {
 }
 
 func TestLostRepliesToGroup(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("waits for many retries")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	t.Parallel()
 	network := startProxy(t, natstest.Start(t, 1).Nodes[0])
 	path := connect(t, network.address, cluster.Options{Lease: time.Hour}).Path("orders")
@@ -193,10 +191,8 @@ func TestLostRepliesToGroup(t *testing.T) {
 
 // A member must not deliver the records of a read that outlasted its lease.
 func TestLeaseEndsDuringRead(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("waits for leases")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	t.Parallel()
 	t.Run("idle", func(t *testing.T) { testLeaseEndsDuringRead(t, false) })
 	t.Run("busy", func(t *testing.T) { testLeaseEndsDuringRead(t, true) })
@@ -260,7 +256,7 @@ func testLeaseEndsDuringRead(t *testing.T, busy bool) {
 }
 
 func TestUnknownOutcome(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	network := startProxy(t, node)

@@ -42,7 +42,7 @@ var deletions = map[string]func(t *testing.T, path string){
 }
 
 func TestDelete(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	server := natstest.Start(t, 1)
 	c := connect(t, server.Address(), cluster.Options{})
@@ -73,7 +73,7 @@ func TestDelete(t *testing.T) {
 
 // Deleting a log is how an operator frees space, so it must not need any.
 func TestDeleteFromFullServer(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	path := connect(t, natstest.Start(t, 1, "accounts { a { jetstream { max_file: 64K }, users: [{user: a}] } }", "no_auth_user: a").Address(), cluster.Options{}).Path("orders")
 	makeLog(t, path, 1)

@@ -39,7 +39,7 @@ func staleRead(n int64, reads *atomic.Int64) func(frame []byte) verdict {
 // A caller keeps what the last call of its function computed, such as the number of a new
 // partition. That call must be the one whose result is stored.
 func TestUpdateIgnoresOlderVersion(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	servers := natstest.Start(t, 1)
 	storeVersions(t, servers)

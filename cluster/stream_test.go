@@ -313,7 +313,7 @@ func TestUnreachable(t *testing.T) {
 }
 
 func TestOnlyClusterLinksNATS(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	deps := func(packages ...string) string {
 		out, err := exec.Command("go", append([]string{"list", "-deps"}, packages...)...).CombinedOutput()

@@ -34,7 +34,7 @@ import (
 // TestRetention runs what local logs and clusters share. The cases use multiples of ten records,
 // which is the size of a local segment.
 func TestRetention(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	for _, place := range []string{"local", "server"} {
 		t.Run(place, func(t *testing.T) {
@@ -206,7 +206,7 @@ func (r *trimRig) expire(before uint64) error {
 func (r *trimRig) swapOffsets() string { return "HPUB $KV.jlq." + r.name + ".offsets=json" }
 
 func TestClusterRetention(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	servers := natstest.Start(t, 1)
 	for name, test := range map[string]func(*trimRig){
@@ -482,7 +482,7 @@ func testBusyRetention(r *trimRig) {
 }
 
 func TestTrimFreesFullStorage(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	servers := natstest.Start(t, 1, "jetstream {max_file_store: 1MB}")
 	p := open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)

@@ -52,7 +52,7 @@ func TestConcurrentCommitsShareOneSync(t *testing.T) {
 
 // A fetch and its ack cost the same file operations however many segments, groups and dead letters the log has.
 func TestCommitCostIsConstant(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	cost := func(n int) (ops []string) {
 		synctest.Test(t, func(t *testing.T) {
 			mem := vfstest.NewMem()

@@ -59,10 +59,10 @@ func work(t *testing.T, fsys vfs.FS) (r reached, err error) {
 // Whenever the power fails, the file is one that can be read, what a member was
 // told is in it, and the group goes on from there.
 func TestCrashMatrix(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	rng := testplan.Rand(t)
-	for n := 1; ; n += testplan.Count(1+rng.IntN(8), 1) {
+	for n := 1; ; n += testplan.Count(1+rng.IntN(8), 1, 1) {
 		var r reached
 		crash := func(choose func(*vfstest.Mem) *vfstest.Mem) *vfstest.Mem {
 			mem := vfstest.NewMem()
@@ -121,7 +121,7 @@ func checkAfterCrash(t *testing.T, name string, after *vfstest.Mem, r reached) {
 // Each operation of a member's life fails once. It is an error, nothing is lost
 // by it, and the next member goes on.
 func TestFaultMatrix(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	broken := errors.New("broken")
 	for n := 1; ; n++ {

@@ -59,11 +59,11 @@ func answerAll(t *testing.T, fsys vfs.FS, keep bool, acked map[uint64]bool) erro
 // record is dealt with or a dead letter in the end, and the commit is never
 // beyond one that is neither.
 func TestNoCrashOfAConsumerLosesARecord(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, kind := range []string{"killed", "power"} {
 		t.Run(kind, func(t *testing.T) {
 			rng := testplan.Rand(t)
-			for n := 1; ; n += testplan.Count(1+rng.IntN(8), 1) {
+			for n := 1; ; n += testplan.Count(1+rng.IntN(8), 1, 1) {
 				done := false
 				synctest.Test(t, func(t *testing.T) { done = crashAt(t, n, kind) })
 				if done {

@@ -147,7 +147,7 @@ func counts(children []*child, word string) map[string]int {
 // Members that are killed at any moment lose no record: what they had acked and
 // not committed comes again, and nothing else does.
 func TestKillMembers(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	path := t.TempDir() + "/orders"
 	const records = 4 * 60
@@ -191,7 +191,7 @@ func TestPoisonIsCounted(t *testing.T) {
 // A stopped process keeps its claim. Its successor, which gets it only when the
 // locks are removed, is not undone by what the old one commits when it goes on.
 func TestStoppedProcessIsFenced(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	path := t.TempDir() + "/log"
 	fill(t, vfs.OS, path, 5)
@@ -251,11 +251,11 @@ func TestTwoProcessesOnePartition(t *testing.T) {
 
 // 2, 4 and then 1 member over 8 partitions that are appended to all the time.
 func TestRebalanceWhileAppending(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	path := t.TempDir() + "/orders"
 	newTopicAt(t, vfs.OS, path, 8, 0)
-	records := testplan.Count(160, 400)
+	records := testplan.Count(160, 400, 400)
 	appended := make(chan error, 1)
 	go func() { appended <- appendSlowly(path, 8, records) }()
 	var all []*child

@@ -102,7 +102,7 @@ func consumeOnce(t *testing.T, g *Group) (got []string, err error) {
 }
 
 func TestRotation(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, how := range []string{"create", "copytruncate", "create compress", "copytruncate compress"} {
 		for _, mode := range []string{"following", "to the end", "stopped", "older release", "no commit"} {
 			for _, c := range []struct{ before, consumed, rotations int }{{5, 2, 1}, {5, 2, 3}, {5, 0, 2}, {0, 0, 2}} {
@@ -293,7 +293,7 @@ func TestResetLeavesTheRotatedFile(t *testing.T) {
 
 // Every write fails from some point on, as if the consumer had been killed there.
 func TestCrashDuringRotation(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	finished := false
 	for limit := 0; !finished; limit++ {
 		synctest.Test(t, func(t *testing.T) {

@@ -345,10 +345,8 @@ func TestBuildFileProgress(t *testing.T) {
 
 // A hole is read like any line, in the memory that any other file costs.
 func TestBuildFileHole(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("reads 1 GiB of zeros, twice")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	l := newLog(t, "")
 	f, err := os.OpenFile(l.records, os.O_WRONLY, 0)
 	require.NoError(t, err)
@@ -378,7 +376,7 @@ func allocated(f func()) uint64 {
 
 // Readers may use an index while it is extended: what they see of it is true.
 func TestBuildFileIsReadableWhileGrowing(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	records := strings.Repeat("{\"n\":1}\n{\"n\":22}\n", 300_000)
 	l := newLog(t, records)
 	l.write(l.idx, entries(0))
@@ -410,7 +408,7 @@ func TestBuildFileIsReadableWhileGrowing(t *testing.T) {
 // Every JSON-lines file that the project tries things on gives the index that
 // the plainest program gives.
 func TestBuildFileSamples(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	root := testplan.DataPath("")
 	if _, err := os.Stat(root); err != nil {
 		t.Skip("the sample data is not here")

@@ -67,10 +67,8 @@ func crashes(seed int) func(yield func(vfstest.CrashConfig) bool) {
 // Power fails before each operation. A new index is there whole or not at all;
 // what is left of an extension is found out and completed by the next run.
 func TestCrash(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	records := strings.Repeat("\n{}\n", 20_000)
 	want := reference(records)
 	for name, before := range map[string][]byte{
@@ -108,7 +106,7 @@ func TestCrash(t *testing.T) {
 
 // The process is killed before each operation; what it wrote stays.
 func TestKill(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	records := strings.Repeat("\n{}\n", 20_000)
 	want := reference(records)
 	for _, before := range [][]byte{nil, entries(0, 2), want[:5000*EntrySize+3]} {

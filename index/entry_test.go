@@ -11,6 +11,8 @@ import (
 	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // entries returns an index of exactly these entries.
@@ -242,7 +244,7 @@ func TestSearch(t *testing.T) {
 
 // A reader looks entries up on its hot path.
 func TestLookupsDoNotAllocate(t *testing.T) {
-	if raceEnabled {
+	if testplan.Race {
 		t.Skip("the race detector makes sync.Pool drop what it holds")
 	}
 	r := reader(entries(0, 8, 16, 24))

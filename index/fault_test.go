@@ -250,7 +250,7 @@ func TestReadErrors(t *testing.T) {
 
 // Whatever fails, the error comes back, and the index fits or is what it was.
 func TestAnyOperationFails(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	eachWay(t, func(t *testing.T, l logFile, before []byte) {
 		after := reference(manyBlocks)
 		for n := 1; ; n++ {

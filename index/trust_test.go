@@ -94,7 +94,7 @@ func TestTrustedSeesTheEndOfALargeIndex(t *testing.T) {
 // TestUnproven: where a writer left more entries unsynced than Trusted compares,
 // a hole that a power loss made in them is found.
 func TestUnproven(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	n := trustOrdered + 200_000
 	records := strings.Repeat("1\n", n)
 	good := reference(records)

@@ -33,7 +33,7 @@ func (s *sink) requireAccounted(records []string, lines string) {
 }
 
 func TestEveryOperationFails(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, mode := range []partition.SyncMode{partition.SyncAlways, partition.SyncOS} {
 		for _, fault := range []error{syscall.EIO, vfstest.ShortWrite{N: 3, Err: syscall.ENOSPC}} {
 			for _, length := range []int64{1, 2, 1000} {
@@ -75,7 +75,7 @@ func save(t *testing.T, name, content string, inPlace bool) {
 }
 
 func TestEditorSave(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	edits := map[string]string{
 		"unchanged": "1\n2\n3\n", "stale": "1\n", "longer": "1\n222\n3\n",
 		"deleted": "1\n3\n", "added": "1\n2\n3\n0\n", "broken": "1\n{{\n3\n",

@@ -21,7 +21,7 @@ import (
 )
 
 func TestAllCluster(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	c, err := cluster.Connect(natstest.Start(t, 1).Address(), nil)
 	require.NoError(t, err)
 	defer c.Close()
@@ -55,7 +55,7 @@ func TestAllCluster(t *testing.T) {
 
 // Three logs share one turn. One is created late, and one has diverged.
 func TestAllFollow(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	from, to := paths(t)
 	require.NoError(t, os.Mkdir(from, 0o700))
 	require.NoError(t, os.Mkdir(to, 0o700))

@@ -67,7 +67,7 @@ func requireArchived(t *testing.T, from string, b *archivetest.Bucket, key *audi
 }
 
 func TestArchiveResume(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	from, _ := paths(t)
 	b, url := archivetest.New(t)
 	opts := &partition.Options{SegmentRecords: 100}
@@ -105,7 +105,7 @@ func TestArchiveIdleRunStoresNothing(t *testing.T) {
 }
 
 func TestArchiveOfAuditTopic(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	from, restored := paths(t)
 	b, url := archivetest.New(t)
 	to := url + "/years/2026.orders"
@@ -150,7 +150,7 @@ var errKilled = errors.New("killed")
 
 // The mirror is killed before and after each write, also twice in a row, and the source grows in between.
 func TestArchiveCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	key := newKey(t)
 	for name, key := range map[string]*audit.SigningKey{"plain": nil, "audit": key} {
 		t.Run(name, func(t *testing.T) {
@@ -229,7 +229,7 @@ func TestArchiveLostReplies(t *testing.T) {
 }
 
 func TestArchiveRacingMirrors(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, key := range []*audit.SigningKey{nil, newKey(t)} {
 		from, _ := paths(t)
 		add(t, from, &partition.Options{SigningKey: key}, 600, 0)
@@ -391,7 +391,7 @@ func TestArchiveKeepsDeletedPartition(t *testing.T) {
 }
 
 func TestArchiveOfRacingTopics(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	var topics [2]string
 	for n := range topics {
 		topics[n], _ = paths(t)

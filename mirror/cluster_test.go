@@ -24,7 +24,7 @@ import (
 )
 
 func TestCluster(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	c, err := cluster.Connect(natstest.Start(t, 1).Address(), nil)
 	require.NoError(t, err)
 	defer c.Close()

@@ -19,10 +19,8 @@ import (
 
 // TestCrash stops a first copy and an update before each change to the files.
 func TestCrash(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("repeats the copy for every file operation")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	oldKey, key := newKey(t), newKey(t)
 	crashes := []*vfstest.CrashConfig{
 		nil, // a kill
@@ -34,7 +32,7 @@ func TestCrash(t *testing.T) {
 	var at string
 	defer func() { t.Log("last case:", at) }()
 	// A run tries some kinds of crash at each step, and the seed rotates them.
-	stride, turn := testplan.Count(len(crashes), 2), int(testplan.Seed(t)%10)
+	stride, turn := testplan.Count(len(crashes), len(crashes), 2), int(testplan.Seed(t)%10)
 	for _, update := range []bool{false, true} {
 		base := vfstest.NewMem()
 		opts := partition.Options{FS: base, SigningKey: oldKey}

@@ -253,7 +253,7 @@ func TestGroups(t *testing.T) {
 			require.Len(t, readOffsets(t, nil, to).Groups, 1)
 		},
 	}
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Run("local", func(t *testing.T) {
 		for name, run := range cases {
 			t.Run(name, func(t *testing.T) {
@@ -373,7 +373,7 @@ func TestUnpublishedDeadLetter(t *testing.T) {
 
 // TestGroupsCrash stops a first copy and an update before each change to the files.
 func TestGroupsCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, update := range []bool{false, true} {
 		base := vfstest.NewMem()
 		opts := &partition.Options{FS: base}
@@ -391,7 +391,7 @@ func TestGroupsCrash(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, partition.WriteConfig("/from", opts, partition.Config{MaxAge: 2 * time.Hour}))
 
-		stride := int64(testplan.Count(3, 1))
+		stride := int64(testplan.Count(3, 3, 1))
 		for step, done := 1+int64(testplan.Seed(t)%10)%stride, false; !done; step += stride {
 			mem := base.Crash(vfstest.CrashConfig{Data: vfstest.DataKept, Names: vfstest.NamesKept})
 			var changes atomic.Int64

@@ -82,7 +82,7 @@ func TestOtherID(t *testing.T) {
 			return url
 		},
 		"cluster": func(t *testing.T) string {
-			testplan.Slow(t)
+			testplan.From(t, testplan.CI)
 			c, err := cluster.Connect(natstest.Start(t, 1).Address(), nil)
 			require.NoError(t, err)
 			t.Cleanup(func() { require.NoError(t, c.Close()) })

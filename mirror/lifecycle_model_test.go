@@ -124,7 +124,7 @@ func archiveFaults(t *testing.T, url string) (found []*store.Damage) {
 }
 
 func TestLifecycleModel(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, name := range []string{"plain", "audit", "plain-versioned", "audit-versioned"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -146,7 +146,7 @@ func TestLifecycleBesideFollower(t *testing.T) {
 
 // Before each write of a trim, it is killed or a mirror runs. Before each write of a mirror, a trim runs.
 func TestLifecycleTrimIsInterrupted(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	from, _ := paths(t)
 	opts := &partition.Options{SigningKey: newKey(t)}
 	add(t, from, opts, 330, 0)
@@ -205,7 +205,7 @@ func TestLifecycleStillComparesLastRecord(t *testing.T) {
 }
 
 func TestArchiveRequestsDoNotGrow(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, key := range []*audit.SigningKey{nil, newKey(t)} {
 		synctest.Test(t, func(t *testing.T) { // heads stay cached, however slow the machine is
 			from, restored := paths(t)

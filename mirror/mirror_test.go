@@ -199,7 +199,7 @@ func TestWhollyTrimmed(t *testing.T) {
 const oddLines = "\xef\xbb\xbf{}\r\n\n   \n\xff\xfe not JSON\n\n"
 
 func TestAnyBytes(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	from, to := paths(t)
 	from += ".jsonl"
 	text := oddLines + strings.Repeat("x", jsonl.DefaultMaxBytes+5) + "\n{}"

@@ -122,7 +122,7 @@ func warnings(t *testing.T, from, to string) string {
 }
 
 func TestRetention(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	address := natstest.Start(t, 1).Address()
 	c, err := cluster.Connect(address, nil)
 	require.NoError(t, err)
@@ -340,7 +340,7 @@ func TestRetention(t *testing.T) {
 
 // TestCrashWhileSkipping stops the move of an empty destination before each change to the files.
 func TestCrashWhileSkipping(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	base := vfstest.NewMem()
 	opts := &partition.Options{FS: base}
 	add(t, "/from", opts, 5, 5)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/jlqtest"
 	"example.com/jlq/internal/dev/testplan"
 )
 
@@ -64,10 +65,8 @@ func TestEveryArtifactShipsLicenses(t *testing.T) {
 
 // TestExtras checks that every generated file of the release is written.
 func TestExtras(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("builds the program")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	dir := t.TempDir()
 	run(t, "go", "run", "./packaging/extras", dir)
 	text := read(t, ".goreleaser.yaml")
@@ -146,18 +145,18 @@ func TestFormula(t *testing.T) {
 
 // TestFormulaCommands runs the formula's test block without Homebrew.
 func TestFormulaCommands(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() || runtime.GOOS == "windows" {
-		t.Skip("builds the program and needs sh")
+	testplan.From(t, testplan.CI)
+	if runtime.GOOS == "windows" {
+		t.Skip("needs sh")
 	}
-	dir := t.TempDir()
-	run(t, "go", "build", "-ldflags=-s -w", "-o", dir, "./cmd/jlq")
+	dir, bin := t.TempDir(), filepath.Dir(jlqtest.Binary(t))
 	_, block, found := strings.Cut(read(t, "packaging/homebrew/jlq.rb"), "  test do\n")
 	require.True(t, found)
 	block, _, _ = strings.Cut(block, "  end\n")
 	shell := func(command, stdin string) string {
-		cmd := exec.Command("sh", "-c", strings.ReplaceAll(command, "#{bin}", "."))
+		cmd := exec.Command("sh", "-c", strings.ReplaceAll(command, "#{bin}", `"$BIN"`))
 		cmd.Dir, cmd.Stdin = dir, strings.NewReader(stdin)
+		cmd.Env = append(cmd.Environ(), "BIN="+bin)
 		out, err := cmd.Output()
 		require.NoError(t, err, command)
 		return string(out)

@@ -53,7 +53,7 @@ func startTrial(t *testing.T, dir string, port int, path string) (url string, st
 }
 
 func TestTrialCluster(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	natstest.Need(t)
 	t.Parallel()
 	dir, port := filepath.Join(t.TempDir(), "trial data"), natstest.Ports(t, 6)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -110,7 +109,7 @@ func newAtomicCase(t *testing.T, scenario atomicScenario, opts Options) atomicCa
 
 // eachAtomicCase calls test for each scenario and mode, on a fake clock.
 func eachAtomicCase(t *testing.T, test func(*testing.T, atomicCase)) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	modes := []struct {
 		name string
 		opts Options
@@ -124,13 +123,10 @@ func eachAtomicCase(t *testing.T, test func(*testing.T, atomicCase)) {
 		{"audit", Options{SigningKey: newSignedLog(t).key}},
 		{"shared-audit", Options{Shared: true, SigningKey: newSignedLog(t).key}},
 	}
-	if testplan.Full() && os.Getenv("JLQ_FAULTS") != "all" {
-		modes = modes[:3] // the others take several minutes
-	}
-	for _, scenario := range testplan.Sample(t, atomicScenarios, 3) {
+	for _, scenario := range testplan.Sample(t, atomicScenarios, 3, 3) {
 		t.Run(scenario.name, func(t *testing.T) {
 			t.Parallel()
-			for _, mode := range testplan.Sample(t, modes, 1) {
+			for _, mode := range testplan.Sample(t, modes, 1, 1) {
 				t.Run(mode.name, func(t *testing.T) {
 					synctest.Test(t, func(t *testing.T) { test(t, newAtomicCase(t, scenario, mode.opts)) })
 				})
@@ -244,7 +240,7 @@ func atomicCuts(seed uint64) []cut {
 // TestCrashAtomic kills the writer or cuts the power at every change. A second shared writer continues.
 func TestCrashAtomic(t *testing.T) {
 	eachAtomicCase(t, func(t *testing.T, c atomicCase) {
-		for _, kill := range testplan.Sample(t, c.kills(), 6) {
+		for _, kill := range testplan.Sample(t, c.kills(), 6, 6) {
 			seed := testplan.Seed(t) + uint64(kill.op.N)
 			c.run(kill).checkCrashes(append(cuts(seed), atomicCuts(seed)...))
 			if c.opts.Shared {
@@ -269,7 +265,7 @@ func TestFaultAtomic(t *testing.T) {
 				faults = append(faults, atomicFault{"short write", op, syscall.ENOSPC, short})
 			}
 		}
-		for _, fault := range testplan.Sample(t, faults, 6) {
+		for _, fault := range testplan.Sample(t, faults, 6, 6) {
 			losses := atomicCuts(testplan.Seed(t) + uint64(fault.op.N))
 			c.run(fault).checkCrashes(losses)
 			for _, more := range laterSteps {
@@ -282,7 +278,7 @@ func TestFaultAtomic(t *testing.T) {
 // eachAtomicCrash calls test with the states that the crashes of each case leave.
 func eachAtomicCrash(t *testing.T, test func(c atomicCase, crashed atomicState, losses []cut)) {
 	eachAtomicCase(t, func(t *testing.T, c atomicCase) {
-		for _, kill := range testplan.Sample(t, c.kills(), 2) {
+		for _, kill := range testplan.Sample(t, c.kills(), 2, 2) {
 			losses := atomicCuts(testplan.Seed(t) + uint64(kill.op.N))
 			for _, crashed := range c.run(kill).crashes("first", losses) {
 				test(c, crashed, losses)
@@ -332,7 +328,7 @@ func TestCrashAtomicOlderRelease(t *testing.T) {
 // TestCrashAtomicLostKey crashes the recovery that finds the records of an older release in the place
 // of a batch. The entry of that batch and the header of the journal are in different sectors.
 func TestCrashAtomicLostKey(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	synctest.Test(t, func(t *testing.T) {
 		c := newAtomicCase(t, atomicScenario{steps: slices.Repeat([]atomicStep{sendKeyed}, 7)}, Options{})
 		var losses []cut

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"sync/atomic"
 	"syscall"
@@ -110,7 +109,7 @@ func stepRotate(r *auditRun, p *Partition) error { return r.signedBy(p, p.Rotate
 // eachAuditScenario calls test with the state after the setup of each scenario, and
 // with the operations of a run without faults.
 func eachAuditScenario(t *testing.T, test func(t *testing.T, base *auditRun, ops []vfstest.Op)) {
-	for _, s := range testplan.Sample(t, auditScenarios, 3) {
+	for _, s := range testplan.Sample(t, auditScenarios, 3, 3) {
 		t.Run(s.name, func(t *testing.T) {
 			t.Parallel()
 			base := &auditRun{scenario: s, mem: vfstest.NewMem(), seen: newSeen(), keys: [2]*SigningKey{newSignedLog(t).key, newSignedLog(t).key}}
@@ -140,20 +139,11 @@ func crashPoints(ops []vfstest.Op) []int {
 	return points
 }
 
-// someAuditCases returns n cases in a full run, and all of them with JLQ_FAULTS=all.
-func someAuditCases[T any](t *testing.T, cases []T, n int) []T {
-	if testplan.Full() && os.Getenv("JLQ_FAULTS") == "all" {
-		return cases
-	}
-	testplan.Rand(t).Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
-	return cases[:min(len(cases), testplan.Count(min(n, 3), n))]
-}
-
 // TestCrashAudit kills the writer or cuts the power before every change.
 func TestCrashAudit(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	eachAuditScenario(t, func(t *testing.T, base *auditRun, ops []vfstest.Op) {
-		for _, at := range testplan.Sample(t, crashPoints(ops), 5) {
+		for _, at := range testplan.Sample(t, crashPoints(ops), 5, 5) {
 			base.fork(t, fmt.Sprint("crash before change ", at), func(r *auditRun) {
 				r.requireOnly(vfstest.ErrCrashed, r.work(r.observe((&crashPoint{at: at}).hook)))
 				r.checkCrashes(at)
@@ -164,9 +154,9 @@ func TestCrashAudit(t *testing.T) {
 
 // TestCrashAuditTwice also crashes the writer that takes over after a crash.
 func TestCrashAuditTwice(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	eachAuditScenario(t, func(t *testing.T, base *auditRun, ops []vfstest.Op) {
-		for _, first := range someAuditCases(t, crashPoints(ops), 2) {
+		for _, first := range testplan.Sample(t, crashPoints(ops), 2, 2) {
 			// crash returns the number of changes that the second writer attempted.
 			crash := func(second int) (changes int) {
 				base.fork(t, fmt.Sprintf("crashes before changes %d and %d", first, second), func(r *auditRun) {
@@ -182,7 +172,7 @@ func TestCrashAuditTwice(t *testing.T) {
 				})
 				return changes
 			}
-			for _, second := range someAuditCases(t, testplan.Rand(t).Perm(crash(0)), 3) {
+			for _, second := range testplan.Indexes(t, crash(0), 3, 3) {
 				crash(second + 1)
 			}
 		}
@@ -191,7 +181,7 @@ func TestCrashAuditTwice(t *testing.T) {
 
 // TestFaultAudit fails an operation, lets the writer continue, and then cuts the power.
 func TestFaultAudit(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	eachAuditScenario(t, func(t *testing.T, base *auditRun, ops []vfstest.Op) {
 		var cases []*faulty
 		for _, op := range ops {
@@ -203,7 +193,7 @@ func TestFaultAudit(t *testing.T) {
 				cases = append(cases, &faulty{n: op.N, err: syscall.ENOSPC, fail: short})
 			}
 		}
-		for _, f := range someAuditCases(t, cases, 10) {
+		for _, f := range testplan.Sample(t, cases, 3, 3) {
 			base.fork(t, fmt.Sprintf("%v at %+v", f.err, ops[f.n-1]), func(r *auditRun) {
 				r.requireOnly(f.err, r.work(r.observe(f.hook)))
 				if r.survivor != nil {

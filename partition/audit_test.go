@@ -199,7 +199,7 @@ func TestAuditAdoptsAfterKeylessTrim(t *testing.T) {
 }
 
 func TestAuditSurvivesTrims(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	l := newSignedLog(t)
 	trim := func(before uint64) {
 		p := l.open(Options{})
@@ -222,7 +222,7 @@ func TestAuditSurvivesTrims(t *testing.T) {
 }
 
 func TestAuditConcurrentWriters(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, shared := range []bool{false, true} {
 		l := newSignedLog(t)
 		opts := Options{SigningKey: l.key, Shared: shared, LockWait: -1, SegmentRecords: 50, Retention: Retention{MaxRecords: 100}}

@@ -88,7 +88,7 @@ func requireChanged(t *testing.T, fsys vfs.FS, n uint64) {
 }
 
 func TestOnlyRepairAcceptsAnEdit(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, mode := range syncModes {
 		for _, n := range []int{0, 1000, 1999} {
 			opts := &Options{FS: vfstest.NewMem(), Sync: mode}
@@ -150,8 +150,8 @@ func TestRebuiltIndexHidesNoEdit(t *testing.T) {
 }
 
 func TestCrashCausesNoChecksumMismatch(t *testing.T) {
-	testplan.Slow(t)
-	for _, mode := range testplan.Sample(t, syncModes, 1) {
+	testplan.From(t, testplan.CI)
+	for _, mode := range testplan.Sample(t, syncModes, 1, 1) {
 		synctest.Test(t, func(t *testing.T) {
 			for step, crashed := 1, true; crashed; step++ {
 				mem := vfstest.NewMem()
@@ -213,7 +213,7 @@ func TestSharedWritersChecksumEverything(t *testing.T) {
 
 // Readers run beside writers that overwrite the last checksum, roll, compress and trim.
 func TestLiveLogCausesNoChecksumMismatch(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, shared := range []bool{false, true} {
 		dir := filepath.Join(t.TempDir(), "log")
 		opts := &Options{Sync: SyncOS, Shared: shared, SegmentRecords: 2500, Notify: func(n *reader.Notice) { t.Error(n) }}

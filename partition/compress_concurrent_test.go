@@ -19,7 +19,7 @@ import (
 // compresses and trims, and while a follower, a group, a scan and Verify read.
 func TestCompressBesideEverything(t *testing.T) {
 	record := func(n uint64) string { return fmt.Sprintf(`{"n":%d}`, n) }
-	for _, shared := range testplan.Sample(t, []bool{false, true}, 1) {
+	for _, shared := range testplan.Sample(t, []bool{false, true}, 1, 1) {
 		ctx, path := t.Context(), filepath.Join(t.TempDir(), "p")
 		w, err := partition.Open(path, &partition.Options{Sync: partition.SyncOS, Shared: shared, SegmentRecords: 4, Compress: true,
 			Retention: partition.Retention{MaxSegments: 4, Hold: partition.HoldNothing}})
@@ -53,7 +53,7 @@ func TestCompressBesideEverything(t *testing.T) {
 		}
 		// The writer is one round, or two segments, ahead of the follower and the group.
 		const round = 8
-		for next := uint64(0); next < testplan.Count[uint64](4, 20)*round; next += round {
+		for next := uint64(0); next < testplan.Count[uint64](4, 4, 20)*round; next += round {
 			eachOffset := func(from uint64, do func(n uint64) (string, error)) error {
 				for n := from; n < from+round; n++ {
 					if got, err := do(n); err != nil || got != record(n) {

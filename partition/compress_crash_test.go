@@ -34,7 +34,7 @@ func eachConversionStep(t *testing.T, test func(*testing.T, conversionStep)) {
 		counted := vfstest.NewFault(copyOf(start), nil)
 		require.Equal(t, 1, mustConvert(t, counted, undo).Segments)
 		for _, op := range counted.Ops() {
-			if testplan.Full() || op.Kind.Changes() && (op.Kind != vfstest.OpOpen || strings.HasSuffix(op.Path, ".tmp")) {
+			if testplan.Runs(testplan.Full) || op.Kind.Changes() && (op.Kind != vfstest.OpOpen || strings.HasSuffix(op.Path, ".tmp")) {
 				t.Run(fmt.Sprintf("undo=%v/%d-%v", undo, op.N, op.Kind), func(t *testing.T) {
 					test(t, conversionStep{op, undo, copyOf(start), plain})
 				})

@@ -79,7 +79,7 @@ func TestConfigConcurrentUpdates(t *testing.T) {
 
 // A power loss at any step leaves the old or the new settings, and a usable log.
 func TestConfigCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, old := range []Config{{}, {SegmentRecords: 7}} {
 		for data := range vfstest.DataSubset + 1 {
 			for names := range vfstest.NamesSubset + 1 {

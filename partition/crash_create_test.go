@@ -16,7 +16,7 @@ import (
 // the names, that of the log's own directory not excepted, while all of them
 // are there to see: what the third acknowledges survives a power loss.
 func TestNewLogKilledTwice(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, log := range []crashLog{dirLog, bareLog} {
 		for first := 1; ; first++ {
 			made := vfstest.NewMem()

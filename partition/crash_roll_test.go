@@ -101,12 +101,12 @@ func (l crashLog) requireJoined(t anyT, fsys vfs.FS, lines []string, what func()
 // TestCrashRoll: whatever a crash within or behind a roll leaves, the log
 // opens, nothing that was owed is lost, and no offset is given out twice.
 func TestCrashRoll(t *testing.T) {
-	testplan.Slow(t)
-	length := testplan.Count(2, 3)
+	testplan.From(t, testplan.CI)
+	length := testplan.Count(2, 2, 3)
 	for name, log := range map[string]crashLog{"by hand": rollLog, "by a limit": limitedLog(2)} {
 		for _, mode := range []SyncMode{SyncAlways, SyncOS, SyncBuffered} {
 			shared := newSeen()
-			for _, second := range testplan.Sample(t, rollOps, 2) {
+			for _, second := range testplan.Sample(t, rollOps, 2, 2) {
 				t.Run(fmt.Sprintf("%s/%v/%s", name, mode, second.name), func(t *testing.T) {
 					t.Parallel()
 					synctest.Test(t, func(t *testing.T) {

@@ -176,11 +176,9 @@ var sharedLosses = []vfstest.CrashConfig{
 }
 
 func TestCrashShared(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: each operation dies before each change")
-	}
-	for _, op := range testplan.Sample(t, sharedOps, 2) {
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
+	for _, op := range testplan.Sample(t, sharedOps, 2, 2) {
 		for _, mode := range []SyncMode{SyncAlways, SyncOS} {
 			for path, limit := range map[string]uint64{"/p": 0, "/limited": 2, "/p.jsonl": 0} {
 				if path == "/p.jsonl" && (op.name == "trim" || op.name == "roll") { // it has no segments

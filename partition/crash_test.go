@@ -441,8 +441,8 @@ func names(work []crashOp) string {
 var syncModes = []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered}
 
 func TestCrashMatrix(t *testing.T) {
-	testplan.Slow(t)
-	length := testplan.Count(2, 3)
+	testplan.From(t, testplan.CI)
+	length := testplan.Count(2, 2, 3)
 	eachFirstOp(t, func(t *testing.T, m *matrix, first crashOp) {
 		m.workloads(t, nil, 0)
 		m.workloads(t, []crashOp{first}, length)
@@ -452,11 +452,9 @@ func TestCrashMatrix(t *testing.T) {
 // TestCrashInRecovery crashes within recovery, and within the recovery from
 // that.
 func TestCrashInRecovery(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
-	depth := testplan.Count(1, 2)
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
+	depth := testplan.Count(1, 1, 2)
 	eachFirstOp(t, func(t *testing.T, m *matrix, first crashOp) {
 		m.depth = depth
 		if first.name == crashOps[0].name {
@@ -470,9 +468,9 @@ func TestCrashInRecovery(t *testing.T) {
 // clock of its own.
 func eachFirstOp(t *testing.T, do func(t *testing.T, m *matrix, first crashOp)) {
 	for _, log := range []crashLog{dirLog, bareLog} {
-		for _, mode := range testplan.Sample(t, syncModes, 2) {
+		for _, mode := range testplan.Sample(t, syncModes, 2, 2) {
 			shared := newSeen()
-			for _, first := range testplan.Sample(t, crashOps, 2) {
+			for _, first := range testplan.Sample(t, crashOps, 2, 2) {
 				t.Run(fmt.Sprintf("%s/%v/%s", log.path[1:], mode, first.name), func(t *testing.T) {
 					t.Parallel()
 					synctest.Test(t, func(t *testing.T) {

@@ -67,7 +67,7 @@ func eachEdit(t *testing.T, name string, test func(*testing.T, editedLog)) {
 }
 
 func TestStaleSaveLosesNothing(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, kept := range []int{100, 150, 200} {
 		for _, total := range []int{200, 210} {
 			eachEdit(t, fmt.Sprintf("%d of %d", kept, total), func(t *testing.T, l editedLog) {

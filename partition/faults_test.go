@@ -82,9 +82,9 @@ func TestFaultSync(t *testing.T)    { faults(t, noSync, syscall.EIO, syscall.ENO
 // in order and among what was sent; nothing is taken for damage; and once the
 // file system is well again, appends go on.
 func faults(t *testing.T, fail func(*faulty, vfstest.Op) error, errnos ...syscall.Errno) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, mode := range syncModes {
-		for _, errno := range testplan.Sample(t, errnos, 1) {
+		for _, errno := range testplan.Sample(t, errnos, 1, 1) {
 			for _, before := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%v %v, a log before %v", mode, errno, before), func(t *testing.T) {
 					t.Parallel()

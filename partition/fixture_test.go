@@ -216,8 +216,8 @@ func taken(t testing.TB, fsys vfs.FS) map[string]string {
 // concurrentCases samples one case of a concurrency test. The race detector gets
 // all of them, because each case has its own synchronization.
 func concurrentCases[T any](t *testing.T, cases []T) []T {
-	if raceEnabled {
+	if testplan.Race {
 		return cases
 	}
-	return testplan.Sample(t, cases, 1)
+	return testplan.Sample(t, cases, 1, 1)
 }

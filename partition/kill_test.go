@@ -93,8 +93,8 @@ func (l *numberedLines) Read(p []byte) (int, error) {
 // TestKillStream kills a process that stores a stream. What readers could see
 // is there afterwards, in order and without a gap, over rolls too.
 func TestKillStream(t *testing.T) {
-	testplan.Slow(t)
-	rounds := testplan.Count(1, 4)
+	testplan.From(t, testplan.CI)
+	rounds := testplan.Count(1, 1, 4)
 	for _, sync := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
 		t.Run(sync.String(), func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "p")
@@ -121,8 +121,8 @@ func TestKillStream(t *testing.T) {
 // TestKill kills an appending process again and again. What it acknowledged is
 // there afterwards under the offset it said, in every mode that promises that.
 func TestKill(t *testing.T) {
-	testplan.Slow(t)
-	rounds := testplan.Count(1, 5)
+	testplan.From(t, testplan.CI)
+	rounds := testplan.Count(1, 1, 5)
 	for _, sync := range []SyncMode{SyncAlways, SyncInterval, SyncOS} {
 		for _, name := range []string{"p", "p.jsonl"} {
 			t.Run(sync.String()+" "+name, func(t *testing.T) {
@@ -177,7 +177,7 @@ func killOnce(t *testing.T, rng *rand.Rand, variable, path string, mode SyncMode
 // under them. Nothing panics, nothing hangs, and what goes on ends with
 // errors that say so.
 func TestTogether(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered} {
 		t.Run(mode.String(), func(t *testing.T) {
 			p := mustOpen(t, filepath.Join(t.TempDir(), "p"), &Options{Sync: mode})
@@ -237,7 +237,7 @@ func isConflict(err error) bool {
 // TestReadBeside reads a log in this process as another would, while it is
 // appended to: every record is whole and the one that its offset has.
 func TestReadBeside(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	path := filepath.Join(t.TempDir(), "p")
 	p := mustOpen(t, path, &Options{Sync: SyncOS})
 	done := make(chan struct{})

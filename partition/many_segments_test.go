@@ -45,7 +45,7 @@ func writeNew(t testing.TB, fsys vfs.FS, name string, data []byte) {
 // TestOpenManySegments counts what opening does to files: it reads the
 // directory once and looks at the last segments, however many there are.
 func TestOpenManySegments(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	mem := vfstest.NewMem()
 	const n = 10_000
 	manySegments(t, mem, "p", n)

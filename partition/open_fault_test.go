@@ -22,7 +22,7 @@ import (
 // TestOpenReportsEveryFailure fails each operation of Open once. The error must be returned
 // or logged, even if Open can do without the result: it may be the first sign of a failing disk.
 func TestOpenReportsEveryFailure(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	key := newSignedLog(t).key
 	for _, c := range []struct {
 		name string

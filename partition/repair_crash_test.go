@@ -45,7 +45,7 @@ func requireRepaired(t *testing.T, fsys vfs.FS, what string) {
 // TestRepairLogCrash: a repair that loses power at any step is done again.
 // Whoever appends instead is refused, or finds every record that survived.
 func TestRepairLogCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	whole := vfstest.NewFault(damagedLog(t), nil)
 	require.NoError(t, tryRepair(whole))
 	for _, op := range whole.Ops() {
@@ -84,7 +84,7 @@ func requireSurvivors(t *testing.T, fsys vfs.FS, what string) {
 
 // TestRepairLogError: an error at any step is returned as what it is.
 func TestRepairLogError(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for n := 1; ; n++ {
 		mem := damagedLog(t)
 		fault := vfstest.NewFault(mem, func(op vfstest.Op) error {

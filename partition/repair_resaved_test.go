@@ -150,7 +150,7 @@ func eachResavedStep(t *testing.T, edit func([]string), test func(op vfstest.Op,
 }
 
 func TestResavedCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, edit := range []func([]string){editNothing, editLonger} {
 		seen := map[string]bool{}
 		eachResavedStep(t, edit, func(op vfstest.Op, mem *vfstest.Mem, text string, repair func(func() error) error) {
@@ -182,7 +182,7 @@ func TestResavedRepairIsDurable(t *testing.T) {
 }
 
 func TestResavedIOError(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	eachResavedStep(t, editLonger, func(op vfstest.Op, mem *vfstest.Mem, text string, repair func(func() error) error) {
 		if err := repair(func() error { return syscall.EIO }); err != nil {
 			require.ErrorIs(t, err, syscall.EIO, "%v", op)

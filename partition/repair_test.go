@@ -241,10 +241,8 @@ func TestRepairUnchecked(t *testing.T) {
 // TestRepairLargeRecords: a partition.json that was lost does not make damage
 // of records that were larger than usual.
 func TestRepairLargeRecords(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	fsys := vfstest.NewMem()
 	large := `"` + strings.Repeat("x", 17<<20) + `"`
 	writeLog(t, fsys, partition.Options{MaxRecordBytes: 32 << 20}, "1", large, "3")
@@ -451,12 +449,10 @@ func TestRepairBare(t *testing.T) {
 // records, are filled with as many blank lines, and are saved without taking
 // room.
 func TestRepairHole(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("writes 100 MB")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	const before, behind, size = 1000, 1000, 125
-	lost := testplan.Count(80_000, 800_000)
+	lost := testplan.Count(80_000, 80_000, 800_000)
 	dir := filepath.Join(t.TempDir(), "log")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	pair := segment.PairAt(dir, 0)

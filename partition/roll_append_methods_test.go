@@ -95,7 +95,7 @@ func TestRollEveryWay(t *testing.T) {
 // TestRollAgeEveryWay: by whichever way the first record of a segment comes,
 // its age begins there.
 func TestRollAgeEveryWay(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for name, way := range appendWays {
 		for _, mode := range syncModes {
 			t.Run(fmt.Sprint(name, " ", mode), func(t *testing.T) {
@@ -123,7 +123,7 @@ func TestRollAgeEveryWay(t *testing.T) {
 // memory of the tail is written at once, behind what waits there, and what
 // comes after it waits again. Readers in the process see all of it in order.
 func TestTailOfLargeRecords(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		p := mustOpen(t, "p", &Options{FS: mem, Sync: SyncBuffered, TailCache: 1})

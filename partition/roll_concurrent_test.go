@@ -163,7 +163,7 @@ func (c *crowd) readAt(at, next uint64) error {
 // TestRollBesideReaders: writers, followers and readers at random see one log
 // without a seam, whatever rolls.
 func TestRollBesideReaders(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, mode := range concurrentCases(t, syncModes) {
 		for _, limit := range concurrentCases(t, []Options{
 			{SegmentRecords: 7},

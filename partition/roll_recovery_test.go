@@ -40,10 +40,8 @@ func rollingLog(t *testing.T, made map[string]string) *vfstest.Mem {
 // of its changes, with each way to lose names and bytes. The next one comes to
 // the same end.
 func TestRollBrokenOffCrash(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	const rec, idx = "00000000000000000003.jsonl", "00000000000000000003.index"
 	for name, made := range map[string]map[string]string{
 		"index":       {idx: ""},
@@ -76,7 +74,7 @@ func crashedRoll(t *testing.T, mem *vfstest.Mem, at int) (crashed bool) {
 	for seed := range uint64(16) { // a name that comes to the disk, and others that do not
 		ways = append(ways, cut{fmt.Sprint("names ", seed), vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: seed}})
 	}
-	for _, c := range testplan.Sample(t, ways, 6) {
+	for _, c := range testplan.Sample(t, ways, 6, 6) {
 		what := fmt.Sprintf("crashed before change %d, %s", at, c.name)
 		after := dead.Crash(c.config)
 		p, err := Open("p", &Options{FS: after})
@@ -101,7 +99,7 @@ func crashedRoll(t *testing.T, mem *vfstest.Mem, at int) (crashed bool) {
 // nobody has synced them yet: readers would take that segment for one that was
 // moved away, and so would the next writer.
 func TestRollBrokenOffNames(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	mem := rollingLog(t, map[string]string{
 		"00000000000000000003.index": "\x00\x00\x00\x00\x00\x00\x00\x00", "00000000000000000003.jsonl": "",
 	})

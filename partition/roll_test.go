@@ -106,7 +106,7 @@ func TestRollByHand(t *testing.T) {
 }
 
 func TestRollsListLinearly(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const rolls = 1000
 	segments, listed := 0, 0
 	p := mustOpen(t, "p", &Options{SegmentRecords: 1, FS: vfstest.NewFault(vfstest.NewMem(), func(op vfstest.Op) error {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -27,6 +28,13 @@ func appendQuarters(t *testing.T, p *Partition, n int) {
 	}
 }
 
+// elapse advances the clock of a synctest bubble, and lets the timers that fire at the last
+// instant finish their work. That work would otherwise race with the test's next step.
+func elapse(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
 // Neither a stalled nor a failed update affects appends, and a later round catches up.
 func TestSearchIndexInBackground(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -42,18 +50,25 @@ func TestSearchIndexInBackground(t *testing.T) {
 		})
 		require.NoError(t, WriteConfig("p", &Options{FS: fsys}, Config{SearchIndex: true, SegmentRecords: 10}))
 		p := mustOpen(t, "p", &Options{FS: fsys, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+		resume := sync.OnceFunc(func() { close(stalled) })
+		t.Cleanup(func() { // after a failure, a goroutine that is left in the bubble would panic
+			resume()
+			if t.Failed() {
+				t.Log("close:", p.Close())
+			}
+		})
 		appendLines(t, p, 0, 15)
-		time.Sleep(time.Minute)
+		elapse(time.Minute)
 		appendLines(t, p, 15, 25)
-		close(stalled)
-		time.Sleep(3 * retryRetention)
+		resume()
+		elapse(3 * retryRetention)
 		require.Contains(t, p.Stats().String(), "search    0 records indexed: ")
 
 		free.Store(true)
-		time.Sleep(2 * retryRetention)
+		elapse(2 * retryRetention)
 		require.Equal(t, SearchIndexStats{Records: 20}, p.Stats().SearchIndex, "only the sealed segments")
 		appendQuarters(t, p, 4)
-		time.Sleep(2 * searchPoll)
+		elapse(2 * searchPoll)
 		require.Equal(t, SearchIndexStats{Records: 28}, p.Stats().SearchIndex, "one full block")
 		require.NoError(t, p.Close())
 		require.Equal(t, 1, strings.Count(logged.String(), "cannot update the search index"))
@@ -93,15 +108,15 @@ func TestSearchIndexDelaysCloseBriefly(t *testing.T) {
 		mem := vfstest.NewMem()
 		var logged bytes.Buffer
 		p := mustOpen(t, "p", &Options{FS: mem, SearchIndex: true, SegmentRecords: 10, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
-		time.Sleep(2 * searchPoll)
+		elapse(2 * searchPoll)
 		lock, err := mem.Lock(firstPair.Search())
 		require.NoError(t, err)
 		appendLines(t, p, 0, 15)
-		time.Sleep(time.Minute)
+		elapse(time.Minute)
 
 		begun, closed := time.Now(), make(chan error)
 		go func() { closed <- p.Close() }()
-		time.Sleep(searchAtClose / 2)
+		elapse(searchAtClose / 2)
 		next := mustOpen(t, "p", &Options{FS: mem, SearchIndex: true})
 		require.NoError(t, <-closed)
 		require.Equal(t, searchAtClose, time.Since(begun))

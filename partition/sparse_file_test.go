@@ -84,7 +84,7 @@ func readBytes(ops []vfstest.Op, name string) (n int64) {
 // sets all from the hole on aside, in a file with the same hole, and tells the
 // loss. Neither takes memory for the hole, nor reads it more than twice.
 func TestHugeHole(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	dir := hole(t)
 	recs := segment.PairAt(dir, 0).Records
 	const all = (holeBefore + holeRecords + holeBehind) * holeSize

@@ -231,7 +231,7 @@ func TestTailAfterTrim(t *testing.T) {
 // limits, opens again and kills, and reads at random places in every way; memory
 // and files give what was appended, and of what was dropped nothing.
 func TestTailModel(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	rapid.Check(t, func(t *rapid.T) {
 		m := &tailModel{mem: vfstest.NewMem(), opts: Options{
 			Validate:       Frame,

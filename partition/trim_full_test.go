@@ -184,7 +184,7 @@ func TestTrimMakesNoRoomForSync(t *testing.T) {
 // TestTrimMakesRoomCrash loses power at every step of a trim that has to make
 // room: all records are there that are not trimmed, and a trim goes through.
 func TestTrimMakesRoomCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	whole := vfstest.NewFault(openedFiles(t), fullDisk(2, 0, syscall.ENOSPC))
 	require.NoError(t, trimTo20(t, whole))
 	starts := map[uint64]int{}

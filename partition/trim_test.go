@@ -162,7 +162,7 @@ func TestTrimAway(t *testing.T) {
 // TestTrimCrash loses power at every step of a trim. What is left opens, holds
 // all from its start on, and has no file below that once it has been opened.
 func TestTrimCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	trim := func(fsys vfs.FS) error {
 		p, err := Open("p", &Options{FS: fsys})
 		if err != nil {
@@ -192,7 +192,7 @@ func TestTrimCrash(t *testing.T) {
 // TestTrimCrashInOpening: a process is killed in a trim, and the power fails at
 // every step of the opening that finishes it.
 func TestTrimCrashInOpening(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	trim := func(fsys vfs.FS) error {
 		p, err := Open("p", &Options{FS: fsys})
 		if err != nil {

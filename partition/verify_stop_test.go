@@ -29,7 +29,7 @@ func bigFile(t testing.TB, size int) string {
 // TestVerifyStops: leaving the loop, by whatever way, ends every goroutine
 // before the statement behind it runs.
 func TestVerifyStops(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	p, err := OpenReader(bigFile(t, 8<<20), nil)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, p.Close()) }()
@@ -71,7 +71,7 @@ func TestVerifyStops(t *testing.T) {
 // TestVerifyStopsInALine: a line that is as long as the file does not keep
 // its reader either.
 func TestVerifyStopsInALine(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each worker has a block in hand
 	mem := vfstest.NewMem()
 	require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl", make([]byte, 64<<20), 0o600))
@@ -145,8 +145,8 @@ func TestVerifyReadsOnce(t *testing.T) {
 
 // TestVerifyMemory: neither records nor problems cost memory that stays.
 func TestVerifyMemory(t *testing.T) {
-	testplan.Slow(t)
-	if raceEnabled {
+	testplan.From(t, testplan.CI)
+	if testplan.Race {
 		t.Skip("the race detector allocates")
 	}
 	for name, path := range map[string]string{"good": goodFile(t, 16<<20), "bad": bigFile(t, 2<<20)} {
@@ -212,7 +212,7 @@ func TestVerifyProgress(t *testing.T) {
 // TestVerifyBesideWriter: appends in progress are not problems.
 func TestVerifyBesideWriter(t *testing.T) {
 	for _, mode := range []SyncMode{SyncAlways, SyncOS, SyncBuffered} {
-		t.Run(mode.String(), func(t *testing.T) { verifyBesideWriter(t, &Options{Sync: mode}, testplan.Count(10, 60)) })
+		t.Run(mode.String(), func(t *testing.T) { verifyBesideWriter(t, &Options{Sync: mode}, testplan.Count(10, 10, 60)) })
 	}
 }
 

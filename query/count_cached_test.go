@@ -187,12 +187,12 @@ func settleQuickly(t *testing.T) {
 }
 
 func TestCachedCountsAreThoseOfAScan(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	settleQuickly(t)
 	for _, kind := range []string{"file", "partition", "topic"} {
 		t.Run(kind, func(t *testing.T) {
 			rng, cache := testplan.Rand(t), new(tally.Cache)
-			for range testplan.Count(1, 10) {
+			for range testplan.Count(1, 1, 10) {
 				t.Run("", func(t *testing.T) {
 					l := &changingLog{t: t, rng: rng, kind: kind, path: filepath.Join(t.TempDir(), "log"), workers: pick(rng, 1, 3)}
 					l.pace, l.odd = pick(rng, time.Second/10, 20*time.Second, time.Hour), pick(rng, 0, 15, 100)
@@ -227,7 +227,7 @@ func TestCachedCountsAreThoseOfAScan(t *testing.T) {
 }
 
 func TestCachedCountsSpareTheRecords(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	settleQuickly(t)
 	for _, kind := range []string{"file", "partition", "topic"} {
 		l := &changingLog{t: t, rng: rand.New(rand.NewPCG(1, 1)), kind: kind, path: filepath.Join(t.TempDir(), "log"), pace: time.Second}

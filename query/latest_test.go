@@ -18,12 +18,12 @@ import (
 
 func TestLatestKeepsTheLastOfEachValue(t *testing.T) {
 	rng := testplan.Rand(t)
-	for _, kind := range testplan.Few(t, []string{"file", "gzip", "partition", "topic", "file+gzip"}, 1) {
+	for _, kind := range testplan.Sample(t, []string{"file", "gzip", "partition", "topic", "file+gzip"}, 1, testplan.All) {
 		f := newFixture(t, rng, kind, 150, true)
 		// A time range of an unordered stream merges in another order than that of its copy.
 		spooled := must(f.Spool(t.Context(), nil))
 		t.Cleanup(func() { require.NoError(t, spooled.Close()) })
-		for range testplan.Count(5, 12) {
+		for range testplan.Count(5, 5, 12) {
 			q := Query{Order: pick(rng, ByTime, BySource), Workers: 1 + rng.IntN(4), Positions: rng.IntN(6) == 0}
 			q.Times.Until, q.Times.Scan = pick(rng, q.Times.Until, at(150)), rng.IntN(2) == 0
 			field := pick(rng, "n", "ts")

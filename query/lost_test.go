@@ -16,7 +16,7 @@ import (
 
 // A writer that syncs, rolls, trims and compresses must never look like a loss.
 func TestNoLossOnLiveLog(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, mode := range []partition.SyncMode{partition.SyncAlways, partition.SyncOS, partition.SyncBuffered} {
 		t.Run(fmt.Sprint(mode), func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "log")
@@ -29,7 +29,7 @@ func TestNoLossOnLiveLog(t *testing.T) {
 			done := make(chan error, 1)
 			go func() {
 				var err error
-				for n := uint64(0); n < testplan.Count[uint64](100, 1000) && err == nil; n++ {
+				for n := uint64(0); n < testplan.Count[uint64](100, 100, 1000) && err == nil; n++ {
 					_, err = p.Append(fmt.Appendf(nil, `{"n":%d}`, n))
 					switch {
 					case err != nil:

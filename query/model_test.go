@@ -258,13 +258,13 @@ func (c *byteCount) Reset()                 { *c = 0 }
 
 // Every form of result agrees with the model, whichever access path is planned.
 func TestModel(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	defer func(size, seeks int) { lastBuffer, maxSeeks = size, seeks }(lastBuffer, maxSeeks)
 	rng := testplan.Rand(t)
 	for _, kind := range []string{"file", "gzip", "partition", "topic", "file+partition+file", "gzip+file+partition"} {
 		for _, disorder := range []bool{false, true} {
 			f := newFixture(t, rng, kind, 120, disorder)
-			for range testplan.Count(30, 150) {
+			for range testplan.Count(30, 30, 150) {
 				q := f.randomQuery(rng)
 				lastBuffer, maxSeeks = 8<<20, 1+rng.IntN(20)
 				if f.single() || !disorder {

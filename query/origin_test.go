@@ -43,7 +43,7 @@ func (r smallReads) Read(p []byte) (int, error) { return r.Reader.Read(p[:min(le
 
 // A query of wrapped records must equal the same query of records that hold their origin in fields.
 func TestOriginActsLikeFields(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	defer func(n int) { originPageBytes = n }(originPageBytes)
 	originPageBytes = 200
 	at := func(i int) time.Time { return originStart.Add(time.Duration(i) * time.Second) }

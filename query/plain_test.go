@@ -65,7 +65,7 @@ func TestRotationDuringQuery(t *testing.T) {
 }
 
 func TestWideMerge(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const logs = 3 * maxReadAhead
 	var sources []*Source
 	var want []string

@@ -21,9 +21,9 @@ import (
 func TestRelatedIsASemiJoin(t *testing.T) {
 	rng := testplan.Rand(t)
 	padded := must(CompileGrep([]string{"xx"}, nil))
-	for _, kind := range testplan.Few(t, []string{"file", "gzip", "partition", "topic", "file+gzip"}, 1) {
+	for _, kind := range testplan.Sample(t, []string{"file", "gzip", "partition", "topic", "file+gzip"}, 1, testplan.All) {
 		f := newFixture(t, rng, kind, 150, true)
-		for range testplan.Count(5, 20) {
+		for range testplan.Count(5, 5, 20) {
 			q := Query{Order: pick(rng, ByTime, ByPartition), Workers: 1 + rng.IntN(4), Positions: rng.IntN(6) == 0, Reverse: rng.IntN(4) == 0}
 			q.Times.Since, q.Times.Scan = pick(rng, q.Times.Since, at(150)), rng.IntN(2) == 0
 			all, _ := resultsOf(t, f.Source, q)
@@ -121,11 +121,11 @@ func TestRelatedReportsBadLinesOnce(t *testing.T) {
 }
 
 func TestRelatedUsesTheSearchIndex(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	rng := testplan.Rand(t)
 	for _, kind := range []string{"file", "partition", "topic"} {
 		s, skipping := searchSource(t, rng, kind, 5), false
-		for _, value := range testplan.Sample(t, spellings, 12) {
+		for _, value := range testplan.Sample(t, spellings, 12, 12) {
 			q := Query{Filter: must(CompileFilter(".v == "+value, noon)), Related: pick(rng, "v", "v", "other"), Order: pick(rng, ByTime, ByPartition), OnBad: pick(rng, Report, Skip)}
 			got, plan := outcome(t, s, q)
 			q.NoSearchIndex = true

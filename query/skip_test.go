@@ -161,18 +161,18 @@ func outcome(t *testing.T, s *Source, q Query) (all []string, plan string) {
 }
 
 func TestSearchIndexChangesNoResult(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	defer func(n uint64) { trialRecords = n }(trialRecords)
 	trialRecords = 5
 	rng := testplan.Rand(t)
 	for _, kind := range []string{"file", "partition", "topic", "file+file"} {
-		for _, disorder := range testplan.Sample(t, []int{0, 5, 60}, 2) {
+		for _, disorder := range testplan.Sample(t, []int{0, 5, 60}, 2, 2) {
 			var members []*Source
 			for kind := range strings.SplitSeq(kind, "+") {
 				members = append(members, searchSource(t, rng, kind, disorder))
 			}
 			s, skipping := Union(members...), 0
-			rounds := testplan.Count(50, 60)
+			rounds := testplan.Count(50, 50, 60)
 			for range rounds {
 				q, text := randomSearch(rng, s.single())
 				got, plan := outcome(t, s, *q)

@@ -16,7 +16,7 @@ import (
 )
 
 func TestPileSortsAndKeepsRecords(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	rng := testplan.Rand(t)
 	// The common prefixes end before, at and after a head, and beyond the deepest pass.
 	for _, prefix := range []int{0, 11, 15, 16, 40, 300} {

@@ -35,9 +35,9 @@ func TestSortIsAStableSortOfTheMatches(t *testing.T) {
 	defer func(n int64) { sortSlack = n }(sortSlack)
 	sortSlack = 0
 	rng := testplan.Rand(t)
-	for _, kind := range testplan.Few(t, []string{"file", "gzip", "partition", "topic", "file+gzip"}, 1) {
+	for _, kind := range testplan.Sample(t, []string{"file", "gzip", "partition", "topic", "file+gzip"}, 1, testplan.All) {
 		f := newFixture(t, rng, kind, 150, true)
-		for range testplan.Count(12, 60) {
+		for range testplan.Count(12, 12, 60) {
 			q := Query{Order: pick(rng, ByTime, ByPartition), Filter: pick(rng, nil, below40), Workers: 1 + rng.IntN(4), Positions: rng.IntN(6) == 0}
 			q.Times.Since = pick(rng, q.Times.Since, at(150))
 			want, _ := resultsOf(t, f.Source, q)
@@ -125,7 +125,7 @@ func TestSortKeysAndHints(t *testing.T) {
 }
 
 func TestSortMemory(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	s := open(t, writeFile(t, string(bytes.Join(numbered(60_000), newline))+"\n{\"n\":\"-5\"}\n"))
 	q := Query{Sort: []SortKey{{Field: "n"}}, MaxBytes: 10_000}
 	stats, err := s.Copy(t.Context(), &q, io.Discard)

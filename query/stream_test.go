@@ -110,7 +110,7 @@ func checkSplit(t *testing.T, text []byte, piece, limit uint8) {
 
 func TestStreamSplit(t *testing.T) {
 	rng := testplan.Rand(t)
-	for range testplan.Count(300, 2000) {
+	for range testplan.Count(300, 300, 2000) {
 		text := make([]byte, rng.IntN(40))
 		for i := range text {
 			text[i] = "xxxx \r\n\n"[rng.IntN(8)]
@@ -214,7 +214,7 @@ func TestTruncatedArchive(t *testing.T) {
 }
 
 func TestBlankLines(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	// The large file is read by position, without counting its lines.
 	for _, padding := range []int{0, 9 << 20} {
 		text := "{\"n\":99,\"pad\":\"" + strings.Repeat("x", padding) + "\"}\n{\"n\":1}\n\n \r\n"
@@ -271,7 +271,7 @@ func TestUnionWithoutTimestamps(t *testing.T) {
 }
 
 func TestFollowUnion(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	dir := filepath.Join(t.TempDir(), "events")
 	require.NoError(t, topic.Create(dir, 2, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS}}))
 	appendTo(t, topic.PartitionPath(dir, 0), 0, []byte(`{"ts":3}`))

@@ -95,10 +95,10 @@ func modelRange(seconds []int, since, until int) (offsets []uint64, notice strin
 
 // Every way to read a log of any order gives the records and the notice of the model.
 func TestTimeRangeModel(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	setFor(t, &timesearch.ZoneBytes, 100)
 	rng := testplan.Rand(t)
-	for range testplan.Count(25, 80) {
+	for range testplan.Count(25, 25, 80) {
 		n, late, odd := 2+rng.IntN(400), pick(rng, 0, 1, 50), pick(rng, 0, 1, 10, 70)
 		kinds := pick(rng, []int{smallNumber}, []int{unreadableTime}, []int{noTimeField}, []int{textLine, blankLine}, []int{noTimeField, textLine})
 		seconds := make([]int, n)

@@ -87,7 +87,7 @@ func consume(path string) {
 // Fault: a timeout that falls on the moment of a read throws away what was
 // read, or a part of a value, after which the next one is broken too.
 func TestFaultTimeoutThatEatsData(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	q := texts(t, newPath(t))
 	const n = 400
 	large := strings.Repeat("x", 100_000)
@@ -164,14 +164,14 @@ func TestFaultBrokenValuesStopTheQueue(t *testing.T) {
 // Fault: every step of going over to the next file leaves, when the process or
 // the power fails there, a queue that hangs or loses a file.
 func TestFaultCrashAroundARoll(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	losses := []vfstest.CrashConfig{
 		{Data: vfstest.DataLost, Names: vfstest.NamesLost},
 		{Data: vfstest.DataKept, Names: vfstest.NamesKept},
 		{Data: vfstest.DataTorn, Names: vfstest.NamesSubset, Seed: 1},
 	}
 	rng := testplan.Rand(t)
-	for at := 1; ; at += testplan.Count(1+rng.IntN(8), 1) {
+	for at := 1; ; at += testplan.Count(1+rng.IntN(8), 1, 1) {
 		run := rollingRun(t, at)
 		run.requireRecovers(t, run.mem.Kill())
 		for _, loss := range losses {

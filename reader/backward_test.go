@@ -30,7 +30,7 @@ func skipping(t *testing.T, d disk, name string, opts Options, back bool) (got [
 // TestBackwardTooLarge leaves out records that are larger than they may be: the
 // others come with their offsets, each once, and the ones left out are named.
 func TestBackwardTooLarge(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, c := range []struct {
 		name  string
 		limit int
@@ -89,7 +89,7 @@ func TestSkipLineEnd(t *testing.T) {
 
 // TestBackwardTooLargeUnknown: the same where the offsets are not known.
 func TestBackwardTooLargeUnknown(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	d := osDisk(t)
 	large := strings.Repeat("x", maxCounted)
 	d.write(t, "app.jsonl", text("a", large, "b"))

@@ -318,7 +318,7 @@ func TestIndexTailGrows(t *testing.T) {
 // TestBareForeignIndex reads bare files by their lines where the index beside
 // them is not theirs.
 func TestBareForeignIndex(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	records := numbered(0, 5000)
 	for _, c := range []struct {
 		name string
@@ -346,7 +346,7 @@ func TestBareForeignIndex(t *testing.T) {
 // TestBareCut: a bare file that is cut or written anew in place, as
 // copytruncate does, has the bounds and records of what it is now.
 func TestBareCut(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	records := numbered(0, 1000)
 	for _, indexed := range []bool{false, true} {
 		for _, c := range []struct {
@@ -395,7 +395,7 @@ func TestBareCut(t *testing.T) {
 // TestTooLarge reads records that are larger than they may be, by the index
 // and by lines.
 func TestTooLarge(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, c := range []struct {
 		name  string
 		limit int
@@ -466,7 +466,7 @@ func TestLimitOfWriter(t *testing.T) {
 
 // TestHole counts and skips a hole that copytruncate left, in little memory.
 func TestHole(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text(`{"n":0}`))
 	const size = 1 << 28

@@ -34,11 +34,9 @@ func sampleFiles(t *testing.T) []string {
 // TestSampleData reads every line of every sample file, whatever it is, with
 // and without an index.
 func TestSampleData(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: many files, in every way")
-	}
+	testplan.SkipRace(t)
 	d := osDisk(t)
-	for _, path := range testplan.Sample(t, sampleFiles(t), 4) {
+	for _, path := range testplan.Sample(t, sampleFiles(t), 4, 4) {
 		data, err := os.ReadFile(path)
 		require.NoError(t, err)
 		lines := bytes.Split(data, newline)

@@ -200,7 +200,7 @@ func TestGetAllocations(t *testing.T) {
 // TestScanAllocations reads sequences with a number of allocations that does
 // not depend on their length.
 func TestScanAllocations(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	if invariants {
 		t.Skip("memory is not used again in this build")
 	}

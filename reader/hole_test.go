@@ -95,10 +95,8 @@ func requireKept(t *testing.T, want, got []kept) {
 // TestHoleInTheMiddle reads past what a power loss left in the middle of the
 // records: one error with all its bounds, in every direction.
 func TestHoleInTheMiddle(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	noise := rand.NewChaCha8([32]byte{7})
 	records := numbered(0, 20_000)
 	for _, c := range testplan.Sample(t, []struct {
@@ -137,7 +135,7 @@ func TestHoleInTheMiddle(t *testing.T) {
 		{"zeros in the index", 4999, 15_000, segment.ErrIndexMismatch, func(_ *hole, _, idx []byte) {
 			clear(idx[8*5000 : 8*15_000])
 		}},
-	}, 2) {
+	}, 2, 2) {
 		t.Run(c.name, func(t *testing.T) {
 			h := &hole{records: records, from: c.from, to: c.to}
 			openHole(t, h, func(recs, idx []byte) { c.do(h, recs, idx) })
@@ -184,7 +182,7 @@ func TestNULStays(t *testing.T) {
 // TestHugeHole passes 100 MB of NUL under 800,000 clean index entries, which a
 // power loss in a weak mode leaves: one error, at once, in little memory.
 func TestHugeHole(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n, size = 800_000, 125
 	line := strings.Repeat("x", size-1) + "\n"
 	d := osDisk(t)

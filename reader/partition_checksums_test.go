@@ -57,9 +57,7 @@ func flipped(records []string, k uint64) []string {
 }
 
 func TestEveryWayChecks(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.SkipRace(t)
 	long := func(n int) string { return `"` + strings.Repeat("y", n) + `"` }
 	for name, records := range map[string][]string{
 		"usual":    numbered(0, 9000),
@@ -70,17 +68,17 @@ func TestEveryWayChecks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := osDisk(t)
 			sums := d.checkedPair(t, 0, text(records...))
-			for _, w := range testplan.Few(t, ways(), 4) {
+			for _, w := range testplan.Sample(t, ways(), 4, testplan.All) {
 				var h heard
 				log := d.open(t, "", Options{Notify: h.add})
 				f := &fixture{want: records}
 				checkRecords(t, f, w.name, w.read(t, log, f))
 				require.Empty(t, h.take(), w.name)
 			}
-			for _, sum := range testplan.Few(t, sums, 2) {
+			for _, sum := range testplan.Sample(t, sums, 2, testplan.All) {
 				f := &fixture{want: flipped(records, (sum.First+sum.Next)/2)}
 				d.write(t, firstPair.Records, text(f.want...))
-				for _, w := range testplan.Few(t, ways(), 4) {
+				for _, w := range testplan.Sample(t, ways(), 4, testplan.All) {
 					var h heard
 					log := d.open(t, "", Options{Notify: h.add})
 					checkRecords(t, f, w.name, w.read(t, log, f))

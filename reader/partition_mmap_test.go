@@ -48,7 +48,7 @@ func rescan(t *testing.T, log *Log, records []string) {
 // TestScanAgain: what is scanned again and again is read without system calls,
 // where it can be mapped.
 func TestScanAgain(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, name := range []string{"", "app.jsonl"} {
 		disks(t, func(t *testing.T, d disk) {
 			records := scannedLog(t, d)
@@ -88,7 +88,7 @@ func mappedScan(t *testing.T, opts Options) (disk, *Log, []string) {
 // TestScanCut cuts a mapped file short: what is left is read, then comes the
 // error, and the process lives.
 func TestScanCut(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	d, log, records := mappedScan(t, Options{})
 	cut := len(text(records[:50_000]...))
 	d.cut(t, recordsName, int64(cut)+3)
@@ -110,7 +110,7 @@ func TestScanCut(t *testing.T) {
 // TestScanEdited: a line that somebody split is found in a mapped file as well,
 // the others are read, and when it is mended all are.
 func TestScanEdited(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	var damage []Damage
 	d, log, records := mappedScan(t, Options{Skip: func(d Damage) error {
 		damage = append(damage, d)

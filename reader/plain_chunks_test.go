@@ -69,7 +69,7 @@ func wide(n, size int) (data []byte) {
 }
 
 func TestChunksAgreeWithBlocks(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	ordinary := wide(1000, 1000)
 	for name, middle := range map[string][]byte{
 		"ordinary":  nil,
@@ -110,7 +110,7 @@ func TestChunksReadForThemselves(t *testing.T) {
 }
 
 func TestChunksOfChangedFile(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	short, long := wide(2000, 1000), wide(100, 5*usualLine)
 	ends := strings.NewReplacer(`{"n"`, `{"m"`, `x"}`, `y"}`)
 	renamed := func(data []byte) []byte { return []byte(ends.Replace(string(data))) }

@@ -29,7 +29,7 @@ func bigFile(t testing.TB, d disk, n int, tail string) []string {
 
 // TestTailUncounted finds the end of a large file without reading it all.
 func TestTailUncounted(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, tail := range []string{"", `{"open":1}`, `{"fragment":`} {
 		for _, n := range []uint64{0, 1, 2, 3, 700, 20_000} {
 			t.Run(fmt.Sprint(n, " ", tail), func(t *testing.T) {

@@ -74,7 +74,7 @@ func edits() []edited {
 // the index still fits is read at its offset; the rest is one error. An edit that
 // keeps every length is not noticed, as the documents say.
 func TestEditedByHand(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	lines := numbered(0, 40)
 	for _, c := range edits() {
 		t.Run(c.name, func(t *testing.T) {
@@ -90,7 +90,7 @@ func TestEditedByHand(t *testing.T) {
 // TestEditedWhileOpen edits the files under a log and a reader that are open and
 // have mapped them: in place and by an editor's save, which renames.
 func TestEditedWhileOpen(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	lines := numbered(0, 40)
 	for _, c := range edits() {
 		for name, save := range map[string]func(disk, testing.TB, string, []byte){
@@ -163,7 +163,7 @@ func requireEdited(t *testing.T, log *Log, lines []string, c edited) {
 // TestEditedBare reads bare files that were edited, with the index of what they
 // were: the lines are the records, whatever the index says.
 func TestEditedBare(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	lines := numbered(0, 40)
 	for _, c := range edits() {
 		if c.bad == nil {

@@ -66,10 +66,10 @@ func requireModel(t *testing.T, log *Log, records []string, times []time.Time, r
 // A small log is searched exactly in any order. So is a large one whose slack is just
 // sufficient. Neither reports a scan.
 func TestTimeSearchModel(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	rng := testplan.Rand(t)
 	d := osDisk(t)
-	for range testplan.Count(100, 1000) {
+	for range testplan.Count(100, 100, 1000) {
 		n, jitter, rarity, untimed := 1+rng.IntN(200), 1<<rng.IntN(9), 1+rng.IntN(20), rng.IntN(4)
 		records, times := stampedRecords(n, func(i int) (shift int, ok bool) {
 			if rng.IntN(rarity) == 0 {
@@ -99,7 +99,7 @@ func TestTimeSearchModel(t *testing.T) {
 }
 
 func TestProbeFindsDisorder(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n, slack = 12_000, 20
 	rng := testplan.Rand(t)
 	check := func(name string, at int, records []string, times []time.Time) {
@@ -145,10 +145,10 @@ func TestProbeFindsDisorder(t *testing.T) {
 
 // Wherever a boundary lies among the repeated times, the result is exact.
 func TestProbeFindsClockResets(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n, slack = 30_000, 50
 	rng := testplan.Rand(t)
-	for range testplan.Count(2, 30) {
+	for range testplan.Count(2, 2, 30) {
 		at, by := 2000+rng.IntN(n-4000), slack+rng.IntN(2<<rng.IntN(10))
 		records, times := shifted(n, at, n, -by)
 		d := osDisk(t)

@@ -41,9 +41,7 @@ func flat(spans []Span) (offsets []uint64) {
 // TestBetween finds exactly what is wanted, by comparison with looking at every
 // record, as long as none is later than was said.
 func TestBetween(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.SkipRace(t)
 	rng := rand.New(rand.NewPCG(3, 4))
 	cases := []struct {
 		name      string
@@ -63,14 +61,14 @@ func TestBetween(t *testing.T) {
 		{"some without", 6000, 50, 0, func(i int) (int, bool) { return rng.IntN(50), i%10 > 2 }},
 		{"none at the ends", 9000, 0, time.Minute, func(i int) (int, bool) { return 0, i > 3000 && i < 6000 }},
 	}
-	for _, c := range testplan.Few(t, cases, 2) {
+	for _, c := range testplan.Sample(t, cases, 2, testplan.All) {
 		t.Run(c.name, func(t *testing.T) {
 			records, times := stampedRecords(c.n, c.f)
 			d := osDisk(t)
 			d.write(t, "app.jsonl", text(records...))
 			log := withoutScan(t, d.open(t, "app.jsonl", Options{}))
 			second := func() time.Time { return epoch.Add(time.Duration(rng.IntN(c.n+200)-100) * time.Second) }
-			for range testplan.Count(1, 5) {
+			for range testplan.Count(1, 1, 5) {
 				for _, r := range []TimeRange{{Since: second()}, {Until: second()}, {Since: second(), Until: second()}, {}} {
 					r.Slack, r.SlackTime = c.slack, c.slackTime
 					if !r.Until.IsZero() && r.Until.Before(r.Since) {
@@ -123,7 +121,7 @@ func requireLines(t *testing.T, log *Log, records []string, want []uint64, parts
 
 // Logs in order, of lines of any length, with stretches of any length without times.
 func TestBetweenRandom(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	rng := rand.New(rand.NewPCG(7, 8))
 	for round := range 6 {
 		var records []string
@@ -164,7 +162,7 @@ func TestBetweenRandom(t *testing.T) {
 
 // A file without index is halved by its bytes, and no line is counted.
 func TestBetweenPositionsCost(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	records, times := stampedRecords(40_000, func(int) (int, bool) { return 0, true })
 	for i := range records {
 		records[i] = fmt.Sprintf(`{"pad":%q,%s`, strings.Repeat("x", 1000), records[i][1:])
@@ -208,7 +206,7 @@ func TestBetweenPositionsLines(t *testing.T) {
 
 // In a log whose times ascend there is one span, and little is read to find it.
 func TestBetweenCost(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	records, _ := stampedRecords(200_000, func(int) (int, bool) { return 0, true })
 	d := osDisk(t)
 	d.pair(t, 0, text(records...))

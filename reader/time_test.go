@@ -60,7 +60,7 @@ func TestOffsetAt(t *testing.T) {
 		{"none in the middle", 9000, func(i int) (int, bool) { return 0, i < 1000 || i > 8000 }},
 		{"none at the ends", 9000, func(i int) (int, bool) { return 0, i > 3000 && i < 6000 }},
 	}
-	for _, c := range testplan.Few(t, cases, 2) {
+	for _, c := range testplan.Sample(t, cases, 2, testplan.All) {
 		for _, name := range []string{"", "app.jsonl"} {
 			t.Run(c.name+" "+name, func(t *testing.T) {
 				records, times := stampedRecords(c.n, c.f)
@@ -99,7 +99,7 @@ func firstAt(times []time.Time, at time.Time) uint64 {
 
 // TestOffsetAtProbes reads a small part of a large log.
 func TestOffsetAtProbes(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	records, _ := stampedRecords(200_000, func(int) (int, bool) { return 0, true })
 	d := osDisk(t)
 	d.pair(t, 0, text(records...))
@@ -153,7 +153,7 @@ func TestOffsetAtErrors(t *testing.T) {
 // TestOffsetAtDamage finds times behind a hole where damage is skipped, and
 // tells nobody; where it is not, the damage is the error.
 func TestOffsetAtDamage(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	records, times := stampedRecords(5000, func(int) (int, bool) { return 0, true })
 	recs := text(records...)
 	from, to := len(text(records[:1000]...)), len(text(records[:4000]...))
@@ -194,7 +194,7 @@ func stampedSegments(t testing.TB, d disk, n int, bases ...int) {
 // counts what it reads: one record for each probe, and those before what the
 // probes found, over all segments together.
 func TestOffsetAtSegments(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n, each = 100_000, 1000
 	d := osDisk(t)
 	stampedSegments(t, d, n, multiples(each, n/each)...)
@@ -232,7 +232,7 @@ func multiples(each, n int) []int {
 // TestOffsetAtAway: a search says that a segment is away only where what it looks
 // for may lie in that, or may have been displaced into it.
 func TestOffsetAtAway(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n, each = 50_000, 5000
 	for _, away := range [][]int{{0}, {25_000}, {0, 5000, 10_000, 25_000, 30_000}, {20_000, 30_000}, {40_000}} {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {

@@ -11,14 +11,12 @@ import (
 
 // TestWays reads every fixture in every way: all give the same records.
 func TestWays(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
-	for _, f := range testplan.Few(t, fixtures(), 6) {
+	testplan.SkipRace(t)
+	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		t.Run(f.name, func(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				name := f.build(t, d)
-				for _, w := range testplan.Sample(t, ways(), 3) {
+				for _, w := range testplan.Sample(t, ways(), 3, 3) {
 					t.Run(w.name, func(t *testing.T) {
 						log := d.open(t, name, Options{})
 						checkRecords(t, &f, w.name, w.read(t, log, &f))
@@ -59,7 +57,7 @@ func checkRecords(t testing.TB, f *fixture, way string, got []kept) {
 
 // TestWaysBounds asks every fixture for its bounds.
 func TestWaysBounds(t *testing.T) {
-	for _, f := range testplan.Few(t, fixtures(), 6) {
+	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		t.Run(f.name, func(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				log := d.open(t, f.build(t, d), Options{})
@@ -79,7 +77,7 @@ func TestWaysBounds(t *testing.T) {
 
 // TestWaysWhole reads without a last line that has no newline.
 func TestWaysWhole(t *testing.T) {
-	for _, f := range testplan.Few(t, fixtures(), 6) {
+	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		if !f.open {
 			continue
 		}
@@ -103,7 +101,7 @@ func TestWaysWhole(t *testing.T) {
 
 // TestWaysRetain reads into memory that is never used again.
 func TestWaysRetain(t *testing.T) {
-	for _, f := range testplan.Few(t, fixtures(), 6) {
+	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		t.Run(f.name, func(t *testing.T) {
 			d := osDisk(t)
 			log := d.open(t, f.build(t, d), Options{Retain: true})
@@ -124,7 +122,7 @@ func TestWaysRetain(t *testing.T) {
 
 // TestRangeClamps asks for ranges that are not wholly there.
 func TestRangeClamps(t *testing.T) {
-	for _, f := range testplan.Few(t, fixtures(), 6) {
+	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		t.Run(f.name, func(t *testing.T) {
 			d := osDisk(t)
 			log := d.open(t, f.build(t, d), Options{})
@@ -167,7 +165,7 @@ func TestRangeClamps(t *testing.T) {
 
 // TestNotThere asks for offsets that are not there.
 func TestNotThere(t *testing.T) {
-	for _, f := range testplan.Few(t, fixtures(), 6) {
+	for _, f := range testplan.Sample(t, fixtures(), 6, testplan.All) {
 		t.Run(f.name, func(t *testing.T) {
 			disks(t, func(t *testing.T, d disk) {
 				log := d.open(t, f.build(t, d), Options{})

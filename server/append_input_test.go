@@ -62,7 +62,7 @@ func TestAppendSkipsBadLines(t *testing.T) {
 }
 
 func TestAppendWrapsText(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	f := start(t)
 	require.JSONEq(t, `{"first":0,"count":3,"wrapped":2}`, f.post("text/records?wrap_text=true", "{\"n\":1}\npanic: \"oops\"\r\n\n\xff"))
 	require.Equal(t, `{"n":1}`+"\n", f.get("text/records?offset=0:1"))

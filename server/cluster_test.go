@@ -172,7 +172,7 @@ func TestClusterReportsOffsets(t *testing.T) {
 }
 
 func TestClusterOutage(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	nats := natstest.Start(t, 1)
 	// With a short timeout, any request can fail on a slow machine, so the test repeats them.

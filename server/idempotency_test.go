@@ -162,7 +162,7 @@ func TestNotAtomic(t *testing.T) {
 }
 
 func TestAtomicSize(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	mebibyte := strings.Repeat(`"`+strings.Repeat("x", 1021)+"\"\n", 1024)
 	f := start(t)
 	require.JSONEq(t, `{"first":10,"count":32768}`, f.post("app/records?atomic=true", strings.Repeat(mebibyte, 32)))

@@ -87,7 +87,7 @@ func TestLinkPlantedBetweenRequestsIsNotFollowed(t *testing.T) {
 		{"orders/1", "GET orders/records"},
 		{"orders/1/" + segment + ".jsonl", "POST orders/records?partition=1"},
 	}
-	for _, c := range testplan.Few(t, cases, 2) {
+	for _, c := range testplan.Sample(t, cases, 2, testplan.All) {
 		t.Run(c.link+" "+c.request, func(t *testing.T) {
 			f := startQuiet(t)
 			f.enlarge("app")

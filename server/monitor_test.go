@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/inspect"
 )
 
@@ -74,10 +75,7 @@ func TestMetrics(t *testing.T) {
 		require.Contains(t, text, "\n"+line+"\n")
 	}
 
-	if _, err := exec.LookPath("promtool"); err != nil && os.Getenv("CI") != "true" {
-		t.Skip("promtool is not installed")
-	}
-	check := exec.Command("promtool", "check", "metrics")
+	check := exec.Command(testplan.Program(t, "promtool"), "check", "metrics")
 	check.Stdin = strings.NewReader(text)
 	out, err := check.CombinedOutput()
 	require.NoError(t, err, "%s", out)

@@ -212,7 +212,7 @@ func TestRealFiles(t *testing.T) {
 	inputs, err := filepath.Glob("../testdata/inputs/*")
 	require.NoError(t, err)
 	f := start(t)
-	for i, path := range slices.Concat(inputs, testplan.Sample(t, paths, 10)) {
+	for i, path := range slices.Concat(inputs, testplan.Sample(t, paths, 10, testplan.All)) {
 		data, err := os.ReadFile(path)
 		if err != nil || len(data) > 1<<20 {
 			continue // a directory, or too slow

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/partition"
 )
 
@@ -26,11 +27,7 @@ func TestRsyslog(t *testing.T) {
 }
 
 func runRsyslog(t *testing.T, bulkMode string) {
-	program, err := exec.LookPath("rsyslogd")
-	if err != nil && os.Getenv("CI") != "true" {
-		t.Skip("rsyslogd is not installed")
-	}
-	require.NoError(t, err)
+	program := testplan.Program(t, "rsyslogd")
 	f, dir := start(t, func(o *Options) { o.lockWait = time.Nanosecond }), t.TempDir()
 	writer, err := partition.Open(f.path(inbox), nil)
 	require.NoError(t, err)

@@ -80,17 +80,15 @@ func losses() (out []vfstest.CrashConfig) {
 // it was or as it should become, or none; every partition that it names opens;
 // and the change can be made again.
 func TestCrashMatrix(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	for _, c := range changes {
 		t.Run(c.name, func(t *testing.T) {
 			base := standing(t)
 			whole := vfstest.NewFault(again(base), nil)
 			require.NoError(t, c.do(inMemory(whole)))
 			writes := slices.DeleteFunc(whole.Ops(), func(op vfstest.Op) bool { return !op.Kind.Changes() })
-			for _, op := range testplan.Sample(t, writes, 10) {
+			for _, op := range testplan.Sample(t, writes, 10, testplan.All) {
 				mem := again(base)
 				require.Error(t, c.do(inMemory(vfstest.NewFault(mem, vfstest.CrashAt(op.N)))))
 				for _, loss := range losses() {
@@ -174,17 +172,15 @@ func requireOpens(t *testing.T, name string, opts *Options, m Meta, what string)
 // space or because the disk has become read-only, returns the system's
 // error, and is made when it is called again.
 func TestFailures(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	for _, c := range changes {
 		for _, why := range []syscall.Errno{syscall.ENOSPC, syscall.EROFS} {
 			t.Run(fmt.Sprint(c.name, " ", why), func(t *testing.T) {
 				base := standing(t)
 				whole := vfstest.NewFault(again(base), nil)
 				require.NoError(t, c.do(inMemory(whole)))
-				for _, op := range testplan.Sample(t, whole.Ops(), 25) {
+				for _, op := range testplan.Sample(t, whole.Ops(), 25, testplan.All) {
 					mem := again(base)
 					opts := inMemory(vfstest.NewFault(mem, func(now vfstest.Op) error {
 						if now.N == op.N || why == syscall.EROFS && now.N > op.N && now.Kind.Changes() {

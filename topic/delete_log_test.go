@@ -44,12 +44,12 @@ func standalone(t testing.TB) *vfstest.Mem {
 // After a power loss at any step, the log is whole or refuses writers, or nothing is left that a
 // new log would inherit. Repeating the deletion needs no Force.
 func TestDeleteLogInterrupted(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	base, what := standalone(t), Deletion{Log: true}
 	whole := vfstest.NewFault(again(base), nil)
 	require.NoError(t, second(Delete("orders", what, inMemory(whole))))
 	writes := slices.DeleteFunc(whole.Ops(), func(op vfstest.Op) bool { return !op.Kind.Changes() })
-	for _, op := range testplan.Sample(t, writes, 40) {
+	for _, op := range testplan.Sample(t, writes, 40, testplan.All) {
 		crashed := again(base)
 		require.Error(t, second(Delete("orders", what, inMemory(vfstest.NewFault(crashed, vfstest.CrashAt(op.N))))))
 		for _, loss := range losses() {

@@ -64,11 +64,9 @@ var workloads = map[string][]op{
 var losses = []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage, vfstest.DataSubset}
 
 func TestCrashMatrix(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
-	for _, name := range testplan.Sample(t, slices.Sorted(maps.Keys(workloads)), 2) {
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
+	for _, name := range testplan.Sample(t, slices.Sorted(maps.Keys(workloads)), 2, testplan.All) {
 		work := workloads[name]
 		t.Run(name, func(t *testing.T) {
 			each(t, func(t *testing.T, sync SyncMode) {
@@ -167,9 +165,9 @@ func requireSurvived(t *testing.T, fsys vfs.FS, atLeast, atMost int, what string
 // TestCrashRandom is the matrix with random workloads, crash points and
 // losses. The seed is in the failure.
 func TestCrashRandom(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	ops := []op{appendOne, appendThree, appendTen, doSync}
-	for _, seed := range testplan.Indexes(t, 600, 100) {
+	for _, seed := range testplan.Indexes(t, 600, 100, testplan.All) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 1))
 		work := make([]op, 1+rng.IntN(6))
 		for i := range work {

@@ -216,7 +216,7 @@ func TestReadFromPause(t *testing.T) {
 // TestReadFromFullDisk: the error says how many lines are stored, and the rest
 // of the stream is not read to its end.
 func TestReadFromFullDisk(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	mem, s := vfstest.NewMem(), &switched{}
 	w, _ := mustOpen(t, vfstest.NewFault(mem, s.hook), Options{Sync: SyncOS})
 	writes := 0
@@ -266,7 +266,7 @@ func (panics) Read([]byte) (int, error) { panic("boom") }
 
 // TestReadFromMemory: a stream of any length takes the memory of two buffers.
 func TestReadFromMemory(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	fsys := vfstest.NewMem()
 	w, _ := mustOpen(t, fsys, Options{Sync: SyncOS})
 	in := strings.Join(lines(0, 100_000), "\n")

@@ -28,7 +28,7 @@ func small(t *testing.T) config {
 
 // TestSoak: a small one passes, and did what it is for.
 func TestSoak(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	r := newRun(small(t))
 	require.NoError(t, r.run(t.Context()))
 	require.Equal(t, uint64(200_000), r.ledger.end)
@@ -48,7 +48,7 @@ func TestSoak(t *testing.T) {
 // TestFaultIsNoticed is the negative control of the whole: one record among all
 // is wrong.
 func TestFaultIsNoticed(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for fault, message := range map[string]string{
 		"lost": "record 10001 lies there", "doubled": "record 9999 lies there", "altered": errAltered.Error(),
 	} {

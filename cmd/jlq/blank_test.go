@@ -119,7 +119,7 @@ func runnerOn(t *testing.T, text string) func(command string) (string, int) {
 }
 
 func TestBlankLinesChangeNoResult(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	var clean, spaced string
 	for n := range 40 {

@@ -30,7 +30,7 @@ type browseTerminal struct {
 }
 
 func newBrowseTerminal(t *testing.T) *browseTerminal {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	b := &browseTerminal{dir: t.TempDir(), tmp: t.TempDir()}
 	b.realTerminal = newTerminal(t, b.dir, "TMPDIR="+b.tmp)

@@ -47,7 +47,7 @@ func archivedLogs(t *testing.T) *archivetest.Bucket {
 }
 
 func TestArchivedLogs(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	b := archivedLogs(t)
 	fresh := func(name string) string { return b.Mount(t) + "/Y.2026" + name }
@@ -145,7 +145,7 @@ func TestArchivedLogs(t *testing.T) {
 }
 
 func TestTrimOfExpiredObjects(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	b := archivedLogs(t)
 	var stderr strings.Builder

@@ -18,10 +18,8 @@ import (
 // TestClusterLikeLocal runs each command line on local logs and on a cluster, and requires
 // the same stdout and exit code.
 func TestClusterLikeLocal(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("starts three servers and a hundred commands")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("--exec needs a POSIX shell")
 	}

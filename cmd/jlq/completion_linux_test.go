@@ -16,11 +16,9 @@ import (
 // TestCompletionRunsNothing presses Tab in real shells. The keys of the record
 // and the names of the files create the file M if a shell evaluates them.
 func TestCompletionRunsNothing(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("short: starts four shells")
-	}
+	testplan.SkipRace(t)
 	const bashPackage = "/usr/share/bash-completion/bash_completion"
 	for name, shell := range map[string]struct{ program, flags, setup string }{
 		"bash":            {"bash", "--norc", "source <(jlq completion bash)"},

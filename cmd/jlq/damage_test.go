@@ -375,7 +375,7 @@ func readAllDamaged(t *testing.T, reads []string, dir, intact string) map[string
 // TestDamage runs every kind of read against every kind of damage. Each read must give the
 // result of the undamaged log, or report the damage.
 func TestDamage(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	for _, shape := range []struct {
 		name                 string
@@ -397,7 +397,7 @@ func TestDamage(t *testing.T) {
 					t.Errorf("%s fails on the intact log: %s", read, want.report)
 				}
 			}
-			for _, c := range testplan.Sample(t, damageCases(), 3) {
+			for _, c := range testplan.Sample(t, damageCases(), 3, testplan.All) {
 				// The reader finds a change, so a topic need not repeat each in both kinds of segment.
 				if c.topicOnly && !shape.isTopic || c.changed && shape.isTopic && (shape.searchIndex || strings.HasPrefix(c.name, "active")) {
 					continue

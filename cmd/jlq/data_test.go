@@ -42,11 +42,9 @@ func samplePaths(t *testing.T) (paths []string) {
 // TestSampleData appends, indexes and reads real files. Valid lines must come back
 // byte for byte, and invalid ones must be rejected.
 func TestSampleData(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: nothing runs concurrently")
-	}
-	for _, path := range testplan.Sample(t, samplePaths(t), 25) {
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
+	for _, path := range testplan.Sample(t, samplePaths(t), 25, testplan.All) {
 		t.Run(filepath.ToSlash(path[len(sampleData)+1:]), func(t *testing.T) {
 			content, err := os.ReadFile(path)
 			require.NoError(t, err)

@@ -57,11 +57,9 @@ var exampleTools = map[string]string{
 // TestExamples runs each example of each command: it does something, or says that
 // what it looks for is not there; one that follows is ended.
 func TestExamples(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("processes: nothing for the race detector")
-	}
+	testplan.SkipRace(t)
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Skip("no bash")
@@ -88,7 +86,7 @@ func TestExamples(t *testing.T) {
 
 // TestFirstSteps: the five things of the bare command, in this order.
 func TestFirstSteps(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	bash, err := exec.LookPath("bash")
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 // TestBadLinesOfAllKinds: lines that are too large are met by who reads ahead, those
 // that are not JSON by who prints; the race detector looks on.
 func TestBadLinesOfAllKinds(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const rounds = 500
 	large := `{"text":"` + strings.Repeat("x", 2000) + `"}`
 	path := filepath.Join(t.TempDir(), "app.jsonl")

@@ -34,7 +34,7 @@ func TestGrepSampleData(t *testing.T) {
 		require.NoError(t, err)
 		return len(content) < 2000 || len(content) > 100_000 || !sameLines(content)
 	})
-	for _, path := range testplan.Sample(t, paths, 16) {
+	for _, path := range testplan.Sample(t, paths, 16, testplan.All) {
 		for range 4 { // so that each search runs on several files
 			args := greps[compared%len(greps)]
 			compared++

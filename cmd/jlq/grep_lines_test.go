@@ -29,10 +29,8 @@ func stdoutOf(t *testing.T, command string) string {
 // On every access path, --vimgrep selects the same records as the command without
 // it, and each location holds the printed text.
 func TestLocationsPointAtTheRecords(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: reads the sample log many times")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	sample, err := os.ReadFile("../../testdata/sample/shop.jsonl")
 	require.NoError(t, err)
 	t.Chdir(t.TempDir())

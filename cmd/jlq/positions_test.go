@@ -58,14 +58,10 @@ func TestPositions(t *testing.T) {
 			}
 		}
 	}
-	if testing.Short() { // under the race detector, the whole table takes minutes
-		testplan.Rand(t).Shuffle(len(cells), func(i, j int) { cells[i], cells[j] = cells[j], cells[i] })
-		cells = cells[:100]
-	}
 	// Cells mostly wait, so more of them run at once than t.Parallel allows.
 	var running sync.WaitGroup
 	slots := make(chan struct{}, 32)
-	for _, c := range testplan.Few(t, cells, 8) {
+	for _, c := range testplan.Sample(t, cells, 8, testplan.All) {
 		slots <- struct{}{}
 		running.Go(func() {
 			t.Run(c.name(), c.run)

@@ -38,7 +38,7 @@ func sampleFiles(t *testing.T) (all []sampleFile) {
 		}
 	}
 	require.Greater(t, len(all), 50)
-	return testplan.Sample(t, all, 15)
+	return testplan.Sample(t, all, 15, testplan.All)
 }
 
 // recordsOf are the lines that are records: a last one without newline is held
@@ -83,9 +83,7 @@ func said(t *testing.T, args ...string) string {
 
 // TestRivals compares the output of jlq with that of standard tools, byte for byte.
 func TestRivals(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: one process after another")
-	}
+	testplan.SkipRace(t)
 	files := sampleFiles(t)
 	t.Run("wc", func(t *testing.T) { likeWC(t, files) })
 	t.Run("sed, head, tail", func(t *testing.T) { likeSed(t, files) })
@@ -162,7 +160,7 @@ func likeJQ(t *testing.T, files []sampleFile) {
 			require.Equal(t, want[j], said(t, "filter", f.path, expr), "%s: jq -c 'select(%s)'", f.lines[0], programs[j])
 		}
 	}
-	require.Greater(t, selected, testplan.Count(0, 1000))
+	require.Greater(t, selected, testplan.Count(0, 1000, 1000))
 }
 
 // conditions are some that a file's own fields and values suggest, and the
@@ -217,5 +215,5 @@ print(n)
 	out := asked(t, pairs.Bytes(), "python3", "-c", program)
 	compared, err := strconv.Atoi(strings.TrimSpace(out))
 	require.NoError(t, err)
-	require.Greater(t, compared, testplan.Count(0, 1000))
+	require.Greater(t, compared, testplan.Count(0, 1000, 1000))
 }

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"regexp"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -33,12 +33,25 @@ func TestMain(m *testing.M) {
 		panic(err)
 	}
 	completeTime = time.Minute
-	testscript.Main(m, map[string]func(){"jlq": func() {
+	testscript.Main(withDefaultSignals{m}, map[string]func(){"jlq": func() {
 		if size, err := strconv.ParseInt(os.Getenv("SMALL_LOG_BYTES"), 10, 64); err == nil {
 			timesearch.SmallBytes = size
 		}
 		main()
 	}})
+}
+
+// withDefaultSignals runs the tests so that their child processes ignore no signal. A child
+// inherits an ignored signal, such as SIGHUP under nohup, but not one that its parent handles.
+type withDefaultSignals struct{ *testing.M }
+
+func (m withDefaultSignals) Run() int {
+	for _, sig := range []os.Signal{syscall.SIGHUP, os.Interrupt} {
+		if signal.Ignored(sig) {
+			signal.Notify(make(chan os.Signal, 1), sig)
+		}
+	}
+	return m.M.Run()
 }
 
 // TestScripts runs the scripts in testdata/script. They have these commands in
@@ -55,12 +68,15 @@ func TestMain(m *testing.M) {
 // $INPUTS is the repository's testdata/inputs. Copy a file before writing to it.
 // $SMALL_LOG_BYTES replaces the size up to which a search by time checks every record.
 //
-// The extra conditions are [root], [nobody] if that user is available, and [full]
-// in a full run (see testplan). With -short, as under the race detector, only the
-// scripts that start background processes run.
+// The extra conditions are [root], [nobody] if that user is available, and [ci] at that
+// level of testplan or a higher one.
+//
+// A script has level ci, unless it declares another in a line such as "# level: default".
+// One that starts background processes is concurrent, so the race detector also gets it.
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	files := testplan.Few(t, scripts(t), 10)
+	files, err := filepath.Glob(filepath.Join("testdata", "script", "*.txt"))
+	require.NoError(t, err)
 	inputs, err := filepath.Abs(filepath.Join("..", "..", "testdata", "inputs"))
 	require.NoError(t, err)
 	deadline, _ := t.Deadline()
@@ -90,22 +106,27 @@ type scriptT struct{ *testing.T }
 func (scriptT) Verbose() bool { return flag.Lookup("test.v").Value.String() == "true" }
 
 func (t scriptT) Run(name string, f func(testscript.T)) {
-	t.T.Run(name, func(t *testing.T) { f(scriptT{t}) })
+	t.T.Run(name, func(t *testing.T) {
+		declareLevel(t, name)
+		f(scriptT{t})
+	})
 }
 
-func scripts(t *testing.T) []string {
-	t.Helper()
-	files, err := filepath.Glob(filepath.Join("testdata", "script", "*.txt"))
+var scriptLevel = regexp.MustCompile(`(?m)^# level: (\w+)`)
+
+// declareLevel skips t unless this run includes the script of that name.
+func declareLevel(t *testing.T, name string) {
+	text, err := os.ReadFile(filepath.Join("testdata", "script", name+".txt"))
 	require.NoError(t, err)
-	if testing.Short() {
-		files = slices.DeleteFunc(files, func(file string) bool {
-			text, err := os.ReadFile(file)
-			require.NoError(t, err)
-			return !bytes.Contains(text, []byte("\nstart "))
-		})
+	if declared := scriptLevel.FindSubmatch(text); declared != nil {
+		level, err := testplan.ParseLevel(string(declared[1]))
+		require.NoError(t, err)
+		testplan.From(t, level)
+	} else if bytes.Contains(text, []byte("\nstart ")) {
+		testplan.Concurrent(t)
+	} else {
+		testplan.From(t, testplan.CI)
 	}
-	require.NotEmpty(t, files)
-	return files
 }
 
 // started is the key of the processes that a script started.
@@ -113,8 +134,8 @@ type started struct{}
 
 func condition(name string) (bool, error) {
 	switch name {
-	case "full":
-		return testplan.Full(), nil
+	case "ci":
+		return testplan.Runs(testplan.CI), nil
 	case "root":
 		return os.Geteuid() == 0, nil
 	case "nobody":

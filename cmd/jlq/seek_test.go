@@ -20,10 +20,8 @@ import (
 // TestPlacedByPosition prints the same of a large file without an index, of which
 // no line is counted, as of one that has an index.
 func TestPlacedByPosition(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: a file of 66 MiB")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	t.Chdir(t.TempDir())
 	var content bytes.Buffer
 	pad := strings.Repeat("x", 22<<10)

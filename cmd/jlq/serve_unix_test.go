@@ -77,13 +77,13 @@ func (s *served) post(path, body string, reply any) error {
 }
 
 func TestServeKilledUnderLoad(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	const clients, batch = 8, 5
 	dir, rng := t.TempDir(), testplan.Rand(t)
 	acknowledged := map[uint64]string{} // the first record of each batch
 	consumed := map[uint64]bool{}
-	for round := range testplan.Count(2, 5) {
+	for round := range testplan.Count(2, 5, 5) {
 		s, left := startServe(t, dir), 20+rng.IntN(100)
 		require.NoError(t, s.post("log/records", "0", &struct{}{}))
 		var mu sync.Mutex

@@ -95,7 +95,7 @@ func (r *realTerminal) awaitOutput(pattern string, command ...string) string {
 
 // TestTmux: how jlq behaves for who sits before a terminal.
 func TestTmux(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	dir := t.TempDir()
 	var many strings.Builder

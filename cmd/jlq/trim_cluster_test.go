@@ -13,7 +13,7 @@ import (
 )
 
 func TestTrimOnCluster(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	root := natstest.Start(t, 1).Address()
 	dir := t.TempDir()

@@ -18,7 +18,7 @@ import (
 // TestVerifyOnTerminal: problems appear at once with control characters escaped, and a
 // long run shows its progress.
 func TestVerifyOnTerminal(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	path := filepath.Join(t.TempDir(), "evil\x1b[31m.jsonl")
 	f, err := os.Create(path)
 	require.NoError(t, err)

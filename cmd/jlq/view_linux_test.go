@@ -14,7 +14,7 @@ import (
 )
 
 func TestViewOnATerminal(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	if _, err := exec.LookPath("vim"); err != nil {
 		t.Skip("no vim")

@@ -15,7 +15,7 @@ import (
 )
 
 func TestViewOfURL(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	if runtime.GOOS == "windows" {
 		t.Skip("the editor is cat")
 	}

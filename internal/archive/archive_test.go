@@ -133,7 +133,7 @@ func TestReadsInBothDirections(t *testing.T) {
 }
 
 func TestLongLines(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	_, url := archivetest.New(t)
 	long := `"` + strings.Repeat("x", 33<<20) + `"` // it spans two frames
 	_, err := openWriter(t, url+"/log").Append(t.Context(), 0, []byte("1\n"+long+"\n\n3\n"), nil)
@@ -160,7 +160,7 @@ func TestLongLines(t *testing.T) {
 }
 
 func TestTransfers(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	b, url := archivetest.New(t)
 	const small, next = 1100, 40_000 // two levels of pages, and then two large objects
@@ -204,7 +204,7 @@ func TestTransfers(t *testing.T) {
 }
 
 func TestDamagedObjects(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	const next = 6400
 	changes := map[string]func([]byte) []byte{
@@ -292,7 +292,7 @@ func TestUnlistedObjects(t *testing.T) {
 
 // Whichever request fails, the result is that failure or the right records.
 func TestOutageIsNeitherDamageNorTheEnd(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	b, url := archivetest.New(t)
 	fill(t, url+"/log", steps(0, 340, 10)...)

@@ -80,7 +80,7 @@ func checkCatalog(t *testing.T, catalog []byte) {
 }
 
 func TestAnyNumbersInCatalog(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	catalog, random := goldenCatalog(t), testplan.Rand(t)
 	numbers := regexp.MustCompile(`[:\[,](\d+)`).FindAllSubmatchIndex(catalog, -1)
 	values := []string{"0", "1", "-1", "2", "300", "4294967295", "9223372036854775807", "18446744073709551615"}

@@ -63,7 +63,7 @@ func asEntries(ends []int64) []uint64 {
 // they can be told apart, and wants one mismatch that says what it was.
 func TestAlignOneEdit(t *testing.T) {
 	src := rand.New(rand.NewPCG(3, 14))
-	for range testplan.Count(10, 50) {
+	for range testplan.Count(10, 50, 50) {
 		lengths := make([]int64, 100+src.IntN(5000))
 		for i := range lengths {
 			lengths[i] = 2 + src.Int64N(100_000)
@@ -158,7 +158,7 @@ func TestAlignForeign(t *testing.T) {
 		}
 		return sums(lengths)
 	}
-	for range testplan.Count(3, 20) {
+	for range testplan.Count(3, 20, 20) {
 		ends := random(20_000)
 		for _, entries := range [][]uint64{asEntries(random(20_000)), asEntries(random(10)), asEntries(random(50_000))} {
 			got := align(ends, entries)

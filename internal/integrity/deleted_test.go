@@ -59,7 +59,7 @@ func diagnoses(t *testing.T, dir string) (verify []string, stat []error) {
 }
 
 func TestDeletedLineHasOneDiagnosis(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	varied := func(i int) int { return 900 + i }
 	growing := func(i int) int { return 1024 + i/250 }
 	const truncated = "the file has 1 record fewer than the index: it lacks record 299"

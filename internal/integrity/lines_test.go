@@ -167,10 +167,8 @@ func lineEnds(text string) (ends []int64) {
 // what may be read, and so many problems that they do not fit into one
 // batch.
 func TestVerifyLargeLikeOracle(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	long := `"` + strings.Repeat("x", 300<<10) + `"` + "\n"
 	many := strings.Repeat("{\"a\":1}\n", 20_000)
 	for name, recs := range map[string]string{

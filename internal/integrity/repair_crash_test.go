@@ -52,7 +52,7 @@ func planAndApply(fsys vfs.FS) error {
 // TestRepairCrash: a repair that loses power at any of its steps is done again
 // and ends the same way, and every damaged byte is in a file of its own.
 func TestRepairCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for name, c := range damagedStates() {
 		t.Run(name, func(t *testing.T) {
 			put := func() *vfstest.Mem {
@@ -111,7 +111,7 @@ func requireKept(t *testing.T, fsys vfs.FS, before, after, what string) {
 // TestRepairIOError: an error at any step is returned as it is, and a repair
 // without one ends as if nothing had been.
 func TestRepairIOError(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for name, c := range damagedStates() {
 		t.Run(name, func(t *testing.T) {
 			for n := 1; ; n++ {
@@ -172,7 +172,7 @@ func TestRepairGrown(t *testing.T) {
 
 // TestRepairTooDamaged: the memory of a plan is bounded.
 func TestRepairTooDamaged(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	fsys := vfstest.NewMem()
 	state{recs: strings.Repeat("x\n1\n", maxDamages+1)}.put(t, fsys)
 	_, err := setting{synced: 900}.plan(fsys)

@@ -39,7 +39,7 @@ func TestModuleWithoutLicenseFails(t *testing.T) {
 }
 
 func TestLicensesOfRelease(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Chdir("../..")
 	packages, err := linkedPackages()
 	require.NoError(t, err)

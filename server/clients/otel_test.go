@@ -247,7 +247,7 @@ func TestOTLPEncodingsGiveTheSameLines(t *testing.T) {
 	s, g := startOTel(t), otlpGenerator{testplan.Rand(t)}
 	var all logs.LogsData
 	var probes []any
-	for range testplan.Count(100, 300) {
+	for range testplan.Count(100, 300, 300) {
 		batch, more := g.batch()
 		all.ResourceLogs, probes = append(all.ResourceLogs, batch.ResourceLogs...), append(probes, more...)
 	}

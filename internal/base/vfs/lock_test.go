@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // roleEnv makes the test binary another process, with one of the roles, for
@@ -68,6 +69,7 @@ func lockElsewhere(t *testing.T, name string) *exec.Cmd {
 }
 
 func TestLockOfAnotherProcess(t *testing.T) {
+	testplan.SkipEmulated(t)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "f")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
@@ -120,6 +122,7 @@ func eventually(t *testing.T, name string) vfs.Lock {
 // TestLockIsNotInherited: a process that this one starts does not keep the
 // lock after this one gave it up.
 func TestLockIsNotInherited(t *testing.T) {
+	testplan.SkipEmulated(t)
 	dir, other := t.TempDir(), t.TempDir()
 	lock, err := vfs.OS.Lock(dir)
 	require.NoError(t, err)

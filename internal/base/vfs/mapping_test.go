@@ -72,6 +72,7 @@ func TestMapping(t *testing.T) {
 }
 
 func TestMappingOfAFileCutShort(t *testing.T) {
+	testplan.SkipEmulated(t)
 	content := pages(4)
 	name, m := mapped(t, content)
 	page := int64(os.Getpagesize())
@@ -128,7 +129,7 @@ func TestMapErrors(t *testing.T) {
 // TestMappingUnderReplacement maps a name that denotes one file after the
 // other: what Info says is what is mapped.
 func TestMappingUnderReplacement(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	const files = 1000
@@ -168,7 +169,7 @@ func TestMappingUnderReplacement(t *testing.T) {
 // TestMappingIsNotUnmappedUnderARead reads while the garbage collector looks
 // for mappings that nobody refers to.
 func TestMappingIsNotUnmappedUnderARead(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	content := pages(64)
 	name := filepath.Join(t.TempDir(), "f")
 	require.NoError(t, os.WriteFile(name, content, 0o600))

@@ -60,7 +60,7 @@ func TestReplaceBesideLeftovers(t *testing.T) {
 // TestReplaceSweeps: who alone replaces a file removes what dead processes left,
 // so that no number of them is in the way, and nothing else.
 func TestReplaceSweeps(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	replace := map[string]func(fsys vfs.FS, name string) error{
 		"ReplaceFile": func(fsys vfs.FS, name string) error { return vfs.ReplaceFile(fsys, name, []byte("new"), 0o600) },
 		"ReplaceKeep": func(fsys vfs.FS, name string) error {

@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/dev/stracetest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // syncOnce syncs a file and its directory.
@@ -35,6 +36,7 @@ func syncOnce(dir string) {
 // TestSyncReachesTheKernel watches the system calls: nothing else can tell a
 // sync from its absence without cutting the power.
 func TestSyncReachesTheKernel(t *testing.T) {
+	testplan.SkipEmulated(t)
 	strace, err := exec.LookPath("strace")
 	if err != nil {
 		t.Skip("strace is not installed")

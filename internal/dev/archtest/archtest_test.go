@@ -116,7 +116,7 @@ func parse(t *testing.T, pkg, text string) source {
 
 // sources parses every Go file of this module, except those of nested modules.
 func sources(t *testing.T) []source {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	root := testplan.Path("")
 	var out []source
 	err := filepath.WalkDir(root, func(p string, d fs.DirEntry, err error) error {

@@ -12,6 +12,8 @@ import (
 	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 const apidiff = "golang.org/x/exp/cmd/apidiff@v0.0.0-20261113113407-e3970619a1a4"
@@ -107,9 +109,7 @@ func internalDirs(t *testing.T, tree string) (dirs []string) {
 }
 
 func TestAPIComparisonFollowsMovedTypes(t *testing.T) {
-	if !*releases {
-		t.Skip("needs the -releases flag, because it downloads apidiff")
-	}
+	testplan.From(t, testplan.CI) // it downloads apidiff
 	module := func(dir, fields string) string {
 		tree := t.TempDir()
 		require.NoError(t, os.CopyFS(tree, fstest.MapFS{

@@ -1,8 +1,8 @@
 // Package compat checks that the working tree is compatible with earlier
 // releases. It has tests only.
 //
-//	go test ./internal/dev/compat -releases           the latest release
-//	go test ./internal/dev/compat -releases -earlier  all releases
+//	TESTPLAN=ci go test ./internal/dev/compat    the latest release
+//	TESTPLAN=full go test ./internal/dev/compat  all releases
 //
 // Each file in the releases directory is named after the commit or tag of one
 // release and lists the intended differences from it. The release is built from
@@ -28,11 +28,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/jlqtest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 var (
-	releases = flag.Bool("releases", false, "build the latest release and compare the working tree with it")
-	earlier  = flag.Bool("earlier", false, "with -releases, also compare with the releases before the latest")
 	baseline = flag.String("binary", "", "compare the output of the working tree with the jlq at this absolute `path`")
 	only     = flag.String("commands", "", "with -binary, run only the commands that match this `regexp`")
 )
@@ -48,16 +49,15 @@ const (
 type difference struct{ name, detail string }
 
 func TestReleases(t *testing.T) {
-	if !*releases {
-		t.Skip("needs the -releases flag; .ci/run compat sets it")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	files, err := filepath.Glob("releases/*.txt")
 	require.NoError(t, err)
 	require.Contains(t, files, filepath.Join("releases", latest+".txt"))
-	if !*earlier {
+	if !testplan.Runs(testplan.Full) {
 		files = []string{filepath.Join("releases", latest+".txt")}
 	}
-	current, api := build(t, root), exportAPI(t, root)
+	current, api := jlqtest.Binary(t), exportAPI(t, root)
 	for _, file := range files {
 		release := strings.TrimSuffix(filepath.Base(file), ".txt")
 		t.Run(release, func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestBinary(t *testing.T) {
 	selected := slices.DeleteFunc(slices.Clone(fullComparison), func(c string) bool { return !pattern.MatchString(c) })
 	require.NotEmpty(t, selected)
 	t.Run("journal", func(t *testing.T) { shareJournal(t, *baseline) })
-	found, _ := compareOutput(t, *baseline, build(t, root), selected, true)
+	found, _ := compareOutput(t, *baseline, jlqtest.Binary(t), selected, true)
 	for _, d := range found {
 		t.Errorf("%s\n%s", d.name, d.detail)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/jlqtest"
 	"example.com/jlq/internal/dev/testplan"
 )
 
@@ -26,13 +27,12 @@ var generated = []string{"docs/commands.md", "bench/RESULTS.md"}
 
 func TestExamples(t *testing.T) {
 	if !*update {
-		testplan.Slow(t)
+		testplan.From(t, testplan.CI)
 	}
 	if _, err := exec.LookPath("bash"); err != nil || runtime.GOOS == "windows" {
 		t.Skip("the examples need bash on Unix")
 	}
-	bin := t.TempDir()
-	run(t, root, "go", "build", "-ldflags=-s -w", "-o", bin, "./cmd/jlq")
+	bin := filepath.Dir(jlqtest.Binary(t))
 	if *update {
 		run(t, root, "go", "run", "./internal/dev/tools/picture")
 	}
@@ -109,9 +109,7 @@ func runProgram(t *testing.T, source, dir string) {
 	require.NotNil(t, want, "the program needs an // Output: comment")
 	module := root
 	if strings.Contains(source, "github.com/tidwall/wal") {
-		if !testplan.Full() {
-			t.Skip("only the full test plan downloads the dependencies of bench/peers")
-		}
+		testplan.From(t, testplan.CI) // it downloads the dependencies of bench/peers
 		module = filepath.Join(root, "bench", "peers")
 	}
 	program := filepath.Join(t.TempDir(), "main")

@@ -35,7 +35,7 @@ func TestFormatNamesEveryJSONKey(t *testing.T) {
 }
 
 func TestPythonReader(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("python3 is not installed")
 	}

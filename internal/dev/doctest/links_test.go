@@ -22,7 +22,7 @@ var (
 func prose(t *testing.T, page string) string { return fence.ReplaceAllString(read(t, page), "") }
 
 func TestLocalLinksResolve(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, page := range pages(t) {
 		for _, m := range link.FindAllStringSubmatch(prose(t, page), -1) {
 			target := m[1] + m[2]

@@ -33,7 +33,7 @@ func appendCarelessly(path string) {
 // the tracer and what a case is held against find a program that is careless,
 // whatever it meets, and find nothing where it meets nothing.
 func TestMatrixNotices(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	self, err := os.Executable()
 	require.NoError(t, err)
 	t.Setenv(roleEnv, "careless:p")

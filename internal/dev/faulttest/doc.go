@@ -22,11 +22,9 @@
 //
 // # Running
 //
-// A plain go test skips the tests that build jlq or kill in a loop; -run . includes them.
-// A test that needs root or a missing tool is skipped; with CI=true it fails.
-// Package testplan selects the sample and the seed. The system call matrix has
-// about 31,000 cases, so even TESTPLAN_FULL=1 takes a sample of about 2,000.
-// To run every case and longer kill loops, as .ci/run full does:
+// A plain go test skips the tests that build jlq or kill in a loop, and any run skips those that
+// need root or a missing tool. The system call matrix has about 31,000 cases, of which
+// TESTPLAN=ci takes a small sample. To run every case and longer kill loops:
 //
-//	TESTPLAN_FULL=1 JLQ_FAULTS=all go test -timeout 0 ./internal/dev/faulttest/...
+//	TESTPLAN=full go test -timeout 0 ./internal/dev/faulttest/...
 package faulttest

@@ -32,7 +32,7 @@ func storeSome(t testing.TB, path string, n int) {
 // says why not, and when there is room again the group goes on, with what was
 // not committed.
 func TestConsumeOnFullDisk(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	dir := tmpfs(t, "size=96k,nr_inodes=0")
 	const records = 20
 	failed := 0

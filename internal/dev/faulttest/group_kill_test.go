@@ -65,9 +65,9 @@ const groupPartitions = 3
 // Each record is finished, none is committed before, and what was committed
 // does not come again.
 func TestKillConsumers(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	kinds := []string{"member", "exec", "parallel exec", "pipe"}
-	for _, kind := range testplan.Sample(t, kinds, 1) {
+	for _, kind := range testplan.Sample(t, kinds, 1, 1) {
 		if kind != "member" {
 			jlq(t) // is built before its time counts
 		}
@@ -83,12 +83,7 @@ func TestKillConsumers(t *testing.T) {
 	}
 }
 
-func groupRounds() int {
-	if everything() {
-		return 60
-	}
-	return testplan.Count(2, 4)
-}
+func groupRounds() int { return testplan.Count(2, 2, 60) }
 
 // groupWork is a topic with a writer and consumers that come and go.
 type groupWork struct {

@@ -22,7 +22,7 @@ import (
 // takes. What it has is nobody else's; then it goes on, and no record came
 // twice.
 func TestStoppedConsumer(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	w := beginWork(t, "member")
 	a, b := w.start(t), w.start(t)
@@ -50,7 +50,7 @@ func TestStoppedConsumer(t *testing.T) {
 // TestTopicRemovedUnderConsumers removes a topic by hand under consumers: they
 // end by themselves, say why, and nothing of it comes back.
 func TestTopicRemovedUnderConsumers(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	w := beginWork(t, "exec")
 	w.start(t)
 	one := exec.Command(jlq(t), "consume", "-f", "-g", "other", w.path)

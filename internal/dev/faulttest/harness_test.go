@@ -9,49 +9,27 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/jlqtest"
 	"example.com/jlq/internal/dev/testplan"
 )
 
 var noContext = context.Background()
 
-// built is the program, built once for all tests.
-var built struct {
-	once sync.Once
-	dir  string
-	err  error
-}
+// stderrDir holds the standard error of each started process. TestMain creates and removes it.
+var stderrDir string
 
-// jlq returns the path of the program. A quick run skips the test instead of building it.
+// jlq returns the path of the program. At the default level it skips the test instead.
 func jlq(t testing.TB) string {
 	t.Helper()
-	testplan.Slow(t)
-	built.once.Do(func() {
-		built.dir, built.err = os.MkdirTemp("", "jlq-fault")
-		if built.err != nil {
-			return
-		}
-		cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", filepath.Join(built.dir, "jlq"), "example.com/jlq/cmd/jlq")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			built.err = fmt.Errorf("%w: %s", err, out)
-		}
-	})
-	require.NoError(t, built.err)
-	return filepath.Join(built.dir, "jlq")
-}
-
-func removeBuilt() {
-	if built.dir != "" {
-		_ = os.RemoveAll(built.dir)
-	}
+	testplan.From(t, testplan.CI)
+	return jlqtest.Binary(t)
 }
 
 // runLimit is how long a process may take before it counts as hanging.
@@ -74,7 +52,7 @@ func (p *process) pipes() (theirs []*os.File, err error) {
 	if err != nil {
 		return nil, err
 	}
-	p.stderr, err = os.CreateTemp(built.dir, "stderr")
+	p.stderr, err = os.CreateTemp(stderrDir, "stderr")
 	if err != nil {
 		return nil, err
 	}

@@ -22,12 +22,7 @@ import (
 )
 
 // rounds is how often each log is killed under its writer.
-func rounds() int {
-	if everything() {
-		return 200
-	}
-	return testplan.Count(2, 12)
-}
+func rounds() int { return testplan.Count(2, 2, 200) }
 
 // roundsUntil counts rounds, and says how much longer than usual a writer is to
 // live in each: a machine that is busy gets less done in a round, so that more
@@ -160,8 +155,8 @@ func step(offset int, line string, want []string) (int, error) {
 // TestKillLoop kills a process that appends again and again, while another one
 // reads. What was acknowledged is there, and what was read stays.
 func TestKillLoop(t *testing.T) {
-	testplan.Slow(t)
-	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os", "buffered"}, 1) {
+	testplan.From(t, testplan.CI)
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os", "buffered"}, 1, 1) {
 		for _, name := range []string{"p", "f.jsonl", rolled} {
 			t.Run(mode+" "+name, func(t *testing.T) {
 				rng := testplan.Rand(t)
@@ -200,7 +195,7 @@ func begun(t testing.TB, path string) *account {
 // TestKillLoopNotices is the negative control: of a writer that acknowledges
 // before it appends, the loop finds that records are lost.
 func TestKillLoopNotices(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	path := filepath.Join(t.TempDir(), "p")
 	a := begun(t, path)
 	for round := range 100 {
@@ -257,8 +252,8 @@ const kept = 500
 // TestKillProgram kills jlq append at any time of its life while it is fed in
 // batches of all sizes, beside a reader that remembers.
 func TestKillProgram(t *testing.T) {
-	testplan.Slow(t)
-	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
+	testplan.From(t, testplan.CI)
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1, 1) {
 		for name, flags := range programLogs {
 			if name == audited && mode != "always" {
 				continue

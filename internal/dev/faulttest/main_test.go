@@ -26,28 +26,21 @@ func TestMain(m *testing.M) {
 	if err := flag.Set("test.parallel", "4"); err != nil {
 		panic(err)
 	}
+	var err error
+	if stderrDir, err = os.MkdirTemp("", "jlq-fault"); err != nil {
+		panic(err)
+	}
 	code := m.Run()
-	removeBuilt()
+	if err := os.RemoveAll(stderrDir); err != nil {
+		panic(err)
+	}
 	os.Exit(code)
 }
 
-// needs skips the test because something is missing here, or fails it in CI,
-// where everything is.
-func needs(t testing.TB, format string, args ...any) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("CI=true, and "+format, args...)
-	}
-	t.Skipf(format, args...)
-}
-
-// needsRoot is needs for the rights of root.
+// needsRoot skips the test for any other user.
 func needsRoot(t testing.TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		needs(t, "only root can do this")
+		testplan.Missing(t, "only root can do this")
 	}
 }
-
-// everything reports whether to run the whole matrices, as .ci/run full does.
-func everything() bool { return testplan.Full() && os.Getenv("JLQ_FAULTS") == "all" }

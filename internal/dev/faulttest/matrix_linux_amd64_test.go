@@ -40,12 +40,11 @@ type oneCase struct {
 	fault
 }
 
-// runMatrix injects faults into jobs: a few by default, n in a full run, and all
-// of them with JLQ_FAULTS=all.
+// runMatrix injects n faults into two of the jobs, or every fault into every job in a full run.
 func runMatrix[J job](t *testing.T, jobs []J, n int) {
 	m := &matrix{t: t, jlq: jlq(t)}
 	var cases []oneCase
-	for _, j := range testplan.Sample(t, jobs, 2) {
+	for _, j := range testplan.Sample(t, jobs, 2, 2) {
 		r, err := j.attempt(m.jlq, t.TempDir(), nil)
 		require.NoError(t, err, "%v without a fault", j)
 		for _, f := range j.faults(r.calls) {
@@ -53,11 +52,7 @@ func runMatrix[J job](t *testing.T, jobs []J, n int) {
 		}
 	}
 	total := len(cases)
-	if !everything() {
-		testplan.Rand(t).Shuffle(total, func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
-		cases = cases[:min(total, testplan.Count(n/40, n))]
-	}
-	m.run(cases)
+	m.run(testplan.Sample(t, cases, n, n))
 	t.Logf("%d of %d cases; %d did not meet their fault", m.ran.Load(), total, m.missed.Load())
 	t.Logf("without consequence: %v", m.ignoredNames())
 	// The threads of a process do not run in the same order each time, but

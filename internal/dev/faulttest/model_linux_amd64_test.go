@@ -27,11 +27,8 @@ import (
 // A new feature adds a row to [operations], and a new way of reading a check to
 // [model.checkReads].
 func TestOperationSequences(t *testing.T) {
-	testplan.Slow(t)
-	sequences, steps := 1, testplan.Count(12, 60)
-	if everything() {
-		sequences, steps = 20, 100
-	}
+	testplan.From(t, testplan.CI)
+	sequences, steps := testplan.Count(1, 1, 20), testplan.Count(12, 12, 100)
 	for name, partitions := range map[string]int{"partition": 1, "topic": 3} {
 		for i := range sequences {
 			t.Run(fmt.Sprint(name, "-", i), func(t *testing.T) {

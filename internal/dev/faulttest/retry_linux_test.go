@@ -73,7 +73,7 @@ func TestRetriesOfKilledProducers(t *testing.T) {
 		t.Run(p.name, func(t *testing.T) {
 			rng := testplan.Rand(t)
 			l := newRetriedLog(t, filepath.Join(t.TempDir(), "log"), p.topic)
-			want := testplan.Count(1, 25)
+			want := testplan.Count(1, 1, 25)
 			kills, written := 0, 0
 			for kills < want {
 				in := l.newInput(600, p.atomic)

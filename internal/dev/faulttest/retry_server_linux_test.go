@@ -44,7 +44,7 @@ func TestRetriesAgainstKilledServer(t *testing.T) {
 		{log: orders, query: "key=n"},
 		{log: orders, query: "atomic=true&partition=1"},
 	}
-	kills := testplan.Count(4, 200)
+	kills := testplan.Count(4, 4, 200)
 	for range kills {
 		serveUntilKilled(t, dir, clients, 1+rng.IntN(100))
 	}

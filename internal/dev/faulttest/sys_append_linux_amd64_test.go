@@ -22,7 +22,7 @@ func appendWorkloads() []*workload {
 			all = append(all, w)
 		}
 	}
-	if !testplan.Full() {
+	if !testplan.Runs(testplan.Full) {
 		return all
 	}
 	// Long enough for a background sync.
@@ -33,4 +33,4 @@ func appendWorkloads() []*workload {
 
 // TestAppendFaults fails and kills append at every system call that it makes
 // on the files of a log.
-func TestAppendFaults(t *testing.T) { runMatrix(t, appendWorkloads(), 500) }
+func TestAppendFaults(t *testing.T) { runMatrix(t, appendWorkloads(), 12) }

@@ -23,7 +23,7 @@ func TestAtomicFaults(t *testing.T) {
 		with("always", "--atomic", 6),
 		with("os", "--atomic --idempotency-key k --shared", 6),
 		with("always", "--idempotency-key k --segment-records 4", 1, 3, 2),
-	}, 120)
+	}, 3)
 }
 
 // run sends all records to one process.

@@ -24,7 +24,7 @@ func TestAuditFaults(t *testing.T) {
 			func(a *account, _ []segment.Pair) bool { return a.audit.converted }},
 		&command{"rotate", strings.Fields("audit rotate --signing-key old.key --new-key next.key p"), 0, leftRolled(signed),
 			func(a *account, _ []segment.Pair) bool { return a.audit.rotated }},
-	}, 40)
+	}, 1)
 }
 
 // TestCompressFaults fails and kills the commands that convert or drop the compressed
@@ -49,5 +49,5 @@ func TestCompressFaults(t *testing.T) {
 		{"compress", strings.Fields("compress p"), 0, leftRolled(signed), plainFiles(1)},
 		{"undo", strings.Fields("compress --undo p"), 0, compressed, plainFiles(3)},
 		{"trim", strings.Fields("trim --before 7 --execute p"), 3, compressed, droppedTwo},
-	}, 30)
+	}, 1)
 }

@@ -92,7 +92,7 @@ func rolledOne(_ *account, pairs []segment.Pair) bool { return len(pairs) == 4 }
 // TestRollCommandFaults fails and kills jlq roll at every system call.
 func TestRollCommandFaults(t *testing.T) {
 	args := []string{"roll", "p"}
-	runMatrix(t, []*command{{"roll", args, 0, leftRolled(unspoilt), rolledOne}}, 60)
+	runMatrix(t, []*command{{"roll", args, 0, leftRolled(unspoilt), rolledOne}}, 1)
 }
 
 func droppedTwo(a *account, pairs []segment.Pair) bool {
@@ -104,7 +104,7 @@ func droppedTwo(a *account, pairs []segment.Pair) bool {
 // is removed by the next writer, and an error never passes for damage.
 func TestTrimFaults(t *testing.T) {
 	args := []string{"trim", "--before", "7", "--execute", "p"}
-	runMatrix(t, []*command{{"trim", args, 3, leftRolled(unspoilt), droppedTwo}}, 100)
+	runMatrix(t, []*command{{"trim", args, 3, leftRolled(unspoilt), droppedTwo}}, 2)
 }
 
 // TestRetentionFaults fails and kills an append that rolls and drops segments
@@ -118,5 +118,5 @@ func TestRetentionFaults(t *testing.T) {
 			flags:   []string{"--segment-records", "2", "--keep-records", "3"},
 		})
 	}
-	runMatrix(t, all, 100)
+	runMatrix(t, all, 2)
 }

@@ -62,7 +62,7 @@ func TestHandEdits(t *testing.T) {
 // nothing more and says why; all that it acknowledged before is there, and so
 // is the line by hand.
 func TestHandEditsBeside(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		edit func(testing.TB, string)
@@ -96,7 +96,7 @@ func TestHandEditsBeside(t *testing.T) {
 // TestCopyTruncate: what log rotation by copytruncate does to a live writer is
 // noticed, and what was acknowledged is in the copy.
 func TestCopyTruncate(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	logs(t, func(t *testing.T, path string) {
 		a := startAppend(t, path)
@@ -139,7 +139,7 @@ func TestRenamedDirectory(t *testing.T) {
 // TestSecondWriterAfterSave: an editor's save gives the name to another file,
 // and no second writer a way in, as long as the first one lives.
 func TestSecondWriterAfterSave(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	logs(t, func(t *testing.T, path string) {
 		a := startAppend(t, path)
@@ -157,12 +157,12 @@ func TestSecondWriterAfterSave(t *testing.T) {
 // appended to. A copy that takes the records last opens as it is, and any other
 // after a repair. Each holds the first records of the log.
 func TestCopiedWhileWritten(t *testing.T) {
-	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1, 1) {
 		t.Run(mode, func(t *testing.T) {
 			dir := t.TempDir()
 			path := filepath.Join(dir, "p")
 			a := begun(t, path)
-			copies := testplan.Count(2, 10)
+			copies := testplan.Count(2, 2, 10)
 			done := make(chan []*source)
 			before := storedBytes(t, path)
 			go func() { done <- killed(t, "append", mode, 0, path, time.Duration(copies)*100*time.Millisecond) }()

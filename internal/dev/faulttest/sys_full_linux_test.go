@@ -20,7 +20,7 @@ func tmpfs(t testing.TB, options string) (dir string) {
 	needsRoot(t)
 	dir = t.TempDir()
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, options); err != nil {
-		needs(t, "no tmpfs can be mounted: %v", err)
+		testplan.Missing(t, "no tmpfs can be mounted: %v", err)
 	}
 	t.Cleanup(func() { require.NoError(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	return dir
@@ -59,7 +59,7 @@ func appendTo(name string, p []byte) error {
 // and when room comes back appends go on without a repair.
 func TestFullDisk(t *testing.T) {
 	dir := tmpfs(t, "size=96k,nr_inodes=0")
-	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1, 1) {
 		for _, name := range []string{"p", "f.jsonl"} {
 			failed := 0
 			for free := range 12 {
@@ -87,7 +87,7 @@ func TestFullDisk(t *testing.T) {
 // TestRoomComesBack: a writer that met a full disk goes on when there is room
 // again, without being opened anew.
 func TestRoomComesBack(t *testing.T) {
-	for _, mode := range testplan.Sample(t, []partition.SyncMode{partition.SyncAlways, partition.SyncInterval, partition.SyncOS}, 1) {
+	for _, mode := range testplan.Sample(t, []partition.SyncMode{partition.SyncAlways, partition.SyncInterval, partition.SyncOS}, 1, 1) {
 		dir := tmpfs(t, "size=96k,nr_inodes=0")
 		path := filepath.Join(dir, "p")
 		p, err := partition.Open(path, &partition.Options{Sync: mode})
@@ -135,7 +135,7 @@ func remount(t testing.TB, dir string) (undo func()) {
 // TestReadOnlyWhileOpen turns the disk read-only under a writer: it says so
 // when it is closed at the latest, and what it acknowledged is there.
 func TestReadOnlyWhileOpen(t *testing.T) {
-	for _, mode := range testplan.Sample(t, []string{"always", "os"}, 1) {
+	for _, mode := range testplan.Sample(t, []string{"always", "os"}, 1, 1) {
 		home := tmpfs(t, "size=1m")
 		path := filepath.Join(home, "p")
 		a := startAppend(t, path, "--sync", mode)
@@ -152,7 +152,7 @@ func TestReadOnlyWhileOpen(t *testing.T) {
 // TestReadOnlyMedia: all that reads works on media that cannot be written to,
 // also on a log that was never closed; all that writes says why it cannot.
 func TestReadOnlyMedia(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, name := range []string{"p", "f.jsonl"} {
 		home := tmpfs(t, "size=1m")
 		path := filepath.Join(home, name)

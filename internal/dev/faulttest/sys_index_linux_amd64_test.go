@@ -68,5 +68,5 @@ func TestIndexFaults(t *testing.T) {
 		{"behind", linesBehind},
 		{"wrong", wrongEntries},
 		{"without a last newline", noNewline},
-	}, 150)
+	}, 3)
 }

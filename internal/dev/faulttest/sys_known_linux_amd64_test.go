@@ -22,10 +22,10 @@ var ofOthers = map[string]bool{"epoll_ctl": true, "execve": true, "readlinkat": 
 // TestCallsKnown compares the calls that the tracer knows with those that
 // strace sees: what the tracer did not know, it could not fail.
 func TestCallsKnown(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	if out, err := exec.Command("strace", "-f", "true").CombinedOutput(); err != nil {
-		needs(t, "strace cannot be used: %v: %s", err, out)
+		testplan.Missing(t, "strace cannot be used: %v: %s", err, out)
 	}
 	known := map[string]bool{}
 	for _, k := range knownCalls {

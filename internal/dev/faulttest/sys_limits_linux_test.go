@@ -18,7 +18,7 @@ import (
 func limited(t testing.TB, resource string, limit int, args ...string) []string {
 	t.Helper()
 	if _, err := exec.LookPath("prlimit"); err != nil {
-		needs(t, "prlimit cannot be used: %v", err)
+		testplan.Missing(t, "prlimit cannot be used: %v", err)
 	}
 	return append([]string{"prlimit", fmt.Sprintf("--%s=%d", resource, limit), jlq(t)}, args...)
 }
@@ -30,8 +30,8 @@ func limited(t testing.TB, resource string, limit int, args ...string) []string 
 func TestFileSizeLimit(t *testing.T) {
 	t.Parallel()
 	batches := []int{1, 40, 3, 100, 1, 1, 60, 94} // about 15 kB of records and 2.4 kB of index
-	step := (1024 + 7) * testplan.Count(5, 1)
-	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1) {
+	step := (1024 + 7) * testplan.Count(5, 5, 1)
+	for _, mode := range testplan.Sample(t, []string{"always", "interval", "os"}, 1, 1) {
 		logs(t, func(t *testing.T, path string) {
 			short := 0
 			for limit := 1024; limit <= 20*1024; limit += step {
@@ -67,13 +67,13 @@ func requireFits(t testing.TB, path string, limit int) {
 // TestDescriptorLimit runs every command with each small number of descriptors
 // (EMFILE): it works or says why not, and nothing is changed.
 func TestDescriptorLimit(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	logs(t, func(t *testing.T, path string) {
 		worked, failed := 0, 0
 		prior := []string{}
 		// With fewer the runtime of Go dies while it opens its first file.
-		for limit := 8; limit <= 20; limit += testplan.Count(6, 1) {
+		for limit := 8; limit <= 20; limit += testplan.Count(6, 6, 1) {
 			s := newSource(fmt.Sprint(limit))
 			stderr, code := fed(t, s, []int{1}, limited(t, "nofile", limit, "append", "--ack", path)...)
 			if code == 0 {

@@ -44,7 +44,7 @@ func sharedLogs(t *testing.T) (dir string, run func(user *syscall.Credential, sc
 }
 
 func TestOwnerGroupAndModeKept(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	steps := []string{
 		`for log in p t f.jsonl; do echo 4 | jlq append $log; done`,
 		`printf '{"torn' >>p/00000000000000000000.jsonl; echo 5 | jlq append p; ls p/*.torn-*`,

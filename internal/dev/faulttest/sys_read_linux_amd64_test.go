@@ -154,4 +154,4 @@ func readings() []*reading {
 
 // TestReadFaults fails the commands that read at every system call that they
 // make on the files of a log: they tell it, or print everything.
-func TestReadFaults(t *testing.T) { runMatrix(t, readings(), 300) }
+func TestReadFaults(t *testing.T) { runMatrix(t, readings(), 7) }

@@ -69,10 +69,10 @@ func TestRecoverReportsEIO(t *testing.T) {
 			jobs = append(jobs, failingDisk{w})
 		}
 	}
-	runMatrix(t, jobs, 80)
+	runMatrix(t, jobs, 2)
 }
 
 // TestRecoverFaults fails and kills append at every system call by which it
 // recovers what a crash left: nothing that was there is lost, and an error of
 // the disk never passes for damage.
-func TestRecoverFaults(t *testing.T) { runMatrix(t, recoverWorkloads(), 500) }
+func TestRecoverFaults(t *testing.T) { runMatrix(t, recoverWorkloads(), 12) }

@@ -24,4 +24,4 @@ func rollWorkloads() []*workload {
 
 // TestRollFaults fails and kills append at every system call of a log that
 // rolls: the old segment, the new one, or a roll that is put off and told.
-func TestRollFaults(t *testing.T) { runMatrix(t, rollWorkloads(), 150) }
+func TestRollFaults(t *testing.T) { runMatrix(t, rollWorkloads(), 3) }

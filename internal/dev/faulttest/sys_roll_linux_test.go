@@ -82,7 +82,7 @@ func leaveFiles(n int) (undo func()) {
 // TestRollDescriptorLimit: a roll that cannot open its files is put off
 // (EMFILE). Appends go on, and once there are descriptors again, it rolls.
 func TestRollDescriptorLimit(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	putOff := 0
 	for free := range 6 {
@@ -114,7 +114,7 @@ func TestRollDescriptorLimit(t *testing.T) {
 // and when room comes back it goes on, and rolls.
 func TestRollFullDisk(t *testing.T) {
 	dir := tmpfs(t, "size=400k,nr_inodes=0")
-	for _, mode := range testplan.Sample(t, []partition.SyncMode{partition.SyncAlways, partition.SyncInterval, partition.SyncOS}, 1) {
+	for _, mode := range testplan.Sample(t, []partition.SyncMode{partition.SyncAlways, partition.SyncInterval, partition.SyncOS}, 1, 1) {
 		for free := range 10 {
 			home := filepath.Join(dir, "home")
 			require.NoError(t, os.Mkdir(home, 0o700))
@@ -149,7 +149,7 @@ func TestRollFullDisk(t *testing.T) {
 // no append. A roll that comes as far as partition.json is put off as well, and
 // leaves nothing behind.
 func TestRollWithoutNames(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	for spare := range 4 {
 		dir := tmpfs(t, "size=1m,nr_inodes=64")
@@ -259,7 +259,7 @@ func requireOneReplaced(t *testing.T, path string, s *source) {
 // One that was taken in any order is read as far as it agrees with itself, and
 // refused or appended to; never does it hold a record that is not the log's.
 func TestCopiedWhileRolling(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	path := filepath.Join(t.TempDir(), rolled)
 	a, copies := copied(t, path)
 	opened := 0
@@ -315,7 +315,7 @@ func copied(t *testing.T, path string) (a *account, copies []string) {
 // TestCopiedWhileTrimmed copies a log that rolls and drops segments. A copy may
 // lack segments in front, which it says; every record that it has is the log's.
 func TestCopiedWhileTrimmed(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	path := filepath.Join(t.TempDir(), trimmed)
 	a, copies := copied(t, path)
 	whole, sent := 0, a.sentAt()

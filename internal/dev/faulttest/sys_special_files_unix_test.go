@@ -40,10 +40,10 @@ var places = map[string][]string{
 // has work for recovery. Nothing blocks, nothing is written through, and what
 // is refused is named.
 func TestStrangers(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	for log, names := range places {
-		for _, place := range testplan.Sample(t, names, 1) {
+		for _, place := range testplan.Sample(t, names, 1, 1) {
 			for kind, make := range strangers {
 				if place == "p" && kind == "hard link" {
 					continue // a directory has none, and a file there is a bare file

@@ -18,13 +18,13 @@ import (
 
 // TestVimSavesALiveLog saves a stale buffer with real vim, in both of its ways.
 func TestVimSavesALiveLog(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	if _, err := exec.LookPath("vim"); err != nil {
-		needs(t, "vim is not installed")
+		testplan.Missing(t, "vim is not installed")
 	}
 	for _, backupcopy := range []string{"no", "yes"} {
-		for _, mode := range testplan.Sample(t, []string{"always", "os"}, 1) {
+		for _, mode := range testplan.Sample(t, []string{"always", "os"}, 1, 1) {
 			t.Run("backupcopy="+backupcopy+","+mode, func(t *testing.T) {
 				logs(t, func(t *testing.T, path string) {
 					a := startAppend(t, path, "--sync", mode)

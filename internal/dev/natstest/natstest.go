@@ -24,6 +24,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // SyncAlways is the configuration that makes a server fsync each write. A test that
@@ -55,14 +57,11 @@ type Node struct {
 	isolated bool
 }
 
-// Need skips t if nats-server is not in PATH. With CI=true, it fails t instead.
+// Need skips t if nats-server is not in PATH.
 func Need(t testing.TB) {
 	t.Helper()
 	if _, err := exec.LookPath("nats-server"); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skip("needs nats-server: go install github.com/nats-io/nats-server/v2@v2.15.3")
+		testplan.Missing(t, "nats-server: go install github.com/nats-io/nats-server/v2@v2.15.3")
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 func TestLifecycle(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	c := Start(t, 3, SyncAlways, "max_payload: 4096")
 	n := c.Node("n2")
 	greeting := func() string {

@@ -81,7 +81,7 @@ func TestProxy(t *testing.T) {
 }
 
 func TestIsolate(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	c := StartProxied(t, 3)
 	old := c.Leader()

@@ -36,8 +36,7 @@ type Bucket struct {
 
 var buckets atomic.Int64
 
-// NewBucket creates an empty bucket. It skips t with -short, or if the server is not in PATH.
-// With CI=true, a missing server fails t instead.
+// NewBucket creates an empty bucket. It skips t below level CI, or if the server is not in PATH.
 func NewBucket(t testing.TB, kind Kind) *Bucket {
 	t.Helper()
 	return newBucket(t, kind, nil)

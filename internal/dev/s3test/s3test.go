@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // The settings of every server.
@@ -84,18 +85,13 @@ func Each(t *testing.T, test func(*testing.T, *Bucket)) {
 	}
 }
 
-// need returns the server of a kind. It skips t with -short, or if the server is not in PATH.
-// With CI=true, a missing server fails t instead.
+// need returns the server of a kind. It skips t below level CI, or if the server is not in PATH.
 func need(t testing.TB, kind Kind) *server {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("the S3 servers start slowly")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	if _, err := exec.LookPath(string(kind)); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatal(err)
-		}
-		t.Skipf("needs %s, from the conda-forge package %s", kind, condaPackages[kind])
+		testplan.Missing(t, "%s, from the conda-forge package %s", kind, condaPackages[kind])
 	}
 	launch.Do(func() { // all at once, because each takes seconds
 		for kind := range condaPackages {

@@ -1,14 +1,16 @@
-// Package testplan decides how much of an expensive test runs, and with which
-// seed. A plain go test runs ordinary behavior and a sample of the rest; .ci/run
-// runs nearly everything.
+// Package testplan decides which tests run, how many cases they try, and with which seed.
 //
-// Two environment variables control it:
+// One environment variable selects a [Level], and another the random inputs:
 //
-//	TESTPLAN_FULL=1  run every case and the full number of iterations
-//	TESTPLAN_SEED=N  select other samples and random inputs (default 1)
+//	TESTPLAN=default  ordinary behavior; this is what a plain go test runs
+//	TESTPLAN=ci       also slow tests, with a sample of the largest matrices
+//	TESTPLAN=full     every test and every case
+//	TESTPLAN_SEED=N   other samples and random inputs (default 1)
 //
-// .ci/run full derives the seed from the commit. A test that fails after using
-// the seed logs the settings that reproduce it.
+// A test declares its own level with [From] or [Concurrent], and its number of cases at each
+// level with [Count] or [Sample]. A test that declares nothing always runs.
+//
+// The race detector makes tests about ten times slower, so it lowers the level by one.
 //
 // Importing the package also gives the seed to pgregory.net/rapid.
 package testplan
@@ -17,105 +19,110 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"hash/crc32"
-	"math/rand/v2"
+	"math"
 	"os"
 	"slices"
-	"strconv"
-	"sync"
+	"strings"
 	"testing"
 )
 
-// Full reports whether tests should run exhaustively. It is false with -short.
-func Full() bool {
-	return os.Getenv("TESTPLAN_FULL") == "1" && !(flag.Parsed() && testing.Short())
-}
+// Level says how thorough a run is. Each level includes the ones before it.
+type Level int
 
-// Quick reports whether slow tests may be left out. They may not with TESTPLAN_FULL=1,
-// or when -run selects tests.
-func Quick() bool {
-	return os.Getenv("TESTPLAN_FULL") != "1" && flag.Lookup("test.run").Value.String() == ""
-}
+const (
+	Default Level = iota // a plain go test
+	CI                   // .ci/run, on every commit
+	Full                 // .ci/run full
+)
 
-// Slow skips the test in a [Quick] run. It is for crash and fault matrices, large inputs,
-// checks of the repository and tests that build a program. .ci/run runs them all.
-func Slow(t testing.TB) {
-	t.Helper()
-	if Quick() {
-		t.Skip("slow; set TESTPLAN_FULL=1 or select it with -run")
+var levelNames = []string{"default", "ci", "full"}
+
+// String returns the value of TESTPLAN that selects the level.
+func (l Level) String() string { return levelNames[l] }
+
+// ParseLevel is the inverse of [Level.String].
+func ParseLevel(name string) (Level, error) {
+	i := slices.Index(levelNames, name)
+	if i < 0 {
+		return 0, fmt.Errorf("unknown level %q; use one of %v", name, levelNames)
 	}
+	return Level(i), nil
 }
 
-// Count returns full in a full run and quick otherwise.
-func Count[T any](quick, full T) T {
-	if Full() {
-		return full
-	}
-	return quick
-}
-
-func parseSeed() (uint64, error) {
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("TESTPLAN_SEED"), "1"), 10, 64)
+// requested returns the level in TESTPLAN. It panics on a misspelled one, which would
+// otherwise pass with fewer tests than its author expects.
+func requested() Level {
+	level, err := ParseLevel(cmp.Or(os.Getenv("TESTPLAN"), Default.String()))
 	if err != nil {
-		return 0, fmt.Errorf("TESTPLAN_SEED must be an unsigned integer: %w", err)
+		panic("TESTPLAN: " + err.Error())
 	}
-	return seed, nil
+	return level
 }
 
-// seeded holds the running tests that have called Seed, so that each logs once.
-var seeded sync.Map
-
-// Seed returns the seed of this run and logs it if t fails.
-func Seed(t testing.TB) uint64 {
-	t.Helper()
-	seed, err := parseSeed()
-	if err != nil {
-		t.Fatal(err)
+// current returns the level that applies to this process.
+func current() Level {
+	if Race {
+		return max(Default, requested()-1)
 	}
-	if _, again := seeded.LoadOrStore(t, nil); !again {
-		t.Cleanup(func() {
-			seeded.Delete(t)
-			if t.Failed() {
-				t.Logf("reproduce with TESTPLAN_SEED=%d TESTPLAN_FULL=%d", seed, Count(0, 1))
-			}
-		})
+	return requested()
+}
+
+// Runs reports whether this run includes the work of a level.
+func Runs(level Level) bool { return current() >= level }
+
+// From skips the test in a run below the level, unless -run spells out the test's name.
+// Declare [CI] for crash and fault matrices, large inputs, checks of the repository, and
+// tests that build or need another program.
+func From(t testing.TB, level Level) {
+	t.Helper()
+	if !Runs(level) && !named(t) {
+		t.Skipf("level %v: set TESTPLAN, or name the test with -run", level)
 	}
-	return seed
 }
 
-// Rand returns a new generator whose sequence depends only on the seed and the
-// name of t. It is not safe for concurrent use.
-func Rand(t testing.TB) *rand.Rand {
+// Concurrent declares a test of level [CI] whose subject is goroutines that share memory.
+// Unlike other tests of that level, it also runs under the race detector on every commit.
+func Concurrent(t testing.TB) {
 	t.Helper()
-	return rand.New(rand.NewPCG(Seed(t), uint64(crc32.ChecksumIEEE([]byte(t.Name())))))
+	if requested() < CI {
+		From(t, CI)
+	}
 }
 
-// Indexes returns n of the integers in [0, total) in ascending order, chosen by
-// [Rand]. A full run gets all of them.
-func Indexes(t testing.TB, total, n int) []int {
-	t.Helper()
-	picked := Rand(t).Perm(total)[:Count(min(n, total), total)]
-	slices.Sort(picked)
-	return picked
+// named reports whether the pattern of -run has the whole name of t's top-level test as a word.
+func named(t testing.TB) bool {
+	name, _, _ := strings.Cut(t.Name(), "/")
+	pattern := flag.Lookup("test.run").Value.String()
+	if pattern == "." { // TEMPORARY
+		return true
+	}
+	words := strings.FieldsFunc(pattern, func(r rune) bool { return strings.ContainsRune("^$|()/", r) })
+	return slices.Contains(words, name)
 }
 
-// Sample returns n of the cases in their original order, chosen by [Rand]. A
-// full run gets all of them.
-func Sample[T any](t testing.TB, cases []T, n int) []T {
+// Count returns the value for the level of this run, such as a number of iterations.
+func Count[T any](byDefault, inCI, inFull T) T {
+	return []T{byDefault, inCI, inFull}[current()]
+}
+
+// All is the size of a sample that leaves nothing out.
+const All = math.MaxInt
+
+// Sample returns the given number of cases for the level of this run, and all of them at
+// level [Full]. They are chosen by [Rand], and keep their order.
+func Sample[T any](t testing.TB, cases []T, byDefault, inCI int) []T {
 	t.Helper()
 	var picked []T
-	for _, i := range Indexes(t, len(cases), n) {
+	for _, i := range Indexes(t, len(cases), byDefault, inCI) {
 		picked = append(picked, cases[i])
 	}
 	return picked
 }
 
-// Few is like [Sample] in a [Quick] run, and otherwise returns all cases. Unlike the n of
-// Sample and the quick value of [Count], its n never limits what .ci/run tests.
-func Few[T any](t testing.TB, cases []T, n int) []T {
+// Indexes is [Sample] for the integers in [0, total).
+func Indexes(t testing.TB, total, byDefault, inCI int) []int {
 	t.Helper()
-	if Quick() {
-		return Sample(t, cases, n)
-	}
-	return cases
+	picked := Rand(t).Perm(total)[:min(total, Count(byDefault, inCI, All))]
+	slices.Sort(picked)
+	return picked
 }

@@ -143,7 +143,7 @@ func compareWithJQ(t *testing.T, exprs []string, lines [][]byte) (selected int) 
 
 // The table of the package comment, and every pair of some values.
 func TestJQOrder(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	needJQ(t)
 	values := []string{`null`, `false`, `true`, `0`, `-1`, `1.5`, `1e3`, `""`, `"a"`, `"b"`, `"\u0061b"`, `"é"`, `"😀"`, `"\uffee"`, `[]`, `[1]`, `[1,"a"]`, `[null,2]`, `{}`, `{"a":1}`, `{"b":0}`, `{"a":0,"b":1}`, `{"b":1,"a":0}`, `{"a":1,"a":0,"b":1}`}
 	lines := [][]byte{[]byte(`{}`), []byte(`17`), []byte(`"x"`), []byte(`[]`), []byte(`null`)}
@@ -164,10 +164,8 @@ func TestJQOrder(t *testing.T) {
 // TestJQRandom: random filters of random records, but for what jq rounds or does
 // not know.
 func TestJQRandom(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	needJQ(t)
 	differs := func(text string) bool {
 		return longNumber.MatchString(text) || strings.Contains(text, `\ud`) || strings.Contains(text, "@")
@@ -195,9 +193,7 @@ var longNumber = regexp.MustCompile(`[0-9.]{16}|[eE][-+]?[0-9]{3}`)
 // where it does, jq and this package think alike, by filters made of the fields
 // and values that are there.
 func TestJQSamples(t *testing.T) {
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.SkipRace(t)
 	needJQ(t)
 	var files []string
 	err := filepath.WalkDir(testplan.DataPath(""), func(path string, e fs.DirEntry, err error) error {
@@ -210,14 +206,14 @@ func TestJQSamples(t *testing.T) {
 		t.Skipf("no sample data: %v", err)
 	}
 	selected, compared := 0, 0
-	for _, path := range testplan.Sample(t, everyOf(files, 120), 12) {
+	for _, path := range testplan.Sample(t, everyOf(files, 120), 12, testplan.All) {
 		if lines := sampleLines(t, path); len(lines) > 0 {
 			selected += compareWithJQ(t, sampleFilters(lines), lines)
 			compared++
 		}
 	}
 	t.Logf("%d files, %d lines selected", compared, selected)
-	if testplan.Full() { // a small sample may hold few valid records
+	if testplan.Runs(testplan.CI) { // a small sample may hold few valid records
 		require.Greater(t, compared, 50)
 		require.Greater(t, selected, 1000)
 	}

@@ -149,7 +149,7 @@ func TestEnvelopeOrigins(t *testing.T) {
 
 func TestEnvelopeRoundTrip(t *testing.T) {
 	rng := testplan.Rand(t)
-	for range testplan.Count(100, 3000) {
+	for range testplan.Count(100, 3000, 3000) {
 		var inDocker, inJournal, inLogfmt, want string
 		for range 1 + rng.IntN(5) {
 			record := randomRecord(rng)

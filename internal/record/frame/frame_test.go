@@ -200,7 +200,7 @@ func encode(t *testing.T, e encoding, text string) string {
 
 func TestRoundTrip(t *testing.T) {
 	rng := testplan.Rand(t)
-	for i := range testplan.Count(200, 3000) {
+	for i := range testplan.Count(200, 3000, 3000) {
 		l := layouts[i%len(layouts)]
 		var in, want string
 		for i := range 2 + rng.IntN(40) {
@@ -305,9 +305,9 @@ func TestMalformed(t *testing.T) {
 }
 
 func TestRecordsLargerThanTheWindow(t *testing.T) {
-	text := strings.Repeat("x {", testplan.Count(window/2, 2*window))
+	text := strings.Repeat("x {", testplan.Count(window/2, 2*window, 2*window))
 	huge := `{"a":"` + text + `"}`
-	for _, l := range testplan.Sample(t, layouts, 3) {
+	for _, l := range testplan.Sample(t, layouts, 3, testplan.All) {
 		got, _, err := read(t, l.item(t, 0, rec)+l.item(t, 1, huge)+l.item(t, 2, rec)+l.closer, Options{}, 60001)
 		require.NoError(t, err)
 		require.True(t, got == rec+"\n"+huge+"\n"+rec+"\n", "%+v", l)
@@ -343,7 +343,7 @@ func checkAnyInput(t *testing.T, in string, kind, size uint8) {
 func TestRandomInput(t *testing.T) {
 	rng := testplan.Rand(t)
 	tokens := append(strings.Split("{}[]\",: \n\n\r\x1e\x00\\1xé\ufeff", ""), rec, rec, `{"a":`, "web | ", stamp+"stdout P ", stamp+"stderr F ")
-	for range testplan.Count(2000, 100000) {
+	for range testplan.Count(2000, 100000, 100000) {
 		var in string
 		for range rng.IntN(14) {
 			in += tokens[rng.IntN(len(tokens))]

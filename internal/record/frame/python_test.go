@@ -66,7 +66,7 @@ func TestPythonKeepsText(t *testing.T) {
 }
 
 func TestPythonAgrees(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip(err)
 	}

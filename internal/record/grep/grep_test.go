@@ -319,7 +319,7 @@ func TestCommonText(t *testing.T) {
 // TestManyStates: an expression that needs more states than there is room for is
 // still answered.
 func TestManyStates(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	src := rand.New(rand.NewPCG(1, 1))
 	var block []byte
 	for range 100 {

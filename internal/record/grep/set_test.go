@@ -16,7 +16,7 @@ import (
 // TestLiteralSetAgrees compares literal sets with package regexp. The alphabets are
 // small, so that patterns are prefixes of each other and overlap in the text.
 func TestLiteralSetAgrees(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	alphabets := [][]string{
 		{"a", "b"},
 		{"0", "1", "-", " ", "\x00"},
@@ -83,9 +83,7 @@ var idFormats = map[string]func(n uint64) string{
 // TestLargeLiteralSet searches for every other ID, and checks that the filter
 // spares most of the other IDs a binary search.
 func TestLargeLiteralSet(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes a minute under the race detector, and uses one goroutine")
-	}
+	testplan.SkipRace(t)
 	const n = 5000
 	for name, format := range idFormats {
 		var ids, want []string

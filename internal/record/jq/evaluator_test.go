@@ -265,10 +265,10 @@ func (g generator) program(depth int) string {
 }
 
 func TestDirectAgreesWithGojq(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	g := generator{testplan.Rand(t)}
 	const records = 10
-	programs, direct := testplan.Count(2000, 100_000), 0
+	programs, direct := testplan.Count(2000, 2000, 100_000), 0
 	for range programs {
 		r := compile(t, g.program(g.IntN(4))).Runner()
 		for range records {

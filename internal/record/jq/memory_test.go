@@ -22,7 +22,7 @@ func compileLimited(t *testing.T, text string, memory int64) *Program {
 }
 
 func TestMemoryLimit(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, text := range []string{
 		`def f: 1+f; f`,
 		`[range(1e9)]`,
@@ -41,7 +41,7 @@ func TestMemoryLimit(t *testing.T) {
 }
 
 func TestMemoryLimitAllows(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for name, c := range map[string]struct{ text, record, want string }{
 		"garbage":      {`reduce range(500) as $i (0; . + ("x" * 1e5 | utf8bytelength))`, `1`, "50000000"},
 		"large record": {`map([.]) | length`, "[" + strings.Repeat("123,", 200_000) + "1]", "200001"},
@@ -56,7 +56,7 @@ func TestMemoryLimitAllows(t *testing.T) {
 // TestMemoryLimitParallel checks that no runner waits forever for its turn, and
 // that the first record is the one reported.
 func TestMemoryLimitParallel(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	p := compileLimited(t, `[repeat(1)]`, 4<<20)
 	var errs [8]error
 	var wg sync.WaitGroup

@@ -154,7 +154,7 @@ func TestLikeGojq(t *testing.T) {
 // TestLikeJQ: jq agrees, where the two are meant to: gojq goes through objects in
 // the order of their names, jq in that of the record.
 func TestLikeJQ(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	if _, err := exec.LookPath("jq"); err != nil {
 		t.Skip("no jq")
 	}

@@ -173,7 +173,7 @@ func seeds(t testing.TB) (all [][]byte) {
 
 func TestDamagedBatches(t *testing.T) {
 	rng, all := testplan.Rand(t), seeds(t)
-	for range testplan.Count(2000, 10_000) {
+	for range testplan.Count(2000, 10_000, 10_000) {
 		in := bytes.Clone(all[rng.IntN(len(all))])
 		for range 1 + rng.IntN(2) {
 			in[rng.IntN(len(in))] = []byte{in[rng.IntN(len(in))], byte(rng.Uint32())}[rng.IntN(2)]

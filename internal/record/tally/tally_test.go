@@ -75,7 +75,7 @@ func summarize(t *testing.T, numbers []string, size int) *Summary {
 }
 
 func TestStatsAgainstExactArithmetic(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	r := testplan.Rand(t)
 	exact := func(n json.Number) *big.Rat {
 		v, ok := new(big.Rat).SetString(string(n))
@@ -94,8 +94,8 @@ func TestStatsAgainstExactArithmetic(t *testing.T) {
 		"big integers": func() string { return fmt.Sprintf("%d%d", r.Int64()-1<<62|1, r.Uint64()) },
 		"any size":     func() string { return fmt.Sprintf("%.6fe%d", r.NormFloat64(), r.IntN(600)-300) },
 	} {
-		large := []int{maxExact, maxExact + 1 + r.IntN(testplan.Count(500, 30000))}
-		for _, n := range append([]int{1, 2, 100}, testplan.Sample(t, large, 1)...) {
+		large := []int{maxExact, maxExact + 1 + r.IntN(testplan.Count(500, 30000, 30000))}
+		for _, n := range append([]int{1, 2, 100}, testplan.Sample(t, large, 1, testplan.All)...) {
 			numbers, total := make([]string, n), new(big.Rat)
 			for i := range numbers {
 				numbers[i] = draw()
@@ -122,7 +122,7 @@ func TestStatsAgainstExactArithmetic(t *testing.T) {
 }
 
 func TestManyGroups(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n = maxPending + 100
 	opts := &Options{By: []string{".[0]"}, Stats: ".[1]", MaxGroups: n, MaxBytes: 1 << 30, Abort: func(err error) { t.Fatal(err) }}
 	total, part := New(opts), New(opts)
@@ -141,7 +141,7 @@ func TestManyGroups(t *testing.T) {
 }
 
 func TestStatsAtTheLimitsOfFloat64(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const largest = "1.7976931348623157e308"
 	require.Equal(t, &Summary{10000, "1.7976931348623157e312", largest, largest, largest, largest, largest, largest},
 		summarize(t, slices.Repeat([]string{largest}, 10000), 5000))

@@ -18,7 +18,7 @@ import (
 )
 
 func TestPagesShowEveryRecordOnce(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const records = 600 // more than the window holds
 	event := regexp.MustCompile(`event (\d+)\.`)
 	eachKind(t, records, func(t *testing.T, v *viewer) {
@@ -167,7 +167,7 @@ func TestBadRecordsAreVisible(t *testing.T) {
 }
 
 func TestLargeFileGetsItsOffsetsLater(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const filler = 17_000
 	v := startViewer(t, Config{Logs: []string{newFile(t, strings.Repeat(strings.Repeat("x", 4095)+"\n", filler)+logLines(0, 300))}}, nil)
 	v.halted[jobCountLines] = true
@@ -184,7 +184,7 @@ func TestRandomKeys(t *testing.T) {
 	random := testplan.Rand(t)
 	keys := strings.Fields("j k b d u g G PgDn Left Right w e E n N F H Enter Enter Enter Esc Esc Tab Up f x a t r y v c h m /1 ?é &k1 &.user & :5 :50% :@08:01")
 	odd := "\ufeff{\"\\u001b\":[[],{}],\"\":\"\\n\",\"w\":\"世界👩‍👩‍👧\u202e\"}\r\n\n7\n\"\"\n{ }\n\x9b1m\n"
-	for range testplan.Count(4, 20) {
+	for range testplan.Count(4, 20, 20) {
 		logs := []string{newFile(t, odd+logLines(0, random.IntN(150))), "-"}
 		v := startViewer(t, Config{Logs: logs[:1+random.IntN(2)]}, strings.NewReader(logLines(30, 60)+odd))
 		for range 200 {

@@ -109,7 +109,7 @@ func TestScannerBOM(t *testing.T) {
 
 // A record that is too large is reported once and returned in fragments.
 func TestScannerHuge(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	huge := strings.Repeat("y", 3<<20)
 	for _, text := range []string{"a\n" + huge + "\nb\n", "a\n" + huge, huge + "\n"} {
 		in := newScanner(t.Context(), strings.NewReader(text), jsonl.Splitter{}, 1000)

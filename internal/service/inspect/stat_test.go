@@ -189,7 +189,7 @@ func TestStatDuringWriter(t *testing.T) {
 		_, err := p.Append([]byte("1234567"))
 		require.NoError(t, err)
 	}
-	for range testplan.Count(4, 40) {
+	for range testplan.Count(4, 40, 40) {
 		// The writer's work is bounded, so the retries of Stat end at any machine speed.
 		written := make(chan error, 1)
 		go func() { written <- appendAndTrim(p) }()

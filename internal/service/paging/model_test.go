@@ -307,11 +307,11 @@ func (m *model) checkQuery() {
 }
 
 func TestModel(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for _, kinds := range []string{"file", "partition", "topic", "file+topic+file"} {
 		for _, times := range []string{"ordered", "sparse", "disordered"} {
 			t.Run(kinds+"/"+times, func(t *testing.T) {
-				if testing.Short() && (times != "sparse" || strings.Contains(kinds, "+")) {
+				if testplan.Race && (times != "sparse" || strings.Contains(kinds, "+")) {
 					t.Skip("it is slow under the race detector")
 				}
 				m, q := newModel(t, kinds, times), interactive()
@@ -319,7 +319,7 @@ func TestModel(t *testing.T) {
 				m.grow(10)
 				m.agree(old, q, old.Start, before)
 				m.agree(must(Take(t.Context(), &q, m.members...)), q, old.End, m.merged(q.Order))
-				for range testplan.Count(5, 60) {
+				for range testplan.Count(5, 60, 60) {
 					m.checkQuery()
 				}
 			})

@@ -58,7 +58,7 @@ func picture(t *testing.T, items []Item) (text string) {
 }
 
 func TestGaps(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	size := len(line(0)) + 1
 	remove := func(path string) { require.NoError(t, os.Remove(path)) }
 	removeBoth := func(path string) {
@@ -104,7 +104,7 @@ func TestGaps(t *testing.T) {
 			c.damage(must(filepath.Glob(filepath.Join(dir, "*.jsonl")))[c.segment])
 			log := open(t, dir, c.limit)
 			unions := [][]*query.Source{{log}, {log, other}, {log, log}}
-			if testing.Short() {
+			if testplan.Race {
 				unions = unions[:1]
 			}
 			for _, members := range unions {
@@ -155,10 +155,8 @@ func TestLinesWithoutTimes(t *testing.T) {
 }
 
 func TestUncountedFile(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("it reads a file of 70 MB several times")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	const head, body, limit = 2000, 1100, 100 << 10
 	ctx, path := t.Context(), filepath.Join(t.TempDir(), "large.log")
 	extendFile(t, path, strings.Join(lines(0, head), "\n")+"\n")

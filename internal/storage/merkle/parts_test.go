@@ -19,7 +19,7 @@ import (
 
 // TestParts compares the stored hashes with those of tlog, and pins their names and content.
 func TestParts(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	mem := vfstest.NewMem()
 	require.NoError(t, mem.Mkdir("/log", 0o700))
 	parts, f := Parts{Dir: store.Local(mem, "/log"), First: 7}, &Frontier{next: 7}

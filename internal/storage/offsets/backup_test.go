@@ -40,7 +40,7 @@ func TestSettle(t *testing.T) {
 
 // TestSettleCrash: both versions are whole at any time.
 func TestSettleCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for n, last := 1, false; !last; n++ {
 		mem := vfstest.NewMem()
 		p := lone(t, mem)

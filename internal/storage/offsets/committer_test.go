@@ -109,7 +109,7 @@ func TestJournalIsFolded(t *testing.T) {
 
 // Whenever the power fails, no commit that returned is lost, and the next member continues.
 func TestJournalCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	synctest.Test(t, func(t *testing.T) {
 		for n, last := 1, false; !last; n++ {
 			mem := vfstest.NewMem()
@@ -138,7 +138,7 @@ func TestJournalCrash(t *testing.T) {
 			for seed := range uint64(4) {
 				afters[fmt.Sprint("subset ", seed)] = mem.Crash(vfstest.CrashConfig{Data: vfstest.DataSubset, Names: vfstest.NamesSubset, Seed: seed})
 			}
-			if !testplan.Quick() {
+			if testplan.Runs(testplan.CI) {
 				afters = crashes(mem)
 			}
 			for name, after := range afters {
@@ -427,7 +427,7 @@ func TestGoldenJournal(t *testing.T) {
 // Of lines that are whole, torn, changed, stale or of another generation, the last whole one counts.
 func TestReplayProperty(t *testing.T) {
 	rng, j := testplan.Rand(t), goldenJournal(t)
-	for range testplan.Count(200, 20_000) {
+	for range testplan.Count(200, 20_000, 20_000) {
 		j.lines = nil
 		want := uint64(89055)
 		for next := range uint64(6) {

@@ -63,7 +63,7 @@ func temps(t *testing.T, fsys vfs.FS, p Place) (n int) {
 // version, whole; once a commit has returned, the new. The next commit goes on
 // from there, leaves no temporary file of its own and keeps a version before.
 func TestUpdateCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	eachCrash(t, 4, func(t *testing.T, m *vfstest.Mem, p Place) {
 		mustCommit(t, m, p, 2)
 		mustCommit(t, m, p, 3)
@@ -83,7 +83,7 @@ func TestUpdateCrash(t *testing.T) {
 
 // TestFirstUpdateCrash: the first version is there or was never.
 func TestFirstUpdateCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	eachCrash(t, 4, func(*testing.T, *vfstest.Mem, Place) {}, func(t *testing.T, m *vfstest.Mem, p Place, done bool) {
 		next, fallback := committed(t, m, p)
 		require.True(t, next == 4 || next == 0 && !done, "%d", next)
@@ -98,8 +98,8 @@ func TestFirstUpdateCrash(t *testing.T) {
 
 // TestFallbackCrash: while the version before is the only good one, it stays.
 func TestFallbackCrash(t *testing.T) {
-	testplan.Slow(t)
-	for _, name := range testplan.Sample(t, slices.Sorted(maps.Keys(damages)), 2) {
+	testplan.From(t, testplan.CI)
+	for _, name := range testplan.Sample(t, slices.Sorted(maps.Keys(damages)), 2, testplan.All) {
 		damage := damages[name]
 		t.Run(name, func(t *testing.T) {
 			eachCrash(t, 4, func(t *testing.T, m *vfstest.Mem, p Place) {

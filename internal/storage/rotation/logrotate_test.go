@@ -16,7 +16,7 @@ import (
 
 // Slow readers fall behind the real logrotate. One keeps its files open, and one starts again each time.
 func TestLogrotate(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	logrotate, err := exec.LookPath("logrotate")
 	if err != nil {
 		t.Skip("logrotate is not installed")

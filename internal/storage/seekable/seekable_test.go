@@ -99,7 +99,7 @@ func TestSampleLog(t *testing.T) {
 
 func TestRoundTrip(t *testing.T) {
 	random := testplan.Rand(t)
-	for i := range testplan.Count(15, 100) {
+	for i := range testplan.Count(15, 100, 100) {
 		var content []byte
 		for range i % 30 {
 			content = append(content, strings.Repeat(fmt.Sprint(random.IntN(99)), random.IntN(50))+"\n"...)
@@ -119,7 +119,7 @@ func TestRoundTrip(t *testing.T) {
 }
 
 func TestLineLongerThanAnyFrame(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	r := open(t, compressed(t, append(bytes.Repeat([]byte("x"), maxFrameBytes), "yz\n"...), FrameBytes))
 	got := make([]byte, 4)
 	_, err := r.ReadAt(got, maxFrameBytes-1)
@@ -129,7 +129,7 @@ func TestLineLongerThanAnyFrame(t *testing.T) {
 
 func TestDamageNeverChangesContent(t *testing.T) {
 	file := compressed(t, lines(12), 150)
-	for _, bit := range testplan.Indexes(t, 8*len(file), 400) {
+	for _, bit := range testplan.Indexes(t, 8*len(file), 400, testplan.All) {
 		flipped := slices.Clone(file)
 		flipped[bit/8] ^= 1 << (bit % 8)
 		if content, ok := readAll(t, flipped); ok {

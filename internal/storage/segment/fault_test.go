@@ -21,7 +21,7 @@ import (
 // are all there, in place or set aside. The next recovery ends as one without
 // the fault does.
 func TestRecoverFaults(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	for name, s := range map[string]state{
 		"torn, behind, partial": {recs: three + three + "torn", idx: []uint64{0, 8, 16}, tail: "\x00", meta: weak(8)},
 		"torn under always":     {recs: three + "torn", idx: []uint64{0, 8}, meta: always(8)},

@@ -306,7 +306,7 @@ func TestRecoverTornNames(t *testing.T) {
 // to what was not synced, leaves a log that the next recovery brings to the
 // same state.
 func TestRecoverCrash(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	s := state{recs: three + three + "torn", idx: []uint64{0, 8, 99}, meta: weak(16)}
 	for _, data := range []vfstest.DataLoss{vfstest.DataLost, vfstest.DataKept, vfstest.DataTorn, vfstest.DataZeroed, vfstest.DataGarbage} {
 		for _, names := range []vfstest.NameLoss{vfstest.NamesLost, vfstest.NamesKept} {

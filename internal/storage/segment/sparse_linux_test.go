@@ -16,10 +16,8 @@ import (
 // TestRecoverHugeTail: a torn tail of a GiB of NULs is set aside in bounded
 // memory, and its copy takes no room on the disk.
 func TestRecoverHugeTail(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: the work of one goroutine")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	const tail = 1 << 30
 	dir := filepath.Join(t.TempDir(), "p")
 	require.NoError(t, os.Mkdir(dir, 0o700))

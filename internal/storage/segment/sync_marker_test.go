@@ -134,7 +134,7 @@ func setLabel(t *testing.T, fsys vfs.FS, pair Pair, text string) {
 // package index looks of its own accord: one batch of a weak mode may have any
 // number of entries, none of them synced.
 func TestBareIndexHole(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	n := 600_000
 	fsys, pair := vfstest.NewMem(), BarePair("f.jsonl")
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(strings.Repeat("1\n", n)), 0o600))

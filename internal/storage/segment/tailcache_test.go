@@ -136,7 +136,7 @@ func (m *ringModel) compare(t require.TestingT, h Held, from, to uint64) {
 // finds in the ring what was appended, never anything else; and there always
 // what is not written, and the last line where there is memory for it.
 func TestRingModel(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	rapid.Check(t, func(t *rapid.T) {
 		bound := rapid.SampledFrom([]int{0, 100, 3000, 40_000, 1 << 20}).Draw(t, "bound")
 		m := newRingModel(bound)
@@ -204,9 +204,9 @@ func TestRingFlush(t *testing.T) {
 // TestRingKeeps: what was appended last is there up to most of the bound, and
 // what came before is not.
 func TestRingKeeps(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const bound = 1 << 20
-	for _, size := range []int{100_000, 5000, 100, 16, 2}[:testplan.Count(4, 5)] {
+	for _, size := range []int{100_000, 5000, 100, 16, 2}[:testplan.Count(4, 5, 5)] {
 		m := newRingModel(bound)
 		for total := 0; total < 4*bound; total += size {
 			m.extend([]int{size}, true)
@@ -277,7 +277,7 @@ func TestRingPinLate(t *testing.T) {
 
 // TestRingConcurrent reads while lines come, in the ring and out of it.
 func TestRingConcurrent(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const total = 60_000
 	for _, bound := range []int{2000, 64 << 10} {
 		live := NewLive(0, 0, 0)

@@ -50,7 +50,7 @@ func TestZeroEntriesClaimNothing(t *testing.T) {
 // entries before them, and zeros among those above the synced position, do not
 // make recovery count the lines from the beginning.
 func TestZeroTailCost(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const n, synced = 120_000, 119_900
 	entries := make([]uint64, n+1)
 	for i := range entries {

@@ -60,7 +60,7 @@ func TestConfigRoundTrip(t *testing.T) {
 	r := testplan.Rand(t)
 	multiple := func(unit int64) int64 { return r.Int64() >> r.IntN(64) / unit * unit }
 	age := func(unit time.Duration) time.Duration { return time.Duration(multiple(int64(unit))) }
-	for range testplan.Count(300, 5000) {
+	for range testplan.Count(300, 5000, 5000) {
 		want := Values{
 			multiple(1), r.Uint64(), age(1), multiple(1 << r.IntN(50)), r.Uint64N(3), r.Int(),
 			age(24 * time.Hour), multiple(1024), age(time.Minute), r.IntN(2) == 0, r.IntN(2) == 0,

@@ -163,7 +163,7 @@ func checkParse(t *testing.T, text string) {
 func TestDamagedConfig(t *testing.T) {
 	rng, text := testplan.Rand(t), example(t)
 	pieces := []string{"", "0", "null", "-", `"`, ",", "{", "}", "[", "]", `\`, "\r\n", "é", "\xff", byteOrderMark, "{{"}
-	for range testplan.Count(500, 10000) {
+	for range testplan.Count(500, 10000, 10000) {
 		i := rng.IntN(len(text))
 		checkParse(t, text[:i]+pieces[rng.IntN(len(pieces))]+text[min(i+rng.IntN(8), len(text)):])
 	}

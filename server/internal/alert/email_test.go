@@ -17,7 +17,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/mail"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -26,6 +25,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // serveLines runs a line protocol on loopback, one connection at a time. Empty replies are not sent.
@@ -161,17 +162,13 @@ type received struct {
 
 // startMailpit starts Mailpit on loopback. It returns the SMTP address and a function that lists the mail.
 func startMailpit(t *testing.T, args ...string) (server string, inbox func() []received) {
-	program, err := exec.LookPath("mailpit")
-	if err != nil && os.Getenv("CI") == "true" {
-		t.Fatal("CI=true, and mailpit is not installed")
-	} else if err != nil {
-		t.Skip("mailpit is not installed")
-	}
+	program := testplan.Program(t, "mailpit")
 	var api string
 	for attempt, ready := 1, false; !ready; attempt++ {
 		require.LessOrEqual(t, attempt, 10, "mailpit keeps exiting")
 		// Mailpit does not report the ports that it gets for port 0. If another process takes these first, it exits.
 		var listeners [2]net.Listener
+		var err error
 		for i := range listeners {
 			listeners[i], err = net.Listen("tcp", "127.0.0.1:0")
 			require.NoError(t, err)

@@ -76,7 +76,7 @@ func TestBulkPairingProperty(t *testing.T) {
 		{`{"no":"action"}`, "index 400"},
 	}
 	r := testplan.Rand(t)
-	for range testplan.Count(100, 500) {
+	for range testplan.Count(100, 500, 500) {
 		var body string
 		var items, records []string
 		for n := range 1 + r.IntN(5) {

@@ -218,7 +218,7 @@ func TestLokiMergeProperty(t *testing.T) {
 		`{"event":"m","level":"warning","timestamp":"2025-01-01T00:00:00Z"}`, `{"@t":"2025-01-01T00:00:00Z","@mt":"m"}`, `{"start_time":"2025-01-01T00:00:00Z"}`}
 	names := strings.Fields("a labels.a metadata.a level severity detected_level levelname @l time ts @timestamp date end_time loki_ts msg message event hostname facility")
 	r := testplan.Rand(t)
-	for range testplan.Count(300, 1500) {
+	for range testplan.Count(300, 1500, 1500) {
 		e := lokiEntry{at: lokiNoon, line: lines[r.IntN(len(lines))]}
 		var values []string
 		for n := range r.IntN(8) {

@@ -25,13 +25,11 @@ import (
 // nothing uses any more, or else it kills nothing and only looks broken on the
 // day it is run.
 func TestListCompiles(t *testing.T) {
-	testplan.Slow(t)
-	if testing.Short() {
-		t.Skip("short: one goroutine checks the types of all mutants")
-	}
+	testplan.From(t, testplan.CI)
+	testplan.SkipRace(t)
 	list, err := List()
 	require.NoError(t, err)
-	list = testplan.Sample(t, list, 20)
+	list = testplan.Sample(t, list, 20, testplan.All)
 	c, packages := newChecker(t, list), packageCache{}
 	for _, m := range list {
 		t.Run(m.Name, func(t *testing.T) { require.NoError(t, c.check(packages.apply(t, &m))) })

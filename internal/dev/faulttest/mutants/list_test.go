@@ -21,7 +21,7 @@ const root = "../../../.."
 // names tests that there are. It is found out here, and not by the mutant that
 // is in no sample.
 func TestList(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	list, err := List()
 	require.NoError(t, err)
 	require.NotEmpty(t, list)

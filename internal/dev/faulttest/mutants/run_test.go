@@ -58,7 +58,7 @@ func fakeModule(t *testing.T) string {
 }
 
 func TestRun(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	const line = "\tn *= 2\n"
 	list := []struct {
 		name, old, new, run string
@@ -100,7 +100,7 @@ func TestRun(t *testing.T) {
 
 // TestRunAllKills: each of the tests that a mutant names must fail.
 func TestRunAllKills(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	m := Mutant{
 		Name: "m", Package: "p", Edits: []Edit{{"\tn *= 2\n", ""}},
 		Kills: []Test{{"./p", "^TestDouble$"}, {"./p", "^TestZero$"}},
@@ -128,7 +128,7 @@ func TestRunStops(t *testing.T) {
 
 // TestRootUnchanged: mutants are put into copies only.
 func TestRootUnchanged(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	dir := fakeModule(t)
 	m := Mutant{Name: "m", Package: "p", Kills: []Test{{"./p", "^TestDouble$"}}, Edits: []Edit{{"\tn *= 2\n", ""}}}
 	r := Runner{Root: dir, Report: func(Result) {

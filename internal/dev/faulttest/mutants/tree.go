@@ -127,8 +127,8 @@ func (t *tree) run(ctx context.Context, test Test, limit time.Duration) (verdict
 	defer cancel()
 	cmd := exec.CommandContext(bounded, t.program(test.Pkg), "-test.v", "-test.failfast", "-test.run", test.Run, "-test.timeout", limit.String())
 	cmd.Dir = t.path(test.Pkg)
-	cmd.Env = append(cmd.Environ(), "TESTPLAN_FULL=1") // a sample could miss the case that kills
-	cmd.WaitDelay = grace                              // children of a killed test may hold its output open
+	cmd.Env = append(cmd.Environ(), "TESTPLAN=full") // a sample could miss the case that kills
+	cmd.WaitDelay = grace                            // children of a killed test may hold its output open
 	begun := time.Now()
 	out, err := cmd.CombinedOutput()
 	v := verdict{took: time.Since(begun), output: string(out)}

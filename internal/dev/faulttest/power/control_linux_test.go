@@ -23,7 +23,7 @@ const tries = 10
 // TestPowerControl: logs that acknowledge a record, or show it, before it is on
 // the disk are caught by what TestPower does.
 func TestPowerControl(t *testing.T) {
-	for _, kind := range testplan.Sample(t, []string{"ext4", "xfs"}, 1) {
+	for _, kind := range testplan.Sample(t, []string{"ext4", "xfs"}, 1, 1) {
 		t.Run(kind, func(t *testing.T) {
 			needVolumes(t, kind)
 			v := mountImage(t, kind, "", newImage(t, kind, ""))

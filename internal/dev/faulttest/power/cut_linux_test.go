@@ -21,8 +21,8 @@ import (
 // create, append to, read, close and recover a log on them. What was promised
 // is there afterwards, what is there was sent, and the log goes on.
 func TestPower(t *testing.T) {
-	testplan.Slow(t)
-	for _, k := range testplan.Sample(t, kinds, 1) {
+	testplan.From(t, testplan.CI)
+	for _, k := range testplan.Sample(t, kinds, 1, 1) {
 		t.Run(k.name, func(t *testing.T) {
 			needVolumes(t, k.kind)
 			rnd, tally := testplan.Rand(t), &tally{}

@@ -26,7 +26,7 @@ type disk struct {
 // eachDisk runs a test on a disk of each kind of file system.
 func eachDisk(t *testing.T, test func(t *testing.T, d *disk)) {
 	t.Helper()
-	for _, kind := range testplan.Sample(t, []string{"ext4", "xfs"}, 1) {
+	for _, kind := range testplan.Sample(t, []string{"ext4", "xfs"}, 1, 1) {
 		t.Run(kind, func(t *testing.T) { test(t, newDisk(t, kind)) })
 	}
 }
@@ -38,7 +38,7 @@ func newDisk(t *testing.T, kind string) *disk {
 	needDevice(t, "/dev/fuse")
 	server, err := diskProgram.build()
 	if err != nil {
-		needs(t, "the library of the disk could not be had: %v", err)
+		testplan.Missing(t, "the library of the disk could not be had: %v", err)
 	}
 	dir := t.TempDir()
 	cmd := exec.Command(server, newImage(t, kind, ""), dir)

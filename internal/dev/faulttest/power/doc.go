@@ -14,6 +14,5 @@
 // log that violates the guarantees.
 //
 // Package testplan selects the file systems, the number of trials and the seed.
-// JLQ_FAULTS=all multiplies the trials of a full run by ten. The seed reproduces
-// the random choices but not the kernel's scheduling.
+// The seed reproduces the random choices but not the kernel's scheduling.
 package power

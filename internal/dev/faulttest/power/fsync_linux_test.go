@@ -257,9 +257,7 @@ func tellFailure(p *partition.Partition, teller string) error {
 // and survive once it has gone through, whether or not the index describes them
 // already.
 func TestWritebackFails(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the work of one goroutine and of processes that are killed")
-	}
+	testplan.SkipRace(t)
 	eachDisk(t, func(t *testing.T, d *disk) {
 		for _, name := range logNames {
 			for when, store := range map[string]func(*testing.T, string, partition.SyncMode, []string){
@@ -327,7 +325,7 @@ func writeBack(name string) error {
 
 // TestAppendCommandFails: what a user of jlq append sees of a failed fsync.
 func TestAppendCommandFails(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	eachDisk(t, func(t *testing.T, d *disk) {
 		for _, mode := range []string{"always", "interval", "os"} {
 			t.Run(mode, func(t *testing.T) {

@@ -65,7 +65,7 @@ func (c *child) consume() error {
 // committed afterwards was finished or is a dead letter, and what was committed
 // before is.
 func TestPowerOfConsumers(t *testing.T) {
-	for _, k := range testplan.Sample(t, kinds, 1) {
+	for _, k := range testplan.Sample(t, kinds, 1, 1) {
 		t.Run(k.name, func(t *testing.T) {
 			needVolumes(t, k.kind)
 			rnd := testplan.Rand(t)

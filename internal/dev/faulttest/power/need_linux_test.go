@@ -17,27 +17,17 @@ func needVolumes(t testing.TB, kind string) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can mount file systems")
 	}
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	needCommand(t, "losetup", "mount")
 	needCommand(t, "mkfs."+kind, map[string]string{"ext4": "e2fsprogs", "xfs": "xfsprogs"}[kind])
 	needDevice(t, "/dev/loop-control")
 	needFileSystem(t, kind)
 }
 
-// needs skips the test because something is missing here that could be had, or
-// fails it in CI, where everything is.
-func needs(t testing.TB, format string, args ...any) {
-	t.Helper()
-	if os.Getenv("CI") == "true" {
-		t.Fatalf("CI=true, and "+format, args...)
-	}
-	t.Skipf(format, args...)
-}
-
 func needCommand(t testing.TB, command, pkg string) {
 	t.Helper()
 	if _, err := exec.LookPath(command); err != nil {
-		needs(t, "%s is missing, of the package %s", command, pkg)
+		testplan.Missing(t, "%s is missing, of the package %s", command, pkg)
 	}
 }
 
@@ -75,10 +65,5 @@ func knowsFileSystem(t testing.TB, kind string) bool {
 	return false
 }
 
-// trials returns how many random trials to run, given the number for a full run.
-func trials(full int) int {
-	if os.Getenv("JLQ_FAULTS") == "all" {
-		full *= 10
-	}
-	return testplan.Count(1, full)
-}
+// trials returns how many random trials to run: one, or ten times weight in a full run.
+func trials(weight int) int { return testplan.Count(1, 1, 10*weight) }

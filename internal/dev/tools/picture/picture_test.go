@@ -18,7 +18,7 @@ import (
 
 // TestPicture checks that the committed picture is current.
 func TestPicture(t *testing.T) {
-	testplan.Slow(t)
+	testplan.From(t, testplan.CI)
 	if _, err := exec.LookPath("bash"); err != nil {
 		t.Skip("no bash")
 	}

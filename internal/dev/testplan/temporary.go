@@ -1,0 +1,6 @@
+package testplan
+
+import "testing"
+
+// Slow is From at level CI.
+func Slow(t testing.TB) { From(t, CI) }
