@@ -23,10 +23,10 @@ const (
 type Builder struct {
 	dst      io.Writer
 	buf      []byte // entries not yet written
-	position int64  // of the next byte of the stream
-	end      int64
+	position int64  // the position of the next byte of the stream
+	end      int64  // the position after the last newline
 	records  uint64
-	short    bool // the last chunk had short lines
+	short    bool // the last chunk had short lines, so the next probably has too
 	err      error
 }
 

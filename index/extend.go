@@ -39,9 +39,9 @@ func (p *pair) extend(ctx context.Context, o *Options) (Report, error) {
 // index that is up to date may be read-only.
 type appender struct {
 	pair  *pair
-	start int64 // original size, without a partial entry
-	end   int64 // current size, without a partial entry
-	dirty int64 // unsynced bytes
+	start int64 // the original size of the index in bytes, without a partial entry
+	end   int64 // its current size in bytes, without a partial entry
+	dirty int64 // bytes written since the last sync
 	f     vfs.File
 }
 

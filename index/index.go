@@ -1,9 +1,9 @@
 // Package index reads, builds and checks .index files. An index holds the position
 // of every line of a JSON-lines file, so any record can be found with one read.
 //
-// [BuildFile] creates or extends the index of a file in one pass. [Span] locates one
-// record, and a [Cursor] reads many entries. [Trusted] and [CheckFile] compare an index
-// with its file.
+// Start with [BuildFile], which creates or extends the index of a file in one pass, and
+// [Span], which locates one record. A [Cursor] reads many entries. [Trusted] and
+// [CheckFile] compare an index with its file.
 //
 //	if _, err := index.BuildFile(ctx, "app.jsonl", index.Path("app.jsonl"), nil); err != nil {
 //		return err

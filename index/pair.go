@@ -15,7 +15,7 @@ type pair struct {
 	recsInfo   vfs.Info
 	idx        vfs.File // nil if the index is missing
 	idxInfo    vfs.Info
-	missing    error // why idx is nil
+	missing    error // the error from opening the index, if idx is nil
 	recordPath string
 	indexPath  string
 }

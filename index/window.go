@@ -21,8 +21,8 @@ type window struct {
 	step func(position int64) error // called before each read; may be nil
 
 	buf []byte
-	at  int64 // position of buf[0]
-	n   int   // bytes of buf that were read
+	at  int64 // the position of buf[0] in the file
+	n   int   // the number of valid bytes in buf
 }
 
 // newWindow returns a window that reads at most block bytes at a time.

@@ -64,8 +64,8 @@ type Name struct {
 	Order uint8
 	rules rules
 
-	HasBase bool   // the name is a base offset below 2^63, alone or before a dot
-	Base    uint64 // that offset
+	HasBase bool   // the name is a segment's base offset below 2^63, alone or followed by a dot
+	Base    uint64 // the base offset, if HasBase is set
 }
 
 // rules holds the properties that do not follow from a file's owner and role.
@@ -78,11 +78,12 @@ const (
 	staged // the temporary name of a file that jlq makes
 )
 
-// row matches the names that consist of text and a remainder that tail accepts.
+// row is a rule that classifies file names. It matches a name that consists of text and a remainder
+// that tail accepts, and gives it the properties from kind on.
 type row struct {
-	based bool // a base offset precedes text
+	based bool // the name starts with a segment's base offset, and text follows that
 	text  string
-	tail  func(string) bool // nil accepts no remainder
+	tail  func(string) bool // nil means that the name must end after text
 	kind  Kind
 	owner Owner
 	role  Role

@@ -20,7 +20,8 @@ const (
 	gracePeriod = 10 * time.Millisecond
 )
 
-// Timer measures the time from Start to Stop. It is safe for concurrent use.
+// Timer cancels a context if too much time passes between Start and Stop. It is safe for concurrent
+// use.
 type Timer struct {
 	limit  time.Duration
 	cancel context.CancelCauseFunc
@@ -28,7 +29,7 @@ type Timer struct {
 	mu     sync.Mutex
 	timer  *time.Timer
 	busy   func() bool
-	rounds int // expirations left until it cancels; 0 while stopped
+	rounds int // how many more times timer must fire before cancel is called; 0 while stopped
 }
 
 // NewTimer returns a stopped timer. If limit is not positive, it never cancels.

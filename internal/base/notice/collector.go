@@ -20,16 +20,16 @@ const repeatAfter = 10 * time.Minute
 // so it may show one again. The zero value is ready for use, also concurrently.
 type Collector struct {
 	mu            sync.Mutex
-	recent, older map[problem]time.Time
-	kinds         []kind // in order of arrival
+	recent, older map[problem]time.Time // when each problem was shown; a full recent replaces older
+	kinds         []kind                // the counts for each kind of notice, in order of first arrival
 }
 
-// problem is what a notice has in common with its repeats.
+// problem identifies what a notice is about. Notices with equal problems are repeats.
 type problem struct {
 	code     Code
 	log      string
 	from, to uint64
-	text     string // tells apart the notices that have no offsets
+	text     string // the message, set only if the notice has no offsets to identify it
 }
 
 // kind counts the notices that share a limit.

@@ -36,7 +36,7 @@ func (n *Notice) Unwrap() error { return n.Err }
 // Preventable is the cause of a notice that a command can prevent in later reads.
 type Preventable struct {
 	Err     error
-	Command string // for a shell
+	Command string // the shell command that prevents the problem
 }
 
 // Error returns the description, without the command.

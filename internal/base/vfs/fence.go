@@ -23,7 +23,7 @@ var ErrLink = errors.New("the path is or passes through a symbolic link, which t
 // is part of the operation. Windows checks each element just before it. No descriptor outlasts an
 // operation, so a name never leads into a directory that has been renamed or replaced.
 type Fence struct {
-	paths map[string]int // to the position of the first element that must not be a link
+	paths map[string]int // maps each path to the index in it of the first element that must not be a link
 }
 
 // fences are those that have paths. The lock also guards their maps.

@@ -97,9 +97,9 @@ func DirPerm(perm fs.FileMode) fs.FileMode { return perm | perm&0o444>>2 }
 // ownership selects the owner and group of new files. With the zero value, only
 // root changes them, to those of the parent directory.
 type ownership struct {
-	model        *Info
-	fromParent   bool // without a model, every user copies the parent directory
-	inheritsMode bool // the mode was chosen for the model's group
+	model        *Info // the file whose owner and group are copied; may be nil
+	fromParent   bool  // without a model, copy them from the parent directory even if the user is not root
+	inheritsMode bool  // the mode is the model's, so its group permissions are meant for the model's group
 }
 
 // on returns fsys with this ownership. Only [OS] has owners.

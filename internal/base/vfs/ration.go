@@ -32,15 +32,17 @@ func Rationed(fsys FS) FS {
 
 var descriptors = newRation(OpenLimit())
 
+// ration is a file system that limits the descriptors of read-only files. The first files keep a
+// descriptor of their own, and the others take turns at a few shared ones.
 type ration struct {
 	urlFS
-	most  int64        // files that may keep their descriptors
-	kept  atomic.Int64 // files that do
-	turn  atomic.Uint32
-	seats []seat
+	most  int64         // the limit on files with a descriptor of their own
+	kept  atomic.Int64  // the number of such files now
+	turn  atomic.Uint32 // counts the files that were given a seat, to spread them evenly
+	seats []seat        // the shared descriptors
 
-	mu      sync.Mutex
-	renamed map[[2]uint64]string // the directory that was searched last, by device and inode
+	mu      sync.Mutex           // guards renamed
+	renamed map[[2]uint64]string // the paths in the directory last searched for a renamed file, by device and inode
 }
 
 // seat is a descriptor that several files use in turn.
@@ -76,19 +78,21 @@ func (r *ration) Open(name string, flag int, perm fs.FileMode) (File, error) {
 	return f, errors.Join(err, file.Close())
 }
 
-// rationedFile is a file that is open for reading.
+// rationedFile is a read-only file that either has its own descriptor, or shares one with other files
+// and is reopened when its turn comes.
 type rationedFile struct {
-	File   // as first opened, and perhaps closed; serves Name, and refuses writes
+	File   // the original handle, which may be closed; it only serves Name and refuses writes
 	ration *ration
-	own    atomic.Pointer[File] // nil if the file has to use its seat
+	own    atomic.Pointer[File] // the file's own descriptor; nil if it uses seat
 	closed atomic.Bool
-	seat   *seat
+	seat   *seat // the shared descriptor; nil if the file has always had its own
 
-	// A new file often gets the inode number of a removed one, so that is not enough.
+	// These fields recognize the file when it is reopened. The inode number is not enough, because a
+	// new file often gets that of a removed one.
 	info  Info
 	stamp Stamp
-	born  int64
-	head  uint32
+	born  int64  // the creation time, from BirthTime
+	head  uint32 // the checksum of the first KiB
 }
 
 // headSum returns the checksum of the start of a file that had the given size.

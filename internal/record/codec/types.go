@@ -9,9 +9,9 @@ import (
 
 // traits are the properties of a Go type that need special handling by the codec.
 type traits struct {
-	needsAddress bool // it has pointer-receiver marshalers that only an addressable value calls
-	inspect      bool // its values may contain something that [addressable] changes or rejects
-	parsedKeys   bool // it contains a map whose keys are not strings
+	needsAddress bool // the type has marshalers with pointer receivers, which run only on an addressable value
+	inspect      bool // the type contains interfaces or unusual maps, so each value must be checked before it is encoded
+	parsedKeys   bool // the type contains a map whose keys are not strings
 }
 
 var (

@@ -10,8 +10,9 @@ import (
 	"github.com/ulikunitz/xz/lzma"
 )
 
-// xzInput adds two checks that the library lacks. It would accept a stream that is cut
-// at a block header as complete, and allocate any dictionary up to 4 GiB.
+// xzInput is the input of the xz decoder. It adds two checks that the library lacks. The library would
+// accept a stream that is cut at a block header as complete, and would allocate any dictionary up to 4
+// GiB.
 type xzInput struct {
 	in     *bufio.Reader
 	last   byte

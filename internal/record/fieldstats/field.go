@@ -7,22 +7,22 @@ import (
 	"strings"
 )
 
-// Field holds the statistics of one path.
+// Field holds the statistics of one field of the records, which Path names in the filter syntax.
 type Field struct {
 	Path    string
 	Records uint64        // records that have the field
-	Values  uint64        // can exceed Records for a field inside an array
-	Types   [types]uint64 // of the values, by Type
+	Values  uint64        // occurrences of the field, which can exceed Records if it is inside an array
+	Types   [types]uint64 // the number of values of each Type
 
-	Distinct uint64  // distinct raw values, excluding null, objects and arrays
+	Distinct uint64  // the number of distinct raw values, excluding null, objects and arrays
 	About    bool    // Distinct is an estimate
-	Common   []Value // all values, most frequent first; nil if there are too many
-	Examples []Value // the first few values, if there are too many
+	Common   []Value // all distinct values, most frequent first; nil if there are too many
+	Examples []Value // the first few distinct values, if there are too many for Common
 
-	Least, Most       string // range of the numbers, as raw JSON; "" if there is none
-	First, Final      Text   // range of the strings
-	Early, Late       string // range of the timestamps, if every string is one
-	Shortest, Longest uint64 // range of the array lengths
+	Least, Most       string // the smallest and largest number, as raw JSON; "" if there is none
+	First, Final      Text   // the first and last string in sort order
+	Early, Late       string // the earliest and latest timestamp, if every string is a timestamp
+	Shortest, Longest uint64 // the smallest and largest length of an array
 }
 
 // Value is a raw JSON value and its count, or 0 if the count is unknown.

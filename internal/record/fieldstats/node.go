@@ -39,27 +39,28 @@ const (
 	maxNumberBytes = 1 << 10
 )
 
-// node holds the statistics of one path.
+// node holds the statistics of one path, such as .user.id. Nodes form a tree that mirrors the nesting
+// of the records.
 type node struct {
-	key      []byte // without escapes
-	pathLen  int    // bytes in the path, as Fields spells it
+	key      []byte // the last key of the path, without escapes
+	pathLen  int    // the length of the whole path in bytes, as it is printed
 	records  uint64
-	last     uint64 // the last record that had the path
+	last     uint64 // the number of the last record that had the path, so that each is counted once
 	values   uint64
 	types    [types]uint64
-	children []*node // in order of first appearance
-	named    map[string]*node
-	elements *node // of arrays
+	children []*node          // the members of objects at this path, in order of first appearance
+	named    map[string]*node // children, by key
+	elements *node            // the node for the elements of arrays at this path, or nil
 
-	common []counted // exact counts of the first values
-	many   bool      // some values are not in common
-	sketch sketch    // estimates the distinct values if many is set
+	common []counted // exact counts of the first few distinct values
+	many   bool      // some distinct value did not fit in common
+	sketch sketch    // estimates the number of distinct values if many is set
 
-	least, most       extreme   // of numbers
-	first, final      extreme   // of strings
-	shortest, longest uint64    // arrays
+	least, most       extreme   // the smallest and largest number
+	first, final      extreme   // the first and last string in sort order
+	shortest, longest uint64    // the smallest and largest length of an array
 	arrays            bool      // some value is an array
-	early, late       timeBound // strings, as long as all are times
+	early, late       timeBound // the earliest and latest timestamp, unless untimed is set
 	untimed           bool      // some string is not a timestamp
 }
 
@@ -71,13 +72,13 @@ type counted struct {
 
 // extreme is the smallest or largest value. raw is nil if there is none.
 type extreme struct {
-	raw []byte // a raw number, a string without quotes and escapes
-	cut bool   // raw is only the beginning
+	raw []byte // a number as it is stored, or a string without quotes and escapes
+	cut bool   // raw is only the beginning of the string
 }
 
 // timeBound is the earliest or latest time. raw is nil if there is none.
 type timeBound struct {
-	raw []byte // as stored, without quotes
+	raw []byte // the text of the timestamp, without quotes
 	at  time.Time
 }
 

@@ -24,14 +24,14 @@ const MaxPathBytes = 1 << 10
 // [Profile.Merge].
 type Profile struct {
 	records  uint64
-	most     int // maximum number of paths
-	used     int // paths that were seen since Reset
-	kept     int // nodes, seen or not
-	unpathed uint64
+	most     int    // the limit on the number of paths
+	used     int    // the number of paths seen since Reset
+	kept     int    // the number of allocated nodes, including unused ones from before Reset
+	unpathed uint64 // values that were skipped because of a limit on paths
 	root     *node
-	escapes  bool // the current record has a backslash
-	key      []byte
-	text     []byte
+	escapes  bool   // the current record has a backslash
+	key      []byte // a buffer for an unescaped key
+	text     []byte // a buffer for an unescaped string
 }
 
 // New returns an empty profile that tracks at most maxPaths paths.

@@ -13,8 +13,8 @@ import (
 // character, and its quotes are the ends of a JSON string.
 type anchored struct {
 	text   string
-	at     int    // the position of the rarest byte
-	escape string // every escape of one of its characters begins with this
+	at     int    // the index in text of its rarest byte
+	escape string // the prefix, such as \u00, of every JSON escape that could stand for a character of text
 }
 
 func anchor(text string) anchored {

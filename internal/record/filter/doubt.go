@@ -65,15 +65,16 @@ const (
 // valueDoubts has the doubt of each class whose warning shows a value.
 var valueDoubts = [...]fact{stringDoubts: stringAsNumber, textDoubts: textOrder, timeDoubts: notTime, typeDoubts: otherType, conversionDoubts: unconverted}
 
-// field is a distinct path of an expression, or level().
+// field is a distinct path in a filter expression, or level(). The warnings about a filter refer to
+// fields.
 type field struct {
 	name     string
 	path     []step
-	bit      fieldSet
-	word     anchored // its last key that is an ASCII word, in quotes; may be empty
-	uses     []use
-	optional bool // an exists guard shows that the user expects it to be missing, or it is level()
-	parent   bool // another path continues it
+	bit      fieldSet // the set that contains only this field
+	word     anchored // the last key of path that is an ASCII word, in quotes, for a quick search; may be empty
+	uses     []use    // the field's occurrences in the expression
+	optional bool     // its absence needs no warning, because the expression tests it with exists() or it is level()
+	parent   bool     // the path of another field starts with this one
 }
 
 // use is one occurrence of a field.
@@ -243,11 +244,13 @@ func (d *doc) doubtValue(doubt fact, o *operand, value []byte) bool {
 	return true
 }
 
-// verdict is a result in three-valued logic. It is unknown if it has doubts.
+// verdict is the result of a condition in three-valued logic. A doubt is a comparison that the types
+// of its values decided, probably against the user's intent. The result is unknown if it depends on
+// one.
 type verdict struct {
 	value   bool
 	doubts  facts
-	example []byte // as in doc
+	example []byte // the record's value in a doubtful comparison, for the warning
 }
 
 // judge evaluates e with the comparisons of the class d.without as unknown. A doubt

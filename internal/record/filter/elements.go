@@ -13,21 +13,24 @@ import (
 type Elements struct {
 	Fields
 
-	// Depths holds the number of [] of each field, or 0 if the latest record has its name as a key.
+	// Depths holds, for each field, the number of [] in its name. It is 0 if the latest record has the
+	// whole name, with its brackets, as a key.
 	Depths []int
 
-	// NotArray is the first value of the latest record that [] did not fit, apart from null.
+	// NotArray is the first value in the latest record that precedes a [] but is neither an array nor
+	// null. It is nil if there is none.
 	NotArray []byte
 
-	arrays [][]step // the path to each array, from the record or from an element of the previous one
+	arrays [][]step // the path to each nested array, from the record for the first and from an element of the previous array for the others
 	inner  []innerField
 }
 
-// innerField is a field with [].
+// innerField is a field whose name contains [], so that its values are inside an array.
 type innerField struct {
-	index, depth int
-	rest         []step // follows the last []
-	mayBeKey     bool
+	index    int    // the field's position among all fields
+	depth    int    // the number of [] in its name
+	rest     []step // the path after the last []
+	mayBeKey bool   // the name has no leading dot, so a record may have all of it as a key
 }
 
 // NewElements prepares to find fields that are named as for [Fields.Add]. Arrays may be
@@ -104,10 +107,12 @@ func (e *Elements) Find(rec []byte, checked bool) ([][]byte, error) {
 	}
 	e.NotArray = nil
 	for _, f := range e.inner {
-		e.Depths[f.index] = 0
-		if !f.mayBeKey || values[f.index] == nil {
-			e.Depths[f.index], values[f.index] = f.depth, nil
+		if f.mayBeKey && values[f.index] != nil {
+			e.Depths[f.index] = 0
+			continue
 		}
+		e.Depths[f.index] = f.depth
+		values[f.index] = nil
 	}
 	return values[:len(e.Depths)], nil
 }

@@ -31,41 +31,43 @@ const (
 	opContains
 )
 
-// expr is a condition.
+// expr is a node in the syntax tree of a filter: a single condition, or a logical combination.
 type expr struct {
 	op          op
-	a, b        *expr // of opAnd, opOr and opNot
+	a, b        *expr // the operands of opAnd and opOr; opNot uses only a
 	left, right operand
-	list        []operand      // of opIn
-	pattern     *regexp.Regexp // of opMatch
-	text        []byte         // of opPrefix, opSuffix and opContains
-	start       int            // of a comparison, its position in the source
+	list        []operand      // the values that opIn accepts
+	pattern     *regexp.Regexp // the regular expression of opMatch
+	text        []byte         // the string that opPrefix, opSuffix and opContains search for
+	start       int            // the position of a single condition in the filter's text
 	indirect    bool           // an operand has [] or is level()
-	numeric     bool           // the field is compared only with number literals
-	readings    []reading      // what the value that the field is compared with may stand for
-	plainKinds  uint8          // see findPlainKinds
+	numeric     bool           // left is compared only with number literals
+	readings    []reading      // what right may stand for, such as a level, a number or a time, likeliest first
+	plainKinds  uint8          // a bit for each kind of value that can fail the condition without a warning about its type
 
-	forLevel [jsonl.LevelFatal + 1]bool // the results of a condition on level()
+	forLevel [jsonl.LevelFatal + 1]bool // if left is level(), the result of the condition for each level
 }
 
-// operand is a path or a literal. level() counts as a path without steps.
+// operand is one side of a condition: a path into the record, or a literal. level() counts as a path
+// without steps.
 type operand struct {
 	isPath     bool
-	computed   bool // the slot holds the value of a [call]
+	computed   bool // the value comes from a function such as source(), not from the record
 	path       []step
-	slot       int    // holds the value of path up to its first []
-	rest       []step // path from its first [] on
-	convert    conversion
-	start, end int // the path or literal in the source
+	slot       int        // the index, among the values extracted from a record, of the value of path up to its first []
+	rest       []step     // the steps of path from its first [] on
+	convert    conversion // the function, such as number(), that is applied to the value
+	start, end int        // the operand's byte range in the filter's text
 
-	field    fieldSet // the field that path names
-	belowAll bool     // the comparison is true if this operand is null, probably by accident
+	field    fieldSet // identifies the path in warnings; empty if the filter has too many paths
+	belowAll bool     // null sorts below all values, so a null here makes the comparison true, probably by accident
 
-	raw    []byte // a literal, as compact JSON
+	// The remaining fields describe a literal.
+	raw    []byte // the literal as compact JSON
 	kind   kind
-	text   string // a string literal, unescaped
+	text   string // the value of a string, unescaped
 	number number
-	small  bool // the number is in number
+	small  bool // the literal is a number that fits in the field number
 	isTime bool
 	time   time.Time
 }

@@ -15,29 +15,32 @@ import (
 type Fields struct {
 	// Origin describes the record of the next call of Find.
 	Origin jsonl.Origin
-	// RivalLevel reports that [LevelField] had a second reading in the last call of Find.
+	// RivalLevel reports that the level of the record in the last call of Find was ambiguous. It is
+	// set only if [LevelField] is one of the fields.
 	RivalLevel bool
 
 	paths [][]step
-	tree  node
+	tree  node // paths, merged by their common prefixes
 	doc   doc
-	takes []take
-	found [][]byte
-	texts []string
-	met   []bool // for each field, whether any record had it
-	unmet int    // the number of fields that no record had
-	level bool   // a field is LevelField
+	takes []take   // where the value of each field comes from
+	found [][]byte // the value of each field in the latest record
+	texts []string // the name of each field, as given to Add
+	met   []bool   // for each field, whether any record had it
+	unmet int      // the number of fields that no record had
+	level bool     // one of the fields is LevelField
 
-	// Unless indirect is set, each field is one path of its own, and found is doc.slots.
+	// indirect means that found must be filled field by field. Otherwise field i is simply path i, and
+	// found shares its memory with doc.slots.
 	indirect bool
 
 	structure jsonl.Structure
 	sequences jsonl.Sequences
-	sequence  *jsonl.Sequence // of the latest record, or nil; its Data is a []wantedMember
+	sequence  *jsonl.Sequence // the top-level keys of the latest record, or nil; its Data is a []wantedMember
 
-	// A single key near the start of a large record is found sooner without a scan of the structure.
-	scans bool  // the result of scanPays for the latest sample
-	calls uint8 // a sample is taken whenever this wraps around
+	// A single key near the start of a large record is found sooner by skipping to it than by scanning
+	// the whole record. One record in 256 is sampled to choose between the two.
+	scans bool  // the latest sample favored a scan
+	calls uint8 // counts the calls of Find; a record is sampled when it is 0
 }
 
 // wantedMember is a member of a sequence at which some paths start.
@@ -46,13 +49,13 @@ type wantedMember struct {
 	node  *node
 }
 
-// take holds the slots of a field read as a key and as a path, or -1. The key wins.
-// A function has neither.
+// take says where the value of one field comes from: a key or a path in the record, a function, or the
+// detected level. A name such as a.b is both a key and a path, and the key wins.
 type take struct {
-	literal, path int
+	literal, path int // the indexes of the extracted values for the key and for the path, or -1
 	function      function
-	level         bool   // the field is LevelField
-	computed      []byte // the function's latest value
+	level         bool   // the field is level()
+	computed      []byte // the latest value of the function or level, as JSON
 }
 
 // function appends the JSON value that it computes from a valid record to dst. It

@@ -12,18 +12,18 @@ import (
 type Filter struct {
 	text     string
 	root     *expr
-	tree     node // all paths that the filter reads
-	slots    int
-	required []literal // required literals; nil disables the prefilter
-	fields   []field   // the distinct paths, for a Watch
+	tree     node      // all paths that the filter reads
+	slots    int       // the number of values that are extracted or computed for each record
+	required []literal // every matching line contains one of these, so other lines are skipped; nil skips none
+	fields   []field   // the distinct paths, which warnings refer to
 
-	calls          []call
-	origin         jsonl.Origin // see From
-	timed          bool         // see HasTime
-	expectsNoLevel bool         // a condition tests whether there is a level
+	calls          []call       // the functions, such as source(), whose values the filter needs
+	origin         jsonl.Origin // supplies the value of source()
+	timed          bool         // the expression contains a time, such as @-3h
+	expectsNoLevel bool         // a condition tests whether there is a level, so a missing one needs no warning
 
-	levelFirst bool // see startsWithLevel
-	byLevel    [jsonl.LevelFatal + 1]levelResult
+	levelFirst bool                              // the first condition is on level(), so the level alone may decide the result
+	byLevel    [jsonl.LevelFatal + 1]levelResult // the result for each level, where the level alone decides it
 }
 
 // Compile compiles an expression. Times such as @-3h are relative to now. The

@@ -32,10 +32,11 @@ var levelProblems = [...]string{
 	rivalLevels:    "level fields that disagree",
 }
 
+// levelTally counts the records whose level is uncertain and could change the result of a filter.
 type levelTally struct {
-	counts [len(levelProblems)]uint64
-	first  []byte // in Notes, the first record that was counted
-	advice string // in a Watch, the text about that record
+	counts [len(levelProblems)]uint64 // the number of records with each kind of problem
+	first  []byte                     // the first record that was counted; set only in a worker's tally
+	advice string                     // the part of the warning that shows that record; set only in the total for a log
 	warned bool
 }
 

@@ -6,13 +6,15 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// lineScanner holds what is known about the current line, and the sequences of keys of earlier ones.
+// lineScanner analyzes one line at a time, on demand. Its cache of key sequences lasts from line to
+// line.
 type lineScanner struct {
 	structure jsonl.Structure
 	sequences jsonl.Sequences
-	roles     *jsonl.Roles
+	roles     *jsonl.Roles // which members hold the level, message and so on; nil if that cannot be cached
 
-	scanned, hasRoles bool // structure and roles have been computed for the current line
+	scanned  bool // structure describes the current line
+	hasRoles bool // roles describes the current line
 }
 
 // lineScanners keeps the sequences between calls, because a Filter is immutable.

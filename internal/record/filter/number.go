@@ -10,8 +10,8 @@ import (
 // number is a JSON number that fits in machine words, as most do: ±mantissa / 10^scale.
 type number struct {
 	negative bool
-	mantissa uint64 // of at most 19 digits
-	scale    int    // at most 19
+	mantissa uint64 // has at most 19 digits
+	scale    int    // the number of digits after the decimal point, at most 19
 }
 
 // powers holds the powers of ten that fit in 64 bits.
@@ -112,7 +112,7 @@ type decimal struct {
 	sign   int      // -1, 0 or 1
 	digits []byte   // may contain a decimal point, which is ignored
 	point  int64    // unused if huge is set
-	huge   *big.Int // the exponent alone can be longer than a word
+	huge   *big.Int // replaces point if the exponent is too large for it; otherwise nil
 }
 
 func parseDecimal(raw []byte) (d decimal) {

@@ -20,7 +20,7 @@ type parser struct {
 	depth int
 	paths [][]step
 	calls []call
-	timed bool // a time was read
+	timed bool // the expression so far contains a time, such as @-3h
 }
 
 func (p *parser) fail(pos int, format string, args ...any) error {
@@ -125,9 +125,9 @@ func (p *parser) condition() (*expr, error) {
 
 // comparisons lists the binary operators. Each precedes its own prefixes.
 var comparisons = []struct {
-	mark    string
+	symbol  string
 	op      op
-	flipped op // with its sides exchanged
+	flipped op // the equivalent operator if the two sides are exchanged
 }{
 	{"==", opEqual, opEqual}, {"!=", opNotEqual, opNotEqual},
 	{"<=", opLessEqual, opGreaterEqual}, {">=", opGreaterEqual, opLessEqual},
@@ -146,7 +146,7 @@ func (p *parser) comparison(start int, left operand) (*expr, error) {
 		return p.in(start, left)
 	}
 	for _, c := range comparisons {
-		if !p.take(c.mark) {
+		if !p.take(c.symbol) {
 			continue
 		}
 		right, err := p.operand()

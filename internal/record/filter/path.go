@@ -8,12 +8,12 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// step selects the member named key, or an array element.
+// step is one part of a path. It selects the member named key or, if element is set, from an array.
 type step struct {
 	key     string
-	index   int // from the end if negative
+	index   int // the element to select; a negative index counts from the end
 	element bool
-	any     bool // with element: [] instead of an index
+	any     bool // the step is [], which selects every element
 }
 
 // child returns the member or indexed element of value that s selects, or nil.
@@ -71,20 +71,21 @@ func KeyPath(key string) string {
 // node is a prefix of a filter's paths. The nodes form a tree, so that one walk over a
 // record finds all values.
 type node struct {
-	slot    int // receives the value if wanted is set
-	wanted  bool
+	slot    int  // where the value at this path is stored, as an index among the extracted values
+	wanted  bool // a path ends here, so slot is valid
 	keys    []keyNode
 	indexes []indexNode
-	negates bool // some index counts from the end
+	negates bool // one of indexes is negative, and so needs the length of the array
 
 	// expected counts the keys without a dot. A key with one is usually absent, because
 	// Fields adds it only as an alternative to a path.
 	expected int
 }
 
+// keyNode links a node of the tree of paths to its child for one key.
 type keyNode struct {
 	key    string
-	quoted anchored // see quotedKey
+	quoted anchored // key as a JSON string, for searching in a line; empty if key needs escapes
 	node   *node
 }
 

@@ -60,13 +60,13 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 			tally.Add(end+1-at, 0)
 		} else {
 			tally.Add(start-at, end+1-start)
-			if err == nil {
-				if notes != nil {
-					notes.position = start
-				}
-				if ok = f.OnlyValidates(); !ok {
-					ok, err = f.decide(line, s, notes)
-				}
+			if notes != nil {
+				notes.position = start
+			}
+			if err == nil && f.OnlyValidates() {
+				ok = true
+			} else if err == nil {
+				ok, err = f.decide(line, s, notes)
 			}
 		}
 		if (ok || err != nil) && !yield(start, end, err) {
@@ -81,8 +81,8 @@ func (f *Filter) scan(block []byte, checked bool, notes *Notes, yield func(start
 type prefilter struct {
 	required []literal
 	block    []byte
-	at       [maxLiterals]int // the next occurrence of each literal
-	escape   [maxLiterals]int // the next escape that may be part of one
+	at       [maxLiterals]int // the position in block of the next occurrence of each literal
+	escape   [maxLiterals]int // the position of the next JSON escape that could hide an occurrence of each literal
 }
 
 // from returns the first occurrence at or after at, or the length of the block.

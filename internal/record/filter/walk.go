@@ -6,21 +6,23 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// doc holds the values that a filter needs from one record.
+// doc holds the values that a filter needs from one record, and what evaluating them has found. A
+// doubt is a comparison that the types of its values decided, probably against the user's intent.
 type doc struct {
 	slots  [][]byte // the raw value of each path; nil if it is missing
 	plain  bool     // the line has no backslash, so each key has only one encoding
 	broken bool     // a value that was evaluated is not valid JSON
 
-	doubts  facts      // the doubtful comparisons that were evaluated
-	example []byte     // the value in the latest doubt of the class without
-	without doubtClass // comparisons with such a doubt count as false
+	doubts  facts      // the doubts that evaluation has met
+	example []byte     // the record's value in the latest doubt that counted as false
+	without doubtClass // the class of doubts that count as false, to test whether the result depends on them; 0 for none
 
-	scanner       *lineScanner // for level()
-	levelRead     bool
-	found, rival  jsonl.Level // as from jsonl.ReadLevel
-	hasRawLevel   bool
-	hasOtherLevel bool // rival is that of another field
+	scanner       *lineScanner // detects the level for level()
+	levelRead     bool         // the level has been detected, so the fields below are valid
+	found         jsonl.Level  // 0 if the record has no known level
+	rival         jsonl.Level  // a different level that the record may mean instead, or 0
+	hasRawLevel   bool         // the record has a level field, even if its value is unknown
+	hasOtherLevel bool         // rival comes from a second field, not from a second meaning of a number
 }
 
 // line returns the whole record. It is kept in the last slot, because a field of its
@@ -37,13 +39,14 @@ func (d *doc) read(root *node, line []byte, scanned *jsonl.Structure) bool {
 			if c == nil {
 				continue
 			}
-			if start, end := scanned.Value(line, i); c.leaf() {
+			start, end := scanned.Value(line, i)
+			if c.leaf() {
 				d.slots[c.slot] = line[start:end:end]
-			} else {
-				d.forget(c)
-				if d.value(c, line, start) < 0 {
-					return false
-				}
+				continue
+			}
+			d.forget(c)
+			if d.value(c, line, start) < 0 {
+				return false
 			}
 		}
 		return true

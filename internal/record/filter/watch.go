@@ -22,32 +22,33 @@ type Watch struct {
 	*findings
 }
 
-// findings is the state that the watches for all sources of a query share.
+// findings is what a query has learned about how its filter fits the records, and which warnings it
+// has given. All inputs of the query share it.
 type findings struct {
 	// Selects, if not nil, reports whether a record passes the rest of the query. Only such
 	// records count in the warnings about levels. It is called from several goroutines at once.
 	Selects func(line []byte) bool
-	// WarnLog, if not nil, receives the warnings about one log in place of warn.
-	// Set both fields before the first record.
+	// WarnLog, if not nil, receives the warnings that concern a single log, instead of warn. Set
+	// Selects and WarnLog before the first record.
 	WarnLog func(log int, warning error)
 
-	probes []*Filter // exists(field), for each field
-	all    fieldSet
-	given  facts // what is known before the first record
-	live   bool
+	probes []*Filter // for each field of the filter, a filter that tests whether it exists
+	all    fieldSet  // the set of all fields of the filter
+	given  facts     // the initial value of known, in which optional fields count as present
+	live   bool      // the input may never end, so warnings are given as soon as possible
 	warn   func(error)
 
-	// These let workers skip the search for what is already known.
-	known   atomic.Pointer[facts]
-	sampled atomic.Bool
+	// Workers read these without the lock, to skip work that is no longer needed.
+	known   atomic.Pointer[facts] // what the records so far have shown about each field
+	sampled atomic.Bool           // no more sample records are needed
 
-	mu           sync.Mutex
-	samples      [][]byte // the first records, kept for suggestions while a field is absent
+	mu           sync.Mutex // guards the fields below
+	samples      [][]byte   // the first records, from which a replacement for an absent field is suggested
 	budget       sampleBudget
-	examples     [factCount]string   // the first value of each of valueDoubts
-	levels       map[int]*levelTally // by Notes.Log
+	examples     [factCount]string   // for each kind of doubtful comparison, the first value that caused one
+	levels       map[int]*levelTally // the records with an uncertain level, by the number of their log
 	warned       [factCount]bool
-	warnedAbsent fieldSet
+	warnedAbsent fieldSet // the fields that have been reported as absent
 }
 
 // sampleBudget counts sample records and their bytes.
@@ -60,8 +61,8 @@ func (b *sampleBudget) spent() bool     { return b.records >= 1024 || b.bytes >=
 type Notes struct {
 	Log int // identifies the log of the records, if the query has several
 
-	// Complete makes the notes independent of what the watch knows, so that they can be saved
-	// with [Notes.Detach]. They then have no sample records.
+	// Complete makes the worker also note what the watch already knows, so that the notes can be saved
+	// with [Notes.Detach] and used in another query. They then have no sample records.
 	Complete bool
 
 	watch    *Watch
@@ -69,7 +70,7 @@ type Notes struct {
 	list     []note
 	known    facts
 	budget   sampleBudget
-	position int // of the current line in its block
+	position int // the byte position of the current line in its block
 }
 
 type note struct {
@@ -247,10 +248,10 @@ func (n *Notes) addDoubts(root *expr, d *doc) {
 		typeDoubts: d.doubts[otherType], conversionDoubts: d.doubts[unconverted],
 	}
 	for class, fields := range met {
-		d.without = doubtClass(class)
 		if fields == 0 {
 			continue
 		}
+		d.without = doubtClass(class)
 		if v := root.judge(d); v.doubts.beyond(&n.known) {
 			if d.without == textDoubts && sameBytes(v.example, jsonl.Detect(d.line()).RawLevel) {
 				v.doubts[holdsLevel] = v.doubts[textOrder]

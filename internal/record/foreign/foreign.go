@@ -37,7 +37,7 @@ var ErrFormat = errors.New("not a JSON-lines file")
 // Error names the format of a refused file.
 type Error struct {
 	Path   string
-	Format frame.Format // plain for text without JSON
+	Format frame.Format // the detected format; for text without JSON, Format.Plain is true
 }
 
 func (e *Error) Error() string {

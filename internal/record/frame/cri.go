@@ -9,7 +9,7 @@ import (
 
 // criHeader is the start of a line of the form "TIME STREAM TAGS CONTENT".
 type criHeader struct {
-	length  int  // 0 if the line has no header
+	length  int  // the bytes before CONTENT; 0 if the line has no header
 	stream  int  // 1 for stdout, 2 for stderr, 0 without a header
 	partial bool // the stream's next line continues the content
 }
@@ -36,19 +36,21 @@ func parseCRI(line []byte) (h criHeader) {
 	return h
 }
 
-// criLines removes CRI headers and joins the partial lines of each stream. A record is
-// held until it is complete. One that outgrows the window is written as it arrives,
-// and the other streams are held instead.
+// criLines converts a container log in the CRI format. It removes the headers, and joins the partial
+// lines of each stream. A record is held until it is complete. One that grows beyond 1 MiB is written
+// as it arrives, and the other streams are held instead.
+//
+// The arrays are indexed by stream: 0 for lines without a header, 1 for stdout and 2 for stderr.
 type criLines struct {
-	header  criHeader // of the current line
-	midLine bool      // in a line longer than the window
-	held    [3][]byte // by stream
-	split   [3]bool   // by stream: its last line was partial, and did not end an object
-	writing *[]byte   // the element of held whose record is partly written
+	header  criHeader // the header of the current line
+	midLine bool      // the current line is being converted in pieces, and its header has been read
+	held    [3][]byte // the content that has not been written yet
+	split   [3]bool   // the stream's last line was partial, and did not end an object
+	writing *[]byte   // the element of held whose record is partly written, or nil
 
-	found  *Format // for Unfinished
-	mark   marker
-	starts [3][]Mark // of the records that begin in held, by their position there
+	found  *Format   // its Unfinished counts the records that the input cuts short
+	mark   marker    // reports the origin of each line that is written
+	starts [3][]Mark // the position in held, and the time, of each record that begins there
 }
 
 func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {

@@ -44,17 +44,17 @@ type detector struct {
 	keepPrefixes bool
 	format       Format
 
-	pos       int  // of the next line or value
-	midLine   bool // a value precedes pos on its line
-	text      int  // the end of the leading lines that every kind would copy
+	pos       int  // the position in the input of the next line or value
+	midLine   bool // a value precedes pos on the same line
+	text      int  // the end of the leading lines that are not JSON, which every kind would copy unchanged
 	candidate Kind // the first kind other than Lines to get a vote
-	votes     int  // against Lines
+	votes     int  // votes for kinds other than Lines
 	lines     int  // votes for Lines
 	prose     int  // bytes in lines that do not resemble JSON
 
-	// While waiting for input:
-	likely Kind // what the unfinished input at pos suggests
-	lone   int  // the end of a first record that nothing follows yet
+	// These fields describe unfinished input while the detector waits for more.
+	likely Kind // the kind that the input at pos suggests, or Auto
+	lone   int  // the end of a complete first record that nothing follows yet, or 0
 }
 
 // scan continues with data, which extends that of earlier calls, and reports whether
@@ -70,13 +70,13 @@ func (d *detector) scan(data []byte, atEOF bool) bool {
 	more := canGrow(data, atEOF)
 	for d.likely, d.lone = Auto, 0; d.votes+d.lines < enoughVotes && (d.votes > 0 || d.lines == 0 && d.text < maxBanner); {
 		n := d.next(data[d.pos:], more)
-		d.pos += n
+		if n == 0 && more {
+			return false
+		}
 		if n == 0 {
-			if more {
-				return false
-			}
 			break
 		}
+		d.pos += n
 	}
 	d.format.Kind = cmp.Or(d.guess(), Lines)
 	if d.votes+d.lines > 0 {

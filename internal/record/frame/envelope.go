@@ -24,15 +24,15 @@ type Batches interface {
 // that they hold. It omits blank lines, and copies those that are not envelopes.
 type envelopes struct {
 	kind    Kind
-	mark    marker
-	addTime bool    // Options.AddTime
-	limit   int     // on a line, and on all unfinished messages together, in bytes
-	found   *Format // for Opaque and Unfinished
+	mark    marker  // reports the origin of each line that is written
+	addTime bool    // add the envelope's time to a record that has none
+	limit   int     // the most bytes in one line, and in all unfinished messages together
+	found   *Format // receives the counts Opaque and Unfinished
 
-	line       []byte     // so far
+	line       []byte     // the part of the current line that has arrived
 	text       []byte     // scratch space
-	unfinished []*message // oldest first
-	batches    Batches    // for OTLP
+	unfinished []*message // split messages that await their next part, oldest first
+	batches    Batches    // the decoder, if kind is OTLP
 }
 
 func newEnvelopes(kind Kind, opts Options, mark marker, found *Format) *envelopes {
@@ -63,7 +63,8 @@ func (e *envelopes) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 	if len(e.line)+len(line) > e.limit {
 		return dst, 0, e.tooLarge("an entry")
 	}
-	e.line, n = append(e.line, line...), min(len(line)+1, len(data))
+	e.line = append(e.line, line...)
+	n = min(len(line)+1, len(data))
 	if !ended && !atEOF {
 		return dst, n, nil
 	}

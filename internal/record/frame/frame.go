@@ -52,18 +52,19 @@ var Kinds = []string{
 	string(Docker), string(Journald), string(OTLP), string(Logfmt), string(Python),
 }
 
-// Format describes an input. The zero value is plain lines.
+// Format describes how an input is compressed, encoded and divided into records. The zero value is
+// uncompressed UTF-8 with one record per line.
 type Format struct {
-	Compression string // "gzip", "zstd", "bzip2" or "xz"; the content is not examined
+	Compression string // "gzip", "zstd", "bzip2", "xz" or ""; compressed content is not examined further
 	Encoding    string // such as "UTF-16LE"; empty for UTF-8
 	Kind        Kind   // Auto for compressed and binary input
-	Maybe       Kind   // the input is read as Kind, but may be of this kind
+	Maybe       Kind   // another kind that the input may have, although it is read as Kind; Auto if there is none
 	Binary      string // a format that cannot be read, such as "zip"
 
-	// Only a Reader sets these.
-	Opaque     uint64 // entries that are records because Kind found none in them
+	// Only a Reader sets these, because they are found during conversion.
+	Opaque     uint64 // objects or envelopes that were kept whole, because no record was found inside
 	Unfinished uint64 // split messages whose last part was missing at the end
-	Omitted    string // the first keys of the non-empty arrays beside a list, each quoted after a space
+	Omitted    string // the first few keys of non-empty arrays that were skipped beside the array of records, each as ` "key"`
 }
 
 // Warnings explains Opaque, Unfinished and Omitted.
@@ -123,9 +124,9 @@ func (f Format) String() string {
 // AmbiguousError is a warning that input may have another framing than the one it was read with.
 type AmbiguousError struct {
 	Path   string
-	Maybe  Kind
-	Reason string // if set, Error also names the flag
-	Stored bool   // Path is a partition, which has no framing
+	Maybe  Kind   // the other framing
+	Reason string // the evidence for Maybe; if it is set, the message also suggests --input
+	Stored bool   // Path is a partition, to which --input does not apply
 }
 
 // Error names the other framing.

@@ -39,11 +39,11 @@ func (l *crLines) convert(dst, data []byte, _ bool) ([]byte, int, error) {
 // prefixedLines removes the text before each line's JSON object. Other lines keep their
 // prefix, which shows where they came from.
 type prefixedLines struct {
-	mark    marker
-	anyText bool   // not only known prefixes
-	midLine bool   // in a line longer than the window
-	last    []byte // the latest known prefix with the start of its object, to avoid the regexp
-	name    string // in the latest origin
+	mark    marker // reports the name and time in each prefix
+	anyText bool   // remove any text before an object, not only the prefixes of Docker and kubectl
+	midLine bool   // the current line is too long to buffer, and its start has been converted
+	last    []byte // the latest recognized prefix followed by {", which spares similar lines the regular expression
+	name    string // the name in the latest prefix, reused to avoid an allocation
 }
 
 func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {

@@ -16,13 +16,13 @@ func isListKey(key []byte) bool {
 	return slices.Contains(listKeys, strings.ToLower(string(unquote(key))))
 }
 
-// list is an array among the members of an object, which may hold the records.
+// list is an array among the members of an object, which may hold the records, as in {"items":[…]}.
 type list struct {
-	key   []byte // with its quotes
-	at    int    // the position of the bracket
-	depth int    // the number of objects around it
-	rank  int    // the list with the highest holds the records; 0 for none
-	weak  bool   // it can make the choice unclear, but is never chosen
+	key   []byte // the member's key, with its quotes
+	at    int    // the position of the opening bracket
+	depth int    // the number of objects around the array
+	rank  int    // how likely the array is to hold the records; the highest rank wins, and 0 never does
+	weak  bool   // the array is never chosen, but a tie with it makes the choice ambiguous
 }
 
 const (
@@ -102,11 +102,12 @@ func severalLists(a, b []byte) error {
 	return fmt.Errorf("%w: the object has several arrays, such as %.40q and %.40q; extract one first, as with jq -c '.KEY[]'", ErrMalformed, unquote(a), unquote(b))
 }
 
-// listTail skips what surrounds a list, and notes the arrays there.
+// listTail skips the members around the array that holds the records, and collects the keys of other
+// arrays among them.
 type listTail struct {
-	list                    // depth counts the objects that are still open
-	inValue *jsonl.Brackets // of the member that is being skipped
-	omitted *string         // Format.Omitted
+	list                    // the array of records; its depth counts the enclosing objects that are still open
+	inValue *jsonl.Brackets // tracks the array or string that is being skipped; nil between members
+	omitted *string         // receives the keys of the non-empty arrays that were skipped
 }
 
 // begin skips the part of object that precedes l.

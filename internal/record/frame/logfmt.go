@@ -57,10 +57,10 @@ func appendPairs(dst, line []byte) (_ []byte, pairs, bare int) {
 	dst = append(dst, '{')
 	for i := skip(line, 0, blanks); i < len(line); i = skip(line, i, blanks) {
 		key := logfmtToken(line[i:], true)
-		i += len(key)
 		if len(key) == 0 {
 			return dst, 0, 0
 		}
+		i += len(key)
 		if dst = append(appendLogfmtString(separate(dst), key), ':'); !hasPrefix(line[i:], "=") {
 			dst, bare = append(dst, "true"...), bare+1
 			continue

@@ -5,7 +5,7 @@ import "bytes"
 // signature identifies a format by its first bytes. No JSON text begins with one.
 type signature struct {
 	name  string
-	magic string // ? matches any byte
+	magic string // the first bytes, in which ? matches any byte
 }
 
 var compressions = []signature{

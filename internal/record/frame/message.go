@@ -16,12 +16,12 @@ const (
 
 // message is a line of a program's output, or a part of one, in the envelope of Docker, journald or CRI.
 type message struct {
-	entry   []byte // the envelope; of the first part
-	text    []byte // decoded
+	entry   []byte // the envelope as JSON; for a joined message, that of the first part
+	text    []byte // the program's output, without JSON escapes
 	origin  jsonl.Origin
-	stream  string // the same for all parts
+	stream  string // identifies the output stream, whose consecutive parts are joined
 	partial bool   // the stream's next entry continues text
-	short   bool   // the latest part may instead be the last output of a container
+	short   bool   // the latest part is smaller than those that Docker splits off, so it may be a container's last output
 	omitted bool   // journalctl printed null for the text
 }
 

@@ -25,18 +25,18 @@ func canGrow(data []byte, atEOF bool) bool { return !atEOF && len(data) < window
 type pump struct {
 	src       io.Reader
 	convert   converter // nil copies the input
-	dropsRest bool      // input that is unconverted when src fails is not passed on
+	dropsRest bool      // if src fails, discard the unconverted input instead of passing it on
 
 	buf     []byte
 	in      []byte          // the part of buf that is not yet converted
-	err     error           // follows in
-	pending chan readResult // a read that outlasted its deadline
+	err     error           // the error to return once in is used up
+	pending chan readResult // delivers the result of a read that outlasted its deadline; nil if there is none
 
-	out    []byte
-	sent   int   // bytes of out
-	before int64 // bytes that were converted before out
+	out    []byte // converted output
+	sent   int    // the bytes of out that Read has returned
+	before int64  // the bytes of output that precede out
 
-	marks []Mark // not yet taken by Reader.Marks
+	marks []Mark // the origins of the output lines, until the caller collects them
 }
 
 // marker gives an origin to the line that a converter is about to append to dst.

@@ -9,7 +9,7 @@ import (
 // copies all other bytes, and never adds a newline. Its fields describe the current line.
 type pythonLines struct {
 	inString bool
-	text     bool // a word has shown that the line is not JSON
+	text     bool // the line has a word that is not JSON, so the rest is copied unchanged
 }
 
 // endsWord marks the bytes that can follow a number or a keyword.

@@ -19,15 +19,15 @@ const grace = 100 * time.Millisecond
 
 // Options configure a [Reader].
 type Options struct {
-	Kind         Kind // Auto or another of the constants; the encoding is always detected
-	KeepPrefixes bool // Auto reads Prefixed and CRI input as Lines
-	Detected     bool // Kind comes from Detect, so Prefixed strips only the prefixes that Auto would
+	Kind         Kind // how records are delimited; the encoding is always detected
+	KeepPrefixes bool // with Auto, read Prefixed and CRI input as Lines
+	Detected     bool // Kind came from Detect, so Prefixed strips only the known prefixes, as with Auto
 	Stored       bool // the input never pauses, so a slow read must not cut detection short
-	Growing      bool // the input is a followed file, so Python does not wait to detect a framing
+	Growing      bool // the input is a followed file, so Python input is read as Lines without waiting for detection
 	Text         bool // lines may hold any bytes, so UTF-16 and UTF-32 need stronger evidence
-	Origins      bool // the caller takes [Reader.Marks] after each Read
-	AddTime      bool // a record without a time gets its envelope's as a member
-	MaxBytes     int  // of an envelope, if above jsonl.DefaultMaxBytes; negative means no limit
+	Origins      bool // collect the origin of each line; the caller must call [Reader.Marks] after each Read
+	AddTime      bool // add the envelope's time, as a member, to a record that has no time
+	MaxBytes     int  // the limit on an envelope, but at least jsonl.DefaultMaxBytes; negative means no limit
 
 	// MayBeCut makes a conversion fail with ErrCut instead of completing the last record, unless that
 	// is a whole object or array. Lines and CR complete nothing, so their caller checks the last line.
@@ -36,9 +36,10 @@ type Options struct {
 	Batches Batches // required if Kind is OTLP; one Reader owns it
 }
 
-// Mark is the origin of one line of the output.
+// Mark attaches an origin, which is the name and time from a prefix or envelope, to one line of the
+// output.
 type Mark struct {
-	Position int64 // of the start of the line
+	Position int64 // the byte position in the output at which the line starts
 	jsonl.Origin
 }
 
@@ -52,12 +53,13 @@ type Reader struct {
 	opts     Options
 	encoding string
 	detector detector
-	found    Format           // the members that converters set
-	deadline <-chan time.Time // the end of the grace period, once it has begun
+	found    Format           // receives Opaque, Unfinished and Omitted during conversion
+	deadline <-chan time.Time // fires when detection must stop holding back a complete record; nil if none is held
 
-	started, decided bool
-	released         int  // bytes of input that were delivered before the decision
-	addedNewline     bool // those bytes end in a record whose delimiter had not arrived
+	started      bool // Read has been called
+	decided      bool // the kind of the input has been chosen
+	released     int  // bytes of input that were delivered before the kind was chosen
+	addedNewline bool // the released bytes end in a record whose delimiter had not arrived, so one was added
 }
 
 // NewReader returns a Reader for r, which must already be decompressed. It needs no Close.

@@ -45,12 +45,12 @@ func nextRecord(data []byte, bad, indent int) int {
 // roughValue compacts a value that is invalid or too large to validate. It never makes
 // an invalid value valid. The value ends where its brackets close or another record starts.
 type roughValue struct {
-	indent  int  // of its first line
-	invalid bool // known to be, so that indentation is a better guide than brackets
+	indent  int  // the indentation of the value's first line, in bytes
+	invalid bool // the value is known to be invalid, so indentation shows its end better than brackets do
 
 	brackets jsonl.Brackets
-	arrays   int  // open ones; only they allow an object after a comma
-	last     byte // the latest that was copied
+	arrays   int  // the number of open arrays; only inside one can an object follow a comma
+	last     byte // the last byte that was copied
 	spaced   bool // whitespace was dropped after last
 }
 
@@ -102,7 +102,8 @@ func (r *roughValue) copy(dst, data []byte, atEOF bool) (_ []byte, n int, done b
 		case r.spaced && isWord(r.last) && isWord(c):
 			dst = append(dst, ' ')
 		}
-		dst, r.last, r.spaced = append(dst, c), c, false
+		dst = append(dst, c)
+		r.last, r.spaced = c, false
 		if r.brackets.Closed() {
 			return dst, i + 1, true
 		}

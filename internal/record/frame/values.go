@@ -10,19 +10,19 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// values puts each JSON value on its own line.
+// values converts a sequence of JSON values, putting each on its own line.
 type values struct {
-	unwrap  bool // the elements of top-level arrays are the records
-	inArray bool
-	around  listTail // the objects around such an array
-	bare    bool     // an array had no object around it, so later objects are records
-	found   *Format  // for Opaque; required with unwrap
+	unwrap     bool     // the elements of top-level arrays are the records
+	inArray    bool     // the input is inside such an array
+	around     listTail // skips the objects around such an array
+	unenclosed bool     // an array had no object around it, so later objects are records and are not searched for one
+	found      *Format  // its Opaque counts the objects that had no array of records; required with unwrap
 
-	midLine bool // past the indentation
-	indent  int  // of the current line, in bytes
+	midLine bool // the indentation of the current line has been passed
+	indent  int  // the indentation of the current line, in bytes
 
-	textEnds string      // while text is being copied, the bytes that end it
-	rough    *roughValue // the invalid or oversized value that is being copied
+	textEnds string      // while text that is not JSON is being copied, the bytes that end it; otherwise ""
+	rough    *roughValue // the invalid or oversized value that is being copied, or nil
 }
 
 func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
@@ -68,7 +68,7 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 		return dst, start + len(jsonl.BOM), nil
 	case c == jsonl.BOM[0] && len(rest) < len(jsonl.BOM) && more:
 		return dst, 0, nil
-	case v.unwrap && !v.inArray && !v.bare && c == '{':
+	case v.unwrap && !v.inArray && !v.unenclosed && c == '{':
 		lists, whole := findLists(rest, 0, 1)
 		leading, _ := nextMember(rest, 0)
 		switch {
@@ -99,7 +99,7 @@ func (v *values) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
 	}
 	switch {
 	case isJSON && c == '[' && v.unwrap && !v.inArray:
-		v.midLine, v.inArray, v.bare = true, true, true
+		v.midLine, v.inArray, v.unenclosed = true, true, true
 		return dst, start + 1, nil
 	case isJSON && ok && (n < len(rest) || c == '{' || c == '[' || atEOF && !v.inArray):
 		v.midLine = true

@@ -17,15 +17,15 @@ import (
 // many lines.
 type dfa struct {
 	m      *nfa
-	next   []int32 // transitions: the index of a row, or a mark
-	states []state // the state of each row
-	known  map[string]int32
-	first  int32 // row of the start state
-	bytes  int   // memory used by the states
+	next   []int32          // the rows of transitions; each entry is the index of a row, or a special value of 0 or less
+	states []state          // the state of each row
+	known  map[string]int32 // the row of each state, by the state's encoding
+	first  int32            // row of the start state
+	bytes  int              // memory used by the states
 	stateBuilder
 
-	read     int // bytes searched since the last reset
-	disabled bool
+	read     int  // bytes searched since the last reset
+	disabled bool // the states filled their memory too quickly, so the caller must search another way
 }
 
 // Marks are transitions that do not lead to a row.

@@ -9,15 +9,15 @@ import (
 // or make an empty-width assertion.
 type state struct {
 	insts  []uint32
-	waits  bool // an assertion depends on the next character
-	first  bool // at the start of the line; set only with waits
-	isWord bool // after a word character; set only with waits
+	waits  bool // one of the assertions depends on the next character
+	first  bool // the state is at the start of a line; set only if waits is
+	isWord bool // the previous character is a word character; set only if waits is
 }
 
 // stateBuilder computes DFA states by subset construction.
 type stateBuilder struct {
 	of         *nfa
-	now, then  sparseSet // before and after a character
+	now, then  sparseSet // the NFA instructions that are reachable before and after the current character
 	stack, out []uint32
 	key        []byte
 }

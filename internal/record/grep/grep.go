@@ -27,7 +27,7 @@ type Options struct {
 type Error struct {
 	Pattern string
 	Err     error
-	at      int // byte of the pattern, or -1
+	at      int // the byte position of the error in Pattern, or -1 if it is unknown
 }
 
 func (e *Error) Error() string { return fmt.Sprintf("pattern %q: %v", e.Pattern, e.Err) }
@@ -46,17 +46,17 @@ func (e *Error) String() string {
 // Matcher finds the lines that any of some patterns matches.
 type Matcher struct {
 	invert   bool
-	required [][]literal // every match contains a literal from each set
-	whole    bool        // each literal is a complete match
-	set      *literalSet // if all patterns are literals; replaces re, rest and nfa
+	required [][]literal // sets of literals, such that every match contains one literal from each set
+	whole    bool        // finding a required literal proves a match
+	set      *literalSet // used instead of re, rest and nfa if all patterns are literals; otherwise nil
 	re       *regexp.Regexp
-	rest     *regexp.Regexp // with Word, finds the matches after the first
+	rest     *regexp.Regexp // for whole words, the expression that finds the matches after the first in a line
 	word     bool
-	nfa      *nfa // nil if the pattern is too large for a DFA
+	nfa      *nfa // the source of each search's DFA; nil if the pattern is too large for one
 	never    bool // there are no patterns
 	decoded  bool
-	suspects *Matcher // see newSuspects
-	idle     sync.Pool
+	suspects *Matcher  // finds the lines in which JSON escapes may hide a match; nil if they cannot
+	idle     sync.Pool // unused values of type *search
 }
 
 // notWord matches a character that delimits a word.

@@ -12,13 +12,14 @@ import (
 // maxLiterals limits how many literals the prefilter searches for at once.
 const maxLiterals = 4
 
-// literal is a string that a match must contain.
+// literal is a string that a match must contain. The search looks for one rare byte of it, the anchor,
+// and then compares the rest.
 type literal struct {
-	text     string // with fold, ASCII letters are in lower case
+	text     string // if fold is set, its ASCII letters are in lower case
 	fold     bool   // ignore case
-	nonASCII bool   // with fold, an occurrence may contain non-ASCII bytes
-	at       int    // index of the anchor byte, or -1 to search for the whole string
-	partner  int    // with fold, the index of a second anchor at a fixed distance, or at itself
+	nonASCII bool   // fold is set, and an occurrence may contain non-ASCII bytes
+	at       int    // the index of the anchor in text, or -1 to search for the whole string
+	partner  int    // if fold is set, the index of a second byte that is tested with the anchor; may equal at
 }
 
 // requiredLiterals returns sets of literals such that every match of re contains

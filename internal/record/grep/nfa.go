@@ -11,13 +11,13 @@ import (
 // distinguishes share a class.
 type nfa struct {
 	prog      *syntax.Prog
-	ascii     [256]uint8 // the class of each byte; multibyte if it is not ASCII
-	bounds    []rune     // first rune of each range, ascending from 0
-	class     []uint8    // class[i] applies from bounds[i] on
+	ascii     [256]uint8 // the class of each ASCII byte, and multibyte for all others
+	bounds    []rune     // the first rune of each range of runes that share a class, ascending from 0
+	class     []uint8    // the class of the range that starts at bounds[i]
 	isWord    []bool     // whether each class holds word characters, as defined by \b
-	shift     uint8      // a state's row in the table is 1<<shift long
+	shift     uint8      // a row of a table that is indexed by class has 1<<shift entries
 	multibyte uint8      // the last class, for non-ASCII bytes
-	member    []bool     // whether an instruction accepts a class: [pc<<shift + class]
+	member    []bool     // member[pc<<shift+class] reports whether instruction pc accepts the class
 }
 
 const (

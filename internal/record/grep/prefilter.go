@@ -19,10 +19,10 @@ type prefilter struct {
 // literalCursor caches the search for one literal. A position is stale once the
 // search has passed it.
 type literalCursor struct {
-	next  int  // next candidate
-	sure  bool // the candidate is a confirmed occurrence
-	lower int  // next anchor byte, in lower case if it is a letter
-	upper int  // next anchor byte in upper case
+	next  int  // the position of the next possible occurrence
+	sure  bool // next is a confirmed occurrence
+	lower int  // the next position of the literal's rare byte, in lower case if it is a letter
+	upper int  // the next position of that letter in upper case
 }
 
 func (h *prefilter) begin(literals []literal, block []byte) {

@@ -11,16 +11,16 @@ import (
 // search is the state of one goroutine's search.
 type search struct {
 	m         *Matcher
-	dfa       *dfa      // nil means use the literal set or package regexp
-	literals  []literal // for the prefilter; empty disables it
-	chosen    bool
-	counting  bool // see search.runs
-	since     int  // bytes that were searched since they were chosen
+	dfa       *dfa      // nil if the patterns are all literals or are too large for a DFA
+	literals  []literal // the required literals that the prefilter searches for; none disables it
+	chosen    bool      // literals have been chosen from a sample of the input
+	counting  bool      // matching lines are only counted, so their starts need not be found
+	since     int       // bytes searched since the literals were chosen
 	prefilter prefilter
-	common    rare.Tally
-	scan      setScan // of the block
-	folded    []byte  // buffer for one line
-	decoded   []byte  // buffer for a line or a block
+	common    rare.Tally // detects that the prefilter skips too few lines to be useful
+	scan      setScan    // the search of the current block, if the patterns are all literals
+	folded    []byte     // a buffer for one case-folded line
+	decoded   []byte     // a buffer for a line or block without its JSON escapes
 }
 
 func (m *Matcher) newSearch() *search {

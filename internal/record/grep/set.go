@@ -16,18 +16,18 @@ import (
 // patterns. At worst, in repetitive text, every position costs a binary search.
 type literalSet struct {
 	members []member      // sorted by text, without duplicates
-	filters []*gramFilter // by length of member; nil if every position is a candidate
+	filters []*gramFilter // one for each range of member lengths; nil if every position is a candidate
 	folder  folder        // nil unless case is ignored
 	longest int           // bytes in the longest member
-	word    bool
-	line    bool
+	word    bool          // a match must be whole words
+	line    bool          // a match must be the whole line
 }
 
 // member is one string of a literalSet.
 type member struct {
-	text   string // folded, if case is ignored
-	rank   int32  // position among the patterns; the lowest wins at one position
-	parent int32  // the longest other member that is a prefix of text, or -1
+	text   string // case-folded, if case is ignored
+	rank   int32  // the index among the patterns; of matches that start together, the lowest rank wins
+	parent int32  // the index of the longest other member that is a prefix of text, or -1
 }
 
 // literalTexts returns the string that each pattern matches, or nil if one of

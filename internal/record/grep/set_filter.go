@@ -21,11 +21,11 @@ import (
 //     that only share a prefix with the members.
 type gramFilter struct {
 	stride  int
-	factor  uint64 // hashes a little-endian word; bytes beyond the gram overflow
+	factor  uint64 // the multiplier that hashes a little-endian word; it is shifted so that bytes after the gram have no effect
 	grams   hashBits
 	hints   []hint
 	keys    hashBits
-	lengths []int // key lengths, ascending; a member's key is its longest such prefix
+	lengths []int // the lengths of the keys, ascending; a member's key is its longest prefix of such a length
 }
 
 // hint has a bit for each offset, followed by a bit for each of gramFilter.lengths.

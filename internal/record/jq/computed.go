@@ -20,11 +20,12 @@ func (c *computed) misleading() bool { return c.value == 0 || c.float && c.whole
 
 const ringSize = 16
 
-// computedRing holds the latest numbers of a record.
+// computedRing holds the latest numbers that a program has computed for one record. Their text can
+// lose information, such as that 3 is a float.
 type computedRing struct {
 	entries [ringSize]computed
-	added   uint
-	lost    bool // a misleading number was replaced
+	added   uint // counts all numbers, including those that were overwritten
+	lost    bool // an entry was overwritten whose text alone gives another value
 }
 
 func (r *computedRing) used() []computed { return r.entries[:min(r.added, ringSize)] }

@@ -10,19 +10,19 @@ import (
 // document decodes JSON text into gojq values and tracks their byte ranges.
 type document struct {
 	evaluator *evaluator
-	copies    bool // gojq may keep strings after a run, so text must not share the memory of data
+	copies    bool // gojq may keep strings after a run, so text must be a copy of data
 
-	data   []byte // a valid value
-	text   string // the same characters, which back decoded strings and numbers
+	data   []byte // a valid JSON value
+	text   string // data as a string; decoded strings and numbers are substrings of it
 	spaced bool   // there may be white space between tokens
-	whole  any    // the value, if all of it was decoded
+	whole  any    // the decoded value, or nil if not all of it has been decoded
 
-	depth, deepest int
+	depth, deepest int // the current and the greatest nesting depth
 
-	containers spanTable      // objects and arrays
-	escaped    spanTable      // strings that contain escapes
+	containers spanTable      // the byte ranges of the decoded objects and arrays
+	escaped    spanTable      // the byte ranges of the decoded strings that contain escapes
 	stack      []any          // elements of the arrays being decoded
-	projected  map[string]any // reused for each object of which only some members are decoded
+	projected  map[string]any // the result if only some members of an object are decoded; reused
 }
 
 // decode decodes a value of the evaluator. Of an object, it may decode only the members in p.

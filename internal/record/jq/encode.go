@@ -16,13 +16,13 @@ import (
 
 // encoder writes results as compact JSON.
 type encoder struct {
-	doc       *document
+	doc       *document // the decoded input, whose unchanged values are copied as stored
 	order     *order
-	evaluator *evaluator // is told what the text cannot express
-	meter     *meter     // a small value with shared parts can have a huge text
+	evaluator *evaluator // learns of computed numbers and invalid UTF-8, which the JSON text cannot convey
+	meter     *meter     // limits memory, because a small value with shared parts can have a huge text
 
 	dst     []byte
-	members []member // of the unfinished objects
+	members []member // a stack of the members of the objects that are being written
 }
 
 // append appends v to dst. It returns a [*Failure] if v, inside depth more levels, is not a

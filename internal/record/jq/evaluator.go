@@ -15,27 +15,27 @@ import (
 // value is JSON text without white space around it.
 type step func(e *evaluator, in []byte)
 
-// evaluator runs steps on the bytes of a record. It has no errors: wherever gojq would fail
-// or might answer differently, it becomes unsure. gojq then runs the enclosing expression or
-// the whole program instead.
+// evaluator runs the compiled steps of a jq program directly on the bytes of a record. It has no
+// errors: wherever gojq would fail or might answer differently, it becomes unsure. gojq then runs the
+// enclosing expression or the whole program instead.
 type evaluator struct {
 	scanned
 	runner *Runner
 
 	stack    [][]byte // the outputs of the unfinished steps
-	bound    [][]byte // the values of subset.bound
+	bound    [][]byte // the values of the variables in scope, outermost first
 	open     []member // the members of the objects that are being edited
-	built    []byte   // backs the values that are not part of the record
+	built    []byte   // the memory of the values that are not part of the record
 	computed computedRing
 	scratch  []byte
-	pushed   int
-	credit   int64 // see passFactor
+	pushed   int   // the number of outputs for this record, which is limited
+	credit   int64 // the bytes of output that steps may still produce for this record, which bounds their time
 
 	unsure  bool
-	failed  bool // it is unsure, and only a run of the whole program can help
-	metered bool // gojq has run on this record
+	failed  bool // the evaluator is unsure, and gojq must run the whole program
+	metered bool // gojq has run on this record, so the memory meter is running
 
-	misses uint // the records since the last one that it was sure about
+	misses uint // consecutive records for which gojq had to run the whole program
 }
 
 // These limits leave a program that grows or runs long to gojq, which has a meter.
@@ -202,10 +202,10 @@ func (e *evaluator) element(in []byte, i int) []byte {
 		}
 	default:
 		for v := range jsonl.Elements(in) {
-			i--
-			if i < 0 {
+			if i == 0 {
 				return v
 			}
+			i--
 		}
 	}
 	return null

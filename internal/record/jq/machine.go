@@ -15,15 +15,15 @@ func newPart(q *gojq.Query) part {
 	return p
 }
 
-// machine runs a part on successive inputs. Starting gojq costs more than most programs do, so
-// one run of "inputs | (PART), end" serves many inputs.
+// machine runs a part of a program in gojq, on successive inputs. Starting gojq costs more than most
+// programs do, so one run of "inputs | (PART), end" serves many inputs.
 type machine struct {
-	code *gojq.Code // not shared, because gojq's del writes to the constants in it
+	code *gojq.Code // each machine compiles its own, because gojq's del modifies the constants in it
 	read int        // bytes of input since code was compiled
 
 	input   any
 	run     gojq.Iter
-	between bool // run has finished its last input
+	between bool // run has delivered all results of the last input, and can take another
 }
 
 // endOfResults follows the results of each input.

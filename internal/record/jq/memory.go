@@ -32,7 +32,7 @@ type budget struct {
 	bytes    int64
 	largest  atomic.Int64  // size of the largest record so far, in bytes
 	token    chan struct{} // full while a runner holds the token
-	exceeded *LimitError   // the last limit error; guarded by token
+	exceeded *LimitError   // the last limit error; only the holder of the token may access it
 }
 
 func (b *budget) limit() int64 { return b.bytes + recordFactor*b.largest.Load() }
@@ -54,22 +54,22 @@ type meter struct {
 	context.Context // the caller's context
 
 	budget *budget
-	abort  *func(*LimitError) // Runner.Abort
-	due    atomic.Bool        // a measurement was requested and has not started
+	abort  *func(*LimitError) // points to the callback for a program that exceeds a limit and cannot be interrupted
+	due    atomic.Bool        // the timer has requested a measurement that has not started
 
-	// These belong to the runner's goroutine.
-	err      error
+	// Only the runner's goroutine uses these fields. Sizes are in bytes.
+	err      error // why the program must stop, or nil
 	fresh    bool  // nothing has run on this record yet
 	last     int64 // heap size at the last measurement
 	base     int64 // the part of the heap that is not charged to this record
 	slack    int64 // garbage that is tolerated before the next forced collection
-	hasToken bool
-	measured bool // see Runner.pause
+	hasToken bool  // the runner holds the budget's token, which permits large growth
+	measured bool  // the program ran long enough to be measured, so gojq may hold much memory afterwards
 
-	mu        sync.Mutex // guards the rest, which the timer uses
+	mu        sync.Mutex // guards the fields below, which the timer also uses
 	record    Record
 	running   bool
-	armed     bool
+	armed     bool  // the timer is set
 	stuckBase int64 // heap size when the pending measurement was requested
 }
 

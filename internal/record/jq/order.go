@@ -11,17 +11,19 @@ import (
 // member is a member of an object.
 type member struct {
 	key   string
-	value []byte // nil in the encoder
-	rank  int
+	value []byte // raw JSON; nil if only the key is needed
+	rank  int    // the member's position in the output order
 }
 
-// order sorts the members of the objects that a program builds; see the package comment.
+// order sorts the members of the objects that a program builds, because gojq's maps have no order. An
+// object with exactly the keys of an object literal follows that literal. In any other, the keys of
+// the record come first, and then those in the program.
 type order struct {
 	program *Program
 	scanned *scanned
 
-	names []string       // the keys in the record and then those in the program, on first use
-	ranks map[string]int // the first index of each name, if there are more than fewNames
+	names []string       // the keys in the record and then those in the program; filled on first use
+	ranks map[string]int // the first index of each name; nil if names is short enough to search
 }
 
 // fewNames is the largest number of names that is searched linearly.

@@ -13,10 +13,10 @@ import (
 type Program struct {
 	text    string
 	uses    uses
-	parts   []part
-	prelude []*gojq.FuncDef // the functions that addSizeChecks has made the parts call
+	parts   []part          // the whole program, and then each expression that gojq may run by itself
+	prelude []*gojq.FuncDef // definitions that add size checks to built-in functions; compiled with each part
 	budget  *budget
-	subset  *subset // nil if only gojq can run the program
+	subset  *subset // the form that runs directly on a record's bytes; nil if only gojq can run the program
 
 	explanation string
 }

@@ -11,12 +11,12 @@ import (
 // projection is the set of top-level fields that a program reads. Most programs read
 // only a few, and the rest are not decoded.
 type projection struct {
-	all   bool
+	all   bool // the program may read any field
 	names []string
 
-	// The keys of the members that a program reads affect the order of its results' keys, and so of
-	// CSV columns. Release 0.3.0 reads every member for some expressions that need only a few.
-	// They set ranksAll, which keeps that order.
+	// ranksAll makes the keys of all fields, not only of those in names, determine the order of the
+	// keys in results, and so of CSV columns. Expressions such as try and reduce set it, so that their
+	// output stays as in release 0.3.0, which decoded every field for them.
 	ranksAll bool
 }
 

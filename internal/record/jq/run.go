@@ -37,10 +37,10 @@ type Runner struct {
 	record  Record
 
 	evaluator evaluator
-	direct    [][]byte // its remaining results
+	direct    [][]byte // the evaluator's results that Next has not returned yet
 
-	machines []machine // one for each part of the program
-	running  *machine  // the machine of the whole program, until its last result
+	machines []machine // one gojq machine for each part of the program
+	running  *machine  // the machine that is running the whole program on this record, or nil
 	meter    meter
 	doc      document
 	order    order
@@ -131,9 +131,9 @@ func (r *Runner) Next() (result []byte, err error) {
 		r.result = append(r.result[:0], s...)
 	} else {
 		r.result, err = r.encoder.append(r.result[:0], v, 0)
-		if err != nil {
-			return nil, err
-		}
+	}
+	if err != nil {
+		return nil, err
 	}
 	if r.result == nil { // an empty raw string is still a result
 		r.result = []byte{}

@@ -6,15 +6,15 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// scanned is a validated record and the places of its members.
+// scanned is a validated record and the positions of its members.
 type scanned struct {
 	line      []byte
 	record    []byte // line without the white space around it
 	structure jsonl.Structure
 
-	listed     []member // see members
-	plain      bool     // the record has no escapes; set with listed
-	escapedKey bool     // a key in listed was unescaped
+	listed     []member // the top-level members; filled on first use
+	plain      bool     // the record has no backslash; false until listed is filled
+	escapedKey bool     // a key in listed has an escape in the record
 }
 
 // scan replaces the record. It returns the error of [jsonl.CheckStrict].

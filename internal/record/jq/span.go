@@ -14,7 +14,7 @@ type span struct {
 // spanTable finds spans by address.
 type spanTable struct {
 	spans []span
-	at    map[unsafe.Pointer]int // index into spans, built once there are many
+	at    map[unsafe.Pointer]int // the index in spans of each address; built on demand if there are many spans
 }
 
 // fewSpans is the largest number of spans that is searched linearly.

@@ -11,16 +11,16 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// subset is a program compiled for the [evaluator]. The package comment lists what that runs
-// itself. A method that compiles an expression returns nil for anything else, and query then
-// leaves that expression to gojq.
+// subset is a jq program compiled to steps that run directly on the bytes of a record. Only a subset
+// of the language has such steps. A method that compiles an expression returns nil for anything else,
+// and gojq then runs that expression.
 type subset struct {
 	run       step
-	levels    int           // the most levels that it can put around a value
+	levels    int           // an upper bound on the levels of nesting that the program adds to a value
 	delegated []*gojq.Query // the expressions that gojq always runs
 
 	program *Program
-	bound   []string // the variables in scope, outermost first
+	bound   []string // during compilation, the names of the variables in scope, outermost first
 }
 
 // subsetOf adds the expressions that gojq may run to p.parts. It returns nil if gojq must run

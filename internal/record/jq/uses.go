@@ -12,14 +12,14 @@ import (
 
 // uses is the result of a static analysis of a program.
 type uses struct {
-	variables []string   // predefined variables that it uses
+	variables []string   // the predefined variables, such as $offset, that the program uses
 	shapes    [][]string // constant keys of each object literal
 	names     []string   // all keys, in source order
-	logs      bool       // it calls debug or stderr
-	patterns  bool       // it builds regular expressions at run time
+	logs      bool       // the program calls debug or stderr
+	patterns  bool       // the program builds regular expressions at run time
 
-	called  map[string]bool // functions and variables used, including its own
-	defined map[string]bool
+	called  map[string]bool // the functions and variables that the program refers to, including its own
+	defined map[string]bool // the functions and variables that it defines
 	formats []string
 	imports string // the keyword that loads a module, if any
 }

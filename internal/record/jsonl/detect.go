@@ -11,7 +11,7 @@ import (
 type Entry struct {
 	Level                   Level
 	RawLevel                []byte // nil if no field holds the level by itself
-	Message, Logger, Caller []byte // strings, but see [AppendMessage]
+	Message, Logger, Caller []byte // JSON strings, except that journald may store a message as an array; see [AppendMessage]
 }
 
 // Detect finds the level, message, logger and caller of rec. It does not validate rec.
@@ -29,19 +29,19 @@ func (s *Structure) Detect(rec []byte) Entry {
 // entry chooses among the collected fields of rec.
 func (d *detector) entry(rec []byte, scanned *Structure) Entry {
 	var logger *signature
-	if d.levels > 1 || d.messages > 1 || d.number.raw != nil || d.order[markSerilog] != 0 {
+	if d.levels > 1 || d.messages > 1 || d.number.raw != nil || d.order[keySerilog] != 0 {
 		logger = d.logger()
 	}
 	level, from := d.level(logger)
 	message := d.best[messageRole]
-	if logger != nil && (from.raw != nil && from.mark != logger.level || d.messages > 1 && message.raw != nil && message.mark != logger.message) {
+	if logger != nil && (from.raw != nil && from.id != logger.level || d.messages > 1 && message.raw != nil && message.id != logger.message) {
 		own := detector{only: logger}
 		own.read(rec, scanned)
 		if own.best[messageRole].raw != nil {
 			message = own.best[messageRole]
 		}
 		// Python writes levelno too, which serves if the name is "Level 25".
-		if l, f := own.level(logger); l != level && (l != 0 || from.mark != markLevelno || logger.keys[0] == markLevel) {
+		if l, f := own.level(logger); l != level && (l != 0 || from.id != keyLevelno || logger.keys[0] == keyLevel) {
 			level, from, d.unknown, d.rival = l, f, own.unknown, 0
 		}
 	}
@@ -88,7 +88,7 @@ func (d *detector) level(logger *signature) (Level, candidate) {
 	level, python := d.number.scale.level(d.n), pythonScale.level(d.n)
 	// 40 is a warning in pino and an error in Python. A name settles which is meant.
 	namedByPython := d.named != 0 && d.named == python
-	if logger != nil && logger.scale != nil && logger.level == d.number.mark && level != 0 {
+	if logger != nil && logger.scale != nil && logger.level == d.number.id && level != 0 {
 		if len(logger.keys) <= 3 && (d.python || namedByPython) {
 			d.rival = python // a Python program could have chosen these few keys
 		}
@@ -104,8 +104,8 @@ func (d *detector) level(logger *signature) (Level, candidate) {
 		if d.unknown == nil {
 			d.unknown = d.number.raw
 		}
-	case d.named != 0, d.order[markPID] != 0 && d.order[markHostname] != 0:
-	case d.messages == 0 && d.inOrder(markLevel, markTime): // Python always has a message
+	case d.named != 0, d.order[keyPID] != 0 && d.order[keyHostname] != 0:
+	case d.messages == 0 && d.inOrder(keyLevel, keyTime): // Python always has a message
 	case d.n >= 10 && (&d.number.scale[0] == &defaultScale[0] || general):
 		d.rival = python
 	}
@@ -147,26 +147,29 @@ type candidate struct {
 // wins, because loggers write their own fields before the caller's.
 func (c candidate) losesTo(f *knownField) bool { return c.raw == nil || f.rank < c.rank }
 
+// detector collects the fields of one record that may hold its level, message, logger or caller.
+// Loggers number their levels differently, and a scale is one such numbering.
 type detector struct {
-	best    [roles]candidate
-	named   Level     // the value of best[levelRole]
-	number  candidate // the best numeric level, whose scale may depend on a later field
-	n       int       // the value of number
-	implied scale     // of a number below 10
-	python  bool      // a field suggests Python's scale
-	batch   bool      // an array had several entries
+	best    [roles]candidate // the preferred field for each role
+	named   Level            // the level that best[levelRole] names
+	number  candidate        // the preferred level field that holds a number; its scale may depend on a later field
+	n       int              // the value of number
+	implied scale            // the scale that another field, such as facility, implies for a number below 10
+	python  bool             // a field suggests Python's scale
+	batch   bool             // an array held several log entries, whose highest level counts
 
-	unknown   []byte // the first value of a level field that is no level
-	rival     Level  // see ReadLevel
-	rivalRaw  []byte
-	names     uint8 // a bit for each level that a field names
-	numbered  Level // the meaning of number
-	verbosity Level // what v means in Kubernetes, unless a level field precedes it
+	unknown   []byte // the first value of a level field that is not a known level
+	rival     Level  // a different level that the record may mean instead, or 0
+	rivalRaw  []byte // the value that states rival; nil if rival is Python's meaning of number
+	names     uint8  // a bit for each level that a field names
+	numbered  Level  // the level that number stands for
+	verbosity Level  // the level that Kubernetes means by the field v; 0 if a level field precedes v
 
-	levels, messages int        // the number of fields with these roles
-	seen, numeric    markSet    // the marked fields, and those that hold a numeric level
-	order            [64]uint8  // the place of each among them, from 1
-	only             *signature // if not nil, other loggers' levels and messages are ignored
+	levels, messages int        // the number of level fields and of message fields
+	seen             keySet     // the record's keys that help to identify a logger
+	numeric          keySet     // those of them that hold a numeric level
+	order            [64]uint8  // for each key in seen, its position among them in the record, from 1
+	only             *signature // if not nil, only this logger's level and message fields count
 }
 
 // read collects the fields of rec. It reports whether rec is an object.
@@ -196,17 +199,17 @@ func (d *detector) walk(obj []byte, parent *knownField) bool {
 
 // collect considers the value of a known field.
 func (d *detector) collect(f *knownField, value []byte) {
-	if f.mark != 0 {
-		if d.order[f.mark] == 0 {
-			d.seen |= 1 << f.mark
-			d.order[f.mark] = uint8(bits.OnesCount64(uint64(d.seen)))
+	if f.id != 0 {
+		if d.order[f.id] == 0 {
+			d.seen |= 1 << f.id
+			d.order[f.id] = uint8(bits.OnesCount64(uint64(d.seen)))
 		} else if f.role == levelRole {
 			return // see losesTo
 		}
 	}
 	switch {
-	case f.role == markRole:
-		if f.mark == markV && d.levels == 0 && isDigit(value[0]) {
+	case f.role == signatureRole:
+		if f.id == keyV && d.levels == 0 && isDigit(value[0]) {
 			d.verbosity = LevelDebug
 			if string(value) == "0" {
 				d.verbosity = LevelInfo
@@ -220,12 +223,12 @@ func (d *detector) collect(f *knownField, value []byte) {
 			d.batch = d.batch || seen
 			seen = d.walk(element, f)
 		}
-	case d.only != nil && (f.mark == 0 || f.mark != d.only.level && f.mark != d.only.message):
+	case d.only != nil && (f.id == 0 || f.id != d.only.level && f.id != d.only.message):
 	case f.role == levelRole:
 		d.levels++
 		text := unquote(value)
 		if n, ok := atoi(text); ok && len(text) <= 5 {
-			d.numeric |= 1 << f.mark
+			d.numeric |= 1 << f.id
 			if f.scale != nil && (d.number.losesTo(f) || d.batch && n > d.n) {
 				d.number, d.n = candidate{f, value}, n
 			}

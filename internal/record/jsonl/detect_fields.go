@@ -66,7 +66,7 @@ var entryFields = lazyFieldTree([]fieldRow{
 	{role: scaleRole, names: "facility", scale: syslogScale},
 	{role: scaleRole, names: "reqId", scale: fiveStepScale}, // Nextcloud
 	{role: serilogRole, names: "@t"},
-	{role: markRole, names: "time ts timestamp @timestamp T created pid hostname v err"},
+	{role: signatureRole, names: "time ts timestamp @timestamp T created pid hostname v err"},
 
 	{role: messageRole, names: "formattedMessage msg message @message MESSAGE @m"},
 	{role: messageRole, names: "short_message", scale: syslogScale}, // GELF
@@ -90,8 +90,8 @@ const (
 	levelRole
 	scaleRole
 	pythonRole
-	markRole    // only serves in signatures
-	serilogRole // marks Serilog's compact format, which omits the level Information
+	signatureRole // only serves in signatures
+	serilogRole   // marks Serilog's compact format, which omits the level Information
 	messageRole
 	loggerRole
 	callerRole
@@ -99,24 +99,26 @@ const (
 	roles
 )
 
+// fieldRow lists field names that have the same role.
 type fieldRow struct {
 	role  role
 	under string // a prefix of every name
-	names string // separated by white space
-	scale scale  // of numbers in a level field; in any other field, the scale that its presence implies
+	names string // the field names, separated by white space
+	scale scale  // for a level field, what its numbers mean; for any other, the numbering that its presence implies
 }
 
-// knownField is a node in a tree of field names.
+// knownField is a node in a tree of the field names that loggers write.
 type knownField struct {
 	key       string
 	role      role
-	mark      mark // 0 unless a signature has the field
-	rank      int  // the position in the table
+	id        keyID // the key's number if it helps to identify a logger, and otherwise 0
+	rank      int   // among fields with the same role, the lowest rank wins
 	scale     scale
-	secondary bool // the time at which something was received, which may differ from that of the event
-	// Every key of every record is looked up, and a map is too slow for that.
-	children *[256]*knownField // a hash table
-	next     *knownField       // in the same bucket
+	secondary bool // the field holds a time of receipt, which may differ from that of the event
+	// children is a hash table of the nested fields. Every key of every record is looked up, and a map
+	// is too slow for that.
+	children *[256]*knownField
+	next     *knownField // the next field in the same bucket of the parent's table
 }
 
 // lazyFieldTree builds the tree on first use, so that it does not delay startup.
@@ -132,7 +134,7 @@ func lazyFieldTree(rows []fieldRow) func() *knownField {
 				for _, f := range []*knownField{nested, root.add(row.under + name)} {
 					f.role, f.rank, f.scale = row.role, rank, row.scale
 					f.secondary = strings.Contains(name, "eceive") || strings.Contains(name, "bserved")
-					f.mark = mark(max(0, slices.Index(markedKeys, row.under+name)))
+					f.id = keyID(max(0, slices.Index(signatureKeys, row.under+name)))
 				}
 				rank++
 			}

@@ -9,12 +9,13 @@ import (
 // record. Several fields in the order in which a logger writes them identify it. Its own
 // fields then supply the level and the message, whatever else the record has.
 
-// signature is the fields that a logger writes, in its order. Others may lie between them.
+// signature identifies a logger by the keys that it writes, in their order. Other keys may lie between
+// them.
 type signature struct {
-	keys           []mark
-	set            markSet // of keys
-	level, message mark    // 0 if the signature does not say
-	scale          scale   // nil if the logger writes its level as a name
+	keys           []keyID
+	set            keySet // keys, as a set
+	level, message keyID  // the keys that hold the level and the message; 0 if unknown
+	scale          scale  // what the logger's level numbers mean; nil if it writes names
 }
 
 // signatures lists the loggers. Of those that fit, the one that starts first in the record
@@ -47,32 +48,32 @@ var signatures = []signature{
 	sign("log.level! @timestamp message:", nil),
 }
 
-// mark numbers the keys that identify loggers, from 1.
-type mark uint8
+// keyID numbers the keys that identify loggers, from 1.
+type keyID uint8
 
-type markSet uint64
+type keySet uint64
 
-var markedKeys = []string{""}
+var signatureKeys = []string{""}
 
 var (
-	markTS, markCaller, markMsg, markV, markErr = markOf("ts"), markOf("caller"), markOf("msg"), markOf("v"), markOf("err")
-	markLevel, markTime, markPID, markHostname  = markOf("level"), markOf("time"), markOf("pid"), markOf("hostname")
-	markLevelno, markSerilog                    = markOf("levelno"), markOf("@t")
-	markEvent, markMessage                      = markOf("event"), markOf("message")
+	keyTS, keyCaller, keyMsg, keyV, keyErr = idOfKey("ts"), idOfKey("caller"), idOfKey("msg"), idOfKey("v"), idOfKey("err")
+	keyLevel, keyTime, keyPID, keyHostname = idOfKey("level"), idOfKey("time"), idOfKey("pid"), idOfKey("hostname")
+	keyLevelno, keySerilog                 = idOfKey("levelno"), idOfKey("@t")
+	keyEvent, keyMessage                   = idOfKey("event"), idOfKey("message")
 )
 
-func markOf(key string) mark {
-	if !slices.Contains(markedKeys, key) {
-		markedKeys = append(markedKeys, key)
+func idOfKey(key string) keyID {
+	if !slices.Contains(signatureKeys, key) {
+		signatureKeys = append(signatureKeys, key)
 	}
-	return mark(slices.Index(markedKeys, key))
+	return keyID(slices.Index(signatureKeys, key))
 }
 
 // sign parses a row of signatures. A key that ends in ? is a level that may be absent.
 func sign(keys string, numbers scale) signature {
 	s := signature{scale: numbers}
 	for key := range strings.FieldsSeq(keys) {
-		m := markOf(strings.TrimRight(key, "!?:"))
+		m := idOfKey(strings.TrimRight(key, "!?:"))
 		switch key[len(key)-1] {
 		case '?':
 			s.level = m
@@ -88,7 +89,7 @@ func sign(keys string, numbers scale) signature {
 }
 
 // inOrder reports whether the record has all of keys, in that order.
-func (d *detector) inOrder(keys ...mark) bool {
+func (d *detector) inOrder(keys ...keyID) bool {
 	var last uint8
 	for _, m := range keys {
 		if d.order[m] <= last {
@@ -106,7 +107,7 @@ func (d *detector) logger() (best *signature) {
 		if s.set&^d.seen != 0 || s.scale == nil && d.numeric&(1<<s.level) != 0 || !d.inOrder(s.keys...) {
 			continue
 		}
-		if s.message == markEvent && d.order[markEvent] < max(d.order[markMsg], d.order[markMessage]) {
+		if s.message == keyEvent && d.order[keyEvent] < max(d.order[keyMsg], d.order[keyMessage]) {
 			continue // structlog writes its attributes first, so event is another logger's attribute
 		}
 		if d.order[s.keys[0]] == 1 {
@@ -124,10 +125,10 @@ func (d *detector) logger() (best *signature) {
 // nothing then tells it from the record of a logger without levels.
 func (d *detector) kubernetesLevel() Level {
 	switch {
-	case d.order[markCaller] == 0 || d.order[markTS] != 1 || !d.inOrder(markTS, markCaller, markMsg):
-	case d.inOrder(markMsg, markV) && d.verbosity != 0:
+	case d.order[keyCaller] == 0 || d.order[keyTS] != 1 || !d.inOrder(keyTS, keyCaller, keyMsg):
+	case d.inOrder(keyMsg, keyV) && d.verbosity != 0:
 		return d.verbosity
-	case d.inOrder(markMsg, markErr) && d.levels == 0 && d.order[markV] == 0:
+	case d.inOrder(keyMsg, keyErr) && d.levels == 0 && d.order[keyV] == 0:
 		return LevelError
 	}
 	return 0

@@ -72,7 +72,7 @@ func TestAttributesChangeNothing(t *testing.T) {
 	}
 	requireOwnFields(t, "k8s", expand(`"ts":1,"caller":"a.go:1","msg":"m","v":2`), LevelDebug, "m")
 	requireOwnFields(t, "winston", expand(`"level":"http","message":"m","timestamp":$T`), 0, "m")
-	require.Less(t, len(markedKeys), 64)
+	require.Less(t, len(signatureKeys), 64)
 }
 
 func TestLevelsOfRealLoggers(t *testing.T) {

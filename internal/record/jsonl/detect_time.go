@@ -174,18 +174,20 @@ type timeCandidate struct {
 	time time.Time
 }
 
-// timeDetector keeps the best candidate for each of the three rules of [Time].
+// timeDetector collects the fields of one record that may hold its time.
 type timeDetector struct {
-	record               []byte
-	layout               string
-	known, guess, number timeCandidate
-	visited              int // keys so far
-	read                 int // at most the bytes of record so far
-	guesses              int
-	unreadable           []byte // a value in a logger's time field that has a time of day but cannot be parsed
-	rival                []byte // see findTime
-	contested            bool   // a field other than known may be the logger's own
-	done                 bool   // no later field can win
+	record     []byte
+	layout     string
+	known      timeCandidate // the best timestamp in a field that a known logger writes
+	guess      timeCandidate // a timestamp in another field whose name ends in "time" or "timestamp"
+	number     timeCandidate // any other number in ts, time, timestamp or @timestamp
+	visited    int           // the number of keys read so far
+	read       int           // a lower bound on the bytes of record read so far
+	guesses    int           // the number of fields that qualified as guess
+	unreadable []byte        // a value in a logger's time field that has a time of day but cannot be parsed
+	rival      []byte        // the value of another field that could be the time, and disagrees with known
+	contested  bool          // a field other than known may hold the time that the logger wrote
+	done       bool          // no later field can win
 }
 
 // walk collects the times in obj. It returns false if it finds that obj is not an object.

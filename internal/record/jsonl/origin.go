@@ -4,7 +4,7 @@ import "time"
 
 // Origin is what the prefix, envelope or file around a record says about it.
 type Origin struct {
-	Name string    // the pod, service or file; the value of source()
+	Name string    // the pod, service or file, which filters read as source()
 	Time time.Time // in UTC; zero if there is none
 }
 

@@ -20,7 +20,7 @@ const timeTolerance = time.Minute
 var timeSignatures = []struct {
 	first, last string
 	keys        []string
-	time        int // an index in keys
+	time        int // the index in keys of the key that holds the time
 }{
 	{"level", "", []string{"time", "message"}, 0}, // zerolog
 	{"level", "", []string{"time", "caller", "message"}, 0},
@@ -47,11 +47,11 @@ func (f *knownField) mayBeOwn() bool {
 	return f.role == timeRole && !f.secondary || f.key == "created"
 }
 
-// timeMember is a member of a record, as settle sees it.
+// timeMember is a top-level member of a record that has several times.
 type timeMember struct {
 	key           []byte
-	timeCandidate // raw is nil unless the member states a date in a field that may be the logger's own
-	readable      bool
+	timeCandidate      // zero unless the value resembles a time, and a logger may write its time under key
+	readable      bool // the value was parsed as a timestamp
 }
 
 func (m timeMember) is(key string) bool { return string(m.key) == key }

@@ -12,8 +12,8 @@ func parseRFC3339(s []byte) (time.Time, bool) {
 
 // lastDate holds the date of the previous timestamp, which the next one usually shares.
 type lastDate struct {
-	text    [len("2006-01-02T")]byte // the T keeps the zero value from matching
-	seconds int64                    // since 1970
+	text    [len("2006-01-02T")]byte // the date and the T after it, so that the zero value matches no timestamp
+	seconds int64                    // the Unix time of that date's midnight in UTC
 }
 
 func (d *lastDate) parseRFC3339(s []byte) (time.Time, bool) {

@@ -21,15 +21,15 @@ const hashFactor = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 type Sequences struct {
 	last   *Sequence
 	byHash map[uint64]*Sequence
-	words  int // in all sequences
-	misses int
-	streak int // the misses since the last hit in byHash
+	words  int // the total size of the cached keys, in words of eight bytes
+	misses int // the searches that found the cache full
+	streak int // such misses since the last hit in byHash
 }
 
 // Sequence stands for the records that have the same top-level keys, in the same order and spelling.
 // Its methods take such a record and its structure. A nil Sequence accepts any record.
 type Sequence struct {
-	// Data is for the caller's own decisions about these keys.
+	// Data lets the caller cache anything that depends only on the keys.
 	Data any
 
 	members int
@@ -41,8 +41,8 @@ type Sequence struct {
 // keyWord is up to eight bytes of a key. The closing quote counts as part of the key.
 type keyWord struct {
 	bits, mask uint64
-	member     uint32
-	offset     uint32 // from the opening quote
+	member     uint32 // the index of the key's member in the record
+	offset     uint32 // the distance in bytes from the key's opening quote
 }
 
 // Find returns the sequence of rec, whose structure is s. It returns nil if s lists no members, if

@@ -12,24 +12,29 @@ const (
 	maxLevelWords = 4  // in the level fields of a record
 )
 
-// Roles is an [Entry] whose parts are indexes of members. A part that the record lacks is -1.
+// Roles holds the level of a record, and the indexes of the members that hold its level, message,
+// logger and caller. The index of a part that the record lacks is -1.
 type Roles struct {
-	Level, Rival                      Level // see [ReadLevel]
+	Level                             Level
+	Rival                             Level // a different level that the record may mean instead, or 0
 	RawLevel, Message, Logger, Caller int8
-	HasRaw, HasOther                  bool // whether ReadLevel returns these values
+	HasRaw                            bool // the record has a level field, even if its value is unknown
+	HasOther                          bool // Rival comes from a second field, not from a second meaning of a number
 }
 
-// rolePlan lists the members whose values decide the roles in a sequence.
+// rolePlan caches which members hold the level, message, logger and caller, for records with the same
+// keys. It lists, by index, the members whose values can change the answer.
 type rolePlan struct {
-	levels   []uint8 // the whole value matters
-	texts    []uint8 // it matters whether the value is a string
-	parents  []uint8 // the value may contain other fields
-	outcomes []outcome
-	slots    [1 << slotBits]uint8 // a hash table of indexes in outcomes, from 1
+	levels   []uint8              // members whose whole value matters
+	texts    []uint8              // members of which it matters only whether they are strings
+	parents  []uint8              // members that may contain nested fields, which prevents caching
+	outcomes []outcome            // the answer for each combination of values seen so far
+	slots    [1 << slotBits]uint8 // a hash table of indexes in outcomes, plus 1; 0 is a free slot
 }
 
+// outcome is the cached result of role detection for one combination of values.
 type outcome struct {
-	strings uint64 // a bit for each of texts
+	strings uint64 // a bit for each member that could be a message or a name, set if its value is a string
 	levels  levelWords
 	roles   Roles
 }
@@ -51,8 +56,8 @@ func planRoles(rec []byte, s *Structure) (p rolePlan) {
 		switch f.role {
 		case levelRole:
 			p.levels, hasLevel = append(p.levels, i), true
-		case markRole:
-			if f.mark == markV && !hasLevel {
+		case signatureRole:
+			if f.id == keyV && !hasLevel {
 				p.levels = append(p.levels, i)
 			}
 		case serilogRole, messageRole, loggerRole, callerRole:

@@ -52,7 +52,7 @@ func TestSequenceProperty(t *testing.T) {
 			known = append(known, f.key)
 		}
 	}
-	keySets := [][]string{known, markedKeys, strings.Fields(`level \u006cevel leve levels log MESSAGE timestampSeconds timestampNanos date end_time a\"b`)}
+	keySets := [][]string{known, signatureKeys, strings.Fields(`level \u006cevel leve levels log MESSAGE timestampSeconds timestampNanos date end_time a\"b`)}
 	values := strings.Fields(`"info" "ERROR" "warning" "warnings" "notice" "SEVERITY_NUMBER_WARN" "" "x" 0 0.5 3 30 40 "50" null [104,105] [true] {}
 		"{\"level\":\"warn\"}" {"level":"fatal","message":"m","created":1772438400,"time":{"timestamp":1772438401}} 20260302 1772438400 1672438400123
 		"2026-03-02T08:00:00Z" "2025-03-02T08:00:00.5+01:00" "0001-01-01T00:00:00Z" "99/99/2026T08:00:00"`)
@@ -67,7 +67,7 @@ func TestSequenceProperty(t *testing.T) {
 			keys = []string{"ts", "caller", "msg", pick([]string{"v", "err"})}
 		case 1:
 			for _, m := range signatures[random.IntN(len(signatures))].keys {
-				keys = append(keys, markedKeys[m])
+				keys = append(keys, signatureKeys[m])
 			}
 		}
 		for range 1 + random.IntN(4) {

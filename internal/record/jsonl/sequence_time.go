@@ -2,10 +2,10 @@ package jsonl
 
 import "time"
 
-// timePlan names the only member of a sequence that can hold the logger's time.
+// timePlan caches, for records with the same keys, the only member that can hold the logger's time.
 type timePlan struct {
-	member  int     // -1 if there is none, or if the values must decide between several
-	parents []uint8 // the members that may contain other times
+	member  int     // the member's index; -1 if there is none, or if the values must decide between several
+	parents []uint8 // the indexes of the members that may contain nested times
 	date    lastDate
 }
 

@@ -49,8 +49,8 @@ func SkipSpace(d []byte, i int) int {
 // SkipString returns the position after the string whose opening quote is d[i],
 // or len(d) if the string is unterminated.
 func SkipString(d []byte, i int) int {
+	i++ // the opening quote
 	// Most strings are short, so testing two words beats a call of IndexByte.
-	i++
 	if i+16 <= len(d) {
 		w := d[i : i+16 : i+16]
 		m := quotes(binary.LittleEndian.Uint64(w))

@@ -15,16 +15,16 @@ const RS = '\x1e'
 type Splitter struct {
 	Values     bool // split between JSON values, which may span or share lines
 	KeepBOM    bool // treat a leading byte order mark as data
-	SkippedBOM bool // set by Next
+	SkippedBOM bool // Next sets this if it has skipped a byte order mark
 
-	started bool // past the point where a byte order mark can be
+	started bool // the start of the stream has been checked for a byte order mark
 	partial partialRecord
 }
 
 // partialRecord is the scan state of a record whose end has not arrived.
 type partialRecord struct {
-	open    bool
-	scanned int // bytes
+	open    bool // some bytes of the record have arrived
+	scanned int  // the bytes of the record that need not be scanned again
 	Brackets
 	scalar bool // inside a top-level number or literal
 }

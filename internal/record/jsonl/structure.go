@@ -18,12 +18,13 @@ const (
 // memberBounds holds the start and end of a member's key, with its quotes, and those of its value.
 type memberBounds = [4]uint32
 
-// vectorResult is what the vector scanner found. If parsed is false, the rest is meaningless.
+// vectorResult is what the AVX2 scanner found in a record. If parsed is false, the rest is
+// meaningless.
 type vectorResult struct {
 	parsed  bool // the record is a valid object or array, except that it may not be UTF-8
-	escapes bool
+	escapes bool // the record has a backslash
 	ascii   bool
-	members int // may exceed the number that were stored
+	members int // the number of top-level members, even if there was no room to store all their positions
 }
 
 func (v vectorResult) valid(rec []byte) bool { return v.parsed && (v.ascii || utf8.Valid(rec)) }

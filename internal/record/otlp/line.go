@@ -154,9 +154,9 @@ func appendTime(dst []byte, t time.Time) []byte {
 
 // keySet holds the keys of one line. A map would take most of the time of a record.
 type keySet struct {
-	list   []byte    // each key between newlines, which an escaped key does not contain
-	hashes [512]bool // of those keys, so that most claims need no search
-	copies int       // the next number that makes a key unique
+	list   []byte    // the keys, with a newline before and after each; an escaped key contains none
+	hashes [512]bool // true at the hash of each key, so that most new keys need no search of list
+	copies int       // the next number to append to a duplicate key
 }
 
 // claim reports whether a key is free, and takes it. To bound the time, it remembers only 8 KiB of keys.

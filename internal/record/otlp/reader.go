@@ -15,16 +15,16 @@ import (
 type Reader struct {
 	Batch       []byte    // the unread part of an ExportLogsServiceRequest in protobuf
 	Received    time.Time // the time of a record that has none; may be zero
-	Foreign     bool      // the batch has an unknown field that could hold records
-	wire.Budget           // its Err also reports a malformed batch
+	Foreign     bool      // set if the batch has an unknown field that could hold records
+	wire.Budget           // limits memory; its Err also reports a malformed batch
 
 	scopes, records       []byte      // the unread parts of the current ResourceLogs and ScopeLogs
-	scope, shared         []byte      // the current scope and resource as objects
-	resource              [][2][]byte // the keys and values of shared
-	service               string      // the name of the resource
+	scope, shared         []byte      // the current scope and resource, as JSON objects
+	resource              [][2][]byte // the key and value of each member of shared
+	service               string      // the service or pod name of the current resource
 	line, body, unescaped []byte
-	keys                  keySet // of the line
-	depth                 int    // of the value that is being written
+	keys                  keySet // the keys already written to line
+	depth                 int    // the nesting depth of the value that is being written
 }
 
 // Next returns the line of the next record without a newline, or nil at the end and after an

@@ -31,8 +31,9 @@ func (k kind) wireType() protowire.Type {
 	return protowire.BytesType
 }
 
+// field describes a field of a protobuf message.
 type field struct {
-	name     string // in JSON; empty for an unused number
+	name     string // the field's name in JSON; empty if the message has no field with this number
 	kind     kind
 	repeated bool
 }

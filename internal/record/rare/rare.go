@@ -105,17 +105,18 @@ func OrEnd(i, at int, data []byte) int {
 
 // Tally detects a prefilter that rejects too few lines to be worth running.
 type Tally struct {
-	passed, read int // bytes
+	skipped int // bytes in the lines that the prefilter rejected
+	read    int // bytes in the lines that it let through
 }
 
 // fairSample is the number of bytes to read before judging a prefilter.
 const fairSample = 16 << 10
 
 // Add counts the bytes of skipped lines and of lines that were read.
-func (t *Tally) Add(passed, read int) {
-	t.passed += passed
+func (t *Tally) Add(skipped, read int) {
+	t.skipped += skipped
 	t.read += read
 }
 
 // Most reports whether most lines were read.
-func (t *Tally) Most() bool { return t.read > fairSample && t.passed < t.read }
+func (t *Tally) Most() bool { return t.read > fairSample && t.skipped < t.read }

@@ -11,9 +11,9 @@ import (
 type clock struct {
 	text     []byte
 	point    int   // the position of the decimal point in text
-	unix     int64 // the second that text shows
-	midnight int64 // the start of its date, in Unix seconds
-	offset   int   // of its zone, in seconds
+	unix     int64 // the second that text shows, in Unix time
+	midnight int64 // the start of that day, in Unix time
+	offset   int   // the zone's offset from UTC at that time, in seconds
 }
 
 // append appends t in zone, which must be the same in every call.

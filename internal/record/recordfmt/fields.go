@@ -84,7 +84,7 @@ type object struct {
 	opts   *Options
 	style  style
 	fields filter.Fields
-	keys   [][]byte // `"name":`
+	keys   [][]byte // the text `"name":` for each field
 	buf    []byte
 	shaped []byte
 }

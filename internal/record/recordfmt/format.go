@@ -15,8 +15,8 @@ import (
 type Record struct {
 	Topic     string // "" for a log outside a topic
 	Partition int
-	Offset    uint64 // or UnknownOffset
-	Position  int64  // in its records file; negative if unknown
+	Offset    uint64 // may be UnknownOffset
+	Position  int64  // the byte position in the records file; negative if unknown
 	Data      []byte
 	Checked   bool // Data is known to be valid JSON
 	Origin    jsonl.Origin
@@ -46,11 +46,11 @@ const (
 
 // Options configure a [Layout]. The zero value writes the stored bytes.
 type Options struct {
-	Format    string // one of Names, a template, or "": raw, or log as Human decides
-	Fields    string // comma-separated; "" means all
+	Format    string // one of Names, or a template; "" means raw, unless Human selects log
+	Fields    string // the fields to show, separated by commas; "" means all
 	Prefix    Prefix
-	TimeField string         // "" means the usual fields
-	Zone      *time.Location // of the times of log and %t; nil is UTC
+	TimeField string         // the field that holds a record's time; "" detects it
+	Zone      *time.Location // the zone in which the log format and %t show times; nil means UTC
 	Visible   bool           // escape terminal control characters
 	Human     bool           // without a Format, use log if the records look like a service's log
 	Palette   Palette
@@ -64,13 +64,13 @@ type form interface {
 	append(dst []byte, rec *Record) ([]byte, error)
 }
 
-// Layout lays out records. It is not safe for concurrent use; see [Layout.Fork].
+// Layout formats records for output. It is not safe for concurrent use; see [Layout.Fork].
 type Layout struct {
 	opts  Options
 	form  form
-	table *table // form, if it is a table
-	end   string
-	began bool
+	table *table // the same value as form if the format is csv or tsv; otherwise nil
+	end   string // the text after each record
+	began bool   // a record has been written, so no heading is due
 }
 
 // New returns a layout. An invalid template or field is a [*SpotError].
@@ -142,7 +142,7 @@ func (l *Layout) Fork() (*Layout, error) {
 	fork.began = true
 	if l.table != nil && !l.table.given {
 		t := fork.table
-		t.columns, t.places, t.values = l.table.columns, l.table.places, make([][]byte, len(l.table.columns))
+		t.columns, t.columnOf, t.values = l.table.columns, l.table.columnOf, make([][]byte, len(l.table.columns))
 	}
 	return fork, nil
 }

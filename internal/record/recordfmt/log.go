@@ -17,26 +17,26 @@ import (
 // not JSON is shown as it is.
 type logView struct {
 	opts      *Options
-	chosen    bool // by the records, or by the user
+	chosen    bool // the user asked for this format, or the first record suited it
 	walker    walker
 	sequences jsonl.Sequences
 	clock     clock
 
 	// These describe the current record.
-	keys    *jsonl.Sequence // may be nil
+	keys    *jsonl.Sequence // the cache entry for the record's keys; may be nil
 	entry   jsonl.Entry
 	rawTime []byte // nil if no field holds the time
 	timed   bool
 	at      time.Time
-	placed  [5]*byte // the first bytes of the values that are not shown as pairs
-	escapes bool     // it has a backslash
-	hidden  bool     // it has characters that Options.Visible escapes
-	begin   int      // of its line in the caller's buffer
+	shown   [5]*byte // the addresses of the time, level, message, logger and caller, which are not repeated as key=value
+	escapes bool     // the record has a backslash
+	hidden  bool     // the record has characters that must be escaped for a terminal
+	begin   int      // the position in the output buffer at which the record's line starts
 
 	path  []byte // the names of the enclosing objects, each followed by a dot
-	key   []byte // see shownKey
-	lines []byte // the lines below the record's own
-	plain []byte // a string without its escapes
+	key   []byte // a buffer for a key that is decoded and escaped for a terminal
+	lines []byte // the indented lines to show below the record's own
+	plain []byte // a buffer for a string without its escapes
 	buf   []byte
 }
 
@@ -79,11 +79,11 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 	v.begin, v.lines = len(dst), v.lines[:0]
 	v.escapes = !v.walker.structure.Plain(text)
 	v.hidden = v.opts.Visible && visiblePrefix(text) < len(trimNewlines(text))
-	v.placed[0] = first(v.rawTime)
-	v.placed[1] = first(v.entry.RawLevel)
-	v.placed[2] = first(v.entry.Message)
-	v.placed[3] = first(v.entry.Logger)
-	v.placed[4] = first(v.entry.Caller)
+	v.shown[0] = first(v.rawTime)
+	v.shown[1] = first(v.entry.RawLevel)
+	v.shown[2] = first(v.entry.Message)
+	v.shown[3] = first(v.entry.Logger)
+	v.shown[4] = first(v.entry.Caller)
 	dst = v.appendHead(dst)
 	dst = v.appendMessage(dst)
 	dst = v.appendPairs(dst, text)

@@ -64,7 +64,7 @@ func (v *logView) labels(text []byte) [][]byte {
 
 // isPlaced reports whether the value that starts at a byte of the record is shown separately.
 func (v *logView) isPlaced(at *byte) bool {
-	p := &v.placed
+	p := &v.shown
 	return at == p[0] || at == p[1] || at == p[2] || at == p[3] || at == p[4]
 }
 

@@ -11,28 +11,28 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// table is csv and tsv.
+// table is the csv or tsv format.
 type table struct {
 	opts    *Options
-	comma   byte
+	comma   byte     // the separator of cells
 	columns []string // the headings
-	given   bool     // the columns come from Options.Fields
+	given   bool     // the user named the columns; otherwise they are the keys of the first record
 	fields  filter.Fields
 
 	walker    walker
-	visitor   func(key, value []byte) // of the members of a record
-	places    map[string]int          // of the columns that are members
+	visitor   func(key, value []byte) // the method value t.visit, kept to avoid an allocation for each record
+	columnOf  map[string]int          // the index of the column for each key, unless given is set
 	next      int                     // the column that the next member probably has
 	values    [][]byte
-	omitted   []string // see Layout.Omitted
+	omitted   []string // the keys that had no column, in order of appearance
 	isOmitted map[string]bool
-	row       []byte // before escapeRow
+	row       []byte // a buffer for a row before it is escaped for a terminal
 	cell      []byte
-	safe      []byte // a cell that was changed for spreadsheets
+	safe      []byte // a buffer for a cell that was made safe for spreadsheets
 }
 
 func newTable(o *Options, fields []string) (*table, error) {
-	t := &table{opts: o, comma: ',', given: len(fields) > 0, places: map[string]int{}, isOmitted: map[string]bool{}}
+	t := &table{opts: o, comma: ',', given: len(fields) > 0, columnOf: map[string]int{}, isOmitted: map[string]bool{}}
 	if o.Format == "tsv" {
 		t.comma = '\t'
 	}
@@ -53,11 +53,11 @@ func (t *table) heading(dst []byte, rec *Record) ([]byte, error) {
 			return dst, err
 		}
 		var columns []string
-		clear(t.places)
+		clear(t.columnOf)
 		isObject := t.walker.members(func(key, _ []byte) {
 			name := string(jsonl.AppendUnescaped(nil, key))
-			if _, there := t.places[name]; !there {
-				t.places[name] = len(columns)
+			if _, there := t.columnOf[name]; !there {
+				t.columnOf[name] = len(columns)
 				columns = append(columns, name)
 			}
 		})
@@ -148,7 +148,7 @@ func (t *table) visit(key, value []byte) {
 		t.cell = jsonl.AppendUnescaped(t.cell[:0], key)
 		key = t.cell
 	}
-	i, there := t.places[string(key)]
+	i, there := t.columnOf[string(key)]
 	if there {
 		t.values[i] = value
 		t.next = i + 1

@@ -10,20 +10,20 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// template is text with tokens.
+// template is an output format of literal text and tokens such as %o or %{field}.
 type template struct {
 	opts   *Options
 	parts  []part
 	fields filter.Fields
-	looks  bool // some token is a field
+	looks  bool // some token names a field, so each record must be parsed
 	cell   []byte
 }
 
-// part is a token, or text where token is 0.
+// part is a piece of a template: a token, or literal text.
 type part struct {
-	token byte
+	token byte // the character after %, or 0 for text
 	text  string
-	field int // of '{'
+	field int // for %{field}, the index of the field among those of the template
 }
 
 func (t *template) uses(token byte) bool {

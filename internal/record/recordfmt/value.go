@@ -16,11 +16,11 @@ const (
 	indented
 )
 
-// value is raw, json and pretty.
+// value is the raw, json or pretty format, which writes the whole record.
 type value struct {
 	opts  *Options
 	style style
-	log   *logView // decides by the first record; nil unless Options.Human applies
+	log   *logView // replaces this format if the first record looks like a service's log; nil once that is ruled out
 	buf   []byte
 }
 

@@ -5,7 +5,7 @@ import "example.com/jlq/internal/record/jsonl"
 // walker validates a record and then visits its members. One scan serves both where possible.
 type walker struct {
 	structure jsonl.Structure
-	text      []byte // of the record
+	text      []byte // the current record, without a byte order mark
 }
 
 // load starts on rec. It fails if rec is not JSON.

@@ -10,8 +10,8 @@ import (
 type Reservoir struct {
 	n    uint64
 	seen uint64
-	next uint64  // the number of the next element that is taken
-	w    float64 // of algorithm L (Li, 1994)
+	next uint64  // the index of the next element to select, once the reservoir is full
+	w    float64 // the variable W of algorithm L (Li, 1994), which determines the gaps between selections
 	rng  *rand.Rand
 }
 

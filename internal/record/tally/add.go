@@ -15,15 +15,16 @@ const batchSize = 256
 // Its rows are numbered from 1. Row 0 is the last row of the previous batch, because the values
 // of one record can fill several batches.
 type batch struct {
-	keys    []byte
-	ends    []int    // of each row's key
-	matches []uint32 // the rows that match Share
+	keys    []byte   // the group keys of the rows, concatenated
+	ends    []int    // the end of each row's key in keys
+	matches []uint32 // the rows that match the filter Options.Share
 
-	// Until Flush, the group in each of these is a row.
+	// These are the numbers to summarize and the values to count as distinct. Until Flush, their field
+	// group holds a row number.
 	numbers []pendingNumber
 	values  []pendingValue
 
-	groups [1 + batchSize]uint32 // of each row; set by Flush
+	groups [1 + batchSize]uint32 // the group of each row; set by Flush
 }
 
 func (b *batch) reset() {

@@ -11,21 +11,21 @@ import (
 	"example.com/jlq/internal/record/filter"
 )
 
-// Ticks is a compact copy of a table whose buckets are so short that they can be combined
-// into those of other clocks. It does not change.
+// Ticks is a compact, immutable copy of a table's counts. Its time buckets, the ticks, are so short
+// that they can be combined into the buckets of other queries.
 type Ticks struct {
-	length   time.Duration
+	length   time.Duration // the duration of a tick
 	cells    []cell
-	values   []string // the keys of the groups, without their buckets
+	values   []string // the distinct keys of the groups, without their time buckets
 	findings Findings
 }
 
-// cell is a group of a [Ticks].
+// cell is the count of one group in a [Ticks].
 type cell struct {
-	start int64 // in Unix seconds
+	start int64 // the start of the tick, in Unix seconds
 	count uint32
-	value uint8 // an index in values
-	timed bool
+	value uint8 // the index of the group's key in Ticks.values
+	timed bool  // the records have a time, so start is valid
 }
 
 // TickFor returns the length of the ticks for records whose times lie within span. Each length
@@ -89,8 +89,8 @@ type Digest = [sha256.Size]byte
 
 // Key identifies a block of records, and a way to select and count them.
 type Key struct {
-	Selection Digest
-	From, To  uint64 // offsets
+	Selection Digest // a hash of the query's options and of the log's path
+	From, To  uint64 // the offsets [From, To) of the block
 	Bytes     int64
 	Sum       uint32 // the CRC32C of the lines
 }
@@ -98,10 +98,10 @@ type Key struct {
 // Counted is what a query has found in one block of records.
 type Counted struct {
 	Ticks *Ticks
-	Notes filter.Notes // detached
-	Stamp Digest       // of the files that held the block; zero if it could miss a change
+	Notes filter.Notes // the filter's findings, from which a later query repeats its warnings
+	Stamp Digest       // a hash of the state of the block's files; zero if that state might not reveal a change
 
-	size int
+	size int // estimated memory in bytes
 }
 
 // NewCounted saves a table that counts one block by [filter.LevelField], in ticks of UTC. notes are

@@ -8,7 +8,7 @@ type Clock struct {
 	Every time.Duration
 	Zone  *time.Location
 
-	phase time.Duration // the distance of the boundaries from those of Time.Truncate
+	phase time.Duration // how far the bucket boundaries lie after those of time.Time.Truncate
 
 	// The latest result of Start was start, and it holds for all times in [from, to).
 	start, from, to time.Time

@@ -30,8 +30,8 @@ const (
 // fingerprint identifies a value by 96 bits. The chance that any two of four million are
 // equal is 1 in 10^16. The zero value marks a free slot.
 type fingerprint struct {
-	rank      uint32 // the same in every process, so that estimates are reproducible
-	high, low uint32 // seeded, so that no input can crowd a hash table; high is odd
+	rank      uint32 // a hash that decides sampling; the same in every process, so that estimates are reproducible
+	high, low uint32 // a randomly seeded hash, so that no input can crowd a table; high is odd, so never 0
 }
 
 func fingerprintOf(value []byte) fingerprint {
@@ -44,11 +44,11 @@ type pendingValue struct {
 	group uint32
 }
 
-// valueSet is the sample of one group's values.
+// valueSet holds the distinct values of one group, or a sample of them if there are too many.
 type valueSet struct {
-	slots []fingerprint // probed linearly; the length is a power of two
+	slots []fingerprint // a hash table with linear probing; its length is a power of two
 	n     int
-	zeros int // the sample has one in 2^zeros values
+	zeros int // only values whose rank starts with this many zero bits are kept, which is one in 2^zeros
 }
 
 func (s *valueSet) add(f fingerprint) (added bool) {

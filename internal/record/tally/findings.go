@@ -8,25 +8,25 @@ import (
 	"example.com/jlq/internal/record/filter"
 )
 
-// Findings describes the records that did not fit the options.
+// Findings counts the records of a table, and describes those that did not fit its [Options].
 type Findings struct {
 	Records       uint64
-	Empty         uint64       // records that are in no group, because they have no element to count
-	Untimed       uint64       // other records without a time
-	Ignored       Misfits      // values of Stats that are neither null nor a usable number
-	RivalLevels   Misfits      // records whose level() has a second reading
+	Empty         uint64       // records that are in no group, because the array to count has no elements
+	Untimed       uint64       // records that are in a group but have no time
+	Ignored       Misfits      // values of the field Options.Stats that are neither null nor a usable number
+	RivalLevels   Misfits      // records whose level() is ambiguous
 	NotArrays     Misfits      // for each record, the first value before a [] that is neither null nor an array
-	DistinctTypes filter.Types // of the values of Distinct
-	Expanded      bool         // elements are counted instead of records
-	Whole         bool         // some record is counted as a whole; with Expanded, it has a key with brackets
-	Nested        bool         // Distinct lies deeper than what is counted
-	Rivaled       uint64       // records whose times disagree
-	Rival         []byte       // the first of them
+	DistinctTypes filter.Types // the types of the values of the field Options.Distinct
+	Expanded      bool         // the elements of an array were counted instead of records
+	Whole         bool         // some record was counted as a whole; if Expanded is also set, it has a key with literal brackets
+	Nested        bool         // Options.Distinct is in a deeper array than what is counted, so it can have more values than the count
+	Rivaled       uint64       // records with two time fields that disagree
+	Rival         []byte       // the first such record
 	Timeless      []byte       // the first record without a time
-	Samples       [][]byte     // the first records that lack a field
+	Samples       [][]byte     // the first records, kept while some field has not been seen, to suggest another name
 	sampled       int          // bytes in Samples
-	seenField     []bool
-	seenAll       bool // if set, so is all of seenField
+	seenField     []bool       // for each field, whether any record had it
+	seenAll       bool         // every element of seenField is true
 }
 
 // Misfits counts values of the wrong type.

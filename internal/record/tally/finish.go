@@ -15,7 +15,7 @@ func (t *Table) Finish(top int) (_ Sorted, omitted int) {
 	t.addPendingValues()
 	t.observe()
 	clear(t.shards[:])
-	t.places = nil
+	t.destinations = nil
 	for group := range t.n {
 		t.Total += t.entry(group).count
 	}

@@ -7,13 +7,15 @@ import (
 	"time"
 )
 
-// Group is the records that share a time bucket and the values of By.
+// Group is the count of the records that share a time bucket and the values of the fields in
+// Options.By.
 type Group struct {
 	Count uint64
 	details
 
-	// key is the bucket, followed by each canonical value and a NUL. The bucket is
-	// the byte untimed, or timedSize bytes that sort in time order.
+	// key is the encoded time bucket, followed by each value as canonical JSON and a NUL. The bucket
+	// is a single byte for records without a time. Otherwise it is timedSize bytes that sort in time
+	// order.
 	key string
 }
 
@@ -24,9 +26,9 @@ const (
 
 // details is the part of a group that a plain count does not store.
 type details struct {
-	Matches uint64    // the part of Count that matches Share
-	Stats   *Stats    // nil if the group has no numbers
-	values  *valueSet // nil if the group has no values of Distinct
+	Matches uint64    // how many of the group's records match the filter Options.Share
+	Stats   *Stats    // summarizes the field Options.Stats; nil if the group has no numbers in it
+	values  *valueSet // the values of the field Options.Distinct; nil if the group has none
 }
 
 // group returns a copy of a group. It is valid until the table is reset.

@@ -19,7 +19,7 @@ type index struct {
 	// and a merge fills several at once.
 	shards [1 << shardBits]shard
 
-	places []place // the latest result of merge
+	destinations []destination // the result of the latest merge, kept to reuse its memory
 }
 
 const (
@@ -36,7 +36,7 @@ type entry struct {
 
 // shard is a hash table.
 type shard struct {
-	slots []slot // probed linearly; the length is a power of two
+	slots []slot // uses linear probing; the length is a power of two
 	used  int
 }
 
@@ -120,15 +120,15 @@ func (x *index) push(key []byte, count uint64) (group uint32) {
 	return x.n - 1
 }
 
-// place is where merge has put a key.
-type place struct {
+// destination is where merge has put a key.
+type destination struct {
 	group uint32
 	slot  *slot
 }
 
-// merge adds the counts of other, and returns the place of each of its keys.
-func (x *index) merge(other *index, workers int) []place {
-	x.places = slices.Grow(x.places[:0], int(other.n))[:other.n]
+// merge adds the counts of other, and returns the destination of each of its keys.
+func (x *index) merge(other *index, workers int) []destination {
+	x.destinations = slices.Grow(x.destinations[:0], int(other.n))[:other.n]
 	inParallel(len(x.shards), min(workers, int(other.n/minParallel)), func(from, to int) {
 		for i := from; i < to; i++ {
 			x.mergeShard(&x.shards[i], &other.shards[i], other)
@@ -136,16 +136,16 @@ func (x *index) merge(other *index, workers int) []place {
 	})
 	// Numbering the new keys afterwards keeps the result independent of the workers.
 	for group := range other.n {
-		if p := &x.places[group]; p.slot != nil {
+		if p := &x.destinations[group]; p.slot != nil {
 			e := other.entry(group)
 			p.group = x.push(other.text(e), e.count)
 			p.slot.group = p.group + 1
 		}
 	}
-	return x.places
+	return x.destinations
 }
 
-// mergeShard sets the places of the keys in from, a shard of other. That of a new key has only a slot.
+// mergeShard sets the destinations of the keys in from, a shard of other. That of a new key has only a slot.
 func (x *index) mergeShard(to, from *shard, other *index) {
 	to.reserve(from.used) // the slots must not move until they are numbered
 	var batch [2 * prefetchSize]slot
@@ -159,9 +159,9 @@ func (x *index) mergeShard(to, from *shard, other *index) {
 		for _, s := range batch[:n] {
 			e := other.entry(s.group - 1)
 			if found := x.probe(to, s.hash, other.text(e), e.count); found.group == unnumbered {
-				x.places[s.group-1] = place{slot: found}
+				x.destinations[s.group-1] = destination{slot: found}
 			} else {
-				x.places[s.group-1] = place{group: found.group - 1}
+				x.destinations[s.group-1] = destination{group: found.group - 1}
 			}
 		}
 	}

@@ -12,9 +12,9 @@ import (
 // units × 10^exponent, unless it has more than limbDigits digits.
 type number struct {
 	value    float64
-	units    int64 // without trailing zeros
+	units    int64 // the digits, without trailing zeros
 	exponent int
-	long     *decimal // nil if units can hold the digits
+	long     *decimal // the number if it has too many digits for units; otherwise nil
 }
 
 // powers holds the powers of ten up to limbBase.

@@ -19,11 +19,12 @@ type ranked struct {
 	group uint32
 }
 
+// sorter is the state of a parallel radix sort of groups.
 type sorter struct {
 	*index
 	order, spare []ranked
 	running      sync.WaitGroup
-	busy         chan struct{} // has an element for each goroutine that is sorting
+	busy         chan struct{} // a semaphore that limits the goroutines that sort at once
 }
 
 // criterion is a part of the order of groups. byValue+n stands for the values in keys that are

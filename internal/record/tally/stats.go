@@ -18,10 +18,10 @@ type Stats struct {
 	sum       sum
 	min, max  number
 	values    []float64
-	histogram map[uint64]uint64 // by the bits of a rounded value, which hash faster than a float
+	histogram map[uint64]uint64 // counts the rounded numbers by their bits, which hash faster than a float; nil while values is used
 
-	firstValues [4]float64 // the initial space of values
-	size        int        // see growth
+	firstValues [4]float64 // the initial storage of values, which saves small groups an allocation
+	size        int        // the latest estimate of this value's memory, in bytes
 }
 
 func (s *Stats) add(n *number) {
@@ -88,8 +88,8 @@ func round(v float64) float64 {
 	if math.Abs(v) >= math.Pow10(exponent+1) {
 		exponent++
 	}
+	exponent -= 2 // now that of the third digit
 	// Powers of ten are exact up to 10^22.
-	exponent -= 2
 	switch {
 	case -22 <= exponent && exponent < 0:
 		return math.Round(v*math.Pow10(-exponent)) / math.Pow10(-exponent)

@@ -13,7 +13,8 @@ type sum struct {
 	limbs []int64
 	low   int
 
-	// Numbers of similar size and precision are cheaper to add here. |units| < limbBase.
+	// units holds the latest numbers while they have similar size and precision, which is cheaper than
+	// adding each to the limbs. |units| < limbBase.
 	units    int64
 	exponent int
 }

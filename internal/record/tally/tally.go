@@ -42,26 +42,28 @@ type Table struct {
 	details column[details]
 	batch   batch
 
-	Total uint64 // the sum of all counts, including those that top removes; set by Finish
+	Total uint64 // the sum of all counts, including groups that are not among the top ones; set by Finish
 
 	opts   *Options
 	clock  Clock
-	names  []string // By, then Stats and Distinct
+	names  []string // the fields to extract: opts.By, then opts.Stats and opts.Distinct if they are set
 	fields *filter.Elements
-	share  *filter.Watch // opts.Share for the current origin
-	notes  filter.Notes  // about Share
-	bytes  int64
+	share  *filter.Watch // the filter opts.Share, with source() set for the current records
+	notes  filter.Notes  // that filter's findings that have not been reported yet
+	bytes  int64         // estimated memory, which opts.MaxBytes limits
 	failed bool
 
 	// The first numbers of each group wait in pending. For a small group, passing them on
 	// in Merge costs much less than building a Stats and merging it.
 	pending []pendingNumber
-	spare   [][]float64 // space for Stats.values, from before Reset
+	spare   [][]float64 // buffers for Stats.values, kept by Reset for reuse
 
-	// Values of Distinct wait too, so that a worker does not build sets only to merge them.
-	pendingValues    []pendingValue
-	budget, quota    int // the most values to keep in the table, and in a group
-	claimed, charged int // the sum of the groups' claims, and the part that bytes includes
+	// The values of the field opts.Distinct wait too, so that a worker does not build sets only to
+	// merge them.
+	pendingValues []pendingValue
+	budget, quota int // the most distinct values to keep in the whole table, and in one group
+	claimed       int // the sum of the groups' distinct values, counting at most quota for each
+	charged       int // the peak of claimed, up to budget, whose memory bytes includes
 
 	// Scratch space.
 	bucket, value []byte
@@ -183,9 +185,9 @@ func (t *Table) Merge(other *Table) {
 		return
 	}
 	known := t.n
-	places := t.index.merge(&other.index, t.opts.Workers)
+	destinations := t.index.merge(&other.index, t.opts.Workers)
 	t.chargeGroups(known)
-	for i, to := range places {
+	for i, to := range destinations {
 		from := other.details.get(uint32(i))
 		if from.Matches > 0 {
 			t.details.at(to.group).Matches += from.Matches
@@ -200,11 +202,11 @@ func (t *Table) Merge(other *Table) {
 		}
 	}
 	for i, p := range other.pending {
-		other.pending[i].group = places[p.group].group
+		other.pending[i].group = destinations[p.group].group
 	}
 	t.addNumbers(other.pending)
 	for _, p := range other.pendingValues {
-		t.postpone(places[p.group].group, p.fingerprint)
+		t.postpone(destinations[p.group].group, p.fingerprint)
 	}
 	t.Findings.merge(&other.Findings)
 }

@@ -90,9 +90,9 @@ func Unquote(raw []byte) []byte {
 
 // Budget reserves memory for the buffers in which a decoder builds one line after another.
 type Budget struct {
-	Reserve func(n int) error // is called before n bytes are allocated; may be nil
-	Err     error             // of Reserve, or set by the decoder; nothing fits after it
-	longest int
+	Reserve func(n int) error // called before n bytes are allocated; may be nil
+	Err     error             // the error of Reserve or of the decoder; once it is set, no line fits
+	longest int               // the length of line for which memory has been reserved
 }
 
 // Fits reports whether a line may grow to n bytes.

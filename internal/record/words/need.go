@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// Need is a condition that the words of a line satisfy if the line matches a query.
-// The nil Need is satisfied by every line.
+// Need is a condition that the words of a line satisfy if the line matches a query. It is a single
+// word, or a combination of parts. The nil Need is satisfied by every line.
 type Need struct {
 	word  Hash
-	text  string // of word
+	text  string // the word itself, for messages
 	parts []*Need
-	any   bool // one of the parts is enough
+	any   bool // one of the parts is enough; otherwise all are needed
 }
 
 // All returns the condition that every part holds.

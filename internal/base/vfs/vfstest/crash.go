@@ -167,8 +167,8 @@ func (n *node) subset(rng *rand.Rand) []byte {
 			if _, ok := keep[s]; !ok {
 				keep[s] = rng.IntN(left[s] + 1)
 			}
-			keep[s]--
-			if keep[s] >= 0 {
+			if keep[s] > 0 {
+				keep[s]--
 				b = part.apply(b)
 			}
 		}

@@ -54,12 +54,12 @@ func (k OpKind) Changes() bool {
 	return !slices.Contains([]OpKind{OpReadAt, OpStat, OpLock, OpList, OpClose}, k)
 }
 
-// Op is one operation.
+// Op describes one operation on a file system.
 type Op struct {
-	N    int // its number, from 1
+	N    int // the operation's sequence number, from 1
 	Kind OpKind
 	Path string
-	To   string // the new name, of a rename or a link
+	To   string // the new name in a rename or link
 	Off  int64  // the position, or the new size of a truncate
 	Size int    // bytes to read or write
 }

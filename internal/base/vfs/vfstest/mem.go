@@ -27,9 +27,9 @@ type Mem struct {
 	mu    sync.Mutex
 	root  *node
 	last  uint64       // the last inode number assigned
-	names []nameChange // not yet synced, in order
+	names []nameChange // the directory changes that are not yet synced, in order
 	locks map[*node]bool
-	dead  bool
+	dead  bool // the file system has crashed
 }
 
 // node is a file or, with entries, a directory.
@@ -38,11 +38,11 @@ type node struct {
 	mode    fs.FileMode
 	modTime time.Time
 	links   uint64
-	label   string // survives every crash, the worst case for code that trusts it
+	label   string // the file's extended attribute; it survives every crash, the worst case for code that trusts it
 
 	data    []byte   // the visible content
 	synced  []byte   // the durable content
-	pending []change // the changes from synced to data
+	pending []change // the unsynced writes and truncations, which turn synced into data
 
 	entries map[string]*node // the visible names
 	durable map[string]*node // the durable names

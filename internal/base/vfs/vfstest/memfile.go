@@ -17,8 +17,8 @@ var errNegative = errors.New("negative position")
 // change is an unsynced write, or a truncation to the size off.
 type change struct {
 	off  int64
-	data []byte // never changed
-	cut  bool
+	data []byte // the written bytes; never modified, so copies of a change may share them
+	cut  bool   // the change is a truncation
 }
 
 func (c change) end() int64 { return c.off + int64(len(c.data)) }
