@@ -188,7 +188,7 @@ func TestProveWaitsForTheSignature(t *testing.T) {
 
 // A trim runs before each file operation of Prove in turn.
 func TestProveDuringTrim(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, offset := range []uint64{50, 210} {
 		for n, reached := 1, true; reached; n += testplan.Count(3, 3, 1) {
 			mem, p, key := provableLog(t, 260)

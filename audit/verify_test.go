@@ -285,7 +285,7 @@ func TestVerifyAtTileBoundaries(t *testing.T) {
 }
 
 func TestVerifyLargeTree(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	const n = 1<<16 + 1000
 	l := newLedger(t, 0)
 	l.opts.SegmentRecords = 0
@@ -335,7 +335,7 @@ func TestVerifyHashesLinesOverTheLimit(t *testing.T) {
 
 // Each file operation in turn fails, or is preceded by a change to the log.
 func TestVerifyRaisesNoFalseAlarm(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	changes := []func(*ledger){
 		(*ledger).compress,
 		func(l *ledger) { l.append(320, 620) },

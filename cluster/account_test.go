@@ -69,7 +69,7 @@ func TestManagedAccount(t *testing.T) {
 }
 
 func TestLostReplyToPartOfBatch(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	network := startProxy(t, natstest.Start(t, 1, `jetstream {limits {batch {max_msgs: 10}}}`).Nodes[0])
 	p := open(t, connect(t, network.address, cluster.Options{}).Path("orders"), nil)

@@ -85,7 +85,7 @@ func TestKeyOfStalledClient(t *testing.T) {
 }
 
 func TestKeyAfterLostReply(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	for name, ack := range map[string]string{"intent": `keys~intent~0","seq":1`, "batch": `jlq~batch~0","seq":3`, "entry": `keys~entry~0","seq":2`} {
@@ -162,7 +162,7 @@ func TestAtomicLimits(t *testing.T) {
 }
 
 func TestKeyOfSplitBatch(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	for _, event := range []string{"rival", "restart", "trim"} {
 		t.Run(event, func(t *testing.T) {

@@ -147,7 +147,7 @@ func TestSubscriberToEverything(t *testing.T) {
 }
 
 func TestProducerUnderRetention(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	start := func(t *testing.T) (*proxy, *partition.Partition, jetstream.Stream) {
 		t.Parallel()

@@ -123,7 +123,7 @@ func TestPartialBatchIsCompleted(t *testing.T) {
 }
 
 func TestRivalAfterPartialBatch(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	t.Run("AppendBatch stops", func(t *testing.T) {
 		s := startFullServer(t)

@@ -48,7 +48,7 @@ var listen = natstest.Listen
 const recordAck = `{"stream":"jlq~orders~0",`
 
 func TestLostMessages(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		batch   int // selects the size: 1 record for batch 0, and 20 for batch 1
@@ -90,7 +90,7 @@ func TestLostMessages(t *testing.T) {
 
 // AppendAt must not mistake an equal batch of a rival for its own.
 func TestLostAppendAtLosesToRival(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	network := startProxy(t, node)
@@ -131,7 +131,7 @@ func TestRivalBetweenPartsOfABatch(t *testing.T) {
 }
 
 func TestLostReplyToReader(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	network := startProxy(t, node)
@@ -256,7 +256,7 @@ func testLeaseEndsDuringRead(t *testing.T, busy bool) {
 }
 
 func TestUnknownOutcome(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	node := natstest.Start(t, 1).Nodes[0]
 	network := startProxy(t, node)

@@ -42,7 +42,7 @@ var deletions = map[string]func(t *testing.T, path string){
 }
 
 func TestDelete(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	server := natstest.Start(t, 1)
 	c := connect(t, server.Address(), cluster.Options{})

@@ -34,7 +34,7 @@ import (
 // TestRetention runs what local logs and clusters share. The cases use multiples of ten records,
 // which is the size of a local segment.
 func TestRetention(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	for _, place := range []string{"local", "server"} {
 		t.Run(place, func(t *testing.T) {

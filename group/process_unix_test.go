@@ -251,7 +251,7 @@ func TestTwoProcessesOnePartition(t *testing.T) {
 
 // 2, 4 and then 1 member over 8 partitions that are appended to all the time.
 func TestRebalanceWhileAppending(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	path := t.TempDir() + "/orders"
 	newTopicAt(t, vfs.OS, path, 8, 0)

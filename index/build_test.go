@@ -376,7 +376,7 @@ func allocated(f func()) uint64 {
 
 // Readers may use an index while it is extended: what they see of it is true.
 func TestBuildFileIsReadableWhileGrowing(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	records := strings.Repeat("{\"n\":1}\n{\"n\":22}\n", 300_000)
 	l := newLog(t, records)
 	l.write(l.idx, entries(0))

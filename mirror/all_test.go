@@ -55,7 +55,7 @@ func TestAllCluster(t *testing.T) {
 
 // Three logs share one turn. One is created late, and one has diverged.
 func TestAllFollow(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	from, to := paths(t)
 	require.NoError(t, os.Mkdir(from, 0o700))
 	require.NoError(t, os.Mkdir(to, 0o700))

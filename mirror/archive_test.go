@@ -229,7 +229,7 @@ func TestArchiveLostReplies(t *testing.T) {
 }
 
 func TestArchiveRacingMirrors(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, key := range []*audit.SigningKey{nil, newKey(t)} {
 		from, _ := paths(t)
 		add(t, from, &partition.Options{SigningKey: key}, 600, 0)
@@ -391,7 +391,7 @@ func TestArchiveKeepsDeletedPartition(t *testing.T) {
 }
 
 func TestArchiveOfRacingTopics(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	var topics [2]string
 	for n := range topics {
 		topics[n], _ = paths(t)

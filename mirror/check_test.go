@@ -190,7 +190,7 @@ func TestCheckAudit(t *testing.T) {
 }
 
 func TestCheckBesideWriterAndMirror(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, opts := range []*partition.Options{{SegmentRecords: 50}, {SegmentRecords: 50, SigningKey: newKey(t)}} {
 		from, to := paths(t)
 		add(t, from, opts, 1, 0)

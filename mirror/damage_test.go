@@ -86,7 +86,7 @@ func requireClean(t *testing.T, path string, next uint64) {
 const firstBlock = 6059
 
 func TestChecksumMismatch(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for name, c := range map[string]struct {
 		copied, rotten, stored int
 		compress               bool
@@ -193,7 +193,7 @@ func TestChecksumBeingOverwritten(t *testing.T) {
 }
 
 func TestDamagedPartitionOfTopic(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	from, to := paths(t)
 	require.NoError(t, topic.Create(from, maxCopying+2, nil))
 	for i := range maxCopying + 2 {
@@ -368,7 +368,7 @@ func TestUpdateReadsOnlyTheEnd(t *testing.T) {
 }
 
 func TestLostRecords(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for name, lose := range map[string]func(t *testing.T, from string){
 		"truncated records": func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 20).Records, 20)) },
 		"truncated index":   func(t *testing.T, from string) { require.NoError(t, os.Truncate(segment.PairAt(from, 20).Index, 24)) },

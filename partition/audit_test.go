@@ -222,7 +222,7 @@ func TestAuditSurvivesTrims(t *testing.T) {
 }
 
 func TestAuditConcurrentWriters(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, shared := range []bool{false, true} {
 		l := newSignedLog(t)
 		opts := Options{SigningKey: l.key, Shared: shared, LockWait: -1, SegmentRecords: 50, Retention: Retention{MaxRecords: 100}}

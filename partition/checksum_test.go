@@ -213,7 +213,7 @@ func TestSharedWritersChecksumEverything(t *testing.T) {
 
 // Readers run beside writers that overwrite the last checksum, roll, compress and trim.
 func TestLiveLogCausesNoChecksumMismatch(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, shared := range []bool{false, true} {
 		dir := filepath.Join(t.TempDir(), "log")
 		opts := &Options{Sync: SyncOS, Shared: shared, SegmentRecords: 2500, Notify: func(n *reader.Notice) { t.Error(n) }}

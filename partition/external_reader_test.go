@@ -28,7 +28,7 @@ import (
 // that retention has taken, while the log rolls every few records, rolls fail,
 // and segments go.
 func TestFollowRollingOutside(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, mode := range concurrentCases(t, syncModes) {
 		for _, trims := range []bool{false, true} {
 			for _, fails := range []bool{false, true} {
@@ -155,7 +155,7 @@ func (s *shelf) move(from, to string, base uint64, exts ...string) error {
 // in another process follow it, read ranges and look records up. Each gets what
 // is there, or an error that names what is not, and nothing is opened anew.
 func TestColdStorageBesideAll(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, exts := range concurrentCases(t, [][]string{{".jsonl", ".index"}, {".jsonl"}, {".index"}}) {
 		t.Run(strings.Join(exts, ""), func(t *testing.T) { coldStorage(t, exts) })
 	}

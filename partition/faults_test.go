@@ -82,7 +82,7 @@ func TestFaultSync(t *testing.T)    { faults(t, noSync, syscall.EIO, syscall.ENO
 // in order and among what was sent; nothing is taken for damage; and once the
 // file system is well again, appends go on.
 func faults(t *testing.T, fail func(*faulty, vfstest.Op) error, errnos ...syscall.Errno) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, mode := range syncModes {
 		for _, errno := range testplan.Sample(t, errnos, 1, 1) {
 			for _, before := range []bool{false, true} {

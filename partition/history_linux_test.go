@@ -133,7 +133,7 @@ func (p *historyProcess) waitFor(t *testing.T, n int) {
 // process died took place, in part from the front on, or did not, before the
 // next writer had the log open.
 func TestHistory(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	rounds := testplan.Count(2, 2, 15)
 	for _, name := range []string{"p", "p.jsonl"} {
 		t.Run(name, func(t *testing.T) {

@@ -177,7 +177,7 @@ func killOnce(t *testing.T, rng *rand.Rand, variable, path string, mode SyncMode
 // under them. Nothing panics, nothing hangs, and what goes on ends with
 // errors that say so.
 func TestTogether(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, mode := range []SyncMode{SyncAlways, SyncInterval, SyncOS, SyncBuffered} {
 		t.Run(mode.String(), func(t *testing.T) {
 			p := mustOpen(t, filepath.Join(t.TempDir(), "p"), &Options{Sync: mode})
@@ -237,7 +237,7 @@ func isConflict(err error) bool {
 // TestReadBeside reads a log in this process as another would, while it is
 // appended to: every record is whole and the one that its offset has.
 func TestReadBeside(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	path := filepath.Join(t.TempDir(), "p")
 	p := mustOpen(t, path, &Options{Sync: SyncOS})
 	done := make(chan struct{})

@@ -338,7 +338,7 @@ func TestRetentionByFileTime(t *testing.T) {
 // Offsets never change, and every reader gets a run of records, or is told how
 // many are gone.
 func TestRetentionBesideAppends(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, mode := range syncModes {
 		t.Run(mode.String(), func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "p")
@@ -526,7 +526,7 @@ func TestCloseWaitsForTrim(t *testing.T) {
 // TestTrimBesideBackward: what is dropped between finding records in memory and
 // taking them ends a range that goes backwards, and nothing else.
 func TestTrimBesideBackward(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	p := mustOpen(t, "p", &Options{FS: vfstest.NewMem(), Sync: SyncOS})
 	var done atomic.Bool
 	var readers sync.WaitGroup

@@ -163,7 +163,7 @@ func (c *crowd) readAt(at, next uint64) error {
 // TestRollBesideReaders: writers, followers and readers at random see one log
 // without a seam, whatever rolls.
 func TestRollBesideReaders(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, mode := range concurrentCases(t, syncModes) {
 		for _, limit := range concurrentCases(t, []Options{
 			{SegmentRecords: 7},

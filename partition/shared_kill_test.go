@@ -108,7 +108,7 @@ func startShared(t *testing.T, mode SyncMode, many int, path string, told io.Wri
 // TestSharedIncrement: a conditional append compares and appends across
 // processes.
 func TestSharedIncrement(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	const processes, each = 4, 50
 	path := filepath.Join(t.TempDir(), "p")
 	var all []*exec.Cmd
@@ -152,7 +152,7 @@ func (a *acks) scan(r io.Reader) {
 // in turns. Those that live are not stopped by it, and what any of them
 // acknowledged is there, once and whole.
 func TestSharedKill(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	kills := testplan.Count(4, 4, 12)
 	for _, mode := range []SyncMode{SyncAlways, SyncOS} {
 		for _, name := range []string{"p", "p.jsonl"} {
@@ -230,7 +230,7 @@ func requireEachOnce(t *testing.T, path string, acked map[string]uint64) {
 
 // TestSharedFair: of processes that append without a pause none is kept out.
 func TestSharedFair(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	const processes, each = 4, 60
 	for _, mode := range []SyncMode{SyncAlways, SyncOS} {
 		path := filepath.Join(t.TempDir(), "p")

@@ -14,7 +14,7 @@ import (
 // while a turn of another goroutine takes in what others appended. It is the
 // race detector that tells.
 func TestSharedSyncsBesideTurns(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	opts := &Options{Shared: true, Sync: SyncInterval, Interval: 100 * time.Microsecond}
 	dir := t.TempDir()
 	logs := []*Partition{mustOpen(t, dir, opts), mustOpen(t, dir, opts)}

@@ -81,7 +81,7 @@ func TestOpenBesideTrim(t *testing.T) {
 // operations, more often than a reader begins anew where nothing moves on. It
 // goes on, or says that it was overtaken.
 func TestOvertaken(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for name, use := range map[string]func(*Partition) error{
 		"bounds": func(p *Partition) error { _, _, err := p.Log().Bounds(t.Context()); return err },
 		"get":    func(p *Partition) error { _, err := p.Get(24); return err },

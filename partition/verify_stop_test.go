@@ -29,7 +29,7 @@ func bigFile(t testing.TB, size int) string {
 // TestVerifyStops: leaving the loop, by whatever way, ends every goroutine
 // before the statement behind it runs.
 func TestVerifyStops(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	p, err := OpenReader(bigFile(t, 8<<20), nil)
 	require.NoError(t, err)
 	defer func() { require.NoError(t, p.Close()) }()

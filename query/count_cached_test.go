@@ -187,7 +187,7 @@ func settleQuickly(t *testing.T) {
 }
 
 func TestCachedCountsAreThoseOfAScan(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	settleQuickly(t)
 	for _, kind := range []string{"file", "partition", "topic"} {
 		t.Run(kind, func(t *testing.T) {

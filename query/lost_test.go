@@ -16,7 +16,7 @@ import (
 
 // A writer that syncs, rolls, trims and compresses must never look like a loss.
 func TestNoLossOnLiveLog(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, mode := range []partition.SyncMode{partition.SyncAlways, partition.SyncOS, partition.SyncBuffered} {
 		t.Run(fmt.Sprint(mode), func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "log")

@@ -65,7 +65,7 @@ func TestRotationDuringQuery(t *testing.T) {
 }
 
 func TestWideMerge(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	const logs = 3 * maxReadAhead
 	var sources []*Source
 	var want []string

@@ -142,7 +142,7 @@ func TestDamageBeforeTheRangeIsNotReported(t *testing.T) {
 }
 
 func TestLastHoldsBoundedMemory(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	const records = 8000 // 32 MB
 	s := open(t, writeFile(t, strings.Repeat(`"`+strings.Repeat("x", 4000)+"\"\n", records)))
 	liveHeap := func() int64 {

@@ -271,7 +271,7 @@ func TestUnionWithoutTimestamps(t *testing.T) {
 }
 
 func TestFollowUnion(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	dir := filepath.Join(t.TempDir(), "events")
 	require.NoError(t, topic.Create(dir, 2, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS}}))
 	appendTo(t, topic.PartitionPath(dir, 0), 0, []byte(`{"ts":3}`))

@@ -87,7 +87,7 @@ func consume(path string) {
 // Fault: a timeout that falls on the moment of a read throws away what was
 // read, or a part of a value, after which the next one is broken too.
 func TestFaultTimeoutThatEatsData(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	q := texts(t, newPath(t))
 	const n = 400
 	large := strings.Repeat("x", 100_000)

@@ -192,7 +192,7 @@ func TestFollowFragments(t *testing.T) {
 // TestFollowRewritten follows a file that is rewritten in place with as many
 // bytes, more, or fewer.
 func TestFollowRewritten(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, indexed := range []bool{false, true} {
 		disks(t, func(t *testing.T, d disk) {
 			d.write(t, "live.jsonl", text(`{"i":0}`, `{"i":1}`))
@@ -406,7 +406,7 @@ func TestFollowIndexGone(t *testing.T) {
 
 // A follower must neither wait for ever nor apply its offset to other records.
 func TestFollowEndsWithItsLog(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for name, harm := range map[string]func(*testing.T, disk){
 		"moved": func(t *testing.T, d disk) { require.NoError(t, d.fs.Rename(d.dir, "/old")) },
 		"replaced": func(t *testing.T, d disk) {

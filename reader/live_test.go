@@ -183,7 +183,7 @@ func TestLiveNext(t *testing.T) {
 
 // TestLiveConcurrent reads in several ways what a writer is adding.
 func TestLiveConcurrent(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, memory := range []int{0, 10_000, segment.DefaultTail} {
 		t.Run(fmt.Sprint(memory), func(t *testing.T) { liveConcurrent(t, memory) })
 	}
@@ -211,7 +211,7 @@ func liveConcurrent(t *testing.T, memory int) {
 // TestGetBesideAppends asks for records that are being added, in this process
 // and from outside. Each is there, or the error says that the log ends before it.
 func TestGetBesideAppends(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, ahead := range []uint64{0, 1} {
 		d := osDisk(t)
 		w := newFakeWriter(t, d, 0, 1)

@@ -60,7 +60,7 @@ func gzipOf(t *testing.T, data []byte) []byte {
 
 // The reader is blocked in the first file while the log is rotated three times.
 func TestFollowRotations(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	names := map[string]func(int) string{
 		"numbered": func(i int) string { return fmt.Sprint("app.jsonl.", 3-i) },
 		"upward":   func(i int) string { return fmt.Sprint("app.", i+1, ".jsonl") },

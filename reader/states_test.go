@@ -90,7 +90,7 @@ func TestEditedByHand(t *testing.T) {
 // TestEditedWhileOpen edits the files under a log and a reader that are open and
 // have mapped them: in place and by an editor's save, which renames.
 func TestEditedWhileOpen(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	lines := numbered(0, 40)
 	for _, c := range edits() {
 		for name, save := range map[string]func(disk, testing.TB, string, []byte){

@@ -213,7 +213,7 @@ func TestIdleServerLeavesTheGroup(t *testing.T) {
 }
 
 func TestChangePartitions(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	f := start(t)
 	f.post("orders/records", "1\n2") // opens the writers
 	require.Contains(t, f.post("orders/partitions?count=2", ""), `"partitions":4`)
@@ -254,7 +254,7 @@ func TestConcurrentFetchesGetDifferentMessages(t *testing.T) {
 }
 
 func TestFetchAcrossRotation(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("an open file cannot be renamed")
 	}

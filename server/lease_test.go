@@ -108,7 +108,7 @@ func TestRenew(t *testing.T) {
 }
 
 func TestRebalanceEndsLeases(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	f := start(t)
 	const g = "orders/groups/g/"
 	batches := slices.Concat(f.fetch(g+inOrder), f.fetch(g+inOrder))
@@ -202,7 +202,7 @@ func TestModesDoNotMix(t *testing.T) {
 // which partitions are being processed. A client updates it before each request that gives a
 // message up, so the checks hold for any timing.
 func TestLeaseModel(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	for _, ordered := range []bool{false, true} {
 		t.Run(fmt.Sprint("ordered=", ordered), func(t *testing.T) {
 			f := start(t, func(o *Options) { o.MaxAttempts, o.RetryDelay = -1, time.Microsecond })

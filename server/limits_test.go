@@ -56,7 +56,7 @@ func TestGarbageCountsTowardTheMemoryLimit(t *testing.T) {
 var large = strings.Repeat(`"`+strings.Repeat("x", 1<<20)+"\"\n", 40)
 
 func TestStalledClientsHoldOnlyTheirOwnSlots(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	f := start(t, func(o *Options) { o.MaxQueries, o.MaxWaiting = 1, 1 })
 	f.write("large.jsonl", large)
 	download, tail := f.send("GET large.jsonl/records", nil), f.follow("large.jsonl/records?offset=0")

@@ -253,7 +253,7 @@ func TestFailedFlush(t *testing.T) {
 // TestSyncBacklog: what is unsynced starts a background sync, and appends
 // wait for it when it is too much, so that recovery never looks further back.
 func TestSyncBacklog(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Chdir(t.TempDir())
 	release, s := make(chan struct{}), &switched{}
 	w, _ := mustOpen(t, vfstest.NewFault(vfs.OS, s.hook), Options{Sync: SyncOS, Validate: Frame})

@@ -103,7 +103,7 @@ func TestAppendAt(t *testing.T) {
 // TestLargeCall: a call of more than one batch keeps its records together,
 // whoever else appends.
 func TestLargeCall(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	each(t, func(t *testing.T, sync SyncMode) {
 		fsys := vfstest.NewMem()
 		w, _ := mustOpen(t, fsys, Options{Sync: sync, MaxRecordBytes: 1 << 20})

@@ -17,7 +17,7 @@ import (
 // TestPrintInWorkers compares one worker and several with a run that has a limit, which
 // formats every record in the printer.
 func TestPrintInWorkers(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	// The oddities come late, so that they reach workers that already have a formatter.
 	const records = 4000
 	odd := map[int]string{3500: "not JSON", 3501: "", 3600: "[1]", 3700: `{"late":1}`, 3800: `{"later":2}`, 3900: `{"a":`}

@@ -77,7 +77,7 @@ func (s *served) post(path, body string, reply any) error {
 }
 
 func TestServeKilledUnderLoad(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	t.Parallel()
 	const clients, batch = 8, 5
 	dir, rng := t.TempDir(), testplan.Rand(t)

@@ -15,7 +15,7 @@ import (
 )
 
 func TestViewOfURL(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	if runtime.GOOS == "windows" {
 		t.Skip("the editor is cat")
 	}

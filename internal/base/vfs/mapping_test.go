@@ -129,7 +129,7 @@ func TestMapErrors(t *testing.T) {
 // TestMappingUnderReplacement maps a name that denotes one file after the
 // other: what Info says is what is mapped.
 func TestMappingUnderReplacement(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	const files = 1000
@@ -169,7 +169,7 @@ func TestMappingUnderReplacement(t *testing.T) {
 // TestMappingIsNotUnmappedUnderARead reads while the garbage collector looks
 // for mappings that nobody refers to.
 func TestMappingIsNotUnmappedUnderARead(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	content := pages(64)
 	name := filepath.Join(t.TempDir(), "f")
 	require.NoError(t, os.WriteFile(name, content, 0o600))

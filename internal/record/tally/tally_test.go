@@ -122,7 +122,7 @@ func TestStatsAgainstExactArithmetic(t *testing.T) {
 }
 
 func TestManyGroups(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	const n = maxPending + 100
 	opts := &Options{By: []string{".[0]"}, Stats: ".[1]", MaxGroups: n, MaxBytes: 1 << 30, Abort: func(err error) { t.Fatal(err) }}
 	total, part := New(opts), New(opts)

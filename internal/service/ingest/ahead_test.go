@@ -33,7 +33,7 @@ func numbered(n int, size func(i int) int) (lines []string) {
 // TestFileBatches: in a large file, a batch stays intact while the next one is scanned, and
 // short records do not make it hold more items.
 func TestFileBatches(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	random := testplan.Rand(t)
 	text := strings.Join(numbered(120_000, func(i int) int {
 		switch {

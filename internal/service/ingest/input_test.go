@@ -10,7 +10,7 @@ import (
 )
 
 func TestBlankLinesWaitForARecord(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	line := func(n int, text string) item {
 		raw := []byte(text + "\n")
 		return item{data: raw[:len(text)], raw: raw, line: n}

@@ -277,7 +277,7 @@ func TestRingPinLate(t *testing.T) {
 
 // TestRingConcurrent reads while lines come, in the ring and out of it.
 func TestRingConcurrent(t *testing.T) {
-	testplan.From(t, testplan.CI)
+	testplan.Concurrent(t)
 	const total = 60_000
 	for _, bound := range []int{2000, 64 << 10} {
 		live := NewLive(0, 0, 0)
