@@ -29,18 +29,19 @@ func (u uncertain) Is(target error) bool { return target == ErrUncertain }
 type Active struct {
 	Pair
 	fsys    vfs.FS
-	recMu   sync.RWMutex // guards rec and recInfo against Reconcile, in the methods that run concurrently
+	recMu   sync.RWMutex // guards rec and recInfo, which Reconcile replaces while a sync may be running
 	rec     vfs.File
 	idx     vfs.File
 	recInfo vfs.Info
 	idxInfo vfs.Info
-	end     int64        // of the records that were accepted
-	idxEnd  int64        // of the entries that were written
-	marked  int          // bytes of the next entry that are written; see Intent
+	end     int64        // the position after the accepted records, which will not be rolled back
+	idxEnd  int64        // the size of the index's whole entries, in bytes
+	partial int          // the number of bytes of a partial entry after those, which flags an atomic append
 	scratch []byte       // buffer for encoding entries
-	sums    *unsavedSums // nil for a plain file
+	sums    *unsavedSums // the checksums that are not saved yet; nil for a plain file
 
-	// The last overlapBytes of the file, and its size, when it was opened.
+	// openedTail holds the last bytes of the records file when it was opened, and openedAt is its size then.
+	// They let the writer check a file that an editor has saved.
 	openedTail []byte
 	openedAt   int64
 }
@@ -135,10 +136,11 @@ func cut(f vfs.File, size, to int64) error {
 	return f.Truncate(to)
 }
 
-// Accept accepts the next n bytes that Write has written.
+// Accept makes the next n written bytes a part of the log, so that they are no longer rolled back.
 func (a *Active) Accept(n int64) { a.end += n }
 
-// CutTo truncates the n written but unaccepted bytes to the first keep.
+// CutTo truncates the records file, which has n bytes after the accepted records, so that keep of those bytes
+// remain. An error matches [ErrUncertain].
 func (a *Active) CutTo(n, keep int64) error {
 	if err := cut(a.rec, a.end+n, a.end+keep); err != nil {
 		return uncertain{err}
@@ -153,16 +155,17 @@ func (a *Active) Check(ahead int64) error {
 	if err := a.CheckRecords(ahead); err != nil {
 		return err
 	}
-	return a.check(a.Index, a.idxInfo, a.idxEnd+int64(a.marked))
+	return a.check(a.Index, a.idxInfo, a.idxEnd+int64(a.partial))
 }
 
-// CheckRecords is Check for the records file alone.
+// CheckRecords verifies that the path of the records file still names the open file, and that exactly ahead
+// bytes follow the accepted records.
 func (a *Active) CheckRecords(ahead int64) error {
 	return a.check(a.Records, a.recInfo, a.end+ahead)
 }
 
-// CheckNames is Check without the sizes, so it may run concurrently with Write. Call it
-// before saving metadata that refers to the files by path.
+// CheckNames verifies that both paths still name the open files. It ignores their sizes, so it may run
+// concurrently with Write. Call it before saving metadata that refers to the files by path.
 func (a *Active) CheckNames() error {
 	a.recMu.RLock()
 	defer a.recMu.RUnlock()
@@ -172,7 +175,7 @@ func (a *Active) CheckNames() error {
 	return a.CheckIndexName()
 }
 
-// CheckIndexName is CheckNames for the index alone. That is enough to show that
+// CheckIndexName verifies that the path of the index still names the open file. That is enough to show that
 // the directory is still the log's.
 func (a *Active) CheckIndexName() error { return a.checkName(a.Index, a.idxInfo) }
 
@@ -204,18 +207,19 @@ func (a *Active) check(name string, opened vfs.Info, size int64) error {
 	return nil
 }
 
-// Publish appends entries to the index, which makes their records visible to every process. k
-// is the number of entries written. On failure it removes a partial entry, except for a mark.
+// Publish appends entries to the index, which makes their records visible to every process. ends holds the
+// position after each record, and k is the number of entries written. On failure it removes a partial entry,
+// but keeps the byte that flags an atomic append.
 func (a *Active) Publish(ends []int64) (k int, err error) {
 	a.scratch = a.scratch[:0]
 	a.scratch = slices.Grow(a.scratch, len(ends)*index.EntrySize)
 	for _, end := range ends {
 		a.scratch = index.AppendEntry(a.scratch, end)
 	}
-	n, err := a.idx.Write(a.scratch[a.marked:])
-	n += a.marked
+	n, err := a.idx.Write(a.scratch[a.partial:])
+	n += a.partial
 	if n >= index.EntrySize {
-		a.marked = 0
+		a.partial = 0
 	}
 	if err == nil {
 		a.idxEnd += int64(n)
@@ -223,9 +227,9 @@ func (a *Active) Publish(ends []int64) (k int, err error) {
 	}
 	whole := int64(n / index.EntrySize)
 	a.idxEnd += whole * index.EntrySize
-	if n%index.EntrySize != a.marked {
+	if n%index.EntrySize != a.partial {
 		// Readers ignore a partial entry, but it would misalign all later ones.
-		if cutErr := cut(a.idx, a.idxEnd+int64(n%index.EntrySize), a.idxEnd+int64(a.marked)); cutErr != nil {
+		if cutErr := cut(a.idx, a.idxEnd+int64(n%index.EntrySize), a.idxEnd+int64(a.partial)); cutErr != nil {
 			return int(whole), uncertain{errors.Join(err, cutErr)}
 		}
 	}
@@ -251,7 +255,7 @@ func (a *Active) Close() error {
 // LockedBy fails with [ErrReplaced] unless l holds a lock on the open records file.
 func (a *Active) LockedBy(l *Locks) error { return lockedBy(l, a.Records, a.recInfo) }
 
-// IndexLockedBy is LockedBy for the index.
+// IndexLockedBy fails with [ErrReplaced] unless l holds a lock on the open index.
 func (a *Active) IndexLockedBy(l *Locks) error { return lockedBy(l, a.Index, a.idxInfo) }
 
 func lockedBy(l *Locks, name string, opened vfs.Info) error {

@@ -51,8 +51,8 @@ func (a *Active) sameFile(name string, opened vfs.Info) (now vfs.Info, same bool
 	return now, err == nil && now.Same(opened), err
 }
 
-// joins reports whether files of these sizes continue from the end of a, and both end
-// at the same line.
+// joins reports whether other writers have only appended whole, indexed lines to files that now have these
+// sizes. The entry that a wrote last must be unchanged, and the new last entry must be the end of the records.
 func (a *Active) joins(recSize, idxSize int64) (bool, error) {
 	for _, e := range []struct{ idxEnd, position int64 }{{a.idxEnd, a.end}, {idxSize, recSize}} {
 		var entry [index.EntrySize]byte

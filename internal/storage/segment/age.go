@@ -26,7 +26,8 @@ func (s Set) LastAppend(p Pair, records, idx vfs.Info) (time.Time, error) {
 	if err != nil || !sums.ModTime.Before(records.ModTime) {
 		return records.ModTime, ignoreMissing(err)
 	}
-	// An index that lacks records predates them, as in a copy of a live log.
+	// If the index does not cover all records, its time is not that of the last append. A copy of a live log
+	// can be like that.
 	if covers, err := s.IndexCovers(p, n, records.Size); !covers {
 		return records.ModTime, err
 	}
@@ -43,7 +44,7 @@ func (s Set) IndexCovers(p Pair, n uint64, size int64) (bool, error) {
 	if err != nil {
 		return false, ignoreMissing(err)
 	}
-	defer f.Close() // read-only
+	defer f.Close() // The file was only read, so the error does not matter.
 	end, err := index.Entry(f, n)
 	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		return false, failed

@@ -17,8 +17,8 @@ import (
 // BareOptions configure [RecoverBare].
 type BareOptions struct {
 	Complete func([]byte) bool       // reports whether a line is complete JSON
-	MaxLine  int                     // bytes of the longest line to check
-	Perm     fs.FileMode             // of a new index; 0 means that of the records
+	MaxLine  int                     // the length in bytes of the longest line to check
+	Perm     fs.FileMode             // the permission of a new index; 0 means that of the records file
 	Progress func(done, total int64) // reports the building of the index; may be nil
 }
 
@@ -71,7 +71,7 @@ func terminateLastLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report)
 		return 0, 0, err
 	}
 	defer f.Close()
-	from, err = markedPosition(fsys, f, pair.Index)
+	from, err = syncedPosition(fsys, f, pair.Index)
 	if errors.Is(err, syscall.EIO) {
 		report.warn("the sync marker was ignored", err)
 	}
@@ -98,8 +98,8 @@ func terminateLastLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report)
 	if !errors.Is(err, syscall.EIO) {
 		return end, from, err
 	}
-	// After a failed fsync, direct reads can fail until the pages are written
-	// again. Doing that only now leaves a healthy file untouched.
+	// After a failed fsync, direct reads can fail until the pages are written again. They are rewritten only
+	// after such a failure, so that a healthy file stays untouched.
 	report.warn("the end of the file was written again, because reading it back from the disk failed", err)
 	rw, err := fsys.Open(pair.Records, os.O_RDWR, 0)
 	if err != nil {
@@ -138,8 +138,8 @@ func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 	return max(0, lowest), nil
 }
 
-// buildIndex creates or extends the index of a plain file. The entries of its last unsynced
-// bytes may not have been durable.
+// buildIndex creates or extends the index of a plain file. unsynced is the number of bytes at the end of the
+// file whose index entries may not be durable, and must be checked.
 func buildIndex(fsys vfs.FS, pair Pair, unsynced int64, opts BareOptions, report *Report) (index.Report, error) {
 	existed, err := exists(fsys, pair.Index)
 	if existed {

@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/internal/storage/checksum"
 )
 
-// maxUnsavedBlocks bounds the checksums held in memory. Only a shared writer with
-// many lock handoffs reaches it. The rest is then computed from the file.
+// maxUnsavedBlocks limits the checksums that are held in memory. Only a shared writer that often alternates
+// with others reaches it. Further checksums are computed from the file when they are saved.
 const maxUnsavedBlocks = 2 * MaxUnsynced / checksum.BlockBytes
 
 // Checksums returns the path of the checksum file of a partition's segment.
@@ -25,12 +25,12 @@ func (p Pair) Checksums() string { return p.stem() + filename.ChecksumsExt }
 // computed from the writer's memory, so they also expose an edit that is made
 // before they are saved.
 type unsavedSums struct {
-	maxLine int             // bytes of the largest record
-	open    checksum.Blocks // since the last StageChecksums
+	maxLine int             // the size limit of a record, in bytes
+	open    checksum.Blocks // the checksums of the records that were accepted since the last StageChecksums
 
 	mu       sync.Mutex
 	staged   checksum.Blocks
-	from, to mark // the range that the next SaveChecksums covers
+	from, to lineEnd // the range that the next SaveChecksums covers
 	unsynced bool
 }
 
@@ -52,13 +52,19 @@ func (a *Active) StageChecksums(next uint64) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.staged, s.open = append(s.staged, s.open...), s.open[:0]
-	s.to = mark{next - a.Base, a.end}
+	s.staged = append(s.staged, s.open...)
+	s.open = s.open[:0]
+	s.to = lineEnd{next - a.Base, a.end}
 }
 
 // SaveChecksums writes the checksums of the staged records, which must be durable,
 // and optionally syncs the checksum file. It may run concurrently with Write. After
 // an error those records have no checksum, and appending can continue.
+//
+// A checksum is saved only after its records are durable, so a crash cannot cause a mismatch. If a
+// writer dies before it saves, the next writer computes the missing checksums from the records file,
+// unless it has to rebuild the index. Shared writers do the same for each other's records. An edit
+// that was made before that computation is not detected.
 func (a *Active) SaveChecksums(sync bool) (err error) {
 	s := a.sums
 	if s == nil {
@@ -93,15 +99,15 @@ func (a *Active) SaveChecksums(sync bool) (err error) {
 	if err != nil {
 		return err
 	}
-	// Another writer may have covered a part of the range. If the index disagrees
-	// with the last block, the records were edited and that block is no guide.
+	// Another writer may have saved the checksums of a part of the range, so start after its last block. If
+	// the index disagrees with that block, the records were edited, and the block is ignored.
 	if last.End > at.pos {
 		indexed, err := indexedAt(a.idx, last.Next)
 		if err != nil {
 			return err
 		}
 		if indexed == last.End {
-			at = mark{last.Next, last.End}
+			at = lineEnd{last.Next, last.End}
 		}
 	}
 	// Records between the staged blocks were appended by other writers.
@@ -115,7 +121,7 @@ func (a *Active) SaveChecksums(sync bool) (err error) {
 		if blocks, err = checksumRange(blocks, a.rec, at, b.Start, s.maxLine); err != nil {
 			return err
 		}
-		blocks, at = append(blocks, b), mark{b.Next, b.End}
+		blocks, at = append(blocks, b), lineEnd{b.Next, b.End}
 	}
 	if blocks, err = checksumRange(blocks, a.rec, at, s.to.pos, s.maxLine); err != nil {
 		return err
@@ -128,7 +134,7 @@ func (a *Active) SaveChecksums(sync bool) (err error) {
 
 // checksumRange adds the lines between from and end to blocks. A line longer than
 // maxLine gets no checksum.
-func checksumRange(blocks checksum.Blocks, rec io.ReaderAt, from mark, end int64, maxLine int) (checksum.Blocks, error) {
+func checksumRange(blocks checksum.Blocks, rec io.ReaderAt, from lineEnd, end int64, maxLine int) (checksum.Blocks, error) {
 	var (
 		lines []byte
 		ends  []int64

@@ -8,18 +8,18 @@ import (
 // chunk holds consecutive lines of one segment in the tail cache. The writer only appends to
 // it, so readers need no lock. After eviction its memory is reused unless it is pinned.
 type chunk struct {
-	number atomic.Uint64 // in the cache; 0 before it is published and after it is evicted
+	number atomic.Uint64 // the sequence number in the cache; 0 before the chunk is published and after it is evicted
 	pins   atomic.Int64  // number of readers
 	lines  atomic.Int64  // number of readable lines
 
-	// Set before it gets its number.
-	base  uint64 // of its segment
+	// The writer sets these fields before it publishes the chunk.
+	base  uint64 // the first offset of the lines' segment
 	first uint64 // offset of its first line
 	at    int64  // position of its first line
 
 	bytes []byte   // the whole buffer
 	ends  []uint32 // position after each line, relative to at
-	used  int      // bytes in use; only for the writer
+	used  int      // the number of bytes in use; only the writer accesses it
 }
 
 // memory returns the size of the chunk's buffers in bytes.
@@ -36,7 +36,7 @@ func (c *chunk) joins(base, first uint64, position int64) bool {
 	return n == 0 || c.base == base && c.first+uint64(n) == first && c.at+int64(c.used) == position
 }
 
-// encoded reports whether lines is already in place at the end of the chunk.
+// encoded reports whether lines is the chunk's own memory after the used bytes, and so needs no copy.
 func (c *chunk) encoded(lines []byte) bool {
 	return c.used < len(c.bytes) && &lines[0] == &c.bytes[c.used]
 }

@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/storage/seekable"
 )
 
-// Reasons why [Conversion.Run] leaves a segment unconverted.
+// These errors say why [Conversion.Run] left a segment unconverted.
 var (
 	ErrSymlink      = errors.New("the file is a symbolic link; move its target into the log first")
 	ErrEdited       = errors.New("another program changed the file during the conversion; run 'jlq verify' and try again")
@@ -39,7 +39,7 @@ var errReadBack = errors.New("the new file does not read back as it was written;
 type Conversion struct {
 	FS   vfs.FS
 	Pair Pair
-	Undo bool // decompress
+	Undo bool // decompress instead of compressing
 
 	// Check is called once BASE.tmp exists, with the uncompressed size. It must fail
 	// if the segment is trimmed.
@@ -76,9 +76,10 @@ func (c Conversion) Run() (compressedSize int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	defer src.Close() // it was only read
+	defer src.Close() // The file was only read, so the error does not matter.
 	if _, both := found[to]; both {
-		// An equal copy is still replaced: a user may have made it, without a sync.
+		// Both forms exist. Even an equal one is written again, because a user may have made it without a
+		// sync.
 		if err := c.compare(src, to, ErrCopiesDiffer); err != nil {
 			return 0, err
 		}
@@ -96,7 +97,8 @@ func (c Conversion) Run() (compressedSize int64, err error) {
 	if err = errors.Join(err, temp.Close()); err == nil {
 		err = c.compare(src, temp.Name(), errReadBack)
 	}
-	// An edit also explains any damage or difference that was found.
+	// If another program has edited the original, report that, because it explains any damage or difference
+	// found above.
 	if edited := c.unchanged(from, original); edited != nil {
 		err = edited
 	}
@@ -134,7 +136,7 @@ func lockCopies(fsys vfs.FS, p Pair, locks *Locks) (map[string]vfs.Info, error) 
 		case err != nil:
 			return nil, err
 		case info.Mode.IsRegular() && !locks.Holds(info):
-			return nil, &vfs.LockedError{Path: name} // another conversion has just created it
+			return nil, &vfs.LockedError{Path: name} // Another conversion has just created the file.
 		default:
 			found[name] = info
 		}
@@ -172,7 +174,7 @@ func (c Conversion) compare(src *Handle, name string, mismatch error) error {
 	if err != nil {
 		return err
 	}
-	defer other.Close() // it was only read
+	defer other.Close() // The file was only read, so the error does not matter.
 	want := make([]byte, min(src.RecInfo.Size+1, convertBuffer))
 	got := make([]byte, len(want))
 	for position := int64(0); ; position += int64(len(want)) {

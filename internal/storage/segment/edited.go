@@ -32,14 +32,15 @@ const (
 	saveQuiet = time.Second           // a missing or short file may be unfinished for this long
 	saveLimit = 30 * time.Second      // the longest wait for a file that keeps changing
 
-	// overlapBytes of a file that was saved in place must match what the writer has in
-	// memory. Otherwise a deleted line could pass for a stale buffer.
+	// overlapBytes is how much of a file that was overwritten must match what the writer has in memory.
+	// Otherwise a file with a deleted line could pass for an earlier state of the log.
 	overlapBytes = 4 << 10
 )
 
 var errStillSaving = errors.New("the file changed again while it was being restored")
 
-// Editable reports whether other programs can reach the segment's files.
+// Editable reports whether the segment is on the operating system's file system, where other programs can edit
+// it.
 func (a *Active) Editable() bool { return a.fsys == vfs.OS }
 
 // Edited returns the records file that is now at the path. It reports whether that
@@ -58,9 +59,9 @@ func (a *Active) Edited(end int64) (vfs.Info, bool) {
 	return now, err == nil && edited && a.CheckIndexName() == nil
 }
 
-// Reconcile handles cause, an [ErrReplaced] or [ErrForeignWrite] from Check.
-// unaccepted holds the lines that were written after the accepted ones. live must
-// have no unwritten lines.
+// Reconcile restores the records file after an editor has saved it unchanged, or saved an earlier state of it.
+// cause is the [ErrReplaced] or [ErrForeignWrite] that revealed the save. unaccepted holds the lines that were
+// written after the accepted ones. live must have no unwritten lines.
 //
 // On success the records file holds the whole log again, report describes what was done,
 // and the caller must lock the new file. Otherwise the error wraps cause.
@@ -85,15 +86,16 @@ func (a *Active) Reconcile(cause error, live *Live, unaccepted []byte) (report s
 	}
 	a.recMu.Lock()
 	defer a.recMu.Unlock()
-	rec, a.rec, a.recInfo = a.rec, rec, info
-	if err := rec.Close(); err != nil || info.Size != e.size {
+	old := a.rec
+	a.rec, a.recInfo = rec, info
+	if err := old.Close(); err != nil || info.Size != e.size {
 		return "", errors.Join(cause, err)
 	}
 	return report, nil
 }
 
-// ReconcileShared is Reconcile for a shared writer whose records file may have been
-// saved while it did not hold the lock. It does not modify the receiver: the caller
+// ReconcileShared restores the records file if an editor replaced it with an earlier state while this shared
+// writer did not hold the lock. report describes what was done. It does not modify a, because the caller
 // recovers the log next.
 func (a *Active) ReconcileShared() (report string, err error) {
 	idx, same, err := a.sameFile(a.Index, a.idxInfo)
@@ -105,7 +107,8 @@ func (a *Active) ReconcileShared() (report string, err error) {
 	if err != nil || end <= 0 {
 		return "", err
 	}
-	// A save in place cannot be undone, but recovery must not see it half done.
+	// If the editor overwrites the file itself, the old content is gone. Wait for it to finish, so that
+	// recovery does not see a half-written file.
 	var old vfs.Info
 	for changed := time.Now(); ; time.Sleep(savePoll) {
 		before := old.Size
@@ -124,7 +127,7 @@ func (a *Active) ReconcileShared() (report string, err error) {
 		return "", err
 	}
 	if compressed, err := exists(a.fsys, a.Compressed()); compressed || err != nil {
-		return "", err // another writer has sealed the segment, and removed the plain file
+		return "", err // Another writer has sealed and compressed the segment.
 	}
 	e := edit{a: a, end: end, size: end, next: a.Base + records, recentAt: end}
 	return e.resolve(&fs.PathError{Op: "append", Path: a.Records, Err: ErrReplaced})
@@ -133,17 +136,17 @@ func (a *Active) ReconcileShared() (report string, err error) {
 // edit compares the file that an editor saved with the log.
 type edit struct {
 	a    *Active
-	end  int64  // of the acknowledged records
+	end  int64  // the position after the acknowledged records
 	next uint64 // the offset after them
-	size int64  // of the log, including unacknowledged lines
+	size int64  // the size of the log in bytes, including unacknowledged lines
 
 	memory   []byte // the last bytes of the log
-	recentAt int64  // where the whole lines in memory begin
-	checked  int64  // the file was intact when the log ended here
+	recentAt int64  // the position at which the whole lines in memory begin
+	checked  int64  // the size of the log when the file was last known to be intact
 
-	// Set by compare.
+	// The compare method sets these fields.
 	log    io.ReaderAt // the original content
-	known  int64       // log is reliable from this line on
+	known  int64       // the position of the first line from which log is reliable
 	common int64       // position of the first difference
 }
 
@@ -151,7 +154,7 @@ type edit struct {
 // original records and returns an error that wraps cause.
 func (e *edit) resolve(cause error) (report string, err error) {
 	a := e.a
-	var saved, compared vfs.Info // zero while the file is missing
+	var saved, compared vfs.Info // Both are zero while the file is missing.
 	begun := time.Now()
 	for changed := begun; ; time.Sleep(savePoll) {
 		now, statErr := a.fsys.Lstat(a.Records)
@@ -160,7 +163,8 @@ func (e *edit) resolve(cause error) (report string, err error) {
 		}
 		final := !a.Editable() || now.Size > e.size || time.Since(begun) >= saveLimit
 		if now != saved {
-			if saved, changed = now, time.Now(); !final {
+			saved, changed = now, time.Now()
+			if !final {
 				continue
 			}
 		}
@@ -205,7 +209,7 @@ func (e *edit) compare(saved vfs.Info) (stale bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		defer f.Close() // it was only read
+		defer f.Close() // The file was only read, so the error does not matter.
 		e.common, err = firstDifference(f, e.log, 0, min(saved.Size, e.size))
 		// An empty file is the result of log rotation, which a restore would undo.
 		return err == nil && e.common == saved.Size && (saved.Size > 0 || e.end == 0), err
@@ -230,7 +234,8 @@ func (e *edit) compare(saved vfs.Info) (stale bool, err error) {
 	return err == nil && bytes.HasSuffix(unchecked, appended), err
 }
 
-// restore makes a durable file with the whole log out of a stale one.
+// restore replaces saved, a file that holds an earlier state of the log, with a durable file that holds the
+// whole log. If saved is already complete, restore only syncs it.
 func (e *edit) restore(saved vfs.Info) (report string, err error) {
 	a := e.a
 	report = fmt.Sprintf("another program saved %s without changes; appending continues", a.Records)

@@ -14,7 +14,8 @@ var (
 	// [*CorruptError] wraps it and gives the location.
 	ErrIndexMismatch = errors.New("index does not match the records")
 
-	// ErrStaleIndex is the ErrIndexMismatch of a plain file that was edited, and is not damaged.
+	// ErrStaleIndex reports that a plain file was edited after it was indexed, which is not damage. It matches
+	// [ErrIndexMismatch].
 	ErrStaleIndex = fmt.Errorf("%w: it is stale, because the number of lines has changed", ErrIndexMismatch)
 
 	// ErrChecksum reports records that do not match their checksum.
@@ -46,7 +47,7 @@ var (
 	ErrForeignWrite = errors.New("file was written to by another program")
 )
 
-// UnknownOffset replaces an offset that is not known.
+// UnknownOffset is the value of [CorruptError.Offset] if the affected record is not known.
 const UnknownOffset = math.MaxUint64
 
 // CorruptError reports damaged data and its location.
@@ -54,8 +55,8 @@ type CorruptError struct {
 	Path     string // the file
 	Offset   uint64 // the first affected record, or UnknownOffset
 	Records  uint64 // number of affected records; 0 if unknown
-	Position int64  // start of the first affected record
-	End      int64  // end of the last affected record; 0 if unknown
+	Position int64  // the byte position of the first affected record; negative if the log is not local
+	End      int64  // the byte position after the last affected record; 0 if unknown
 	Err      error  // the cause
 }
 
@@ -64,10 +65,10 @@ func (e *CorruptError) Error() string {
 	if errors.Is(e.Err, ErrStaleIndex) {
 		return fmt.Sprintf("%s: offset %d: %v", e.Path, e.Offset, e.Err)
 	}
-	if name := filepath.Base(e.Path); name == filename.Partition || name == filename.Catalog { // it has no records to point to
+	if name := filepath.Base(e.Path); name == filename.Partition || name == filename.Catalog { // These files have no records to point to.
 		return fmt.Sprintf("%s: corrupt: %v", e.Path, e.Err)
 	}
-	if e.Position < 0 && e.Records > 1 { // only local files have positions
+	if e.Position < 0 && e.Records > 1 { // Only local files have positions.
 		return fmt.Sprintf("%s: corrupt at offsets %d to %d (%d records): %v", e.Path, e.Offset, e.Offset+e.Records-1, e.Records, e.Err)
 	} else if e.Position < 0 {
 		return fmt.Sprintf("%s: corrupt at offset %d: %v", e.Path, e.Offset, e.Err)

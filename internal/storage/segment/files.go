@@ -11,11 +11,11 @@ import (
 // Files records which files of a segment exist.
 type Files struct {
 	Pair
-	HasRecords    bool // in either form
+	HasRecords    bool // the records exist, compressed or not
 	HasPlain      bool
 	HasCompressed bool
 	HasIndex      bool
-	HasTemp       bool // of a conversion
+	HasTemp       bool // a compression or decompression has a temporary file
 }
 
 // WithRecords returns the pairs whose records file exists.

@@ -15,7 +15,7 @@ type Handle struct {
 	Pair
 	Rec     Blob
 	Idx     vfs.File // nil if there is no index file
-	RecInfo vfs.Info // as it was when opened
+	RecInfo vfs.Info // describes the records when they were opened, with their uncompressed size
 	IdxInfo vfs.Info
 
 	IsCompressed bool

@@ -6,19 +6,18 @@ import (
 	"example.com/jlq/index"
 )
 
-// indexMatch compares line ends with index entries, up to a valid entry. It merges the two
-// sorted sequences, so an extra line or entry counts as one difference and does not shift the
-// rest.
+// indexMatch compares the ends of a file's lines with its index entries, up to entry number last. It merges
+// the two sorted sequences, so an extra line or entry counts as one difference and does not shift the rest.
 type indexMatch struct {
 	entries *index.Cursor
 	last    uint64 // number of the last entry to compare
-	number  uint64 // of entry
+	number  uint64 // the number of the current entry, whose value is entry
 	entry   uint64
 	ended   bool
 
-	seen, matched uint64 // entries before the last line, and those that are line ends
+	seen, matched uint64 // the number of entries that were read, and of those that are line ends
 	first         Line   // the first line that differs from its entry
-	offset        uint64 // its number
+	offset        uint64 // the number of that line within the segment
 	differs       bool
 	unordered     bool // the entries do not increase, so the index is wrong
 }
@@ -54,9 +53,9 @@ func (f *indexMatch) line(n uint64, l *Line) error {
 	return nil
 }
 
-// checkCount verifies the number of lines up to the entry s.countAt. If it differs although
-// the index mostly matches, newlines were lost or added below the durable watermark. That is
-// corruption, and only the index still shows which record has which offset.
+// checkCount compares the line l with the index, and at the entry s.countAt checks the number of lines so far.
+// If that differs although the index mostly matches, newlines were lost or added below the durable watermark.
+// That is corruption, and only the index still shows which record has which offset.
 func (s *surveyor) checkCount(l *Line) error {
 	if l.End > s.countAt.pos {
 		return nil

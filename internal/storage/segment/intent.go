@@ -10,7 +10,8 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Intent announces a write that recovery must keep whole or drop whole. Package batches stores it.
+// Intent describes an atomic append in flight, which recovery must keep whole or drop whole. It is stored in
+// the batch journal before the records are written.
 //
 // Older releases ignore it. After a crash, one of them can acknowledge other records in its place,
 // or even some of the same ones, and a power loss can then unpublish those. An intent therefore
@@ -21,32 +22,35 @@ import (
 // that mark if the watermark is already at the end. The mark also makes the next shared writer run
 // recovery, even if no record was written.
 type Intent struct {
-	Base       uint64 // of the segment
+	Base       uint64 // the first offset of the segment
 	First      uint64 // the offset of the first record
-	Start, End int64  // the positions of the lines
-	CRC        uint32 // their CRC32C
+	Start, End int64  // the byte positions [Start, End) of the lines
+	CRC        uint32 // the CRC32C of the lines
 }
 
-// markBytes is the length of the mark in the index.
+// markBytes is the length of the partial index entry that marks an atomic append in flight.
 const markBytes = 1
 
-// minBlockBytes is the least space that a file system allocates for a byte.
+// minBlockBytes is the smallest block size of a file system. An append that stays within the last block of a
+// file needs no new space.
 const minBlockBytes = 1024
 
-// Unfinished describes the lines of a write that recovery drops.
+// Unfinished is the reason that reports give when recovery drops an incomplete atomic append.
 const Unfinished = "an atomic batch was interrupted"
 
 var errUnfinished = errors.New(Unfinished)
 
-// Announce marks the index, and returns the intent to write count lines from offset first on. With
-// durable, it syncs the mark. Publish completes the mark, and Withdraw removes it.
+// Announce begins an atomic append of count lines from offset first on, and returns its intent. It marks the
+// index with the first byte of the next entry, which tells recovery that the intent still applies. With
+// durable, it syncs that byte. Publish completes the entry, and Withdraw removes the byte.
 func (a *Active) Announce(first uint64, lines []byte, count int, durable bool) (Intent, error) {
 	n, err := a.idx.Write(make([]byte, markBytes))
-	a.marked = n
+	a.partial = n
 	if err != nil {
 		return Intent{}, err
 	}
-	// Published records cannot be withdrawn, so the disk must not fill up among their entries.
+	// Reserve space for the entries. If the disk filled up among them, a part of the batch would be published,
+	// and could not be withdrawn.
 	size := int64(count) * index.EntrySize
 	if idx, ok := a.idx.(vfs.Reserver); ok && a.idxEnd%minBlockBytes+size > minBlockBytes {
 		if err := idx.Reserve(a.idxEnd, size); err != nil {
@@ -61,19 +65,22 @@ func (a *Active) Announce(first uint64, lines []byte, count int, durable bool) (
 	return Intent{a.Base, first, a.end, a.end + int64(len(lines)), crc32.Checksum(lines, castagnoli)}, nil
 }
 
-// Withdraw removes the mark of Announce. The intent must be void. An error matches [ErrUncertain].
+// Withdraw removes the partial index entry that Announce wrote. The caller must first clear the intent in the
+// batch journal. An error matches [ErrUncertain].
 func (a *Active) Withdraw() error {
-	if err := cut(a.idx, a.idxEnd+int64(a.marked), a.idxEnd); err != nil {
+	if err := cut(a.idx, a.idxEnd+int64(a.partial), a.idxEnd); err != nil {
 		return uncertain{err}
 	}
-	a.marked = 0
+	a.partial = 0
 	return nil
 }
 
-// EndsInMark reports whether an index of this size can end in the mark of [Active.Announce].
+// EndsInMark reports whether an index of this size ends in the one-byte partial entry that marks an atomic
+// append in flight.
 func EndsInMark(size int64) bool { return size > index.EntrySize && size%index.EntrySize == markBytes }
 
-// Marked is [EndsInMark] for the current size of the index.
+// Marked reports whether the index now ends in the one-byte partial entry that marks an atomic append in
+// flight.
 func (h *Handle) Marked() (bool, error) {
 	if h.Idx == nil {
 		return false, nil
@@ -82,9 +89,10 @@ func (h *Handle) Marked() (bool, error) {
 	return EndsInMark(info.Size), err
 }
 
-// Outcome is what recovery does about an intent. It is zero if there is none, or its write is whole.
+// Outcome is what recovery does about an atomic append that was in flight. It is zero if there was none, or if
+// all its records were written.
 type Outcome struct {
-	Dropped bool   // recovery drops the write, and voids the intent
+	Dropped bool   // recovery drops the append's records, and clears its intent
 	Bytes   int64  // how many bytes that removes from the end of the records
 	Warning string // not empty if a part of the write may be kept
 }
@@ -115,7 +123,9 @@ func (in Intent) Predict(h *Handle, recSize int64, meta *Meta) (o Outcome, err e
 	return o, err
 }
 
-// checkIntent finds what has become of s.intent. published is the position of the highest valid entry.
+// checkIntent finds out whether the atomic append that s.intent describes was completed. It sets s.unfinished
+// if recovery must drop its records, and s.keptPart if an incomplete part must stay. published is the position
+// of the highest valid index entry.
 func (s *surveyor) checkIntent(published int64) error {
 	in := s.intent
 	s.unclean = s.idxSize%index.EntrySize != 0 || s.synced() < s.recSize
@@ -138,19 +148,21 @@ func (s *surveyor) checkIntent(published int64) error {
 	unrecovered := marked && s.synced() <= in.Start || s.meta != nil && s.synced() < in.Start
 	if unrecovered && startsLine && published <= in.Start && s.recSize <= in.End {
 		s.unfinished = !whole
-		s.durable = min(s.durable, in.Start) // the write may exceed the size of an ordinary batch
+		// An atomic append can be larger than an ordinary batch, so the estimated watermark may lie within it.
+		s.durable = min(s.durable, in.Start)
 	} else if !whole && s.recSize > in.Start {
 		s.keptPart = fmt.Sprintf("%s at offset %d, and the records from there on may include a part of it", Unfinished, in.First)
 	}
 	return nil
 }
 
-// voidIntent voids the intent of a write that was dropped. It precedes the repair of the index,
-// because the mark keeps shared writers from appending under the intent.
+// voidIntent durably clears the intent of an atomic append that recovery has dropped. It must run before the
+// index is repaired: until then, the index's partial entry keeps shared writers from appending while the
+// intent is set.
 func (r *recovery) voidIntent() error {
 	f := &r.found
 	if r.opts.Void != nil && r.opts.Intent == (Intent{}) && f.unclean {
-		return r.opts.Void() // a killed process may have voided an intent without syncing that
+		return r.opts.Void() // A killed process may have cleared an intent without a sync.
 	}
 	if !f.unfinished {
 		return nil

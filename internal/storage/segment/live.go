@@ -13,7 +13,7 @@ import (
 // Cached and published records are read without a lock. Only the positions of records that
 // are neither, and so at most 2 ms old, are read under the tail's mutex.
 type Live struct {
-	base      atomic.Uint64 // only grows; written under the mutex of the tail
+	base      atomic.Uint64 // the first offset of the active segment; only grows, and is written under tail.mu
 	next      atomic.Uint64
 	published atomic.Uint64
 	written   atomic.Uint64
@@ -132,8 +132,8 @@ func (l *Live) Buffer(ends []int64, lines []byte) {
 	l.advance(l.next.Load() + uint64(len(ends)))
 }
 
-// extend records the positions and then caches the lines. The high watermark moves last, so a
-// reader that sees one of the three also finds the earlier ones.
+// extend stores the positions of new lines, and then adds the lines to the tail cache. The caller moves the
+// high watermark afterwards, so a reader that sees a step also sees the earlier ones.
 func (l *Live) extend(ends []int64, lines []byte) {
 	l.tail.mu.Lock()
 	l.tail.positions = append(l.tail.positions, ends...)
@@ -154,7 +154,8 @@ func (l *Live) advance(next uint64) {
 // end returns the position of the next record.
 func (l *Live) end() int64 { return l.tail.positions[len(l.tail.positions)-1] }
 
-// Buffered returns the next lines to write, or nil if all are written. They do not change.
+// Buffered returns the next lines that exist only in the tail cache and must be written, or nil if there are
+// none. The bytes stay valid until Flushed.
 func (l *Live) Buffered() []byte { return l.tailCache.next() }
 
 // Unwritten returns the number of buffered bytes.

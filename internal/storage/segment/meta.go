@@ -19,13 +19,14 @@ import (
 // Format is the version of the files that this package writes.
 const Format = 1
 
-// Names of modes in partition.json.
+// These are the names of the default modes in partition.json.
 const (
 	SyncAlwaysName     = "always"
 	ValidateStrictName = "strict"
 )
 
-// The modes that partition.json may name, indexed by the values of package writer.
+// SyncNames and ValidateNames list the modes that partition.json may name, indexed by the constants of package
+// writer.
 var (
 	SyncNames     = [...]string{SyncAlwaysName, "interval", "os", "buffered"}
 	ValidateNames = [...]string{ValidateStrictName, "frame"}
@@ -51,7 +52,7 @@ type Meta struct {
 	Format   int    `json:"format"`
 	Sync     string `json:"sync"`     // durability mode: always, interval, os, buffered
 	Validate string `json:"validate"` // strict or frame
-	Batch    int64  `json:"batch"`    // largest batch under always, in bytes
+	Batch    int64  `json:"batch"`    // the size limit of a batch in the sync mode always, in bytes
 	Start    uint64 `json:"start"`    // first retained offset
 	Synced   Mark   `json:"synced"`   // the durable watermark
 
@@ -63,13 +64,13 @@ type Meta struct {
 	// Validate, or by an unknown writer.
 	Unchecked Mark `json:"unchecked,omitzero"`
 
-	// Dropping covers the bases of the segments that a running or interrupted trim is
-	// removing. It is saved with Start before the first removal, and cleared after the last.
-	// A segment before Start that it does not cover was put there by a user, and stays.
+	// Dropping covers the first offsets of the segments that a running or interrupted trim is removing. It is
+	// saved with Start before the first removal, and cleared after the last. A segment before Start that it
+	// does not cover was put there by a user, and stays.
 	Dropping Span `json:"dropping,omitzero"`
 
-	// Audit marks an audit log, so that the loss of its checkpoint is noticed, and so
-	// that shared writers learn of it without reading another file.
+	// Audit is set in an audit log, so that the loss of its checkpoint is noticed, and so that shared writers
+	// learn of it without reading another file.
 	Audit bool `json:"audit,omitzero"`
 }
 
@@ -92,7 +93,7 @@ func (m Meta) WithTrim(from, start uint64) Meta {
 	return m
 }
 
-// Mark is a line end in the records file of the segment that begins at Base.
+// Mark is a point between two lines of a partition: a byte position in the segment whose first offset is Base.
 type Mark struct {
 	Base     uint64 `json:"base"`
 	Position int64  `json:"position"`
@@ -161,7 +162,8 @@ type MetaReader struct {
 	meta Meta
 }
 
-// Read is [ReadMeta].
+// Read reads the partition.json of dir. ok is false if it is missing. An invalid file gives a [*CorruptError],
+// and a newer format an error that matches [ErrNewerFormat].
 func (r *MetaReader) Read(fsys vfs.FS, dir string) (m Meta, ok bool, err error) {
 	path := filepath.Join(dir, filename.Partition)
 	data, err := vfs.ReadFile(fsys, path, maxMetaBytes)
@@ -252,9 +254,9 @@ func WriteMeta(fsys vfs.FS, dir string, m Meta, perm fs.FileMode) error {
 	return vfs.ReplaceFile(fsys, filepath.Join(dir, filename.Partition), data, perm)
 }
 
-// WriteMetaOver is like [WriteMeta], but needs no free space on a file system that overwrites
-// in place. It turns spare, a file in dir that is not empty, into the new partition.json. If
-// spare cannot be overwritten, it keeps its content. A crash can leave it with either content.
+// WriteMetaOver durably replaces the partition.json of dir on a full disk. It overwrites spare, a file in dir
+// that is not empty, and renames it to partition.json. That needs no free space unless the file system copies
+// on write. If the write fails, spare keeps its content. A crash can leave spare with either content.
 func WriteMetaOver(fsys vfs.FS, dir string, m Meta, spare string) error {
 	data, err := m.encode()
 	if err != nil {
@@ -271,7 +273,7 @@ func WriteMetaOver(fsys vfs.FS, dir string, m Meta, spare string) error {
 	}
 	written, err := f.WriteAt(data, 0)
 	if err == nil {
-		err = f.Truncate(int64(len(data))) // Windows refuses this if a reader has mapped the file
+		err = f.Truncate(int64(len(data))) // Windows refuses this if a reader has mapped the file.
 	}
 	if err == nil {
 		err = f.Sync()

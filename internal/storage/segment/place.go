@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Place identifies a local log.
+// Place is the path of a local log, and whether that is a plain file or a partition.
 type Place struct {
 	Path string // as the caller gave it
 	Bare bool   // a plain file, not a partition directory
@@ -29,7 +29,7 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 		case err == nil:
 			err = ErrTopic
 		case errors.Is(err, fs.ErrPermission):
-			err = fs.ErrPermission // report the directory, which cannot be searched
+			err = fs.ErrPermission // Name the directory in the error, because it is what cannot be searched.
 		default:
 			return Place{Path: path}, ignoreMissing(err)
 		}

@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/index"
 )
 
-// These methods read single entries of an index that is not validated yet. They search
-// instead of scanning, so that the time to open a log does not grow with its size.
+// The methods in this file read single entries of an index that is not validated yet. They search instead of
+// scanning, so that the time to open a log does not grow with its size.
 
 // countEntries counts the records in the index, ignoring zero entries at its end. Those are
 // never valid, because a record has at least a newline. A power loss leaves them if the new
@@ -33,7 +33,7 @@ func (s *surveyor) countEntries() error {
 func (s *surveyor) lastNonZero(i uint64) (uint64, error) {
 	buf := make([]byte, min(scanBlock, i*index.EntrySize))
 	for i > 0 {
-		n := min(uint64(len(buf))/index.EntrySize, i) // entries i-n+1 to i
+		n := min(uint64(len(buf))/index.EntrySize, i) // This read covers the entries i-n+1 to i.
 		b := buf[:n*index.EntrySize]
 		if err := readFull(s.idx, b, int64(i-n+1)*index.EntrySize); err != nil {
 			return 0, fmt.Errorf("%s: entry %d: %w", s.pair.Index, i-n+1, err)
@@ -51,9 +51,9 @@ func (s *surveyor) lastNonZero(i uint64) (uint64, error) {
 // be garbage after a power loss.
 //
 // It also returns zero after maxBadEntries invalid entries, to bound its cost.
-func (s *surveyor) highestValid() (mark, error) {
+func (s *surveyor) highestValid() (lineEnd, error) {
 	if s.meta != nil && s.meta.Sync != SyncAlwaysName || s.idxSize < index.EntrySize {
-		return mark{}, nil
+		return lineEnd{}, nil
 	}
 	// Usually the last entry is valid, and a bad one in the middle must not hide it from the
 	// search.
@@ -63,18 +63,18 @@ func (s *surveyor) highestValid() (mark, error) {
 	}
 	i, err := s.search(func(entry uint64) bool { return entry > uint64(s.recSize) })
 	if err != nil {
-		return mark{}, err
+		return lineEnd{}, err
 	}
 	for tries := 0; i > 1 && tries < maxBadEntries; tries++ {
 		i--
 		pos, err := s.entry(i)
 		if err != nil {
-			return mark{}, err
+			return lineEnd{}, err
 		}
 		if pos == 0 {
-			// A hole can span millions of entries.
+			// Skip all zero entries at once, because a power loss can leave millions of them.
 			if i, err = s.lastNonZero(i); err != nil {
-				return mark{}, err
+				return lineEnd{}, err
 			}
 			i++
 			continue
@@ -83,7 +83,7 @@ func (s *surveyor) highestValid() (mark, error) {
 			return m, err
 		}
 	}
-	return mark{}, nil
+	return lineEnd{}, nil
 }
 
 // maxBadEntries is the number of consecutive entries that are searched for a valid one.
@@ -91,24 +91,25 @@ const maxBadEntries = 1 << 16
 
 // validEntry reports whether entry i is within the file and follows a newline. m is that
 // entry, or an earlier one with a higher position.
-func (s *surveyor) validEntry(i uint64) (m mark, ok bool, err error) {
+func (s *surveyor) validEntry(i uint64) (m lineEnd, ok bool, err error) {
 	if i == 0 {
-		return mark{}, false, nil
+		return lineEnd{}, false, nil
 	}
 	pos, err := s.entry(i)
 	if err != nil || pos == 0 || pos > uint64(s.recSize) {
-		return mark{}, false, err
+		return lineEnd{}, false, err
 	}
 	if ok, err = s.atLineStart(int64(pos)); !ok || err != nil {
-		return mark{}, false, err
+		return lineEnd{}, false, err
 	}
-	m, err = s.highestBefore(mark{i, int64(pos)})
+	m, err = s.highestBefore(lineEnd{i, int64(pos)})
 	return m, true, err
 }
 
-// highestBefore checks the entries before m whose position is not lower. m may be left from
-// another index, and one of them may cover more records.
-func (s *surveyor) highestBefore(m mark) (mark, error) {
+// highestBefore returns the valid index entry with the highest position among m and the entries just before
+// it. Entries normally increase, but m may be left from another index, and an earlier one may cover more
+// records.
+func (s *surveyor) highestBefore(m lineEnd) (lineEnd, error) {
 	for i, tries := m.n-1, 0; i > 0 && tries < maxBadEntries; i, tries = i-1, tries+1 {
 		pos, err := s.entry(i)
 		if err != nil || pos < uint64(m.pos) {
@@ -122,7 +123,7 @@ func (s *surveyor) highestBefore(m mark) (mark, error) {
 			return m, err
 		}
 		if ok {
-			m = mark{i, int64(pos)}
+			m = lineEnd{i, int64(pos)}
 		}
 	}
 	return m, nil

@@ -100,10 +100,10 @@ func reuse(fsys vfs.FS, name string, src *io.SectionReader) (bool, error) {
 	if err := f.Sync(); err != nil {
 		return false, err
 	}
-	// A successful sync does not rule out a failed one when the copy was made.
+	// An earlier sync of the copy may have failed, which a later successful one does not repair.
 	ok, err := isOnDisk(fsys, f, 0, info.Size)
 	if errors.Is(err, syscall.EIO) {
-		return false, nil // that failure was reported when it happened
+		return false, nil // That failure was reported when it happened. The caller makes a new copy.
 	}
 	return ok, err
 }
@@ -160,10 +160,9 @@ func tornPosition(name, stem string) (position int64, ok bool) {
 	return position, err == nil
 }
 
-// Gap returns the quarantine file for the line [start, end) if repair left that line in
-// place of a lost record, and "" otherwise. Such a line is blank and lies in a
-// quarantined range. data is the line without its newline. If several files cover it,
-// Gap picks the nearest start, and then the newest file.
+// Gap returns the quarantine file for the line [start, end) if a repair wrote that line to stand for a lost
+// record, and "" otherwise. Such a line is blank and lies in a quarantined range. data is the line without its
+// newline. If several files cover it, Gap picks the nearest start, and then the newest file.
 func (a Quarantined) Gap(data []byte, start, end int64) string {
 	if len(a) == 0 || len(bytes.Trim(data, " ")) > 0 {
 		return ""

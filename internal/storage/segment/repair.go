@@ -8,9 +8,10 @@ import (
 	"example.com/jlq/internal/storage/checksum"
 )
 
-// Package integrity uses these steps of recovery for a repair.
+// This file exports the steps of recovery that a repair of the log also needs.
 
-// OpenForRepair is like Open, but rejects links, which are never written through.
+// OpenForRepair opens a segment like [Set.Open], but rejects links, because a repair must not write through
+// them.
 func (s Set) OpenForRepair(p Pair) (*Handle, error) {
 	if err := RequireRegular(s.FS, p.Records); ignoreMissing(err) != nil {
 		return nil, err
@@ -40,7 +41,7 @@ func RewriteUnsynced(fsys vfs.FS, rec vfs.File, src io.ReaderAt, synced, end int
 
 // ComputeChecksums returns the checksums of the first size bytes of a records file.
 func ComputeChecksums(rec io.ReaderAt, size int64, maxLine int) (checksum.Blocks, error) {
-	return checksumRange(nil, rec, mark{}, size, maxLine)
+	return checksumRange(nil, rec, lineEnd{}, size, maxLine)
 }
 
 // Stepped returns a reader that calls step before each read of r, and fails with its error.

@@ -19,7 +19,7 @@ type Report struct {
 	TornWhy   string // what was wrong with its first line
 
 	IndexRebuilt bool   // the index was rebuilt from the records
-	IndexReason  string // why
+	IndexReason  string // why the index was rebuilt
 
 	// ZeroEntries counts the zeros that were removed from the end of the index. A power loss
 	// left them in place of unsynced entries, and they describe no record.
@@ -41,7 +41,7 @@ type Report struct {
 	WasChecked string // the previous validation mode, if the new one is stricter
 
 	NewlineAdded   bool // a newline was added to the last line of a plain file
-	IncompleteTail bool // and that line is not complete JSON
+	IncompleteTail bool // the line that got the newline is not complete JSON
 
 	Warning string // the problems that did not stop recovery; for display
 }
@@ -109,7 +109,7 @@ func span(from, to uint64) string {
 	return fmt.Sprintf("records %d to %d", from, to-1)
 }
 
-// Plural is [human.Count].
+// Plural returns n followed by noun, in the plural unless n is 1.
 func Plural(n uint64, noun string) string { return human.Count(n, noun) }
 
 // add merges the report of the next segment into r.

@@ -136,7 +136,8 @@ func (a *Active) Discard(locks *Locks) error {
 
 func (a *Active) discard(f vfs.File, name string, opened vfs.Info) error {
 	now, err := a.fsys.Lstat(name)
-	if err == nil && (now.Same(opened) || opened == vfs.Info{}) { // Stat failed, but the file was just created
+	// If opened is zero, its Stat failed, but the file was just created and is still ours.
+	if err == nil && (now.Same(opened) || opened == vfs.Info{}) {
 		err = a.fsys.Remove(name)
 	}
 	return errors.Join(ignoreMissing(err), f.Close())

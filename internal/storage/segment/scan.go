@@ -10,11 +10,12 @@ const (
 	// scanBlock is the size of a read when a file is scanned.
 	scanBlock = 256 << 10
 
-	// overhang is read past the end of a range, because its last line usually ends there.
+	// overhang is the number of bytes that are read past the end of a range, because its last line usually
+	// ends within them.
 	overhang = 4 << 10
 
-	// cacheLine is read before a range. One byte would do, but some processors copy
-	// several times as fast if file position and buffer have the same alignment.
+	// cacheLine is the number of bytes that are read before a range, to find its first line. One byte would
+	// do, but some processors copy several times as fast if file position and buffer have the same alignment.
 	cacheLine = 64
 )
 
@@ -100,7 +101,7 @@ func (s *Scanner) Scan(l *Line) error {
 	*l = Line{Start: s.pos}
 	for searched := 0; ; {
 		data := s.buf[s.lo:]
-		n := len(data) // bytes to consume
+		n := len(data) // n is the number of bytes to consume.
 		if i := bytes.IndexByte(data[searched:], '\n'); i >= 0 {
 			data, n, l.Whole = data[:searched+i], searched+i+1, true
 		}

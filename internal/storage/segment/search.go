@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// SearchMagic is the start of a search index; see package skipindex.
+// SearchMagic is the text with which every search index file begins.
 const SearchMagic = "JLQSRCH\n"
 
 // Search returns the path of the segment's search index.
@@ -28,7 +28,7 @@ func IsSearchFile(fsys vfs.FS, name string) (bool, error) {
 	}
 	head, err := io.ReadAll(io.NewSectionReader(f, 0, int64(len(SearchMagic))))
 	err = errors.Join(err, f.Close())
-	// A crash can leave zeros in place of all or part of the header.
+	// A crash can leave zeros instead of all or part of the header.
 	return err == nil && strings.HasPrefix(SearchMagic, strings.TrimRight(string(head), "\x00")), err
 }
 

@@ -17,7 +17,7 @@
 // sealed. A sealed segment may have a .jsonl.zst file in place of its .jsonl file; see
 // package seekable. Package filename lists all names.
 //
-// A plain file, called bare in identifiers, is any other JSON-lines file. It is one segment
+// A plain file is any other JSON-lines file. It is one segment
 // with base 0, and its optional index is beside it; see [index.Path].
 package segment
 

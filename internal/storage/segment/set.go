@@ -94,9 +94,9 @@ func isDownload(names []string) bool {
 	return objects
 }
 
-// eitherForm calls try for the plain and the compressed file in turn until one exists. A
-// conversion creates one name before it removes the other, so every miss after the
-// first takes another whole conversion. The error for a missing segment names the plain file.
+// eitherForm calls try for the uncompressed and the compressed records file in turn, until one exists. A
+// conversion creates one name before it removes the other, so a few tries suffice: each further miss would
+// take another whole conversion. The error for a missing segment names the uncompressed file.
 func (s Set) eitherForm(try func(compressed bool) error) error {
 	const tries = 5
 	for i := 1; ; i++ {
@@ -108,7 +108,8 @@ func (s Set) eitherForm(try func(compressed bool) error) error {
 
 func (s Set) statEither(p Pair, stat func(string) (vfs.Info, error)) (info vfs.Info, compressed bool, err error) {
 	err = s.eitherForm(func(z bool) (err error) {
-		if compressed = z; z {
+		compressed = z
+		if compressed {
 			info, err = stat(p.Compressed())
 		} else {
 			info, err = stat(p.Records)
@@ -204,8 +205,8 @@ func (s Set) open(p Pair, records string) (*Handle, error) {
 // OpenIndex opens only the index of a segment for reading.
 func (s Set) OpenIndex(p Pair) (vfs.File, vfs.Info, error) { return vfs.OpenRegular(s.FS, p.Index) }
 
-// Fresh reports whether h still has the segment's current files open. It does not
-// after an index rebuild, an editor's save, a conversion or a trim.
+// Fresh reports whether h still has the segment's current files open. It reports false after an index rebuild,
+// an editor's save, a compression, a decompression or a trim.
 func (s Set) Fresh(h *Handle) (bool, error) {
 	now, _, err := s.StatStored(h.Pair)
 	if err != nil || !now.Same(h.RecInfo) {
@@ -225,7 +226,7 @@ func (s Set) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 	if !ok || h.IsCompressed {
 		return idx, rec, false
 	}
-	// The index comes first, so that every record it describes is mapped too.
+	// Map the index first, so that the mapping of the records includes every record that it lists.
 	idx, err := mapper.Map(h.Index)
 	if err != nil || !idx.Info().Same(h.IdxInfo) {
 		return idx, rec, false
@@ -238,11 +239,12 @@ func (s Set) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 // listing would find a checksum or search file alone, and readers ignore an index without
 // records. It leaves the hashes of an audit log. Missing files are not an error.
 func (s Set) Remove(f Files) error {
-	if f.HasTemp { // first, so that a running [Conversion] cannot bring the records back
+	// Remove the temporary file first, so that a running [Conversion] cannot bring the records back.
+	if f.HasTemp {
 		if err := ignoreMissing(s.FS.Remove(f.temp())); err != nil {
 			return err
 		}
-		f.HasCompressed = true // it may have just done so
+		f.HasCompressed = true // The conversion may have just finished.
 	}
 	if err := s.RemoveOptional(f.Pair); err != nil {
 		return err

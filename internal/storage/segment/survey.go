@@ -20,31 +20,31 @@ var (
 	errLost      = errors.New("acknowledged records are missing from the file; restore it from a copy, or run 'jlq repair' to accept the loss")
 )
 
-// survey describes the state of a segment.
+// survey is what recovery finds out about a segment's files before it changes them.
 type survey struct {
 	recSize int64
 	idxSize int64
 	hasIdx  bool
-	indexed uint64 // records that the index describes
-	zeros   uint64 // zero entries after those
+	indexed uint64 // the number of records that the index lists
+	zeros   uint64 // the number of zero entries after those
 
-	durable   int64 // records before this position must not be truncated
-	anchor    mark  // the entries up to here are trusted
-	countAt   mark  // the highest entry whose record count is checked
-	checkFrom int64 // lines that begin here or later are validated
+	durable   int64   // records before this position must not be truncated
+	anchor    lineEnd // the last index entry that is trusted without a scan, which starts there
+	countAt   lineEnd // the entry at which the number of scanned lines is compared with the index
+	checkFrom int64   // lines that begin here or later are validated
 
-	verified mark   // the entries up to here match the newlines
-	end      mark   // the end of the valid records
-	rebuild  string // why the index must be rebuilt, or ""
-	bad      error  // what is wrong with the line after end, or nil
+	verified lineEnd // the last index entry up to which all entries match the newlines
+	end      lineEnd // the end of the valid records
+	rebuild  string  // why the index must be rebuilt, or ""
+	bad      error   // what is wrong with the line after end, or nil
 
-	unclean    bool   // the index has a mark, or the watermark is not at the end
-	unfinished bool   // the write of the intent is incomplete, and must be dropped
-	keptPart   string // a warning if it is incomplete, but the lines in its place may have been acknowledged
+	unclean    bool   // the index ends in a partial entry, or the durable watermark is before the end
+	unfinished bool   // an atomic append is incomplete, and must be dropped
+	keptPart   string // a warning if an incomplete atomic append must stay, because its lines may have been acknowledged
 }
 
-// mark is a line end: the number of records before it, and its position.
-type mark struct {
+// lineEnd is the end of a line in a segment: the number of records up to it, and its byte position.
+type lineEnd struct {
 	n   uint64
 	pos int64
 }
@@ -158,8 +158,8 @@ func (s *surveyor) withOffset(position int64, e *CorruptError) error {
 	return e
 }
 
-// findAnchor finds the entry of the synced position, from which the scan starts. An index
-// without that entry is missing, incomplete or of another file. The scan then starts at the
+// findAnchor sets s.anchor to the index entry of the durable watermark, so that the scan can start there. An
+// index without that entry is missing, is incomplete or belongs to another file. The scan then starts at the
 // beginning.
 func (s *surveyor) findAnchor() error {
 	if s.idxSize < index.EntrySize {
@@ -168,9 +168,11 @@ func (s *surveyor) findAnchor() error {
 		}
 		return nil
 	}
-	if first, err := s.entry(0); err != nil {
+	first, err := s.entry(0)
+	if err != nil {
 		return err
-	} else if first != 0 {
+	}
+	if first != 0 {
 		s.rebuild = fmt.Sprintf("its first entry is %d, not 0", first)
 		return nil
 	}
@@ -186,9 +188,9 @@ func (s *surveyor) findAnchor() error {
 	if pos, err := s.entry(i); err != nil || pos != uint64(synced) {
 		return err
 	}
-	at := mark{i, synced}
-	// The index of another file can contain that position too. A sample of bounded size
-	// detects that.
+	at := lineEnd{i, synced}
+	// The index of another file can contain that position too, so compare a sample of the earlier entries with
+	// the records.
 	ok, why, err := index.Trusted(s.idx, at.n, s.rec, at.pos)
 	if err != nil {
 		return err
@@ -218,7 +220,7 @@ func (s *surveyor) scan() error {
 		if bad := s.checkLine(l); bad != nil {
 			return s.stop(l, bad)
 		}
-		s.end = mark{s.end.n + 1, l.End}
+		s.end = lineEnd{s.end.n + 1, l.End}
 		if err := s.checkCount(&l); err != nil {
 			return err
 		}

@@ -47,9 +47,9 @@ func markerText(rec vfs.File, info vfs.Info, position int64) (string, error) {
 	return fmt.Sprintf("synced %d of %d, %08x", position, info.Ino, crc32.Checksum(tail, castagnoli)), nil
 }
 
-// markedPosition returns the position in a plain file's sync marker, or 0 if the marker is
-// missing or belongs to another file.
-func markedPosition(fsys vfs.FS, rec vfs.File, indexPath string) (int64, error) {
+// syncedPosition returns the position up to which a plain file is durable, according to the extended attribute
+// that its writer set on the index. It returns 0 if that is missing or describes another file.
+func syncedPosition(fsys vfs.FS, rec vfs.File, indexPath string) (int64, error) {
 	idx, _, err := vfs.OpenRegular(fsys, indexPath)
 	if err != nil {
 		return 0, err
@@ -74,11 +74,11 @@ func markedPosition(fsys vfs.FS, rec vfs.File, indexPath string) (int64, error) 
 	return position, nil
 }
 
-// recheckFrom returns the position from which recovery checks a plain file on disk: at
-// least the page that the next record shares, at most what a writer can leave
-// unsynced.
-func recheckFrom(marked, end int64, maxLine int) int64 {
-	return max(min(marked, alignDown(max(end-1, 0))), unsyncedFrom(end, maxLine))
+// recheckFrom returns the position from which recovery compares a plain file with the disk. The file ends at
+// end, and is known to be durable up to synced. The range always includes the last page, which the next record
+// will share, and never exceeds what a writer can leave unsynced.
+func recheckFrom(synced, end int64, maxLine int) int64 {
+	return max(min(synced, alignDown(max(end-1, 0))), unsyncedFrom(end, maxLine))
 }
 
 // firstEntry returns the number of the first of n+1 entries that is at least position,

@@ -106,7 +106,7 @@ func TestVouchedForAnother(t *testing.T) {
 			if name == "the same" {
 				want = int64(len(longBare))
 			}
-			got, _ := markedPosition(fsys, rec, pair.Index) // some cases make the marker unreadable
+			got, _ := syncedPosition(fsys, rec, pair.Index) // some cases make the marker unreadable
 			require.Equal(t, want, got)
 		})
 	}

@@ -15,13 +15,13 @@ const (
 	// cacheSlots is the maximum number of chunks.
 	cacheSlots = 16
 
-	// chunkBytes is the line capacity of a full-size chunk. The first chunks are smaller,
+	// chunkBytes is the number of bytes of lines that a full-size chunk holds. The first chunks are smaller,
 	// so a log with few appends uses little memory.
 	chunkBytes      = 256 << 10
 	firstChunkBytes = 4 << 10
 
-	// lineBytes is the line length assumed when sizing a chunk's ends. With shorter lines,
-	// a chunk runs out of ends before it runs out of bytes.
+	// lineBytes is the average line length that is assumed when a chunk's table of line ends is allocated.
+	// With shorter lines, that table fills up before the chunk's bytes do.
 	lineBytes = 16
 )
 
@@ -39,11 +39,11 @@ type tailCache struct {
 	slots  [cacheSlots]atomic.Pointer[chunk] // indexed by chunk number modulo cacheSlots
 
 	// Only the writer uses these fields.
-	open        *chunk // receives the next lines; may not have a number yet
+	open        *chunk // the chunk that receives the next lines; it has no number until it is published
 	oldestChunk uint64 // number of the oldest chunk
 	size        int64  // size of the last chunk allocated
 	unwritten   []run
-	waiting     int // bytes in unwritten
+	waiting     int // the total size of unwritten, in bytes
 }
 
 func (r *tailCache) init(bound int64) {

@@ -29,7 +29,7 @@ func (m *Meta) Dropped(found []Files) (dropped []Files) {
 // They were moved elsewhere and restored after the log had been trimmed past them.
 type Outside struct {
 	Segments int
-	Bytes    int64 // of their files
+	Bytes    int64 // the total size of their files
 	Start    uint64
 }
 

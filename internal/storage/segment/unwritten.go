@@ -3,14 +3,14 @@ package segment
 // Under SyncBuffered, unwritten lines exist only in the tail cache, so their chunks cannot be
 // evicted.
 
-// run is an unwritten byte range of one chunk.
+// run is a range of bytes in one chunk of the tail cache that is not in the records file yet.
 type run struct {
 	c        *chunk
 	from, to int
 	next     uint64 // offset after its last record
 }
 
-// buffer marks the bytes of c as unwritten, starting at from.
+// buffer records that the bytes of c from index from on are not in the records file yet.
 func (r *tailCache) buffer(c *chunk, from int) {
 	next := c.first + uint64(c.lines.Load())
 	r.waiting += c.used - from
@@ -21,7 +21,7 @@ func (r *tailCache) buffer(c *chunk, from int) {
 	r.unwritten = append(r.unwritten, run{c, from, c.used, next})
 }
 
-// next returns the bytes of the first run.
+// next returns the oldest consecutive bytes that are not in the records file yet, or nil if there are none.
 func (r *tailCache) next() []byte {
 	if len(r.unwritten) == 0 {
 		return nil
@@ -30,7 +30,8 @@ func (r *tailCache) next() []byte {
 	return first.c.bytes[first.from:first.to:first.to]
 }
 
-// flushed removes the first run and returns the offset after it.
+// flushed records that the oldest run of unwritten bytes is now in the records file, and returns the offset
+// after its last record.
 func (r *tailCache) flushed() (next uint64) {
 	first := r.unwritten[0]
 	r.waiting -= first.to - first.from

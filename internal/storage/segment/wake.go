@@ -19,8 +19,8 @@ type waitList struct {
 	closed      bool
 }
 
-// waiter is one sleeping follower. It is in the list while its generation is the list's.
-// After that it is woken exactly once, and must wake next.
+// waiter is one sleeping follower. It is in the wait list while its generation equals the list's. Once an
+// append has detached that list, the waiter is woken exactly once, and must then wake the waiter in next.
 type waiter struct {
 	woken      chan struct{}
 	prev, next *waiter
@@ -133,5 +133,5 @@ func (w *waitList) wakeAll(closed bool) {
 	w.first, w.last = nil, nil
 	w.generation++
 	w.waiting.Store(0)
-	first.woken <- struct{}{} // buffered, so this does not block
+	first.woken <- struct{}{} // The channel is buffered, so this does not block.
 }

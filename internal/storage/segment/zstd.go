@@ -60,7 +60,7 @@ func (s Set) removeCompressed(p Pair) error {
 type zstdBlob struct {
 	file     Blob
 	h        *Handle
-	badTable error // set if h.Frames is nil
+	badTable error // why the seek table is unusable; nil unless h.Frames is nil
 }
 
 // readTable sets the handle's Frames, and its size to that of the lines.
@@ -90,7 +90,8 @@ func (z *zstdBlob) readTable() (err error) {
 
 // ReadAt implements [io.ReaderAt].
 func (z *zstdBlob) ReadAt(p []byte, position int64) (n int, err error) {
-	if err = z.badTable; err == nil {
+	err = z.badTable
+	if err == nil {
 		n, err = z.h.Frames.ReadAt(p, position)
 	}
 	if damage, ok := errors.AsType[*seekable.DamageError](err); ok {

@@ -28,7 +28,7 @@ func (r Resaved) decode(use func(content io.Reader) error) error {
 	if err != nil {
 		return err
 	}
-	defer file.Close() // it was only read
+	defer file.Close() // The file was only read, so the error does not matter.
 	stream, err := seekable.NewStream(Stepped(file, r.Step), info.Size)
 	if err != nil {
 		return err
@@ -150,7 +150,7 @@ func (r Resaved) write(out vfs.File, saved vfs.Info) error {
 	if err != nil {
 		return err
 	}
-	defer h.Close() // it was only read
+	defer h.Close() // The file was only read, so the error does not matter.
 	_, err = io.Copy(got, io.NewSectionReader(Stepped(h.Rec, r.Step), 0, h.RecInfo.Size))
 	if Undecodable(err) != nil || err == nil && !bytes.Equal(want.Sum(nil), got.Sum(nil)) {
 		return &fs.PathError{Op: "repair", Path: out.Name(), Err: errReadBack}
