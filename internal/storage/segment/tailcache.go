@@ -104,7 +104,10 @@ func (r *tailCache) evict(c *chunk) (free bool) {
 	}
 	r.oldest.Store(oldest)
 	r.memory.Add(-c.memory())
-	c.number.Store(0)
+	// A reader raises pins and then loads number, so number must be cleared before pins is loaded.
+	// Store would do under Go's memory model, but QEMU 7.2 lets an atomic load pass an earlier atomic
+	// store. A pinned chunk is then reused, and TestRingConcurrent panics. Swap keeps the order there too.
+	c.number.Swap(0)
 	return c.pins.Load() == 0
 }
 
