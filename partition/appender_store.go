@@ -5,13 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"strings"
 	"sync"
+	"sync/atomic"
 
-	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
@@ -19,9 +16,13 @@ import (
 
 // storeAppender appends to a [store.Log]. It holds no lock on the log and buffers nothing.
 type storeAppender struct {
-	p    *Partition
-	log  store.Log
-	opts writer.Options // for validation
+	loc      store.Location
+	log      store.Log
+	reader   *reader.Log    // reports the log's next offset
+	opts     writer.Options // how records are validated
+	closed   *atomic.Bool   // the partition is closed
+	audited  bool           // the log mirrors an audit log, and so refuses appends
+	appended wakeup         // tells background retention that the log has grown
 
 	mu                   sync.Mutex
 	records, bytes, next uint64 // what it has stored, and the offset after that
@@ -29,52 +30,6 @@ type storeAppender struct {
 
 // maxPartBytes keeps a part of a batch well within the 128 MiB that NATS queues for a stream.
 const maxPartBytes = 32 << 20
-
-// openStore opens or creates the log of a backend without segments.
-func (p *Partition) openStore() (err error) {
-	if err := p.loc.Writable("open"); err != nil {
-		return err
-	}
-	o := &p.opts
-	if o.hasSegmentLimit() || o.Retention.MaxSegments > 0 || o.Compress || o.SearchIndex || o.SigningKey != nil {
-		return p.loc.Error("open", fmt.Errorf("segments, compression, search indexes and signing are %w", store.ErrNeedsFiles))
-	}
-	if o.Retention.any() {
-		if err := p.loc.Need("trim", store.Retention); err != nil {
-			return err
-		}
-	}
-	p.log, err = reader.Open(p.loc.Path(), o.reader())
-	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(p.loc.Name(), "/") { // only its topic creates a partition
-		if groups, err := offsets.ForgetOrphans(p.loc); err != nil {
-			return err
-		} else if len(groups) > 0 {
-			o.Logger.Warn("removed the groups of an earlier log of this name, whose stream is gone", "log", p.loc.String(), "groups", strings.Join(groups, " "))
-		}
-		if _, err := p.loc.OpenOrCreateLog(context.Background(), 0); err != nil {
-			return err
-		}
-		p.recovery.Created = true
-		p.log, err = reader.Open(p.loc.Path(), o.reader())
-	}
-	if err != nil {
-		return err
-	}
-	a := &storeAppender{p: p, log: private.Of(p.log).Remote(), opts: o.writer()}
-	maxBytes := p.loc.MaxBytes()
-	private.Of(&a.opts).SetLimit(maxBytes, errPayload(maxBytes))
-	p.place, p.appender = private.Of(p.log).Place(), a
-	// The records of a mirrored audit log are signed at their source.
-	_, err = p.loc.Join(filename.Checkpoint).Stat()
-	p.audited.Store(err == nil)
-	if ignoreMissing(err) != nil {
-		return errors.Join(err, p.log.Close())
-	}
-	if err := p.startStoreRetention(); err != nil {
-		return errors.Join(err, p.log.Close())
-	}
-	return nil
-}
 
 // errPayload returns the error for a record that exceeds the limit of its backend.
 func errPayload(maxBytes int) error {
@@ -84,10 +39,10 @@ func errPayload(maxBytes int) error {
 // checkWritable returns a *BatchError if no append can succeed.
 func (a *storeAppender) checkWritable() error {
 	switch {
-	case a.p.closed.Load():
+	case a.closed.Load():
 		return &BatchError{Err: errClosed}
-	case a.p.audited.Load():
-		return &BatchError{Err: a.p.loc.Error("append", fmt.Errorf("%w; on a cluster, an audit log is a read-only mirror", ErrNoKey))}
+	case a.audited:
+		return &BatchError{Err: a.loc.Error("append", fmt.Errorf("%w; on a cluster, an audit log is a read-only mirror", ErrNoKey))}
 	}
 	return nil
 }
@@ -105,7 +60,7 @@ func (a *storeAppender) append(ctx context.Context, expect *uint64, data [][]byt
 		return run{}, nil, err
 	}
 	if len(data) == 0 && (expect != nil || consecutive) { // as in a local log, it tests its condition and gets the next offset
-		_, next, err := a.p.log.Bounds(ctx)
+		_, next, err := a.reader.Bounds(ctx)
 		if err != nil {
 			return run{}, nil, &BatchError{Err: err}
 		} else if expect != nil && *expect != next {
@@ -159,14 +114,14 @@ func (a *storeAppender) put(ctx context.Context, expect *uint64, data [][]byte, 
 		}
 		// Without a condition, the rest of a part may follow another writer's records.
 		if conflict := errors.Is(err, store.ErrConflict); conflict && expect != nil {
-			if _, next, boundsErr := a.p.log.Bounds(ctx); boundsErr != nil {
+			if _, next, boundsErr := a.reader.Bounds(ctx); boundsErr != nil {
 				err = boundsErr
 			} else if err = (&ConflictError{Expect: *expect, Next: next}); stored == 0 {
 				return head, rest, err
 			}
 			return head, rest, &BatchError{First: head.first, Stored: stored, Err: err}
 		} else if err != nil && !conflict {
-			return head, rest, &BatchError{First: head.first, Stored: stored, Unknown: errors.Is(err, store.ErrUnknown), Err: a.p.loc.Error("append", err)}
+			return head, rest, &BatchError{First: head.first, Stored: stored, Unknown: errors.Is(err, store.ErrUnknown), Err: a.loc.Error("append", err)}
 		}
 	}
 	return head, rest, nil
@@ -181,7 +136,7 @@ func (a *storeAppender) count(first uint64, records [][]byte) {
 	}
 	a.records += uint64(len(records))
 	a.next = max(a.next, first+uint64(len(records)))
-	a.p.retention.wake()
+	a.appended.signal()
 }
 
 func (a *storeAppender) Durable() uint64 {

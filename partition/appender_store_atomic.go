@@ -29,9 +29,9 @@ func (a *storeAppender) AppendAtomic(r batches.Request) (batches.Entry, error) {
 	case errors.Is(err, batches.ErrStale):
 		return batches.Entry{}, err
 	case unknown || r.Expect == nil || !errors.Is(err, store.ErrConflict):
-		return batches.Entry{}, &BatchError{Unknown: unknown, Err: a.p.loc.Error("append", err)}
+		return batches.Entry{}, &BatchError{Unknown: unknown, Err: a.loc.Error("append", err)}
 	}
-	_, next, err := a.p.log.Bounds(context.Background())
+	_, next, err := a.reader.Bounds(context.Background())
 	if err != nil {
 		return batches.Entry{}, &BatchError{Err: err}
 	}
@@ -44,7 +44,7 @@ func (a *storeAppender) Entries(key batches.Key) ([]batches.Entry, error) {
 	}
 	entries, err := a.log.Entries(context.Background(), key)
 	if err != nil {
-		return nil, &BatchError{Err: a.p.loc.Error("append", err)}
+		return nil, &BatchError{Err: a.loc.Error("append", err)}
 	}
 	return entries, nil
 }

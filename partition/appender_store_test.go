@@ -34,7 +34,7 @@ func TestAppendRunsStopsBetweenParts(t *testing.T) {
 			cancel()
 		}
 	}
-	p.appender = &storeAppender{p: p, log: log}
+	p.appender = &storeAppender{log: log, closed: &p.closed}
 
 	var runs []run
 	data := slices.Repeat([][]byte{[]byte("1")}, 3*store.MaxBatch)

@@ -170,7 +170,7 @@ type atomicLog interface {
 func (p *privatePartition) atomicLog() (atomicLog, error) {
 	switch a := p.appender.(type) {
 	case fileAppender:
-		if p.place.Bare {
+		if p.plain {
 			return nil, &BatchError{Err: p.loc.Error("append", batches.ErrPlainFile)}
 		}
 		return private.Of(a.Writer), nil

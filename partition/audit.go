@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 
 	"golang.org/x/mod/sumdb/tlog"
@@ -64,93 +64,74 @@ func (p *Partition) RotateKey(next *SigningKey) error {
 	}
 	switch {
 	case next == nil:
-		return fmt.Errorf("%s: %w: the new key is nil", p.place.Path, fs.ErrInvalid)
-	case !p.audited.Load():
-		return fmt.Errorf("%s: %w", p.place.Path, ErrNotAudit)
-	case p.signing == nil:
-		return fmt.Errorf("%s: %w", p.place.Path, ErrNoKey)
+		return fmt.Errorf("%s: %w: the new key is nil", p.path, fs.ErrInvalid)
+	case !p.audit.audited.Load():
+		return fmt.Errorf("%s: %w", p.path, ErrNotAudit)
+	case p.audit.signing == nil:
+		return fmt.Errorf("%s: %w", p.path, ErrNoKey)
 	}
-	return p.Writer().Alone(func(writer.Turn) error { return p.signing.rotate(next) })
+	return p.Writer().Alone(func(writer.Turn) error { return p.audit.signing.rotate(next) })
 }
 
-// checkAuditOptions rejects options that an audit log cannot have.
-func (p *Partition) checkAuditOptions() error {
-	if p.signing == nil && !p.audited.Load() {
-		return nil
-	}
-	if p.place.Bare {
-		return fmt.Errorf("%s: %w: a plain file cannot be signed; import it into a partition directory", p.place.Path, ErrNotAudit)
-	}
-	if p.opts.Sync != SyncAlways {
-		return fmt.Errorf("%s: %w: an audit log needs the sync mode always, not %s", p.place.Path, fs.ErrInvalid, p.opts.Sync)
-	}
-	return nil
+// auditor keeps an audit log signed. It determines whether a log is an audit log, signs the
+// records that recovery finds unsigned, and refuses appends that could not be signed. Every
+// partition has an auditor, which does nothing for an ordinary log.
+type auditor struct {
+	*target
+	meta    *metaWriter // nil unless the log is a partition directory that is open for writing
+	signing *signing    // nil unless the log is open for writing with a signing key
+
+	audited      atomic.Bool // the log is an audit log; not determined for a read-only partition
+	inAuditTopic atomic.Bool // the log is not an audit log, but its topic requires signatures
 }
 
-// refuseNewMember prevents the creation of a partition that its topic would not list or
-// could not verify. Package topic creates the directories of its own partitions.
-func (p *Partition) refuseNewMember() error {
-	number, numbered := offsets.ParsePartition(filepath.Base(p.place.Path))
-	if !numbered {
-		return nil
-	}
-	parent, err := offsets.Locate(store.Local(p.opts.FS, vfs.Parent(p.place.Path)))
-	if err == nil && parent.Partition < 0 && (parent.Audit || p.signing != nil) { // a damaged topic.json does not block a partition
-		return fmt.Errorf("%s: topic %s has no such partition; add one with 'jlq topic add-partition', or restore a lost one from a copy", p.place.Path, parent.Topic)
-	}
-	if err == nil && parent.Partition < 0 && slices.Contains(parent.Deleted, number) { // the topic's next change would remove its records
-		return fmt.Errorf("%s: partition %d of topic %s was deleted; add another with 'jlq topic add-partition'", p.place.Path, number, parent.Topic)
-	}
-	return nil
-}
-
-// admitAudit returns an error if an append could not be signed.
-func (p *Partition) admitAudit() error {
-	if p.signing != nil {
-		if !p.signing.failed.Load() {
+// admit returns an error if an append could not be signed.
+func (a *auditor) admit() error {
+	if a.signing != nil {
+		if !a.signing.failed.Load() {
 			return nil
 		}
-		return p.signing.flush() // appends are refused for as long as the stored records cannot be signed
+		return a.signing.flush() // appends are refused for as long as the stored records cannot be signed
 	}
-	if (p.audited.Load() || p.inAuditTopic.Load()) && !p.opts.mirror.on {
-		return fmt.Errorf("%s: %w", p.place.Path, ErrNoKey)
+	if (a.audited.Load() || a.inAuditTopic.Load()) && !a.opts.mirror.on {
+		return fmt.Errorf("%s: %w", a.path, ErrNoKey)
 	}
 	return nil
 }
 
-// detectAudit determines whether the locked log is an audit log. It runs before
+// detect determines whether the locked log is an audit log. It runs before
 // recovery, so that a writer with the wrong key or sync mode changes nothing.
-func (p *Partition) detectAudit(meta *segment.Meta) error {
-	if !p.audited.Load() && (meta == nil || !meta.Audit) {
+func (a *auditor) detect(meta *segment.Meta) error {
+	if !a.audited.Load() && (meta == nil || !meta.Audit) {
 		// A crash, a repair or an older version may have left partition.json without the mark.
-		if _, err := p.opts.FS.Lstat(filepath.Join(p.place.Path, filename.Checkpoint)); err != nil {
+		if _, err := a.opts.FS.Lstat(filepath.Join(a.path, filename.Checkpoint)); err != nil {
 			// The conversion of a topic may have been interrupted before this partition.
-			if _, numbered := offsets.ParsePartition(filepath.Base(p.place.Path)); numbered {
-				place, err := offsets.Locate(p.loc)
+			if _, numbered := offsets.ParsePartition(filepath.Base(a.path)); numbered {
+				place, err := offsets.Locate(a.loc)
 				if errors.Is(err, syscall.EIO) {
 					return err
 				}
-				p.inAuditTopic.Store(err == nil && place.Audit) // a damaged topic.json does not block a partition
+				a.inAuditTopic.Store(err == nil && place.Audit) // a damaged topic.json does not block a partition
 			}
 			return ignoreMissing(err)
 		}
 		// An interrupted init may not have synced the checkpoint's name. That name must
 		// be durable before partition.json marks the log.
-		if err := p.opts.FS.SyncDir(p.place.Path); err != nil {
+		if err := a.opts.FS.SyncDir(a.path); err != nil {
 			return err
 		}
 	}
-	p.audited.Store(true)
-	if err := p.checkAuditOptions(); err != nil {
+	a.audited.Store(true)
+	if err := a.checkAuditOptions(); err != nil {
 		return err
 	}
-	return p.loadSigner(meta)
+	return a.loadSigner(meta)
 }
 
 // loadSigner brings the signer up to the log's checkpoint, which another shared writer
 // may have replaced. meta may be nil.
-func (p *Partition) loadSigner(meta *segment.Meta) error {
-	s, fsys, dir := p.signing, p.opts.FS, p.place.Path
+func (a *auditor) loadSigner(meta *segment.Meta) error {
+	s, fsys, dir := a.signing, a.opts.FS, a.path
 	if s == nil {
 		return nil
 	}
@@ -165,7 +146,7 @@ func (p *Partition) loadSigner(meta *segment.Meta) error {
 	if last != nil && s.err == nil && bytes.Equal(last.Note, c.Note) {
 		return nil
 	}
-	signer, err := merkle.Load(fsys, dir, p.opts.Mode.Perm(), s.key, c)
+	signer, err := merkle.Load(fsys, dir, a.opts.Mode.Perm(), s.key, c)
 	if err != nil {
 		return err
 	}
@@ -189,7 +170,7 @@ func (p *Partition) loadSigner(meta *segment.Meta) error {
 	return nil
 }
 
-// recoverAudit signs the records below next that recovery found unsigned, and adds
+// recover signs the records below next that recovery found unsigned, and adds
 // them to report. For a new audit log, it writes the first checkpoint.
 //
 // The effect of a power loss before each step:
@@ -197,29 +178,29 @@ func (p *Partition) loadSigner(meta *segment.Meta) error {
 //	write the hashes      nothing has changed
 //	write the checkpoint  the hashes are ignored, and the next attempt overwrites them
 //	mark partition.json   the next writer finds the checkpoint and adds the mark
-func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error) {
-	s, dir, explicit := p.signing, p.place.Path, p.opts.initAudit != nil
+func (a *auditor) recover(segments []segment.Pair, next uint64, report *RecoveryReport) (err error) {
+	s, dir, explicit := a.signing, a.path, a.opts.initAudit != nil
 	if s == nil {
 		return nil
 	}
 	defer func() { s.err, s.needsRecovery = err, err != nil }() // for the next batch of a shared writer
-	place, err := offsets.Locate(p.loc)
+	place, err := offsets.Locate(a.loc)
 	if err != nil {
 		return err
 	}
-	member := p.opts.member
+	member := a.opts.member
 	if member.Topic == "" && place.Topic != "" {
 		member = merkle.Member{Topic: place.Topic, Partition: place.Partition, Partitions: place.Partitions}
 	}
-	if !p.audited.Load() {
+	if !a.audited.Load() {
 		// Otherwise, removing the audit files would get any content signed.
 		if !explicit && (next > 0 || place.Topic != "") {
 			return fmt.Errorf("%s: %w", dir, ErrNotAudit)
 		}
-		s.signer = merkle.Create(p.opts.FS, dir, p.opts.Mode.Perm(), s.key, p.meta.current().Start)
+		s.signer = merkle.Create(a.opts.FS, dir, a.opts.Mode.Perm(), s.key, a.meta.current().Start)
 		s.signer.Join(member)
 	} else if was := s.signer.Signed().Member; explicit && was.Topic == "" ||
-		was.Topic == member.Topic && was.Partition == member.Partition && was.Partitions < member.Partitions && p.countIsSigned(place.Path, member) {
+		was.Topic == member.Topic && was.Partition == member.Partition && was.Partitions < member.Partitions && a.countIsSigned(place.Path, member) {
 		s.signer.Join(member) // any other change would approve a moved or removed partition
 	}
 
@@ -227,26 +208,26 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 	if next < from {
 		return fmt.Errorf("%s: %w: the signed records from offset %d on are missing", dir, ErrAuditMismatch, next)
 	}
-	if start := p.meta.current().Start; start > from {
+	if start := a.meta.current().Start; start > from {
 		return fmt.Errorf("%s: %w: records %d to %d were trimmed before they were signed", dir, ErrAuditMismatch, from, start-1)
 	}
 	if err := s.losses.observe(s.signer); err != nil {
 		return err
 	}
 	if next > from {
-		if err := p.hashStored(cmp.Or(p.opts.initAudit, context.Background()), s.signer, p.pairs, next); err != nil {
+		if err := a.hashStored(cmp.Or(a.opts.initAudit, context.Background()), s.signer, segments, next); err != nil {
 			return fmt.Errorf("cannot sign the records from offset %d: %w", from, err)
 		}
 	}
 	s.signer.SetClosed(true) // until the first append
-	if err := s.signer.Adopt(); vfs.IsDiskFull(err) && next == from && p.audited.Load() && !explicit {
-		p.warn("cannot renew the signature: " + err.Error()) // the log must open, so that retention can make room
+	if err := s.signer.Adopt(); vfs.IsDiskFull(err) && next == from && a.audited.Load() && !explicit {
+		a.warn("cannot renew the signature: " + err.Error()) // the log must open, so that retention can make room
 		s.signer.SetClosed(s.signer.Signed().Closed)
 	} else if err != nil {
 		return err
 	}
-	if !p.audited.Swap(true) {
-		return p.meta.change(func(m *segment.Meta) { m.Audit = true })
+	if !a.audited.Swap(true) {
+		return a.meta.change(func(m *segment.Meta) { m.Audit = true })
 	}
 	if next > from {
 		report.UnsignedFrom, report.UnsignedTo = from, next
@@ -256,29 +237,29 @@ func (p *Partition) recoverAudit(next uint64, report *RecoveryReport) (err error
 
 // countIsSigned reports whether the last partition of the topic in dir was signed as such. Anyone
 // can raise the count in topic.json, and signing it would make room for a planted partition.
-func (p *Partition) countIsSigned(dir string, m merkle.Member) bool {
+func (a *auditor) countIsSigned(dir string, m merkle.Member) bool {
 	m.Partition = m.Partitions - 1
-	c, err := merkle.ReadCheckpoint(p.opts.FS, filepath.Join(dir, strconv.Itoa(m.Partition)))
-	return err == nil && c.Member == m && c.Verify(p.signing.key.Public()) == nil
+	c, err := merkle.ReadCheckpoint(a.opts.FS, filepath.Join(dir, strconv.Itoa(m.Partition)))
+	return err == nil && c.Member == m && c.Verify(a.signing.key.Public()) == nil
 }
 
 // hashStored reads the records that signer lacks, up to offset next, and adds them.
-func (p *Partition) hashStored(ctx context.Context, signer *merkle.Signer, pairs []segment.Pair, next uint64) (err error) {
-	meta := p.meta.current()
-	log, err := reader.Open(p.place.Path, &reader.Options{FS: p.opts.FS, MaxRecordBytes: p.lineLimit(&meta), Logger: p.opts.Logger})
+func (a *auditor) hashStored(ctx context.Context, signer *merkle.Signer, pairs []segment.Pair, next uint64) (err error) {
+	meta := a.meta.current()
+	log, err := reader.Open(a.path, &reader.Options{FS: a.opts.FS, MaxRecordBytes: a.lineLimit(&meta), Logger: a.opts.Logger})
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
 	if c := signer.Signed(); c != nil && c.Size > 0 && c.Next() > meta.Start {
-		if err := checkLastSigned(p.opts.FS, log, c); err != nil {
+		if err := checkLastSigned(a.opts.FS, log, c); err != nil {
 			return err
 		}
 	}
 	pairs = segment.Retained(pairs, signer.Next())
 	var done, total int64
 	for _, pair := range pairs {
-		info, err := p.store().Stat(pair)
+		info, err := a.segments().Stat(pair)
 		if err != nil {
 			return err
 		}
@@ -300,8 +281,8 @@ func (p *Partition) hashStored(ctx context.Context, signer *merkle.Signer, pairs
 				}
 			}
 			done += int64(len(block.Data))
-			if p.opts.Progress != nil && p.opts.initAudit != nil {
-				p.opts.Progress(done, total)
+			if a.opts.Progress != nil && a.opts.initAudit != nil {
+				a.opts.Progress(done, total)
 			}
 		}
 		if signer.Next() != end {
@@ -334,11 +315,11 @@ func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
 }
 
 // checkpoint returns the log's checkpoint, or nil if it is not an audit log.
-func (p *Partition) checkpoint() (*merkle.Checkpoint, error) {
-	if p.meta != nil && !p.audited.Load() { // a writer has determined this in recovery
+func (a *auditor) checkpoint() (*merkle.Checkpoint, error) {
+	if a.meta != nil && !a.audited.Load() { // a writer has determined this in recovery
 		return nil, nil
 	}
-	c, err := merkle.ReadCheckpoint(p.opts.FS, p.place.Path)
+	c, err := merkle.ReadCheckpoint(a.opts.FS, a.path)
 	if errors.Is(err, ErrNotAudit) {
 		return nil, nil
 	}
@@ -346,14 +327,27 @@ func (p *Partition) checkpoint() (*merkle.Checkpoint, error) {
 }
 
 // withTree calls do with the stored tree if the log is an audit log.
-func (p *Partition) withTree(do func(*merkle.Tree) error) error {
-	c, err := p.checkpoint()
+func (a *auditor) withTree(do func(*merkle.Tree) error) error {
+	c, err := a.checkpoint()
 	if c == nil {
 		return err
 	}
-	tree, err := merkle.OpenTree(p.opts.FS, p.place.Path, c)
+	tree, err := merkle.OpenTree(a.opts.FS, a.path, c)
 	if err != nil {
 		return err
 	}
 	return do(tree)
+}
+
+// storedCheckpoint is checkpoint for a [store.Log].
+func (a *auditor) storedCheckpoint() (*merkle.Checkpoint, error) {
+	c, err := merkle.CheckpointAt(a.loc)
+	if !errors.Is(err, ErrNotAudit) {
+		return c, err
+	}
+	place, err := offsets.Locate(a.loc)
+	if err != nil || !place.Audit {
+		return nil, err
+	}
+	return &merkle.Checkpoint{}, nil // the mirror has not stored the first checkpoint yet
 }

@@ -163,7 +163,7 @@ func (r *auditRun) takeOver() error {
 // signedBy returns err, the result of a call that signs if p is nil or has a key. After
 // a success, the checkpoint must cover all acknowledged records and must never be lost.
 func (r *auditRun) signedBy(p *Partition, err error) error {
-	if err == nil && (p == nil || p.signing != nil) {
+	if err == nil && (p == nil || p.audit.signing != nil) {
 		c, err := merkle.ReadCheckpoint(r.mem, signedDir)
 		require.NoError(r.t, err)
 		require.GreaterOrEqual(r.t, int(c.Next()), len(r.kept), "the call succeeded without signing")

@@ -18,7 +18,8 @@ const lossInterval = time.Minute
 // lossWatch records the loss of signed records before a signature can bring it within the policy.
 // If a crash discards the event, it discards that signature too. signing.mu guards it.
 type lossWatch struct {
-	p        *Partition
+	*target
+	meta     *metaWriter
 	listed   time.Time
 	boundary uint64 // the end of the oldest segment that the policy kept at that time
 }
@@ -28,9 +29,9 @@ func (w *lossWatch) observe(s *merkle.Signer) error {
 	if s.Policy() == nil {
 		return nil
 	}
-	start := w.p.meta.current().Start
-	if !w.p.opts.Shared { // a shared writer has just read the file
-		stored, err := w.p.readMeta()
+	start := w.meta.current().Start
+	if !w.opts.Shared { // a shared writer has just read the file
+		stored, err := w.readMeta()
 		if _, corrupt := errors.AsType[*segment.CorruptError](err); err != nil && !corrupt {
 			return err
 		}
@@ -45,7 +46,7 @@ func (w *lossWatch) observe(s *merkle.Signer) error {
 	if next < w.boundary && time.Since(w.listed) < lossInterval {
 		return nil
 	}
-	pairs, err := w.p.store().Pairs()
+	pairs, err := w.segments().Pairs()
 	if err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (w *lossWatch) observe(s *merkle.Signer) error {
 	if changed, err := s.ObserveAway(from, to); err != nil {
 		return err
 	} else if changed && from < to {
-		w.p.warn(fmt.Sprintf("signed records are missing between offsets %d and %d, so retention stops before them; "+
+		w.warn(fmt.Sprintf("signed records are missing between offsets %d and %d, so retention stops before them; "+
 			"move their segments back, or drop them with 'jlq trim --before %d --signing-key FILE'", from, to-1, to))
 	}
 	_, next = s.MayTrim()
@@ -69,10 +70,10 @@ func (w *lossWatch) observe(s *merkle.Signer) error {
 
 // missing returns the smallest range that has all offsets from covered on that lack a segment.
 func (w *lossWatch) missing(pairs []segment.Pair, covered uint64) (from, to uint64, err error) {
-	store := w.p.store()
+	set := w.segments()
 	pairs = segment.Retained(pairs, covered)
 	absent := func(base uint64) (bool, error) {
-		info, _, err := store.StatStored(store.Pair(base))
+		info, _, err := set.StatStored(set.Pair(base))
 		return info.Size == 0, ignoreMissing(err)
 	}
 	for i, pair := range pairs {
@@ -92,7 +93,7 @@ func (w *lossWatch) missing(pairs []segment.Pair, covered uint64) (from, to uint
 		} else if gone {
 			continue // an empty file covers nothing, whatever its index lists
 		}
-		idx, err := store.StatIndex(pair)
+		idx, err := set.StatIndex(pair)
 		if ignoreMissing(err) != nil {
 			return 0, 0, err
 		}

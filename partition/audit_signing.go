@@ -111,9 +111,9 @@ func (s *signing) signWith(change func(*merkle.Signer) error) error {
 	return s.err
 }
 
-// markOpen withdraws the clean close before records are stored. A shared writer checks each time,
+// signOpen withdraws the clean close before records are stored. A shared writer checks each time,
 // because another may have closed the log.
-func (s *signing) markOpen() error {
+func (s *signing) signOpen() error {
 	if exclusive := s.quit != nil; exclusive && s.appending.Load() {
 		return nil
 	}
@@ -125,9 +125,9 @@ func (s *signing) markOpen() error {
 	return err
 }
 
-// markClosed signs the remaining records and the clean close. If only the close is missing, a
+// signClosed signs the remaining records and the clean close. If only the close is missing, a
 // full disk is just a warning.
-func (s *signing) markClosed(warn func(string)) error {
+func (s *signing) signClosed(warn func(string)) error {
 	err := s.signWith(func(signer *merkle.Signer) error {
 		signer.SetClosed(true)
 		return nil
@@ -237,7 +237,7 @@ func (s *signing) close(clean bool, warn func(string)) (err error) {
 		s.running.Wait()
 	}
 	if s.quit != nil && clean {
-		err = s.markClosed(warn)
+		err = s.signClosed(warn)
 	} else {
 		err = s.flush()
 	}

@@ -9,7 +9,6 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/store"
 )
 
 // CompressOptions control [Compress]. The zero value compresses every sealed segment.
@@ -57,43 +56,43 @@ type SkippedSegment struct {
 //
 // opts may be nil. Compress uses its Progress, Logger and AllowNetwork.
 func Compress(ctx context.Context, path string, opts *Options, how CompressOptions) (report CompressReport, err error) {
-	p := &Partition{opts: opts.withDefaults()}
-	if err := p.locate(store.Resolve(p.opts.FS, path)); err != nil {
-		return report, err
-	}
-	if p.place.Bare {
-		return report, &fs.PathError{Op: "compress", Path: path, Err: ErrNoSegments}
-	}
-	if err := p.refuseNetwork(); err != nil {
-		return report, err
-	}
-	pending, err := p.selectSegments(how, &report)
+	t, err := locate(path, opts)
 	if err != nil {
 		return report, err
 	}
-	if err := p.store().RemoveInterrupted(); err != nil {
+	if t.plain {
+		return report, &fs.PathError{Op: "compress", Path: path, Err: ErrNoSegments}
+	}
+	if err := t.refuseNetwork(); err != nil {
+		return report, err
+	}
+	pending, err := selectSegments(t, how, &report)
+	if err != nil {
+		return report, err
+	}
+	if err := t.segments().RemoveInterrupted(); err != nil {
 		return report, err
 	}
 	var done, total int64
 	sizes := make([]int64, len(pending))
 	for i, pair := range pending {
 		// The sizes serve only to show progress. The conversion reports any error.
-		if info, err := p.store().Stat(pair); err == nil {
+		if info, err := t.segments().Stat(pair); err == nil {
 			sizes[i], total = info.Size, total+info.Size
 		}
 	}
 	for i, pair := range pending {
 		progress := func(n int64) {
-			if p.opts.Progress != nil {
-				p.opts.Progress(done+min(n, sizes[i]), total)
+			if t.opts.Progress != nil {
+				t.opts.Progress(done+min(n, sizes[i]), total)
 			}
 		}
 		for waited := time.Duration(0); ; waited += busyPoll {
-			if err = p.convert(ctx, pair, how.Undo, progress, &report); !errors.Is(err, ErrLocked) {
+			if err = convert(ctx, t, pair, how.Undo, progress, &report); !errors.Is(err, ErrLocked) {
 				break
 			}
 			if waited == time.Second {
-				p.opts.Logger.Info("waiting for a locked segment", "log", path, "error", err)
+				t.opts.Logger.Info("waiting for a locked segment", "log", path, "error", err)
 			}
 			time.Sleep(busyPoll)
 		}
@@ -110,21 +109,21 @@ func Compress(ctx context.Context, path string, opts *Options, how CompressOptio
 const busyPoll = 20 * time.Millisecond
 
 // selectSegments returns the segments to convert, and counts the others in report.
-func (p *Partition) selectSegments(how CompressOptions, report *CompressReport) (pending []segment.Pair, err error) {
-	meta, err := p.readMeta()
+func selectSegments(t *target, how CompressOptions, report *CompressReport) (pending []segment.Pair, err error) {
+	meta, err := t.readMeta()
 	if _, damaged := errors.AsType[*CorruptError](err); err != nil && (!damaged || !how.Undo) {
 		return nil, err
 	}
-	found, err := p.store().List()
+	found, err := t.segments().List()
 	switch {
 	case err != nil:
 		return nil, err
 	case meta != nil:
 		found = found[len(segment.FilesBelow(found, meta.Start)):]
 	case len(found) == 0:
-		return nil, &fs.PathError{Op: "compress", Path: p.place.Path, Err: ErrNotLog}
+		return nil, &fs.PathError{Op: "compress", Path: t.path, Err: ErrNotLog}
 	case !how.Undo:
-		return nil, &fs.PathError{Op: "compress", Path: p.place.Path,
+		return nil, &fs.PathError{Op: "compress", Path: t.path,
 			Err: errors.New("partition.json is missing, so it is unknown which segments are sealed; run 'jlq roll' to recreate it")}
 	}
 	for i, f := range found {
@@ -146,12 +145,12 @@ func (p *Partition) selectSegments(how CompressOptions, report *CompressReport) 
 	}
 	// The writer may not have synced the roll yet. A power loss would then make a
 	// converted segment the active one again.
-	return pending, p.opts.FS.SyncDir(p.place.Path)
+	return pending, t.opts.FS.SyncDir(t.path)
 }
 
 // convert converts one segment and adds the outcome to report. progress receives a
 // share of its uncompressed size. The error matches ErrLocked if the segment is busy.
-func (p *Partition) convert(ctx context.Context, pair segment.Pair, undo bool, progress func(done int64), report *CompressReport) error {
+func convert(ctx context.Context, t *target, pair segment.Pair, undo bool, progress func(done int64), report *CompressReport) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
@@ -160,14 +159,14 @@ func (p *Partition) convert(ctx context.Context, pair segment.Pair, undo bool, p
 	if undo {
 		passes = 2
 	}
-	c := segment.Conversion{FS: p.opts.FS, Pair: pair, Undo: undo}
+	c := segment.Conversion{FS: t.opts.FS, Pair: pair, Undo: undo}
 	c.Step = func(done int64) error {
 		progress((verified + done) / passes)
 		return context.Cause(ctx)
 	}
 	c.Check = func(bytes int64) error {
 		size = bytes
-		meta, err := p.retained(pair)
+		meta, err := retained(t, pair)
 		if err != nil || undo {
 			return err
 		}
@@ -175,7 +174,7 @@ func (p *Partition) convert(ctx context.Context, pair segment.Pair, undo bool, p
 			return errors.New("partition.json no longer lists the segment as sealed")
 		}
 		// Damage is easier to inspect and repair in the plain file.
-		checker := p.checker()
+		checker := t.checker()
 		checker.Grace, checker.Progress = 0, func(done, _ int64) {
 			verified = done
 			progress(done / passes)
@@ -185,13 +184,13 @@ func (p *Partition) convert(ctx context.Context, pair segment.Pair, undo bool, p
 	compressed, err := c.Run()
 	if err != nil {
 		// A trim causes various errors, because it removes the files one by one.
-		if _, gone := p.retained(pair); gone == errTrimmed {
+		if _, gone := retained(t, pair); gone == errTrimmed {
 			if !errors.Is(err, fs.ErrNotExist) {
 				return nil
 			}
 			// The trim removed a file, so its start offset is durable. It overlooks the new
 			// copy if it listed the directory during the rename, or is an earlier version.
-			return p.store().Remove(segment.Files{Pair: pair, HasRecords: true, HasCompressed: true})
+			return t.segments().Remove(segment.Files{Pair: pair, HasRecords: true, HasCompressed: true})
 		}
 	}
 	_, damaged := errors.AsType[*CorruptError](err)
@@ -217,8 +216,8 @@ var errTrimmed = errors.New("the segment was trimmed")
 
 // retained returns errTrimmed if a segment is no longer part of the log. Otherwise
 // it returns partition.json, or nil if that is missing or damaged.
-func (p *Partition) retained(pair segment.Pair) (*segment.Meta, error) {
-	meta, err := p.readMeta()
+func retained(t *target, pair segment.Pair) (*segment.Meta, error) {
+	meta, err := t.readMeta()
 	if _, damaged := errors.AsType[*CorruptError](err); damaged {
 		return nil, nil
 	}
@@ -226,7 +225,7 @@ func (p *Partition) retained(pair segment.Pair) (*segment.Meta, error) {
 		return meta, err
 	}
 	// The log may start within the segment.
-	found, err := p.store().List()
+	found, err := t.segments().List()
 	if err != nil {
 		return nil, err
 	}

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"runtime"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 )
 
 // CompressionStats counts the work of [Options.Compress] since the partition was opened.
@@ -28,26 +30,35 @@ type CompressionStats struct {
 // partition cannot make the log outgrow its limits.
 const compressRound = time.Second
 
-// compressors bounds the memory and CPU use of a process with many partitions.
-var compressors = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
+// compressorSlots bounds the memory and CPU use of a process with many partitions.
+var compressorSlots = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 
-// compressSealed runs one round of Options.Compress, and records and logs the outcome.
+// compressor implements [Options.Compress]. The retention loop calls it, and Close does after that
+// loop has ended, so its rounds never overlap.
+type compressor struct {
+	*target
+	log    *reader.Log  // the partition's reader, which may have a replaced file open
+	closed *atomic.Bool // the partition is closed or closing
+	stats  *jobStats
+}
+
+// round runs one round of Options.Compress, and records and logs the outcome.
 // It reports whether the round ran out of time, and whether a segment failed or was busy.
 // If ctx is canceled, it abandons the current segment.
-func (p *Partition) compressSealed(ctx context.Context) (more, retry bool) {
+func (c *compressor) round(ctx context.Context) (more, retry bool) {
 	select {
-	case compressors <- struct{}{}:
-		defer func() { <-compressors }()
+	case compressorSlots <- struct{}{}:
+		defer func() { <-compressorSlots }()
 	case <-time.After(compressRound):
 		return true, false
 	case <-ctx.Done():
 		return false, false
 	}
-	r, deadline := &p.retention, time.Now().Add(compressRound)
-	stats := r.compression // rounds are its only writer, and they do not overlap
+	deadline := time.Now().Add(compressRound)
+	stats := c.stats.compression // rounds are its only writer, and they do not overlap
 
 	var report CompressReport
-	pending, err := p.selectSegments(CompressOptions{}, &report)
+	pending, err := selectSegments(c.target, CompressOptions{}, &report)
 	if err == nil { // forget segments that were trimmed or compressed since
 		stats.Skipped = slices.DeleteFunc(slices.Clone(stats.Skipped), func(s SkippedSegment) bool {
 			return !slices.ContainsFunc(pending, func(pair segment.Pair) bool { return pair.Base == s.Base })
@@ -57,7 +68,7 @@ func (p *Partition) compressSealed(ctx context.Context) (more, retry bool) {
 		if slices.ContainsFunc(stats.Skipped, func(s SkippedSegment) bool { return s.Base == pending[i].Base }) {
 			continue
 		}
-		if err = p.convert(ctx, pending[i], false, func(int64) {}, &report); errors.Is(err, ErrLocked) {
+		if err = convert(ctx, c.target, pending[i], false, func(int64) {}, &report); errors.Is(err, ErrLocked) {
 			err, retry = nil, true
 		} else {
 			more = err == nil && i+1 < len(pending) && time.Now().After(deadline)
@@ -66,37 +77,34 @@ func (p *Partition) compressSealed(ctx context.Context) (more, retry bool) {
 	if errors.Is(err, context.Canceled) {
 		err = nil // finishCompression repeats the conversion
 	}
-	if report.Segments > 0 && !p.closed.Load() {
-		private.Of(p.log).ReleaseStale() // a removed file takes up space while it is open
+	if report.Segments > 0 && !c.closed.Load() {
+		private.Of(c.log).ReleaseStale() // a removed file takes up space while it is open
 	}
 
 	for _, s := range report.Skipped {
-		p.opts.Logger.Warn("a sealed segment stays uncompressed", "log", p.place.Path, "base", s.Base, "error", s.Reason)
+		c.opts.Logger.Warn("a sealed segment stays uncompressed", "log", c.path, "base", s.Base, "error", s.Reason)
 	}
 	if err != nil && err.Error() != stats.Error {
-		p.opts.Logger.Warn("compression failed and will be retried", "log", p.place.Path, "error", err)
+		c.opts.Logger.Warn("compression failed and will be retried", "log", c.path, "error", err)
 	}
 	stats.Segments += uint64(report.Segments)
 	stats.Bytes += report.Bytes
 	stats.CompressedBytes += report.CompressedBytes
 	stats.Skipped, stats.Error = slices.Concat(stats.Skipped, report.Skipped), errorText(err)
-	r.mu.Lock()
-	r.compression = stats
-	r.mu.Unlock()
+	c.stats.mu.Lock()
+	c.stats.compression = stats
+	c.stats.mu.Unlock()
 	return more, retry || err != nil
 }
 
-// finishCompression compresses the segments that remain at Close. It runs after the
+// finish compresses the segments that remain at Close. It runs after the
 // writer's lock is released, so it delays neither the last sync nor the next writer.
-func (p *Partition) finishCompression() {
-	if !p.opts.Compress || !p.retention.started {
-		return
-	}
-	more, _ := p.compressSealed(context.Background())
+func (c *compressor) finish() {
+	more, _ := c.round(context.Background())
 	if more {
-		p.opts.Logger.Info("compressing the remaining sealed segments", "log", p.place.Path)
+		c.opts.Logger.Info("compressing the remaining sealed segments", "log", c.path)
 	}
 	for more {
-		more, _ = p.compressSealed(context.Background())
+		more, _ = c.round(context.Background())
 	}
 }

@@ -144,10 +144,10 @@ func TestCompressDuringOldTrim(t *testing.T) {
 func TestCompressDuringCompress(t *testing.T) {
 	eachConversionStep(t, func(t *testing.T, s conversionStep) {
 		r, err := s.run(t.Context(), func() error {
-			other := &Partition{opts: (&Options{FS: s.mem}).withDefaults(), place: segment.Place{Path: "p"}}
-			require.NoError(t, other.store().RemoveInterrupted())
+			other := &target{opts: (&Options{FS: s.mem}).withDefaults(), path: "p"}
+			require.NoError(t, other.segments().RemoveInterrupted())
 			for _, undo := range []bool{!s.undo, s.undo} {
-				if err := other.convert(t.Context(), firstPair, undo, func(int64) {}, new(CompressReport)); err != nil {
+				if err := convert(t.Context(), other, firstPair, undo, func(int64) {}, new(CompressReport)); err != nil {
 					require.ErrorIs(t, err, ErrLocked)
 				}
 			}

@@ -254,9 +254,9 @@ func TestCompressSegmentThatHoldsStart(t *testing.T) {
 // While other partitions use every compressor, retention continues and Close releases the lock.
 func TestCompressWaitsForItsTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		defer func(old chan struct{}) { compressors = old }(compressors)
-		compressors = make(chan struct{}, 1)
-		compressors <- struct{}{}
+		defer func(old chan struct{}) { compressorSlots = old }(compressorSlots)
+		compressorSlots = make(chan struct{}, 1)
+		compressorSlots <- struct{}{}
 		mem := vfstest.NewMem()
 		p := mustOpen(t, "p", &Options{FS: mem, SegmentRecords: 1, Compress: true, Retention: Retention{MaxRecords: 3}})
 		synctest.Wait()
@@ -269,7 +269,7 @@ func TestCompressWaitsForItsTurn(t *testing.T) {
 		go func() { closed <- p.Close() }()
 		synctest.Wait()
 		require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
-		<-compressors
+		<-compressorSlots
 		require.NoError(t, <-closed)
 		require.Equal(t, CompressReport{Unchanged: 2}, mustConvert(t, mem, false))
 	})

@@ -82,43 +82,29 @@ func fillOption[T comparable](o *Options, s Setting, option *T, stored T) Settin
 }
 
 // applyConfig completes the options of a writer with the stored settings.
-func (p *Partition) applyConfig() error {
-	if p.place.Bare || p.opts.Override == AllSettings {
-		return nil
+func (t *target) applyConfig() (configured Setting, err error) {
+	if t.plain || t.opts.Override == AllSettings {
+		return 0, nil
 	}
-	c, _, err := readConfig(p.loc)
+	c, _, err := readConfig(t.loc)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	p.configured = c.apply(&p.opts)
-	if p.configured&RetentionLimits != 0 && !p.opts.hasSegmentLimit() {
-		p.warn("the stored retention limits drop only sealed segments, and no segment limit is set; store one with 'jlq config --segment-bytes'")
+	configured = c.apply(&t.opts)
+	if configured&RetentionLimits != 0 && !t.opts.hasSegmentLimit() {
+		t.warn("the stored retention limits drop only sealed segments, and no segment limit is set; store one with 'jlq config --segment-bytes'")
 	}
-	return nil
+	return configured, nil
 }
 
-// idleStart is how long a writer that stores nothing delays stored retention and
-// compression. Without a limit, the records of an idle service would never expire.
-const idleStart = time.Minute
-
-// awaitUse blocks until background retention and compression may start; see
-// [Config]. It returns false if quit was closed and no record has been stored.
-// It polls, so that appends pay nothing for it.
-func (p *Partition) awaitUse(quit <-chan struct{}) bool {
-	if p.configured&^(SegmentLimits|SettingSearchIndex) == 0 {
-		return true
+// storeLimits returns Options.Retention with the settings that are stored now, and which those are.
+func (t *target) storeLimits() (Retention, Setting, error) {
+	o := t.opts
+	if o.Override == AllSettings {
+		return o.Retention, 0, nil
 	}
-	used := func() bool { return p.appender.Stats().Records > 0 }
-	idle := time.After(idleStart)
-	for delay := time.Millisecond; !used(); delay = min(2*delay, time.Second) {
-		select {
-		case <-time.After(delay):
-		case <-idle:
-			return true
-		case <-quit:
-			// Buffered records count once they are flushed. Close reports a failure.
-			return used() || p.opts.Sync == SyncBuffered && p.appender.Sync() == nil && used()
-		}
-	}
-	return true
+	c, _, err := readConfig(t.loc)
+	o.Override |= settings.NeedSegments
+	configured := c.apply(&o)
+	return o.Retention, configured, err
 }

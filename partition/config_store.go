@@ -168,15 +168,15 @@ func WriteConfig(path string, opts *Options, c Config) error {
 //	sync the directory            the old or the new settings, complete
 func storeConfig(loc store.Location, opts Options, replace bool, change func(*Config) error) (err error) {
 	path := loc.Path()
-	p := &Partition{opts: opts, loc: loc, place: segment.Place{Path: path}}
-	o := &p.opts
-	if err := p.loc.Need("configure", store.Retention); err != nil {
+	t := &target{opts: opts, loc: loc, path: path}
+	o := &t.opts
+	if err := loc.Need("configure", store.Retention); err != nil {
 		return err
 	}
 	if !loc.Can(store.Segments) {
 		return swapConfig(loc, o, replace, change)
 	}
-	switch dir, err := configDir(p.loc); {
+	switch dir, err := configDir(loc); {
 	case errors.Is(err, fs.ErrNotExist) && !o.NoCreate:
 		if foreign.LinesName(path) {
 			return &fs.PathError{Op: "configure", Path: path, Err: ErrNoSegments}
@@ -186,7 +186,7 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	case dir != path:
 		return errSharedSettings(path, dir)
 	}
-	if err := p.refuseNetwork(); err != nil {
+	if err := t.refuseNetwork(); err != nil {
 		return err
 	}
 	waiter := newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting to store the settings", "log", path, "error", err) })
@@ -215,12 +215,13 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, p.locks.Release()) }()
-	if err := errors.Join(f.Close(), waiter.wait(func() error { return p.locks.Take(o.FS, lock) })); err != nil {
+	var locks segment.Locks
+	defer func() { err = errors.Join(err, locks.Release()) }()
+	if err := errors.Join(f.Close(), waiter.wait(func() error { return locks.Take(o.FS, lock) })); err != nil {
 		return err
 	}
 
-	c, _, err := readConfig(p.loc)
+	c, _, err := readConfig(loc)
 	data, err := changeConfig(loc, c, err, replace, change)
 	if err != nil {
 		return err

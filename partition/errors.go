@@ -2,6 +2,8 @@ package partition
 
 import (
 	"errors"
+	"fmt"
+	"io/fs"
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
@@ -114,3 +116,5 @@ type LineError = writer.LineError
 // ConflictError reports that [Partition.AppendAt] found a different next offset.
 // See [writer.ConflictError] for its fields.
 type ConflictError = writer.ConflictError
+
+var errClosed = fmt.Errorf("partition: %w", fs.ErrClosed)

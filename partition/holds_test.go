@@ -272,7 +272,7 @@ func TestTrimWithoutGroupsLooksLittle(t *testing.T) {
 	fsys := vfstest.NewFault(mem, nil)
 	p := mustOpen(t, "p", &Options{FS: fsys})
 	before := len(fsys.Ops())
-	_, release, err := p.readHolds(nil, true)
+	_, release, err := p.trimmer.readHolds(nil, true)
 	require.NoError(t, err)
 	require.NoError(t, release())
 	require.LessOrEqual(t, len(fsys.Ops())-before, 8)

@@ -21,28 +21,28 @@ import (
 // loss could keep the segment, and lose its ID or restore one that was just removed.
 
 // identifyNew stores the ID of a log that has no files yet. A mirror continues the history of its source.
-func (p *Partition) identifyNew() error {
+func (o *fileOwner) identifyNew() error {
 	id := position.NewID()
-	if p.opts.mirror.on {
-		id = cmp.Or(p.opts.mirror.id, position.NewProvisionalID())
+	if o.opts.mirror.on {
+		id = cmp.Or(o.opts.mirror.id, position.NewProvisionalID())
 	}
 	// Replacing the ID of a deleted log would keep that file's owner and mode. Its keys must not count either.
 	for _, name := range []string{filename.ID, filename.Batches} {
-		if err := ignoreMissing(p.opts.FS.Remove(filepath.Join(p.place.Path, name))); err != nil {
+		if err := ignoreMissing(o.opts.FS.Remove(filepath.Join(o.path, name))); err != nil {
 			return err
 		}
 	}
-	return position.WriteID(p.opts.FS, p.place.Path, id, p.opts.Mode.Perm())
+	return position.WriteID(o.opts.FS, o.path, id, o.opts.Mode.Perm())
 }
 
 // identifyExisting gives a recovered log an ID if it has none. A failure is only a warning,
 // because the log works without an ID, and a full disk must not prevent a trim.
-func (p *Partition) identifyExisting() {
-	id, err := position.ReadID(p.opts.FS, p.place.Path)
+func (o *fileOwner) identifyExisting() {
+	id, err := position.ReadID(o.opts.FS, o.path)
 	if id == "" && err == nil {
-		err = position.WriteID(p.opts.FS, p.place.Path, position.NewProvisionalID(), p.opts.Mode.Perm())
+		err = position.WriteID(o.opts.FS, o.path, position.NewProvisionalID(), o.opts.Mode.Perm())
 	}
 	if err != nil {
-		p.warn(fmt.Sprintf("cannot give the log an ID: %v", err))
+		o.warn(fmt.Sprintf("cannot give the log an ID: %v", err))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 )
 
 // mirrorOptions holds the arguments of OpenMirror.
@@ -32,27 +33,37 @@ func (v *privateOptions) OpenMirror(path string, first uint64, id position.ID, a
 // A power loss has the effects that are listed at recoverAudit.
 func (v *privatePartition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
 	p := (*Partition)(v)
-	p.trimming.Lock() // a trim would move the hashes
-	defer p.trimming.Unlock()
+	p.trimmer.mu.Lock() // a trim would move the hashes
+	defer p.trimmer.mu.Unlock()
 	// Without the index, a power loss would hide signed records from readers.
 	if err := p.Sync(); err != nil {
 		return err
 	}
-	old, err := p.checkpoint()
+	return p.audit.copyCheckpoint(ctx, p.log, c, history)
+}
+
+// copyCheckpoint hashes the records of log that the checkpoint c adds, and stores c and history if
+// the hashes lead to its root. The records must be durable, and no trim may run.
+func (a *auditor) copyCheckpoint(ctx context.Context, log *reader.Log, c *merkle.Checkpoint, history []byte) error {
+	old, err := a.checkpoint()
 	if err != nil {
 		return err
 	}
-	signer, err := merkle.LoadCopy(p.opts.FS, p.place.Path, p.opts.Mode.Perm(), c, old, p.meta.current().Start)
+	signer, err := merkle.LoadCopy(a.opts.FS, a.path, a.opts.Mode.Perm(), c, old, a.meta.current().Start)
 	if err != nil {
 		return err
 	}
 	if c.Next() > signer.Next() {
-		if err := p.hashStored(ctx, signer, private.Of(p.log).Files(), c.Next()); err != nil {
+		if err := a.hashStored(ctx, signer, private.Of(log).Files(), c.Next()); err != nil {
 			return err
 		}
 	}
-	if err := signer.Accept(c, history); err != nil || p.audited.Swap(true) {
+	if err := signer.Accept(c, history); err != nil {
 		return err
 	}
-	return p.meta.change(func(m *segment.Meta) { m.Audit = true })
+	wasAudited := a.audited.Swap(true)
+	if wasAudited {
+		return nil
+	}
+	return a.meta.change(func(m *segment.Meta) { m.Audit = true })
 }

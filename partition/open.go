@@ -7,23 +7,18 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"math"
-	"os"
-	"path/filepath"
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
-	"example.com/jlq/internal/record/foreign"
-	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
-
-var errClosed = fmt.Errorf("partition: %w", fs.ErrClosed)
 
 // Open opens a partition directory or a JSON-lines file for appending and
 // reading. If path does not exist, Open creates a plain file if the name ends in
@@ -43,21 +38,18 @@ func Open(path string, opts *Options) (*Partition, error) {
 	if err := errors.Join(o.writer().Check(), o.Retention.check(), o.checkShared()); err != nil {
 		return nil, err
 	}
-	p := &Partition{opts: o, loc: store.Resolve(o.FS, path)}
+	p := &Partition{target: target{opts: o, loc: store.Resolve(o.FS, path)}}
 	if !p.loc.Can(store.Segments) {
 		if err := p.openStore(); err != nil {
 			return nil, err
 		}
 		return p, nil
 	}
-	p.handoff = newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting for the write lock", "log", path, "error", err) })
-	if o.SigningKey != nil {
-		p.signing = &signing{key: o.SigningKey, losses: lossWatch{p: p}}
+	lockWaiter := newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting for the write lock", "log", path, "error", err) })
+	if err := p.openFiles(lockWaiter); err != nil {
+		return nil, errors.Join(err, p.releaseLocks())
 	}
-	if err := p.open(p.loc.Path()); err != nil {
-		return nil, errors.Join(err, p.locks.Release())
-	}
-	p.logRecovery(&p.recovery)
+	p.owner.logRecovery(&p.recovery)
 	if o.Retention.any() && !p.opts.hasSegmentLimit() {
 		// The disk would fill up unnoticed, so this is reported even without a Logger.
 		cmp.Or(opts.Logger, slog.Default()).Warn("retention keeps everything, because it drops only sealed segments and no segment limit is set: "+
@@ -66,17 +58,6 @@ func Open(path string, opts *Options) (*Partition, error) {
 		o.Logger.Warn("new records stay uncompressed until the log is rolled, because no segment limit is set", "log", path)
 	}
 	return p, nil
-}
-
-// logRecovery reports what a recovery did, if anything.
-func (p *Partition) logRecovery(report *RecoveryReport) {
-	if lines := report.Lines(); len(lines) > 0 {
-		level := slog.LevelInfo
-		if report.UnsignedTo > 0 || report.Warning != "" { // unsigned records may have been added by hand
-			level = slog.LevelWarn
-		}
-		p.opts.Logger.Log(context.Background(), level, strings.Join(lines, "; "), "log", p.place.Path)
-	}
 }
 
 // OpenReader opens a log read-only. It takes no lock and writes nothing, so it
@@ -88,242 +69,165 @@ func OpenReader(path string, opts *Options) (*Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Partition{opts: o, loc: private.Of(log).Location(), place: private.Of(log).Place(), log: log, appender: readOnly{}}, nil
+	p := &Partition{target: target{opts: o, loc: private.Of(log).Location()}, log: log, appender: readOnly{}}
+	p.initWithoutLocks()
+	return p, nil
 }
 
-// open finds or creates the log, locks it, recovers it and starts the writer.
-// After an error, the caller must release the locks.
-func (p *Partition) open(path string) error {
-	if err := p.find(path); err != nil {
-		return err
-	}
-	if err := p.applyConfig(); err != nil {
-		return err
-	}
-	active, next, err := p.recoverAtOpen()
+// initWithoutLocks completes a partition that owns no local files, because it is read-only or on
+// a cluster. p.log and p.appender must be set.
+func (p *Partition) initWithoutLocks() {
+	found := private.Of(p.log).Place()
+	p.path, p.plain = found.Path, found.Bare
+	p.audit = &auditor{target: &p.target}
+	p.trimmer = &trimmer{target: &p.target, audit: p.audit, stats: &p.stats, log: p.log, appender: p.appender}
+}
+
+// openFiles opens a local log for writing. After an error, the caller must release the locks.
+func (p *Partition) openFiles(lockWaiter *handoff) error {
+	// Find or create the log, and complete the options with its stored settings.
+	t := &p.target
+	created, err := t.findOrCreate()
 	if err != nil {
 		return err
 	}
-	if err := vfs.CheckGroup(p.opts.FS, active.Records); err != nil {
-		p.opts.Logger.Warn(err.Error(), "log", path)
-	}
-	p.live = segment.NewLive(active.Base, next, active.End())
-	live, pairs := p.live, p.pairs
-	if p.opts.Shared {
-		live, pairs = nil, nil // only the files show what other processes append
-	}
-	p.log, err = private.Of(p.opts.reader()).Attach(p.loc, p.place, live, pairs)
+	configured, err := t.applyConfig()
 	if err != nil {
-		return errors.Join(err, active.Close())
+		return err
 	}
-	p.pairs = nil
-	if p.opts.Retention.any() || p.opts.Compress { // before the writer starts, because a roll calls wake
-		p.retention.rolled = make(chan struct{}, 1)
+
+	// Lock the log and recover it.
+	var meta *metaWriter
+	var journal *batchJournal
+	if !t.plain {
+		perm := t.opts.Mode.Perm()
+		meta = &metaWriter{fs: t.opts.FS, dir: t.path, perm: perm}
+		journal = &batchJournal{target: t, file: batches.NewJournal(t.opts.FS, t.path, perm), meta: meta}
 	}
-	if p.signing != nil && !p.opts.Shared {
-		p.signing.start(p.warn)
+	p.audit = &auditor{target: t, meta: meta}
+	if t.opts.SigningKey != nil {
+		p.audit.signing = &signing{key: t.opts.SigningKey, losses: lossWatch{target: t, meta: meta}}
 	}
+	p.trimmer = &trimmer{target: t, audit: p.audit, stats: &p.stats, meta: meta, journal: journal}
+	p.owner = &fileOwner{target: t, audit: p.audit, trimmer: p.trimmer, meta: meta, journal: journal, created: created, handoff: lockWaiter}
+	r, err := p.owner.recoverAtOpen()
+	if err != nil {
+		return err
+	}
+	p.recovery = r.report
+	if err := vfs.CheckGroup(t.opts.FS, r.active.Records); err != nil {
+		t.warn(err.Error())
+	}
+
+	// Attach the reader. It learns of new records from the writer's memory, unless the log is
+	// shared, because only the files show what other processes append.
+	live := segment.NewLive(r.active.Base, r.next, r.active.End())
+	readerLive, segments := live, r.segments
+	if t.opts.Shared {
+		readerLive, segments = nil, nil
+	}
+	p.log, err = private.Of(t.opts.reader()).Attach(t.loc, segment.Place{Path: t.path, Bare: t.plain}, readerLive, segments)
+	if err != nil {
+		return errors.Join(err, r.active.Close())
+	}
+	p.owner.live = live
+	p.owner.log = p.log
+
+	// Start the signer and the writer.
 	renewal := merkle.Never
-	if p.signing != nil {
-		renewal = p.signing.untilDue()
+	if s := p.audit.signing; s != nil {
+		if !t.opts.Shared {
+			s.start(t.warn)
+		}
+		renewal = s.untilDue()
 	}
-	opts := private.Of(new(p.opts.writer()))
-	opts.SetAllowEmpty(p.opts.mirror.on)
-	p.appender = fileAppender{opts.NewWriter(active, p.live, p.owner())}
-	if p.opts.Shared {
-		p.unlockShared()
+	rolled := make(wakeup, 1)
+	opts := private.Of(new(t.opts.writer()))
+	opts.SetAllowEmpty(t.opts.mirror.on)
+	w := opts.NewWriter(r.active, live, p.owner.hooks(rolled))
+	p.appender = fileAppender{w}
+	p.trimmer.log = p.log
+	p.trimmer.appender = p.appender
+	p.trimmer.writer = w
+	p.trimmer.live = live
+	if t.opts.Shared {
+		p.owner.unlockShared()
 	}
-	retains := p.opts.Retention.any() || p.opts.Compress
-	if !retains && !p.opts.SearchIndex && renewal == merkle.Never {
-		return nil
-	}
-	ctx, stop := context.WithCancel(context.Background())
-	p.retention.stop = stop
+
+	// Start the background jobs.
+	b := &p.background
 	if renewal != merkle.Never {
-		p.retention.running.Go(func() { p.signIdle(ctx, renewal) })
+		b.start(func(ctx context.Context) { p.audit.renewWhileIdle(ctx, w, renewal) })
 	}
-	if retains {
-		p.retention.running.Go(func() { p.retentionLoop(ctx) })
+	if t.opts.Retention.any() || t.opts.Compress {
+		b.retainer = &retainer{target: t, trimmer: p.trimmer, appender: p.appender, configured: configured, wakeup: rolled}
+		if t.opts.Compress {
+			b.retainer.compressor = &compressor{target: t, log: p.log, closed: &p.closed, stats: &p.stats}
+		}
+		b.start(b.retainer.run)
 	}
-	if p.opts.SearchIndex {
-		p.search.mark = p.searchMark()
-		p.retention.running.Go(func() { p.searchLoop(ctx) })
+	if t.opts.SearchIndex {
+		b.indexer = &indexer{target: t, live: live, stats: &p.stats}
+		b.indexer.lastEnd = b.indexer.logEnd()
+		b.start(b.indexer.run)
 	}
 	return nil
 }
 
-// recoverAtOpen runs the recovery of Open and saves its report.
-func (p *Partition) recoverAtOpen() (a *segment.Active, next uint64, err error) {
-	var report RecoveryReport
-	try := func() (err error) {
-		a, next, report, err = p.recover()
+// openStore opens or creates the log of a backend without segments.
+func (p *Partition) openStore() (err error) {
+	if err := p.loc.Writable("open"); err != nil {
 		return err
 	}
-	if p.opts.Shared {
-		err = p.handoff.wait(p.releaseOnError(try))
-	} else {
-		err = try()
+	o := &p.opts
+	if o.hasSegmentLimit() || o.Retention.MaxSegments > 0 || o.Compress || o.SearchIndex || o.SigningKey != nil {
+		return p.loc.Error("open", fmt.Errorf("segments, compression, search indexes and signing are %w", store.ErrNeedsFiles))
 	}
-	if p.place.Bare {
-		report.Created = p.recovery.Created
-	}
-	p.recovery = report
-	return a, next, err
-}
-
-// locate finds the files of an existing log, for an operation that does not open it.
-func (p *Partition) locate(loc store.Location) (err error) {
-	if err := loc.Need("open", store.Segments); err != nil {
-		return err
-	}
-	p.loc = loc
-	p.place, err = segment.Locate(loc.FS(), loc.Path())
-	return err
-}
-
-// find locates the log, or creates an empty one.
-func (p *Partition) find(path string) error {
-	place, err := segment.Locate(p.opts.FS, path)
-	if errors.Is(err, fs.ErrNotExist) && !p.opts.NoCreate {
-		return p.create(path)
-	}
-	if err != nil {
-		return err
-	}
-	p.place = place
-	if err := cmp.Or(p.checkLimits(), p.checkAuditOptions()); err != nil {
-		return err
-	}
-	if err := p.refuseNetwork(); err != nil {
-		return err
-	}
-	return p.refuseSegment()
-}
-
-// refuseSegment rejects a segment file as a plain file. Writing to it would
-// bypass the partition's lock and durable watermark.
-func (p *Partition) refuseSegment() error {
-	if !p.place.Bare || !segment.OwnedByPartition(p.opts.FS, p.place.Path) {
-		return nil
-	}
-	return &fs.PathError{Op: "open", Path: p.place.Path,
-		Err: errors.New("is a file of a partition; use the partition directory instead")}
-}
-
-// create durably creates an empty plain file, or creates the directory of a partition.
-func (p *Partition) create(path string) error {
-	if filepath.Ext(path) == filename.IndexExt {
-		return &fs.PathError{Op: "append", Path: path, Err: fmt.Errorf("%w: the .index extension is reserved for index files", ErrNotLog)}
-	}
-	p.recovery.Created = true
-	p.place = segment.Place{Path: path, Bare: foreign.LinesName(path)}
-	if err := cmp.Or(p.checkLimits(), p.checkAuditOptions()); err != nil {
-		return err
-	}
-	if err := p.refuseNetworkDir(vfs.Parent(path)); err != nil {
-		return err
-	}
-	if !p.place.Bare {
-		if err := p.refuseNewMember(); err != nil {
+	if o.Retention.any() {
+		if err := p.loc.Need("trim", store.Retention); err != nil {
 			return err
 		}
-		if !p.opts.mirror.on { // recovery warns a mirror
-			if err := p.refuseLost(); err != nil {
-				return err
-			}
+	}
+	p.log, err = reader.Open(p.loc.Path(), o.reader())
+	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(p.loc.Name(), "/") { // only its topic creates a partition
+		if groups, err := offsets.ForgetOrphans(p.loc); err != nil {
+			return err
+		} else if len(groups) > 0 {
+			o.Logger.Warn("removed the groups of an earlier log of this name, whose stream is gone", "log", p.loc.String(), "groups", strings.Join(groups, " "))
 		}
-		if err := p.opts.FS.Mkdir(path, vfs.DirPerm(p.opts.filePerm())); err != nil && !errors.Is(err, fs.ErrExist) {
+		if _, err := p.loc.OpenOrCreateLog(context.Background(), 0); err != nil {
 			return err
 		}
-		return nil // recovery makes its name durable
+		p.recovery.Created = true
+		p.log, err = reader.Open(p.loc.Path(), o.reader())
 	}
-	if err := p.refuseSegment(); err != nil {
+	if err != nil {
 		return err
 	}
-	f, err := p.opts.FS.Open(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, p.opts.filePerm())
-	switch {
-	case err == nil:
-		err = f.Close()
-	case errors.Is(err, fs.ErrExist):
-		err = nil // another process created it first; the lock decides which one writes
-	default:
-		return err
+	a := &storeAppender{
+		loc: p.loc, log: private.Of(p.log).Remote(), reader: p.log, opts: o.writer(),
+		closed: &p.closed, appended: make(wakeup, 1),
 	}
-	return errors.Join(err, p.opts.FS.SyncDir(filepath.Dir(path)))
-}
+	maxBytes := p.loc.MaxBytes()
+	private.Of(&a.opts).SetLimit(maxBytes, errPayload(maxBytes))
+	p.appender = a
+	p.initWithoutLocks()
 
-func (p *Partition) refuseNetwork() error {
-	if p.place.Bare {
-		return p.refuseNetworkDir(filepath.Dir(p.place.Path))
+	// A log with a checkpoint mirrors an audit log. Its records are signed at their source.
+	_, err = p.loc.Join(filename.Checkpoint).Stat()
+	if ignoreMissing(err) != nil {
+		return errors.Join(err, p.log.Close())
 	}
-	return p.refuseNetworkDir(p.place.Path)
-}
+	a.audited = err == nil
+	p.audit.audited.Store(a.audited)
 
-// refuseNetworkDir rejects a dir on a network file system. Call it before creating files there.
-func (p *Partition) refuseNetworkDir(dir string) error {
-	n, ok := p.opts.FS.(vfs.Networker)
-	if !ok || p.opts.AllowNetwork {
-		return nil
-	}
-	kind, err := n.Network(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // creating the log gives a clearer error
-	}
-	if err == nil && kind != "" {
-		err = &fs.PathError{Op: "append", Path: p.place.Path, Err: fmt.Errorf("%w (%s)", ErrNetwork, kind)}
-	}
-	return err
-}
-
-// recover locks and recovers the log.
-func (p *Partition) recover() (a *segment.Active, next uint64, report RecoveryReport, err error) {
-	if p.place.Bare {
-		return p.recoverPlain()
-	}
-	return p.recoverDir()
-}
-
-func (p *Partition) recoverPlain() (*segment.Active, uint64, RecoveryReport, error) {
-	pair := segment.BarePair(p.place.Path)
-	// Lock the index too. A writer whose records file was replaced still holds it,
-	// and it must not be rebuilt under that writer.
-	if err := p.locks.Take(p.opts.FS, pair.Records); err != nil {
-		return nil, 0, RecoveryReport{}, err
-	}
-	err := ignoreMissing(p.locks.Take(p.opts.FS, pair.Index))
+	limits, configured, err := p.storeLimits()
 	if err != nil {
-		return nil, 0, RecoveryReport{}, err
+		return errors.Join(err, p.log.Close())
 	}
-	use := foreign.AppendJSON
-	if p.opts.Validate == Frame {
-		use = foreign.AppendLines
+	if limits.any() {
+		r := &retainer{target: &p.target, trimmer: p.trimmer, appender: a, configured: configured, wakeup: a.appended}
+		p.background.start(func(ctx context.Context) { r.runStore(ctx, limits) })
 	}
-	if err := foreign.Check(context.Background(), p.opts.FS, pair.Records, pair.Index, use); err != nil {
-		return nil, 0, RecoveryReport{}, err
-	}
-	limit := p.lineLimit(nil)
-	a, next, report, err := segment.RecoverBare(p.opts.FS, pair, segment.BareOptions{
-		Complete: func(rec []byte) bool { return jsonl.CheckStrict(rec, limit) == nil },
-		MaxLine:  limit, Perm: p.opts.Mode.Perm(), Progress: p.opts.Progress,
-	})
-	if err != nil {
-		return nil, 0, RecoveryReport{}, err
-	}
-	if a.IndexLockedBy(&p.locks) != nil { // recovery has just created the index
-		err = p.locks.Take(p.opts.FS, pair.Index)
-	}
-	if err := errors.Join(err, a.LockedBy(&p.locks), a.IndexLockedBy(&p.locks)); err != nil {
-		return nil, 0, RecoveryReport{}, errors.Join(err, a.Close())
-	}
-	return a, next, report, nil
-}
-
-// lineLimit returns the longest record that this writer, or the one that wrote
-// meta, can store.
-func (p *Partition) lineLimit(meta *segment.Meta) int {
-	batch := p.opts.writer().BatchBytes()
-	if meta != nil {
-		batch = max(batch, meta.Batch)
-	}
-	return int(min(batch-1, math.MaxInt))
+	return nil
 }

@@ -5,14 +5,11 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/jlq/internal/record/codec"
-	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )
@@ -65,46 +62,21 @@ type RecoveryReport = segment.Report
 type Partition struct {
 	partitionKey //lint:ignore U1000 private.Of uses it
 
-	opts     Options
-	loc      store.Location
-	place    segment.Place
-	log      *reader.Log
+	target
+	log      *reader.Log // serves all reads
+	appender appender    // serves all appends
 	recovery RecoveryReport
-	appender appender
 	closed   atomic.Bool
-	audited  atomic.Bool // the log is an audit log
 
-	// These fields are set only with a fileAppender.
-	live         *segment.Live
-	meta         *metaWriter      // also nil for a plain file
-	journal      *batches.Journal // also nil for a plain file
-	locks        segment.Locks
-	handoff      *handoff
-	turnMeta     segment.MetaReader // for the turns of a shared writer
-	inAuditTopic atomic.Bool        // the log is not an audit log, but its topic is
-	signing      *signing           // nil without a signing key
-	pairs        []segment.Pair     // the segments that recovery found, until the reader is attached
-
-	// The writer serializes rolls, which guards these fields.
-	rollLeftovers []segment.Pair // files that failed rolls may have left
-	rollError     string         // why the last roll was deferred; "" if it succeeded
-	unlistedRolls int            // rolls left before the directory is listed again
-
-	configured Setting // the options that came from jlq-config.json
-
-	trimming  sync.Mutex // serializes trims
-	savedEdge uint64     // the start offset for which the running trim has saved an audit log's edge
-	retention retentionState
-	search    searchState
-	// statCache maps the base offset of a sealed segment to its trimSeg. Without it,
-	// a stat of every segment after each roll would dominate the cost of retention.
-	statCache sync.Map
+	owner      *fileOwner // locks, recovers and rolls; nil if p is read-only or on a cluster
+	audit      *auditor   // signs an audit log
+	trimmer    *trimmer   // drops old records
+	background background // runs retention, compression, search indexing and renewal of signatures
+	stats      jobStats   // counts the work of trims and background jobs
 }
 
-func (p *Partition) store() segment.Set { return p.place.Segments(p.opts.FS) }
-
 // Path returns the path of the log's directory or file.
-func (p *Partition) Path() string { return p.place.Path }
+func (p *Partition) Path() string { return p.path }
 
 // Recovery reports what [Open] found and repaired.
 func (p *Partition) Recovery() RecoveryReport { return p.recovery }
@@ -240,7 +212,7 @@ func (p *Partition) Sync() error {
 	if err := p.appender.Sync(); err != nil {
 		return err
 	}
-	return p.signing.flush()
+	return p.audit.signing.flush()
 }
 
 // Close syncs all records, closes the files and releases the lock. With the key of an audit
@@ -250,19 +222,23 @@ func (p *Partition) Close() error {
 	if p.closed.Swap(true) {
 		return errClosed
 	}
-	if p.handoff != nil {
-		p.handoff.stop()
+	if p.owner != nil {
+		p.owner.handoff.stop()
 	}
-	if p.retention.stop != nil {
-		p.retention.stop()
-		p.retention.running.Wait()
-	}
+	p.background.stop()
 	// Wait for a running trim: nothing may change the log after the lock is released.
-	p.trimming.Lock()
-	defer p.trimming.Unlock()
-	err := errors.Join(p.closeShared(), p.appender.Close())
-	err = errors.Join(err, p.signing.close(err == nil, p.warn), p.log.Close(), p.locks.Release())
-	p.finishSearch() // first, because plain segments are faster to read
-	p.finishCompression()
+	p.trimmer.mu.Lock()
+	defer p.trimmer.mu.Unlock()
+	err := errors.Join(p.audit.closeShared(p.Writer()), p.appender.Close())
+	err = errors.Join(err, p.audit.signing.close(err == nil, p.warn), p.log.Close(), p.releaseLocks())
+	p.background.finish()
 	return err
+}
+
+// releaseLocks releases the write locks, if p has any.
+func (p *Partition) releaseLocks() error {
+	if p.owner == nil {
+		return nil
+	}
+	return p.owner.locks.Release()
 }

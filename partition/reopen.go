@@ -10,11 +10,11 @@ import (
 
 // Reopen opens an existing partition directory for writing, with the options that Inherit returns.
 func (o *privateOptions) Reopen(dir string) (*Partition, error) {
-	var p Partition
-	if err := p.locate(store.Resolve(o.FS, dir)); err != nil {
+	t, err := locate(dir, (*Options)(o))
+	if err != nil {
 		return nil, err
 	}
-	if p.place.Bare {
+	if t.plain {
 		return nil, fmt.Errorf("%s: %w", dir, ErrNoSegments)
 	}
 	opts, err := o.Inherit(dir)

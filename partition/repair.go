@@ -8,7 +8,6 @@ import (
 
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/segment"
-	"example.com/jlq/internal/storage/store"
 )
 
 // RepairOptions control [Repair]. The zero value is a dry run.
@@ -79,23 +78,23 @@ type RepairReport struct {
 // If no damage remains in a partition, Repair also rebuilds wrong files of its search
 // index, and moves consumer groups that are past the end of the log back to the end.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
-	p := &Partition{opts: opts.withDefaults()}
-	if err := p.locate(store.Resolve(p.opts.FS, path)); err != nil {
+	t, err := locate(path, opts)
+	if err != nil {
 		return report, err
 	}
-	if err := p.refuseSegment(); err != nil {
+	if err := t.refuseSegment(); err != nil {
 		return report, err
 	}
-	if err := p.refuseNetwork(); err != nil {
+	if err := t.refuseNetwork(); err != nil {
 		return report, err
 	}
 	var derived RepairReport
-	checker := p.checker()
-	checker.Repaired = func(next uint64, applied bool) error { return p.repairGroups(next, applied, &derived) }
+	checker := t.checker()
+	checker.Repaired = func(next uint64, applied bool) error { return repairGroups(t, next, applied, &derived) }
 	r, err := checker.Repair(ctx, integrity.RepairOptions(how))
 	// The search index has its own locks, and is compared with a readable log.
-	if err == nil && !p.place.Bare && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
-		err = p.repairSearch(ctx, r.Done, &derived)
+	if err == nil && !t.plain && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
+		err = repairSearch(ctx, t, r.Done, &derived)
 	}
 	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Missing: r.Missing, Begun: r.Begun || derived.Begun, Done: r.Done && err == nil}
 	for _, a := range r.Actions {

@@ -21,17 +21,17 @@ import (
 // repaired log, back to it. They have consumed every record that remains, and would
 // otherwise refuse to run. The caller holds the writer's lock. The offsets file is
 // replaced atomically, so after a crash the next repair finds the same groups or none.
-func (p *Partition) repairGroups(next uint64, execute bool, report *RepairReport) error {
-	place, err := offsets.Locate(p.loc)
+func repairGroups(t *target, next uint64, execute bool, report *RepairReport) error {
+	place, err := offsets.Locate(t.loc)
 	if pe, ok := errors.AsType[*fs.PathError](err); ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == filename.Topic {
-		p.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
+		t.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
 		return nil
 	} else if err != nil {
 		return err
 	}
 	file, _, err := offsets.Read(place)
 	if errors.Is(err, offsets.ErrDamaged) { // the log itself is usable without its groups
-		p.warn(fmt.Sprintf("consumer groups were not checked: %v", err))
+		t.warn(fmt.Sprintf("consumer groups were not checked: %v", err))
 		return nil
 	} else if err != nil {
 		return err
@@ -53,13 +53,13 @@ func (p *Partition) repairGroups(next uint64, execute bool, report *RepairReport
 			e.Gen++ // rejects the commits of a consumer that is still running
 			f.Set(group, key, e)
 			actions = append(actions, RepairAction{Action: ActionGroup, Path: place.File, Offset: e.Next, Done: execute,
-				Reason: fmt.Sprintf("group %s has consumed records up to %d, but %s ends at offset %d", group, reached-1, p.place.Path, next)})
+				Reason: fmt.Sprintf("group %s has consumed records up to %d, but %s ends at offset %d", group, reached-1, t.path, next)})
 		}
 		return nil
 	}
 	if err = change(&file); len(actions) > 0 && execute {
 		report.Begun = true
-		_, err = offsets.Update(place, p.opts.Mode.Perm(), change)
+		_, err = offsets.Update(place, t.opts.Mode.Perm(), change)
 	}
 	if err == nil {
 		report.Actions = append(report.Actions, actions...)
@@ -68,14 +68,14 @@ func (p *Partition) repairGroups(next uint64, execute bool, report *RepairReport
 }
 
 // repairSearch rebuilds the files of the search index that are stale or damaged.
-func (p *Partition) repairSearch(ctx context.Context, execute bool, report *RepairReport) (err error) {
-	if p.opts.FS != vfs.OS { // queries use a search index only there
+func repairSearch(ctx context.Context, t *target, execute bool, report *RepairReport) (err error) {
+	if t.opts.FS != vfs.OS { // queries use a search index only there
 		return nil
 	}
-	if names, err := p.opts.FS.List(p.place.Path); err != nil || !slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }) {
+	if names, err := t.opts.FS.List(t.path); err != nil || !slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }) {
 		return err
 	}
-	log, err := reader.Open(p.place.Path, p.opts.reader())
+	log, err := reader.Open(t.path, t.opts.reader())
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (p *Partition) repairSearch(ctx context.Context, execute bool, report *Repa
 	status, err := skipindex.Check(ctx, log)
 	if err == nil && len(status.Wrong) > 0 && execute {
 		report.Begun = true
-		_, err = skipindex.Update(ctx, log, &skipindex.Options{Verify: true, TimeField: skipindex.TimeField(p.opts.FS, log), Progress: p.opts.Progress})
+		_, err = skipindex.Update(ctx, log, &skipindex.Options{Verify: true, TimeField: skipindex.TimeField(t.opts.FS, log), Progress: t.opts.Progress})
 	}
 	if err != nil {
 		return err

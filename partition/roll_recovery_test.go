@@ -62,7 +62,7 @@ func crashedRoll(t *testing.T, mem *vfstest.Mem, at int) (crashed bool) {
 	dead, point := mem.Kill(), &crashPoint{at: at}
 	p, err := Open("p", &Options{FS: vfstest.NewFault(dead, point.hook)})
 	if err == nil {
-		require.Equal(t, uint64(3), p.live.Base())
+		require.Equal(t, uint64(3), p.owner.live.Base())
 		_, crashed = point.state()
 		point.halt()
 		_ = p.Close() // it has crashed

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"sync"
+
 	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )
@@ -23,6 +25,14 @@ type Stats struct {
 	SearchIndex SearchIndexStats `json:"search_index,omitzero"` // zero without Options.SearchIndex
 }
 
+// jobStats holds the counters that trims and background jobs update, and [Partition.Stats] reads.
+type jobStats struct {
+	mu          sync.Mutex // guards the other fields
+	retention   RetentionStats
+	compression CompressionStats
+	search      SearchIndexStats
+}
+
 // Histogram counts values in power-of-two buckets. See [writer.Histogram].
 type Histogram = writer.Histogram
 
@@ -31,9 +41,11 @@ type Histogram = writer.Histogram
 // every second.
 func (p *Partition) Stats() Stats {
 	s := Stats{Durable: p.Durable(), Read: p.log.Stats(), Written: p.appender.Stats()}
-	p.retention.mu.Lock()
-	s.Retention, s.Compression, s.SearchIndex = p.retention.stats, p.retention.compression, p.retention.search
-	p.retention.mu.Unlock()
+	p.stats.mu.Lock()
+	s.Retention = p.stats.retention
+	s.Compression = p.stats.compression
+	s.SearchIndex = p.stats.search
+	p.stats.mu.Unlock()
 	s.Start, s.Next = p.Bounds()
 	return s
 }

@@ -183,11 +183,11 @@ func TestTailAfterTrim(t *testing.T) {
 			fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 			p := mustOpen(t, "p", &Options{FS: fsys, Sync: mode, SegmentRecords: 10})
 			appendLines(t, p, 0, 25)
-			held, ok := p.live.Hold(3)
+			held, ok := p.owner.live.Hold(3)
 			require.True(t, ok, "it is in memory")
 			held.Release()
 			require.NoError(t, p.Trim(20))
-			held, ok = p.live.Hold(3)
+			held, ok = p.owner.live.Hold(3)
 			require.True(t, ok, "it still is")
 			held.Release()
 			for _, offset := range []uint64{0, 3, 9, 10, 19} {
@@ -352,7 +352,7 @@ func (m *tailModel) limits(t *rapid.T) {
 	if !r.any() {
 		return
 	}
-	plan, err := m.p.trim(&TrimPolicy{Retention: r}, false)
+	plan, err := m.p.trimmer.trim(&TrimPolicy{Retention: r}, false)
 	require.NoError(t, err)
 	start, left := m.bounds(t), trimCandidate{}
 	for i, s := range slices.Backward(plan.Segments) {

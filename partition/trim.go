@@ -1,18 +1,20 @@
 package partition
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"math"
+	"sync"
 	"time"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )
 
@@ -32,28 +34,7 @@ func (p *Partition) Trim(before uint64) error {
 // PlanTrim reports what [Partition.ApplyTrim] would do, and why. It changes
 // nothing, and also works on a read-only partition.
 func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
-	if p.loc.Can(store.Archival) {
-		return p.planArchive(&policy)
-	}
-	if err := cmp.Or(p.checkTrimmable(), policy.check()); err != nil {
-		return TrimPlan{}, err
-	}
-	preview := func(holds []Hold) (TrimPlan, error) {
-		if !p.loc.Can(store.Segments) {
-			return p.planStore(&policy, holds, false)
-		}
-		return p.planTrim(&policy, holds, true)
-	}
-	if p.Writer() == nil {
-		return p.withHolds(&policy, false, preview)
-	}
-	// Lock the log before the holds, as trim does, or two processes could deadlock.
-	var plan TrimPlan
-	err := p.Writer().Alone(func(writer.Turn) (err error) {
-		plan, err = p.withHolds(&policy, false, preview)
-		return err
-	})
-	return plan, err
+	return p.trimmer.preview(&policy)
 }
 
 // ApplyTrim drops the oldest segments, up to the first that policy keeps, and
@@ -64,21 +45,84 @@ func (p *Partition) PlanTrim(policy TrimPolicy) (TrimPlan, error) {
 // reports whether segments were dropped. If a file cannot be removed, the next trim
 // or [Open] tries again.
 func (p *Partition) ApplyTrim(policy TrimPolicy) (TrimPlan, error) {
-	if err := cmp.Or(p.checkTrimmable(), p.needWriter("trim", store.Retention), policy.check()); err != nil {
+	if err := p.trimmer.checkTrimmable(); err != nil {
 		return TrimPlan{}, err
 	}
-	if policy.Sign && p.signing == nil {
+	if err := p.needWriter("trim", store.Retention); err != nil {
+		return TrimPlan{}, err
+	}
+	if err := policy.check(); err != nil {
+		return TrimPlan{}, err
+	}
+	if policy.Sign && p.audit.signing == nil {
 		return TrimPlan{}, fmt.Errorf("%s: %w", p.loc, ErrNoKey)
 	}
-	return p.trim(&policy, true)
+	return p.trimmer.trim(&policy, true)
+}
+
+// trimmer plans and applies the trims of one log, both explicit ones and those of background
+// retention. It is safe for concurrent use.
+type trimmer struct {
+	*target
+	audit *auditor
+	stats *jobStats
+
+	// Recovery finishes an interrupted trim before these fields are set.
+	log      *reader.Log
+	appender appender
+	writer   *writer.Writer // nil if the partition is read-only or on a cluster
+	live     *segment.Live  // names the active segment; nil if writer is nil
+
+	// These fields are nil unless the log is a partition directory that is open for writing.
+	meta    *metaWriter
+	journal *batchJournal
+
+	mu sync.Mutex // is held during a trim, and by callers that must not overlap one
+	// savedEdge is the start offset for which the running trim has saved the edge of an audit log,
+	// which is the hashes that stand in for the dropped records. It is 0 between trims.
+	savedEdge uint64
+	// statCache maps the base offset of a sealed segment to its trimSeg. Without it,
+	// a stat of every segment after each roll would dominate the cost of retention.
+	statCache sync.Map
+
+	logged trimNotices // what the last background trim had to report; stats.mu guards it
 }
 
 // checkTrimmable returns an error unless the log can be trimmed.
-func (p *Partition) checkTrimmable() error {
-	if p.place.Bare {
-		return &fs.PathError{Op: "trim", Path: p.place.Path, Err: ErrNoSegments}
+func (t *trimmer) checkTrimmable() error {
+	if t.plain {
+		return &fs.PathError{Op: "trim", Path: t.path, Err: ErrNoSegments}
 	}
-	return p.loc.Need("trim", store.Retention)
+	return t.loc.Need("trim", store.Retention)
+}
+
+// preview returns the plan of a trim without applying it.
+func (t *trimmer) preview(policy *TrimPolicy) (TrimPlan, error) {
+	if t.loc.Can(store.Archival) {
+		return t.planArchive(policy)
+	}
+	if err := t.checkTrimmable(); err != nil {
+		return TrimPlan{}, err
+	}
+	if err := policy.check(); err != nil {
+		return TrimPlan{}, err
+	}
+	makePlan := func(holds []Hold) (TrimPlan, error) {
+		if !t.loc.Can(store.Segments) {
+			return t.planStore(policy, holds, false)
+		}
+		return t.planTrim(policy, holds, true)
+	}
+	if t.writer == nil {
+		return t.withHolds(policy, false, makePlan)
+	}
+	// Lock the log before the holds, as trim does, or two processes could deadlock.
+	var plan TrimPlan
+	err := t.writer.Alone(func(writer.Turn) (err error) {
+		plan, err = t.withHolds(policy, false, makePlan)
+		return err
+	})
+	return plan, err
 }
 
 // trim applies policy. It may drop the active segment only if seal is set.
@@ -92,23 +136,23 @@ func (p *Partition) checkTrimmable() error {
 //	write the new start offset  the edge file repeats hashes that still exist
 //	each unlink                 readers ignore segments below the start, and Open
 //	                            removes those that partition.json lists as dropped
-func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
-	p.trimming.Lock()
-	defer p.trimming.Unlock()
-	if !p.loc.Can(store.Segments) {
-		plan, err := p.trimStore(policy)
-		p.retention.count(&plan, err)
+func (t *trimmer) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.loc.Can(store.Segments) {
+		plan, err := t.trimStore(policy)
+		t.stats.countTrim(&plan, err)
 		return plan, err
 	}
-	if err := p.Writer().Err(); err != nil {
+	if err := t.writer.Err(); err != nil {
 		return TrimPlan{}, err
 	}
 	pass := func() (plan TrimPlan, err error) {
-		err = p.Writer().Alone(func(turn writer.Turn) (err error) {
-			plan, err = p.withHolds(policy, true, func(holds []Hold) (TrimPlan, error) {
-				return p.raiseStart(turn, policy, holds, seal)
+		err = t.writer.Alone(func(turn writer.Turn) (err error) {
+			plan, err = t.withHolds(policy, true, func(holds []Hold) (TrimPlan, error) {
+				return t.raiseStart(turn, policy, holds, seal)
 			})
-			_, removeErr := p.removeDropped()
+			_, removeErr := t.removeDropped()
 			return errors.Join(err, removeErr)
 		})
 		return plan, err
@@ -122,15 +166,15 @@ func (p *Partition) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 			plan = rest
 		}
 	}
-	p.retention.count(&plan, err)
+	t.stats.countTrim(&plan, err)
 	return plan, err
 }
 
 // withHolds calls do with the current holds, and then releases them. With lock
 // set, consumer groups cannot commit or reset meanwhile: a group that rewound
 // during a trim would lose the records it rewound to.
-func (p *Partition) withHolds(policy *TrimPolicy, lock bool, do func([]Hold) (TrimPlan, error)) (TrimPlan, error) {
-	holds, release, holdErr := p.readHolds(policy.Hold, lock)
+func (t *trimmer) withHolds(policy *TrimPolicy, lock bool, do func([]Hold) (TrimPlan, error)) (TrimPlan, error) {
+	holds, release, holdErr := t.readHolds(policy.Hold, lock)
 	if holdErr != nil && !policy.Force {
 		return TrimPlan{}, errors.Join(fmt.Errorf("nothing was dropped, because the holds cannot be read: %w", holdErr), release())
 	}
@@ -141,10 +185,10 @@ func (p *Partition) withHolds(policy *TrimPolicy, lock bool, do func([]Hold) (Tr
 
 // readHolds returns the holds from the first source that is set: hold, the
 // partition's HoldFunc, or the consumer groups. release is never nil.
-func (p *Partition) readHolds(hold HoldFunc, lock bool) (holds []Hold, release func() error, err error) {
+func (t *trimmer) readHolds(hold HoldFunc, lock bool) (holds []Hold, release func() error, err error) {
 	release = func() error { return nil }
 	if hold == nil {
-		hold = p.opts.Retention.Hold
+		hold = t.opts.Retention.Hold
 	}
 	if hold != nil {
 		holds, done, err := hold()
@@ -154,7 +198,7 @@ func (p *Partition) readHolds(hold HoldFunc, lock bool) (holds []Hold, release f
 		return holds, release, err
 	}
 	// The location is not cached, because the log may have joined a topic.
-	place, err := offsets.Locate(p.loc)
+	place, err := offsets.Locate(t.loc)
 	if err != nil {
 		return nil, release, err
 	}
@@ -165,7 +209,7 @@ func (p *Partition) readHolds(hold HoldFunc, lock bool) (holds []Hold, release f
 		groups, err = offsets.Peek(place, place.Partition)
 	}
 	for _, g := range groups {
-		from, err := g.From(private.Of(p.log).Resume)
+		from, err := g.From(private.Of(t.log).Resume)
 		if err != nil {
 			return nil, release, err
 		}
@@ -176,8 +220,8 @@ func (p *Partition) readHolds(hold HoldFunc, lock bool) (holds []Hold, release f
 
 // raiseStart plans a trim and makes the new start offset durable. From then on,
 // the segments below it are not part of the log.
-func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold, seal bool) (TrimPlan, error) {
-	plan, err := p.planTrim(policy, holds, seal)
+func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold, seal bool) (TrimPlan, error) {
+	plan, err := t.planTrim(policy, holds, seal)
 	if err != nil {
 		return plan, err
 	}
@@ -187,7 +231,7 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 			sealErr = nil // another roll sealed it first
 		}
 		// Plan again: records appended before the roll may have to be kept.
-		if plan, err = p.planTrim(policy, holds, false); err != nil {
+		if plan, err = t.planTrim(policy, holds, false); err != nil {
 			return plan, errors.Join(sealErr, err)
 		}
 	}
@@ -199,7 +243,7 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 	}
 	// The newer records justify dropping the older ones, so they must be durable
 	// first. Sealed records already are, so this does not wait for a roll.
-	if p.Writer().Durable() < plan.Next {
+	if t.writer.Durable() < plan.Next {
 		if err := turn.SyncRecords(); err != nil {
 			return plan, errors.Join(sealErr, err)
 		}
@@ -208,28 +252,28 @@ func (p *Partition) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hol
 	if err := turn.CheckNames(); err != nil {
 		return plan, errors.Join(sealErr, err)
 	}
-	if err := p.releaseKeys(&plan); err != nil {
+	if err := t.journal.releaseKeys(t.writer, &plan); err != nil {
 		return plan, errors.Join(sealErr, fmt.Errorf("nothing was dropped: %w", err))
 	}
 	if policy.Sign {
-		if err := p.signing.signWith(func(s *merkle.Signer) error { return s.AuthorizeTrim(plan.Start, plan.NewStart) }); err != nil {
+		if err := t.audit.signing.signWith(func(s *merkle.Signer) error { return s.AuthorizeTrim(plan.Start, plan.NewStart) }); err != nil {
 			return plan, errors.Join(sealErr, fmt.Errorf("nothing was dropped: %w", err))
 		}
 	}
-	if err := p.commitTrim(&plan); err != nil {
+	if err := t.commitTrim(&plan); err != nil {
 		return plan, errors.Join(sealErr, err)
 	}
 	plan.Done = true
 	for _, s := range plan.Segments[:plan.dropped()] {
-		p.statCache.Delete(s.Base)
+		t.statCache.Delete(s.Base)
 	}
-	return plan, errors.Join(sealErr, p.signing.observeStart(plan.NewStart), p.log.Refresh())
+	return plan, errors.Join(sealErr, t.audit.signing.observeStart(plan.NewStart), t.log.Refresh())
 }
 
 // planTrim applies policy to the current segments.
-func (p *Partition) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPlan, error) {
+func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPlan, error) {
 	for {
-		log, err := p.trimLog()
+		log, err := t.snapshot()
 		if err != nil {
 			return TrimPlan{}, err
 		}
@@ -237,17 +281,17 @@ func (p *Partition) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimP
 			return TrimPlan{}, &RangeError{Offset: policy.Before, Start: log.start, Next: log.next}
 		}
 		d := trimPlanner{policy: policy, log: log, holds: holds, now: time.Now(), seal: seal}
-		c, err := p.checkpoint()
+		c, err := t.audit.checkpoint()
 		if err != nil {
 			return TrimPlan{}, err
 		}
-		d.authority, err = p.trimAuthority(c, policy)
+		d.authority, err = t.trimAuthority(c, policy)
 		if err != nil {
 			return TrimPlan{}, err
 		}
-		if p.signing == nil { // otherwise each segment is signed when it is sealed
+		if t.audit.signing == nil { // otherwise each segment is signed when it is sealed
 			d.signed = c
-			if d.signed == nil && p.opts.mirror.audit {
+			if d.signed == nil && t.opts.mirror.audit {
 				d.signed = &merkle.Checkpoint{} // the first checkpoint needs the hash of every record
 			}
 		}
@@ -261,7 +305,7 @@ func (p *Partition) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimP
 				continue
 			}
 			s := old
-			if err := p.statSegment(&s); err != nil {
+			if err := t.statSegment(&s); err != nil {
 				return plan, err
 			}
 			stale = stale || s.missing || s.indexed != old.indexed || s.bytes != old.bytes || !s.last.Equal(old.last)

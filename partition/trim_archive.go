@@ -12,22 +12,22 @@ import (
 
 // planArchive is planTrim for a log in object storage. Its objects take the place of segments, and
 // nothing holds them.
-func (p *Partition) planArchive(policy *TrimPolicy) (TrimPlan, error) {
+func (t *trimmer) planArchive(policy *TrimPolicy) (TrimPlan, error) {
 	if err := policy.check(); err != nil {
 		return TrimPlan{}, err
 	}
-	log := private.Of(p.log).Remote().(store.Archive)
+	log := private.Of(t.log).Remote().(store.Archive)
 	ctx := cmp.Or(policy.ctx, context.Background())
 	state, err := log.State(ctx)
 	if err != nil {
-		return TrimPlan{}, p.loc.Error("trim", err)
+		return TrimPlan{}, t.loc.Error("trim", err)
 	}
 	if policy.Before > state.Next && policy.Before != math.MaxUint64 {
 		return TrimPlan{}, &RangeError{Offset: policy.Before, Start: state.Start, Next: state.Next}
 	}
 	extents, err := log.Extents(ctx)
 	if err != nil {
-		return TrimPlan{}, p.loc.Error("trim", err)
+		return TrimPlan{}, t.loc.Error("trim", err)
 	}
 	d := trimPlanner{policy: policy, now: time.Now(), log: trimLog{start: state.Start, next: state.Next}}
 	for _, e := range extents {
@@ -35,11 +35,11 @@ func (p *Partition) planArchive(policy *TrimPolicy) (TrimPlan, error) {
 			d.log.segs = append(d.log.segs, trimSeg{base: e.From, from: e.From, end: e.To, bytes: e.Bytes, compressed: e.Stored, last: e.Time})
 		}
 	}
-	d.signed, err = p.storedCheckpoint()
+	d.signed, err = t.audit.storedCheckpoint()
 	if err != nil {
 		return TrimPlan{}, err
 	}
-	d.authority, err = p.trimAuthority(d.signed, policy)
+	d.authority, err = t.trimAuthority(d.signed, policy)
 	if err != nil {
 		return TrimPlan{}, err
 	}

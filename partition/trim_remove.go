@@ -20,28 +20,28 @@ import (
 //	removing checksums, search indexes  the log is complete without them
 //	overwriting one index               reading that segment fails until the next trim or repair
 //	renaming it to partition.json       the trim is committed; the hash files stand in for the edge
-func (p *Partition) commitTrim(plan *TrimPlan) error {
+func (t *trimmer) commitTrim(plan *TrimPlan) error {
 	// While a segment is missing, a repair cannot rebuild the hashes, and the trim is the remedy.
 	if !slices.ContainsFunc(plan.Segments, func(s TrimSegment) bool { return s.Away }) {
-		if err := p.withTree(func(t *merkle.Tree) error { return t.CheckTrim(plan.Start, plan.NewStart) }); err != nil {
+		if err := t.audit.withTree(func(tree *merkle.Tree) error { return tree.CheckTrim(plan.Start, plan.NewStart) }); err != nil {
 			return fmt.Errorf("nothing was dropped: %w", err)
 		}
 	}
-	if err := p.saveEdge(plan.NewStart); err == nil {
-		p.savedEdge = plan.NewStart
+	if err := t.saveEdge(plan.NewStart); err == nil {
+		t.savedEdge = plan.NewStart
 	} else if !vfs.IsDiskFull(err) {
 		return err
 	}
 	// The plan starts later than m if an earlier trim replaced partition.json and
 	// then failed. The segments of that trim still have to be removed.
 	drop := func(m *segment.Meta) { *m = m.WithTrim(min(m.Start, plan.Segments[0].Base), plan.NewStart) }
-	store, dropped := p.store(), plan.Segments[:plan.dropped()]
-	err := p.meta.change(drop)
+	set, dropped := t.segments(), plan.Segments[:plan.dropped()]
+	err := t.meta.change(drop)
 	for i := 0; i < len(dropped) && vfs.IsDiskFull(err); i++ {
-		if removeErr := store.RemoveOptional(store.Pair(dropped[i].Base)); removeErr != nil {
+		if removeErr := set.RemoveOptional(set.Pair(dropped[i].Base)); removeErr != nil {
 			return errors.Join(err, removeErr)
 		}
-		err = p.meta.change(drop)
+		err = t.meta.change(drop)
 	}
 	if !vfs.IsDiskFull(err) {
 		return err
@@ -49,13 +49,13 @@ func (p *Partition) commitTrim(plan *TrimPlan) error {
 	// Freed space can go to another process, or to the blocks that are reserved for root.
 	// Removing an index might therefore gain nothing, and the segment needs it.
 	for _, s := range dropped {
-		index := store.Pair(s.Base).Index
-		info, statErr := p.opts.FS.Lstat(index)
+		index := set.Pair(s.Base).Index
+		info, statErr := t.opts.FS.Lstat(index)
 		if ignoreMissing(statErr) != nil {
 			return errors.Join(err, statErr)
 		}
 		if statErr == nil && info.Mode.IsRegular() && info.Size > 0 && info.Links == 1 { // a link may belong to a backup
-			err = p.meta.changeOver(index, drop)
+			err = t.meta.changeOver(index, drop)
 			break
 		}
 	}
@@ -66,8 +66,8 @@ func (p *Partition) commitTrim(plan *TrimPlan) error {
 }
 
 // saveEdge durably saves the hashes below start that an audit log still needs.
-func (p *Partition) saveEdge(start uint64) error {
-	return p.withTree(func(t *merkle.Tree) error { return t.SaveEdge(start, p.opts.Mode.Perm()) })
+func (t *trimmer) saveEdge(start uint64) error {
+	return t.audit.withTree(func(tree *merkle.Tree) error { return tree.SaveEdge(start, t.opts.Mode.Perm()) })
 }
 
 // removeDropped removes the segments that partition.json lists as dropped, oldest
@@ -80,20 +80,20 @@ func (p *Partition) saveEdge(start uint64) error {
 //	saving the edge     the hash files still exist; the next Open saves it
 //	the directory sync  any unlink may be undone; the next Open repeats it
 //	clearing the list   the next Open finds nothing to remove
-func (p *Partition) removeDropped() (removed int, err error) {
-	meta := p.meta.current()
-	hasEdge := p.savedEdge == meta.Start
-	p.savedEdge = 0 // a shared writer may replace the edge before the next call
+func (t *trimmer) removeDropped() (removed int, err error) {
+	meta := t.meta.current()
+	hasEdge := t.savedEdge == meta.Start
+	t.savedEdge = 0 // a shared writer may replace the edge before the next call
 	if meta.Dropping == (segment.Span{}) {
 		return 0, nil
 	}
-	found, err := p.store().List()
+	found, err := t.segments().List()
 	if err != nil {
 		return 0, err
 	}
 	var errs []error // one busy file must not block the others
 	for _, f := range meta.Dropped(found) {
-		if err := p.store().Remove(f); err != nil {
+		if err := t.segments().Remove(f); err != nil {
 			errs = append(errs, err)
 		} else {
 			removed++
@@ -104,16 +104,16 @@ func (p *Partition) removeDropped() (removed int, err error) {
 	}
 	// The hashes go last, because a full disk may have room for the edge only now.
 	if !hasEdge {
-		if err := p.saveEdge(meta.Start); err != nil {
+		if err := t.saveEdge(meta.Start); err != nil {
 			return removed, err
 		}
 	}
-	err = p.withTree(func(t *merkle.Tree) error { return t.RemoveEdges(meta.Start) })
-	if err := errors.Join(err, p.store().RemoveHashes(meta.Dropping)); err != nil {
+	err = t.audit.withTree(func(tree *merkle.Tree) error { return tree.RemoveEdges(meta.Start) })
+	if err := errors.Join(err, t.segments().RemoveHashes(meta.Dropping)); err != nil {
 		return removed, err
 	}
-	if err := p.opts.FS.SyncDir(p.place.Path); err != nil {
+	if err := t.opts.FS.SyncDir(t.path); err != nil {
 		return removed, err
 	}
-	return removed, p.meta.change(func(m *segment.Meta) { m.Dropping = segment.Span{} })
+	return removed, t.meta.change(func(m *segment.Meta) { m.Dropping = segment.Span{} })
 }

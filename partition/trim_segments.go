@@ -35,28 +35,28 @@ type trimSeg struct {
 	cached     bool // the sizes, last and indexed come from Partition.statCache
 }
 
-// trimLog takes a snapshot of the log.
-func (p *Partition) trimLog() (trimLog, error) {
+// snapshot takes a snapshot of the log.
+func (t *trimmer) snapshot() (trimLog, error) {
 	active := uint64(math.MaxUint64)
-	if p.live != nil {
-		active = p.live.Base()
+	if t.live != nil {
+		active = t.live.Base()
 	}
-	if err := p.log.Refresh(); err != nil {
+	if err := t.log.Refresh(); err != nil {
 		return trimLog{}, err
 	}
-	found, err := p.store().List()
+	found, err := t.segments().List()
 	if err != nil {
 		return trimLog{}, err
 	}
 	// Ignore the files of a roll in progress, which may still be undone.
 	found = slices.DeleteFunc(found, func(f segment.Files) bool { return f.Base > active })
-	start, next, err := p.log.Bounds(context.Background())
+	start, next, err := t.log.Bounds(context.Background())
 	if err != nil {
 		return trimLog{}, err
 	}
 	var orphans []uint64 // missing segments whose index remains
 	for _, f := range found {
-		if n, err := p.store().OrphanRecords(f, start); err != nil {
+		if n, err := t.segments().OrphanRecords(f, start); err != nil {
 			return trimLog{}, err
 		} else if n > 0 {
 			orphans = append(orphans, f.Base)
@@ -66,11 +66,11 @@ func (p *Partition) trimLog() (trimLog, error) {
 	for i := range log.segs {
 		s := &log.segs[i]
 		at, _ := segment.FindBase(found, s.base)
-		v, _ := p.statCache.Load(s.base)
+		v, _ := t.statCache.Load(s.base)
 		if known, ok := v.(trimSeg); ok && !s.active && found[at].HasPlain == (known.compressed == 0) {
 			s.compressed = known.compressed
 			s.bytes, s.last, s.indexed, s.cached = known.bytes, known.last, known.indexed, true
-		} else if err := p.statSegment(s); err != nil {
+		} else if err := t.statSegment(s); err != nil {
 			return trimLog{}, err
 		}
 	}
@@ -125,32 +125,32 @@ func (l trimLog) withMissing(orphans []uint64) trimLog {
 }
 
 // statSegment fills in s from its files and updates the cache.
-func (p *Partition) statSegment(s *trimSeg) error {
-	pair := p.store().Pair(s.base)
-	info, compressed, err := p.store().StatStored(pair)
+func (t *trimmer) statSegment(s *trimSeg) error {
+	pair := t.segments().Pair(s.base)
+	info, compressed, err := t.segments().StatStored(pair)
 	s.compressed = 0
 	if err == nil && compressed {
 		s.compressed = info.Size
-		info, err = p.store().Stat(pair)
+		info, err = t.segments().Stat(pair)
 	}
 	if err != nil {
-		p.statCache.Delete(s.base)
+		t.statCache.Delete(s.base)
 		s.missing = errors.Is(err, fs.ErrNotExist)
 		return ignoreMissing(err)
 	}
-	idx, err := p.store().StatIndex(pair)
+	idx, err := t.segments().StatIndex(pair)
 	if ignoreMissing(err) != nil {
 		return err
 	}
 	s.bytes, s.indexed = info.Size, 0
-	s.last, err = p.store().LastAppend(pair, info, idx)
+	s.last, err = t.segments().LastAppend(pair, info, idx)
 	if err != nil || s.active {
 		return err
 	}
 	n := index.Count(idx.Size)
 	complete := n == 0 || s.base+n == s.end
 	if !complete {
-		if complete, err = p.store().IndexCovers(pair, n, s.bytes); err != nil {
+		if complete, err = t.segments().IndexCovers(pair, n, s.bytes); err != nil {
 			return err
 		}
 	}
@@ -159,8 +159,8 @@ func (p *Partition) statSegment(s *trimSeg) error {
 	}
 	// A read-only partition caches nothing: a segment that looks sealed to it
 	// grows again if the writer's roll fails.
-	if p.live != nil {
-		p.statCache.Store(s.base, *s)
+	if t.live != nil {
+		t.statCache.Store(s.base, *s)
 	}
 	return nil
 }

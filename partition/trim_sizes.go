@@ -68,14 +68,14 @@ func (s sizes) cut(limit int64) uint64 {
 
 // measure returns the sizes of the newest records, as far back as the size limits of policy
 // reach. Unless policy is that of a background round, a range begins exactly at each limit.
-func (p *Partition) measure(ctx context.Context, state store.State, policy *TrimPolicy, save bool) (measured sizes, _ error) {
+func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPolicy, save bool) (measured sizes, _ error) {
 	limits := slices.DeleteFunc([]int64{min(policy.MaxBytes, policy.MaxHeldBytes), max(policy.MaxBytes, policy.MaxHeldBytes)}, func(n int64) bool {
 		return n == 0 || n > state.Bytes && !policy.background // a round measures ahead, so that none has much to read
 	})
 	if len(limits) == 0 {
 		return nil, nil
 	}
-	file := p.loc.Join(filename.Sizes)
+	file := t.loc.Join(filename.Sizes)
 	data, err := file.Read(maxSizesBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, vfs.ErrTooLarge) {
 		return nil, err
@@ -97,10 +97,10 @@ func (p *Partition) measure(ctx context.Context, state store.State, policy *Trim
 		}
 		sealed, at, total = reaches(r.Bytes), r.From, total+r.Bytes
 	}
-	budget := roundBytes + int64(p.appender.Stats().Bytes)
+	budget := roundBytes + int64(t.appender.Stats().Bytes)
 	more := func() bool { return at > state.Start && total < need && (!policy.background || read < budget) }
 	// An unreadable record counts as empty, which keeps more.
-	log := p.log.View(ctx, reader.ViewOptions{Skip: func(Damage) error { return nil }})
+	log := t.log.View(ctx, reader.ViewOptions{Skip: func(Damage) error { return nil }})
 	for more() {
 		if len(known) > 0 && known[0].To >= at {
 			r := known[0]
@@ -118,8 +118,8 @@ func (p *Partition) measure(ctx context.Context, state store.State, policy *Trim
 			size := int64(len(rec.Data)) + 1
 			add(sizedRange{rec.Offset, at, size})
 			read += size
-			if p.opts.Progress != nil && !policy.background && rec.Offset%1024 == 0 {
-				p.opts.Progress(min(total, need), need)
+			if t.opts.Progress != nil && !policy.background && rec.Offset%1024 == 0 {
+				t.opts.Progress(min(total, need), need)
 			}
 			if !more() || len(known) > 0 && known[0].To >= at {
 				break
@@ -138,7 +138,7 @@ func (p *Partition) measure(ctx context.Context, state store.State, policy *Trim
 		err = file.Update(0, func([]byte) ([]byte, error) { return append(data, '\n'), nil }) // any version is correct
 	}
 	if err != nil { // full storage must not stop the trim that frees it
-		p.opts.Logger.Warn("cannot save the sizes of the records, so the next trim reads them again", "log", p.place.Path, "error", err)
+		t.opts.Logger.Warn("cannot save the sizes of the records, so the next trim reads them again", "log", t.path, "error", err)
 	}
 	return measured, nil
 }

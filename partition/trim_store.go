@@ -25,30 +25,30 @@ import (
 //	settle the idempotency keys             nothing has changed
 //	announce the new start in offsets.json  nothing has changed
 //	drop the records                        the log is whole; a new or reset group waits briefly for the drop
-func (p *Partition) trimStore(policy *TrimPolicy) (TrimPlan, error) {
+func (t *trimmer) trimStore(policy *TrimPolicy) (TrimPlan, error) {
 	ctx := cmp.Or(policy.ctx, context.Background())
 	for {
-		plan, err := p.withHolds(policy, false, func(holds []Hold) (TrimPlan, error) {
-			plan, err := p.planStore(policy, holds, true)
+		plan, err := t.withHolds(policy, false, func(holds []Hold) (TrimPlan, error) {
+			plan, err := t.planStore(policy, holds, true)
 			if err != nil || plan.NewStart == plan.Start {
 				return plan, err
 			}
 			// A trim must work on full storage, and for a user who can reach only the log's own stream.
-			log := private.Of(p.log).Remote()
+			log := private.Of(t.log).Remote()
 			if err := log.SettleKeys(ctx); errors.Is(err, syscall.ENOSPC) || errors.Is(err, fs.ErrPermission) {
-				p.warn(fmt.Sprintf("cannot update the idempotency keys before a trim, so the repeat of an interrupted append may be refused: %v", err))
+				t.warn(fmt.Sprintf("cannot update the idempotency keys before a trim, so the repeat of an interrupted append may be refused: %v", err))
 			} else if err != nil {
-				return plan, p.loc.Error("trim", err)
+				return plan, t.loc.Error("trim", err)
 			}
-			if policy.Hold == nil && p.opts.Retention.Hold == nil {
+			if policy.Hold == nil && t.opts.Retention.Hold == nil {
 				// Force proceeds without offsets.json, but still reports what a new hold loses.
-				if err := p.announce(&plan, holds); err != nil && (!policy.Force || errors.Is(err, offsets.ErrNewHold)) {
+				if err := t.announce(&plan, holds); err != nil && (!policy.Force || errors.Is(err, offsets.ErrNewHold)) {
 					return plan, fmt.Errorf("nothing was dropped: %w", err)
 				}
 			}
 			err = log.Trim(ctx, plan.NewStart)
 			plan.Done = err == nil
-			return plan, p.loc.Error("trim", err)
+			return plan, t.loc.Error("trim", err)
 		})
 		if !errors.Is(err, offsets.ErrNewHold) {
 			return plan, err
@@ -57,8 +57,8 @@ func (p *Partition) trimStore(policy *TrimPolicy) (TrimPlan, error) {
 }
 
 // announce tells the consumer groups about a trim that was planned with holds.
-func (p *Partition) announce(plan *TrimPlan, holds []Hold) error {
-	place, err := offsets.Locate(p.loc)
+func (t *trimmer) announce(plan *TrimPlan, holds []Hold) error {
+	place, err := offsets.Locate(t.loc)
 	if err != nil {
 		return err
 	}
@@ -72,14 +72,14 @@ func (p *Partition) announce(plan *TrimPlan, holds []Hold) error {
 // planStore is planTrim for a [store.Log]. It cuts the log at each offset where the decision
 // can change, and gives the planner these ranges as segments. With save, it stores the sizes
 // that it has measured.
-func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPlan, error) {
-	ctx, log := cmp.Or(policy.ctx, context.Background()), private.Of(p.log).Remote()
+func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPlan, error) {
+	ctx, log := cmp.Or(policy.ctx, context.Background()), private.Of(t.log).Remote()
 	if policy.MaxSegments > 0 {
-		return TrimPlan{}, p.loc.Error("trim", errNeedsSegments(SettingMaxSegments))
+		return TrimPlan{}, t.loc.Error("trim", errNeedsSegments(SettingMaxSegments))
 	}
 	state, err := log.State(ctx)
 	if err != nil {
-		return TrimPlan{}, p.loc.Error("trim", err)
+		return TrimPlan{}, t.loc.Error("trim", err)
 	}
 	if policy.Before > state.Next && policy.Before != math.MaxUint64 {
 		return TrimPlan{}, &RangeError{Offset: policy.Before, Start: state.Start, Next: state.Next}
@@ -89,12 +89,12 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 	if dated { // a client whose clock is wrong must not expire records
 		d.now, err = log.Now(ctx)
 		if err != nil {
-			return TrimPlan{}, p.loc.Error("trim", err)
+			return TrimPlan{}, t.loc.Error("trim", err)
 		}
 	}
 
 	// The limits select the records below limit, and the limits of holds those below override.
-	d.log.sizes, err = p.measure(ctx, state, policy, save)
+	d.log.sizes, err = t.measure(ctx, state, policy, save)
 	if err != nil {
 		return TrimPlan{}, err
 	}
@@ -102,7 +102,7 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 		if maxAge > 0 {
 			offset, err = log.Since(ctx, d.now.Add(-maxAge))
 		}
-		return max(offset, d.log.sizes.cut(maxBytes)), p.loc.Error("trim", err)
+		return max(offset, d.log.sizes.cut(maxBytes)), t.loc.Error("trim", err)
 	}
 	limit, err := below(policy.MaxBytes, policy.MaxAge)
 	if err != nil {
@@ -124,13 +124,13 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 		cuts = append(cuts, min(max(held, override), limit), held)
 	}
 	if limit > state.Start {
-		d.signed, err = p.storedCheckpoint()
+		d.signed, err = t.audit.storedCheckpoint()
 		if err != nil {
 			return TrimPlan{}, err
 		} else if d.signed != nil {
 			cuts = append(cuts, min(d.signed.Next(), limit))
 		}
-		d.authority, err = p.trimAuthority(d.signed, policy)
+		d.authority, err = t.trimAuthority(d.signed, policy)
 		if err != nil {
 			return TrimPlan{}, err
 		} else if d.authority != nil && d.authority.binds {
@@ -150,7 +150,7 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 			// If the record is gone, the planner uses the time of the next range.
 			s.last, err = log.StoredAt(ctx, end-1)
 			if err != nil && !errors.Is(err, store.ErrMissing) {
-				return TrimPlan{}, p.loc.Error("trim", err)
+				return TrimPlan{}, t.loc.Error("trim", err)
 			}
 			if s.last.After(d.now) { // it was appended while the state was read
 				s.last = d.now
@@ -161,22 +161,9 @@ func (p *Partition) planStore(policy *TrimPolicy, holds []Hold, save bool) (Trim
 	plan := d.plan()
 	if d.signed != nil && plan.NewStart > plan.Start {
 		// Without their hashes, the rest of an audit log could not be restored.
-		if err := merkle.CheckTrimAt(p.loc, plan.Start, plan.NewStart); err != nil {
+		if err := merkle.CheckTrimAt(t.loc, plan.Start, plan.NewStart); err != nil {
 			return TrimPlan{}, err
 		}
 	}
 	return plan, nil
-}
-
-// storedCheckpoint is checkpoint for a [store.Log].
-func (p *Partition) storedCheckpoint() (*merkle.Checkpoint, error) {
-	c, err := merkle.CheckpointAt(p.loc)
-	if !errors.Is(err, ErrNotAudit) {
-		return c, err
-	}
-	place, err := offsets.Locate(p.loc)
-	if err != nil || !place.Audit {
-		return nil, err
-	}
-	return &merkle.Checkpoint{}, nil // the mirror has not stored the first checkpoint yet
 }

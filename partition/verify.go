@@ -103,9 +103,9 @@ func (p *Partition) verify(ctx context.Context, totals *integrity.Totals, yield 
 // writerGrace is ample time for a running writer to finish a write that it has started.
 const writerGrace = 50 * time.Millisecond
 
-func (p *Partition) checker() *integrity.Log {
+func (t *target) checker() *integrity.Log {
 	return &integrity.Log{
-		Set: p.place.Segments(p.opts.FS), MaxLine: p.lineLimit(nil), Strict: p.opts.Validate != Frame,
-		Perm: p.opts.Mode.Perm(), Progress: p.opts.Progress, Warn: p.warn, Grace: writerGrace,
+		Set: t.segments(), MaxLine: t.lineLimit(nil), Strict: t.opts.Validate != Frame,
+		Perm: t.opts.Mode.Perm(), Progress: t.opts.Progress, Warn: t.warn, Grace: writerGrace,
 	}
 }

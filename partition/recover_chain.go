@@ -2,23 +2,25 @@ package partition
 
 import (
 	"fmt"
+	"io/fs"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/segment"
 )
 
 // chain returns the segments that recovery checks: the one that partition.json
 // names, and any later ones. Earlier segments are sealed and are not read.
-func (p *Partition) chain(meta *segment.Meta, found []segment.Files) ([]segment.Files, error) {
+func (o *fileOwner) chain(meta *segment.Meta, found []segment.Files) ([]segment.Files, error) {
 	if len(found) == 0 && (meta == nil || meta.Synced == segment.Mark{} && meta.Start == 0) {
 		// The log is new, or its files never reached the disk.
-		if first := p.opts.mirror.first; first > 0 && meta == nil { // partition.json would keep its start of 0
-			return []segment.Files{{Pair: p.store().Pair(first)}}, p.refuseForeign(nil)
+		if first := o.opts.mirror.first; first > 0 && meta == nil { // partition.json would keep its start of 0
+			return []segment.Files{{Pair: o.segments().Pair(first)}}, o.refuseForeign(nil)
 		}
-		return []segment.Files{{Pair: p.store().Pair(0)}}, p.refuseForeign(meta)
+		return []segment.Files{{Pair: o.segments().Pair(0)}}, o.refuseForeign(meta)
 	}
-	from, err := p.chainFrom(meta, found)
+	from, err := o.chainFrom(meta, found)
 	if err != nil {
 		return nil, err
 	}
@@ -34,18 +36,18 @@ func (p *Partition) chain(meta *segment.Meta, found []segment.Files) ([]segment.
 		return nil, &segment.CorruptError{Path: last.Compressed(), Offset: last.Base, Err: fmt.Errorf(
 			"the last segment is compressed; restore any later segments, or run: zstd -d --rm %s", human.ShellPath(last.Compressed()))}
 	}
-	return found[from:], p.checkOverlap(found[:from], found[from].Base, inMeta)
+	return found[from:], o.checkOverlap(found[:from], found[from].Base, inMeta)
 }
 
 // chainFrom returns the index in found of the first segment of the chain.
-func (p *Partition) chainFrom(meta *segment.Meta, found []segment.Files) (int, error) {
+func (o *fileOwner) chainFrom(meta *segment.Meta, found []segment.Files) (int, error) {
 	if meta == nil {
 		// Segments after the last one with records can only be left over from an interrupted roll.
 		for i := len(found) - 1; i > 0; i-- {
 			if !found[i].HasRecords {
 				continue
 			}
-			if info, err := p.store().Stat(found[i].Pair); err != nil || info.Size > 0 {
+			if info, err := o.segments().Stat(found[i].Pair); err != nil || info.Size > 0 {
 				return i, err
 			}
 		}
@@ -54,7 +56,7 @@ func (p *Partition) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 	if meta.Start > meta.Synced.Base && (len(found) == 0 || found[len(found)-1].Base < meta.Start) {
 		// Readers ignore offsets below start, so records appended to the existing
 		// segments would never be read.
-		return 0, p.missingSegment(meta.Start)
+		return 0, o.missingSegment(meta.Start)
 	}
 	// A segment's files are durable before partition.json names it, so a missing one
 	// was moved or lost.
@@ -62,16 +64,16 @@ func (p *Partition) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 	if ok {
 		return from, nil
 	}
-	if err := p.checkOverlap(found[:from], meta.Synced.Base, true); err != nil {
+	if err := o.checkOverlap(found[:from], meta.Synced.Base, true); err != nil {
 		return 0, err // an overlap, not a missing segment
 	}
-	return 0, p.missingSegment(meta.Synced.Base)
+	return 0, o.missingSegment(meta.Synced.Base)
 }
 
 // checkOverlap rejects a segment that begins before the last sealed one ends,
 // because offsets would be assigned twice. It also rejects a gap, unless inMeta
 // reports that partition.json names the segment.
-func (p *Partition) checkOverlap(sealed []segment.Files, base uint64, inMeta bool) error {
+func (o *fileOwner) checkOverlap(sealed []segment.Files, base uint64, inMeta bool) error {
 	for len(sealed) > 0 && !sealed[len(sealed)-1].HasRecords {
 		sealed = sealed[:len(sealed)-1]
 	}
@@ -79,19 +81,19 @@ func (p *Partition) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 		return nil
 	}
 	before := sealed[len(sealed)-1]
-	info, err := p.store().StatIndex(before.Pair)
+	info, err := o.segments().StatIndex(before.Pair)
 	if err != nil {
 		return ignoreMissing(err) // the segment may have just been moved
 	}
 	next := before.Base + index.Count(info.Size)
 	if next > base {
-		return segment.BaseMismatch(p.store().Pair(base), next)
+		return segment.BaseMismatch(o.segments().Pair(base), next)
 	}
 	if next == base || inMeta {
 		return nil
 	}
 	// There is a gap if the index of the sealed segment is complete.
-	h, err := p.store().Open(before.Pair)
+	h, err := o.segments().Open(before.Pair)
 	if err != nil {
 		return err
 	}
@@ -100,18 +102,18 @@ func (p *Partition) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 	if next > before.Base && (err != nil || end < h.RecInfo.Size) {
 		return nil // the index is incomplete, so trust the next segment's name
 	}
-	return p.missingSegment(next)
+	return o.missingSegment(next)
 }
 
 // lockRecords locks the last two existing records files, because recovery may append to
 // either.
-func (p *Partition) lockRecords(chain []segment.Files) error {
+func (o *fileOwner) lockRecords(chain []segment.Files) error {
 	locked := 0
 	for i := len(chain) - 1; i >= 0 && locked < 2; i-- {
 		if !chain[i].HasRecords {
 			continue
 		}
-		if err := p.locks.Take(p.opts.FS, chain[i].Records); err != nil {
+		if err := o.locks.Take(o.opts.FS, chain[i].Records); err != nil {
 			return err
 		}
 		locked++
@@ -120,21 +122,44 @@ func (p *Partition) lockRecords(chain []segment.Files) error {
 }
 
 // lockActive leaves only the records of a locked. Recovery may have just created them.
-func (p *Partition) lockActive(chain []segment.Files, a *segment.Active) error {
+func (o *fileOwner) lockActive(chain []segment.Files, a *segment.Active) error {
 	created := true
 	for _, f := range chain {
 		if f.Base == a.Base {
 			created = !f.HasRecords
 			continue
 		}
-		if err := p.locks.Unlock(f.Records); err != nil {
+		if err := o.locks.Unlock(f.Records); err != nil {
 			return err
 		}
 	}
 	if created {
-		if err := p.locks.Take(p.opts.FS, a.Records); err != nil {
+		if err := o.locks.Take(o.opts.FS, a.Records); err != nil {
 			return err
 		}
 	}
-	return a.LockedBy(&p.locks)
+	return a.LockedBy(&o.locks)
+}
+
+// refuseForeign checks a directory without segments. It keeps a mistyped path, or
+// a topic that lost its topic.json, from becoming a partition.
+func (o *fileOwner) refuseForeign(meta *segment.Meta) error {
+	if meta != nil {
+		return nil
+	}
+	if err := segment.CheckTopicLost(o.opts.FS, o.path); err != nil {
+		return err
+	}
+	names, err := o.opts.FS.List(o.path)
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if filename.Classify(name).BeforePartition() {
+			continue
+		}
+		return &fs.PathError{Op: "append", Path: o.path,
+			Err: fmt.Errorf("%w: the directory holds other files (%s); use an empty or new directory", ErrNotLog, name)}
+	}
+	return o.refuseLost(o.created)
 }

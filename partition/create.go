@@ -1,0 +1,182 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+// findOrCreate sets t.path and t.plain, and rejects a log that must not be written with t.opts.
+// If nothing exists at the path, it creates an empty log and reports that.
+func (t *target) findOrCreate() (created bool, err error) {
+	found, err := segment.Locate(t.opts.FS, t.loc.Path())
+	if errors.Is(err, fs.ErrNotExist) && !t.opts.NoCreate {
+		return true, t.create(t.loc.Path())
+	}
+	if err != nil {
+		return false, err
+	}
+	t.path, t.plain = found.Path, found.Bare
+	if err := t.checkOptions(); err != nil {
+		return false, err
+	}
+	if err := t.refuseNetwork(); err != nil {
+		return false, err
+	}
+	return false, t.refuseSegment()
+}
+
+// create durably creates an empty plain file, or creates the directory of a partition.
+func (t *target) create(path string) error {
+	if filepath.Ext(path) == filename.IndexExt {
+		return &fs.PathError{Op: "append", Path: path, Err: fmt.Errorf("%w: the .index extension is reserved for index files", ErrNotLog)}
+	}
+	t.path, t.plain = path, foreign.LinesName(path)
+	if err := t.checkOptions(); err != nil {
+		return err
+	}
+	if err := t.refuseNetworkDir(vfs.Parent(path)); err != nil {
+		return err
+	}
+	if !t.plain {
+		if err := t.refuseNewMember(); err != nil {
+			return err
+		}
+		if !t.opts.mirror.on { // recovery warns a mirror
+			if err := t.refuseLost(true); err != nil {
+				return err
+			}
+		}
+		if err := t.opts.FS.Mkdir(path, vfs.DirPerm(t.opts.filePerm())); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+		return nil // recovery makes its name durable
+	}
+	if err := t.refuseSegment(); err != nil {
+		return err
+	}
+	f, err := t.opts.FS.Open(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, t.opts.filePerm())
+	switch {
+	case err == nil:
+		err = f.Close()
+	case errors.Is(err, fs.ErrExist):
+		err = nil // another process created it first; the lock decides which one writes
+	default:
+		return err
+	}
+	return errors.Join(err, t.opts.FS.SyncDir(filepath.Dir(path)))
+}
+
+// checkOptions rejects options that conflict with the kind of the log or with each other.
+func (t *target) checkOptions() error {
+	o := &t.opts
+	if t.plain && (o.hasSegmentLimit() || o.Retention.any() || o.Compress) {
+		return &fs.PathError{Op: "open", Path: t.path, Err: ErrNoSegments}
+	}
+	if o.SigningKey != nil {
+		return t.checkAuditOptions()
+	}
+	return nil
+}
+
+// checkAuditOptions rejects options that an audit log cannot have.
+func (t *target) checkAuditOptions() error {
+	if t.plain {
+		return fmt.Errorf("%s: %w: a plain file cannot be signed; import it into a partition directory", t.path, ErrNotAudit)
+	}
+	if t.opts.Sync != SyncAlways {
+		return fmt.Errorf("%s: %w: an audit log needs the sync mode always, not %s", t.path, fs.ErrInvalid, t.opts.Sync)
+	}
+	return nil
+}
+
+// refuseSegment rejects a segment file as a plain file. Writing to it would
+// bypass the partition's lock and durable watermark.
+func (t *target) refuseSegment() error {
+	if !t.plain || !segment.OwnedByPartition(t.opts.FS, t.path) {
+		return nil
+	}
+	return &fs.PathError{Op: "open", Path: t.path,
+		Err: errors.New("is a file of a partition; use the partition directory instead")}
+}
+
+func (t *target) refuseNetwork() error {
+	if t.plain {
+		return t.refuseNetworkDir(filepath.Dir(t.path))
+	}
+	return t.refuseNetworkDir(t.path)
+}
+
+// refuseNetworkDir rejects a dir on a network file system. Call it before creating files there.
+func (t *target) refuseNetworkDir(dir string) error {
+	n, ok := t.opts.FS.(vfs.Networker)
+	if !ok || t.opts.AllowNetwork {
+		return nil
+	}
+	kind, err := n.Network(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // creating the log gives a clearer error
+	}
+	if err == nil && kind != "" {
+		err = &fs.PathError{Op: "append", Path: t.path, Err: fmt.Errorf("%w (%s)", ErrNetwork, kind)}
+	}
+	return err
+}
+
+// refuseNewMember prevents the creation of a partition that its topic would not list or
+// could not verify. Package topic creates the directories of its own partitions.
+func (t *target) refuseNewMember() error {
+	number, numbered := offsets.ParsePartition(filepath.Base(t.path))
+	if !numbered {
+		return nil
+	}
+	parent, err := offsets.Locate(store.Local(t.opts.FS, vfs.Parent(t.path)))
+	if err == nil && parent.Partition < 0 && (parent.Audit || t.opts.SigningKey != nil) { // a damaged topic.json does not block a partition
+		return fmt.Errorf("%s: topic %s has no such partition; add one with 'jlq topic add-partition', or restore a lost one from a copy", t.path, parent.Topic)
+	}
+	if err == nil && parent.Partition < 0 && slices.Contains(parent.Deleted, number) { // the topic's next change would remove its records
+		return fmt.Errorf("%s: partition %d of topic %s was deleted; add another with 'jlq topic add-partition'", t.path, number, parent.Topic)
+	}
+	return nil
+}
+
+// refuseLost keeps a partition without files from starting again, which would reuse its record IDs.
+// A topic lists a partition only after it has created its files.
+func (t *target) refuseLost(created bool) error {
+	place, err := offsets.Locate(t.loc)
+	if number, numbered := offsets.ParsePartition(filepath.Base(t.path)); numbered && errors.Is(err, fs.ErrNotExist) {
+		if place, err = offsets.Locate(t.loc.Join().Dir()); place.Partition >= 0 {
+			return nil // the parent is not a topic
+		}
+		place.Partition = number
+	}
+	if errors.Is(err, syscall.EIO) {
+		return err
+	}
+	// A damaged topic.json does not block a partition.
+	if err != nil || place.Partition >= place.Partitions || slices.Contains(place.Deleted, place.Partition) {
+		return nil
+	}
+	// A topic.json that a person wrote has no lock file, and may precede the directories.
+	if _, err := t.opts.FS.Lstat(filepath.Join(place.Path, filename.TopicLock)); created && err != nil {
+		return ignoreMissing(err)
+	}
+	if t.opts.mirror.on { // it brings the history back
+		t.warn(fmt.Sprintf("partition %d of topic %s has lost its files, and is copied again; check that its disk is mounted", place.Partition, place.Topic))
+		return nil
+	}
+	return &fs.PathError{Op: "append", Path: t.path, Err: fmt.Errorf(
+		"%w: partition %d of topic %s has lost its files; mount its disk, or restore it from a copy; if the records are gone for good, see 'jlq help topic'",
+		ErrNotLog, place.Partition, place.Topic)}
+}

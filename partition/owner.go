@@ -1,0 +1,92 @@
+package partition
+
+import (
+	"errors"
+	"time"
+
+	"example.com/jlq/internal/storage/hooks"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
+)
+
+// fileOwner holds the write locks of a local log, and makes the changes that go beyond appending
+// to the active segment: it recovers the log, rolls it, and takes turns with other shared writers.
+// After Open, only the writer calls it, through hooks and one call at a time.
+type fileOwner struct {
+	*target
+	audit   *auditor
+	trimmer *trimmer      // finishes an interrupted trim during recovery
+	meta    *metaWriter   // nil for a plain file
+	journal *batchJournal // nil for a plain file
+	live    *segment.Live // the writer's progress in the active segment; nil until Open has recovered
+	log     *reader.Log   // is told of each roll; nil until Open has recovered
+	locks   segment.Locks
+	created bool // Open created the log
+
+	handoff  *handoff           // waits for the locks of a shared log
+	turnMeta segment.MetaReader // rereads partition.json before each batch of a shared writer
+
+	rollLeftovers []segment.Pair // files that failed rolls may have left
+	rollError     string         // why the last roll was deferred; "" if it succeeded
+	unlistedRolls int            // how many more rolls may skip the listing of the directory
+}
+
+// hooks returns the callbacks that the writer needs. rolled is signaled after each roll.
+func (o *fileOwner) hooks(rolled wakeup) hooks.Owner {
+	h := hooks.Owner{Warn: o.warn, Relock: o.relock}
+	if o.opts.Shared {
+		h.Enter = o.lockShared
+		h.Leave = o.unlockShared
+		h.Retire = o.retire
+	}
+	if o.plain {
+		return h
+	}
+	h.Admit = o.audit.admit
+	h.Journal = o.journal.open
+	h.Save = o.save
+	h.Next = o.nextSegment
+	h.PutOff = o.logDeferredRoll
+	h.Rolled = rolled.signal
+	h.Created = o.meta.current().Created
+	if s := o.audit.signing; s != nil {
+		h.Storing = s.signOpen
+		h.Stored = s.add
+	}
+	return h
+}
+
+// mode returns the guarantees of this writer, as partition.json records them.
+func (o *fileOwner) mode() segment.Meta {
+	w := o.opts.writer()
+	return segment.Meta{
+		Format: segment.Format, Sync: w.Sync.String(), Validate: w.Validate.String(), Batch: w.BatchBytes(),
+		Audit: o.audit.audited.Load(),
+	}
+}
+
+// save stores the durable watermark and, if known, the time of the active
+// segment's first record.
+func (o *fileOwner) save(position int64, created time.Time) error {
+	return o.meta.change(func(m *segment.Meta) {
+		m.Synced.Position = position
+		if !created.IsZero() {
+			m.Created = segment.Timestamp(created)
+		}
+	})
+}
+
+// relock locks the file that has replaced the records file. A writer that waits for
+// a plain file can hold that lock for a moment, until it fails to lock the index.
+func (o *fileOwner) relock(records string) error {
+	if err := o.locks.Unlock(records); err != nil {
+		return err
+	}
+	for range 100 {
+		if err := o.locks.Take(o.opts.FS, records); !errors.Is(err, ErrLocked) {
+			return err
+		}
+		time.Sleep(time.Millisecond)
+	}
+	return o.locks.Take(o.opts.FS, records)
+}

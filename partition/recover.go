@@ -1,0 +1,198 @@
+package partition
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// recovered is the state of a log after recovery.
+type recovered struct {
+	active   *segment.Active // the segment to append to
+	next     uint64          // the offset of the next record
+	segments []segment.Pair  // all retained segments, oldest first; nil for a plain file
+	report   RecoveryReport
+}
+
+// recoverAtOpen runs the recovery of Open and saves its report.
+func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
+	try := func() (err error) {
+		r, err = o.recover()
+		return err
+	}
+	if o.opts.Shared {
+		err = o.handoff.wait(o.releaseOnError(try))
+	} else {
+		err = try()
+	}
+	if o.plain {
+		r.report.Created = o.created
+	}
+	o.created = r.report.Created
+	return r, err
+}
+
+// recover locks and recovers the log.
+func (o *fileOwner) recover() (recovered, error) {
+	if o.plain {
+		return o.recoverPlain()
+	}
+	return o.recoverDir()
+}
+
+// recoverDir locks a partition directory and recovers its active segment.
+func (o *fileOwner) recoverDir() (recovered, error) {
+	// Take the locks, and choose the segments to check.
+	if err := o.locks.Take(o.opts.FS, o.path); err != nil {
+		return recovered{}, err
+	}
+	meta, err := o.readMeta()
+	if err != nil {
+		return recovered{}, err
+	}
+	found, err := o.segments().List()
+	if err != nil {
+		return recovered{}, err
+	}
+	chain, err := o.chain(meta, found)
+	if err != nil {
+		return recovered{}, err
+	}
+	if err := o.lockRecords(chain); err != nil {
+		return recovered{}, err
+	}
+	if err := o.audit.detect(meta); err != nil {
+		return recovered{}, err
+	}
+	mode, limit := o.mode(), o.lineLimit(meta)
+	if meta == nil {
+		// Like readers, start at the first records file, because the log may have been trimmed.
+		mode.Start = chain[0].Base // if there is none, recovery creates this one
+		if i := slices.IndexFunc(found, func(f segment.Files) bool { return f.HasRecords }); i >= 0 {
+			mode.Start = found[i].Base
+		}
+	} else {
+		found = found[len(segment.FilesBelow(found, meta.Start)):]
+	}
+
+	// Make the directory durable, and give a new log its ID before it has any segment.
+	if err := o.syncDirEntry(meta); err != nil {
+		return recovered{}, err
+	}
+	isNew := meta == nil && len(found) == 0
+	if isNew {
+		if err := o.identifyNew(); err != nil {
+			return recovered{}, err
+		}
+	}
+
+	// Recover the segments. The batch journal names the atomic append that was in flight, and is
+	// then brought into agreement with the records that remain.
+	journal := o.journal.file
+	if err := o.journal.tolerateDamage(journal.Open()); err != nil {
+		return recovered{}, err
+	}
+	a, next, report, err := segment.Recover(o.opts.FS, o.path, chain, segment.RecoverOptions{
+		Meta: meta, Mode: mode, MaxLine: limit, Perm: o.opts.Mode.Perm(),
+		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
+		Intent: journal.Intent(), Void: journal.Abort,
+	})
+	if err != nil {
+		return recovered{}, errors.Join(err, journal.Close())
+	}
+	if err := o.journal.settleAndClose(next); err != nil {
+		return recovered{}, errors.Join(err, a.Close())
+	}
+
+	// Take over the active segment, and sign the records of an audit log that a crash left unsigned.
+	if err := o.lockActive(chain, a); err != nil {
+		return recovered{}, errors.Join(err, a.Close())
+	}
+	if err := a.SaveChecksums(true); err != nil {
+		o.warn(err.Error())
+	}
+	report.Created = report.Created && meta == nil
+	sealed, _ := segment.FindBase(found, a.Base)
+	segments := append(segment.WithRecords(found[:sealed]), a.Pair)
+	o.meta.restart(mode.Takeover(meta, segment.Mark{Base: a.Base, Position: a.End()}))
+	if err := o.audit.recover(segments, next, &report); err != nil {
+		return recovered{}, errors.Join(err, a.Close())
+	}
+
+	// Finish an interrupted trim. Recovery has synced the directory, so the start
+	// offset cannot revert. After a failure, the next trim tries again.
+	report.Trimmed, err = o.trimmer.removeDropped()
+	if err != nil {
+		o.trimmer.logTrim(&TrimPlan{}, err)
+	}
+	if !isNew {
+		o.identifyExisting()
+	}
+	return recovered{active: a, next: next, segments: segments, report: report}, nil
+}
+
+func (o *fileOwner) recoverPlain() (recovered, error) {
+	pair := segment.BarePair(o.path)
+	// Lock the index too. A writer whose records file was replaced still holds it,
+	// and it must not be rebuilt under that writer.
+	if err := o.locks.Take(o.opts.FS, pair.Records); err != nil {
+		return recovered{}, err
+	}
+	err := ignoreMissing(o.locks.Take(o.opts.FS, pair.Index))
+	if err != nil {
+		return recovered{}, err
+	}
+	use := foreign.AppendJSON
+	if o.opts.Validate == Frame {
+		use = foreign.AppendLines
+	}
+	if err := foreign.Check(context.Background(), o.opts.FS, pair.Records, pair.Index, use); err != nil {
+		return recovered{}, err
+	}
+	limit := o.lineLimit(nil)
+	a, next, report, err := segment.RecoverBare(o.opts.FS, pair, segment.BareOptions{
+		Complete: func(rec []byte) bool { return jsonl.CheckStrict(rec, limit) == nil },
+		MaxLine:  limit, Perm: o.opts.Mode.Perm(), Progress: o.opts.Progress,
+	})
+	if err != nil {
+		return recovered{}, err
+	}
+	if a.IndexLockedBy(&o.locks) != nil { // recovery has just created the index
+		err = o.locks.Take(o.opts.FS, pair.Index)
+	}
+	if err := errors.Join(err, a.LockedBy(&o.locks), a.IndexLockedBy(&o.locks)); err != nil {
+		return recovered{}, errors.Join(err, a.Close())
+	}
+	return recovered{active: a, next: next, report: report}, nil
+}
+
+// syncDirEntry makes the log's directory entry durable before any record is acknowledged. Existing
+// files prove nothing: a user, a copy or a killed writer may have created the directory without a
+// sync. If partition.json exists, an earlier writer has passed this step, so an unreadable parent
+// is not an error.
+func (o *fileOwner) syncDirEntry(meta *segment.Meta) error {
+	err := vfs.SyncParent(o.opts.FS, o.path)
+	if meta != nil && errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	return err
+}
+
+// logRecovery reports what a recovery did, if anything.
+func (o *fileOwner) logRecovery(report *RecoveryReport) {
+	if lines := report.Lines(); len(lines) > 0 {
+		level := slog.LevelInfo
+		if report.UnsignedTo > 0 || report.Warning != "" { // unsigned records may have been added by hand
+			level = slog.LevelWarn
+		}
+		o.opts.Logger.Log(context.Background(), level, strings.Join(lines, "; "), "log", o.path)
+	}
+}

@@ -1,0 +1,80 @@
+package partition
+
+import (
+	"errors"
+	"io/fs"
+	"math"
+
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+// target is the log that an operation works on, with the options of that operation. It holds no
+// open file or lock, and does not change once the log is open. The parts of a [Partition] share
+// one, and operations such as [Repair] use one without opening the log.
+type target struct {
+	opts  Options
+	loc   store.Location
+	path  string // of the log's directory or file, as the caller gave it
+	plain bool   // the log is a plain file, not a partition directory
+}
+
+// locate returns the target for an existing local log. opts may be nil.
+func locate(path string, opts *Options) (*target, error) {
+	t := &target{opts: opts.withDefaults()}
+	t.loc = store.Resolve(t.opts.FS, path)
+	if err := t.loc.Need("open", store.Segments); err != nil {
+		return nil, err
+	}
+	found, err := segment.Locate(t.loc.FS(), t.loc.Path())
+	if err != nil {
+		return nil, err
+	}
+	t.path, t.plain = found.Path, found.Bare
+	return t, nil
+}
+
+// segments returns access to the segment files of a local log.
+func (t *target) segments() segment.Set {
+	return segment.Place{Path: t.path, Bare: t.plain}.Segments(t.opts.FS)
+}
+
+// warn logs an event that fails no call.
+func (t *target) warn(message string) { t.opts.Logger.Warn(message, "log", t.path) }
+
+func (t *target) readMeta() (*segment.Meta, error) {
+	meta, ok, err := segment.ReadMeta(t.opts.FS, t.path)
+	if err != nil || !ok {
+		return nil, err
+	}
+	return &meta, nil
+}
+
+// missingSegment returns the error for a segment whose files were moved or lost.
+func (t *target) missingSegment(base uint64) error {
+	return &SegmentAwayError{Path: t.segments().Pair(base).Records, Base: base}
+}
+
+// lineLimit returns the longest record that this writer, or the one that wrote
+// meta, can store.
+func (t *target) lineLimit(meta *segment.Meta) int {
+	batch := t.opts.writer().BatchBytes()
+	if meta != nil {
+		batch = max(batch, meta.Batch)
+	}
+	return int(min(batch-1, math.MaxInt))
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+func errorText(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}

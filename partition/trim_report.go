@@ -1,0 +1,84 @@
+package partition
+
+import (
+	"strings"
+)
+
+// RetentionStats counts the work of [Options.Retention] and of explicit trims since
+// the partition was opened.
+type RetentionStats struct {
+	Rounds   uint64 `json:"rounds"`          // retention checks and trims
+	Segments uint64 `json:"segments"`        // segments dropped; 0 on a cluster
+	Records  uint64 `json:"records"`         // records dropped
+	Bytes    int64  `json:"bytes"`           // bytes of records dropped; see TrimPlan.Ranges
+	Held     []Hold `json:"held,omitempty"`  // holds that kept segments in the last round
+	Lost     uint64 `json:"lost,omitempty"`  // records dropped despite a hold
+	Error    string `json:"error,omitempty"` // error of the last round, if any
+}
+
+// countTrim adds a trim to the statistics.
+func (s *jobStats) countTrim(plan *TrimPlan, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.retention.Rounds++
+	s.retention.Held, s.retention.Error = plan.Held, errorText(err)
+	if !plan.Done {
+		return
+	}
+	segments, records, bytes := plan.Dropped()
+	if !plan.Ranges {
+		s.retention.Segments += uint64(segments)
+	}
+	s.retention.Records += records
+	s.retention.Bytes += bytes
+	lost := uint64(0)
+	for _, l := range plan.Lost {
+		lost = max(lost, l.Records) // the ranges overlap
+	}
+	s.retention.Lost += lost
+}
+
+// trimNotices lists the lasting conditions that keep a background trim from dropping segments.
+type trimNotices struct {
+	err       string // the error of the trim; "" if it succeeded
+	holders   string // the names of the consumers that hold segments
+	misdated  bool   // an expired segment follows one whose files are newer
+	overruled bool   // the signed policy of an audit log keeps more than the limits do
+}
+
+// logTrim logs the outcome of a background trim. It logs a lasting condition, such as an error or
+// a hold, only if that differs from the previous trim.
+func (t *trimmer) logTrim(plan *TrimPlan, err error) {
+	logger := t.opts.Logger
+	if plan.Done {
+		segments, records, bytes := plan.Dropped()
+		logger.Debug("retention dropped segments", "log", t.path,
+			"segments", segments, "records", records, "bytes", bytes, "start", plan.NewStart)
+		for _, l := range plan.Lost {
+			logger.Warn("retention dropped records that were still needed", "log", t.path,
+				"by", l.Name, "offset", l.Offset, "records", l.Records)
+		}
+	}
+	var names []string
+	for _, h := range plan.Held {
+		names = append(names, h.Name)
+	}
+	now := trimNotices{err: errorText(err), holders: strings.Join(names, ", "), misdated: plan.misdated, overruled: plan.overruled}
+	t.stats.mu.Lock()
+	before := t.logged
+	t.logged = now
+	t.stats.mu.Unlock()
+	if now.overruled && !before.overruled {
+		logger.Warn("retention keeps segments, because its limits are stricter than the signed policy; run 'jlq config' for details", "log", t.path, "base", plan.NewStart)
+	}
+	if now.misdated && !before.misdated {
+		logger.Warn("retention keeps expired segments, because an earlier segment has newer files; run 'jlq trim' for details",
+			"log", t.path, "base", plan.NewStart)
+	}
+	if now.holders != before.holders && now.holders != "" {
+		logger.Info("retention keeps segments that are still needed", "log", t.path, "by", now.holders)
+	}
+	if now.err != before.err && err != nil {
+		logger.Warn("retention could not drop segments and will retry", "log", t.path, "error", err)
+	}
+}
