@@ -54,7 +54,7 @@ func damageEvent(path string, id topic.ID, d reader.Damage) Event {
 	} else if d.Records == 0 {
 		kind = Warning
 	}
-	if d.Position < 0 { // the log has no byte positions
+	if d.Position < 0 { // The log has no byte positions, so the size is unknown.
 		d.End = d.Position
 	}
 	id.Offset = d.Offset

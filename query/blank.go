@@ -16,7 +16,7 @@ type blankRule uint8
 
 const (
 	keepBlank    blankRule = iota
-	omitTrailing           // those at the end of a file or stream
+	omitTrailing           // omit the blank lines at the end of a file or stream
 	omitEveryBlank
 )
 
@@ -37,12 +37,13 @@ func (s *Source) hasPlainFile() bool {
 	return slices.ContainsFunc(s.sources(), func(s *Source) bool { return s.plain })
 }
 
-// omits reports whether line is blank and is left out without counting as skipped, as it would under [Skip].
+// omits reports whether line is a blank line that the query leaves out without counting it as skipped.
+// Under [Skip] it returns false, because that policy counts every blank line.
 func (r *run) omits(line []byte) bool {
 	if r.blank != omitEveryBlank || !jsonl.IsBlank(line) || r.OnBad == Skip {
 		return false
 	}
-	if !r.source.hasPlainFile() { // an append stores no blank line
+	if !r.source.hasPlainFile() { // An append never stores a blank line, so one in a partition deserves a warning.
 		r.notices.warn(notice.BlankLine, r.source.path, "ignored a blank line, such as a repair leaves for a lost record")
 	}
 	return true
@@ -80,11 +81,12 @@ func (in *input) trimBlankLines() error {
 	return nil
 }
 
-// sparse reports whether offsets do not tell the number of records, because blank lines may lie
-// between them. They are too rare in a partition to give up its index arithmetic.
+// sparse reports whether a span may have fewer records than offsets, because the query omits the blank
+// lines of a plain file. Blank lines are too rare in a partition to give up counting by offsets there.
 func (r *run) sparse() bool { return r.blank == omitEveryBlank && r.source.hasPlainFile() }
 
-// linesOfLast returns how many lines at the end of the range hold its last n records.
+// linesOfLast returns how many lines at the end of the range hold its last n records. That is more
+// than n if the query omits blank lines among them.
 func (in *input) linesOfLast(n uint64) uint64 {
 	if n == 0 || !in.run.sparse() {
 		return n
@@ -94,7 +96,7 @@ func (in *input) linesOfLast(n uint64) uint64 {
 	var records, blank uint64
 	for rec, err := range in.backward {
 		switch {
-		case err != nil, in.betweenSpans(rec.Offset): // the forward read reports the error
+		case err != nil, in.betweenSpans(rec.Offset): // The forward read that follows reports any error.
 		case jsonl.IsBlank(rec.Data):
 			blank++
 		default:
@@ -107,7 +109,8 @@ func (in *input) linesOfLast(n uint64) uint64 {
 	return n + min(blank, unlimited-n)
 }
 
-// countBlankLines returns the number of blank lines in spans of a file, if the query is a plain count.
+// countBlankLines returns the number of blank lines in spans of a plain file, for a warning that a
+// count includes them. It returns 0 unless the query is an unfiltered count whose caller takes events.
 func (in *input) countBlankLines(spans ...reader.Span) (uint64, error) {
 	r := in.run
 	countsLines := r.form.countOnly && r.bulk && r.everyRecord() && r.blank == keepBlank
@@ -117,12 +120,13 @@ func (in *input) countBlankLines(spans ...reader.Span) (uint64, error) {
 	return private.Of(in.log).BlankLines(spans)
 }
 
-// settleBlankLines trims or reports the blank lines of the resolved range.
+// settleBlankLines removes trailing blank lines from the resolved range or, if the query keeps them,
+// warns that its count includes blank lines.
 func (in *input) settleBlankLines() error {
 	if in.run.blank != keepBlank {
 		return in.trimBlankLines()
 	}
-	if in.sequential() { // countAll sees the lines
+	if in.sequential() { // The blank lines of a sequential input are counted as it is read.
 		return nil
 	}
 	n, err := in.countBlankLines(in.spans...)
@@ -130,6 +134,7 @@ func (in *input) settleBlankLines() error {
 	return err
 }
 
+// reportBlankLines warns that a count includes n blank lines, if n is not 0.
 func (in *input) reportBlankLines(n uint64) {
 	if n > 0 && in.run.Take.kind == takeAll {
 		remedy := "add --where true"

@@ -125,7 +125,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	}
 	scan.parent.histogram = newHistogram(&scan, opts)
 	table, stats, err := Aggregate(ctx, s, &scan, func() *tally.Table { return tally.New(opts) })
-	table.Flush() // it may cancel ctx
+	table.Flush() // This cancels ctx if the last records exceed the limits on groups.
 	if err = cmp.Or(context.Cause(ctx), err); err != nil && err != ErrSkipped {
 		return nil, err
 	}
@@ -136,7 +136,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		}
 		warn(notice.TimeUncertain, "no time was found in %d of %d records; they are counted last, with the time null; %s", table.Untimed, counted, timesearch.Explain(table.Timeless, scan.Times.Field))
 	}
-	if table.Rivaled > 0 && !scan.timed() { // a range has its own notice
+	if table.Rivaled > 0 && !scan.timed() { // A query with a time range has already warned of these records.
 		warn(notice.TimeUncertain, "%s", timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: table.Rivaled, Of: stats.Matched, Example: table.Rival}.Describe(scan.Times.Field))
 	}
 	for _, field := range table.Missing() {
@@ -155,7 +155,9 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		warn(notice.FieldAbsent, "no counted record has the field %s%s", field, advice)
 	}
 	if g.Distinct != "" && scan.Notify != nil && !slices.Contains(table.Missing(), g.Distinct) {
-		s.reportOtherNames(ctx, g.Distinct, scan.Notify) // unlike By, it has no group null to show it
+		// Records that lack a field of By show up as the group null, but nothing shows those that lack
+		// Distinct.
+		s.reportOtherNames(ctx, g.Distinct, scan.Notify)
 	}
 	if table.Whole && table.Empty > 0 {
 		warn(notice.ValuesOmitted, `some records have a key with [] in its name, and %d that have neither the key nor an element are left out; to count them as null, quote the key, as in '."tags[]"'`, table.Empty)
@@ -178,7 +180,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	if types := table.DistinctTypes; types.Respelled() || types.Wrapped() {
 		warn(notice.TypesMixed, mixed, g.Distinct, types)
 	}
-	if g.Top > 0 { // otherwise the result shows every spelling
+	if g.Top > 0 { // Without Top, the result itself shows the value in each of its types.
 		for i, types := range table.GroupTypes() {
 			if types.Respelled() {
 				warn(notice.TypesMixed, mixed, g.By[i], types)
@@ -221,7 +223,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	case scan.frontEnd.defersGroups:
 		counts.deferred = &groups
 	default:
-		// Percentiles and many groups are slow to describe, so this runs in parallel.
+		// Building many groups, or their percentiles, is slow, so it is done in parallel.
 		const parts = 64
 		size := groups.Len()/parts + 1
 		counts.Groups = make([]Group, groups.Len())
@@ -236,6 +238,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	return counts, err
 }
 
+// columns returns Counts.Columns. It calls warn for each field that it renames to avoid a clash.
 func (g *Grouping) columns(warn func(notice.Code, string, ...any)) ([]string, error) {
 	var bucket, fields []string
 	if g.Every > 0 {

@@ -21,17 +21,23 @@ import (
 	"example.com/jlq/reader"
 )
 
-// This file reuses counts by time and level, for each block of the search index. Cached counts
-// stand for a block only if its files have not changed since it was read, or if it is read again
-// and has the same checksum. Every block that could cause an event is left to the ordinary scan.
+// This file reuses counts by time and level for each block of the search index. Cached counts stand
+// for a block only if its files have not changed since it was read, or if it is read again and has the
+// same checksum. Every block that could cause an event is left to the ordinary scan.
+//
+// Only a count by level and time uses the cache, and only if it has no statistics, distinct count,
+// share, Latest, Related or sample, and no time in its filter. A block is counted again if it has an
+// invalid line, or if its cached resolution of 1 second to 15 minutes is too coarse for the buckets. A
+// time range of a log that is far out of order is counted again too.
 
-// histogram is a count that can use a cache.
+// histogram describes a count by time and level whose results can be cached for each block.
 type histogram struct {
 	opts      *tally.Options
-	selection tally.Digest // of all that decides which records of a block count, and their times
+	selection tally.Digest // a hash of the settings that decide which records count, and at what times
 }
 
-// newHistogram returns nil unless q has a cache that can hold the groups of opts.
+// newHistogram returns the histogram for a count of q with opts. It returns nil if q has no cache, or
+// if the count is not of a kind that can be cached.
 func newHistogram(q *Query, opts *tally.Options) *histogram {
 	byLevel := opts.Clock.Every > 0 && slices.Equal(opts.By, []string{filter.LevelField})
 	onlyCounts := opts.Stats == "" && opts.Distinct == "" && opts.Share == nil
@@ -40,12 +46,12 @@ func newHistogram(q *Query, opts *tally.Options) *histogram {
 	}
 	var patterns grepSource
 	if q.Grep != nil {
-		if q.Grep.and != nil { // the digest covers one set of patterns
+		if q.Grep.and != nil { // The cache key covers only one set of patterns.
 			return nil
 		}
 		patterns = *q.Grep.source
 	}
-	watched := q.Notify != nil // otherwise the filter takes no notes
+	watched := q.Notify != nil // Without Notify, the cached entry lacks the data for the filter's warnings.
 	return &histogram{opts, digest(q.Filter.compiled.String(), patterns, q.Times.Field, watched)}
 }
 
@@ -55,11 +61,12 @@ func digest(values ...any) tally.Digest { return sha256.Sum256(fmt.Appendf(nil, 
 type cacheable struct {
 	reader.Span
 	key   tally.Key
-	stamp tally.Digest // see stampOf
-	tick  time.Duration
+	stamp tally.Digest  // changes with any file of the block's segment; zero if that cannot be relied on
+	tick  time.Duration // the resolution in time at which the block's counts are cached
 }
 
-// cacheableBlocks returns the blocks that lie within spans and have only valid records.
+// cacheableBlocks returns the blocks of the search index that lie within spans, have only valid
+// records, and are cached at a resolution that divides the buckets of the count.
 func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	r, log := in.run, private.Of(in.log)
 	if len(spans) == 0 || !log.Location().Can(store.Segments) || !skipindex.Exists(in.log) {
@@ -74,9 +81,9 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	files := log.Files()
 	start, next, err := in.log.Bounds(in.ctx)
 	if index == nil || index.OtherTimeField || len(files) == 0 || err != nil {
-		return nil // the scan reports err
+		return nil // The ordinary scan reports any error.
 	}
-	log.ReleaseStale() // a stamp describes the file at a path, so that is the one to read
+	log.ReleaseStale() // A stamp describes the file that is now at a path, so a replaced file must not be read.
 	selection := digest(r.parent.histogram.selection, in.path, in.name)
 	var stamped segment.Pair
 	var stamp tally.Digest
@@ -101,8 +108,8 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	return blocks
 }
 
-// stampOf returns a value that changes with any file of a segment, or zero if a file cannot be
-// examined or has changed too recently.
+// stampOf returns a value that changes whenever any file of a segment does. It returns zero if a file
+// cannot be examined, or changed so recently that another change could get the same timestamp.
 func stampOf(file segment.Pair) tally.Digest {
 	var stamps []any
 	for _, path := range []string{file.Records, file.Compressed(), file.Index, file.Checksums()} {
@@ -115,15 +122,16 @@ func stampOf(file segment.Pair) tally.Digest {
 	return digest(stamps...)
 }
 
-// cachedTask is the result of [input.countBlock].
+// cachedTask is a task whose counts for one block come from the cache, or were just added to it.
 type cachedTask struct {
 	task
 	span    reader.Span
-	counted bool // task has the counts of span; otherwise its ticks do not fit the buckets
+	counted bool // task has the counts of span; false if their resolution does not fit the buckets
 	intact  bool // the block is readable, and is what the search index describes
 }
 
-// cachedTasks is like parallel, but takes the counts of whole blocks from the cache, and adds to it.
+// cachedTasks yields the tasks of a count over the input, in order. It takes the counts of whole
+// blocks from the cache, adds missing blocks to it, and scans the remaining records in parallel.
 func (in *input) cachedTasks(yield func(*task) bool) {
 	r, rest, done := in.run, slices.Clone(in.readSpans()), 0
 	scan := func(spans []reader.Span) bool {
@@ -137,7 +145,7 @@ func (in *input) cachedTasks(yield func(*task) bool) {
 	}
 	for c := range inorder.EachN(in.ctx, r.Workers, slices.Values(in.cacheableBlocks(rest)), in.countBlock) {
 		if !c.intact {
-			break // the index cannot be trusted, and the scan reports any damage
+			break // The search index cannot be trusted. Scanning the rest reports any damage.
 		}
 		if !c.counted {
 			continue
@@ -147,7 +155,8 @@ func (in *input) cachedTasks(yield func(*task) bool) {
 			return
 		}
 		block, rest = cutSpans(rest, c.span.To)
-		// Some warnings depend on the first records themselves.
+		// The warnings about envelopes and the filter need to see the first records, so scan the block
+		// until they have.
 		if r.envelopes[in.member].examining() || r.Filter.watch != nil && r.Filter.watch.WantsSamples() {
 			if !scan(block) {
 				return
@@ -187,7 +196,7 @@ func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 		if !found {
 			opts := *r.parent.histogram.opts
 			opts.Clock = tally.NewClock(b.tick, time.UTC)
-			opts.MaxGroups, opts.MaxBytes = math.MaxInt, math.MaxInt64 // the size of a block limits them
+			opts.MaxGroups, opts.MaxBytes = math.MaxInt, math.MaxInt64 // The size of a block already limits the groups.
 			ticks = tally.New(&opts)
 			t.partial, visit = ticks, t.add
 			t.setOrigin(nil)
@@ -206,7 +215,8 @@ func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 	out.addBulk(int(table.Records))
 }
 
-// readBlock passes the lines of b to visit, and reports whether they are intact.
+// readBlock passes the lines of b to visit. It reports whether they are undamaged and have the
+// checksum that the search index recorded.
 func (in *input) readBlock(ctx context.Context, b cacheable, visit func(reader.Lines)) bool {
 	// A block with a notice is not cached, so that the scan of every query reports it.
 	var noticed atomic.Bool

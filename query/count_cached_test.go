@@ -179,7 +179,8 @@ func countWith(t *testing.T, s *Source, q Query, g *Grouping, cache *tally.Cache
 	return append(report, fmt.Sprint(counts.Records, err)), scanned
 }
 
-// settleQuickly shortens vfs.TimestampTick. It is then still longer than a tick of the kernel's clock.
+// settleQuickly shortens the time after which the cache trusts a file's modification time. That time
+// stays longer than a tick of the kernel's clock.
 func settleQuickly(t *testing.T) {
 	usual := vfs.TimestampTick
 	vfs.TimestampTick = 20 * time.Millisecond

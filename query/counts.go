@@ -29,9 +29,9 @@ type Counts struct {
 
 	bucketed, stats, distinct, share bool // which columns are present
 
-	fields   int // in Grouping.By
+	fields   int // the number of fields in Grouping.By
 	zone     *time.Location
-	deferred *tally.Sorted // replaces Groups; see privateQuery.DeferGroups
+	deferred *tally.Sorted // if not nil, holds the groups in compact form, and Groups is empty
 }
 
 // Group is a set of records with the same values and time bucket.
@@ -47,7 +47,8 @@ type Group struct {
 	Matches   uint64 // the part of Count that matches Grouping.Share
 }
 
-// estimatedKey labels an estimate in JSON. It is not a column, so that all rows have one shape.
+// estimatedKey is the JSON key that flags an estimated distinct count. It is not a column, so that all
+// rows have the same columns.
 const estimatedKey = "distinct_estimated"
 
 // Summary describes the numbers of a group. Sum, Min and Max are exact. The other results
@@ -59,7 +60,8 @@ type Summary struct {
 	Sum, Min, Mean, Max, P50, P95, P99 json.Number
 }
 
-// describe sets dst to the groups from start on. It reuses the Values in dst.
+// describe fills dst with consecutive groups, beginning with number start. It reuses the Values slices
+// in dst.
 func (c *Counts) describe(dst []Group, groups tally.Sorted, start int) {
 	var space []string
 	for i, from := range groups.Range(start, start+len(dst)) {
@@ -90,7 +92,8 @@ func (c *Counts) describe(dst []Group, groups tally.Sorted, start int) {
 // records are null.
 func (c *Counts) Row(i int) []string { return c.appendRow(make([]string, 0, len(c.Columns)), i) }
 
-// appendRow is separate so that Row is inlined, which keeps a short row on the caller's stack.
+// appendRow appends the columns of Groups[i] to row. It is separate from Row so that Row is inlined,
+// which keeps a short row on the caller's stack.
 func (c *Counts) appendRow(row []string, i int) []string {
 	g := &c.Groups[i]
 	if g.HasTime {

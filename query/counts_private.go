@@ -6,7 +6,8 @@ import (
 	"example.com/jlq/internal/base/private"
 )
 
-// privateCounts reads the groups of a result, whether or not they are deferred.
+// privateCounts lets other packages of this module read the groups of a result, whether they are in
+// Counts.Groups or are built on demand.
 type (
 	privateCounts Counts
 	countsKey     = private.Key[*privateCounts]
@@ -22,8 +23,8 @@ func (c *privateCounts) Len() int {
 	return c.deferred.Len()
 }
 
-// Slice sets part to a result with only the groups [from, to). It reuses the memory of an earlier
-// part of c. Calls for disjoint ranges may be concurrent.
+// Slice sets part to a copy of c that has only the groups [from, to). If part holds an earlier slice
+// of c, its memory is reused. Calls for disjoint ranges may be concurrent.
 func (c *privateCounts) Slice(part *Counts, from, to int) {
 	groups := part.Groups
 	*part = Counts(*c)

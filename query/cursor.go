@@ -12,9 +12,9 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// Cursor is a saved place in a partition, a topic, or a file that may be rotated. Unlike an offset,
-// it is valid only in the history from which it came: the log itself, its copies and its mirrors.
-// The zero value has no place yet.
+// Cursor records how far a query has read a partition, a topic, or a file that may be rotated.
+// Unlike an offset, it is accepted only by the log that it came from, and by that log's copies and
+// mirrors. The zero value means that nothing has been read yet.
 //
 // To process each record exactly once, store the text of [Record.Cursor] in the transaction that
 // stores the result, and pass it as Query.Cursor after a restart. The text is one line of ASCII,
@@ -49,9 +49,9 @@ func (c *Cursor) UnmarshalText(text []byte) (err error) {
 
 func (c Cursor) inFile() bool { return strings.HasPrefix(c.text, fileCursorPrefix) }
 
-// Cursor returns the place after the stored record. All results of JQ for one record have the
-// same cursor. Call it before the next record is delivered. It fails if Query.Cursor was nil, or
-// if a plain file cannot be read.
+// Cursor returns the cursor from which a query continues after this record. All results of JQ for one
+// record have the same cursor. Call it before the next record is delivered. It fails if Query.Cursor
+// was nil, or if a plain file cannot be read.
 func (r Record) Cursor() (Cursor, error) {
 	t := r.tracker
 	if t == nil {
@@ -65,22 +65,24 @@ func (r Record) Cursor() (Cursor, error) {
 	return t.progress.cursor(t.current)
 }
 
-// progress is how far a query has come in the partitions of a log, or in the files of a rotated set.
+// progress is how far a query has come in a partition, in a topic, or in a plain file and its rotated
+// files.
 type progress interface {
-	// pass moves past a stored record.
+	// pass moves past a record that was delivered.
 	pass(*Record) error
-	// cursor returns the place or, if next is not nil, the one after that record.
+	// cursor returns the cursor after the last record that was passed or, if next is not nil, after
+	// next.
 	cursor(next *Record) (Cursor, error)
 	close()
 }
 
-// tracker keeps the place of a query with a cursor.
+// tracker keeps the progress of a query that has a cursor.
 type tracker struct {
-	current *Record // the stored record that is being delivered
+	current *Record // the stored record that is being delivered, or nil between records
 
-	mu       sync.Mutex // guards the place against checkpoints
+	mu       sync.Mutex // guards progress and moved, which the goroutine that saves checkpoints also uses
 	progress progress
-	moved    bool // since the last checkpoint
+	moved    bool // progress has changed since the last checkpoint
 }
 
 // resumeCursor replaces the start of the query by Query.Cursor. If it succeeds, it sets r.tracker.
@@ -95,7 +97,7 @@ func (r *run) resumeCursor() (err error) {
 		return fmt.Errorf("%s: %w: only one of the two is a plain file", s.path, position.ErrDiverged)
 	}
 	if saved.text != "" {
-		r.Times.Since = time.Time{} // a relative time would skip the records since the last query
+		r.Times.Since = time.Time{} // A time such as "an hour ago" would skip records that the last query did not reach.
 	} else if r.timed() {
 		r.Range.From = Bound{Kind: AtTime, Time: r.Times.Since}
 	}
@@ -113,7 +115,7 @@ func (r *run) resumeCursor() (err error) {
 	}
 	r.tracker = t
 	r.Range.From = Bound{Kind: AtStart}
-	r.form.acceptsBulk, r.OptionalOffsets = false, false // the tracker needs each record and its offset
+	r.form.acceptsBulk, r.OptionalOffsets = false, false // The tracker needs each record and its offset.
 	if r.frontEnd.checkpoint != nil {
 		r.background.Go(func() {
 			if err := t.checkpoints(r.ctx, r.frontEnd.checkpoint); err != nil {
@@ -142,14 +144,14 @@ func (r *run) firstOffsets(q Query) (map[int]uint64, error) {
 	return first, err
 }
 
-// track moves the place past each row, once the later stages and the caller are done with it.
-// Without a cursor, t is nil.
+// track returns rows unchanged, and advances the progress past each row once the later stages and the
+// caller have accepted it. t is nil if the query has no cursor.
 func (t *tracker) track(rows stream) stream {
 	if t == nil {
 		return rows
 	}
 	return func(emit func(*row) error) error {
-		var stored Record // the caller may change the row
+		var stored Record // This is a copy, because later stages may change the row.
 		return rows(func(row *row) error {
 			stored = row.Record
 			row.tracker, t.current = t, &stored
@@ -166,7 +168,8 @@ func (t *tracker) track(rows stream) stream {
 	}
 }
 
-// checkpointPeriod bounds the output that a killed command prints again.
+// checkpointPeriod is the time between two saves of a cursor. It bounds the output that a killed
+// command prints again when it is restarted.
 const checkpointPeriod = 250 * time.Millisecond
 
 // checkpoints passes the cursor to save whenever it has moved, until ctx ends.

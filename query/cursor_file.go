@@ -20,20 +20,21 @@ import (
 	"example.com/jlq/topic"
 )
 
-// fileCursorPrefix precedes a fileCursor, as JSON in base64.
+// fileCursorPrefix begins the text of a cursor in a plain file. The rest is JSON in base64.
 const fileCursorPrefix = "file:"
 
 // fileCursor is the content of a Cursor in a plain file.
 type fileCursor struct {
 	Log    string            `json:"log"` // the base name of the current file
 	File   rotation.Position `json:"file"`
-	Offset uint64            `json:"offset"` // within that file
+	Offset uint64            `json:"offset"` // the offset of the next record in the file that File identifies
 
-	// A file that must be decoded cannot be resumed at a byte. It is decoded again up to Offset,
-	// and Check is that of the record before it.
+	// Check is a hash of the record before Offset. It is set only for a file that must be decoded,
+	// which cannot be resumed at a byte position and is decoded again up to Offset.
 	Check string `json:"check,omitempty"`
 }
 
+// file decodes a cursor in a plain file.
 func (c Cursor) file() (f fileCursor, err error) {
 	data, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(c.text, fileCursorPrefix))
 	if err == nil {
@@ -45,27 +46,29 @@ func (c Cursor) file() (f fileCursor, err error) {
 	return f, err
 }
 
-// fileProgress is the place of a cursor in a rotated set. It also reads the files, on the goroutine of
-// the query, so that the walker never leaves a file whose records are still to be delivered.
+// fileProgress is the progress of a cursor in a plain file and its rotated files. It also reads the
+// files, on the goroutine of the query, so that it never moves to the next file while records of the
+// current one are still to be delivered.
 type fileProgress struct {
 	growingFile
-	tracker *tracker // its mutex guards the walker, at and known
+	tracker *tracker // its mutex guards walker, at and known
 
-	at    lineEnd
-	known Cursor // stands for at, unless it is zero
+	at    lineEnd // the end of the last record that was delivered or skipped
+	known Cursor  // caches the encoded cursor; zero if it must be computed from at
 
-	skip    position.Position // the records before it were delivered by an earlier query, or precede Range
-	decoded bool              // the file's records are not its lines
+	skip    position.Position // the records before this offset are skipped, because an earlier query delivered them or they precede Range
+	decoded bool              // the current file must be decoded, so its records are not its stored lines
 }
 
-// lineEnd is a place in the walker's file.
+// lineEnd is the boundary after a record in the file that is being read.
 type lineEnd struct {
-	byte   int64
-	offset uint64
-	record []byte // the one before it, if the file is decoded
+	byte   int64  // the position of the boundary
+	offset uint64 // the offset of the next record
+	record []byte // the record before the boundary; set only if the file is decoded
 }
 
-// resumeFile opens the file of a cursor.
+// resumeFile opens the file in which saved lies, which may have been rotated since. For the zero
+// Cursor, it opens the current file.
 func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	p := &fileProgress{growingFile: growingFile{run: r, path: r.source.path}, tracker: t}
 	var from fileCursor
@@ -81,7 +84,8 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	if err := p.open(from.File, rotation.Options{Whole: true}); err != nil {
 		return nil, err
 	}
-	// Under another name, only the same file continues. Any other would pass for its successor.
+	// A cursor that was saved for another file name is accepted only if its own file is found. Any
+	// other file would be mistaken for that file's successor.
 	if name := p.walker.File().State().Name; saved.text != "" && from.Log != filepath.Base(p.path) &&
 		(p.walker.Skipped() || name != p.path && !rotation.Holds(filepath.Base(name), filepath.Base(p.path))) {
 		p.close()
@@ -89,13 +93,16 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	}
 	if start := p.walker.Start(); start > 0 && from.Check == "" {
 		p.at = lineEnd{byte: start, offset: from.Offset}
-	} else if start > 0 || from.File.Byte == 0 && from.Offset > 0 && !p.walker.Skipped() { // see run.unread
+		// The cursor's position cannot be used, so the file is read from its start and skipped up to the
+		// offset. That is so for a decoded file, and for a cursor that has only an offset.
+	} else if start > 0 || from.File.Byte == 0 && from.Offset > 0 && !p.walker.Skipped() {
 		p.skip, p.known = position.Position{Offset: from.Offset, Check: from.Check}, saved
 	}
 	return p, nil
 }
 
-// startInFile returns the offset at which Range and Last start a query with the zero Cursor.
+// startInFile returns the offset in a plain file at which a query starts if its cursor has no saved
+// progress yet. Query.Range or Last then decides.
 func (r *run) startInFile() (uint64, error) {
 	q, from := r.Query, r.Range.From
 	if q.Take.kind != takeLast {
@@ -113,7 +120,7 @@ func (r *run) startInFile() (uint64, error) {
 	}
 	first, err := r.firstOffsets(q)
 	if r.Follow && errors.Is(err, reader.ErrNoTime) {
-		err = nil // later records may have timestamps
+		err = nil // Records that arrive later may have timestamps.
 	}
 	if offset, found := first[r.source.log.ID.Partition]; found {
 		return offset, err
@@ -121,10 +128,10 @@ func (r *run) startInFile() (uint64, error) {
 	return end, err
 }
 
-// after returns the place that follows a record. It borrows the record's data.
+// after returns the boundary that follows a record. The result may refer to the record's data.
 func (p *fileProgress) after(rec *Record) lineEnd {
 	switch {
-	case p.left: // the decoder has completed a last line that had no newline
+	case p.left: // The record was the unterminated last line of the previous file.
 		return lineEnd{}
 	case p.decoded:
 		return lineEnd{p.read, rec.ID.Offset + 1, rec.Data}
@@ -138,6 +145,7 @@ func (p *fileProgress) pass(rec *Record) error {
 	return nil
 }
 
+// moveTo sets p.at to a copy of at.
 func (p *fileProgress) moveTo(at lineEnd) {
 	at.record = append(p.at.record[:0], at.record...)
 	p.at = at
@@ -153,6 +161,7 @@ func (p *fileProgress) cursor(next *Record) (_ Cursor, err error) {
 	return p.known, err
 }
 
+// encode returns the cursor for a boundary in the current file.
 func (p *fileProgress) encode(at lineEnd) (_ Cursor, err error) {
 	c := fileCursor{Log: filepath.Base(p.path), Offset: at.offset}
 	c.File, err = p.walker.Position(at.byte)
@@ -170,10 +179,11 @@ func (c fileCursor) cursor() (Cursor, error) {
 	return Cursor{fileCursorPrefix + base64.RawURLEncoding.EncodeToString(data)}, err
 }
 
-// errCaughtUp ends the decoder without the io.EOF that would complete an unfinished line.
+// errCaughtUp stops a decoder at the end of the newest file. io.EOF would make it treat an unfinished
+// last line as a record.
 var errCaughtUp = errors.New("the end of the newest file")
 
-// arrivals yields the records after the place, of one file after another.
+// arrivals yields the records after the cursor, from the oldest file to the newest.
 func (p *fileProgress) arrivals(yield func(arrival, error) bool) {
 	in := p.run.inputs[0]
 	ctx, stop := context.WithCancelCause(p.run.ctx)
@@ -205,8 +215,9 @@ func (p *fileProgress) arrivals(yield func(arrival, error) bool) {
 	}
 }
 
-// beginFile prepares to decode the walker's file, and returns a source with its format. That of
-// the query's source may not apply, because a rotation leaves an empty file at the path.
+// beginFile prepares to decode the file that the walker is in, and returns a source with the format of
+// that file. The format of the query's source may not apply, because a rotation leaves an empty file
+// at its path.
 func (p *fileProgress) beginFile() (*Source, error) {
 	p.tracker.mu.Lock()
 	defer p.tracker.mu.Unlock()
@@ -228,11 +239,12 @@ func (p *fileProgress) beginFile() (*Source, error) {
 		p.at, p.skip = lineEnd{}, position.Position{}
 		p.known, p.left = Cursor{}, false
 	} else if p.decoded && p.at.offset > 0 {
-		// The first lines did not show the format yet.
+		// The cursor was saved before the file showed that it needs decoding, so its position is
+		// useless. Skip to its offset instead.
 		p.at, p.skip = lineEnd{}, position.Position{Offset: p.at.offset}
 	}
 	p.read = p.at.byte
-	if !p.run.Follow { // a faster writer must not keep the query from ending
+	if !p.run.Follow { // A writer that is faster than the query must not keep it from ending.
 		p.limit = info.Size
 	}
 	return s, nil
@@ -259,7 +271,8 @@ func (p *fileProgress) deliver(in *input, c chunk, yield func(arrival, error) bo
 	return nil
 }
 
-// endSkip checks that the skipped records are those that an earlier query delivered.
+// endSkip stops skipping records. It fails if the last skipped record is not the one that the cursor
+// was saved after.
 func (p *fileProgress) endSkip() error {
 	if p.skip.Offset == 0 {
 		return nil
@@ -288,7 +301,8 @@ func (p *fileProgress) endOfFile() (rotation.Step, error) {
 	return step, errCaughtUp
 }
 
-// nextWithCursor is like next, but first computes the cursor, which needs the old file.
+// nextWithCursor moves to the next file if there is one. It first computes and keeps the current
+// cursor, which is possible only while the old file is open.
 func (p *fileProgress) nextWithCursor() (rotation.Step, error) {
 	p.tracker.mu.Lock()
 	defer p.tracker.mu.Unlock()
@@ -297,7 +311,7 @@ func (p *fileProgress) nextWithCursor() (rotation.Step, error) {
 	}
 	step, err := p.next()
 	if err == nil && !p.left && p.skip.Offset == 0 {
-		p.known = Cursor{} // the walker's position also tells which notices it has sent
+		p.known = Cursor{} // Encode the cursor again, because it also records which notices the walker has sent.
 	}
 	p.tracker.moved = true
 	return step, err

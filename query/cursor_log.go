@@ -17,13 +17,14 @@ import (
 	"example.com/jlq/topic"
 )
 
-// logProgress is the place of a cursor in a partition or a topic.
+// logProgress is the progress of a cursor in a partition or a topic.
 type logProgress struct {
 	run        *run
-	at         position.Set // also of hidden partitions, which may become visible again
-	start, end position.Set // when the query began
+	at         position.Set // where each partition continues; includes hidden ones, which may become visible again
+	start, end position.Set // where the query started, and where each partition ended at that time
 
-	// The last record is hashed only when its position is needed.
+	// last is the record that was delivered last. If pending is set, at does not include it yet,
+	// because hashing every record would be wasteful.
 	last    Record
 	pending bool
 }
@@ -55,7 +56,7 @@ func (r *run) resumeLog(saved Cursor) (_ progress, err error) {
 	r.Spans = map[int]reader.Span{}
 	for _, in := range inputs {
 		n, log := in.ID.Partition, private.Of(in.Log)
-		from := p.at[n] // a partition that was added since is read from offset 0
+		from := p.at[n] // A partition that was added after the cursor was saved is read from offset 0.
 		result, err := log.Resume(r.ctx, from)
 		if err != nil {
 			return nil, err
@@ -81,14 +82,15 @@ func (r *run) resumeLog(saved Cursor) (_ progress, err error) {
 	return p, nil
 }
 
-// startPositions returns the offsets at which Range and Last start a query with the zero Cursor.
+// startPositions returns the offset in each partition at which a query starts if its cursor has no
+// saved progress yet. Query.Range or Last then decides.
 func (r *run) startPositions() (position.Set, error) {
 	q, start := r.Query, position.Set{}
 	if r.Take.kind == takeLast {
 		q.Range.From = Bound{Kind: AtEnd}
 	}
 	spans, err := r.source.Spans(r.ctx, &q)
-	if err != nil && !(r.Follow && errors.Is(err, reader.ErrNoTime)) { // later records may have timestamps
+	if err != nil && !(r.Follow && errors.Is(err, reader.ErrNoTime)) { // Records that arrive later may have timestamps.
 		return nil, err
 	}
 	for n, span := range spans {
@@ -136,11 +138,11 @@ func (p *logProgress) cursor(next *Record) (Cursor, error) {
 
 func (*logProgress) close() {}
 
-// advance moves a set past a record.
+// advance moves the entry of rec's partition in set past rec.
 func (p *logProgress) advance(set position.Set, rec *Record) error {
 	n := rec.ID.Partition
 	at, known := set[n]
-	if !known { // the partition was added during the query
+	if !known { // The partition was added during the query.
 		added, err := p.run.source.topic.Partition(n)
 		if err == nil {
 			at.Log, err = private.Of(added.Log()).ID(context.WithoutCancel(p.run.ctx))
@@ -153,19 +155,20 @@ func (p *logProgress) advance(set position.Set, rec *Record) error {
 	return nil
 }
 
-// confirmPeriod is how long a scan delivers a partition's records before it confirms its history
-// again. A scan that was held up can have continued in the segments of another one.
+// confirmPeriod is how long a scan delivers a partition's records before it checks again that the
+// partition was not replaced. A scan that was held up could otherwise continue in the replacement's
+// segments.
 const confirmPeriod = 100 * time.Millisecond
 
 // scan reads the records up to the end that the log had when the query began.
 func (p *logProgress) scan(emit func(*row) error) error {
 	r, began := p.run, time.Now()
-	confirmed := map[int]time.Duration{} // since began, by partition
+	confirmed := map[int]time.Duration{} // the time of the last check of each partition, counted from began
 	confirm := func(in *input) error {
 		err := private.Of(in.log).Confirm(r.ctx, p.end[in.id.Partition])
 		confirmed[in.id.Partition] = time.Since(began)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // the log was moved, and its open files remain valid
+			return nil // The log was moved, and its open files remain valid.
 		}
 		return err
 	}
@@ -184,7 +187,7 @@ func (p *logProgress) scan(emit func(*row) error) error {
 	for _, in := range r.inputs {
 		changed := confirm(in)
 		if errors.Is(changed, position.ErrDiverged) {
-			p.at, p.pending = p.start, false // the last records may have been of the other history
+			p.at, p.pending = p.start, false // The last records may have come from the replacement, so undo all progress.
 			return changed
 		}
 		if changed != nil && ignoreDone(err) == nil {
@@ -199,7 +202,7 @@ func (p *logProgress) scan(emit func(*row) error) error {
 		return err
 	}
 	for _, in := range r.inputs {
-		// An end that was reached keeps its check, which the log may no longer supply.
+		// If the last record was delivered, keep its hash, which the log may no longer supply.
 		if n := in.id.Partition; p.end[n].Offset > p.at[n].Offset {
 			p.at[n] = p.end[n]
 		}

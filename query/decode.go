@@ -25,12 +25,12 @@ const (
 	blankBytes = " \t\r\n"
 )
 
-// chunk is one message from a decoder. Its lines are valid until the next is received.
+// chunk is a group of whole lines from a decoder. They are valid until the next chunk is received.
 type chunk struct {
 	reader.Lines
-	position int64 // in the decoded text
-	origins  lineOrigins
-	caughtUp bool // instead of lines: a followed file was read to its current end
+	position int64       // the position of the first line in the decoded text
+	origins  lineOrigins // the origins of these lines, and possibly of later ones
+	caughtUp bool        // the chunk has no lines, and signals that a followed file was read to its current end
 }
 
 // decoder turns a stream into chunks of whole lines. It has its own goroutine, so that
@@ -39,18 +39,18 @@ type decoder struct {
 	ctx       context.Context
 	query     *run
 	source    *Source
-	limit     int   // of one record, in bytes
-	readBytes int   // as in input
-	trimBlank bool  // drop blank lines at the end
-	follow    bool  // wait at the end of the file
-	next      chunk // its marks are those that were not sent yet
+	limit     int   // the size of the largest record, in bytes
+	readBytes int   // the size of each read; 0 means chunkBytes
+	trimBlank bool  // blank lines at the end of the stream are dropped
+	follow    bool  // the decoder waits for more data at the end of the file
+	next      chunk // the offset, position and origins with which the next chunk starts
 
-	deliver func(chunk) // if not nil, replaces chunks, for a caller that runs decode itself
-	chunks  chan chunk  // closed after err and format are set
+	deliver func(chunk) // if not nil, receives the chunks in place of the channel, on the goroutine that decodes
+	chunks  chan chunk  // carries the chunks; closed after err and format are set
 	err     error
 	format  frame.Format
 
-	unfinished bool // the input failed within a line
+	unfinished bool // the input ended with an error in the middle of a line
 }
 
 func (in *input) newDecoder(ctx context.Context) *decoder {
@@ -85,7 +85,8 @@ func (d *decoder) run() {
 	}
 }
 
-// decodeFile decodes one file of a rotated set.
+// decodeFile decodes a followed file until it is replaced, and then warns of anything that could not
+// be decoded.
 func (d *decoder) decodeFile(file *growingFile) error {
 	err := d.decode(file)
 	for _, text := range d.format.Warnings() {
@@ -94,6 +95,8 @@ func (d *decoder) decodeFile(file *growingFile) error {
 	return err
 }
 
+// decode decompresses and reframes a stream, and sends its lines. It reads raw if that is a followed
+// file or the caller's reader, and otherwise the source's own file or FIFO.
 func (d *decoder) decode(raw io.Reader) error {
 	s := d.source
 	if s.pipe() && s.consumed.Swap(true) {
@@ -102,7 +105,8 @@ func (d *decoder) decode(raw io.Reader) error {
 	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe(), Origins: true, MaxBytes: s.opts.MaxRecordBytes}
 	opts.Batches = new(otlp.Reader)
 	if d.follow {
-		// Detection could hold back records until the file grows.
+		// Use the framing that is already known, because detection could hold back records until the
+		// file grows.
 		opts.Kind, opts.Detected, opts.Growing = s.format.Kind, s.opts.Framing == "", true
 	} else if s.file != nil {
 		// A regular file ends at its current size, even if the results are appended to it.
@@ -117,7 +121,7 @@ func (d *decoder) decode(raw io.Reader) error {
 			return err
 		}
 		defer file.Close()
-		defer context.AfterFunc(d.ctx, func() { file.Close() })() // interrupts a read from a FIFO
+		defer context.AfterFunc(d.ctx, func() { file.Close() })() // Closing interrupts a read from a FIFO.
 		raw = file
 	} else if file, ok := raw.(*os.File); ok {
 		switch info, err := file.Stat(); {
@@ -140,11 +144,11 @@ func (d *decoder) decode(raw io.Reader) error {
 
 // split sends the lines of r as soon as they are complete.
 func (d *decoder) split(r *frame.Reader) error {
-	base := d.next.position // not 0 after a rotation
+	base := d.next.position // Positions continue across the files of a rotation.
 	d.next.origins = nil
-	var buf, spare []byte // the receiver may still use spare
-	complete := 0         // buf[:complete] is whole lines
-	discarding := false   // inside an oversized line
+	var buf, spare []byte // The two buffers alternate, because the receiver may still be using spare.
+	complete := 0         // buf[:complete] consists of whole lines.
+	discarding := false   // discarding is set while the rest of an oversized line is dropped.
 	for d.ctx.Err() == nil {
 		old, size := len(buf), cmp.Or(d.readBytes, chunkBytes)
 		buf = slices.Grow(buf, size)
@@ -193,7 +197,8 @@ func (d *decoder) split(r *frame.Reader) error {
 	return context.Cause(d.ctx)
 }
 
-// sendLines sends whole lines. The last one may lack its end if it is oversized.
+// sendLines sends data as chunks, and reports each oversized line in a chunk of its own. data consists
+// of whole lines, except that an oversized last line may lack its end.
 func (d *decoder) sendLines(data []byte) {
 	for len(data) > 0 {
 		c := chunk{Lines: reader.Lines{First: d.next.First}, position: d.next.position}
@@ -205,6 +210,7 @@ func (d *decoder) sendLines(data []byte) {
 			c.Large = &reader.Damage{Offset: c.First, Records: 1, Position: c.position, Err: err}
 		}
 		c.origins = d.next.origins
+		// Drop the origins of the lines in this chunk.
 		d.next.origins.at(c.position + int64(n))
 		d.send(c)
 		d.next.First += uint64(max(c.Count, 1))
@@ -230,14 +236,14 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 	r, s := in.run, in.source
 	if in.decoder == nil {
 		ctx := r.ctx
-		if !r.Follow { // a stream that is left early must not hold its buffers while others are read
+		if !r.Follow { // A stream that is left early must not hold its buffers while others are read.
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithCancel(ctx)
 			defer cancel()
 		}
 		in.decoder = in.newDecoder(ctx)
 		if s.pipe() {
-			go in.decoder.run() // a blocked read must not delay the end of the query
+			go in.decoder.run() // The query does not wait for this goroutine, because its read may block forever.
 		} else {
 			r.background.Go(in.decoder.run)
 		}

@@ -25,21 +25,22 @@ const (
 	journalMessageKey = "MESSAGE"
 )
 
-// envelopeWatch warns once if a [Framing] that yields the records inside an envelope could
-// change the result for one source. It is safe for concurrent use, except for list.
+// envelopeWatch looks for signs that the records of one source are wrapped in envelopes, such as
+// Docker's or journald's. It warns once if a [Framing] that unwraps them could change the result. Only
+// one goroutine may call block and end. The other methods are safe for concurrent use.
 type envelopeWatch struct {
 	notices *notifier
-	follows bool
+	follows bool // the query has Follow
 	source  *Source
-	uses    map[frame.Kind]frame.Use
-	keys    []string // that the query names
+	uses    map[frame.Kind]frame.Use // for each kind of envelope, what the query would take from the records inside
+	keys    []string                 // the top-level keys and the functions that the query names
 	grep    *Grep
 
-	patience atomic.Int32 // the lines to examine before the source counts as having no envelope
-	found    atomic.Bool  // a line was an envelope
-	journal  atomic.Bool  // of that kind
+	patience atomic.Int32 // the number of lines still to examine before the source counts as having no envelope
+	found    atomic.Bool  // some line was an envelope
+	journal  atomic.Bool  // that envelope was a journal entry
 	warned   atomic.Bool
-	list     string // why the only record so far may be a list of records
+	list     string // the warning to send if no second block follows, because the only record may be a list of records
 }
 
 // watchEnvelopes prepares r.envelopes, and examines the start of each log. The query examines
@@ -51,7 +52,9 @@ func (r *run) watchEnvelopes() {
 			uses[kind] = use
 		}
 	}
-	onlyText := len(uses) == 1 && uses[frame.Journald] == frame.UseText // the query reads what it needs
+	// If only the text of journal messages matters, the records that the query reads anyway are enough
+	// to examine.
+	onlyText := len(uses) == 1 && uses[frame.Journald] == frame.UseText
 	r.envelopes = make([]*envelopeWatch, len(r.source.sources()))
 	for _, in := range r.inputs {
 		s := in.source
@@ -87,14 +90,15 @@ func (q *Query) firstKeys() (keys []string) {
 		if strings.Contains(pattern, `"`) && !strings.Contains(pattern, `\"`) {
 			keys = append(keys, regexp.MustCompile(`\w+`).FindString(pattern))
 		} else if strings.ContainsFunc(pattern, func(c rune) bool { return c >= utf8.RuneSelf }) {
-			keys = append(keys, pattern) // it may be escaped twice
+			keys = append(keys, pattern) // In an envelope, such text may be escaped twice.
 		}
 	}
 	return append(keys, filter.FirstKey(q.Related), filter.FirstKey(q.Latest))
 }
 
-// envelopeUse returns what the query takes from the records in an envelope. A query that
-// names a field of the envelope itself asks about the envelopes.
+// envelopeUse returns what the query would take from the records inside an envelope of the given kind.
+// keys are the keys that the query names. If one belongs to the envelope itself, a count is taken to
+// be about the envelopes.
 func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 	timed := r.timed() || r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || slices.Contains(keys, timeKey)
 	if timed && (r.Times.Field == "" || !kind.Owns(r.Times.Field)) {
@@ -123,8 +127,8 @@ func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 	return use
 }
 
-// probe examines a log that the query may answer without reading: by a search, or by counting.
-// It leaves errors to the query, which reports those that affect it.
+// probe examines the start of a log in advance, because a query that searches or counts may read none
+// of its records. It ignores errors, since the query reports those that affect it.
 func (w *envelopeWatch) probe(in *input) {
 	opts := peekOptions()
 	opts.SkipLarge = func(reader.Damage) error { return nil }
@@ -137,7 +141,8 @@ func (w *envelopeWatch) probe(in *input) {
 		}
 		return
 	}
-	// Only such a count would otherwise see no record, and it has to read the whole file anyway.
+	// An unfiltered count of an unindexed file examines no record itself. It has to read the whole file
+	// anyway, so the probe may do so too.
 	r := in.run
 	all := r.form.countOnly && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
 	first := true
@@ -151,12 +156,12 @@ func (w *envelopeWatch) probe(in *input) {
 		}
 		first = false
 	}
-	if !in.indexed() { // jlq has written or indexed it as lines
+	if !in.indexed() { // A file with an index is known to have one record on each line.
 		w.end(in.source.format)
 	}
 }
 
-// block examines the next block of a file or stream. w may be nil.
+// block examines the next block of a file or stream. first is set for its first block. w may be nil.
 func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 	if w == nil {
 		return
@@ -180,14 +185,16 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 	}
 }
 
-// end follows the last block. w may be nil.
+// end is called after the last block. It warns if the only record may be a list of records, unless
+// detection has already questioned the format f. w may be nil.
 func (w *envelopeWatch) end(f frame.Format) {
 	if w != nil && w.list != "" && f.Maybe == frame.Auto {
 		w.warn(frame.Array, w.list)
 	}
 }
 
-// stored examines whole lines that the query has read, unless block has seen them. w may be nil.
+// stored examines whole lines that the query has read from a log. It ignores those of a stream, which
+// are examined as they are decoded. w may be nil.
 func (w *envelopeWatch) stored(lines []byte) {
 	if w != nil && !w.source.streamed {
 		w.examine(lines)
@@ -197,6 +204,7 @@ func (w *envelopeWatch) stored(lines []byte) {
 // examining reports whether further lines can cause a warning. w may be nil.
 func (w *envelopeWatch) examining() bool { return w != nil && w.patience.Load() > 0 }
 
+// examine looks for envelopes in whole lines, until it has warned or has seen enough lines.
 func (w *envelopeWatch) examine(lines []byte) {
 	if w.patience.Load() <= 0 {
 		return
@@ -226,7 +234,8 @@ func (w *envelopeWatch) examine(lines []byte) {
 	}
 }
 
-// missesText reports whether the query needs text that a journal entry holds as an array.
+// missesText reports whether the query would miss text because a journal entry stores its message as
+// an array of bytes.
 func (w *envelopeWatch) missesText(entry []byte) bool {
 	text := frame.EncodedMessage(entry)
 	if text == nil {

@@ -55,7 +55,7 @@ type EventKind uint8
 
 // The kinds of event. Damaged through Invalid report skipped records.
 const (
-	Scanned   EventKind = iota // Bytes more were read
+	Scanned   EventKind = iota // the query has read Event.Bytes more bytes
 	Following                  // the query has found its start and now follows the log
 	Warning                    // a problem that skips no particular record; Err is a *reader.Notice
 	Trimmed                    // retention removed records before a following query read them
@@ -69,7 +69,7 @@ const (
 	Explained                  // with Query.Explain, Err is one line of the plan, for people to read
 )
 
-// reportFraming warns if the detected format may not be the one that the caller expects.
+// reportFraming warns if the detected format f may not be the one that the caller expects.
 func (in *input) reportFraming(f frame.Format) {
 	for _, text := range f.Warnings() {
 		in.run.notices.warn(notice.InputIncomplete, in.path, text)

@@ -15,8 +15,8 @@ import (
 
 // This file suggests the field that Query.Sort, Query.Related, Query.Latest or Grouping.Distinct probably means.
 
-// similarField returns the end of a message that names the field in samples that an absent
-// one probably means, or "".
+// similarField returns advice to append to a message about an absent field, such as the name of a
+// similar field in the sample records. It returns "" if it has none.
 func similarField(field string, samples [][]byte) string {
 	if strings.Contains(field, "[]") {
 		return "; [] works only in filters and counts, so use [0]"
@@ -60,7 +60,8 @@ func (s *Source) reportOtherNames(ctx context.Context, field string, notify func
 	}
 }
 
-// fieldSamples holds the first records of a query, for similarField.
+// fieldSamples holds copies of about 64 KiB of records, in which to look for a field with a similar
+// name.
 type fieldSamples struct {
 	records [][]byte
 	bytes   int
@@ -72,18 +73,19 @@ func (s *fieldSamples) add(record []byte) {
 	}
 }
 
-// firstRecords returns samples for similarField.
+// firstRecords returns some valid records from the start of s, in which to look for field names.
 func (s *Source) firstRecords(ctx context.Context) [][]byte {
 	var samples fieldSamples
 	for rec, err := range s.Records(ctx, peekQuery(100)) {
-		if err == nil && jsonl.CheckStrict(rec.Data, -1) == nil { // the query itself reports any error that affects it
+		if err == nil && jsonl.CheckStrict(rec.Data, -1) == nil { // The query itself reports any error that affects it.
 			samples.add(rec.Data)
 		}
 	}
 	return samples.records
 }
 
-// describeRivalLevels warns of the records whose level() has a second reading.
+// describeRivalLevels returns the warning that some records have two fields that give different
+// levels.
 func describeRivalLevels(records, of uint64, example string) string {
 	return fmt.Sprintf("%d of %d records have an ambiguous level, so the result may be wrong (example: %s); to use the stored values, name the field", records, of, example)
 }

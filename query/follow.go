@@ -23,15 +23,16 @@ import (
 type arrival struct {
 	topic.Record
 	member     int
-	lineOrigin *jsonl.Origin // from a prefix or envelope
+	lineOrigin *jsonl.Origin // the name and time in the record's prefix or envelope, or nil
 }
 
 // arrivals is a sequence of new records that ends at its first error.
 type arrivals = iter.Seq2[arrival, error]
 
-// arrivals yields the live records of a log or stream. It continues after a trim.
+// arrivals yields the records of live, which follows this input. If a trim overtakes it, arrivals
+// reports the loss and continues at the first retained record.
 func (in *input) arrivals(live records) arrivals {
-	in.spans = nil // offsets restart if the file is replaced
+	in.spans = nil // The spans no longer apply, because offsets restart if the file is replaced.
 	return func(yield func(arrival, error) bool) {
 		for resume := true; resume; {
 			resume = false
@@ -47,8 +48,8 @@ func (in *input) arrivals(live records) arrivals {
 	}
 }
 
-// followStart finds the position from which to follow a single log. It does so before
-// following begins, because the search must not count as idle time.
+// followStart finds where to start following a single log, and returns its records from there. It runs
+// before following begins, because the search must not count toward Query.IdleTimeout.
 func (r *run) followStart(in *input) (records, error) {
 	from, _ := in.bounds()
 	search := r.Take.kind == takeLast && r.Take.n > 0 && (r.searchesLast() || r.sparse())
@@ -63,19 +64,21 @@ func (r *run) followStart(in *input) (records, error) {
 		// The end is fixed first, so that a record appended during the search is not lost.
 		err := in.resolveToPresentEnd()
 		if errors.Is(err, reader.ErrNoTime) {
-			err = nil // later records may have timestamps
+			err = nil // Records that arrive later may have timestamps.
 		}
 		return in.log.Follow(r.ctx, in.floating(in.firstOffset())), err
 	case !search && (from.Kind != BeforeEnd || !r.OptionalOffsets):
 		offset, err := in.offset(from)
 		if r.source.plain {
-			_, _, _, _ = in.log.Locate(offset) // counts the lines before it; Follow repeats any error
+			// Count the lines before the offset now, so that this is not idle time. Follow repeats any
+			// error.
+			_, _, _, _ = in.log.Locate(offset)
 		}
 		return in.log.Follow(r.ctx, in.floating(offset)), err
 	}
 
-	// Start some records before the end or, so that context continues into the new
-	// records, before the earliest of the last matches.
+	// Start a number of records before the end. After a search, start before the earliest of the last
+	// matches instead, so that their context continues into the new records.
 	before := from.N
 	if err := in.selectAll(); err != nil {
 		return nil, err
@@ -116,8 +119,9 @@ func (in *input) firstOffset() uint64 {
 	return in.spans[0].From
 }
 
-// floating returns Earliest in place of the first offset of the log, unless the caller named
-// that offset. A trim that comes before the first read is then no loss.
+// floating returns reader.Earliest if offset is the first of the log and the caller did not ask for it
+// by number. Otherwise it returns offset. With Earliest, a trim before the first read is not reported
+// as a loss.
 func (in *input) floating(offset uint64) uint64 {
 	if from, _ := in.bounds(); offset != in.start || in.start == in.next || in.source.plain || from.Kind == AtOffset || in.run.Spans != nil {
 		return offset
@@ -128,7 +132,7 @@ func (in *input) floating(offset uint64) uint64 {
 // followTopic follows all partitions of a topic, including those added later.
 func (r *run) followTopic(emit func(*row) error) error {
 	from := map[int]uint64{}
-	for i, span := range r.Spans { // includes partitions that are hidden now
+	for i, span := range r.Spans { // This includes partitions that are hidden now.
 		from[i] = span.From
 	}
 	caughtUp := false
@@ -156,7 +160,8 @@ func (r *run) followTopic(emit func(*row) error) error {
 	return r.selected(r.follow(r.topicArrivals(0, from)))(emit)
 }
 
-// topicArrivals yields the records of a topic from the given offsets, by partition.
+// topicArrivals follows the topic that is the given member of the source. from has the first offset to
+// read in each partition.
 func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 	s := r.source.sources()[member]
 	name := s.topic.Meta().Name
@@ -177,18 +182,21 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 	}
 }
 
-// followProgressBytes is small, so that Notify can pace many queries smoothly.
+// followProgressBytes is the amount that a following query reads between two Scanned events. It is
+// small, so that a Notify that sleeps can pace many queries smoothly.
 const followProgressBytes = 32 << 10
 
-// follow classifies records as they arrive.
+// follow turns records into rows as they arrive. It applies Query.Times and Query.IdleTimeout.
 func (r *run) follow(live arrivals) stream {
 	return r.tracker.track(func(emit func(*row) error) error {
 		var out row
 		var scanned int64
-		tooEarly := map[logKey]bool{} // also applies to following records without a timestamp
+		// tooEarly says whether the latest timestamp in each log is before Times. A record without a
+		// timestamp gets the same answer.
+		tooEarly := map[logKey]bool{}
 		r.notices.quiet.Store(false)
 		var timeout time.Duration
-		if r.Follow { // a cursor in a file comes here too
+		if r.Follow { // A query with a cursor in a plain file uses this function even without Follow.
 			timeout = r.IdleTimeout
 			r.notices.notify(Event{Kind: Following})
 		}
@@ -217,7 +225,7 @@ func (r *run) follow(live arrivals) stream {
 					r.notices.warnOfUnusedTime(rec.member, timesearch.Unused, rec.Data)
 				}
 			}
-			// Each new line of a file is its last, so a blank one counts as trailing.
+			// Every new line is the last of its file when it arrives, so a blank one counts as trailing.
 			trailing := r.blank == omitTrailing && r.OnBad != Skip && r.source.plain && jsonl.IsBlank(rec.Data)
 			out.Origin = originOf(rec.lineOrigin, r.names[rec.member])
 			out.Source = rec.member
@@ -232,11 +240,11 @@ func (r *run) follow(live arrivals) stream {
 	})
 }
 
-// followSources follows a stream or the members of a union. It first reads the stored
-// records in the requested order.
+// followSources follows a stream or the members of a union. It first emits the stored records in the
+// requested order, and then the new ones as they arrive.
 func (r *run) followSources(emit func(*row) error) error {
 	live := &fanIn{ctx: r.ctx, readers: &r.background, messages: make(chan message, 8)}
-	ends := map[int]map[int]uint64{} // of the partitions of each topic
+	ends := map[int]map[int]uint64{} // the next offset of each topic's partitions, by member and partition
 	var streams []*input
 	for i, s := range r.source.sources() {
 		if s.topic != nil {
@@ -291,14 +299,15 @@ func (r *run) followSources(emit func(*row) error) error {
 	})(emit)
 }
 
-// fanIn combines several sequences in order of arrival.
+// fanIn combines several sequences of records in order of arrival.
 type fanIn struct {
 	ctx      context.Context
 	readers  *sync.WaitGroup // counts the goroutines that read the sequences
 	messages chan message
-	open     int // sequences that have not ended
+	open     int // the number of sequences that have not ended
 }
 
+// message carries one record or error from the goroutine that reads a sequence.
 type message struct {
 	arrival
 	err error // io.EOF after the last record
@@ -322,6 +331,7 @@ func (f *fanIn) add(from arrivals) {
 	})
 }
 
+// all yields the records of all sequences, until they have all ended or the context has.
 func (f *fanIn) all(yield func(arrival, error) bool) {
 	for f.open > 0 {
 		select {

@@ -16,36 +16,40 @@ import (
 	"example.com/jlq/topic"
 )
 
-// feed supplies the new records of a query whose logs come and go. The query reads the stored
-// records of its source, and then no longer uses that source.
+// feed supplies the new records of a following query whose logs come and go, such as those in a
+// directory. The query reads the stored records of its source itself, and takes all later ones from
+// the feed.
 type feed interface {
-	// Rotated reports whether Follow will not continue in a file of the source.
+	// Rotated reports whether path is an older file of a rotated log, which Follow does not read.
 	Rotated(path string) bool
-	// Follow passes records to emit, from any goroutines, until ctx ends. rest has the query for
-	// the unread records of each member of the source, by path. all is the query for any other log.
+	// Follow passes records to emit, from any goroutines, until ctx ends. rest maps the path of each
+	// member of the source to a query for its unread records. all is the query for any other log.
 	Follow(ctx context.Context, rest map[string]Query, all Query, emit func(path string, s *Source, rec *Record) error) error
-	// Joined announces the next value of Record.Source, on the goroutine that delivers results.
+	// Joined announces that a new log has been given the next value of Record.Source. It is called on
+	// the goroutine that delivers results.
 	Joined(path string, s *Source)
 }
 
-// final reports whether a file of a following query gets no more records.
+// final reports whether s is an older file of a rotated log in a feed, and so gets no more records.
 func (q *Query) final(s *Source) bool {
 	return q.frontEnd.feed != nil && q.frontEnd.feed.Rotated(s.path)
 }
 
-// extensible returns a union of the members of s, even of a single one, that files can join.
+// extensible returns a union of the members of s that more logs can be added to. Unlike Union, it does
+// so even for a single member.
 func (s *Source) extensible() *Source {
 	return &Source{path: "the followed logs", members: new(slices.Clone(s.sources())), plain: true, streamed: s.streamed}
 }
 
-// identifyFiles notes which file each input is, so that a feed can find it after a rotation.
+// identifyFiles records the identity of each followed plain file in its input, so that the feed can
+// find the file again after a rotation.
 func identifyFiles(inputs []*input) error {
 	for _, in := range inputs {
 		if !in.source.plain || in.source.format.Compression != "" || in.run.final(in.source) {
 			continue
 		}
 		start, err := rotation.StartOf(vfs.OS, in.path)
-		if err == nil && start.Empty { // only a listing tells it from the files before it
+		if err == nil && start.Empty { // An empty file has no content to identify it, so its rotated predecessors must.
 			var w *rotation.Walker
 			if w, err = rotation.Resume(vfs.OS, in.path, rotation.Position{}, rotation.Options{}); err == nil {
 				start, err = w.Position(0)
@@ -61,7 +65,8 @@ func identifyFiles(inputs []*input) error {
 	return nil
 }
 
-// unreadQueries returns, by path, the variant of all that continues each member of the source.
+// unreadQueries returns, for the path of each member of the source, a copy of all that starts after
+// the records that the inputs have read.
 func unreadQueries(inputs []*input, all Query) (map[string]Query, error) {
 	rest := map[string]Query{}
 	for _, in := range inputs {
@@ -89,8 +94,8 @@ func unreadQueries(inputs []*input, all Query) (map[string]Query, error) {
 	return rest, nil
 }
 
-// fed yields the records of the feed. Their logs become members of the source. The names of a
-// member are kept until the query ends, because a result refers to it by number.
+// fed yields the records of the feed, and adds each new log to the members of the source. A member is
+// never removed, because results refer to members by index.
 func (r *run) fed(yield func(arrival, error) bool) {
 	all := Query{OnBad: r.OnBad, Order: r.Order, Positions: r.Positions}
 	all.parent = parentOptions{parsedLater: r.parses(), forFeed: true}
@@ -140,7 +145,7 @@ func (r *run) fed(yield func(arrival, error) bool) {
 			members[d.path] = member
 		}
 		if d.Origin.Name == cmp.Or(d.ID.Topic, filepath.Base(d.source.path)) {
-			d.Origin.Name = "" // the union may call the log by its path
+			d.Origin.Name = "" // Use the union's name for the log, which is its path if the short name is ambiguous.
 		}
 		stored := reader.Record{Offset: d.ID.Offset, Position: d.Position, Data: d.Data}
 		if !yield(arrival{topic.Record{Record: stored, ID: d.ID}, member, new(jsonl.Origin(d.Origin))}, nil) {
@@ -150,9 +155,10 @@ func (r *run) fed(yield func(arrival, error) bool) {
 	yield(arrival{}, err)
 }
 
-// join adds a member to the source, and returns its number. taken has the short names in use.
+// join adds the log at path to the members of the source, and returns its index. taken holds the short
+// names in use. If the log's name is among them, it is named by its path.
 func (r *run) join(path string, s *Source, taken map[string]bool) int {
-	member := &Source{path: path, topic: s.topic, log: Input{ID: s.log.ID}} // only for its names
+	member := &Source{path: path, topic: s.topic, log: Input{ID: s.log.ID}} // This source is never read. It only supplies names.
 	name := member.names()[0]
 	if taken[name] {
 		name = path

@@ -13,23 +13,24 @@ import (
 	"example.com/jlq/reader"
 )
 
-// pollPeriod is how often a file is checked without a notification. Writes to a rotated file raise none.
+// pollPeriod is how often a followed file is checked if no notification arrives. Writes to a file that
+// was rotated away cause none.
 const pollPeriod = 100 * time.Millisecond
 
-// growingFile reads a file that is still being written and must be decoded as a stream. Read
-// returns io.EOF once the walker has left the file. Clearing left continues in the next one.
+// growingFile is an io.Reader for a file that another program is still writing, and may rotate. Read
+// waits at the end of the file, and returns io.EOF once the walker has moved to the next one.
 type growingFile struct {
 	run    *run
 	path   string
-	walker *rotation.Walker
-	atEnd  func() (rotation.Step, error) // calls next
-	read   int64                         // the byte of the next Read
-	limit  int64                         // the byte at which the file counts as ended, unless another follows
-	left   bool
+	walker *rotation.Walker              // holds the current file, and finds its successor
+	atEnd  func() (rotation.Step, error) // called at the end of the current file; normally ends by calling next
+	read   int64                         // the position of the next Read
+	limit  int64                         // the position at which reading stops, unless the file has a successor
+	left   bool                          // the walker has moved to another file; clear it to read that file
 	waiter reader.Waiter
 }
 
-// open starts the walker at a position.
+// open opens the file that from identifies, or the current file if from is zero.
 func (g *growingFile) open(from rotation.Position, opts rotation.Options) (err error) {
 	g.limit = math.MaxInt64
 	opts.Settle, opts.Notify = g.run.Follow, func(n *notice.Notice) { g.run.notices.notify(warning(n)) }
@@ -38,7 +39,7 @@ func (g *growingFile) open(from rotation.Position, opts rotation.Options) (err e
 	return err
 }
 
-// openGrowing returns the file of a follower without a cursor.
+// openGrowing opens the file that d follows, for a query without a cursor.
 func openGrowing(d *decoder) (*growingFile, error) {
 	g := &growingFile{run: d.query, path: d.source.path}
 	g.atEnd = func() (rotation.Step, error) {
@@ -79,7 +80,8 @@ func (g *growingFile) Read(p []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// next moves the walker on, if a file follows. One that an editor saved continues at the same byte.
+// next moves the walker to the following file, if there is one. If an editor has only replaced the
+// file by a new copy, reading continues at the same position.
 func (g *growingFile) next() (rotation.Step, error) {
 	step, err := g.walker.Next(g.read)
 	if step != rotation.End {
@@ -92,17 +94,18 @@ func (g *growingFile) next() (rotation.Step, error) {
 	return step, err
 }
 
-// pause waits for the file to grow. If it has a successor, that is not idle time.
+// pause waits for the file to grow. rotated says that the file already has a successor, in which case
+// the wait does not count toward Query.IdleTimeout.
 func (g *growingFile) pause(rotated bool) error {
 	if rotated {
 		g.run.busy.Add(1)
 		defer g.run.busy.Add(-1)
-		defer idle.Busy(g.run.ctx, 0)() // nor for a query that this one feeds
+		defer idle.Busy(g.run.ctx, 0)() // Nor is the wait idle time for a parent query that takes its records from this one.
 	}
 	return private.Of(&g.waiter).WaitFile(g.run.ctx, g.path, pollPeriod)
 }
 
 func (g *growingFile) close() {
-	_ = g.walker.Close() // the files were only read
-	_ = g.waiter.Close() // and only watched
+	_ = g.walker.Close() // The files were only read.
+	_ = g.waiter.Close() // The waiter only watched them.
 }

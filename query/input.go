@@ -18,17 +18,17 @@ import (
 	"example.com/jlq/topic"
 )
 
-// input is one log of a running query and the part of it to read.
+// input is one log of a running query, with the part of it to read.
 type input struct {
 	resolver
 	run     *run
-	source  *Source
-	member  int // the index of source in a union
+	source  *Source // the log, topic or stream that this input belongs to; never a union
+	member  int     // the index of source in a union
 	path    string
 	id      topic.ID
-	name    string      // see Origin.Name
-	origins lineOrigins // of the records that sequentialRecords is yielding
-	begins  time.Time   // of the first record of source; zero if that is unknown
+	name    string      // the Origin.Name of records whose prefix or envelope names nothing
+	origins lineOrigins // the origins of the remaining lines, while a stream is read record by record
+	begins  time.Time   // the timestamp of the first record of source; zero if it is unknown
 
 	// The part to read is ascending spans of offsets or, in a large unindexed file,
 	// ascending ranges of bytes. At most one of the two is set.
@@ -37,29 +37,29 @@ type input struct {
 
 	index        *skipindex.Index // the search index, if the query uses one
 	noIndex      string           // the reason why index is nil, for Query.Explain
-	skipped      []reader.Span    // ascending; the search index proves that these need not be read
+	skipped      []reader.Span    // ascending spans that the search index proves need not be read
 	timedByIndex bool             // the search index has applied Query.Times
 
 	live       records  // the new records of a single log that is followed
-	window     *window  // set if the input is sequential
+	window     *window  // tests each record against the range; nil if the log can be searched instead
 	decoder    *decoder // set once a stream is being read
-	readBytes  int      // the size of the decoder's reads in a wide merge, or else 0
+	readBytes  int      // the size of the decoder's reads in a merge of many inputs; 0 means the default
 	disordered bool     // the log was found not to be in time order
-	noTime     error    // the query selects by time, but no record has a timestamp
+	noTime     error    // set if the query selects by time, but no record has a timestamp
 
-	fileStart *rotation.Position // the start of a file that a feed continues
+	fileStart *rotation.Position // identifies a followed plain file even after a rotation; set only if the query has a feed
 
 	lost     atomic.Pointer[reader.Damage] // records of the range that are lost at the end of the log
-	endCheck string                        // see confirmEnds
+	endCheck string                        // a hash of the last record of a plain file, to detect a change between passes; may be empty
 	stopped  bool                          // a forward read has not reached the end of the range
 }
 
-// logKey identifies one log of a source.
+// logKey identifies one log of a source by its index in a union and its partition.
 type logKey struct{ member, partition int }
 
 // openInputs gives the query its own view of each log.
 func (r *run) openInputs() error {
-	// A spooled stream has its origins by position.
+	// The origins of the records in a spooled stream are looked up by position.
 	r.Positions = r.Positions || slices.ContainsFunc(r.source.sources(), func(s *Source) bool { return !s.origins.empty() })
 	r.names = r.source.names()
 	logs, err := r.source.Inputs()
@@ -86,7 +86,7 @@ func (r *run) openInputs() error {
 	return err
 }
 
-// openViews applies the context and policy of the query to a log.
+// openViews sets in.log to a view of log that has the query's context, and its policy for damage.
 func (in *input) openViews(log *reader.Log) {
 	r := in.run
 	opts := reader.ViewOptions{RejectNUL: true, OnMismatch: r.mismatchPolicy(), Notify: r.notices.forReader(in.path, in.id)}
@@ -95,7 +95,8 @@ func (in *input) openViews(log *reader.Log) {
 	} else if r.bad.skipsLarge {
 		opts.SkipLarge = in.skipDamage
 	}
-	opts.Unordered = func(reason error) error { // before a search by time falls back to a scan
+	// The reader calls this before a search by time falls back to a scan.
+	opts.Unordered = func(reason error) error {
 		in.warn(notice.TimeScanned, reason)
 		in.disordered = true
 		if in.run.canTestEachRecord() {
@@ -105,7 +106,7 @@ func (in *input) openViews(log *reader.Log) {
 	}
 	opts.LostEnd = func(d reader.Damage) error { in.lost.Store(&d); return nil }
 	view := log.View(r.ctx, opts)
-	if r.rereads() || r.ends != nil || r.paging.interactive { // each reads the log more than once
+	if r.rereads() || r.ends != nil || r.paging.interactive { // These queries read the log more than once.
 		private.Of(view).KeepScansUnmapped()
 	}
 	if r.paging.interactive {
@@ -117,7 +118,7 @@ func (in *input) openViews(log *reader.Log) {
 	}
 }
 
-// setLog makes log the one in which the bounds of the query are resolved.
+// setLog makes the input read log, and discards any bounds that were found before.
 func (in *input) setLog(log *reader.Log) {
 	r := in.run
 	in.resolver = resolver{ctx: r.ctx, times: r.Times, noSearchIndex: r.NoSearchIndex}
@@ -131,13 +132,15 @@ func (in *input) sequential() bool { return in.window != nil }
 // errSequential ends a search by time, so that the query tests each record instead.
 var errSequential = errors.New("the log is not in time order")
 
-// canTestEachRecord reports whether Times can be applied while a log is read. That
-// saves a second pass, and the memory for the spans.
+// canTestEachRecord reports whether the query can apply Times to each record as it reads, instead of
+// first searching for the spans in the range. In an unordered log, that saves a pass and the memory
+// for the spans.
 func (r *run) canTestEachRecord() bool {
 	return r.timed() && r.wholeRange() && !r.merged && !r.Reverse && !r.Follow && !r.Positions && !r.samples()
 }
 
-// skipDamage reports the part of a damaged run that is not before the range.
+// skipDamage applies Query.OnBad to consecutive damaged records, except those before the range. It
+// returns nil if reading continues after them.
 func (in *input) skipDamage(d reader.Damage) error {
 	if len(in.spans) > 0 && d.Records > 0 && d.Offset < in.spans[0].From {
 		before := in.spans[0].From - d.Offset
@@ -152,8 +155,8 @@ func (in *input) skipDamage(d reader.Damage) error {
 	return in.reportGap(d)
 }
 
-// reportLost applies the policy to the records that are lost at the end of each log, unless
-// the query stopped before them. It runs last, so that all readable results are delivered.
+// reportLost applies Query.OnBad to the records that are lost at the end of each log, unless the query
+// stopped before them. It runs last, so that all readable results are delivered.
 func reportLost(inputs []*input) error {
 	for _, in := range inputs {
 		d := in.lost.Load()
@@ -161,7 +164,7 @@ func reportLost(inputs []*input) error {
 			continue
 		}
 		if d.Records == 0 && !in.run.paging.interactive {
-			return d.Err // their number is unknown
+			return d.Err // The number of lost records is unknown, so they cannot be reported as skipped.
 		}
 		if err := in.run.bad.skipDamage(in.path, in.id, *d); err != nil {
 			return err
@@ -170,10 +173,12 @@ func reportLost(inputs []*input) error {
 	return nil
 }
 
+// indexed reports whether the log has an index, so that reading by offset is cheap.
 func (in *input) indexed() bool { return !in.source.plain || in.log.Info().HasIndex }
 
-// checkRetained fails if a trim has removed the start of s, which is readSpans()[i]. The reader would
-// clamp the span and leave a hole in the results. Before the first span, only a cursor makes that a hole.
+// checkRetained fails if a trim has removed the start of s, the i-th span that the query reads. The
+// reader would otherwise skip to the first retained record and leave a hole in the results. For the
+// first span, that is a hole only if the query continues from a cursor.
 func (in *input) checkRetained(i int, s reader.Span) error {
 	if in.source.plain || i == 0 && in.run.Cursor == nil {
 		return nil
@@ -185,7 +190,8 @@ func (in *input) checkRetained(i int, s reader.Span) error {
 	return err
 }
 
-// maxSeeks is the most parts of one log that are read separately.
+// maxSeeks is the most separate parts of one log that a query seeks to. With more, it reads through
+// the gaps between them.
 var maxSeeks = 500
 
 // scattered reports whether it costs less to read the records between the spans than
@@ -202,7 +208,8 @@ func (in *input) readSpans() []reader.Span {
 	return without(spans, in.skipped)
 }
 
-// betweenSpans reports whether readSpans added an offset.
+// betweenSpans reports whether offset lies in a gap between two of in.spans. Such a record may be
+// read, but is not in the range.
 func (in *input) betweenSpans(offset uint64) bool {
 	i := sort.Search(len(in.spans)-1, func(i int) bool { return in.spans[i].To > offset })
 	return i > 0 && offset < in.spans[i].From

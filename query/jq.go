@@ -93,12 +93,15 @@ func (j *jqStage) newRunner() *jq.Runner {
 	return runner
 }
 
-// limitError names the record that used the memory, which may be another worker's.
+// limitError returns the error for a program that exceeded its memory limit. It names the record that
+// used the memory, which another worker may have been processing.
 func (j *jqStage) limitError(e *jq.LimitError) *RecordError {
 	id := topic.ID{Topic: j.topic, Partition: e.Record.Partition, Offset: e.Record.Offset}
 	return &RecordError{Path: j.source.pathOf(id), ID: id, Err: fmt.Errorf("jq: %w", e)}
 }
 
+// input returns rec in the form that the program takes. It formats the ID only if the program may use
+// it.
 func (j *jqStage) input(rec *Record) jq.Record {
 	in := jq.Record{Data: rec.Data, Offset: rec.ID.Offset, Partition: rec.ID.Partition}
 	if j.program.Numbered() && in.Offset != reader.UnknownOffset {
@@ -107,7 +110,7 @@ func (j *jqStage) input(rec *Record) jq.Record {
 	return in
 }
 
-// handleError applies the policy to an error of the program. It returns nil if the query
+// handleError applies Query.OnBad to an error of the program on rec. It returns nil if the query
 // continues.
 func (j *jqStage) handleError(rec *Record, err error) error {
 	switch e := err.(type) {
@@ -128,7 +131,8 @@ func (j *jqStage) handleError(rec *Record, err error) error {
 	return j.source.recordError(rec, fmt.Errorf("jq: %w", err))
 }
 
-// project replaces rows by the results of the program, and applies First if that counts results.
+// project replaces rows by the results of the program. If First counts only records with results,
+// project also stops after first such records.
 func (j *jqStage) project(rows stream, first uint64) stream {
 	return func(deliver func(*row) error) error {
 		// Batching would run past a limit, and reorder the messages of debug and stderr.
@@ -170,7 +174,7 @@ func (j *jqStage) counted(rows stream) stream {
 				})
 				switch err.(type) {
 				case nil:
-				case *jq.Failure, *jq.Halt: // reported when the record is projected
+				case *jq.Failure, *jq.Halt: // The error is reported later, when the program runs for the record's results.
 					counts = true
 				default:
 					return j.handleError(&row.Record, err)
@@ -184,7 +188,8 @@ func (j *jqStage) counted(rows stream) stream {
 	}
 }
 
-// projectBatches runs the program on all workers.
+// projectBatches copies rows into batches, runs the program on them on all workers, and delivers the
+// results in order.
 func (j *jqStage) projectBatches(rows stream, deliver func(*row) error) error {
 	type copies struct {
 		records []jqRecord
@@ -194,8 +199,8 @@ func (j *jqStage) projectBatches(rows stream, deliver func(*row) error) error {
 	var readErr error
 	batches := func(yield func(*copies) bool) {
 		c := new(copies)
-		size := 4 << 10 // bytes; small at first, so that the first results come soon
-		var bulk uint64 // the records in bulk rows
+		size := 4 << 10 // This limit in bytes starts small, so that the first results come soon.
+		var bulk uint64 // the number of records in the bulk rows of this batch
 		for row := range rows.all(&readErr) {
 			rec, start := row.Record, len(c.data)
 			c.data = append(append(c.data, rec.Data...), '\n')
@@ -224,7 +229,7 @@ func (j *jqStage) projectBatches(rows stream, deliver func(*row) error) error {
 		w.start(ctx, j, c.records)
 	}) {
 		if err := w.drain(j, deliver); err != nil {
-			j.cancel(err) // the scan may be far from its next match
+			j.cancel(err) // Stop the scan now, because its next match may be far away.
 			return err
 		}
 		pool.Put(w.input)
@@ -237,27 +242,29 @@ func (j *jqStage) projectBatches(rows stream, deliver func(*row) error) error {
 type jqBatch struct {
 	runner  *jq.Runner
 	records []jqRecord
-	current int  // the first record that is not finished
-	running bool // the runner has started on it
+	current int  // the index of the first record that is not finished
+	running bool // the runner has started on records[current]
 	results []jqResult
-	text    []byte
+	text    []byte // the concatenated text of results
 	out     row
 }
 
-// jqRecord is a record, or a bulk row of task.addResults that only has to keep its place.
+// jqRecord is a record on which to run the program, or a bulk row whose results a scan has already
+// formatted. A bulk row passes through a batch only to stay in order.
 type jqRecord struct {
 	Record
-	count uint64 // as in row
+	count uint64 // the number of matches in a bulk row, or 0 for a single record
 	jqOutcome
 }
 
 // jqResult is one result or error of the program.
 type jqResult struct {
-	record int
-	end    int // in text
+	record int // the index of the record in its batch
+	end    int // where the result ends in the text of the batch
 	err    error
 }
 
+// start begins a new batch of records, and buffers its first results.
 func (b *jqBatch) start(ctx context.Context, j *jqStage, records []jqRecord) {
 	if b.runner == nil {
 		b.runner = j.newRunner()

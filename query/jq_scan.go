@@ -12,28 +12,31 @@ func (r *run) projectsInScan() bool {
 	return r.form.format != nil && r.Take.kind == takeAll && !r.JQ.program.Speaks() && r.JQ.maxScanWorkers() >= 2
 }
 
-// maxScanWorkers limits the workers of a scan that runs the program. Their text counts against
-// gojq's memory limit, so it must leave room. A scan has two tasks for each worker, and two more.
+// maxScanWorkers returns the most workers for a scan that runs the program. The text that they hold
+// counts against JQOptions.MaxMemory, which measures the whole heap. A scan holds two tasks for each
+// worker, and two more.
 func (j *JQ) maxScanWorkers() int {
-	const taskMemory = maxTaskText * 3 / 2 // its text, with spare capacity, and its entries
+	const taskMemory = maxTaskText * 3 / 2 // A task holds its text, spare capacity and entries.
 	tasks := cmp.Or(j.opts.MaxMemory, jq.DefaultMemory) / taskMemory
 	return int(min(tasks/2-1, math.MaxInt))
 }
 
-// jqOutcome is what the program did with the matches of a row in a scan.
+// jqOutcome is what the jq program produced for a row when a scan's worker ran it.
 type jqOutcome struct {
 	results uint64 // how many results a bulk row has
-	err     error  // the program failed on a single record, and need not run again
+	err     error  // the program's error on a single record, which then need not be run again
 }
 
 // maxScanResults is the most results of one record that a scan formats.
 const maxScanResults = 16 << 10
 
-// addResults adds the text of the program's results for t.rec to a bulk row. It returns false
-// if the record has to reach run.project as a row of its own. err is then for jqOutcome.
+// addResults runs the jq program on t.rec, and adds the formatted results to a bulk row. It returns
+// false if the record must instead go to the jq stage as a row of its own. If it also returns an
+// error, the program failed before any result, and that stage only has to report it.
 func (t *task) addResults() (added bool, err error) {
 	r := t.run
-	// gojq is too slow to run twice, or on the one goroutine that scans a sequential input.
+	// A program that cannot run directly on the stored bytes is interpreted by gojq. That is too slow
+	// to risk running it twice, or to run it on the one goroutine that scans a sequential input.
 	cannotPrint := t.format == nil || len(t.data) > maxTaskText
 	if t.jqEnded || !r.JQ.program.Direct() && (cannotPrint || t.in.sequential()) {
 		return false, nil
@@ -58,13 +61,14 @@ func (t *task) addResults() (added bool, err error) {
 		t.jqEnded = true
 	}
 	if len(text) > maxTaskText || results == maxScanResults {
-		t.jqEnded = true // the results may have no end, and must not wait for those of later records
+		// The results may have no end. Running the program on later records would only delay them.
+		t.jqEnded = true
 	}
 	switch {
 	case err != nil && results == 0:
 		return false, err
 	case err != nil || !added:
-		return false, nil // run.project runs it again, to keep results and messages in order
+		return false, nil // The jq stage runs the program again, to keep results and messages in order.
 	}
 	t.data = text
 	t.addBulk(1)

@@ -11,10 +11,11 @@ import (
 	"example.com/jlq/reader"
 )
 
-// lastBuffer bounds the memory, in bytes, that holds the results of a backward search.
+// lastBuffer is the most bytes of results that a backward search keeps in memory.
 var lastBuffer = 8 << 20
 
-// searchesLast reports whether the last matches cannot be found from offsets alone.
+// searchesLast reports whether records must be examined to find the last matches, because not every
+// record counts.
 func (q *Query) searchesLast() bool { return q.matches() || q.JQ != nil }
 
 // last emits the last Take.n matches and their context, in forward order.
@@ -31,7 +32,7 @@ func (r *run) last(emit func(*row) error) error {
 
 	// Search backward. Keep the results if they are few. Otherwise note only where
 	// they lie in each input, and read that part again.
-	const recordOverhead = 80 // bytes
+	const recordOverhead = 80 // the estimated bytes that a kept record takes besides its data
 	type extent struct {
 		offsets reader.Span
 		bytes   reader.Stretch
@@ -48,7 +49,7 @@ func (r *run) last(emit func(*row) error) error {
 	rows := func(emit func(*row) error) error {
 		return r.backward(func(row *row) error {
 			if row.kind == candidate {
-				extend(row) // even if it is no result, it determines which records are adjacent
+				extend(row) // Even a record that is not a result determines which records are adjacent.
 			}
 			return emit(row)
 		})
@@ -86,8 +87,8 @@ func (r *run) last(emit func(*row) error) error {
 	return r.selected(r.forward)(emit)
 }
 
-// searchBackward reduces rows, which run backward, to Take.n > 0 matches and, if
-// size is not nil, their context.
+// searchBackward keeps the first Take.n matches of rows, which are in reverse order, and their context
+// if size is not nil. Take.n must be positive.
 func (r *run) searchBackward(rows stream, size *Context) stream {
 	rows = r.bad.screen(rows)
 	if size != nil {
@@ -96,7 +97,8 @@ func (r *run) searchBackward(rows stream, size *Context) stream {
 	return limit(r.jq.counted(rows), r.Take.n)
 }
 
-// lastInOnePass is last for inputs that cannot be read backward.
+// lastInOnePass emits the last Take.n matches and their context, for inputs that cannot be read
+// backward. It reads forward and holds the latest results in memory.
 func (r *run) lastInOnePass(emit func(*row) error) error {
 	r.bulk = false
 	for _, in := range r.inputs {
@@ -106,7 +108,7 @@ func (r *run) lastInOnePass(emit func(*row) error) error {
 			}
 		}
 	}
-	var kept []Record // kept[head:] are the results so far; the buffers of the others are reused
+	var kept []Record // kept[head:] are the results so far. The buffers of the others are reused.
 	var matches uint64
 	head := 0
 	err := r.jq.counted(r.selected(r.forward))(func(row *row) error {
@@ -142,8 +144,8 @@ func (r *run) lastInOnePass(emit func(*row) error) error {
 	return cmp.Or(replay(r.ctx, kept, emit), err)
 }
 
-// lastRecords emits the last Take.n records. They are among the last Take.n of
-// each input.
+// lastRecords emits the last Take.n records of a query in which every record matches. It reads the
+// last Take.n of each input, and drops the surplus from the front.
 func (r *run) lastRecords(emit func(*row) error) error {
 	for _, in := range r.inputs {
 		if err := in.keepLast(in.linesOfLast(r.Take.n)); err != nil {
@@ -153,7 +155,8 @@ func (r *run) lastRecords(emit func(*row) error) error {
 	total, sparse := totalSize(r.inputs), r.sparse()
 	counts := func(row *row) bool { return !sparse || !jsonl.IsBlank(row.Data) }
 	if total > r.Take.n && (r.OnBad == Skip || sparse) || r.source.members != nil {
-		// Some of these records may be unreadable or blank, or selected by their positions.
+		// The offsets do not give the total, because records may be unreadable, blank or in byte ranges.
+		// Count them in a silent read.
 		total = 0
 		r.notices.quiet.Store(true)
 		err := r.forward(func(row *row) error {

@@ -15,36 +15,37 @@ import (
 // value. Later passes omit the other records, mostly without parsing them.
 type latest struct {
 	field   string
-	order   Order // of the first pass; a count changes Query.Order
+	order   Order // the order of the first pass; it is saved here because a count changes Query.Order
 	logs    []survivors
-	numbers map[logKey]uint32 // the positions in logs
-	values  int
-	serial  *valueReader // for records that no worker scans
+	numbers map[logKey]uint32 // the index of each log in logs
+	values  int               // the number of distinct values
+	serial  *valueReader      // reads the field of records that are read one at a time
 }
 
 // survivors describes the records of one log that Query.Latest keeps.
 type survivors struct {
 	member  int
 	path    string
-	offsets []uint64 // ascending; of the records that are the last of their value
+	offsets []uint64 // the ascending offsets of the records that are the last with their value
 
-	// valueless covers the records without a value. A list of them would grow with the log.
+	// valueless is the smallest span that holds all records without a value. They are all kept, but a
+	// list of them would grow with the log.
 	valueless reader.Span
 }
 
-// newLatest returns nil without Query.Latest.
+// newLatest returns the state for q.Latest, or nil if that is empty.
 func newLatest(q *Query) *latest {
 	if q.Latest == "" {
 		return nil
 	}
 	l := &latest{field: q.Latest, order: q.Order, numbers: map[logKey]uint32{}}
-	if l.order == ByPartition { // the number of a partition says nothing about the age of its records
+	if l.order == ByPartition { // The number of a partition says nothing about the age of its records.
 		l.order = BySource
 	}
 	return l
 }
 
-// from returns the survivors in the log of rec, from its offset on.
+// from returns the records to keep in the log of rec, starting at the offset of rec.
 func (l *latest) from(rec *Record) survivors {
 	n, known := l.numbers[logKey{rec.Source, rec.ID.Partition}]
 	if !known {
@@ -56,8 +57,8 @@ func (l *latest) from(rec *Record) survivors {
 	return s
 }
 
-// keeps reports whether the line at offset survives. The offsets of successive calls must be
-// consecutive. The line may be invalid, which the first pass has reported.
+// keeps reports whether Query.Latest keeps the line at offset. Successive calls must have consecutive
+// offsets. An invalid line is dropped silently, because the first pass has reported it.
 func (s *survivors) keeps(offset uint64, line []byte, origin Origin, v *valueReader) bool {
 	if len(s.offsets) > 0 && s.offsets[0] == offset {
 		s.offsets = s.offsets[1:]
@@ -70,7 +71,7 @@ func (s *survivors) keeps(offset uint64, line []byte, origin Origin, v *valueRea
 	return raw == nil && err == nil
 }
 
-// keeps reports whether a record survives. It is not safe for concurrent use.
+// keeps reports whether Query.Latest keeps a record. It is not safe for concurrent use.
 func (l *latest) keeps(rec *Record) bool {
 	s := l.from(rec)
 	return s.keeps(rec.ID.Offset, rec.Data, rec.Origin, l.serial)
@@ -84,8 +85,8 @@ func (l *latest) name() string {
 	return fmt.Sprintf("latest by %s (values: %d)", l.field, l.values)
 }
 
-// appendEntryOf appends the entry of a record, in the first pass. It validates the record, because
-// that scan also finds the field fastest.
+// appendEntryOf appends to dst a keyEntry with the value that v reads from rec, for the first pass of
+// Query.Latest. It fails if rec is not valid JSON, which the search for the field checks anyway.
 func (r *run) appendEntryOf(dst []byte, rec *Record, v *valueReader) ([]byte, error) {
 	if _, err := v.read(rec, false); err != nil {
 		return dst, err
@@ -99,7 +100,8 @@ func (r *run) appendEntryOf(dst []byte, rec *Record, v *valueReader) ([]byte, er
 	return appendKeyEntry(dst, v.key, rec.ID.Offset, micros), nil
 }
 
-// findLatest runs the first pass.
+// findLatest runs the first pass of Query.Latest, and stores the offsets of the records to keep in
+// r.latest.
 func (r *run) findLatest() (err error) {
 	l := r.latest
 	l.serial, err = newValueReader(l.field)
@@ -163,10 +165,10 @@ func (r *run) findLatest() (err error) {
 	return nil
 }
 
-// collect takes the offsets of the survivors from the finished table.
+// collect stores in l.logs the offset of the last record of each value, from the finished table.
 func (l *latest) collect(table *latestTable) {
 	l.values = table.keys
-	counts := make([]int, len(l.logs)) // a growing list would leave several times its size as garbage
+	counts := make([]int, len(l.logs)) // Count first, because growing a list leaves several times its size as garbage.
 	for _, chunk := range table.chunks {
 		for s := range keyEntries(chunk) {
 			counts[s.log()]++
@@ -186,8 +188,9 @@ func (l *latest) collect(table *latestTable) {
 	}
 }
 
-// doubtOrder warns, and returns true, if a record may be older than the one in another log that
-// it replaces. The times are those of entries.
+// doubtOrder is called when a record of the log next replaces one with the same value in the log old.
+// It warns, and returns true, if the replacing record may be the older one. The times are in µs since
+// 1970, or 0 if they are unknown.
 func (l *latest) doubtOrder(notices *notifier, old, next *survivors, oldTime, nextTime int64) bool {
 	timed := oldTime != 0 && nextTime != 0
 	var text string
@@ -198,7 +201,8 @@ func (l *latest) doubtOrder(notices *notifier, old, next *survivors, oldTime, ne
 		text = "the timestamps do not show which record is the latest"
 	case timed && nextTime < oldTime:
 		text = "an older record counts as the latest, because its log is read later; add --order time"
-	case !timed && strings.HasPrefix(filepath.Base(next.path), filepath.Base(old.path)+"."): // as app.log* lists them
+	// The shell lists app.log before the older app.log.1.
+	case !timed && strings.HasPrefix(filepath.Base(next.path), filepath.Base(old.path)+"."):
 		text = "the rotated file is read later, so its record counts as the latest; name the oldest file first"
 	default:
 		return false

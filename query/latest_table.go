@@ -7,14 +7,15 @@ import (
 	"iter"
 )
 
-// keyEntry is the key of a record and its place. Workers pack entries into the Data of a bulk
-// row, and a latestTable stores them in the same form. The key is empty without a value.
+// keyEntry packs the value of a record's field, encoded as a key, with the record's offset, time and
+// log. The key is empty if the record has no value. Workers write entries into the Data of a bulk row,
+// and a latestTable stores them in the same form.
 type keyEntry []byte
 
-// The positions of the parts of an entry.
+// These are the byte positions of the parts of a keyEntry.
 const (
 	keyEntryOffset = 0
-	keyEntryTime   = 8 // in µs since 1970, or 0 if it is unknown or not needed
+	keyEntryTime   = 8 // the time is in µs since 1970, or 0 if it is unknown or not needed
 	keyEntryLog    = 16
 	keyEntryHash   = 20
 	keyEntrySize   = 24
@@ -54,9 +55,9 @@ func (s keyEntry) log() uint32    { return binary.LittleEndian.Uint32(s[keyEntry
 func (s keyEntry) hash() uint32   { return binary.LittleEndian.Uint32(s[keyEntryHash:]) }
 func (s keyEntry) key() []byte    { return s[keyEntryKey:] }
 
-// latestTable holds the last entry of each key. With a million keys, a Go map took more time
-// than parsing the records, because it allocates for each key and reads them all to grow.
-// The index of package tally probes in the same way, but needs a whole Group for each key.
+// latestTable is a hash table that holds the last entry of each key. With a million keys, a Go map
+// takes longer than parsing the records, because it allocates for each key and reads them all to grow.
+// The table in package tally does not fit either, because it needs a whole Group for each key.
 type latestTable struct {
 	slots  []latestSlot // probed linearly; the length is a power of two
 	chunks [][]byte     // the entries, which never move
@@ -68,12 +69,12 @@ type latestTable struct {
 
 type latestSlot struct {
 	hash  uint32
-	chunk uint32 // the position in chunks plus 1, or 0 if the slot is free
-	at    uint32
+	chunk uint32 // the index of the entry's chunk plus 1, or 0 if the slot is free
+	at    uint32 // the position of the entry in that chunk
 }
 
-// prefetch reads the slots that put will need. In a large table, put waits for one cache miss
-// after another, whereas those of this loop overlap.
+// prefetch loads the slots for the entries in data into the processor's cache. In a large table,
+// inserting them would wait for one cache miss after another, whereas the misses of this loop overlap.
 func (t *latestTable) prefetch(data []byte) {
 	if len(t.slots) > 0 {
 		for s := range keyEntries(data) {
@@ -82,10 +83,10 @@ func (t *latestTable) prefetch(data []byte) {
 	}
 }
 
-// put stores an entry in the given log. It returns the log and the time of the entry
-// that it replaces, or else the given log.
+// put stores the entry s, which comes from the log with the given number. It returns the log and the
+// time of the entry that s replaces, or log and 0 if the key is new.
 func (t *latestTable) put(s keyEntry, log uint32) (oldLog uint32, oldTime int64) {
-	const chunkSize, slotOverhead = 64 << 10, 72 // bytes; growing needs six slots for each key
+	const chunkSize, slotOverhead = 64 << 10, 72 // Both are in bytes. While the table grows, it has six slots for each key.
 	if 2*t.keys >= len(t.slots) {
 		t.double()
 	}

@@ -23,7 +23,7 @@ import (
 // a pipe. They never change the results.
 type Filter struct {
 	compiled *filter.Filter
-	watch    *filter.Watch // set only in the private copy of a running query
+	watch    *filter.Watch // collects the data for warnings; set only in a running query's own copy
 }
 
 // CompileFilter compiles an expression over the fields of a JSON record:
@@ -54,12 +54,12 @@ func (f *Filter) Match(record []byte) (bool, error) { return f.compiled.Match(re
 // Grep is a compiled set of text patterns. It is safe for concurrent use.
 type Grep struct {
 	matcher *grep.Matcher
-	source  *grepSource // a pointer keeps the type comparable
-	and     *Grep       // must also match; see privateQuery.AddGrep
+	source  *grepSource // the arguments of CompileGrep; a pointer keeps the type comparable
+	and     *Grep       // further patterns that a record must also match, or nil
 }
 
-// grepSource holds the arguments of CompileGrep. Only a query that finds a search index
-// derives words from them.
+// grepSource holds the arguments of CompileGrep. A query derives the words to look up from them only
+// if it finds a search index.
 type grepSource struct {
 	patterns []string
 	opts     grep.Options
@@ -103,8 +103,10 @@ func (g *Grep) selects(line []byte) bool {
 	return g == nil
 }
 
-// classify matches one line. valid reports that the line is known to be JSON. The caller
-// passes notes to observe. An error is the reason to call skipInvalid.
+// classify applies Filter and Grep to one line, and returns its kind of row. source is the value of
+// source(), and valid says that the line is known to be JSON. The filter adds the data for its
+// warnings to notes. An error means that the line is a bad record, to which the caller must apply
+// Query.OnBad.
 func (r *run) classify(line []byte, source string, valid bool, notes *filter.Notes) (rowKind, error) {
 	if err := r.bad.filler(line); err != nil || r.omits(line) {
 		return excluded, err
@@ -123,9 +125,11 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 	return candidate, err
 }
 
-// hidesMatch reports whether Grep would treat one of the lines differently if it decoded them.
+// hidesMatch reports whether Grep would treat one of the lines differently if their JSON escapes were
+// decoded. Once the query has warned of that, hidesMatch no longer looks.
 func (r *run) hidesMatch(lines []byte, source string) bool {
-	if r.Grep == nil || r.notices.unheard || r.notices.escapesReported.Load() && r.parent.histogram == nil { // a block that is cached needs its own answer
+	// A count with a cache keeps looking, because it must not cache a block that has such a line.
+	if r.Grep == nil || r.notices.unheard || r.notices.escapesReported.Load() && r.parent.histogram == nil {
 		return false
 	}
 	for line := range r.Grep.matcher.Hidden(lines) {
@@ -162,7 +166,7 @@ func (r *run) watchFilter() {
 		if r.notices.quiet.Load() && !r.Follow || !r.Grep.selects(line) {
 			return false
 		}
-		if r.timed() && r.merged { // a merge also reads the records between the spans
+		if r.timed() && r.merged { // A merge also reads records outside the time range.
 			at, ok := jsonl.Time(line, r.Times.Field)
 			return !ok || r.Times.Holds(at)
 		}
@@ -204,7 +208,8 @@ func (f *Filter) from(name string) *Filter {
 	return &Filter{compiled: f.compiled.From(name)}
 }
 
-// observe passes on the findings about records of one member of the source.
+// observe hands the filter's notes on some records of one member to the watch that warns about the
+// filter.
 func (r *run) observe(member int, notes *filter.Notes) {
 	if f := r.Filter; f != nil && f.watch != nil {
 		notes.Log = member
@@ -212,7 +217,8 @@ func (r *run) observe(member int, notes *filter.Notes) {
 	}
 }
 
-// match matches one line. valid reports that the line is known to be JSON.
+// match reports whether one line matches. valid says that the line is known to be JSON. A watched
+// filter adds the data for its warnings to notes.
 func (f *Filter) match(line []byte, valid bool, notes *filter.Notes) (bool, error) {
 	switch {
 	case f.watch != nil:

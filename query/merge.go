@@ -15,7 +15,8 @@ import (
 	"example.com/jlq/internal/storage/timesearch"
 )
 
-// mergeGroups divides the inputs into the sets that are merged by time.
+// mergeGroups divides the inputs into groups that are read one after another. The inputs within a
+// group are merged by time.
 func mergeGroups(inputs []*input, order Order) (groups [][]*input) {
 	for i, in := range inputs {
 		if i == 0 || order == ByPartition || order == BySource && in.member != inputs[i-1].member {
@@ -26,7 +27,8 @@ func mergeGroups(inputs []*input, order Order) (groups [][]*input) {
 	return groups
 }
 
-// combine concatenates or merges one stream per input.
+// combine emits the rows of all inputs, concatenated or merged as the plan says. open returns the rows
+// of one input.
 func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) error) (err error) {
 	groups := mergeGroups(r.inputs, r.Order)
 	if reverse {
@@ -42,15 +44,17 @@ func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) er
 	return err
 }
 
+// merge emits the rows of inputs in order of time, and applies FirstOfEach. open returns the rows of
+// one input, which must run backward if reverse is set.
 func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) error {
 	cursors := make([]struct {
 		next func() (*row, bool)
 		stop func()
-		row  *row // nil while the input waits for its first time
+		row  *row // the input's next row; nil until the input is opened
 		err  error
-		wait time.Time
+		wait time.Time // if not zero, the time that the merge must reach before it opens the input
 
-		untimed bool // row has no time of its own
+		untimed bool // row has no timestamp of its own
 	}, len(inputs))
 	defer func() {
 		for _, c := range cursors {
@@ -59,15 +63,15 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 			}
 		}
 	}()
-	// A wide merge starts each input when it reaches its time, so that logs that do not
-	// overlap need no memory together.
+	// A merge of many inputs opens each only when it reaches that input's first time. Logs that do not
+	// overlap in time then do not hold buffers at once.
 	wide, active := len(inputs) > maxReadAhead, 0
 	if wide {
 		for i, in := range inputs {
 			cursors[i].wait = in.firstTime(reverse)
 		}
 	}
-	var quotas []quota // of each member; nil without FirstOfEach
+	var quotas []quota // one for each member of the source; nil without FirstOfEach
 	if r.Take.each {
 		each := quota{matches: r.Take.n, after: cmp.Or(r.Context, &Context{}).After}
 		quotas = slices.Repeat([]quota{each}, len(r.source.sources()))
@@ -102,10 +106,11 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		case !c.row.key.IsZero():
 			*at = c.row.key
 		case reverse && !r.paging.interactive && at.IsZero() && jsonl.IsBlank(c.row.Data):
-			*at = timesearch.Never // without a time, it would hold back its whole log
+			*at = timesearch.Never // A trailing blank line has no time, and would hold back its whole log.
 		default:
 			t, ok := r.timeOf(&c.row.Record)
-			// The order must not depend on the direction of a page, or on where it starts.
+			// In a viewer, a record without a time takes that of the record before it in the log. The
+			// order then depends neither on the direction of a page nor on where it starts.
 			inherits := !ok && r.paging.interactive && (first || reverse && !c.untimed)
 			c.untimed = !ok
 			if inherits {
@@ -135,14 +140,15 @@ func (in *input) firstTime(reverse bool) (t time.Time) {
 		return in.begins
 	}
 	if last, ok := in.lastLine(); ok {
-		if origin, err := in.originAt(last.Position); err == nil { // the read reports the error
+		if origin, err := in.originAt(last.Position); err == nil { // The read itself reports any error.
 			t, _ = in.run.timeOf(&Record{Data: last.Data, Origin: origin})
 		}
 	}
 	return t
 }
 
-// shrinkBuffers prepares to read an input while the given number of inputs hold their buffers.
+// shrinkBuffers reduces the size of this input's reads, so that a merge of many inputs stays small.
+// active is the number of inputs that are open.
 func (in *input) shrinkBuffers(active int) {
 	if in.source.streamed {
 		in.readBytes = min(max(4*chunkBytes/active, 2<<10), chunkBytes)
@@ -151,9 +157,9 @@ func (in *input) shrinkBuffers(active int) {
 	}
 }
 
-// sortOldestFirst orders the inputs by the first timestamp of their sources, which
-// decides ties in a merge. A rotation usually falls between records with the same
-// timestamp, and app.log* lists the newer file first. It warns of sources that a merge
+// sortOldestFirst orders the inputs of a union that is merged by time by the first timestamp of each
+// member. That order decides ties, which matters because a rotation usually falls between records with
+// the same timestamp, and app.log* lists the newer file first. It also warns of members that a merge
 // cannot put in order.
 func (r *run) sortOldestFirst() {
 	if r.Order != ByTime || r.source.members == nil {
@@ -169,7 +175,7 @@ func (r *run) sortOldestFirst() {
 		}
 		var last time.Time
 		tally := timesearch.NewTally(0)
-		trend := 0 // rising steps minus falling ones
+		trend := 0 // the number of times that the timestamp rises, minus the number that it falls
 		first := true
 		var example []byte
 		stats, err := s.Run(r.ctx, peekQuery(sampleRecords), func(rec *Record) error {
@@ -187,7 +193,7 @@ func (r *run) sortOldestFirst() {
 			return nil
 		})
 		switch {
-		case err != nil: // the query itself reports any error that affects it
+		case err != nil: // The query itself reports any error that affects it.
 		case stats.Results > 0 && begins[s].Equal(timesearch.Never) && !r.timed():
 			r.notices.warn(notice.TimeUncertain, s.path, "the first records have no timestamp, so they are ordered before all others; "+timesearch.Explain(example, r.Times.Field))
 		case trend < 0:

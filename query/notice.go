@@ -106,6 +106,7 @@ func (n *notifier) forReader(path string, id topic.ID) func(*reader.Notice) {
 	return func(problem *reader.Notice) { n.notify(Event{Kind: Warning, Path: path, ID: id, Err: problem}) }
 }
 
+// eventCodes gives the notice code for each kind of event that is a problem, apart from Warning.
 var eventCodes = map[EventKind]notice.Code{
 	Trimmed:  notice.RecordsTrimmed,
 	Damaged:  notice.RecordsDamaged,
@@ -136,10 +137,10 @@ func (e Event) Notice() *reader.Notice {
 	return n
 }
 
-// warning returns the event for a notice that is not about one partition.
+// warning returns a Warning event for n, without a record ID.
 func warning(n *reader.Notice) Event { return Event{Kind: Warning, Path: n.Log, Err: n} }
 
-// warn reports a problem of one input. err starts with its path.
+// warn sends a Warning event about this input. The text of err must start with the input's path.
 func (in *input) warn(code notice.Code, err error) {
 	in.run.notices.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: notice.New(code, in.path, err)})
 }
@@ -152,9 +153,10 @@ func filterCode(err error) notice.Code {
 	return notice.FilterDoubtful
 }
 
-// pointNotices is noticesOf for [Source.Get], which would spend most of its time creating a run.
+// pointNotices returns a callback that passes each distinct notice of the reader to notify, as a
+// Warning event. [Source.Get] uses it because creating a whole run would take most of its time.
 func (s *Source) pointNotices(notify func(Event)) func(*reader.Notice) {
-	var mu sync.Mutex // a search by time has several workers
+	var mu sync.Mutex // A search by time calls back from several workers.
 	var notices notice.Collector
 	return func(n *reader.Notice) {
 		mu.Lock()
@@ -176,24 +178,25 @@ func (s *Source) notifyLog(n *reader.Notice) error {
 	return err
 }
 
-// mismatchPolicy returns the policy for the query's views. The zero value keeps that of the log.
+// mismatchPolicy returns how the query treats records that do not match their checksum. The zero value
+// leaves that to the log's own option.
 func (q *Query) mismatchPolicy() reader.MismatchPolicy {
 	switch q.OnBad {
 	case Fail:
 		return cmp.Or(q.frontEnd.onMismatch, reader.MismatchFail)
 	case Skip:
-		return cmp.Or(q.frontEnd.onMismatch, reader.MismatchSalvage) // one hole must not cost a whole block
+		return cmp.Or(q.frontEnd.onMismatch, reader.MismatchSalvage) // One damaged record must not cost its whole block.
 	}
 	return q.frontEnd.onMismatch
 }
 
-// peekOptions configures a side read whose records do not become results. It is silent, because
-// the query itself reports any damage that affects it.
+// peekOptions returns the options for an auxiliary read, whose records do not become results. Such a
+// read is silent, because the query itself reports any damage that affects it.
 func peekOptions() reader.ViewOptions {
 	return reader.ViewOptions{OnMismatch: reader.MismatchIgnore, Notify: func(*reader.Notice) {}}
 }
 
-// peekQuery is like peekOptions for the first n records of a source.
+// peekQuery returns a query that samples the first n records of a source, and silently skips bad ones.
 func peekQuery(n uint64) *Query {
 	return &Query{Take: First(n), OnBad: Skip, Notify: func(Event) {}, frontEnd: frontEndOptions{onMismatch: reader.MismatchIgnore}}
 }

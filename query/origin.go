@@ -26,7 +26,8 @@ func (q *Query) timeOf(rec *Record) (time.Time, bool) {
 	return (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, q.Times.Field)
 }
 
-// names returns the source() of each member of s, for records without a prefix or envelope.
+// names returns, for each member of s, the Origin.Name of records whose prefix or envelope names
+// nothing. That is the name of its topic or file, or its path if another member has the same name.
 func (s *Source) names() []string {
 	sources := s.sources()
 	names, paths := make([]string, len(sources)), map[string]string{}
@@ -54,7 +55,8 @@ func (s *Source) names() []string {
 	return names
 }
 
-// marks holds the origins of consecutive lines of a stream, in ascending order.
+// lineOrigins holds the origins that prefixes or envelopes give to the lines of a stream, by ascending
+// position.
 type lineOrigins []frame.Mark
 
 // at returns the origin of the line at position, or nil. It drops those of earlier lines.
@@ -67,7 +69,8 @@ func (m *lineOrigins) at(position int64) *jsonl.Origin {
 	return nil
 }
 
-// originOf completes the origin that a prefix or envelope gave to a record, if any.
+// originOf returns the Origin of a record. lineOrigin comes from its prefix or envelope, and may be
+// nil. logName is used if that gives no name.
 func originOf(lineOrigin *jsonl.Origin, logName string) Origin {
 	if lineOrigin == nil {
 		return Origin{Name: logName}
@@ -75,14 +78,15 @@ func originOf(lineOrigin *jsonl.Origin, logName string) Origin {
 	return Origin{cmp.Or(lineOrigin.Name, logName), lineOrigin.Time}
 }
 
-// setOrigin describes the next records to an aggregator of this module that needs it.
+// setOrigin tells an aggregator that the next records have the origin and the member of rec. Only
+// aggregators of this module have the method for that.
 func setOrigin(to partial, rec *Record) {
 	if to, ok := to.(interface{ SetOrigin(jsonl.Origin, int) }); ok {
 		to.SetOrigin(jsonl.Origin(rec.Origin), rec.Source)
 	}
 }
 
-// originAt returns the origin of a record that is read by itself.
+// originAt returns the origin of the record at position, for a read of one record at a time.
 func (in *input) originAt(position int64) (Origin, error) {
 	if in.source.origins.empty() {
 		return originOf(in.origins.at(position), in.name), nil

@@ -20,18 +20,19 @@ type originFile struct {
 	file *os.File // nil until a record has an origin
 
 	page originPage // the page that is being written
-	buf  []byte     // its content
+	buf  []byte     // the encoded origins of that page
 
-	used    atomic.Bool // there are pages
-	mu      sync.Mutex
+	used    atomic.Bool // at least one page was written
+	mu      sync.Mutex  // guards the fields below
 	pages   []originPage
-	cached  int // 1 + the index of the page in marks
+	cached  int // 1 + the index of the page that origins holds, or 0 for none
 	origins lineOrigins
 }
 
+// originPage locates a run of encoded origins in an originFile.
 type originPage struct {
-	first    int64 // the position of its first record
-	from, to int64 // in the file
+	first    int64 // the position in the spooled stream of the first record that the page describes
+	from, to int64 // the byte range of the page in the file of origins
 }
 
 var originPageBytes = 16 << 10
@@ -57,6 +58,7 @@ func (f *originFile) add(position int64, o Origin) (err error) {
 	return f.flush()
 }
 
+// flush writes the current page, which makes its origins visible to readers.
 func (f *originFile) flush() error {
 	if len(f.buf) == 0 {
 		return nil
@@ -103,7 +105,7 @@ func (f *originFile) at(position int64) (*jsonl.Origin, error) {
 			data = data[size:]
 			return n
 		}
-		f.cached, f.origins = n, make(lineOrigins, 0, len(f.origins)) // callers may still use the old ones
+		f.cached, f.origins = n, make(lineOrigins, 0, len(f.origins)) // Allocate anew, because callers may still point into the old slice.
 		for len(data) > 0 {
 			at, seconds, nanos, size := next(), next(), next(), next()
 			f.origins = append(f.origins, frame.Mark{Position: at, Origin: jsonl.Origin{Name: string(data[:size]), Time: time.Unix(seconds, nanos).UTC()}})

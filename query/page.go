@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// This file has what internal/service/paging needs from the engine.
+// This file lets package paging read a log one page at a time, for the viewer and the server.
 
 // pagingOptions holds the settings of a query that is read one page at a time.
 type pagingOptions struct {
@@ -26,26 +26,28 @@ type pagingOptions struct {
 	keptPasses *atomic.Pointer[passResults]
 }
 
-// pageLimits returns the part of one log to read. If bytes is not nil, it replaces offsets.
+// pageLimits returns the part of one log that a page covers. If bytes is not nil, it applies in place
+// of offsets.
 type pageLimits = func(member, partition int) (offsets reader.Span, bytes *reader.Stretch)
 
-// SetPage is like Query.Spans, but also applies to a [Union] and to a file whose lines are not counted.
-// The records of a byte range have positions, and no offsets.
+// SetPage limits q to a part of each log. Unlike Query.Spans, it also works for a [Union], and for a
+// file whose lines are not counted. The records of a byte range have positions, but no offsets.
 func (q *privateQuery) SetPage(limits pageLimits) { q.paging.page = limits }
 
-// gapFunc receives unreadable records of a member. In a byte range, they take e.Bytes from position on.
+// gapFunc receives the event for unreadable records in a member of the source. If they lie in a byte
+// range, they start at position and take e.Bytes bytes.
 type gapFunc = func(member int, position int64, e Event)
 
 // SetOnGap passes the records that the reader skips to f. In a serial read, the calls are in order
 // with the results of each log.
 func (q *privateQuery) SetOnGap(f gapFunc) { q.paging.onGap = f }
 
-// reportGap passes skipped records to Query.onGap.
+// reportGap passes skipped records to the query's gapFunc, if it has one.
 func (in *input) reportGap(d reader.Damage) (err error) {
 	if in.run.paging.onGap == nil || d.Records == 0 {
 		return nil
 	}
-	if d.Offset == reader.UnknownOffset && d.End == 0 { // the reader has seen only the start of a long line
+	if d.Offset == reader.UnknownOffset && d.End == 0 { // The reader has seen only the start of an oversized line.
 		d.End, err = private.Of(in.log).LineEnd(in.ctx, d.Position)
 		if err != nil {
 			return err
@@ -56,9 +58,9 @@ func (in *input) reportGap(d reader.Damage) (err error) {
 }
 
 // SetInteractive prepares q and its copies for a viewer, which reads a log many times and shows all
-// that is readable. They keep blank lines and checksum mismatches, and report other damage as events.
-// They also share the passes of Latest and Related, so the copies must keep the range and, with
-// Related, the filter.
+// that is readable. Such queries return blank lines and records with a wrong checksum, and report
+// other damage as events. They also share the results of the earlier passes for Latest and Related, so
+// the copies must keep the range and, with Related, the filter.
 func (q *privateQuery) SetInteractive() {
 	q.paging.interactive = true
 	q.paging.keptPasses = new(atomic.Pointer[passResults])
@@ -69,7 +71,8 @@ func (q *privateQuery) SetInteractive() {
 // AddGrep restricts q to the records that also match g.
 func (q *privateQuery) AddGrep(g *Grep) { q.Grep = &Grep{g.matcher, g.source, q.Grep} }
 
-// Pin returns a source that keeps reading the present files of s after a rotation, until it is closed.
+// Pin returns a source that reads the plain files that s names now, even after they are rotated. The
+// caller must close it.
 func (s *privateSource) Pin() (*Source, error) {
 	pinned, release, err := (*Source)(s).pin()
 	if err == nil {
@@ -78,8 +81,8 @@ func (s *privateSource) Pin() (*Source, error) {
 	return pinned, err
 }
 
-// MergeKey returns the time by which q merges a record of s, or zero if it has none. order lists
-// the logs, without their readers, in the order that decides ties.
+// MergeKey returns the time by which q merges a record of s, or zero if it has none. order lists the
+// logs of s in the order that decides ties. Their Log fields are nil.
 func (q *privateQuery) MergeKey(ctx context.Context, s *Source, rec *Record) (at time.Time, order []Input, err error) {
 	r := newRun((*Query)(q))
 	r.bind(ctx, s)
@@ -96,8 +99,9 @@ func (q *privateQuery) MergeKey(ctx context.Context, s *Source, rec *Record) (at
 	return at, order, context.Cause(ctx)
 }
 
-// inheritedTime returns the time of rec or, as for a line of a stack trace, that of the nearest
-// record before it. It is zero if there is none. known is false if the search gave up.
+// inheritedTime returns the timestamp of rec. If rec has none, like a line of a stack trace, it
+// returns that of the nearest earlier record with one, or zero. known is false if the search failed or
+// gave up.
 func (in *input) inheritedTime(rec *Record) (at time.Time, known bool) {
 	const maxDistance = 1000 // records
 	opts := peekOptions()
@@ -114,7 +118,7 @@ func (in *input) inheritedTime(rec *Record) (at time.Time, known bool) {
 	for stored, err := range earlier {
 		origin, originErr := in.originAt(stored.Position)
 		distance++
-		if cmp.Or(err, originErr) != nil || distance > maxDistance { // the read reports the error
+		if cmp.Or(err, originErr) != nil || distance > maxDistance { // The query's own read reports any error.
 			return time.Time{}, false
 		}
 		if t, ok := in.run.timeOf(&Record{Data: stored.Data, Origin: origin}); ok {
@@ -124,6 +128,7 @@ func (in *input) inheritedTime(rec *Record) (at time.Time, known bool) {
 	return time.Time{}, true
 }
 
+// paged reports whether the caller has given the part to read separately for each log.
 func (q *Query) paged() bool { return q.Spans != nil || q.paging.page != nil }
 
 // pageSpan returns the offsets that replace Query.Range in this input, if any.

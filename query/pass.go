@@ -13,12 +13,14 @@ import (
 // Query.Latest and Query.Related each need a pass over the records before the query itself.
 // Such a pass is a run of its own. All passes end at the same records, and report each problem once.
 
-// rereads reports whether the query has an earlier pass.
+// rereads reports whether the query reads its logs more than once, as Latest and Related do.
 func (r *run) rereads() bool { return r.latest != nil || r.relation != nil }
 
-// runEarlierPasses runs the passes on the open inputs, and leaves r as the last one.
+// runEarlierPasses reads the open inputs once for Query.Latest and once for Query.Related, if those
+// are set, and stores the findings in r. It fixes the end of each log first, so that all passes see
+// the same records.
 func (r *run) runEarlierPasses() error {
-	if !r.rereads() || r.ends != nil { // r is such a pass if it has the ends
+	if !r.rereads() || r.ends != nil { // A run that already has the ends is itself an earlier pass.
 		return nil
 	}
 	// Ends are offsets, so no pass may read by byte ranges.
@@ -60,7 +62,8 @@ type passResults struct {
 	relation *relation              // nil without Query.Related
 }
 
-// reusePasses takes the results of the passes of another run, which may still be using them.
+// reusePasses adopts the results of another run's earlier passes. That run may still be using them, so
+// r gets its own copy of everything that changes.
 func (r *run) reusePasses(earlier *passResults) {
 	r.ends = earlier.ends
 	r.notices.afterPass = true
@@ -74,8 +77,8 @@ func (r *run) reusePasses(earlier *passResults) {
 	}
 }
 
-// checkOfEnd returns the check of the last record that the passes read in a plain file. It
-// returns "" for any other log, or if that record cannot be read.
+// checkOfEnd returns a hash of the last record that the passes read in a plain file. It returns "" for
+// any other log, or if that record cannot be read.
 func (in *input) checkOfEnd() string {
 	end := in.run.ends[logKey{in.member, in.id.Partition}].To
 	if !in.source.plain || end == 0 {
@@ -98,7 +101,8 @@ func confirmEnds(inputs []*input) error {
 	return nil
 }
 
-// newPass returns a run that delivers the matches in the whole range of r, in any order.
+// newPass returns a run for an earlier pass. It delivers the matches in the whole range of r, in any
+// order, and forwards its events to r.
 func (r *run) newPass() *run {
 	q := r.Query
 	q.Latest, q.Related, q.Sort, q.Spans, q.JQ, q.Take, q.Step = "", "", nil, nil, nil, Take{}, 0
@@ -120,24 +124,24 @@ func (r *run) newPass() *run {
 	return pass
 }
 
-// runPass executes a result of newPass.
+// runPass executes pass, an earlier pass of r, on the same source.
 func (r *run) runPass(pass *run, deliver func(*row) error) (Stats, error) {
 	stats, err := pass.execute(r.ctx, r.source, deliver)
 	r.notices.afterPass = true
-	if err == ErrSkipped { // r has counted the skipped records
+	if err == ErrSkipped { // r has counted the skipped records, and returns ErrSkipped at its own end.
 		err = nil
 	}
 	return stats, err
 }
 
-// resolveToEnds is resolve for every pass. It ignores the records that were appended since
-// the first pass began.
+// resolveToEnds finds the part of each input to read. If the query has several passes, it leaves out
+// the records that were appended since the first one began.
 func (r *run) resolveToEnds(n need) error {
 	if r.ends == nil {
 		return r.resolve(n)
 	}
 	for _, in := range r.inputs {
-		end := r.ends[logKey{in.member, in.id.Partition}] // empty for a new partition
+		end := r.ends[logKey{in.member, in.id.Partition}] // The span is empty for a partition that was added since.
 		in.start, in.next, in.known = end.From, end.To, true
 	}
 	if err := r.resolve(max(n, needEnd)); err != nil {
@@ -146,7 +150,7 @@ func (r *run) resolveToEnds(n need) error {
 	for _, in := range r.inputs {
 		in.clip(reader.Span{To: r.ends[logKey{in.member, in.id.Partition}].To})
 		if in.sequential() {
-			if err := in.log.CheckEnd(); err != nil { // the read no longer reaches a loss
+			if err := in.log.CheckEnd(); err != nil { // The read now stops before the end of the log, so it would not notice lost records there.
 				return err
 			}
 		}

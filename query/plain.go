@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/partition"
 )
 
-// This file deals with what another program does to its plain file during a query.
+// This file handles plain files that another program rotates or appends to during a query.
 
 // pin returns a source that reads the plain files that s names now, even if they are rotated
 // before the query reaches them. The caller must call release.
@@ -39,11 +39,11 @@ func (s *Source) pin() (_ *Source, release func(), err error) {
 	return Union(members...), release, nil
 }
 
-// reportUnread warns of each file whose last line is not a record yet. That is never an error,
-// because the result for a live log would then depend on when its writer flushes.
+// reportUnread warns of each plain file that ends with an unfinished line within the range. That is
+// never an error, because the outcome for a live log would then depend on when its writer flushes.
 func reportUnread(inputs []*input) error {
 	for _, in := range inputs {
-		spooled := in.source.origins != nil // its last line is unfinished only during a write
+		spooled := in.source.origins != nil // The last line of a temporary copy is unfinished only while it is being written.
 		if !in.source.plain || in.source.streamed || spooled || in.stopped {
 			continue
 		}
@@ -58,8 +58,8 @@ func reportUnread(inputs []*input) error {
 	return nil
 }
 
-// includesEnd reports whether the range could include one more record at the end of a plain file,
-// which has unread bytes after its last record.
+// includesEnd reports whether the range could include the unfinished last line of a plain file, if
+// that line became a record. unread is its size in bytes.
 func (in *input) includesEnd(unread int64) bool {
 	r := in.run
 	missing := func(offset uint64) bool {

@@ -12,17 +12,17 @@ import (
 	"example.com/jlq/reader"
 )
 
-// plan is the way in which a query runs. [run.execute] runs it and [run.explainPlan] prints
-// it, so the two cannot disagree.
+// plan describes how a query reads its inputs and transforms the rows. Query.Explain prints the same
+// value that is run, so the two cannot disagree.
 type plan struct {
 	access accessPath
-	stages []stage // applied to the rows of access, first to last
+	stages []stage // applied in this order to the rows of access
 
 	byTime bool // some inputs are interleaved by timestamp
-	merged bool // the rows pass through run.merge, for byTime or to limit each member
+	merged bool // the inputs are merged, either by time or to apply FirstOfEach
 
 	first uint64 // the most matches to deliver, or unlimited
-	bulk  bool   // the consumer accepts bulk rows, and no stage needs single records
+	bulk  bool   // one row may stand for many matches, because neither the caller nor a stage needs single records
 }
 
 // rows returns the results of the plan, which are the rows of its access path after all stages.
@@ -36,27 +36,27 @@ func (p *plan) rows() stream {
 	return rows
 }
 
-// accessPath is a way to read the matches and the candidates for context.
+// accessPath is a way to read the matches, and the records that may be their context.
 type accessPath struct {
 	name  string
-	needs need
-	rows  stream // may run once the inputs are resolved
+	needs need   // how far the range must be resolved before rows is called
+	rows  stream // reads the inputs
 	does  duties
 }
 
-// duties describe the work of an access path.
+// duties is a set of flags for the work that an access path does itself.
 type duties uint8
 
 const (
-	doesContext duties = 1 << iota // it applies Query.Context
-	doesStep                       // it applies Query.Step
-	doesScan                       // it reads each input once, by input.scanMethod
+	doesContext duties = 1 << iota // the path applies Query.Context
+	doesStep                       // the path applies Query.Step
+	doesScan                       // the path reads each input forward once, in the way that scanMethod chooses
 )
 
 // stage transforms the rows of the step before it.
 type stage struct {
 	name  string
-	apply func(stream) stream // nil if the stage is pushed down into the step before it
+	apply func(stream) stream // nil if an earlier step does the work, and the stage is listed only for Query.Explain
 }
 
 // newPlan plans the query for its open inputs. It reads no records.
@@ -71,7 +71,7 @@ func (r *run) newPlan() plan {
 		p.first = r.Take.n
 	}
 	simpleTail := r.Take.kind == takeLast && r.source.seekable() && !r.matches() && !r.sparse()
-	simpleHead := r.Take.kind == takeFirst && r.form.format == nil && r.form.newPartial == nil // limit can cut plain lines
+	simpleHead := r.Take.kind == takeFirst && r.form.format == nil && r.form.newPartial == nil // Only unformatted lines can be cut off at the limit.
 	p.bulk = r.form.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.sorter == nil
 	p.bulk = p.bulk && (r.JQ == nil || r.projectsInScan())
 	p.access = r.chooseAccess(p.bulk)
@@ -82,13 +82,14 @@ func (r *run) newPlan() plan {
 // seekable reports whether s is one log with random access.
 func (s *Source) seekable() bool { return s.single() && !s.streamed }
 
-// everyRecord reports whether each record of the range is a match.
+// everyRecord reports whether each record of the range is a match, so that none has to be examined.
 func (q *Query) everyRecord() bool { return !q.matches() && q.OnBad != Skip }
 
 // minStride is the smallest Step for which point reads cost less than a scan.
 const minStride = 16
 
-// chooseAccess returns the cheapest access path that can answer the query.
+// chooseAccess returns the cheapest access path that can answer the query. bulk says whether one row
+// may stand for many matches.
 func (r *run) chooseAccess(bulk bool) accessPath {
 	switch {
 	case r.relation != nil && len(r.relation.values) == 0:
@@ -124,9 +125,10 @@ func (r *run) chooseAccess(bulk bool) accessPath {
 // anyValidRecord is a filter that only validates the records.
 const anyValidRecord = "true"
 
-var validRecords, _ = CompileFilter(anyValidRecord, time.Time{}) // a constant cannot fail
+var validRecords, _ = CompileFilter(anyValidRecord, time.Time{}) // This expression always compiles.
 
-// prepareKeys sets up Sort, Related and Latest, which read fields and so need valid records.
+// prepareKeys creates the state for Sort and Related. Those and Latest read fields of the records, so
+// it also gives a query without a filter one that rejects invalid JSON.
 func (r *run) prepareKeys() {
 	if len(r.Sort) > 0 && !r.form.countOnly {
 		r.sorter = r.newSorter()
@@ -140,7 +142,8 @@ func (r *run) prepareKeys() {
 	}
 }
 
-// chooseStages returns the stages that follow an access path.
+// chooseStages returns the stages that follow an access path, in order. does lists the work that the
+// path does itself, and first is the most matches to deliver.
 func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 	limited := first != unlimited
 	validates := r.Filter != nil && r.Filter.compiled.String() == anyValidRecord
@@ -174,27 +177,29 @@ func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 	return stages
 }
 
-// maxReadAhead is the most partitions that a merge scans in parallel. Each one holds
-// up to about 2 MiB.
+// maxReadAhead is the most inputs that a merge scans in parallel. Each one holds up to about 2 MiB.
 const maxReadAhead = 16
 
-// scanMethod chooses how to read a resolved input forward. slots limits how many inputs of
-// a merge work at once.
+// scanMethod chooses how to read a resolved input forward, and returns a description for Query.Explain
+// and the rows. The capacity of slots limits how many inputs of a merge work at once. A case with an
+// empty body selects the read of one record at a time.
 func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	const byRecord = "one record at a time"
 	r := in.run
-	// paging.MaxSerial depends on this limit.
-	short := r.first < 1000 && r.sorter == nil || r.Take.kind == takeLast && !r.matches() // does not repay reading ahead
+	// A query with so few results does not gain from reading ahead. Keep the limit equal to
+	// paging.MaxSerial + 1, because that package relies on such a read being serial.
+	short := r.first < 1000 && r.sorter == nil || r.Take.kind == takeLast && !r.matches()
 	switch {
 	case in.sequential() && r.Positions:
 		return byRecord, in.rows(in.sequentialRecords)
 	case in.sequential():
 		return "one block at a time", in.scan(in.sequentialTasks)
-	case in.pageBytes() != nil: // a block scan finds no positions
+	case in.pageBytes() != nil: // A page of bytes needs positions, which a block scan does not find.
 	case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 		return "blocks, ahead of the merge", in.scan(in.readAhead(slots))
 	case r.Positions || r.merged || in.scattered():
-	case r.paging.interactive && r.Workers == 1 && (r.matches() || r.bulk): // a parallel scan would copy several large records
+	// A parallel scan would hold copies of several large records.
+	case r.paging.interactive && r.Workers == 1 && (r.matches() || r.bulk):
 		return "blocks on one goroutine", in.scan(in.readAhead(slots))
 	case r.parent.histogram != nil && r.bulk:
 		return "blocks in parallel, unless their counts are cached", in.scan(in.cachedTasks)
@@ -237,6 +242,7 @@ func (r *run) explainPlan() {
 	}
 }
 
+// describeRange returns the part of the log that will be read, for Query.Explain.
 func (in *input) describeRange() string {
 	switch n := len(in.spans); {
 	case in.source.streamed:
@@ -255,6 +261,7 @@ func (in *input) describeRange() string {
 	return fmt.Sprintf("offsets %d:%d", in.spans[0].From, in.spans[0].To)
 }
 
+// describeIndex returns how the search index is used or why it is not, for Query.Explain.
 func (in *input) describeIndex() string {
 	switch {
 	case in.source.streamed:

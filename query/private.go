@@ -6,7 +6,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// The views that the other packages of this module reach with [private.Of].
+// privateQuery and privateSource have the methods that only the other packages of this module may
+// call. Those packages reach them with [private.Of].
 type (
 	privateQuery Query
 	queryKey     = private.Key[*privateQuery]
@@ -30,12 +31,13 @@ type frontEndOptions struct {
 	feed         feed                  // supplies the new records of a following query; may be nil
 }
 
-// SetReads lists the fields that the caller takes from the results, as in Grouping.By. A
-// warning suggests a [Framing] if they are inside an envelope.
+// SetReads lists the fields that the caller takes from the results, named as in Grouping.By. If the
+// records have those fields only inside an envelope, the query warns and suggests a [Framing].
 func (q *privateQuery) SetReads(fields []string) { q.frontEnd.reads = fields }
 
-// SetCheckpoint makes a query with a cursor pass its place to save a few times a second, on another
-// goroutine. The results before that place have been delivered. An error of save ends the query.
+// SetCheckpoint makes a query with Query.Cursor pass its current cursor to save, a few times a second
+// and on another goroutine. All results before that cursor have been delivered. An error from save
+// ends the query.
 func (q *privateQuery) SetCheckpoint(save func(Cursor) error) { q.frontEnd.checkpoint = save }
 
 // SetFeed makes a query with Follow take its new records from f.
@@ -48,13 +50,14 @@ func (q *privateQuery) SetCache(c *tally.Cache) { q.frontEnd.cache = c }
 // at a time with [privateCounts.Slice]. A Group takes several times the memory of its key and count.
 func (q *privateQuery) DeferGroups() { q.frontEnd.defersGroups = true }
 
-// SetPartition sets the number in the record IDs and spans of s, which is a single file.
+// SetPartition sets the partition number that s, a single file, has in record IDs and in Query.Spans.
 func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
 
 // SetOnMismatch overrides what OnBad implies for checksum mismatches. With MismatchFail,
 // even a plain count reads the records.
 func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.frontEnd.onMismatch = policy }
 
-// PassOverBlankLines omits every blank line wherever those at the end are omitted. It is for a caller
-// that parses the results itself, or whose [Fail] is only a default.
+// PassOverBlankLines makes a query that omits the blank lines at the end of a file also omit those
+// between records. It is for a caller that parses the results itself, or that uses [Fail] only as a
+// default.
 func (q *privateQuery) PassOverBlankLines() { q.frontEnd.passBlank = true }

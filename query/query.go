@@ -1,13 +1,13 @@
 // Package query selects, filters and transforms the records of a partition, a
 // topic, a file, a stream or a [Union] of these. The read commands of jlq are built on it.
 //
-// Open a [Source], describe the records in a [Query], and choose a form for the
-// results:
+// Start with three calls, as the first example does: [Open] a [Source], compile a filter
+// for a [Query] with [CompileFilter], and range over [Source.Records]. The same Query can
+// deliver its results in other forms:
 //
-//	Source.Records   an iterator over records
 //	Source.Run       a callback for each record, and statistics
 //	Source.Copy      JSON lines written to an io.Writer
-//	Source.Print     text in a format of the caller, made in parallel
+//	Source.Print     text in the caller's format, made in parallel
 //	Source.Count     the number of records
 //	Source.CountBy   counts and statistics by field and time
 //	Aggregate        a summary, computed in parallel
@@ -18,7 +18,7 @@
 //
 // The engine picks the cheapest way to read: index arithmetic, point reads, a
 // block copy, or a block scan on all cores. Unless it follows the log, a query
-// ends at the high watermark that it finds when it starts.
+// ignores the records that are appended after it starts.
 //
 // If "jlq index --search" has built a search index, a query that does not follow the log
 // skips the blocks that lack the words of Filter and Grep or lie outside Times. It
@@ -68,12 +68,12 @@ type Query struct {
 	// With Follow, only their starts apply.
 	Spans map[int]reader.Span
 
-	// Cursor, if not nil, starts the query after a saved place, and makes [Record.Cursor] and
+	// Cursor, if not nil, starts the query where an earlier one stopped, and makes [Record.Cursor] and
 	// Stats.Cursor available. Range.From, Times.Since or [Last] selects the start only if it is the
-	// zero Cursor. In another history of the log, the error matches [reader.ErrDiverged].
-	// Records that were trimmed or rotated away since give a [Trimmed] or [Warning] event.
-	// The source must be a partition, a topic, or an uncompressed file, whose rotated files are
-	// then read too. The range must have no end, and the results must keep their order.
+	// zero Cursor. If the log was replaced or restored since, the error matches [reader.ErrDiverged].
+	// Records that were trimmed or rotated away since give a [Trimmed] or [Warning] event. The source
+	// must be a partition, a topic, or an uncompressed file, whose rotated files are then read too. The
+	// range must have no end, and the results must keep their order.
 	Cursor *Cursor
 
 	// Times selects records by their timestamps, if Since or Until is set. Its
@@ -162,8 +162,8 @@ type Query struct {
 	// OnBad is the policy for records that cannot be read or parsed.
 	OnBad BadPolicy
 
-	// TrimBlankLines omits blank lines at the end of a file or stream. A query that has Times or
-	// parses records implies it. Unless OnBad is [Fail], such a query also omits those between records.
+	// TrimBlankLines omits blank lines at the end of a file or stream. A query that has Times or parses
+	// records always omits those, and also the ones between records unless OnBad is [Fail].
 	TrimBlankLines bool
 
 	// OptionalOffsets allows results with [reader.UnknownOffset]. The query can then
@@ -244,7 +244,7 @@ type Take struct {
 	kind     takeKind
 	n, seed  uint64
 	fraction float64
-	each     bool // n applies to each member of a union
+	each     bool // n is a limit for each member of a union, not for the total
 }
 
 type takeKind uint8
@@ -303,21 +303,21 @@ type Record struct {
 	Gap bool
 	// Source is the index of the member of a [Union] that holds the record, or else 0.
 	Source int
-	// Origin is what the record's prefix, envelope or file says about it.
+	// Origin is the name of the record's file or service, and any time in its prefix or envelope.
 	Origin Origin
 
-	tracker *tracker // nil without Query.Cursor
+	tracker *tracker // computes the result of Cursor; nil without Query.Cursor
 }
 
 // Stats counts the work of a query, including one that failed.
 type Stats struct {
-	Matched uint64 // records selected, excluding context; may run ahead of JQ
+	Matched uint64 // the records selected, excluding context; JQ may not have processed them all
 	Results uint64 // results delivered, including context and each result of JQ
 	Skipped uint64 // records skipped under Query.OnBad
 	Failed  uint64 // records on which JQ failed
 
-	// Cursor is, with Query.Cursor, the place at which a later query continues. A record whose
-	// callback failed comes after it.
+	// Cursor is where a later query continues, if Query.Cursor was set. If the callback failed for a
+	// record, the later query delivers that record again.
 	Cursor Cursor `json:",omitzero"`
 }
 
@@ -359,14 +359,16 @@ func (q *Query) matches() bool { return q.Filter != nil || q.Grep != nil }
 func (q *Query) parses() bool  { return q.Filter != nil || q.JQ != nil }
 func (q *Query) samples() bool { return q.Take.kind == takeSample || q.Take.kind == takeFraction }
 
-// countsResults reports whether First and Last ignore records without a JQ result.
+// countsResults reports whether First and Last count only the records for which JQ has a result.
 func (q *Query) countsResults() bool { return q.JQ != nil && q.Grep == nil && q.Context == nil }
 
+// reportsInvalid reports whether the query examines lines closely enough to report invalid ones.
 func (q *Query) reportsInvalid() bool { return q.parses() || q.skipsFiller() }
 
 // skipsFiller reports whether blank lines and lines with NUL bytes are bad records.
 func (q *Query) skipsFiller() bool { return q.OnBad == Skip && (!q.paging.interactive || q.parses()) }
 
+// wholeRange reports whether neither Range nor a page limits the query. Range must be normalized.
 func (q *Query) wholeRange() bool {
 	return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd && !q.paged()
 }

@@ -30,8 +30,8 @@ type Range struct {
 	// hidden one. Its Offset is ignored.
 	Partition *topic.ID
 
-	// Single reports that the text given to ParseRange was one position, without a
-	// colon. Queries ignore it and read from that position to the end.
+	// Single reports that the text given to ParseRange was one bound, without a colon. Queries ignore
+	// it and read from that bound to the end.
 	Single bool
 }
 
@@ -85,7 +85,7 @@ func (r Range) Resolve(ctx context.Context, log *reader.Log, times reader.TimeRa
 	return (&resolver{ctx: ctx, log: log, times: times, noSearchIndex: true}).span(r)
 }
 
-// span is [Range.Resolve] for a normalized range.
+// span returns the offsets that a normalized range covers, clamped to the retained records.
 func (r *resolver) span(of Range) (reader.Span, error) {
 	from, err := r.offset(of.From)
 	if err != nil {
@@ -169,7 +169,7 @@ func parseBound(text string) (Bound, error) {
 	case negative:
 		return Bound{Kind: BeforeEnd, N: n}, nil
 	case n == reader.Earliest:
-		n++ // a typed number is never that constant; both lie beyond any log
+		n++ // A typed number must not mean Earliest. The adjusted number is also beyond any log.
 	}
 	return Bound{Kind: AtOffset, N: n}, nil
 }
@@ -216,14 +216,15 @@ type resolver struct {
 	ctx         context.Context
 	log         *reader.Log
 	times       reader.TimeRange
-	known       bool
-	start, next uint64
+	known       bool   // start and next have been loaded
+	start, next uint64 // the first retained offset, and the offset after the last record
 
 	noSearchIndex bool
-	zonesVary     bool             // notes.Zones suits only the times for which it was loaded
-	notes         timesearch.Notes // of the searches by time in log
+	zonesVary     bool             // notes.Zones is valid only for the times for which it was loaded
+	notes         timesearch.Notes // the settings for searches by time in log, and what they had to assume
 }
 
+// loadBounds sets r.start and r.next, unless they are already known.
 func (r *resolver) loadBounds() (err error) {
 	if !r.known {
 		r.start, r.next, err = r.log.Bounds(r.ctx)
@@ -232,6 +233,7 @@ func (r *resolver) loadBounds() (err error) {
 	return err
 }
 
+// offset returns the offset that b stands for. It does not clamp an AtOffset bound to the log.
 func (r *resolver) offset(b Bound) (uint64, error) {
 	switch b.Kind {
 	case AtOffset:
@@ -258,7 +260,7 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 	}
 	err := r.loadBounds()
 	if _, missing := errors.AsType[*partition.SegmentAwayError](err); missing {
-		return r.log.Info().Start, nil // the read fails when it reaches the missing segment
+		return r.log.Info().Start, nil // The read fails when it reaches the missing segment.
 	}
 	return r.start, err
 }
@@ -298,7 +300,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	for _, in := range inputs {
 		bounds := &input{run: r, source: s, path: in.Path, id: in.ID}
 		bounds.ctx = ctx
-		if r.paging.interactive { // damage must not stop a search by time
+		if r.paging.interactive { // In a viewer, damage must not stop a search by time.
 			bounds.openViews(in.Log)
 		} else {
 			bounds.setLog(private.Of(in.Log).WithNotices(reader.MismatchDefault, r.notices.forReader(in.Path, in.ID)))
@@ -312,7 +314,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 		} else {
 			timed = timed || span.To > 0
 		}
-		if err == nil && r.paging.interactive { // a page that ends with the last record does not reach a loss
+		if err == nil && r.paging.interactive { // Pages stop at the last readable record, so they would not notice lost ones after it.
 			err = bounds.log.CheckEnd()
 		}
 		spans[in.ID.Partition] = span
@@ -333,7 +335,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	return spans, noTime
 }
 
-// bounds returns the ends of the range in one input.
+// bounds returns the ends of the range in this input. A page or Query.Spans overrides Query.Range.
 func (in *input) bounds() (from, to Bound) {
 	r := in.run
 	span, ok := in.pageSpan()

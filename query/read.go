@@ -17,7 +17,8 @@ import (
 // records is a sequence of stored records that ends at its first error.
 type records = iter.Seq2[reader.Record, error]
 
-// read returns the records or blocks of an input in forward order.
+// read returns the records or blocks of the resolved part of an input, in forward order. It reads
+// spans with byOffset, and byte ranges with byPosition.
 func read[T any](in *input, byOffset func(from, to uint64) iter.Seq2[T, error], byPosition func(reader.Stretch) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for _, s := range in.byteRanges {
@@ -56,7 +57,7 @@ func (in *input) backward(yield func(reader.Record, error) bool) {
 				return
 			}
 			if rec.Offset <= s.From {
-				break // earlier records may be damaged
+				break // Do not read further, because a record before the range may be damaged.
 			}
 		}
 	}
@@ -65,12 +66,13 @@ func (in *input) backward(yield func(reader.Record, error) bool) {
 // progressBytes is the amount read between two Scanned events of a serial read.
 const progressBytes = 256 << 10
 
-// rows classifies records one at a time.
+// rows matches the records of from one at a time, and returns a row for each.
 func (in *input) rows(from records) stream {
 	return func(emit func(*row) error) error {
 		out := row{Record: Record{Source: in.member}}
 		var scanned int64
-		step := int64(progressBytes / max(1, len(in.run.inputs)/maxReadAhead)) // a wide merge reads little of each log
+		// A merge of many logs reads little of each, so it reports progress in smaller steps.
+		step := int64(progressBytes / max(1, len(in.run.inputs)/maxReadAhead))
 		for rec, err := range from {
 			if err != nil {
 				return in.readError(err)
@@ -91,7 +93,7 @@ func (in *input) rows(from records) stream {
 	}
 }
 
-// emitRecord classifies a record and emits it in out.
+// emitRecord matches a record of this input and emits it as a row, reusing out.
 func (in *input) emitRecord(out *row, rec reader.Record, emit func(*row) error) (err error) {
 	out.Origin, err = in.originAt(rec.Position)
 	if err != nil {
@@ -100,7 +102,8 @@ func (in *input) emitRecord(out *row, rec reader.Record, emit func(*row) error) 
 	return in.run.emitRecord(out, in.id, rec, emit)
 }
 
-// emitRecord classifies a record of the partition id and emits it in out, which has its origin.
+// emitRecord matches a record of the partition id and emits it as a row, reusing out. The caller must
+// have set out.Origin and out.Source.
 func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*row) error) error {
 	if r.ctx.Err() != nil {
 		return context.Cause(r.ctx)
@@ -181,8 +184,8 @@ func (in *input) points(offsets iter.Seq[uint64]) records {
 	}
 }
 
-// get reads one record into rec, reusing its Data. It returns false and no error if
-// the policy skips the record.
+// get reads one record into rec, reusing its Data. It returns false and no error if the record is
+// unreadable and Query.OnBad skips it.
 func (in *input) get(rec *reader.Record, offset uint64) (found bool, err error) {
 	rec.Offset, rec.Position = offset, -1
 	rec.Data, err = in.log.GetInto(rec.Data[:0], offset)
@@ -197,7 +200,8 @@ func (in *input) get(rec *reader.Record, offset uint64) (found bool, err error) 
 	return err == nil, err
 }
 
-// readError replaces a read error by its cause if the partition was deleted.
+// readError returns the error to report for a failed read. That is err, unless the partition was
+// deleted from its topic, which explains the failure better.
 func (in *input) readError(err error) error {
 	if t := in.source.topic; t != nil && in.ctx.Err() == nil && t.Refresh() == nil {
 		_, deleted := t.Partition(in.id.Partition)

@@ -13,26 +13,27 @@ import (
 	"example.com/jlq/internal/record/words"
 )
 
-// These limit the values that a query looks up in a search index. With more, false positives
-// leave hardly a block to skip, and the words take far more memory than the values.
+// maxIndexedValues and maxIndexedBytes limit the values that Query.Related looks up in a search index.
+// With more, false positives leave hardly a block to skip, and the words take far more memory than the
+// values.
 const maxIndexedValues, maxIndexedBytes = 5000, 1 << 20
 
 // relation is the state of Query.Related. An earlier pass collects the values, and the query
 // itself matches the records that have one.
 type relation struct {
-	values map[string]struct{} // keys of filter.AppendOrder
-	need   *words.Need         // what a record with one of the values has
-	serial *valueReader        // for records that no worker scans
+	values map[string]struct{} // the values of the matches, encoded by filter.AppendOrder
+	need   *words.Need         // the words to look up in a search index; nil if the values cannot be looked up
+	serial *valueReader        // reads the field of records that are read one at a time
 
-	types   filter.Types // of the values
-	doubted atomic.Bool  // a warning has named other types
+	types   filter.Types // the JSON types among the values
+	doubted atomic.Bool  // the warning about arrays or objects among other types was sent
 }
 
 // valueReader reads the field of Query.Related or Query.Latest. It is not safe for concurrent use.
 type valueReader struct {
 	field  string
 	fields filter.Fields
-	key    []byte
+	key    []byte // the encoded value of the record that was read last
 }
 
 func newValueReader(field string) (*valueReader, error) {
@@ -43,7 +44,7 @@ func newValueReader(field string) (*valueReader, error) {
 
 // fork returns a reader of the same field for another goroutine.
 func (v *valueReader) fork() *valueReader {
-	other, _ := newValueReader(v.field) // v shows that the field is valid
+	other, _ := newValueReader(v.field) // This cannot fail, because v has the same field.
 	return other
 }
 
@@ -58,14 +59,16 @@ func (v *valueReader) find(rec *Record, checked bool) ([]byte, error) {
 	return found[0], nil
 }
 
-// read is like find, and sets v.key to the key of the value. The key is empty without a value.
+// read returns the value in a record, or nil if it is missing, null or "". It also sets v.key to an
+// encoding of the value in which equal values have equal bytes, or empties v.key if there is no value.
+// It validates rec unless checked is set.
 func (v *valueReader) read(rec *Record, checked bool) ([]byte, error) {
 	v.key = v.key[:0]
 	value, err := v.find(rec, checked)
 	if value == nil {
 		return nil, err
 	}
-	// One service logs an ID as a number, and another as a string.
+	// A string of digits equals the number, because services log the same ID in either way.
 	v.key = filter.AppendOrder(v.key, filter.Unquoted(value))
 	return value, nil
 }
@@ -74,7 +77,9 @@ func tooManyValues(path, field string, n int, limit int64) error {
 	return fmt.Errorf("%s: %w: %d values of %s take more than %s", path, ErrMemoryLimit, n, field, human.Size(limit))
 }
 
-// relates reports whether a record has one of the values. *v is created on first use.
+// relates reports whether a record has one of the values that Query.Related collected. *v is the
+// calling goroutine's reader, and is created on first use. relates validates rec unless checked is
+// set.
 func (r *run) relates(v **valueReader, rec *Record, checked bool) (ok bool, err error) {
 	if *v == nil {
 		*v = r.relation.serial.fork()
@@ -91,7 +96,8 @@ func (r *run) relates(v **valueReader, rec *Record, checked bool) (ok bool, err 
 	return ok, nil
 }
 
-// relate runs the pass that collects the values.
+// relate runs the earlier pass of Query.Related, which collects the values of the matches. It then
+// removes Filter and Grep from r, because the values replace them.
 func (r *run) relate() (err error) {
 	rel := r.relation
 	rel.serial, err = newValueReader(r.Related)
@@ -103,7 +109,7 @@ func (r *run) relate() (err error) {
 
 	var needs []*words.Need
 	var lacking fieldSamples
-	var left uint64 // matches without a value
+	var left uint64 // the number of matches without a value
 	var example string
 	limit, size := cmp.Or(r.MaxBytes, 256<<20), int64(0)
 	stats, err := r.runPass(pass, func(row *row) error {
@@ -145,7 +151,8 @@ func (r *run) relate() (err error) {
 		advice := "; to see them, run the query without --related"
 		if path := "." + strings.TrimPrefix(r.Related, "."); left == stats.Matched {
 			advice = cmp.Or(similarField(r.Related, lacking.records), advice)
-		} else if _, err := filter.ParsePath(path); err == nil && (path == r.Related || !strings.Contains(r.Related, ".")) { // a.b can also be a key
+			// A name such as a.b can also be a single key, which this filter would not test.
+		} else if _, err := filter.ParsePath(path); err == nil && (path == r.Related || !strings.Contains(r.Related, ".")) {
 			advice = "; to see them, replace --related by --where " + human.ShellQuote(path+` in [null, ""]`)
 		}
 		r.notices.warn(notice.ValuesOmitted, r.source.path, fmt.Sprintf("left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice))

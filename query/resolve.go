@@ -12,14 +12,14 @@ import (
 	"example.com/jlq/reader"
 )
 
-// need is what an access path must know about the range before it reads.
+// need says how far an access path needs the range resolved before it reads.
 type need uint8
 
 const (
-	needStart    need = iota // the range may extend beyond the log
-	needEnd                  // the range lies within the log
-	needOffsets              // the range lies within the log and is given as spans
-	needFollower             // the only input has a follower at the start of the range
+	needStart    need = iota // only the start is needed, and the range may extend beyond the log
+	needEnd                  // the range must lie within the log
+	needOffsets              // the range must lie within the log, and be given in offsets, not bytes
+	needFollower             // the only input must have a follower that begins at the start of the range
 	needNothing              // the access path finds its own records
 )
 
@@ -39,12 +39,14 @@ func (r *run) resolve(n need) (err error) {
 		}
 		err := in.loadIndex()
 		if err == nil {
-			_, err = in.countBlankLines() // its pass also counts the lines, so it comes first
+			_, err = in.countBlankLines() // This read also counts all lines, which speeds up the steps below.
 		}
 		switch {
 		case err != nil:
 		case r.Times.Scan && r.canTestEachRecord() && (r.form.newPartial == nil || in.zonesOf(in.index) == nil || in.index.Uncovered > maxUncovered):
-			err = errSequential // with a search index, a survey is as exact, and lets an aggregate run in parallel
+			// Test each record while reading. An aggregate with a search index searches first instead,
+			// which is as exact and lets it run in parallel.
+			err = errSequential
 		case in.source.topic != nil || r.Follow:
 			// Fix the end of every partition before reading the first.
 			err = in.resolveToPresentEnd()
@@ -75,12 +77,12 @@ func (r *run) resolve(n need) (err error) {
 		r.notices.reportTimes(&r.Query, r.inputs)
 	}
 	if r.sequential {
-		return nil // only reading shows whether it has timestamps
+		return nil // Only reading shows whether a sequential input has timestamps.
 	}
 	return reportUntimed(r.inputs)
 }
 
-// reportUntimed warns of inputs without timestamps. It fails if there are no others.
+// reportUntimed warns of each input that has no timestamps. It fails instead if no input has any.
 func reportUntimed(inputs []*input) error {
 	timed := func(in *input) bool {
 		return in.noTime == nil && (in.next > 0 || !in.known && !in.sequential() && in.fileSize() > 0)
@@ -103,8 +105,9 @@ func reportUntimed(inputs []*input) error {
 	return nil
 }
 
-// reportTrimmed warns of a range that starts in trimmed records, unless offset 0 may just mean
-// the start. It follows the first read, which has found the start of each log.
+// reportTrimmed warns of a range whose first offsets were trimmed. A range from offset 0 that still
+// has records gets no warning, because 0 may just mean the start. Call it after the first read, which
+// finds the start of each log.
 func reportTrimmed(inputs []*input) {
 	for _, in := range inputs {
 		from, to := in.bounds()
@@ -125,18 +128,19 @@ func reportTrimmed(inputs []*input) {
 	}
 }
 
-// reportBeyondEnd warns of a range that starts after the next offset, which no reader of this log
-// can have reached. It follows a read without matches, because the end of a file is costly to find.
+// reportBeyondEnd warns if from is an offset beyond the end of the log, which suggests that it was
+// saved from another log. Call it only after a read without matches, because the end of a plain file
+// is costly to find.
 func reportBeyondEnd(inputs []*input, from Bound) {
 	if from.Kind != AtOffset {
 		return
 	}
-	in := inputs[0] // an offset refers to a single log
+	in := inputs[0] // A range with an offset has only one input.
 	if in.source.streamed && !in.window.exhausted {
 		return
 	}
 	if !in.source.streamed && in.loadBounds() != nil {
-		return // the read has reported any cause that affects it
+		return // The read has already reported this error if it affects the result.
 	}
 	if from.N > in.next {
 		in.warn(notice.RangeBeyondEnd, beyondEnd(in.path, from.N, in.next))
@@ -188,6 +192,7 @@ func (in *input) resolve(n need) (err error) {
 		in.clipBytes(*page)
 		return err
 	}
+	// In a large plain file whose lines are not counted yet, byte ranges avoid counting them.
 	if n != needOffsets && r.OptionalOffsets && in.source.plain && to.Kind == AtEnd {
 		switch uncounted, err := in.log.Uncounted(); {
 		case err != nil:
@@ -198,7 +203,7 @@ func (in *input) resolve(n need) (err error) {
 			if len(in.byteRanges) <= maxSeeks {
 				return err
 			}
-			in.byteRanges = nil // only spans can be scattered
+			in.byteRanges = nil // So many parts are read in one sweep, which needs offsets.
 		case r.timed(), r.form.countOnly && !r.matches():
 		case from.Kind == BeforeEnd:
 			if err := in.selectAll(); err != nil {
@@ -234,15 +239,18 @@ func (in *input) resolve(n need) (err error) {
 	case r.timed():
 		in.spans, err = in.between()
 	case r.paging.interactive && r.paging.page != nil && in.source.plain:
-		in.spans = []reader.Span{span} // the lines after it need not be counted
+		in.spans = []reader.Span{span} // Clamping the page would mean counting the lines after it.
 	case n == needStart && (in.source.plain || !r.paged() && from.Kind != BeforeEnd && from.Kind != AtTime):
 		// The range is not clamped, so the read reports a loss at the end.
 		in.spans = []reader.Span{span}
 	default:
 		err = in.loadBounds()
 		in.spans = []reader.Span{{From: in.start, To: in.next}}
-		pastEnd := span.To > max(span.From, in.next)                // the range includes a record after the last readable one
-		if _, paged := in.pageSpan(); paged && span.To == in.next { // Source.Spans has clamped the range
+		// pastEnd is set if the range includes an offset after the last readable record, which may be
+		// lost.
+		pastEnd := span.To > max(span.From, in.next)
+		// Source.Spans clamps its spans to the log, so only the original range shows this.
+		if _, paged := in.pageSpan(); paged && span.To == in.next {
 			pastEnd = r.Range.To.Kind == AtEnd || r.Range.To.Kind == AtOffset && r.Range.To.N > in.next
 		}
 		if err == nil && pastEnd {

@@ -200,19 +200,19 @@ func Aggregate[A Aggregator[A]](ctx context.Context, s *Source, q *Query, empty 
 	return total, stats, err
 }
 
-// partial is the part of an Aggregator that a worker uses.
+// partial holds the methods of an [Aggregator] that a worker needs to summarize its share of the
+// records.
 type partial interface {
 	Add(record []byte)
 	Reset()
 }
 
-// Get returns the one record at q.Range.From, with its data appended to dst. Unlike a
-// range, the position is not clamped: a record that does not exist is a
-// *partition.RangeError or [ErrTooFew]. For a topic, the range must name a partition.
-// Of the other fields of q, Get uses only OptionalOffsets, Positions, the search settings
-// of Times, NoSearchIndex, Explain, Notify and OnBad. It skips nothing: under [Skip], as under
-// [Fail], a checksum mismatch is an error. If the record is damaged or too large, the result
-// still has its ID.
+// Get returns the one record at q.Range.From, with its data appended to dst. Unlike in a range, that
+// bound is not clamped: a record that does not exist is a *partition.RangeError or [ErrTooFew]. For a
+// topic, the range must name a partition. Of the other fields of q, Get uses only OptionalOffsets,
+// Positions, the search settings of Times, NoSearchIndex, Explain, Notify and OnBad. It skips nothing:
+// under [Skip], as under [Fail], a checksum mismatch is an error. If the record is damaged or too
+// large, the result still has its ID.
 func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err error) {
 	q = cmp.Or(q, &Query{})
 	position := q.Range
@@ -265,7 +265,7 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	}
 	at := position.From
 	if s.plain {
-		log = log.View(ctx, reader.ViewOptions{}) // counting lines can take long
+		log = log.View(ctx, reader.ViewOptions{}) // Counting lines can take long, so ctx must be able to stop it.
 	}
 	r := resolver{ctx: ctx, log: log, times: q.Times, noSearchIndex: q.NoSearchIndex}
 	var available uint64
@@ -302,6 +302,6 @@ func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err
 	return rec, err
 }
 
-// ErrTooFew is returned by [Source.Get] for a [BeforeEnd] position that precedes the
-// first retained record.
+// ErrTooFew is returned by [Source.Get] for a [BeforeEnd] bound that precedes the first retained
+// record.
 var ErrTooFew = errors.New("the log has too few records")

@@ -24,35 +24,37 @@ import (
 // A row is valid only during the call.
 type stream func(emit func(*row) error) error
 
-// row is the unit that flows through a query: one record, or a bulk row.
+// row is the unit that flows through a query. It is either one record or a bulk row, which stands for
+// many matches at once.
 type row struct {
 	Record
 	kind rowKind
-	err  error     // the reason to pass the record to skipInvalid
-	key  time.Time // the merge key, if a block scan computed it
+	err  error     // why the record is invalid or oversized, or nil
+	key  time.Time // the time by which a merge orders the row; zero unless a block scan computed it
 
 	valid bool // a block scan found that Data is valid JSON
 
 	sortKey []byte // the key for Query.Sort, if a block scan computed it
 
-	// A bulk row stands for count matches. Data holds their final text, or partial
-	// holds their summary. count is 0 for a single record.
+	// count is the number of matches in a bulk row, or 0 for a single record. A bulk row has their
+	// final text in Data, or their summary in partial.
 	count   uint64
 	partial partial
 
-	jq jqOutcome
+	jq jqOutcome // what the jq program produced, if a block scan has already run it
 }
 
+// rowKind says whether a row is a result, or why it is passed on although it is not.
 type rowKind uint8
 
 const (
-	match     rowKind = iota
-	candidate         // does not match, but may be context
-	excluded          // is no result; carries an error or advances a merge
-	omitted           // stands for candidates too far from any match to be context
+	match     rowKind = iota // the record matches the query
+	candidate                // the record does not match, but may be context for one that does
+	excluded                 // the row is not a result; it carries an error, or the time that a merge has reached
+	omitted                  // the row stands for records that are too far from any match to be context
 )
 
-// errDone stops the upstream part of a query that has enough rows.
+// errDone is returned by a stage that has enough rows, to stop the stages before it.
 var errDone = errors.New("query is done")
 
 // unlimited is the limit of a query without First, and the end of an open range.
@@ -313,7 +315,8 @@ func (r *run) backward(emit func(*row) error) error {
 	return r.combine(func(in *input) stream { return in.rows(in.backward) }, true, emit)
 }
 
-// countAll counts by index arithmetic where offsets are known.
+// countAll emits the number of records in the range as bulk rows. It subtracts offsets where it can,
+// and reads only the inputs whose offsets are unknown or whose files are incomplete.
 func (r *run) countAll(emit func(*row) error) error {
 	var n uint64
 	for _, in := range r.inputs {
@@ -330,7 +333,8 @@ func (r *run) countAll(emit func(*row) error) error {
 				}
 			}
 			in.reportBlankLines(blank)
-		case in.byteRanges != nil || !in.complete(): // the read reports what is missing
+		// Reading counts the lines of a byte range, and reports any records that are missing.
+		case in.byteRanges != nil || !in.complete():
 			if err := in.copyBlocks(emit); err != nil {
 				return err
 			}
@@ -344,7 +348,7 @@ func (r *run) countAll(emit func(*row) error) error {
 	return nil
 }
 
-// complete reports whether the spans have all their records, as far as the sizes of the files show.
+// complete reports whether the files of the log are large enough to hold every record in in.spans.
 func (in *input) complete() bool {
 	n := len(in.spans)
 	return n == 0 || private.Of(in.log).Complete(in.ctx, in.spans[0].From, in.spans[n-1].To)

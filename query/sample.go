@@ -12,7 +12,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// reservoir samples the matches in one pass over the range.
+// reservoir emits a uniform sample of the matches. It reads the range once, and holds the sample in
+// memory.
 func (r *run) reservoir(emit func(*row) error) error {
 	if r.Take.n == 0 {
 		return nil
@@ -46,8 +47,9 @@ func (r *run) reservoir(emit func(*row) error) error {
 	return replay(r.ctx, kept, emit)
 }
 
-// draw samples by offset. If a blank line would leave the sample short, it samples in one pass
-// instead. Both choices are uniform, and so is their mixture.
+// draw samples by choosing offsets and reading those records. If it has chosen a blank line that the
+// query omits, the sample would be short, so it samples in one pass instead. Both methods are uniform,
+// and so is their mixture.
 func (r *run) draw(emit func(*row) error) error {
 	if r.Take.kind == takeSample && r.sparse() && r.Take.n < totalSize(r.inputs) {
 		r.notices.quiet.Store(true)
@@ -58,14 +60,14 @@ func (r *run) draw(emit func(*row) error) error {
 			return nil
 		})
 		r.notices.quiet.Store(false)
-		if err == errBlank { // the second read repeats any other error, after the records before it
+		if err == errBlank { // Any other error recurs in the read below, after the records before it.
 			return r.reservoir(emit)
 		}
 	}
 	return r.readChosen(emit)
 }
 
-// readChosen chooses offsets first and then reads those records.
+// readChosen chooses the offsets of a sample, and then reads only those records.
 func (r *run) readChosen(emit func(*row) error) error {
 	chosen := r.chooseOffsets()
 	if !r.Shuffle {
@@ -170,8 +172,8 @@ func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
 // dense reports whether a scan costs less than a point read for each sampled record.
 func (r *run) dense(in *input) bool {
 	const (
-		pointReadRecords = 8         // the cost of a point read with an index
-		pointReadBytes   = 128 << 10 // and without one
+		pointReadRecords = 8         // With an index, a point read costs as much as scanning this many records.
+		pointReadBytes   = 128 << 10 // Without an index, it costs as much as scanning this many bytes.
 	)
 	size := totalSize(r.inputs)
 	n := max(min(r.Take.n, size), uint64(r.Take.fraction*float64(size)))

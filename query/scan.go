@@ -16,57 +16,58 @@ import (
 	"example.com/jlq/reader"
 )
 
-// task is the result of scanning consecutive blocks of one input. A worker fills it,
-// and input.scan turns it into rows.
+// task holds the results of scanning consecutive blocks of one input. A worker fills it, and the
+// query's goroutine then turns its entries into rows. Tasks are reused.
 type task struct {
 	run     *run
 	in      *input
-	data    []byte // the Data of all entries
+	data    []byte // the concatenated text of all entries
 	entries []entry
-	partial partial
-	format  Formatter // nil until the consumer provides one
-	notes   filter.Notes
-	sieve   *sieve       // for Query.Sort, on first use
-	values  *valueReader // for Query.Related, on first use
-	latest  *valueReader // for Query.Latest, on first use
-	runner  *jq.Runner   // for Query.JQ, on first use
-	jqEnded bool         // the remaining records are left to run.project
-	hidden  bool         // see run.hidesMatch
+	partial partial      // the summary of the matches, if the query is an aggregate
+	format  Formatter    // formats the matches; nil until the caller provides a Formatter
+	notes   filter.Notes // the data for the filter's warnings
+	sieve   *sieve       // reads the keys of Query.Sort; created on first use
+	values  *valueReader // reads the field of Query.Related; created on first use
+	latest  *valueReader // reads the field of Query.Latest; created on first use
+	runner  *jq.Runner   // runs Query.JQ; created on first use
+	jqEnded bool         // the worker no longer runs Query.JQ in this task, and leaves that to the jq stage
+	hidden  bool         // Grep would treat some line differently if its JSON escapes were decoded
 	matches uint64
-	scanned int64 // bytes
-	err     error // follows the entries
+	scanned int64 // the number of bytes that were read
+	err     error // the error that ended the read, after the last entry
 
 	// key is the latest timestamp so far, including those of records that do not
 	// match. Merging matches by it gives the same order as merging all records first.
 	key time.Time
 
-	// Offsets are computed on demand by counting newlines. The line at
-	// block[counted:] has the offset rec.ID.Offset.
+	// block is the block that is being scanned, and rec is its current record. Offsets are computed on
+	// demand by counting newlines: the line that holds block[counted] has the offset rec.ID.Offset.
 	block   []byte
 	counted int
 	rec     Record
 	valid   bool // the matches in block are valid JSON
 	first   bool // block starts the file, although its offset is unknown
 
-	unchecked bool // addLine validates the matches, in the scan that finds their fields
+	unchecked bool // the matches are not validated yet; reading their sort key or field does that
 
-	// In a stream, block is at position, and marks has the origins of its remaining lines.
+	// In a stream, block starts at position, and origins has the origins of its remaining lines.
 	position   int64
 	origins    lineOrigins
-	lineOrigin *jsonl.Origin // the element of marks in rec.Origin, or nil
+	lineOrigin *jsonl.Origin // the element of origins from which rec.Origin was made, or nil
 }
 
-// entry is a row in compact form.
+// entry is a row in compact form, whose text is in task.data. Fields without a comment mean the same
+// as in a row.
 type entry struct {
 	kind          rowKind
-	valid, first  bool   // first: the record has position 0
-	sortKey       uint32 // how many bytes before end are row.sortKey
-	end           int    // in task.data
+	valid, first  bool   // first is set if the record starts the file with a byte order mark
+	sortKey       uint32 // the length of the sort key, which follows the record's text
+	end           int    // where the entry's text ends in task.data; it starts where the previous one ends
 	offset, count uint64
 	jq            jqOutcome
 	key           time.Time
 	err           error
-	lineOrigin    *jsonl.Origin
+	lineOrigin    *jsonl.Origin // the name and time in the record's prefix or envelope, or nil
 }
 
 // scan emits the rows of tasks.
@@ -76,7 +77,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 		for t := range tasks {
 			in.run.notices.notify(Event{Kind: Scanned, Bytes: t.scanned})
 			in.run.observe(in.member, &t.notes)
-			if t.hidden && !(in.run.form.countOnly && t.full()) { // a count at its limit is right anyway
+			if t.hidden && !(in.run.form.countOnly && t.full()) { // A count that has reached its limit is right even if it missed records.
 				in.run.notices.reportHiddenMatch(in.member)
 			}
 			out.partial = t.partial
@@ -101,7 +102,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 				}
 				start = e.end
 				if e.count > 0 {
-					out.partial = nil // the first bulk row carries the whole summary
+					out.partial = nil // The first bulk row of a task carries its whole summary.
 				}
 			}
 			if t.err != nil {
@@ -112,13 +113,13 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 	}
 }
 
-// parallel scans spans of one input, or its byte ranges, on all workers. done is the number of
-// spans that were read before.
+// parallel scans spans of one input, or its byte ranges, on all workers, and yields the tasks in
+// order. done is the number of spans of this input that were read before these.
 func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	r := in.run
 	type piece struct {
 		blocks reader.Piece
-		first  bool // see task.first
+		first  bool // the blocks start at position 0 of the file
 	}
 	pieces := func(yield func(piece) bool) {
 		for _, s := range in.byteRanges {
@@ -169,8 +170,9 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	})
 }
 
-// readAhead scans one input of a merge on its own goroutine. A merge holds the tasks
-// of all inputs at once, so they are small. slots limits how many inputs work at once.
+// readAhead scans one input on its own goroutine, one task ahead of its consumer. A merge holds the
+// tasks of all inputs at once, so they are small. The capacity of slots limits how many inputs work at
+// once.
 func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 	return func(yield func(*task) bool) {
 		ready, stop := make(chan *task), make(chan struct{})
@@ -182,10 +184,11 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 			t, spare := new(task), new(task)
 			t.reset(in)
 			send := func() bool {
-				// This row lets other inputs proceed while this one has no matches.
+				// This entry tells a merge what time the input has reached, so that other inputs can
+				// proceed while this one has no matches.
 				t.push(entry{kind: excluded})
 				select {
-				case ready <- t: // the consumer has finished with spare
+				case ready <- t: // Taking t shows that the consumer has finished with spare.
 					t, spare = spare, t
 					t.reset(in)
 					return true
@@ -215,6 +218,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 	}
 }
 
+// reset empties t for a scan of in. It keeps the buffers and readers for reuse.
 func (t *task) reset(in *input) {
 	*t = task{run: in.run, in: in, sieve: t.sieve, values: t.values, latest: t.latest, runner: t.runner, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
@@ -225,12 +229,13 @@ func (t *task) reset(in *input) {
 	t.setOrigin(nil)
 }
 
+// setOrigin sets the origin of the next records. lineOrigin is nil if they have no prefix or envelope.
 func (t *task) setOrigin(lineOrigin *jsonl.Origin) {
 	t.lineOrigin, t.rec.Origin = lineOrigin, originOf(lineOrigin, t.in.name)
 	setOrigin(t.partial, &t.rec)
 }
 
-// seekOrigin sets the origin to that of the line at block[start:].
+// seekOrigin sets t.rec.Origin to the origin of the line that starts at t.block[start].
 func (t *task) seekOrigin(start int) {
 	if len(t.origins) > 0 || t.lineOrigin != nil {
 		t.setOrigin(t.origins.at(t.position + int64(start)))
@@ -241,7 +246,7 @@ func (t *task) seekOrigin(start int) {
 func (t *task) full() bool {
 	r := t.run
 	if r.merged {
-		return false // the merge may drop entries
+		return false // The merge may drop entries, so their number proves nothing.
 	}
 	if r.OnBad == Fail && len(t.entries) > 0 && t.entries[len(t.entries)-1].err != nil {
 		return true
@@ -249,11 +254,11 @@ func (t *task) full() bool {
 	return t.matches >= r.first && r.Step <= 1 && r.Context == nil && r.JQ == nil && r.sorter == nil
 }
 
-// add scans one block. A single predicate searches the block as a whole, which is
-// much faster than visiting each line.
+// add scans one block and adds its results to t. If the query has only a filter or only a grep, that
+// searches the block as a whole, which is much faster than visiting each line.
 func (t *task) add(lines reader.Lines) {
 	if t.full() {
-		return // a summary must not include records after an error
+		return // A summary must not include the records after an error.
 	}
 	if lines.Large != nil {
 		t.push(entry{kind: excluded, offset: lines.First, err: oversized{*lines.Large}})
@@ -263,7 +268,9 @@ func (t *task) add(lines reader.Lines) {
 	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
 	t.valid, t.unchecked = lines.Valid || r.Filter != nil, false
 	t.scanned += int64(len(block))
-	if !t.notes.Complete { // cachedTasks reads such a block again if it may matter
+	// Complete notes mean that the block is counted for the cache. Such a block is read again if it may
+	// show an envelope.
+	if !t.notes.Complete {
 		r.envelopes[t.rec.Source].stored(block)
 	}
 	if r.bulk && r.form.format != nil && t.format == nil {
@@ -341,7 +348,7 @@ func (t *task) addEachLine(lines reader.Lines) {
 	var kept survivors
 	if r.latest != nil {
 		kept = r.latest.from(&t.rec)
-		lines.Valid = lines.Valid || r.form.countOnly // the first pass has validated them
+		lines.Valid = lines.Valid || r.form.countOnly // The first pass of Latest has validated the lines.
 		if t.latest == nil {
 			t.latest = r.latest.serial.fork()
 		}
@@ -364,8 +371,8 @@ func (t *task) addEachLine(lines reader.Lines) {
 	}
 }
 
-// addCandidates adds those of the unmatched lines block[start:end] that are close
-// enough to either end to be context.
+// addCandidates adds those of the unmatched lines in block[start:end] that are close enough to either
+// end to be context. One entry of the kind omitted stands for the rest.
 func (t *task) addCandidates(start, end int) {
 	size := t.run.Context
 	if size == nil {
@@ -411,16 +418,17 @@ func (t *task) addLines(start, end int, kind rowKind) {
 	}
 }
 
-// omitsAny reports whether the matches among some lines of the block must be tested for blank ones.
+// omitsAny reports whether lines, a part of the block, has a blank line that the query omits.
 func (t *task) omitsAny(lines []byte) bool {
 	return t.run.blank == omitEveryBlank && !t.valid && jsonl.CountBlank(lines) > 0
 }
 
-// maxTaskText bounds the memory of a task, because a format can make a record many times
-// longer. Beyond this many bytes, the consumer formats the records one at a time.
+// maxTaskText bounds the memory of a task, because a format can make a record many times longer. Once
+// a task holds this many bytes, it leaves the formatting of further records to the query's goroutine.
 const maxTaskText = 4 << 20
 
-// addLine adds the line block[start:end], which excludes its newline.
+// addLine adds the line block[start:end], which excludes its newline, as a row of the given kind. err
+// is why the line is invalid, or nil. A match joins a bulk row if the query allows that.
 func (t *task) addLine(start, end int, kind rowKind, err error) {
 	r := t.run
 	if r.omits(t.block[start:end]) {
@@ -429,7 +437,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	bulk := r.bulk && kind == match
 	if (!bulk || r.form.format != nil || r.form.keyReader != nil || t.unchecked) && t.rec.ID.Offset != reader.UnknownOffset {
 		if between := t.block[t.counted:start]; len(between) == 1 {
-			t.rec.ID.Offset++ // the usual case: the newline of the previous line
+			t.rec.ID.Offset++ // Usually only the newline of the previous line lies between.
 		} else {
 			t.rec.ID.Offset += uint64(bytes.Count(between, newline))
 		}
@@ -444,7 +452,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	valid, first := t.valid && kind == match, t.first && start == 0 && bytes.HasPrefix(t.rec.Data, []byte(jsonl.BOM))
 	t.rec.Position = -1
 	if first {
-		t.rec.Position = 0 // a format drops the byte order mark there
+		t.rec.Position = 0 // A formatter drops a byte order mark only at position 0.
 	}
 	if kind == match && r.relation != nil {
 		var related bool
@@ -501,7 +509,8 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	}
 }
 
-// addBulk records that the text of n more matches was appended to t.data.
+// addBulk adds n matches to the last bulk row, or starts one. Any text for them must already be in
+// t.data.
 func (t *task) addBulk(n int) {
 	t.matches += uint64(n)
 	if last := len(t.entries) - 1; last >= 0 && t.entries[last].count > 0 {

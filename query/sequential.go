@@ -11,22 +11,22 @@ import (
 	"example.com/jlq/reader"
 )
 
-// window applies Range and Times to an input that cannot be searched: a stream, or a
+// window applies Range and Times record by record, to an input that cannot be searched: a stream, or a
 // log that is not in time order. Such an input is called sequential.
 type window struct {
 	in       *input
 	from, to Bound
 	times    reader.TimeRange
 	timed    bool                     // a record's timestamp can affect the result
-	sampled  func(offset uint64) bool // nil unless the query takes a Fraction
+	sampled  func(offset uint64) bool // reports whether a Fraction takes an offset; nil without one
 
-	started, ended bool // the bounds were reached
-	inTime         bool // the latest timestamp satisfies times
-	sawTime        bool
+	started, ended bool   // from and to, respectively, have been reached
+	inTime         bool   // the latest timestamp satisfies times
+	sawTime        bool   // some record had a timestamp
 	example        []byte // a record that explains why no timestamp was found
 
-	tally     *timesearch.Tally
-	exhausted bool // the input was read to its end
+	tally     *timesearch.Tally // counts the records whose missing or doubtful time could change the result
+	exhausted bool              // the input was read to its end
 }
 
 func newWindow(in *input) *window {
@@ -38,7 +38,8 @@ func newWindow(in *input) *window {
 	return w
 }
 
-// side returns a number that changes at each time bound.
+// side returns a number that is the same for two times only if no time bound of the query lies between
+// them.
 func (w *window) side(t time.Time) int {
 	side := (*timesearch.Range)(&w.times).Side(t)
 	if w.from.Kind == AtTime && !t.Before(w.from.Time) {
@@ -50,7 +51,9 @@ func (w *window) side(t time.Time) int {
 	return side
 }
 
-// count adds a record to the tally. If the input may never end, it reports an unusable time at once.
+// count adds a record to w.tally. t is its time if timed is set, and rivaled says that another
+// timestamp in the record disagrees. If the input may never end, count warns of an unusable time at
+// once.
 func (w *window) count(line []byte, t time.Time, timed, rivaled bool) {
 	r, kind := w.in.run, timesearch.KindOf(line, w.times.Field, t, timed, rivaled)
 	kind = kind.Within(line, w.times.Field, t, w.times.Since, w.times.Until, w.from.Time, w.to.Time)
@@ -67,7 +70,8 @@ func (w *window) doubt() timesearch.Doubt {
 	return d
 }
 
-// keeps reports whether the next record is selected. line is empty if it is oversized.
+// keeps reports whether the next record of the input is within the range. line is empty if the record
+// is oversized.
 func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) bool {
 	if w.timed {
 		t, ok, rivaled := lineOrigin.ReadTime(line, w.times.Field)
@@ -93,8 +97,9 @@ func (w *window) reached(b Bound, earlier bool, t time.Time) bool {
 	return earlier || b.Kind == AtTime && !t.Before(b.Time)
 }
 
-// done reports whether reading can stop. After a time bound, reading continues in order
-// to detect older records, unless that could block.
+// done reports whether reading can stop. After a bound that is a time, reading normally continues to
+// find out whether the log is out of order. It stops if that is already known, or if reading on could
+// block.
 func (w *window) done() bool {
 	if w.to.Kind == AtTime {
 		return w.ended && (w.in.disordered || w.in.pipe() && !w.times.Scan)
@@ -127,7 +132,7 @@ func (w *window) appendSelected(parts []chunk, c chunk) []chunk {
 func (in *input) selectedParts(yield func([]chunk, error) bool) {
 	chunks, w := in.decoded, in.window
 	if !in.source.streamed {
-		chunks = func(yield func(chunk, error) bool) { // these have no positions
+		chunks = func(yield func(chunk, error) bool) { // These chunks have no positions.
 			for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
 				if !yield(chunk{Lines: lines}, err) {
 					return
@@ -168,10 +173,10 @@ func (in *input) sequentialTasks(yield func(*task) bool) {
 			t.add(part.Lines)
 		}
 		if in.run.merged {
-			t.push(entry{kind: excluded}) // see readAhead
+			t.push(entry{kind: excluded}) // This entry tells the merge what time the input has reached.
 		}
 		t.scanned, t.err = 0, err
-		if !yield(&t) { // selectedParts reports the progress
+		if !yield(&t) { // The bytes are not counted here, because they were reported when they were read.
 			return
 		}
 	}

@@ -19,10 +19,12 @@ import (
 // This file uses the search index to skip blocks. A block is skipped only if reading it
 // would affect neither the results, nor their order, nor the reports of bad records.
 
-// trialRecords is the number of records that endsEarly reads at most.
+// trialRecords is the most records that a query with First or Last tries before it loads the search
+// index.
 var trialRecords uint64 = 1000
 
-// noWords explains why neededWords is nil.
+// noWords returns the reason why the query has no words to look up in a search index, for
+// Query.Explain.
 func (r *run) noWords() string {
 	if r.relation != nil {
 		return "the related values cannot be looked up: there are none or too many, a function computes them, or one has no word"
@@ -50,7 +52,7 @@ func (in *input) loadIndex() (err error) {
 		return nil
 	}
 	within := reader.Span{To: unlimited}
-	if from, to := in.bounds(); !r.timed() { // a record can inherit a timestamp from before the range
+	if from, to := in.bounds(); !r.timed() { // With Times, all blocks are needed, because a record can inherit a timestamp from before the range.
 		if from.Kind == AtOffset {
 			within.From = from.N
 		}
@@ -89,8 +91,9 @@ func (in *input) loadIndex() (err error) {
 	return nil
 }
 
-// endsEarly reports whether a query with First or Last finds its matches at once. The cost
-// of loading the index grows with the log, so it would dominate such a query.
+// endsEarly reports whether a query with First or Last finds all its matches among the first records
+// that it reads. The cost of loading the search index grows with the log, so it would dominate such a
+// query.
 func (in *input) endsEarly() bool {
 	r := in.run
 	if r.Take.kind != takeFirst && r.Take.kind != takeLast || r.Take.n > trialRecords || !r.wholeRange() || r.JQ != nil || r.sorter != nil || r.rereads() {
@@ -105,7 +108,7 @@ func (in *input) endsEarly() bool {
 	for rec, err := range trial {
 		tried++
 		if err != nil || tried > trialRecords || matches >= r.Take.n {
-			break // the query itself reports err
+			break // The query itself reports any error.
 		}
 		ok := r.Grep.selects(rec.Data)
 		if ok && r.Filter != nil {
@@ -118,7 +121,7 @@ func (in *input) endsEarly() bool {
 	return matches >= r.Take.n
 }
 
-// neededWords returns the words that every result has, apart from its context.
+// neededWords returns the words that every match contains, or nil if there are none.
 func (r *run) neededWords() *words.Need {
 	if r.relation != nil {
 		return r.relation.need
@@ -136,16 +139,18 @@ func (r *run) neededWords() *words.Need {
 // part is a span of a log: a block of the search index, or records that must be read.
 type part struct {
 	reader.Span
-	block *skipindex.Block // nil if the records must be read
+	block *skipindex.Block // the block that covers exactly this span, or nil if the records must be read
 	skip  bool
 }
 
-// mustRead reports whether b may have a record that the reader rejects.
+// mustRead reports whether b may have a damaged or oversized record. Skipping such a block would hide
+// its error.
 func (r *resolver) mustRead(b skipindex.Block) bool {
 	return b.Flags&skipindex.Opaque != 0 || b.Longest > private.Of(r.log).RecordLimit()
 }
 
-// parts divides a span into the usable blocks that lie wholly in it, and the rest.
+// parts divides s into the blocks of the search index that lie wholly within it and may be skipped,
+// and the spans between them.
 func (in *input) parts(s reader.Span) (parts []part) {
 	for i := range in.index.Blocks {
 		b := &in.index.Blocks[i]
@@ -180,7 +185,8 @@ func (in *input) wordsUnusable() string {
 	return ""
 }
 
-// skipBlocks sets in.skipped, once the range is resolved.
+// skipBlocks sets in.skipped to the spans that the search index shows need not be read. The range must
+// be resolved.
 func (in *input) skipBlocks() {
 	r := in.run
 	if in.index == nil || len(in.spans) == 0 {
@@ -188,7 +194,7 @@ func (in *input) skipBlocks() {
 	}
 	whole := reader.Span{From: in.spans[0].From, To: in.spans[len(in.spans)-1].To}
 	if in.sequential() && in.loadBounds() != nil {
-		return // the read reports the cause
+		return // The read reports this error.
 	}
 	byTime := in.sequential() && in.timesIndexed()
 	if byTime {
@@ -196,7 +202,8 @@ func (in *input) skipBlocks() {
 	}
 	parts := in.parts(whole)
 	if in.wordsUnusable() == "" {
-		// The index has the decoded words of valid lines only.
+		// The search index has the decoded words of valid lines only, so some queries must read every
+		// block that has an invalid line.
 		readsInvalid := r.reportsInvalid() || r.Grep != nil && r.Grep.source.opts.Decoded
 		for i, p := range parts {
 			parts[i].skip = p.block != nil && p.block.Lacks && !(readsInvalid && p.block.Flags&skipindex.Invalid != 0)
@@ -220,7 +227,8 @@ func (in *input) skipBlocks() {
 		}
 	}
 	if c := r.Context; c != nil && !byTime {
-		// One record beyond the context shows that there is a gap.
+		// Read a margin at each end of a skipped span, for the context of nearby matches. One more
+		// record shows that there is a gap.
 		margin := min(max(c.Before, c.After), unlimited/4) + 1
 		for i, s := range in.skipped {
 			in.skipped[i] = reader.Span{From: s.From + margin, To: s.To - min(margin, s.To)}
@@ -229,7 +237,7 @@ func (in *input) skipBlocks() {
 	}
 }
 
-// sampleFields shows the first records that will be skipped to the filter's warnings.
+// sampleFields runs the filter on the first records that will be skipped, only so that it can warn.
 // Otherwise a misspelled field would go unnoticed when every block is skipped.
 func (in *input) sampleFields(parts []part) {
 	const sampleRecords = 128
@@ -244,15 +252,15 @@ func (in *input) sampleFields(parts []part) {
 			_, err = f.match(rec.Data, false, nil)
 		}
 		if err != nil {
-			return // the sample affects only warnings
+			return // The sample affects only warnings, so its error is ignored.
 		}
 	}
 }
 
-// keepMergeKeys keeps the blocks that determine the order of a merge. A record is merged
-// by the latest timestamp up to it in its log, or in reverse by the earliest from it on.
-// Any record can supply that timestamp, whether it matches or not. In reverse, a last
-// record without a timestamp counts as the earliest, so the last block is kept too.
+// keepMergeKeys clears skip in the parts that determine the order of a merge. A record is merged by
+// the latest timestamp up to it in its log, or in reverse by the earliest from it on. Any record can
+// supply that timestamp, whether it matches or not. In reverse, a last record without a timestamp
+// counts as the earliest, so the last block is kept too.
 func keepMergeKeys(parts []part, reverse bool) {
 	order := slices.All(parts)
 	if reverse {

@@ -9,15 +9,19 @@ import (
 	"example.com/jlq/reader"
 )
 
-// This file applies Query.Times with the time bounds in the search index, which is exact
-// in any order. A record without a timestamp inherits that of its predecessor.
+// This file applies Query.Times with the earliest and latest time of each block in the search index.
+// That is exact even if the log is out of order. A record without a timestamp inherits that of its
+// predecessor.
 
-// maxUncovered is the most bytes outside the search index that are worth a survey.
+// maxUncovered is the most bytes that may lie outside the search index if a search by time is to use
+// it. The search has to read all of them.
 const maxUncovered = 32 << 20
 
 // timesIndexed reports whether the search index has the timestamps that the query uses.
 func (in *input) timesIndexed() bool { return in.hasTimes(in.index) }
 
+// hasTimes reports whether index, which may be nil, has a usable block with times from the field that
+// the query uses.
 func (r *resolver) hasTimes(index *skipindex.Index) bool {
 	timed := func(b skipindex.Block) bool {
 		return b.Flags&skipindex.Timed != 0 && b.From >= r.start && !r.mustRead(b)
@@ -25,8 +29,8 @@ func (r *resolver) hasTimes(index *skipindex.Index) bool {
 	return index != nil && !index.OtherTimeField && slices.ContainsFunc(index.Blocks, timed)
 }
 
-// holds reports whether all or none of the records of b are in times. inherited is the
-// result for the record before b.
+// holds reports whether all or none of the records of b are in times. inherited says whether the
+// record before b is, which decides for any records without a timestamp at the start of b.
 func holds(times *reader.TimeRange, b *skipindex.Block, inherited bool) (all, none bool) {
 	all, none = true, true
 	if b.Flags&skipindex.Timed != 0 {
@@ -39,10 +43,11 @@ func holds(times *reader.TimeRange, b *skipindex.Block, inherited bool) (all, no
 	return all, none
 }
 
-// zonesOf converts the usable blocks of a search index to the zones of a search by time. It returns
-// nil if the index lacks the timestamps or, unless the caller asked for a scan, too much of the log.
+// zonesOf returns the time bounds of the usable blocks of a search index, in the form that a search by
+// time takes. It returns nil if the index lacks the timestamps. Unless Times.Scan is set, it also does
+// so if too much of the log lies outside the index.
 func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
-	const sampleBlocks = 4 // that are read only to count the records without a time
+	const sampleBlocks = 4 // This many blocks are read only to estimate how many records have no time.
 	if index == nil || index.Uncovered > maxUncovered && !r.times.Scan || r.loadBounds() != nil || !r.hasTimes(index) {
 		return nil
 	}
@@ -70,8 +75,8 @@ func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
 	return zones
 }
 
-// loadZones gives the search index, if there is one, to a search for times by a query that has
-// not loaded it for its blocks.
+// loadZones loads the time bounds in the search index, if there is one, for a search for times. It
+// does nothing if suitable ones are already loaded.
 func (r *resolver) loadZones(times reader.TimeRange) error {
 	if r.notes.Zones != nil && !r.zonesVary || r.noSearchIndex || !skipindex.Exists(r.log) {
 		return nil
@@ -84,7 +89,7 @@ func (r *resolver) loadZones(times reader.TimeRange) error {
 // between returns the offsets of the records in Query.Times. With a search index, it tests only the
 // records of blocks that lie across a bound, and those that the index does not cover.
 func (in *input) between() ([]reader.Span, error) {
-	const maxMixed = 8 << 20 // bytes that are worth reading twice
+	const maxMixed = 8 << 20 // Blocks that lie across a bound are read twice, which is worthwhile up to this many bytes.
 	r := in.run
 	in.notes.Zones = in.zonesOf(in.index)
 	if r.Follow {
@@ -100,7 +105,9 @@ func (in *input) between() ([]reader.Span, error) {
 				}
 			}
 		}
-		// A single pass meets bad records that lie outside the range or before the Last ones.
+		// If too many bytes would be read twice, test each record in a single pass instead. That is
+		// ruled out if the log has bad records, because the pass would also meet those outside the range
+		// or before the Last matches.
 		if mixed > maxMixed && in.notes.Scattered != nil && !slices.ContainsFunc(in.index.Blocks, in.mustRead) {
 			return nil, errSequential
 		}
@@ -110,13 +117,13 @@ func (in *input) between() ([]reader.Span, error) {
 	return spans, err
 }
 
-// skipByTime marks the blocks of a sequential input that have no record in Query.Times.
+// skipByTime sets skip in the parts of a sequential input that have no record in Query.Times.
 func (in *input) skipByTime(parts []part) {
 	times := &in.run.Times
 	if times.Scan && slices.ContainsFunc(parts, func(p part) bool { return p.block != nil && p.block.Flags&skipindex.Dated == 0 }) {
-		return // the notice is to count every record
+		return // With Scan, the warning must count every record without a time, so all are read.
 	}
-	inTime := times.Since.IsZero() // the previous record may be in the range
+	inTime := times.Since.IsZero() // inTime is set while the previous record may be in the range.
 	undecided := false
 	for i, p := range parts {
 		if p.block == nil {
@@ -127,7 +134,8 @@ func (in *input) skipByTime(parts []part) {
 		if none {
 			parts[i].skip = true
 		} else if undecided {
-			parts[i-1].skip = false // it may end with records that have no time, for the notice
+			// The previous block may end with records without a time, which the warning must count.
+			parts[i-1].skip = false
 		}
 		undecided = none && p.block.Flags&skipindex.Dated == 0
 		if p.block.Flags&skipindex.Timed != 0 {
@@ -142,7 +150,7 @@ func (in *input) skipByTime(parts []part) {
 	in.timedByIndex = true
 }
 
-// keepInherited keeps every block from which a record that is read inherits its timestamp.
+// keepInherited clears skip in every part from which a record that is read may inherit its timestamp.
 func keepInherited(parts []part) {
 	for i := len(parts) - 1; i > 0; i-- {
 		if p := parts[i]; !p.skip && (p.block == nil || p.block.Flags&skipindex.Inherits != 0) {

@@ -26,19 +26,21 @@ var sortSlack int64 = 128 << 10
 // them, so ties do not depend on the workers.
 type sorter struct {
 	run      *run
-	keys     []SortKey // with Query.Reverse applied
-	reversed bool      // of two ties, the later record comes first
+	keys     []SortKey // Query.Sort, with each direction inverted if Query.Reverse was set
+	reversed bool      // of two records with equal keys, the later one comes first
 	keep     uint64    // the most records that later stages use, or unlimited
 
-	// bound is the key of the last record that can still be a result, once there is one.
-	// It comes from records that precede all those that workers are scanning.
+	// bound is the key of the last record that can still be a result, or nil until enough records are
+	// held. Workers drop the records that rank after it. It comes from records that precede, in reading
+	// order, all those that workers are scanning.
 	bound atomic.Pointer[[]byte]
 
 	mu       sync.Mutex
-	profiles [][]keyProfile // of each sieve
+	profiles [][]keyProfile // what each worker has seen of each key; mu guards the outer slice
 }
 
-// newSorter takes over Query.Reverse, because a forward scan is faster and needs no spool.
+// newSorter returns the stage for r.Sort. It clears r.Reverse and inverts the sort instead, because a
+// forward scan is faster and needs no temporary copy of a stream.
 func (r *run) newSorter() *sorter {
 	s := &sorter{run: r, keys: slices.Clone(r.Sort), reversed: r.Reverse, keep: unlimited}
 	for i := range s.keys {
@@ -52,14 +54,16 @@ func (r *run) newSorter() *sorter {
 	return s
 }
 
-// sieve reads the keys of records. Each worker has its own.
+// sieve reads the sort keys of records, and collects the data for warnings about each key. Each worker
+// has its own.
 type sieve struct {
 	*keyReader
 	profiles []keyProfile
 }
 
-// keyOf returns the key of a record, or nil if the record cannot be a result. The key
-// is valid until the next call with v. *v is created on first use.
+// keyOf returns the sort key of a record, or nil if the record cannot be a result. *v is the calling
+// goroutine's sieve, and is created on first use. The key is valid until the next call with v. keyOf
+// validates rec unless checked is set.
 func (s *sorter) keyOf(v **sieve, rec *Record, checked bool) ([]byte, error) {
 	if *v == nil {
 		keys, err := newKeyReader(s.keys, s.run.Times.Field)
@@ -86,7 +90,8 @@ func (s *sorter) keyOf(v **sieve, rec *Record, checked bool) ([]byte, error) {
 	return k.key, nil
 }
 
-// sort is the stage.
+// sort reads all of rows, and then emits them in sorted order. With a limit, it periodically drops the
+// records that cannot be results.
 func (s *sorter) sort(rows stream) stream {
 	return func(emit func(*row) error) error {
 		r := s.run
@@ -97,7 +102,7 @@ func (s *sorter) sort(rows stream) stream {
 			return rows(func(row *row) (err error) {
 				samples.add(row.Data)
 				key = row.sortKey
-				if len(key) == 0 { // no worker has scanned the record
+				if len(key) == 0 { // No worker has computed the key.
 					if key, err = s.keyOf(&own, &row.Record, true); err != nil {
 						return r.bad.skipInvalid(&row.Record, err)
 					} else if key == nil {
@@ -113,7 +118,7 @@ func (s *sorter) sort(rows stream) stream {
 
 		var held pile
 		var number uint64
-		var kept int64 // held.size after it was last cut
+		var kept int64 // the value of held.size after records were last dropped
 		limit := cmp.Or(r.MaxBytes, 1<<30)
 		err := candidates(func(row *row) error {
 			number++
@@ -157,14 +162,14 @@ func (s *sorter) sort(rows stream) stream {
 	}
 }
 
-// dropOutranked excludes the matches of a scanned task that keep others in it outrank. The
-// bound does not help if later records rank higher, as in a search for the newest.
+// dropOutranked excludes all but the best s.keep matches of a scanned task, and their ties. s.bound
+// does not help if later records rank higher, as in a search for the newest.
 func (s *sorter) dropOutranked(t *task) {
 	if s.keep > 256 || s.keep == 0 || t.matches <= s.keep || s.run.countsResults() {
 		return
 	}
 	keyOf := func(e *entry) []byte { return t.data[e.end-int(e.sortKey) : e.end] }
-	best := make([][]byte, 0, s.keep+1) // ascending
+	best := make([][]byte, 0, s.keep+1) // the best keys so far, in ascending order
 	for i := len(t.entries) - 1; i >= 0; i-- {
 		e := &t.entries[i]
 		if e.kind != match {
@@ -180,7 +185,8 @@ func (s *sorter) dropOutranked(t *task) {
 	}
 }
 
-// reportDoubts warns of each key that does not fit the records, once the workers have stopped.
+// reportDoubts warns of each key that does not fit the records. samples are the first records. The
+// workers must have stopped.
 func (s *sorter) reportDoubts(samples [][]byte) {
 	for i, key := range s.run.Sort {
 		var all keyProfile

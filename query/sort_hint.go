@@ -12,30 +12,30 @@ import (
 	"example.com/jlq/internal/storage/timesearch"
 )
 
-// keyProfile describes the values of one sort key, to notice an order that the user
-// does not mean.
+// keyProfile describes the values of one sort key, so that the query can warn of an order that the
+// user probably does not mean.
 type keyProfile struct {
-	values, numbers uint64
-	types           filter.Types               // of the values that are sorted as they are
-	units           uint8                      // their filter.UnixUnit
-	blanks          uint64                     // strings that are placeholders
+	values, numbers uint64                     // how many records have a value, and how many of those are JSON numbers
+	types           filter.Types               // the JSON types of the values that are sorted without a function
+	units           uint8                      // one bit for each unit, such as ms, in which one of them could be a Unix time
+	blanks          uint64                     // the number of strings that loggers write in place of a value
 	unread          stringProfile              // values or records that the key's function cannot read
-	rivaled         stringProfile              // records with a second reading of their time or level
-	strings         [asLevel + 1]stringProfile // by what they hold; asStored is any other text
+	rivaled         stringProfile              // records with two fields that give different times or levels
+	strings         [asLevel + 1]stringProfile // the strings, by the kind of value that they hold; asStored is any other text
 
 	previous []byte  // the string that was last classified
-	how      reading // its kind
+	how      reading // the kind of value that previous holds
 }
 
 // stringProfile describes strings that hold the same kind of value.
 type stringProfile struct {
 	count   uint64
-	example []byte // the least, which does not depend on how the work was divided
-	shape   string // of the first; text order is right among strings of one shape
-	mixed   bool   // text order may be wrong
+	example []byte // the least string, so that the example does not depend on how the work was divided
+	shape   string // the pattern of digits in the first string; strings with one pattern sort correctly as text
+	mixed   bool   // sorting these strings as text may give the wrong order
 }
 
-// add notes the value of a column in rec.
+// add adds the value that c has just read from rec to the profile.
 func (p *keyProfile) add(c *keyColumn, rec []byte) {
 	const maxLength, maxRecord, enoughText = 64, 64 << 10, 1000
 	raw := c.value
@@ -92,7 +92,8 @@ func (s *stringProfile) merge(from stringProfile) {
 	}
 }
 
-// alike reports whether a and b differ only in digits, and not in a final time zone.
+// alike reports whether a and b differ only in digits. Digits of a final time zone offset must be
+// equal too.
 func alike(a, b []byte) bool {
 	if len(a) != len(b) {
 		return false
@@ -106,7 +107,8 @@ func alike(a, b []byte) bool {
 	return true
 }
 
-// classify sets p.how for a string, and compares its shape with that of earlier ones.
+// classify sets p.how to the kind of value that the JSON string raw holds, and notes whether it can be
+// ordered as text among earlier strings of that kind. rec is its record.
 func (p *keyProfile) classify(raw, rec []byte) {
 	var scratch [96]byte
 	p.previous = append(p.previous[:0], raw...)
@@ -141,7 +143,7 @@ func appendShape(dst, raw []byte, how reading) (_ []byte, ordered bool) {
 	}
 	if how == asTime {
 		const date = `"0000-00-00`
-		if ordered = bytes.HasPrefix(dst, []byte(date)) && !bytes.ContainsAny(raw, "Mm"); ordered { // not AM or PM
+		if ordered = bytes.HasPrefix(dst, []byte(date)) && !bytes.ContainsAny(raw, "Mm"); ordered { // Times with AM or PM do not sort as text.
 			if zone := bytes.LastIndexAny(raw[len(date):], "+-"); zone >= 0 {
 				dst = append(dst, raw[len(date)+zone:]...)
 			}
@@ -190,7 +192,7 @@ func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) stri
 	}
 	s := p.strings[how]
 	if how == asStored && p.numbers > most {
-		how = asNumber // a few strings, such as "timeout", among numbers
+		how = asNumber // The values are numbers with a few strings, such as "timeout", among them.
 	}
 	var problem string
 	switch {
@@ -207,7 +209,7 @@ func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) stri
 	}
 	better := readingNames[how] + "(" + field + ")"
 	if _, err := filter.ParsePath("." + field); err == nil && !strings.ContainsAny(field, ".[") {
-		better = readingNames[how] + "(." + field + ")" // as in a filter
+		better = readingNames[how] + "(." + field + ")" // Suggest the spelling that a filter uses.
 	}
 	if how == asLevel {
 		better = filter.LevelField

@@ -50,7 +50,8 @@ func ParseSort(text string) (keys []SortKey, err error) {
 	return keys, nil
 }
 
-// reading is a way to read a value for its order. A hint suggests the first that fits.
+// reading is a way to interpret a value for sorting. A warning suggests the first of these that fits
+// the values.
 type reading uint8
 
 const (
@@ -65,7 +66,8 @@ const (
 
 var readingNames = [...]string{asNumber: "number", asDuration: "duration", asSize: "size", asTime: "time", asVersion: "version", asLevel: "level"}
 
-// reading returns how the key is read, and from which field. The detected time has none.
+// reading returns how the key is interpreted, and from which field it is read. field is empty for
+// time().
 func (k SortKey) reading() (_ reading, field string) {
 	if k.Field == filter.LevelField {
 		return asLevel, k.Field
@@ -110,14 +112,15 @@ type keyReader struct {
 	key       []byte
 }
 
+// keyColumn is one sort key, with its value in the record that was read last.
 type keyColumn struct {
 	descending bool
-	rivaled    bool // the latest record has a second reading of its time or level
+	rivaled    bool // the record has two fields that give different times or levels
 	detected   bool // the key is time() or level()
 	how        reading
-	field      int    // in keyReader.fields, or -1 for the detected time
-	value      []byte // of the latest record; nil if it counts as missing
-	unread     []byte // in its place, the value or, for time() and level(), the record that could not be read
+	field      int    // the index in keyReader.fields, or -1 for time()
+	value      []byte // the JSON value; nil if it counts as missing
+	unread     []byte // the value that could not be interpreted or, for time() and level(), the whole record; otherwise nil
 }
 
 func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
@@ -140,7 +143,7 @@ func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
 
 // read sets k.key from a record, which it validates unless checked is set.
 func (k *keyReader) read(rec *Record, checked bool) error {
-	const missing = 255 // no key begins with it, in either direction
+	const missing = 255 // No key begins with this byte in either direction, so missing values sort last.
 	k.fields.Origin = jsonl.Origin(rec.Origin)
 	values, err := k.fields.Find(rec.Data, checked)
 	if err != nil {

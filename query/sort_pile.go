@@ -16,37 +16,40 @@ import (
 // because a large sort spends most of its time on fresh memory and in the garbage collector.
 type pile struct {
 	ranks  []rank
-	blocks [][]byte // each record is a header, its key and its data
+	blocks [][]byte // the records, each as a header, its key and its data
 	size   int64    // the estimated memory, in bytes
 
 	labels     []label
-	labelIndex map[label]uint32 // the index in places
-	lastLabel  uint32           // of the last record
+	labelIndex map[label]uint32 // the index of each label in labels
+	lastLabel  uint32           // the index of the label of the record that was added last
 }
 
-// rank has what most comparisons need, so that they touch no other memory.
+// rank stands for one record while a pile is sorted. It holds a part of the key, so that most
+// comparisons touch no other memory.
 type rank struct {
-	head      [headSize]byte // see headOf
-	block, at uint32
+	head      [headSize]byte // the bytes of the key that are being compared; at first, its beginning
+	block, at uint32         // the index of the record's block, and its position in that block
 }
 
 const headSize = 16
 
-// place is the part of a Record that many records share.
+// label holds the parts of a Record that many records share, so that they are stored only once.
 type label struct {
 	topic, name       string
 	partition, source int
 }
 
-// The positions in a header.
+// These are the byte positions of the fields in a record's header. The first four have 8 bytes, and
+// the others 4.
 const (
-	atNumber, atOffset, atPosition, atSeconds       = 0, 8, 16, 24 // of 8 bytes
+	atNumber, atOffset, atPosition, atSeconds       = 0, 8, 16, 24
 	atNanos, atLabel, atKeySize, atSize, headerSize = 32, 36, 40, 44, 48
 )
 
 var le = binary.LittleEndian
 
-// add copies a record. number decides ties.
+// add copies a record and its key into the pile. Of records with equal keys, the one with the lower
+// number sorts first.
 func (p *pile) add(rec *Record, key []byte, number uint64) {
 	const rankBytes, labelBytes = 2 * 24, 160
 	if at := (label{rec.ID.Topic, rec.Origin.Name, rec.ID.Partition, rec.Source}); p.labels == nil || at != p.labels[p.lastLabel] {
@@ -65,7 +68,7 @@ func (p *pile) add(rec *Record, key []byte, number uint64) {
 	p.size += int64(n) + rankBytes
 	if last < 0 || cap(p.blocks[last])-len(p.blocks[last]) < n {
 		size := int64(n)
-		if n < 64<<10 { // a large record would waste much of a shared block
+		if n < 64<<10 { // A large record gets a block of its own, because it would waste much of a shared one.
 			size = min(2*p.size, 1<<20)
 		}
 		p.blocks, last = append(p.blocks, make([]byte, 0, size)), last+1
@@ -81,16 +84,16 @@ func (p *pile) add(rec *Record, key []byte, number uint64) {
 	p.blocks[last] = append(append(b, key...), rec.Data...)
 
 	if len(p.ranks) == cap(p.ranks) {
-		p.ranks = slices.Grow(p.ranks, len(p.ranks)) // append would copy it far more often
+		p.ranks = slices.Grow(p.ranks, len(p.ranks)) // Double the capacity, because append would copy the slice far more often.
 	}
 	p.ranks = append(p.ranks, rank{headOf(key, number, 0), uint32(last), uint32(at)})
 }
 
-// headOf returns the bytes from depth on of a key that is followed by its number. No key is a
-// prefix of another, so the number matters only among equal keys.
+// headOf returns headSize bytes, starting at depth, of the concatenation of key and number. No key is
+// a prefix of another, so the number matters only among equal keys.
 func headOf(key []byte, number uint64, depth int) (head [headSize]byte) {
 	var tie [8]byte
-	binary.BigEndian.PutUint64(tie[:], number<<24) // 2^40 records is far beyond any scan
+	binary.BigEndian.PutUint64(tie[:], number<<24) // Forty bits are enough for the records of any scan.
 	n := copy(head[:], key[min(depth, len(key)):])
 	copy(head[n:], tie[min(max(depth-len(key), 0), len(tie)):])
 	return head
@@ -102,7 +105,7 @@ func (p *pile) key(r rank) ([]byte, uint64) {
 	return b[headerSize:][:le.Uint32(b[atKeySize:])], le.Uint64(b[atNumber:])
 }
 
-// get sets rec to a record, whose data stays in the pile.
+// get sets rec to the record that r stands for. rec.Data points into the pile.
 func (p *pile) get(rec *Record, r rank) {
 	b := p.blocks[r.block][r.at:]
 	at := &p.labels[le.Uint32(b[atLabel:])]
@@ -127,7 +130,8 @@ func (p *pile) best(n uint64) (kept pile) {
 	return kept
 }
 
-// compare orders two records whose heads start at the same depth, and that are equal before it.
+// compare orders two records by key, and then by number. Their heads must start at the same byte of
+// the keys, and the keys must be equal before it.
 func (p *pile) compare(a, b rank) int {
 	for i := 0; i < headSize; i += 8 {
 		if a, b := binary.BigEndian.Uint64(a.head[i:]), binary.BigEndian.Uint64(b.head[i:]); a != b {
@@ -139,13 +143,15 @@ func (p *pile) compare(a, b rank) int {
 	return cmp.Or(bytes.Compare(aKey, bKey), cmp.Compare(aNumber, bNumber))
 }
 
-// Sorts of fewer records than these compare them, and stay on one goroutine.
+// A part with fewer than minRadixSort records is sorted by comparisons. One with fewer than
+// minParallelSort gets no goroutine of its own.
 const minRadixSort, minParallelSort = 32, 8 << 10
 
-// sort sorts p.ranks in place, one byte of the keys at a time. That fetches a key once for each
-// head, where comparisons would fetch it for each tie. The pile accepts no records afterwards.
+// sort sorts p.ranks in place, with a radix sort on up to workers goroutines. That fetches a key once
+// for every headSize bytes, where a comparison sort would fetch it whenever two heads are equal. No
+// record may be added afterwards.
 func (p *pile) sort(workers int) {
-	const maxDepth = 256 // bounds the passes over long keys that are equal
+	const maxDepth = 256 // This bounds the passes over long keys that are equal.
 	var others sync.WaitGroup
 	slots := make(chan struct{}, workers) // one for each goroutine that is sorting
 	var sortFrom func(ranks []rank, depth int)
@@ -167,7 +173,7 @@ func (p *pile) sort(workers int) {
 				}
 			}
 		}
-		var next, end [256]int // of the part of ranks for each byte
+		var next, end [256]int // the next free index and the end of the part of ranks for each byte value
 		for i := range ranks {
 			end[ranks[i].head[at]]++
 		}
@@ -205,8 +211,8 @@ func (p *pile) sort(workers int) {
 // prefetchBatch is the number of records whose cache misses can overlap.
 const prefetchBatch = 32
 
-// prefetch loads the first n bytes of records into the cache. Sorted records lie all over the
-// memory, and in this loop the misses overlap.
+// prefetch loads the first n bytes of each record into the processor's cache. Sorted records are
+// scattered in memory, and the cache misses of this loop overlap.
 func (p *pile) prefetch(ranks []rank, n int) {
 	const cacheLine = 64
 	var sum byte

@@ -52,21 +52,21 @@ type Source struct {
 	sourceKey //lint:ignore U1000 private.Of uses it
 
 	path  string
-	opts  *Options  // nil if the log or topic is borrowed
-	owned io.Closer // nil if everything is borrowed
+	opts  *Options // the options given to Open or FromReader; nil if the log or topic is borrowed
+	owned io.Closer // what Close closes; nil if everything is borrowed
 
-	// A source has a topic, members, or else a single log.
+	// A source reads a topic if topic is set, a union if members is set, and otherwise log.
 	topic   *topic.Topic
-	members *[]*Source // a pointer keeps the type comparable
+	members *[]*Source // the members of a union; a pointer keeps the type comparable
 	log     Input
-	plain   bool         // the log, or any member, is not a partition
-	format  frame.Format // of a regular file
+	plain   bool         // the log, or any member, is a plain file or a stream
+	format  frame.Format // the compression and framing of a regular file
 
-	origins *originFile // of a spooled stream; empty until a record has a prefix or envelope
+	origins *originFile // the origins of the records of a spooled stream; nil for any other source
 
-	streamed bool
-	file     vfs.File     // nil for a pipe
-	reader   io.Reader    // of a pipe; nil for a FIFO, which the query opens
+	streamed bool         // the source, or any member, can only be read from its start
+	file     vfs.File     // the file of a stream, if it is a regular file
+	reader   io.Reader    // the reader that FromReader received; nil for a FIFO, which the query opens
 	consumed *atomic.Bool // a query has started to read the pipe
 }
 
@@ -77,7 +77,7 @@ type Input struct {
 	Log    *reader.Log
 	ID     topic.ID // the topic and partition; Offset is 0
 	Path   string   // the partition or file, or the name of an io.Reader
-	Source int      // as in Record
+	Source int      // the index of the member of a Union that holds the log, or else 0
 }
 
 // Open opens a topic, a partition, a file or a FIFO for reading. It detects the format
@@ -101,7 +101,7 @@ func Open(path string, opts *Options) (*Source, error) {
 	}
 	if loc.Can(store.Segments) {
 		if info, err := os.Stat(path); err == nil && info.Mode()&fs.ModeNamedPipe != 0 {
-			return FromReader(path, nil, opts) // opening blocks, so the query does it
+			return FromReader(path, nil, opts) // Opening a FIFO blocks, so that is left to the query.
 		}
 	}
 	log, err := reader.Open(path, &reader.Options{MaxRecordBytes: opts.MaxRecordBytes, Counting: opts.Counting, Logger: opts.Logger, OnMismatch: opts.OnMismatch, RejectNUL: true})
@@ -172,7 +172,8 @@ func (s *Source) single() bool { return s.topic == nil && s.members == nil }
 
 var errSeveralLogs = errors.New("an offset is ambiguous in several logs; name one log, or select records by time")
 
-// narrow returns the source that a range refers to: s or one of its partitions.
+// narrow returns the partition of s that r names, or else s itself. It fails if r names another log,
+// or has an offset that could refer to several.
 func (s *Source) narrow(r Range) (*Source, error) {
 	id := r.Partition
 	switch {

@@ -25,6 +25,8 @@ func (s *Source) Spool(ctx context.Context, notify func(Event)) (*Source, error)
 	return s.spool(ctx, notify, Report)
 }
 
+// spool implements [Source.Spool]. If policy is Skip, a stream that cannot be decoded to its end gives
+// a warning instead of an error.
 func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy) (_ *Source, err error) {
 	var cleanup closers
 	defer func() {
@@ -60,19 +62,19 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 // It can be queried while it is filled.
 type spoolFile struct {
 	from    *Source
-	file    *os.File // open only during fill, because a union can have more copies than descriptors
+	file    *os.File // the copy; open only while it is filled, because a union can have more copies than descriptors
 	origins *originFile
 	log     *reader.Log
 	closers
 
-	wrote func(bytes int) error // see Fill; may be nil
+	wrote func(bytes int) error // if not nil, receives the number of bytes after each write to the temporary files
 
-	mu          sync.Mutex
-	lines       []byte // not yet written
-	position    int64  // of lines
-	originBytes int64  // that wrote has received
-	next        uint64 // the offset after lines
-	err         error  // the first of a write or of wrote
+	mu          sync.Mutex // guards the fields below, because a timer also flushes
+	lines       []byte     // the lines that are not written yet
+	position    int64      // the position in the copy at which lines will be written
+	originBytes int64      // the size of the file of origins when wrote was last called
+	next        uint64     // the offset of the record that follows lines
+	err         error      // the first error from a write or from wrote
 }
 
 // NewSpool returns an empty copy of the stream s. The caller must close it.
@@ -100,8 +102,9 @@ func newSpoolFile(from *Source) (*spoolFile, error) {
 	return f, nil
 }
 
-// Source returns a source that grows with the copy. It borrows f. During Fill, a query must be
-// limited to records that exist when it starts, as a page is. Later ones may lack their origins.
+// Source returns a source that grows with the copy. It borrows f. While Fill runs, a query must be
+// limited to the records that exist when it starts, as a page is. Later records may lack their
+// origins.
 func (f *spoolFile) Source() *Source {
 	return &Source{path: f.from.path, plain: true, opts: f.from.opts, origins: f.origins, log: Input{Log: f.log, ID: f.from.log.ID}}
 }
@@ -109,16 +112,16 @@ func (f *spoolFile) Source() *Source {
 // Piped reports whether Fill may wait for another program, even if it does not follow a file.
 func (f *spoolFile) Piped() bool { return f.from.pipe() }
 
-// Grows reports whether Fill can follow a file.
+// Grows reports whether the stream is an uncompressed file, which Fill can follow as it grows.
 func (f *spoolFile) Grows() bool { return f.from.grows() }
 
-// Fill copies the stream for a viewer. An oversized record becomes an event and, if another
-// record follows, a blank line.
-// wrote is called after each write, on any goroutine, and its error ends the copy.
+// Fill copies the stream for a viewer, and keeps following it if follow is set and it can grow. An
+// oversized record is reported to notify, and is replaced by a blank line if another record follows.
+// wrote receives the size of each write, on any goroutine, and an error from it ends the copy.
 func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), wrote func(bytes int) error) error {
 	f.wrote = wrote
 	err := f.fill(ctx, &Query{Follow: follow && f.Grows(), Notify: notify, parent: parentOptions{parsedLater: true}})
-	if errors.Is(err, ErrSkipped) { // the copy is complete, and notify has the details
+	if errors.Is(err, ErrSkipped) { // The copy is complete, and notify has received the skipped records.
 		return nil
 	}
 	return err
@@ -127,6 +130,7 @@ func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), w
 // spoolDelay is the longest that a record stays in the buffer while the stream pauses.
 const spoolDelay = 20 * time.Millisecond
 
+// fill runs q on the stream, and writes the results and their origins to the temporary files.
 func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
 	f.file, err = os.OpenFile(f.log.Path(), os.O_WRONLY, 0)
 	if err != nil {
@@ -150,10 +154,10 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
 			timer.Reset(spoolDelay)
 		}
 		for f.next++; f.next <= rec.ID.Offset; f.next++ {
-			f.lines = append(f.lines, '\n') // later records keep their offsets
+			f.lines = append(f.lines, '\n') // A blank line replaces each skipped record, so that later ones keep their offsets.
 		}
 		if rec.Origin.Name == name {
-			rec.Origin.Name = "" // a union may call the log by its path
+			rec.Origin.Name = "" // Store no default name, because a union may call the log by its path.
 		}
 		if rec.Origin != (Origin{}) {
 			if err := f.origins.add(f.position+int64(len(f.lines)), rec.Origin); err != nil {
@@ -172,7 +176,8 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
 	return cmp.Or(f.flush(), f.file.Close(), err)
 }
 
-// flush writes the buffered lines after their origins, which a reader looks up. The caller holds f.mu.
+// flush writes the buffered lines. It writes their origins first, because a concurrent query looks up
+// the origin of every line that it sees. The caller holds f.mu.
 func (f *spoolFile) flush() error {
 	if f.err != nil || len(f.lines) == 0 {
 		return f.err
@@ -188,7 +193,7 @@ func (f *spoolFile) flush() error {
 	f.position += int64(len(f.lines))
 	f.lines = f.lines[:0]
 	if cap(f.lines) > 4*chunkBytes {
-		f.lines = nil // it held a large record
+		f.lines = nil // Release a buffer that has grown for a large record.
 	}
 	return f.err
 }

@@ -2,10 +2,11 @@ package query
 
 import "bytes"
 
-// selected reduces rows to the matches and their context.
+// selected applies Query.OnBad to rows, and keeps only the matches and their context.
 func (r *run) selected(rows stream) stream { return r.addContext(r.bad.screen(rows)) }
 
-// addContext applies Query.Context, and with it First.
+// addContext applies Query.Context, if it is set. It then also applies First, because context follows
+// the last match.
 func (r *run) addContext(rows stream) stream {
 	if r.Context == nil {
 		return rows
@@ -51,8 +52,8 @@ func limit(rows stream, n uint64) stream {
 
 // quota is what one member of a union may still deliver under [FirstOfEach].
 type quota struct {
-	matches uint64
-	after   uint64 // records that can be context after the last match
+	matches uint64 // the number of matches
+	after   uint64 // the number of records that can be context after the last match
 }
 
 func (q *quota) spent() bool { return *q == quota{} }
@@ -79,13 +80,14 @@ func ignoreDone(err error) error {
 	return err
 }
 
-// withContext keeps the first n > 0 matches and the candidates around them. The
-// context after the last match ends at the next match, unless likeGrep is set.
+// withContext keeps the first n matches, and the records around them that size asks for. n must be
+// positive. The context after the last match ends at the next match, unless likeGrep is set, in which
+// case that match counts as context.
 func withContext(rows stream, size Context, n uint64, likeGrep bool) stream {
 	return func(emit func(*row) error) error {
 		var (
-			ring         []Record // the latest candidates; candidate i is at i % size.Before
-			held, after  uint64   // candidates since the last result; context still to emit
+			ring         []Record // the latest records that may become context; number i is at i % size.Before
+			held, after  uint64   // the number of such records since the last result, and of context records still to emit
 			gap, started bool
 			out          row
 		)

@@ -61,7 +61,8 @@ func FromReader(name string, r io.Reader, opts *Options) (*Source, error) {
 	return s, nil
 }
 
-// detectFormat makes a file a stream unless its stored lines are its records.
+// detectFormat sets s.format from the content of the file. If the file must be decoded, because its
+// stored lines are not its records, s becomes a stream.
 func (s *Source) detectFormat() error {
 	file, info, err := vfs.OpenRegular(vfs.Rationed(vfs.OS), s.path)
 	if err != nil {
@@ -89,7 +90,7 @@ func (s *Source) formatOf(file io.ReaderAt, size int64) (frame.Format, error) {
 	case f.Plain() && f.Maybe == frame.Auto:
 	case s.opts.KeepPrefixes && (f.Kind == frame.Prefixed || f.Kind == frame.CRI):
 		f.Kind = frame.Lines
-	case s.log.Log.Info().HasIndex: // stored offsets refer to its lines
+	case s.log.Log.Info().HasIndex: // The index refers to the stored lines, so they are the records.
 		f.Kind, f.Maybe, f.Binary = frame.Lines, frame.Auto, ""
 	}
 	return f, err

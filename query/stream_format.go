@@ -13,7 +13,8 @@ import (
 	"example.com/jlq/internal/record/otlp"
 )
 
-// headBytes covers the MiB of text on which detection depends, in any encoding.
+// headBytes is how much of a pipe is kept to detect its format. Detection looks at 1 MiB of text,
+// which fits in any encoding.
 const headBytes = 4 << 20
 
 // WatchFormat returns a function that finds the format of one member, including that of the text
@@ -29,7 +30,8 @@ func (p *privateSource) WatchFormat(member int) func() (frame.Format, error) {
 			return s.decodedFormat(io.NewSectionReader(s.file, 0, math.MaxInt64))
 		}
 	}
-	// The decoder must still recognize a regular file, to stop at its current size.
+	// Do not wrap a file that can seek. The decoder must still recognize a regular file, to stop at its
+	// current size.
 	if file, ok := s.reader.(*os.File); ok {
 		if start, err := file.Seek(0, io.SeekCurrent); err == nil {
 			return func() (frame.Format, error) {
@@ -53,7 +55,8 @@ func (s *Source) decodedFormat(raw io.Reader) (frame.Format, error) {
 	text := frame.NewReader(compress.NewReader(raw), frame.Options{
 		Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: true, MaxBytes: s.opts.MaxRecordBytes, Batches: new(otlp.Reader),
 	})
-	// The format of stored input is decided before its first byte is returned. A head may end anywhere.
+	// Reading one byte is enough to decide the format. raw may be cut off anywhere, so ErrMalformed is
+	// no failure.
 	if _, err := text.Read(make([]byte, 1)); err != nil && err != io.EOF && !errors.Is(err, ErrMalformed) {
 		return frame.Format{}, err
 	}
@@ -67,7 +70,7 @@ func (s *Source) decodedFormat(raw io.Reader) (frame.Format, error) {
 
 // pipeHead keeps the first headBytes that are written to it.
 type pipeHead struct {
-	mu   sync.Mutex // a read of the pipe can outlast the query
+	mu   sync.Mutex // guards data, because a read of the pipe can outlast the query
 	data []byte
 }
 

@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/storage/timesearch"
 )
 
-// This file says what a selection by time had to assume.
+// This file warns of what a selection by time had to assume.
 
 // reportTimes warns once if the order of any log was assumed, and once for each log or topic
 // in which records without a usable time could change the answer.
@@ -22,17 +22,18 @@ func (n *notifier) reportTimes(q *Query, inputs []*input) {
 	for _, in := range inputs {
 		if in.notes.Assumed && !in.sequential() && (assumed == nil || assumed[len(assumed)-1] != in.source) {
 			assumed = append(assumed, in.source)
-			indexable = indexable || private.Of(in.log).Location().Can(store.Segments) && (in.source.topic != nil || in.source.path == in.log.Path()) // not a temporary copy
+			// The log must be one that the user can index, not a temporary copy.
+			indexable = indexable || private.Of(in.log).Location().Can(store.Segments) && (in.source.topic != nil || in.source.path == in.log.Path())
 		}
 		d, sum := in.notes.Doubt, &doubts[in.member]
 		if in.sequential() {
 			if q.Follow {
-				continue // it has not been read yet
+				continue // A following query has not read this input yet.
 			}
 			d = in.window.doubt()
 		}
 		if in.noTime != nil {
-			continue // it has its own message
+			continue // A log without any timestamps gets a warning of its own.
 		}
 		if d.Matters && (!sum.Matters || d.Kind < sum.Kind) {
 			sum.Matters, sum.Kind, sum.Example = true, d.Kind, d.Example
@@ -66,13 +67,15 @@ func (n *notifier) reportTimes(q *Query, inputs []*input) {
 	}
 }
 
-// firstDoubt reports whether this is the first call for a member of the source.
+// firstTimeWarning reports whether no warning about unusable timestamps has been sent for a member of
+// the source, and notes that one is being sent now.
 func (n *notifier) firstTimeWarning(member int) bool {
 	_, repeated := n.timesReported.LoadOrStore(member, true)
 	return !repeated
 }
 
-// warnOfUnusedTime warns at once of a record whose time cannot be used, in a log that may never end.
+// warnOfUnusedTime warns that the time in line cannot be used, for the reason kind. It is for a log
+// that may never end, where the warning cannot wait. Each member gets at most one.
 func (n *notifier) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
 	if n.firstTimeWarning(member) {
 		n.warn(notice.TimeUncertain, n.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(n.timeField))
