@@ -22,9 +22,9 @@ type archiveCursor struct {
 
 var archiveCursors sync.Pool
 
-func (l *backendSource) newArchiveReader(archive store.Archive, pooled bool) *Reader {
-	r := newCursor[archiveCursor](&archiveCursors, pooled)
-	r.init(&l.Log, r, &archiveCursors)
+func (l *backendSource) newArchiveReader(archive store.Archive, p purpose) *Reader {
+	r := newCursor[archiveCursor](&archiveCursors, p)
+	r.init(&l.Log, r, &archiveCursors, p)
 	r.source, r.blocks = l, archive.Cursor()
 	return &r.Reader
 }

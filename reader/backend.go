@@ -110,12 +110,12 @@ type backendCursor struct {
 
 var backendCursors sync.Pool
 
-func (l *backendSource) newReader(pooled bool) *Reader {
+func (l *backendSource) newReader(p purpose) *Reader {
 	if archive, ok := l.log.(store.Archive); ok {
-		return l.newArchiveReader(archive, pooled)
+		return l.newArchiveReader(archive, p)
 	}
-	r := newCursor[backendCursor](&backendCursors, pooled)
-	r.init(&l.Log, r, &backendCursors)
+	r := newCursor[backendCursor](&backendCursors, p)
+	r.init(&l.Log, r, &backendCursors, p)
 	r.source = l
 	return &r.Reader
 }
@@ -155,7 +155,7 @@ func (r *backendCursor) forward() error {
 		return err
 	}
 	size := backendBlockBytes
-	if r.following {
+	if r.purpose.waitsAtEnd {
 		size = followBytes * 4
 	}
 	records, err := r.read(r.next, end, size)

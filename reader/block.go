@@ -102,7 +102,7 @@ func (b *block) validPrefix() int {
 	return b.n
 }
 
-// validSuffix returns the first of the trailing lines that pass validation.
+// validSuffix returns the number of the first line after the last invalid one.
 func (b *block) validSuffix() int {
 	for i := b.n - 1; i >= 0; i-- {
 		if b.defect(i) != "" {
@@ -110,6 +110,14 @@ func (b *block) validSuffix() int {
 		}
 	}
 	return 0
+}
+
+// salvage narrows an invalid block to its lines [from, to). It withdraws a match of the checksums,
+// because a faulty index may put intact lines at the wrong offsets.
+func (b *block) salvage(from, to int) {
+	b.positions = b.positions[from:]
+	b.n = to - from
+	b.verified, b.json = false, false
 }
 
 var newline = []byte{'\n'}

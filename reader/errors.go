@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
@@ -15,29 +14,6 @@ import (
 // ErrDiverged is matched by the error of a reader or a cursor whose position belongs to another history.
 // The log was deleted and created again, restored from an older backup, truncated or edited.
 var ErrDiverged = position.ErrDiverged
-
-// maxAttempts bounds the retries of a read whose files keep changing.
-const maxAttempts = 16
-
-// attempts counts the retries of a read. A roll or a trim resets the count, because
-// the reader then either catches up or fails with a range error.
-type attempts struct {
-	n           int
-	start, last uint64 // of the log
-}
-
-// another reports whether another attempt is allowed. ly is the current layout.
-func (t *attempts) another(ly *layout, most int) bool {
-	start, last := ly.start, uint64(0)
-	if s := ly.last(); s != nil {
-		last = s.Base
-	}
-	if t.n > 0 && (start > t.start || last > t.last) {
-		t.n = 0
-	}
-	t.n, t.start, t.last = t.n+1, start, last
-	return t.n <= most
-}
 
 func (l *Log) errFilesChanging() error {
 	return l.loc.Error("read", errors.New("the log's files keep changing during the read; try again"))
@@ -96,12 +72,6 @@ func onlyIOError(err error) error {
 		return err
 	}
 	return nil
-}
-
-// mayBeStale reports whether err may come from files that were replaced.
-func mayBeStale(err error) bool {
-	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, segment.ErrChecksum) ||
-		errors.Is(err, fs.ErrClosed) || errors.Is(err, vfs.ErrGone) || segment.Undecodable(err) != nil
 }
 
 // ignoreEOF treats the end of a file, which may have been truncated, as no error.

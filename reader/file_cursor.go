@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"math"
 	"runtime"
-	"sort"
 	"sync"
 
 	"example.com/jlq/index"
@@ -14,30 +13,35 @@ import (
 )
 
 // fileCursor reads blocks through the index of one segment at a time. It is the common part
-// of partitionCursor and plainCursor.
+// of partitionCursor and plainCursor. Its methods are the steps that all loads share.
 type fileCursor struct {
 	Reader
-	files     *fileSource
-	lease     *lease // the current segment
-	segEnd    uint64 // the offset at which it ends; MaxUint64 for the last one
-	indexed   uint64 // the number of its records that the index is known to cover
-	window    window
-	neighbors window // for remember
-	scannedTo int64  // end of the previous block of a compressed segment
-	uncovered gap    // in the current segment
-	suspect   bool   // the size of that segment disagrees with its index
+	files   *fileSource
+	lease   *lease // keeps the current segment open
+	segEnd  uint64 // the offset at which the current segment ends; MaxUint64 for the last segment
+	indexed uint64 // how many records of the current segment its index is known to list
+	window  window // index entries for the next blocks
 
-	lead   int    // how many bytes before the newline that precedes a block are read with it
-	before []byte // those bytes, as far as the file has them
+	// Only a partition uses the remaining fields.
+	blockEntries window // the index entries of the checksum block that a Get has verified
+	scannedTo    int64  // the position at which the previous block of a compressed segment ended
+	uncovered    gap    // records of the current segment that have no checksum
+	wrongSize    bool   // the size of the current segment disagrees with its index
+
+	// A cursor can reread its previous record with the next block, to notice that the file was overwritten.
+	lead   int    // how many extra bytes to read before the newline that precedes a block
+	before []byte // the extra bytes that the last read returned
 }
 
-func (r *fileCursor) init(l *fileSource, c cursor, pool *sync.Pool, pooled bool) {
-	r.Reader.init(&l.Log, c, pool)
-	r.files, r.segEnd, r.indexed, r.scannedTo, r.lead = l, 0, 0, 0, 0
+// init prepares the cursor for a read of l. c is the cursor that embeds r, and pool takes c back.
+func (r *fileCursor) init(l *fileSource, c cursor, pool *sync.Pool, p purpose) {
+	r.Reader.init(&l.Log, c, pool, p)
+	r.files = l
+	r.segEnd, r.indexed, r.scannedTo, r.lead = 0, 0, 0, 0
 	if r.lease == nil {
 		r.lease = new(lease)
 	}
-	if !pooled {
+	if p.unpooled {
 		runtime.AddCleanup(r, func(held *lease) { held.set(nil) }, r.lease)
 	}
 }
@@ -50,30 +54,24 @@ func (r *fileCursor) reset() {
 func (r *fileCursor) current() *openSegment { return r.lease.seg }
 
 // hold makes seg, which ends at offset end, the current segment. It takes over the caller's
-// reference.
+// reference to seg.
 func (r *fileCursor) hold(seg *openSegment, end uint64) {
 	r.lease.set(seg)
-	r.uncovered, r.suspect = gap{}, false
-	r.segEnd, r.indexed = end, min(seg.count.Load(), end-seg.Base)
+	r.segEnd = end
+	r.indexed = min(seg.count.Load(), end-seg.Base)
+	r.uncovered = gap{}
+	r.wrongSize = false
 }
 
 func (r *fileCursor) releaseSegment() {
 	r.lease.set(nil)
-	r.window.seg, r.neighbors.seg = nil, nil
+	r.window.seg, r.blockEntries.seg = nil, nil
 }
 
 func (r *fileCursor) seek() {
 	if seg := r.lease.seg; seg != nil && (r.next < seg.Base || r.next >= r.segEnd) {
 		r.releaseSegment()
 	}
-}
-
-// dropCaches makes the retry of a failed read use the files themselves.
-func (r *fileCursor) dropCaches() {
-	r.log.stats.retries.Add(1)
-	r.window.seg = nil
-	r.lease.seg.slot.mapping.Store(nil)
-	r.lease.seg.verified.Store(nil)
 }
 
 func (r *fileCursor) mayBeSaving(err error) bool {
@@ -83,61 +81,42 @@ func (r *fileCursor) mayBeSaving(err error) bool {
 	return errors.Is(err, segment.ErrIndexMismatch) || isMissingSegment(err)
 }
 
-// loadIndexed reads a block of up to n records from r.next. With live, their positions come
-// from the writer instead of the index. With final, a block that fails validation is shortened
-// to its valid prefix, if it has one.
-func (r *fileCursor) loadIndexed(n uint64, live, final bool) (err error) {
-	seg, n := r.lease.seg, min(n, r.limit-r.next)
-	k, verified := r.next-seg.Base, r.remembered()
-	c := unchecked
-	if final || !verified.has(k) {
-		if c, err = r.coverageAt(k, final); err != nil {
-			return err
-		}
+// entriesAhead returns the positions of up to n records from record k of the current segment, and
+// the end of the last one. It stops at the limit of the read, and returns nil with an error.
+func (r *fileCursor) entriesAhead(k, n uint64) ([]int64, error) {
+	n = min(n, r.limit-r.next)
+	if k >= r.indexed {
+		return r.unpublishedEntries(r.next, n), nil
 	}
-	entries, size := r.blockSize()
-	unitRecords, unitSize := c.unit(k)
-	n, size = min(n, max(entries, unitRecords)), max(size, unitSize)
-	var positions []int64
-	if live {
-		positions, err = r.livePositions(r.next, n)
-	} else {
-		positions, err = r.window.ahead(seg, k, n)
-	}
+	positions, err := r.window.ahead(r.lease.seg, k, n)
 	if err != nil {
-		return r.skippable(r.indexError(seg, r.next, err))
+		return nil, r.skippable(r.indexError(r.lease.seg, r.next, err))
 	}
-	if len(positions) < 2 {
-		return nil
-	}
-	if final {
-		positions = seg.firstFrame(increasingPrefix(positions))
-	}
-	to := k + uint64(fit(positions, size))
-	c = c.ahead(k, to)
-	positions = positions[:min(to, c.to)-k+1]
-	if seg.Frames != nil {
-		r.readAhead(seg, positions)
-	}
-	if err := r.readBlock(positions, c, final); err != nil {
-		return err
-	}
-	if err := r.verify(c, r.next, final); err != nil {
-		r.block.n = 0
-		return err
-	}
-	r.remember(verified, c)
-	return nil
+	return positions, nil
 }
 
-// livePositions returns the positions of records that the writer has not published.
-func (r *fileCursor) livePositions(offset, n uint64) ([]int64, error) {
+// entriesBehind returns the positions of up to n records before record k of the current segment, and
+// the end of the last one. It returns nil with an error.
+func (r *fileCursor) entriesBehind(k, n uint64) ([]int64, error) {
+	if k > r.indexed {
+		return r.unpublishedEntries(r.next-n, n), nil
+	}
+	positions, err := r.window.behind(r.lease.seg, k, n)
+	if err != nil {
+		return nil, r.skippable(r.indexError(r.lease.seg, r.next-1, err))
+	}
+	return positions, nil
+}
+
+// unpublishedEntries asks the writer in this process for the positions of n records that are not yet
+// in the index. It returns nil if the writer has just put them there, where the next attempt finds them.
+func (r *fileCursor) unpublishedEntries(offset, n uint64) []int64 {
 	positions := r.positionBuffer(int(n) + 1)
 	got, ok := r.log.live.Positions(offset, positions)
 	if !ok {
-		return nil, nil // they were published just now; the next attempt reads the index
+		return nil
 	}
-	return positions[:got], nil
+	return positions[:got]
 }
 
 // indexError converts an error of reading the index into a CorruptError. An I/O error is not
@@ -155,27 +134,9 @@ func (r *fileCursor) indexError(seg *openSegment, offset uint64, err error) erro
 	}
 }
 
-// increasingPrefix returns the first increasing run of positions, but at least one record. The
-// last position determines the size of the read, so it must not be garbage.
-func increasingPrefix(positions []int64) []int64 {
-	n := 2
-	for n < len(positions) && positions[n] > positions[n-1] {
-		n++
-	}
-	return positions[:n]
-}
-
-// fit returns how many of the records between positions fit in size bytes, but at least 1.
-func fit(positions []int64, size int64) int {
-	n := len(positions) - 1
-	if positions[n]-positions[0] <= size {
-		return n
-	}
-	return max(1, sort.Search(n, func(i int) bool { return positions[i+1]-positions[0] > size }))
-}
-
-// readBlock reads the records between positions, the first of which is r.next.
-func (r *fileCursor) readBlock(positions []int64, c coverage, final bool) error {
+// readLines reads the lines between positions into the block. The first is the record at r.next. If
+// the positions span more than blockBytes or do not increase, it reads only that record.
+func (r *fileCursor) readLines(positions []int64) error {
 	seg, offset := r.lease.seg, r.next
 	r.block = block{positions: positions, noNUL: r.log.opts.rejectsNUL()}
 	if offset == seg.Base && positions[0] != 0 {
@@ -192,22 +153,34 @@ func (r *fileCursor) readBlock(positions []int64, c coverage, final bool) error 
 		return err
 	}
 	r.block.n = n
-	r.block.verifyWhole(c, offset-seg.Base)
-	if !r.block.valid() {
-		r.block.verified, r.block.json = false, false // the index may put intact lines at the wrong offsets
-		r.block.n = r.block.validPrefix()
-		if !final || r.block.n == 0 {
-			return r.mismatchAt(seg, offset, 0)
-		}
-	}
-	return r.withinLimit(offset)
+	return nil
 }
 
-// readBytes reads positions [start, end) and the byte before.
+// readLinesBack reads the lines between positions into the block. The last is the record before
+// r.next. If the positions span more than blockBytes or do not increase, it reads only that record.
+func (r *fileCursor) readLinesBack(positions []int64) error {
+	seg, n := r.lease.seg, len(positions)-1
+	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
+		positions = positions[n-1:]
+		n = 1
+		if err := r.checkLength(seg, r.next-1, positions[0], positions[1]); err != nil {
+			return err
+		}
+	}
+	r.block = block{positions: positions, noNUL: r.log.opts.rejectsNUL()}
+	if err := r.readBytes(seg, positions[0], positions[n]); err != nil {
+		return err
+	}
+	r.block.n = n
+	return nil
+}
+
+// readBytes reads the bytes [start, end) of seg into the block's buffer, with the byte before them.
+// For a small block, the same read also fills r.before with up to r.lead earlier bytes.
 func (r *fileCursor) readBytes(seg *openSegment, start, end int64) (err error) {
 	at := max(start-1, 0)
 	var lead int64
-	if seg.Frames == nil && end-start <= followBytes/2 { // a larger block makes a second read negligible
+	if seg.Frames == nil && end-start <= followBytes/2 { // Next to a larger block, a separate read costs little.
 		lead = min(int64(r.lead), at)
 	}
 	buf := r.bytes(int(lead+end-at), at-lead, r.log.opts.Retain)
@@ -218,103 +191,26 @@ func (r *fileCursor) readBytes(seg *openSegment, start, end int64) (err error) {
 		got, err = r.readRecords(seg, buf, at-lead)
 	}
 	lead = min(lead, int64(got))
-	r.before, r.block.buf, r.block.at = buf[:lead], buf[lead:got], at
+	r.before = buf[:lead]
+	r.block.buf, r.block.at = buf[lead:got], at
 	return err
 }
 
-// mismatchAt returns the error for line i of the block.
-func (r *fileCursor) mismatchAt(seg *openSegment, offset uint64, i int) error {
-	start, end, defect := r.block.positions[i], r.block.positions[i+1], r.block.defect(i)
+// mismatchAt empties the block, and returns the error for its invalid line i, which has the given offset.
+func (r *fileCursor) mismatchAt(offset uint64, i int) error {
+	start, end := r.block.positions[i], r.block.positions[i+1]
+	defect := r.block.defect(i)
 	r.block.n = 0
-	return r.skippable(seg.corrupt(offset, start, end, mismatch("%s", defect)))
+	return r.skippable(r.lease.seg.corrupt(offset, start, end, mismatch("%s", defect)))
 }
 
-// loadIndexedBack is loadIndexed for the records before r.next.
-func (r *fileCursor) loadIndexedBack(n uint64, live, final bool) (err error) {
-	seg := r.lease.seg
-	k := r.next - seg.Base
-	c, err := r.coverageAt(k-1, final)
-	if err != nil {
-		return err
-	}
-	entries, size := r.blockSize()
-	unitRecords, unitSize := c.unit(k - 1)
-	n, size = min(n, max(entries, unitRecords)), max(size, unitSize)
-	var positions []int64
-	if live {
-		positions, err = r.livePositions(r.next-n, n)
-	} else {
-		positions, err = r.window.behind(seg, k, n)
-	}
-	if err != nil {
-		return r.skippable(r.indexError(seg, r.next-1, err))
-	}
-	if uint64(len(positions)) < 2 {
-		return nil
-	}
-	if final {
-		positions = seg.lastFrame(increasingSuffix(positions))
-	}
-	positions = positions[fitBack(positions, size):]
-	from := k - uint64(len(positions)-1)
-	c = c.behind(from, k)
-	if err := r.readBlockBack(seg, positions[max(from, c.from)-from:], c, final); err != nil {
-		return err
-	}
-	if err := r.verify(c, r.next-uint64(r.block.n), final); err != nil {
-		r.block.n = 0
-		return err
-	}
-	return nil
-}
-
-// blockSize returns how many index entries and bytes to read at once.
-func (r *fileCursor) blockSize() (entries uint64, size int64) {
-	if r.following || r.log.opts.smallBlocks {
-		return followEntries, followBytes
-	}
-	return blockEntries, blockBytes
-}
-
-// increasingSuffix returns the last increasing run of positions, but at least one record.
-func increasingSuffix(positions []int64) []int64 {
-	i := len(positions) - 2
-	for i > 0 && positions[i-1] < positions[i] {
-		i--
-	}
-	return positions[i:]
-}
-
-// fitBack returns the index of the first position of the last records that fit in size bytes.
-func fitBack(positions []int64, size int64) int {
-	n := len(positions) - 1
-	return min(n-1, sort.Search(n, func(i int) bool { return positions[n]-positions[i] <= size }))
-}
-
-// readBlockBack reads the records between positions, the last of which is r.next-1.
-func (r *fileCursor) readBlockBack(seg *openSegment, positions []int64, c coverage, final bool) error {
-	n := len(positions) - 1
-	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
-		positions, n = positions[n-1:], 1
-		if err := r.checkLength(seg, r.next-1, positions[0], positions[1]); err != nil {
-			return err
-		}
-	}
-	r.block = block{positions: positions, noNUL: r.log.opts.rejectsNUL()}
-	if err := r.readBytes(seg, positions[0], positions[n]); err != nil {
-		return err
-	}
-	r.block.n = n
-	r.block.verifyWhole(c, r.next-seg.Base-uint64(n))
+// checkLines fails unless the newlines of the block, which starts at r.next, are exactly where the
+// index says. It then ends the block before its first oversized record.
+func (r *fileCursor) checkLines() error {
 	if !r.block.valid() {
-		r.block.verified, r.block.json = false, false // as in readBlock
-		first := r.block.validSuffix()
-		if !final || first == n {
-			return r.mismatchAt(seg, r.next-1, n-1)
-		}
-		r.block.positions, r.block.n = positions[first:], n-first
+		return r.mismatchAt(r.next, 0)
 	}
-	return r.withinLimitBack()
+	return r.withinLimit(r.next)
 }
 
 // withinLimitBack drops the last oversized record of the block and all before it.
@@ -387,72 +283,4 @@ func (r *fileCursor) checkLimit(path string, offset uint64, start, length int64)
 	}
 	r.bad = badRange{set: true, oversized: true, records: 1, start: start, end: start + length + 1}
 	return tooLarge(path, offset, start, ly.limit)
-}
-
-// window caches a run of index entries for several blocks.
-type window struct {
-	seg       *openSegment
-	first     uint64  // the record that starts at positions[0]
-	positions []int64 // one more than there are records
-	raw       []byte
-}
-
-// ahead returns the positions of up to n records from record k.
-func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
-	if held := w.held(seg, k); len(held) > 1 {
-		if uint64(len(held)-1) >= n {
-			return held[:n+1], nil
-		}
-		if held[len(held)-1]-held[0] >= blockBytes/2 {
-			return held, nil
-		}
-	}
-	if err := w.read(seg, k, n); err != nil && len(w.positions) < 2 {
-		return nil, err
-	}
-	return w.positions, nil // the records before a bad entry come first
-}
-
-// behind returns the positions of up to n records that end with record k-1.
-func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
-	n = min(n, k)
-	if w.seg == seg && k > w.first && k-w.first < uint64(len(w.positions)) {
-		held := w.positions[:k-w.first+1]
-		if uint64(len(held)-1) >= n {
-			return held[uint64(len(held)-1)-n:], nil
-		}
-		if held[len(held)-1]-held[0] >= blockBytes/2 {
-			return held, nil
-		}
-	}
-	err := w.read(seg, k-n, n)
-	for ; err != nil && n > 1; err = w.read(seg, k-n, n) {
-		n /= 2 // the records after a bad entry come first
-	}
-	if err != nil {
-		return nil, err
-	}
-	return w.positions, nil
-}
-
-// held returns the cached positions from record k.
-func (w *window) held(seg *openSegment, k uint64) []int64 {
-	if w.seg != seg || k < w.first || k-w.first >= uint64(len(w.positions)) {
-		return nil
-	}
-	return w.positions[k-w.first:]
-}
-
-// read loads the positions of n records from record first. After an error, the window holds the
-// positions before the bad entry.
-func (w *window) read(seg *openSegment, first, n uint64) error {
-	want := int(n) + 1
-	w.raw = grown(w.raw, want*index.EntrySize)
-	w.positions = grown(w.positions, want)
-	got, err := index.ReadEntries(seg.Idx, first, w.positions, w.raw)
-	if err == nil && got < want {
-		err = mismatch("the index is truncated before entry %d", first+n)
-	}
-	w.positions, w.seg, w.first = w.positions[:got], seg, first
-	return err
 }

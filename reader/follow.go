@@ -31,13 +31,19 @@ import (
 // file is rewritten, and waits if it is removed. Options.Logger receives these events.
 // Follow raises a [Notice] whenever records may have been missed.
 func (l *Log) Follow(ctx context.Context, from uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, l.borrow, func(r *Reader) error { r.startAt(from); return nil })
+	return l.follow(ctx, l.source.newReader, func(r *Reader) error {
+		r.startAt(from)
+		return nil
+	})
 }
 
 // FollowTail is like [Log.Follow] but starts with the last n records. Offsets may be
 // unknown, as with [Log.Tail].
 func (l *Log) FollowTail(ctx context.Context, n uint64) iter.Seq2[Record, error] {
-	return l.follow(ctx, l.borrow, func(r *Reader) error { r.tail = &n; return nil })
+	return l.follow(ctx, l.source.newReader, func(r *Reader) error {
+		r.tail = &n
+		return nil
+	})
 }
 
 // FollowAt is like [Log.Follow] for a plain file, but starts with the line that holds
@@ -47,8 +53,8 @@ func (l *Log) FollowAt(ctx context.Context, position int64) iter.Seq2[Record, er
 	if err != nil {
 		return func(yield func(Record, error) bool) { yield(Record{}, err) }
 	}
-	borrow := func() *Reader { return &files.newPlainCursor(true).Reader }
-	return l.follow(ctx, borrow, func(reader *Reader) error {
+	newReader := func(p purpose) *Reader { return &files.newPlainCursor(p).Reader }
+	return l.follow(ctx, newReader, func(reader *Reader) error {
 		r := reader.cursor.(*plainCursor)
 		_, size, err := r.openFile()
 		if err != nil {
@@ -59,7 +65,7 @@ func (l *Log) FollowAt(ctx context.Context, position int64) iter.Seq2[Record, er
 	})
 }
 
-func (l *Log) follow(ctx context.Context, borrow func() *Reader, start func(*Reader) error) iter.Seq2[Record, error] {
+func (l *Log) follow(ctx context.Context, newReader func(purpose) *Reader, start func(*Reader) error) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
@@ -67,7 +73,7 @@ func (l *Log) follow(ctx context.Context, borrow func() *Reader, start func(*Rea
 		if l.isView {
 			defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
 		}
-		f := &follower{log: l, r: borrow()}
+		f := &follower{log: l, r: newReader(forFollow)}
 		f.r.startFollowing(ctx)
 		read, release := f.read, f.r.recycle
 		if r, ok := f.r.cursor.(*plainCursor); ok {
@@ -103,7 +109,8 @@ func (l *Log) follow(ctx context.Context, borrow func() *Reader, start func(*Rea
 
 // startFollowing adapts r to a follower that ends with ctx.
 func (r *Reader) startFollowing(ctx context.Context) {
-	r.following, r.lasting, r.ctx, r.retries = true, true, ctx, saveRetries
+	r.ctx = ctx
+	r.retries = saveRetries
 }
 
 // rebuildWait is how long a follower waits for a missing index.

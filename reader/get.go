@@ -31,38 +31,87 @@ func (l *Log) Get(offset uint64) ([]byte, error) {
 	return slices.Clip(append(make([]byte, 0, len(data)), data...)), nil
 }
 
+// scratches holds the buffers that Get reads into, so that it allocates only the exact result.
 var scratches = sync.Pool{New: func() any { return new([]byte) }}
 
 // GetInto is like [Log.Get] but reads into dst[:0], and allocates only if dst is too
 // small. A capacity of one byte more than the record, and at least 16, is enough.
 // The whole capacity of dst may be overwritten.
 func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
-	// This is the one path that runs per record, so it avoids a call through the interface.
-	segments, ok := l.source.(*partitionSource)
+	// A type assertion is cheaper than a call through the interface, and this runs for each record.
+	partition, ok := l.source.(*partitionSource)
 	if !ok {
-		return l.getUnmapped(dst[:0], offset, false)
+		return l.getWithReader(dst[:0], offset, forLookup)
 	}
-	if l.isView && !segments.hasRead.Load() {
-		segments.hasRead.Store(true)
-		return l.getUnmapped(dst[:0], offset, false)
+	// The first Get of a view relies on no earlier check, so that it notices an edit at once.
+	if l.isView && !partition.hasRead.Load() {
+		partition.hasRead.Store(true)
+		return l.getWithReader(dst[:0], offset, forLookup)
 	}
-	if s, _ := segments.layout.Load().find(offset); s != nil {
-		if data, ok := segments.mapped(s, dst[:0], offset-s.Base); ok {
+
+	// Two shortcuts need no system call: a mapped segment, and the tail cache of the writer.
+	if s, _ := partition.layout.Load().find(offset); s != nil {
+		if data, ok := partition.getMapped(s, dst[:0], offset-s.Base); ok {
 			return data, l.alive()
 		}
 	}
-	if data, ok := segments.recent(dst[:0], offset); ok {
+	if data, ok := partition.getRecent(dst[:0], offset); ok {
 		return data, nil
 	}
-	return l.getUnmapped(dst[:0], offset, l.opts.OnMismatch != MismatchIgnore)
+
+	if l.opts.OnMismatch == MismatchIgnore {
+		return l.getWithReader(dst[:0], offset, forLookup)
+	}
+	return l.getWithReader(dst[:0], offset, forGet)
 }
 
-// getUnmapped reads the record at offset through a Reader.
-func (l *Log) getUnmapped(dst []byte, offset uint64, remembers bool) ([]byte, error) {
+// loadRecord reads the record at offset r.next from the files of a partition, as a block of one
+// line. It makes a single attempt, and loads nothing if the segment does not have the record.
+func (r *partitionCursor) loadRecord() error {
+	// 1. Find the segment. The record is number k in it.
+	if n, err := r.findSegment(); n == 0 || err != nil {
+		return err
+	}
+	k := r.next - r.lease.seg.Base
+	verified := r.verifiedRecords() // taken before the read, so that it cannot be newer than the bytes
+
+	// 2. Read two index entries, which are the start and the end of the line.
+	positions, err := r.entriesAhead(k, 1)
+	if len(positions) < 2 {
+		return err
+	}
+
+	// 3. Read the line, together with the byte before it.
+	if err := r.readLines(positions); err != nil {
+		return err
+	}
+
+	// 4. Check the newlines: one precedes the line, and its only other one ends it.
+	if err := r.checkLines(); err != nil {
+		return err
+	}
+
+	// 5. Compare the checksum, unless an earlier Get has. This reads the rest of the checksum block.
+	if verified.has(k) {
+		return nil
+	}
+	c, err := r.coverageAt(k)
+	if err != nil {
+		return err
+	}
+	c = c.ahead(k, k+1)
+	if err := r.compareChecksum(c, r.next); err != nil {
+		return err
+	}
+	r.addVerified(verified, c)
+	return nil
+}
+
+// getWithReader appends the record at offset to dst, using a pooled Reader.
+func (l *Log) getWithReader(dst []byte, offset uint64, p purpose) ([]byte, error) {
 	l.stats.gets.Add(1)
-	r := l.borrow()
+	r := l.source.newReader(p)
 	defer r.recycle()
-	r.remembers = remembers
 	if err := r.loadOne(offset); err != nil {
 		return dst, err
 	}
@@ -73,15 +122,27 @@ func (l *Log) getUnmapped(dst []byte, offset uint64, remembers bool) ([]byte, er
 	return dst, nil
 }
 
-// loadOne loads a block of only the record at offset. It retries if the record appears between
-// the failed read and the creation of the error.
+// loadOne loads a block of only the record at offset. It tries again if the record was appended
+// after the read had missed it, because the error would then contradict the bounds that it states.
 func (r *Reader) loadOne(offset uint64) error {
 	for range maxAttempts {
-		r.next, r.limit, r.single = offset, offset+1, true
-		err := io.EOF
-		if offset != UnknownOffset {
-			err = r.fill()
+		r.next, r.limit = offset, offset+1
+		r.endBlock()
+		r.bad = badRange{}
+		var err error
+		switch partition, ok := r.cursor.(*partitionCursor); {
+		case offset == UnknownOffset:
+			err = io.EOF
+		case ok:
+			err = partition.retry((*partitionCursor).loadRecord)
+		default:
+			err = r.cursor.forward()
 		}
+		if err == nil {
+			r.noteBlock(offset)
+			return nil
+		}
+
 		if err == io.EOF {
 			err = r.log.rangeError(offset)
 		}
@@ -108,7 +169,7 @@ func (l *Log) Locate(offset uint64) (path string, position int64, length int, er
 			return s.store.Pair(h.Base()).Records, h.Position(offset), h.Size(offset, offset+1) - 1, nil
 		}
 	}
-	r := l.borrow()
+	r := l.source.newReader(forLookup)
 	defer r.recycle()
 	r.onMismatch = MismatchIgnore
 	if err := r.loadOne(offset); err != nil {
@@ -116,7 +177,7 @@ func (l *Log) Locate(offset uint64) (path string, position int64, length int, er
 	}
 	seg, b := r.cursor.current(), &r.block
 	if seg == nil {
-		return l.Locate(offset) // it was appended just now, and is in memory
+		return l.Locate(offset) // The record was appended just now, and is in the tail cache.
 	}
 	return seg.Path(), b.positions[0], int(b.positions[1] - b.positions[0] - 1), nil
 }

@@ -16,7 +16,7 @@ func (l *privateLog) HasBatch(ctx context.Context, e batches.Entry) (found, trim
 	if err := log.reopenAt(e.First); err != nil {
 		return false, false, err
 	}
-	r := log.View(ctx, ViewOptions{}).borrow()
+	r := log.View(ctx, ViewOptions{}).source.newReader(forPass)
 	defer r.recycle()
 	r.onMismatch = MismatchIgnore // other records of the same blocks do not matter
 	sum := batches.NewSummer()

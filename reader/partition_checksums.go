@@ -14,9 +14,6 @@ import (
 // This file decides whether the bytes of a block are those that were written. Every read of a
 // partition's files passes through it. The cursor cuts each read so that its records share one
 // result. A read covers whole checksum blocks, a part of one, or records without a checksum.
-//
-// The first mismatch only makes the cursor reopen the files and read them again, because a
-// repair or a restore may have replaced any of them. The policy applies to that final attempt.
 
 // verifyWhole marks b as verified if its lines, which start with record k, are exactly the
 // checksum blocks of c and match them. The positions of b need not be valid.
@@ -35,11 +32,12 @@ func (b *block) verifyWhole(c coverage, k uint64) {
 	b.verified, b.json = true, json
 }
 
-// verify completes the check of the current block, whose lines agree with the index and start
-// at offset. It applies the policy to a mismatch.
-func (r *fileCursor) verify(c coverage, offset uint64, final bool) error {
+// compareChecksum compares the block, whose lines agree with the index and start at offset, with its
+// checksum in c. It does nothing if the block is verified already. After a mismatch, it returns
+// segment.ErrChecksum itself, unwrapped.
+func (r *fileCursor) compareChecksum(c coverage, offset uint64) error {
 	b, seg := &r.block, r.lease.seg
-	if len(c.sums) == 0 && r.suspect && r.onMismatch == MismatchFail {
+	if len(c.sums) == 0 && r.wrongSize && r.onMismatch == MismatchFail {
 		// Nothing shows that these lines are still at their offsets, unless the file was restored.
 		size, err := seg.size()
 		if err != nil {
@@ -58,7 +56,7 @@ func (r *fileCursor) verify(c coverage, offset uint64, final bool) error {
 	if k+uint64(b.n) <= sum.Next {
 		matches, err := seg.matchesPart(sum, k, b)
 		if segment.Undecodable(err) != nil {
-			return nil // another frame is damaged, and these lines have passed the checksum of their own
+			return nil // Another frame is damaged. These lines have passed the checksum of their own frame.
 		}
 		if err == errMisplaced {
 			r.bad = badRange{set: true, records: uint64(b.n)}
@@ -69,29 +67,34 @@ func (r *fileCursor) verify(c coverage, offset uint64, final bool) error {
 			return err
 		}
 	}
-	if !final {
-		return segment.ErrChecksum
-	}
+	return segment.ErrChecksum
+}
+
+// applyMismatchPolicy handles a block that starts at offset and does not match its checksum in c,
+// although the files were read again. It returns an error, or raises a notice and lets the block pass.
+func (r *fileCursor) applyMismatchPolicy(c coverage, offset uint64) error {
+	seg := r.lease.seg
+	sum := c.sums[c.find(offset-seg.Base)]
 	if early, err := r.precedesRecords(sum); early || err != nil {
 		return err
 	}
-
 	changed := &segment.CorruptError{
 		Path: seg.Path(), Offset: seg.Base + sum.First, Records: sum.Next - sum.First,
 		Position: sum.Start, End: sum.End, Err: segment.ErrChecksum,
 	}
-	fails := r.onMismatch == MismatchFail
-	if r.onMismatch == MismatchSalvage {
+	switch r.onMismatch {
+	case MismatchFail:
+		return changed
+	case MismatchSalvage:
 		torn, err := r.isTorn(sum)
 		if err != nil {
 			return err
 		}
-		fails = !torn
+		if !torn {
+			return changed
+		}
 	}
-	if fails {
-		return changed
-	}
-	b.changed = true
+	r.block.changed = true
 	r.log.mismatches.Add(1)
 	r.log.notify(Notice{Code: notice.ChecksumMismatch, From: changed.Offset, To: changed.Offset + changed.Records, AffectsResult: true, Err: changed})
 	return nil

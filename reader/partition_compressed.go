@@ -17,14 +17,17 @@ func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
 	return n + 1, err
 }
 
-// readAhead decodes the frames after the block between positions in the background. It starts
-// with the second block of a scan, because many reads need only one.
-func (r *fileCursor) readAhead(seg *openSegment, positions []int64) {
-	n := len(positions) - 1
+// decodeAhead starts to decode the frames after the block between positions in the background, if the
+// segment is compressed. It waits for the second block of a scan, because many reads need only one.
+func (r *fileCursor) decodeAhead(positions []int64) {
+	frames, n := r.lease.seg.Frames, len(positions)-1
+	if frames == nil {
+		return
+	}
 	if r.scannedTo == positions[0] && positions[0] > 0 {
-		// Estimate the end of the range, so that parallel pieces do not overlap much.
+		// Estimate where the read ends, so that the pieces of a parallel scan do not overlap much.
 		records := min(r.limit-r.next-uint64(n), pieceBytes)
-		seg.Frames.ReadAhead(positions[n], positions[n]+int64(records)*(positions[n]-positions[0])/int64(n))
+		frames.ReadAhead(positions[n], positions[n]+int64(records)*(positions[n]-positions[0])/int64(n))
 	}
 	r.scannedTo = positions[n]
 }

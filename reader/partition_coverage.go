@@ -31,41 +31,72 @@ type gap struct {
 	seen time.Time
 }
 
-// coverageAt returns the coverage of record k of the current segment and of its neighbors. That
-// of a final attempt comes from the file, and has at most one checksum.
-func (r *fileCursor) coverageAt(k uint64, final bool) (coverage, error) {
-	seg := r.lease.seg
+// coverageAt returns the checksums around record k of the current segment, from a cache if possible.
+func (r *fileCursor) coverageAt(k uint64) (coverage, error) {
 	if r.onMismatch == MismatchIgnore {
 		return unchecked, nil
 	}
-	var cached coverage
-	if page := seg.checksums.Load(); page != nil {
-		cached = coverageIn(*page, k)
+	// An outdated checksum is harmless. A mismatch counts only after the file has been read again.
+	if c := r.lease.seg.cachedCoverage(k); len(c.sums) > 0 {
+		return c, nil
 	}
-	switch {
-	case final:
-	case len(cached.sums) > 0: // a stale checksum is harmless, because it counts only if the bytes match it
-		return cached, nil
-	case r.uncovered.from <= k && k < r.uncovered.to && time.Since(r.uncovered.seen) < recheckAfter:
-		return r.uncovered.coverage, nil
+	if gap := &r.uncovered; gap.from <= k && k < gap.to && time.Since(gap.seen) < recheckAfter {
+		return gap.coverage, nil
 	}
-	page, err := r.readPage(k, final)
-	switch {
-	case vfs.Exhausted(err):
+	many := r.purpose.expectsMore && !r.log.opts.smallBlocks && r.limit-r.next >= blockEntries
+	page, absent, err := r.readPage(k, many)
+	if absent {
+		page, err = r.lease.seg.kept.page(k)
+	}
+	return r.cachePage(k, page, err)
+}
+
+// rereadCoverage returns only the checksum of record k of the current segment, as the file has it now.
+func (r *fileCursor) rereadCoverage(k uint64) (coverage, error) {
+	if r.onMismatch == MismatchIgnore {
+		return unchecked, nil
+	}
+	cached := r.lease.seg.cachedCoverage(k)
+	page, absent, err := r.readPage(k, false)
+	if absent && r.trimmed() {
+		page, err = r.lease.seg.kept.page(k)
+	}
+	unavailable := err != nil && !vfs.Exhausted(err) || err == nil && len(page) == 0 && r.trimmed()
+	if unavailable && len(cached.sums) > 0 {
+		page, err = cached.sums, nil // Nothing shows that the cached checksum is outdated.
+	}
+	c, err := r.cachePage(k, page, err)
+	if len(c.sums) > 0 {
+		c = c.only(c.find(k), c.find(k))
+	}
+	return c, err
+}
+
+// cachedCoverage returns the checksums around record k that the segment has in memory, if any.
+func (s *openSegment) cachedCoverage(k uint64) coverage {
+	if page := s.checksums.Load(); page != nil {
+		return coverageIn(*page, k)
+	}
+	return coverage{}
+}
+
+// cachePage caches a page of checksums that was just read, and returns those around record k. If that
+// read failed with err, the records are read without checksums after a notice. Only a lack of file
+// descriptors is an error.
+func (r *fileCursor) cachePage(k uint64, page checksum.Blocks, err error) (coverage, error) {
+	seg := r.lease.seg
+	if vfs.Exhausted(err) {
 		return unchecked, err
-	case len(cached.sums) > 0 && (err != nil || len(page) == 0 && r.trimmed()):
-		page = cached.sums // nothing has refuted the mismatch
-	case err != nil:
+	}
+	if err != nil {
 		r.log.notify(Notice{Code: notice.ChecksumsUnreadable, Err: fmt.Errorf("%s: cannot read the checksums; reading without them: %w", seg.Path(), err)})
 		return unchecked, nil
 	}
 	seg.checksums.Store(&page)
 	c := coverageIn(page, k)
 	if len(c.sums) == 0 {
-		// Records that are appended from now on may have a checksum when they are read.
+		// The gap ends with the index, because records that are appended later may have a checksum.
 		r.uncovered = gap{coverage{from: c.from, to: min(c.to, r.indexed)}, time.Now()}
-	} else if final {
-		c = c.only(c.find(k), c.find(k))
 	}
 	return c, nil
 }
@@ -73,9 +104,10 @@ func (r *fileCursor) coverageAt(k uint64, final bool) (coverage, error) {
 // trimmed reports whether a trim is known to have removed the current segment.
 func (r *fileCursor) trimmed() bool { return r.lease.seg.Base < r.files.layout.Load().start }
 
-// readPage reads the checksums around record k. It opens their path each time, because a repair
-// replaces the file.
-func (r *fileCursor) readPage(k uint64, final bool) (checksum.Blocks, error) {
+// readPage reads the checksums around record k of the current segment, and more of them if many is
+// set. It opens the file each time, because a repair replaces it. absent reports that the file is
+// missing or empty.
+func (r *fileCursor) readPage(k uint64, many bool) (page checksum.Blocks, absent bool, err error) {
 	seg := r.lease.seg
 	f, err := checksum.Open(r.log.opts.FS, seg.Checksums())
 	if vfs.Exhausted(err) {
@@ -83,19 +115,19 @@ func (r *fileCursor) readPage(k uint64, final bool) (checksum.Blocks, error) {
 		f, err = checksum.Open(r.log.opts.FS, seg.Checksums())
 	}
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	scans := !r.single && !r.log.opts.smallBlocks
-	page, err := f.Page(k, scans && r.ranging && r.limit-r.next >= blockEntries && !final)
+	page, err = f.Page(k, many)
 	if f.Garbled && len(coverageIn(page, k).sums) == 0 {
 		r.log.notify(Notice{Code: notice.ChecksumsUnreadable, Err: fmt.Errorf("%s: the file is damaged; reading some records without their checksums", seg.Checksums())})
 	}
-	if f.Len() == 0 && (!final || r.trimmed()) {
-		page, err = seg.kept.page(k)
-	} else if scans && f.Len() > blockBytes/checksum.BlockBytes && openFiles.hasSpare() {
-		return page, errors.Join(err, seg.kept.set(f))
+	scans := !r.purpose.pointRead && !r.log.opts.smallBlocks
+	if scans && f.Len() > blockBytes/checksum.BlockBytes && openFiles.hasSpare() {
+		return page, false, errors.Join(err, seg.kept.set(f))
 	}
-	return page, errors.Join(err, f.Close())
+	absent = f.Len() == 0
+	err = errors.Join(err, f.Close())
+	return page, absent && err == nil, err
 }
 
 // keptChecksums is the checksum file that a scan of a segment read last. A scan can finish an open
@@ -166,16 +198,6 @@ func (c coverage) find(k uint64) int {
 // only narrows c to its checksums first through last.
 func (c coverage) only(first, last int) coverage {
 	return coverage{from: c.sums[first].First, to: c.sums[last].Next, sums: c.sums[first : last+1]}
-}
-
-// unit returns the size of the checksum block of record k, or zeros. Reading less than that
-// saves nothing, because the check reads the rest.
-func (c coverage) unit(k uint64) (records uint64, size int64) {
-	if len(c.sums) == 0 {
-		return 0, 0
-	}
-	sum := c.sums[c.find(k)]
-	return min(sum.Next-sum.First, checksum.BlockBytes), min(sum.Len(), blockBytes)
 }
 
 // ahead narrows c to the checksums of one block that starts with record from, and ends by record to.

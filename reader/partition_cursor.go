@@ -7,8 +7,6 @@ import (
 	"io/fs"
 	"math"
 	"sync"
-
-	"example.com/jlq/internal/storage/segment"
 )
 
 // partitionCursor is the cursor of a partitionSource.
@@ -21,9 +19,9 @@ type partitionCursor struct {
 
 var partitionCursors sync.Pool
 
-func (l *partitionSource) newReader(pooled bool) *Reader {
-	r := newCursor[partitionCursor](&partitionCursors, pooled)
-	r.init(&l.fileSource, r, &partitionCursors, pooled)
+func (l *partitionSource) newReader(p purpose) *Reader {
+	r := newCursor[partitionCursor](&partitionCursors, p)
+	r.init(&l.fileSource, r, &partitionCursors, p)
 	r.source = l
 	return &r.Reader
 }
@@ -40,151 +38,90 @@ func (r *partitionCursor) skipped(bool) error {
 	return nil
 }
 
-func (r *partitionCursor) loadForward() error {
-	final := false
-	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
-		r.bad = badRange{}
-		if done, err := r.loadRecent(); done || err != nil {
-			r.makeRoom()
-			return err
-		}
-		if err := r.ready(); err != nil {
-			return err
-		}
-		if r.lease.seg == nil {
-			continue
-		}
-		n, live, err := r.visible(r.next - r.lease.seg.Base)
-		if err == nil && n > 0 {
-			err = r.loadIndexed(n, live, final)
-		}
-		if err == nil && r.block.n > 0 {
-			r.makeRoom()
-			return nil
-		}
-		if err == nil {
-			err = r.atSegmentEnd()
-		} else if !final && mayBeStale(err) {
-			final, err = true, r.reopen(r.next, err)
-		} else {
-			err = r.widenDamage(err, false)
-		}
-		if err != nil {
-			return err
-		}
+// mayRead returns io.EOF if the cursor has reached the limit of its read, and an error if the log is
+// closed. If the log was truncated before that limit, the loss replaces io.EOF.
+func (r *partitionCursor) mayRead() error {
+	if r.next < r.limit {
+		return r.log.alive()
 	}
-	return r.log.errFilesChanging()
+	if r.next == UnknownOffset && !r.bounded {
+		return r.log.rangeError(r.next)
+	}
+	r.makeRoom()
+	if r.lostEnd != nil {
+		return cmp.Or(r.log.reportEnd(r.lostEnd), io.EOF)
+	}
+	return io.EOF
 }
 
-// ready opens the segment of the next record, or returns io.EOF.
-func (r *partitionCursor) ready() error {
-	if r.next >= r.limit {
-		if r.next == UnknownOffset && !r.bounded {
-			return r.log.rangeError(r.next)
-		}
-		r.makeRoom()
-		if r.lostEnd != nil {
-			return cmp.Or(r.log.reportEnd(r.lostEnd), io.EOF)
-		}
-		return io.EOF
-	}
-	if err := r.log.alive(); err != nil {
-		return err
-	}
+// findSegment opens the segment of offset r.next, unless the cursor is in it already. It returns how
+// many records that segment is known to have from there on. If the segment could not be opened, the
+// cursor has none afterwards.
+func (r *partitionCursor) findSegment() (n uint64, err error) {
 	if r.lease.seg == nil {
-		return r.enterAt(r.next)
-	}
-	return nil
-}
-
-// visible returns a lower bound of the number of records in the segment from record k. live
-// reports that their positions are not yet in the index, but in the writer of this process.
-func (r *partitionCursor) visible(k uint64) (n uint64, live bool, err error) {
-	if k < r.indexed {
-		return r.indexed - k, false, nil
+		if err := r.enterAt(r.next); err != nil || r.lease.seg == nil {
+			return 0, err
+		}
 	}
 	seg := r.lease.seg
+	k := r.next - seg.Base
+	if k < r.indexed {
+		return r.indexed - k, nil
+	}
 	if w := r.log.live; w != nil && w.Base() == seg.Base {
-		// Unwritten records are in memory. The next attempt finds those that are published from now
-		// on in the index. Written advances just before the watermark, which a reader must not pass.
-		next, published := min(w.Written(), w.Next())-seg.Base, w.Published()-seg.Base
+		// The writer in this process knows of records that the index does not list yet. Only those in
+		// the file count here. Written advances just before the high watermark, which a reader must not pass.
+		written := min(w.Written(), w.Next()) - seg.Base
+		published := w.Published() - seg.Base
 		// After a roll, these numbers belong to another segment, and this one is fully indexed.
 		if w.Base() == seg.Base {
 			r.indexed = published
 			if k < r.indexed {
-				return r.indexed - k, false, nil
+				return r.indexed - k, nil
 			}
-			return next - min(next, k), true, nil
+			return written - min(written, k), nil
 		}
 	}
 	count, err := seg.recount()
 	r.indexed = min(count, r.segEnd-seg.Base)
-	return r.indexed - min(r.indexed, k), false, err
+	return r.indexed - min(r.indexed, k), err
 }
 
-func (r *partitionCursor) backward() error {
-	final := false
-	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
-		r.bad = badRange{}
-		if done, err := r.loadRecentBack(); done || err != nil {
-			r.makeRoom()
-			return err
-		}
-		if err := r.log.alive(); err != nil || r.next <= r.files.layout.Load().start {
-			return cmp.Or(err, io.EOF)
-		}
-		if seg := r.lease.seg; seg == nil || r.next == seg.Base {
-			r.releaseSegment()
-			if err := r.enterAt(r.next - 1); err != nil {
-				return err
-			}
-		}
-		if r.lease.seg == nil {
-			continue
-		}
-		n, live, err := r.visibleBack(r.lease.seg, r.next-r.lease.seg.Base)
-		if err == nil {
-			err = r.loadIndexedBack(n, live, final)
-		}
-		if err == nil && r.block.n > 0 {
-			r.makeRoom()
-			return nil
-		}
-		if !final && mayBeStale(err) {
-			final, err = true, r.reopen(r.next-1, err)
-		} else if err != nil {
-			err = r.widenDamage(err, true)
-		}
-		if err != nil {
-			return err
+// findSegmentBack opens the segment of the record before r.next, unless the cursor is in it already.
+// It returns how many records before r.next one load can take from that segment. If the segment could
+// not be opened, the cursor has none afterwards.
+func (r *partitionCursor) findSegmentBack() (n uint64, err error) {
+	if seg := r.lease.seg; seg == nil || r.next == seg.Base {
+		r.releaseSegment()
+		if err := r.enterAt(r.next - 1); err != nil || r.lease.seg == nil {
+			return 0, err
 		}
 	}
-	return r.log.errFilesChanging()
-}
-
-// visibleBack is like visible for the records before record k of seg.
-func (r *partitionCursor) visibleBack(seg *openSegment, k uint64) (n uint64, live bool, err error) {
+	seg := r.lease.seg
+	k := r.next - seg.Base
 	if w := r.log.live; w != nil && w.Base() == seg.Base {
-		if published := w.Published() - seg.Base; k > published {
-			return k - published, true, nil
+		r.indexed = min(k, w.Published()-seg.Base)
+		if k > r.indexed {
+			return k - r.indexed, nil // Only the writer has the positions of these records.
 		}
-		return k, false, nil
+		return k, nil
 	}
 	if k <= r.indexed {
-		return k, false, nil
+		return k, nil
 	}
 	count, err := seg.recount()
 	if err != nil {
-		return 0, false, err
+		return 0, err
 	}
 	r.indexed = min(count, r.segEnd-seg.Base)
 	if k > r.indexed {
-		return 0, false, r.skippableLoss(r.gapError(seg, count, seg.Base+count), k-r.indexed)
+		return 0, r.skippableLoss(r.gapError(seg, count, seg.Base+count), k-r.indexed)
 	}
-	return k, false, nil
+	return k, nil
 }
 
-// enterAt makes the segment that holds offset the current one.
+// enterAt makes the segment that holds offset the current one. The cursor has no segment after an
+// error, nor if the segments changed meanwhile, in which case the caller tries again.
 func (r *partitionCursor) enterAt(offset uint64) error {
 	slot, end, err := r.files.find(offset)
 	if err != nil {
@@ -198,7 +135,11 @@ func (r *partitionCursor) enterAt(offset uint64) error {
 		return r.openFailed(slot, offset, err)
 	}
 	r.hold(seg, end)
-	return r.checkSealed(seg)
+	if err := r.checkSealed(seg); err != nil {
+		r.releaseSegment()
+		return err
+	}
+	return nil
 }
 
 // openFailed handles a segment that could not be opened. If its file does not exist, the layout
@@ -234,39 +175,10 @@ func (r *partitionCursor) allowSkipOfMissing(base, offset, end uint64) {
 	}
 }
 
-// reopen refreshes the layout and reopens the segment of offset if its files were
-// replaced. cause is the error of the read, if it failed.
-func (r *partitionCursor) reopen(offset uint64, cause error) error {
-	r.dropCaches()
-	if _, err := r.files.reload(nil); err != nil {
-		return err
-	}
-	seg := r.lease.seg
-	fresh, err := r.files.store.Fresh(seg.Handle)
-	if err != nil || fresh {
-		return err
-	}
-	if cause == segment.ErrChecksum && r.lastRecord.offset == 0 {
-		// The checksums at the path may be another log's. A scan has no lastRecord that would show it.
-		if dir, err := r.log.opts.FS.Stat(r.log.path); err != nil || !dir.Same(r.files.dir) {
-			return cmp.Or(err, r.log.errReplaced())
-		}
-	}
-	if seg.slot.seg.Load() == seg {
-		if err := r.files.replace(seg); err != nil {
-			return err
-		}
-	}
-	if now, _ := r.files.layout.Load().find(offset); now == seg.slot {
-		r.releaseSegment()
-	}
-	return nil
-}
-
 // makeRoom releases the reader's segment between blocks if too many are open. A plainCursor
 // never does that, because its offsets are valid only for the file that it has open.
 func (r *partitionCursor) makeRoom() {
-	if openFiles.overLimit() && !r.single {
+	if openFiles.overLimit() && !r.purpose.pointRead {
 		r.releaseSegment()
 	}
 }

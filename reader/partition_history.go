@@ -29,8 +29,8 @@ type lastRecord struct {
 // forward loads the next block, and fails if that may belong to another history than the last one.
 // The check follows the read, so it also covers a change during the read.
 func (r *partitionCursor) forward() (err error) {
-	if !r.lasting || r.log.live != nil {
-		return r.loadForward()
+	if !r.purpose.checksHistory || r.log.live != nil {
+		return r.retry((*partitionCursor).nextBlock)
 	}
 	m := &r.lastRecord
 	first := !m.identified
@@ -42,7 +42,7 @@ func (r *partitionCursor) forward() (err error) {
 		m.identified = true
 	}
 	r.lead = len(m.record)
-	err = r.loadForward()
+	err = r.retry((*partitionCursor).nextBlock)
 	disturbed := !first && r.disturbed(err)
 	r.before = nil
 	if disturbed {

@@ -61,7 +61,7 @@ func (m *mapping) of(seg *openSegment) bool {
 
 // mapped reads record k from the mapping. If the record is not mapped, is not known to match its
 // checksum or fails validation, ok is false, and the caller reads the files.
-func (l *fileSource) mapped(s *slot, dst []byte, k uint64) (data []byte, ok bool) {
+func (l *fileSource) getMapped(s *slot, dst []byte, k uint64) (data []byte, ok bool) {
 	m := s.mapping.Load()
 	if m == nil || !m.trusted.Load() && !l.recheck(s, m) || k >= m.count {
 		return nil, false
@@ -225,7 +225,7 @@ func (r *fileCursor) readRecords(seg *openSegment, p []byte, at int64) (int, err
 		return len(p), nil
 	}
 	n, err := seg.readAt(p, at)
-	if r.ranging && err == nil && !r.files.opts.unmappedScans {
+	if r.purpose.expectsMore && err == nil && !r.files.opts.unmappedScans {
 		r.files.mapScanned(seg, n-1) // without the byte before the block
 	}
 	return n, err

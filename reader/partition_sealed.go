@@ -33,7 +33,7 @@ func (s *openSegment) measure(size int64) (records uint64, fits bool, err error)
 // checkSealed warns if the cursor has entered a sealed segment with the wrong sizes. A read of
 // some records may not notice that, because after an edit their entries can match other lines.
 func (r *partitionCursor) checkSealed(seg *openSegment) error {
-	if r.segEnd == math.MaxUint64 || r.remembered().has(r.next-seg.Base) {
+	if r.segEnd == math.MaxUint64 || r.verifiedRecords().has(r.next-seg.Base) {
 		return nil
 	}
 	info, err := seg.Rec.Stat()
@@ -73,7 +73,7 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 		err = fmt.Errorf("%s: index record count does not match the segment file names; reading only records that pass validation: the index has %s, but the next segment starts after %s",
 			seg.Index, segment.Plural(n, "record"), segment.Plural(want, "record"))
 	}
-	r.suspect = true
+	r.wrongSize = true
 	r.log.notify(Notice{Code: notice.IndexMismatch, From: seg.Base, To: r.segEnd, AffectsResult: true, Err: err})
 	return nil
 }

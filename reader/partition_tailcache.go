@@ -109,7 +109,7 @@ func (l *partitionSource) countRecent(offset uint64, bytes int) {
 }
 
 // recent appends the record at offset to dst, if the tail cache can serve it.
-func (l *partitionSource) recent(dst []byte, offset uint64) ([]byte, bool) {
+func (l *partitionSource) getRecent(dst []byte, offset uint64) ([]byte, bool) {
 	ly := l.layout.Load()
 	h, _, ok := l.pinRecent(ly, offset)
 	if !ok {

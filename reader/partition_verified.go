@@ -111,11 +111,11 @@ func (v *verifiedSet) renewed(rec, idx vfs.Info) *verifiedSet {
 	return newVerifiedSet(rec, idx)
 }
 
-// remembered returns the set that a point read uses, or nil. The read gets the set first, so that
-// it cannot add what it saw before the files changed.
-func (r *fileCursor) remembered() *verifiedSet {
+// verifiedRecords returns the set of the current segment's records that need no further comparison
+// with their checksum. It returns nil if the segment has no set, or if this read must not rely on it.
+func (r *fileCursor) verifiedRecords() *verifiedSet {
 	seg := r.lease.seg
-	if !r.remembers {
+	if !r.purpose.reusesChecks {
 		return nil
 	}
 	if m := seg.slot.mapping.Load(); m != nil && m.of(seg) {
@@ -139,9 +139,9 @@ func (s *openSegment) renewVerified() (v *verifiedSet) {
 	return v
 }
 
-// remember adds the records of c to v, if a point read has shown them to be intact.
-func (r *fileCursor) remember(v *verifiedSet, c coverage) {
-	if v == nil || c.unknown || r.suspect {
+// addVerified adds the records of c to v, if the Get of one of them has shown that all are intact. v may be nil.
+func (r *fileCursor) addVerified(v *verifiedSet, c coverage) {
+	if v == nil || c.unknown || r.wrongSize {
 		return
 	}
 	if len(c.sums) == 0 {
@@ -150,10 +150,10 @@ func (r *fileCursor) remember(v *verifiedSet, c coverage) {
 	}
 	// The check has confirmed the index entries of only one record. If one of the others were
 	// missing or repeated, later entries would describe whole lines, but the wrong ones.
-	if !r.block.verified || r.neighbors.read(r.lease.seg, c.from, c.to-c.from) != nil {
+	if !r.block.verified || r.blockEntries.read(r.lease.seg, c.from, c.to-c.from) != nil {
 		return
 	}
-	positions := increasingPrefix(r.neighbors.positions)
+	positions := increasingPrefix(r.blockEntries.positions)
 	if n := len(positions) - 1; uint64(n) == c.to-c.from && positions[0] == c.sums[0].Start && positions[n] == c.sums[0].End {
 		v.add(c.from, c.to)
 	}

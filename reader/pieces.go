@@ -85,7 +85,7 @@ func (l *partitionSource) pieceEnd(from, to uint64) uint64 {
 	}
 	if from+n < to {
 		// Two pieces that share a checksum block would each read all of it.
-		c, err := r.coverageAt(k+n, false)
+		c, err := r.coverageAt(k + n)
 		c = c.ahead(k+n, k+n)
 		if err == nil && len(c.sums) > 0 && c.from > k {
 			return seg.Base + c.from

@@ -22,10 +22,12 @@ type plainCursor struct {
 
 var plainCursors sync.Pool
 
-func (l *fileSource) newPlainCursor(pooled bool) *plainCursor {
-	r := newCursor[plainCursor](&plainCursors, pooled)
-	r.init(l, r, &plainCursors, pooled)
-	r.byLine, r.line, r.end, r.short = false, lineState{overlap: r.line.overlap[:0]}, math.MaxInt64, false
+func (l *fileSource) newPlainCursor(p purpose) *plainCursor {
+	r := newCursor[plainCursor](&plainCursors, p)
+	r.init(l, r, &plainCursors, p)
+	r.byLine, r.short = false, false
+	r.line = lineState{overlap: r.line.overlap[:0]}
+	r.end = math.MaxInt64
 	return r
 }
 
@@ -86,7 +88,7 @@ func (r *plainCursor) forward() error {
 		}
 		return io.EOF
 	}
-	err := r.loadOrRetry(r.load, false)
+	err := r.retry(r.load, (*fileCursor).loadBlock, (*fileCursor).loadBlockCarefully, false)
 	if err == nil && r.block.n == 0 {
 		return io.EOF
 	}
@@ -98,45 +100,55 @@ func (r *plainCursor) backward() error {
 		return cmp.Or(r.log.alive(), io.EOF)
 	}
 	for range maxAttempts {
-		if err := r.loadOrRetry(r.loadBack, true); err != nil || r.block.n > 0 {
+		err := r.retry(r.loadBack, (*fileCursor).loadBlockBack, (*fileCursor).loadBlockBackCarefully, true)
+		if err != nil || r.block.n > 0 {
 			return err
 		}
 	}
 	return r.log.errFilesChanging()
 }
 
-// loadOrRetry calls load, and calls it again with final set if the files may have changed.
-func (r *plainCursor) loadOrRetry(load func(final bool) error, backward bool) error {
-	for final := false; ; final = true {
+// indexedLoad loads a block of up to n records through the index.
+type indexedLoad func(r *fileCursor, n uint64) error
+
+// retry calls load with the normal way to read through the index. After a failure that changed files
+// could explain, it calls load with the careful way. If the index still does not match the file, the
+// cursor continues without the index, provided that this changes no offset.
+func (r *plainCursor) retry(load func(indexedLoad) error, normal, careful indexedLoad, backward bool) error {
+	if err := r.ready(); err != nil {
+		return err
+	}
+	err := load(normal)
+	for again := err != nil && mayBeStale(err); again; {
+		r.bad = badRange{}
+		r.dropCaches()
 		if err := r.ready(); err != nil {
 			return err
 		}
-		err := load(final)
-		if err == nil {
-			return nil
+		err = load(careful)
+		if !r.files.foreign || r.indexed == 0 || !errors.Is(err, segment.ErrIndexMismatch) {
+			break
 		}
-		retry := !final && mayBeStale(err)
-		if final && r.files.foreign && r.indexed > 0 && errors.Is(err, segment.ErrIndexMismatch) {
-			var failed error
-			if retry, failed = r.files.dropIndex(r.ctx, r.lease.seg, r.next); failed != nil {
-				r.bad = badRange{}
-				return failed
-			} else if retry {
-				r.indexed = 0
-			} else if e, ok := errors.AsType[*segment.CorruptError](err); ok && r.lease.seg.stale.Load() {
-				e.Err = fmt.Errorf("%w; %s", segment.ErrStaleIndex, r.lease.seg.rebuildHint())
-			}
+		var failed error
+		again, failed = r.files.dropIndex(r.ctx, r.lease.seg, r.next)
+		if failed != nil {
+			r.bad = badRange{}
+			return failed
 		}
-		if !retry {
-			return r.widenDamage(err, backward)
+		if again {
+			r.indexed = 0
+		} else if e, ok := errors.AsType[*segment.CorruptError](err); ok && r.lease.seg.stale.Load() {
+			e.Err = fmt.Errorf("%w; %s", segment.ErrStaleIndex, r.lease.seg.rebuildHint())
 		}
-		r.bad = badRange{}
-		r.dropCaches()
 	}
+	if err != nil {
+		return r.widenDamage(err, backward)
+	}
+	return nil
 }
 
 // load reads the block at r.next, through the index as far as that reaches.
-func (r *plainCursor) load(final bool) (err error) {
+func (r *plainCursor) load(throughIndex indexedLoad) (err error) {
 	if r.byLine {
 		return r.loadLines()
 	}
@@ -149,21 +161,22 @@ func (r *plainCursor) load(final bool) (err error) {
 	if r.next >= r.indexed {
 		return r.switchToLines()
 	}
-	if err = r.loadIndexed(r.indexed-r.next, false, final); err == nil && r.block.n > 0 {
+	err = throughIndex(&r.fileCursor, r.indexed-r.next)
+	if err == nil && r.block.n > 0 {
 		r.advanceLines(false) // if the index ends here, the lines continue from here
 	}
 	return err
 }
 
 // loadBack reads the block that ends before r.next.
-func (r *plainCursor) loadBack(final bool) error {
+func (r *plainCursor) loadBack(throughIndex indexedLoad) error {
 	switch {
 	case r.byLine && (r.step == 0 || r.line.pos > r.lease.seg.lines.indexEnd().pos):
 		return r.loadLinesBack()
 	case r.next > r.indexed:
 		return r.switchToLinesBack()
 	}
-	return r.loadIndexedBack(r.next, false, final)
+	return throughIndex(&r.fileCursor, r.next)
 }
 
 // maxCounted is the most bytes of a plain file that are counted to find the offsets of its last

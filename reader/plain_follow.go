@@ -244,7 +244,7 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 		} else if err != nil {
 			return err
 		}
-		f.current = &generation{r: l.newPlainCursor(true), walker: walker, file: walker.File()}
+		f.current = &generation{r: l.newPlainCursor(forFollow), walker: walker, file: walker.File()}
 		f.current.r.startFollowing(old.r.ctx)
 		f.current.detach()
 	}

@@ -28,7 +28,7 @@ type steps struct {
 func followSteps(t *testing.T, d disk) *steps {
 	s := &steps{t: t}
 	log := d.open(t, "app.jsonl", Options{}).View(t.Context(), ViewOptions{Missed: func(err error) { s.missed = append(s.missed, err.Error()) }})
-	r := log.borrow().cursor.(*plainCursor)
+	r := log.source.newReader(forFollow).cursor.(*plainCursor)
 	r.startFollowing(t.Context())
 	s.f = &fileFollower{log: r.files, current: &generation{r: r}}
 	t.Cleanup(s.f.close)

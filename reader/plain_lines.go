@@ -138,7 +138,7 @@ func (r *plainCursor) firstRead() int64 {
 	if r.short {
 		return 4 * smallRead
 	}
-	if r.following || r.log.opts.smallBlocks {
+	if r.purpose.waitsAtEnd || r.log.opts.smallBlocks {
 		return followBytes
 	}
 	if r.step == 1 && r.limit-r.next < blockBytes/smallRead {
@@ -256,7 +256,7 @@ func (r *plainCursor) skipped(backward bool) error {
 }
 
 // wholeLines reports whether an unterminated last line is ignored.
-func (r *plainCursor) wholeLines() bool { return r.following || r.log.opts.WholeLines }
+func (r *plainCursor) wholeLines() bool { return r.purpose.waitsAtEnd || r.log.opts.WholeLines }
 
 // switchToLinesBack starts to read backwards by newlines, because the index does not reach r.next.
 func (r *plainCursor) switchToLinesBack() error {

@@ -18,7 +18,7 @@ func (l *plainSource) view(base Log) *Log {
 	return v.init(base, l.fileSet, v)
 }
 
-func (l *plainSource) newReader(pooled bool) *Reader { return &l.newPlainCursor(pooled).Reader }
+func (l *plainSource) newReader(p purpose) *Reader { return &l.newPlainCursor(p).Reader }
 
 func (l *plainSource) watermark() (start, next uint64, err error) { return l.bounds(l.ctx) }
 
@@ -127,14 +127,18 @@ func (l *Log) PiecesAt(s Stretch) iter.Seq[Piece] {
 // borrowAt returns a pooled Reader for a byte range of a plain file. The error is io.EOF for
 // an empty range. The caller recycles the Reader, even after an error.
 func (l *Log) borrowAt(s Stretch, backward bool) (*Reader, error) {
+	p := forScan
+	if backward {
+		p = forPass
+	}
 	if s.From >= s.To {
-		return l.borrow(), io.EOF
+		return l.source.newReader(p), io.EOF
 	}
 	files, err := l.plainFile()
 	if err != nil {
-		return l.borrow(), err
+		return l.source.newReader(p), err
 	}
-	r := files.newPlainCursor(true)
+	r := files.newPlainCursor(p)
 	return &r.Reader, r.boundAt(s, backward)
 }
 
@@ -145,7 +149,7 @@ func (r *plainCursor) boundAt(s Stretch, backward bool) error {
 	if err != nil {
 		return err
 	}
-	r.step, r.next, r.ranging = 0, UnknownOffset, !backward
+	r.step, r.next = 0, UnknownOffset
 	r.end, r.bounded = min(s.To, size), true
 	if !backward {
 		return r.seekPosition(max(s.From, 0))

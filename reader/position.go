@@ -102,7 +102,7 @@ func (l *Log) recordBefore(dst []byte, offset uint64, limit int) ([]byte, error)
 	if err := l.reopenAt(offset - 1); err != nil {
 		return nil, err
 	}
-	r := l.borrow()
+	r := l.source.newReader(forLookup)
 	defer r.recycle()
 	r.onMismatch = MismatchIgnore // the rest of the block does not matter
 	err := r.loadOne(offset - 1)

@@ -78,8 +78,8 @@ func (r *Reader) startAt(from uint64) {
 // borrowRange returns a pooled Reader for a scan. With clamp, offsets outside the
 // log are ignored instead of being an error.
 func (l *Log) borrowRange(from uint64, clamp bool) *Reader {
-	r := l.borrow()
-	r.clamp, r.ranging = clamp, true
+	r := l.source.newReader(forScan)
+	r.clamp = clamp
 	r.startAt(from)
 	return r
 }
@@ -184,7 +184,7 @@ func (r *Reader) seekTail(n uint64) error {
 // counted and the records have UnknownOffset.
 func (l *Log) Backward(before uint64) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		r := l.borrow()
+		r := l.source.newReader(forPass)
 		defer r.recycle()
 		r.recordsBack(r.cursor.startBack(before), yield)
 	}
@@ -235,8 +235,7 @@ func (r *Reader) fillBack() error {
 	err := r.cursor.backward()
 	if err == nil {
 		r.i = r.block.n
-		r.countBlock()
-		r.warnOfNUL(r.next - uint64(r.block.n))
+		r.noteBlock(r.next - uint64(r.block.n))
 	}
 	return err
 }

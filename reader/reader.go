@@ -21,42 +21,37 @@ type Reader struct {
 
 	log *Log
 	buffers
-	block block
-	i     int    // the line of block that Next returns next
-	next  uint64 // its offset
-	step  uint64 // 1, or 0 if offsets are unknown
+	block block  // the lines that were loaded last
+	i     int    // the number of the line in block that Next returns next
+	next  uint64 // the offset of that line, or UnknownOffset
+	step  uint64 // what each record adds to next: 1, or 0 if offsets are unknown
 
-	cursor cursor     // embeds this Reader
-	pool   *sync.Pool // receives cursor after use
+	cursor  cursor     // loads the blocks, and embeds this Reader
+	pool    *sync.Pool // takes cursor back when the read ends
+	purpose purpose
 
 	limit   uint64 // the offset at which the read ends
 	to      uint64 // the limit that the caller asked for
-	bounded bool   // limit was taken from the log when the range began
-	clamp   bool   // an offset past the end is an empty range
-	lostEnd error  // follows the last record, if the log is truncated before to
+	bounded bool   // the end of the read was fixed when it began, so later records are ignored
+	clamp   bool   // offsets outside the log are ignored instead of being an error
+	lostEnd error  // the error that follows the last record, if the log is truncated before to
 
-	floating   bool     // nothing was read yet, and a trim moves the start forward
-	tail       *uint64  // the argument of Tail, until the first read
-	bad        badRange // the records that caused the last error
-	skip       func(Damage) error
+	floating   bool               // nothing was read yet, so a trim moves the start instead of failing the read
+	tail       *uint64            // the argument of Tail; nil after the first read
+	bad        badRange           // the records that caused the last error
+	skip       func(Damage) error // decides whether to continue after damage; nil fails the read
 	onMismatch MismatchPolicy
-	retries    int // left for a save in progress; see fill
+	retries    int // how many more times a follower waits for an editor to finish saving a file
 	ctx        context.Context
-
-	// The purpose of the read, to which a cursor may adapt.
-	single    bool // it reads one record, and may be asked for its file
-	remembers bool // it relies on the checks of earlier point reads, and adds its own
-	following bool // it belongs to a follower; see followBytes
-	lasting   bool // it may continue after any pause; see lastRecord
-	ranging   bool // it scans a range, which may be scanned again
 }
 
-// borrow returns a pooled Reader for one range or one record. The caller recycles it.
-func (l *Log) borrow() *Reader { return l.source.newReader(true) }
-
-// init prepares the Reader that cursor embeds, and keeps its buffers.
-func (r *Reader) init(l *Log, c cursor, pool *sync.Pool) {
-	*r = Reader{log: l, cursor: c, pool: pool, buffers: r.buffers, step: 1, limit: math.MaxUint64, skip: l.opts.skip(), onMismatch: l.opts.OnMismatch, ctx: l.ctx}
+// init resets the Reader for a read of l, and keeps its buffers. c is the cursor that embeds r, and
+// pool takes c back.
+func (r *Reader) init(l *Log, c cursor, pool *sync.Pool, p purpose) {
+	*r = Reader{
+		log: l, cursor: c, pool: pool, purpose: p, buffers: r.buffers,
+		step: 1, limit: math.MaxUint64, skip: l.opts.skip(), onMismatch: l.opts.OnMismatch, ctx: l.ctx,
+	}
 }
 
 // recycle returns a borrowed Reader to its pool.
@@ -71,8 +66,7 @@ func (r *Reader) recycle() {
 
 // Reader returns a cursor at offset from, which may be [Earliest].
 func (l *Log) Reader(from uint64) *Reader {
-	r := l.source.newReader(false)
-	r.lasting = true
+	r := l.source.newReader(forCursor)
 	r.startAt(from)
 	return r
 }
@@ -217,7 +211,7 @@ func (r *Reader) fill() error {
 		if err == io.EOF {
 			// A damaged log uses up the retries once, not at every damaged record.
 			r.retries = saveRetries
-			if r.following && cap(r.buf) > 2*followBytes {
+			if r.purpose.waitsAtEnd && cap(r.buf) > 2*followBytes {
 				r.buf, r.block = nil, block{} // it was needed only to catch up
 			}
 		}
@@ -246,14 +240,14 @@ func (r *Reader) fillOnce() error {
 	r.bad = badRange{}
 	err := r.cursor.forward()
 	if err == nil {
-		r.countBlock()
-		r.warnOfNUL(r.next)
+		r.noteBlock(r.next)
 	}
 	return err
 }
 
-// countBlock adds the current block to the statistics.
-func (r *Reader) countBlock() {
+// noteBlock adds a newly loaded block, which starts at offset, to the statistics, and warns of NUL bytes in it.
+func (r *Reader) noteBlock(offset uint64) {
 	r.log.stats.blocks.Add(1)
 	r.log.stats.bytes.Add(uint64(r.block.positions[r.block.n] - r.block.positions[0]))
+	r.warnOfNUL(offset)
 }

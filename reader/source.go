@@ -19,7 +19,7 @@ type source interface {
 	// view returns base with a source that shares the files and caches of this one.
 	view(base Log) *Log
 	// newReader returns a Reader at offset 0. The caller must recycle a pooled one.
-	newReader(pooled bool) *Reader
+	newReader(p purpose) *Reader
 
 	// bounds implements [Log.Bounds].
 	bounds(ctx context.Context) (start, next uint64, err error)
@@ -85,8 +85,8 @@ type cursor interface {
 }
 
 // newCursor returns a cursor from pool if pooled is set, and otherwise a new one.
-func newCursor[C any](pool *sync.Pool, pooled bool) *C {
-	if pooled {
+func newCursor[C any](pool *sync.Pool, p purpose) *C {
+	if !p.unpooled {
 		if c, ok := pool.Get().(*C); ok {
 			return c
 		}

@@ -72,7 +72,7 @@ func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 func (t *timeLog) Open(from, to uint64, short bool) (_ timesearch.Cursor, err error) {
 	var r *Reader
 	if t.file != nil {
-		c := t.files.newPlainCursor(true)
+		c := t.files.newPlainCursor(forScan)
 		r, c.short = &c.Reader, short
 		err = c.boundAt(Stretch{int64(from), int64(to)}, false)
 	} else if _, plain := t.log.source.(*plainSource); plain {

@@ -1,0 +1,71 @@
+package reader
+
+import "example.com/jlq/index"
+
+// window caches a run of index entries for several blocks.
+type window struct {
+	seg       *openSegment
+	first     uint64  // the record that starts at positions[0]
+	positions []int64 // one more than there are records
+	raw       []byte
+}
+
+// ahead returns the positions of up to n records from record k.
+func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
+	if held := w.held(seg, k); len(held) > 1 {
+		if uint64(len(held)-1) >= n {
+			return held[:n+1], nil
+		}
+		if held[len(held)-1]-held[0] >= blockBytes/2 {
+			return held, nil
+		}
+	}
+	if err := w.read(seg, k, n); err != nil && len(w.positions) < 2 {
+		return nil, err
+	}
+	return w.positions, nil // the records before a bad entry come first
+}
+
+// behind returns the positions of up to n records that end with record k-1.
+func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
+	n = min(n, k)
+	if w.seg == seg && k > w.first && k-w.first < uint64(len(w.positions)) {
+		held := w.positions[:k-w.first+1]
+		if uint64(len(held)-1) >= n {
+			return held[uint64(len(held)-1)-n:], nil
+		}
+		if held[len(held)-1]-held[0] >= blockBytes/2 {
+			return held, nil
+		}
+	}
+	err := w.read(seg, k-n, n)
+	for ; err != nil && n > 1; err = w.read(seg, k-n, n) {
+		n /= 2 // the records after a bad entry come first
+	}
+	if err != nil {
+		return nil, err
+	}
+	return w.positions, nil
+}
+
+// held returns the cached positions from record k.
+func (w *window) held(seg *openSegment, k uint64) []int64 {
+	if w.seg != seg || k < w.first || k-w.first >= uint64(len(w.positions)) {
+		return nil
+	}
+	return w.positions[k-w.first:]
+}
+
+// read loads the positions of n records from record first. After an error, the window holds the
+// positions before the bad entry.
+func (w *window) read(seg *openSegment, first, n uint64) error {
+	want := int(n) + 1
+	w.raw = grown(w.raw, want*index.EntrySize)
+	w.positions = grown(w.positions, want)
+	got, err := index.ReadEntries(seg.Idx, first, w.positions, w.raw)
+	if err == nil && got < want {
+		err = mismatch("the index is truncated before entry %d", first+n)
+	}
+	w.positions, w.seg, w.first = w.positions[:got], seg, first
+	return err
+}

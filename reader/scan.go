@@ -1,0 +1,124 @@
+package reader
+
+import (
+	"sort"
+
+	"example.com/jlq/internal/storage/checksum"
+)
+
+// This file has the normal way to load a block for a scan through an index. Each function makes a
+// single attempt. retry.go repeats a load that fails.
+
+// loadBlock loads up to n records of the current segment, from offset r.next on. It loads nothing
+// if the writer was publishing their index entries at that moment.
+func (r *fileCursor) loadBlock(n uint64) error {
+	k := r.next - r.lease.seg.Base
+
+	// 1. Look up the checksums. They come first, because the block should end where one of them does.
+	c, err := r.coverageAt(k)
+	if err != nil {
+		return err
+	}
+
+	// 2. Read the index entries, and cut them to one block.
+	most, size := r.blockSizeAt(c, k)
+	positions, err := r.entriesAhead(k, min(n, most))
+	if len(positions) < 2 {
+		return err
+	}
+	positions, c = cutAhead(positions, c, k, size)
+
+	// 3. Read the lines, together with the byte before them.
+	r.decodeAhead(positions)
+	if err := r.readLines(positions); err != nil {
+		return err
+	}
+
+	// 4. Compare the checksums of whole checksum blocks, while the bytes are in the processor's cache.
+	r.block.verifyWhole(c, k)
+
+	// 5. Check the newlines. After a match in step 4, only the ends of the lines need a look.
+	if err := r.checkLines(); err != nil {
+		return err
+	}
+
+	// 6. If step 4 found no match, compare the one checksum that the lines are a part of.
+	return r.compareChecksum(c, r.next)
+}
+
+// loadBlockBack loads up to n records of the current segment that end before offset r.next. Its
+// steps are those of a forward load.
+func (r *fileCursor) loadBlockBack(n uint64) error {
+	k := r.next - r.lease.seg.Base
+	c, err := r.coverageAt(k - 1)
+	if err != nil {
+		return err
+	}
+	most, size := r.blockSizeAt(c, k-1)
+	positions, err := r.entriesBehind(k, min(n, most))
+	if len(positions) < 2 {
+		return err
+	}
+	positions, c = cutBehind(positions, c, k, size)
+	if err := r.readLinesBack(positions); err != nil {
+		return err
+	}
+	r.block.verifyWhole(c, k-uint64(r.block.n))
+	if !r.block.valid() {
+		return r.mismatchAt(r.next-1, r.block.n-1)
+	}
+	if err := r.withinLimitBack(); err != nil {
+		return err
+	}
+	return r.compareChecksum(c, r.next-uint64(r.block.n))
+}
+
+// nextBlock finds the segment that holds offset r.next, and loads a block from there.
+func (r *partitionCursor) nextBlock() error {
+	n, err := r.findSegment()
+	if n == 0 || err != nil {
+		return err
+	}
+	return r.loadBlock(n)
+}
+
+// blockSize returns how many index entries and how many bytes to read at once.
+func (r *fileCursor) blockSize() (entries uint64, size int64) {
+	if r.purpose.waitsAtEnd || r.log.opts.smallBlocks {
+		return followEntries, followBytes
+	}
+	return blockEntries, blockBytes
+}
+
+// blockSizeAt is like blockSize, but covers at least the checksum block of record k. A smaller read
+// would save nothing, because the comparison reads the rest of that block.
+func (r *fileCursor) blockSizeAt(c coverage, k uint64) (entries uint64, size int64) {
+	entries, size = r.blockSize()
+	if len(c.sums) == 0 {
+		return entries, size
+	}
+	sum := c.sums[c.find(k)]
+	return max(entries, min(sum.Next-sum.First, checksum.BlockBytes)), max(size, min(sum.Len(), blockBytes))
+}
+
+// cutAhead shortens positions, which start with record k, to at most size bytes but at least one
+// record. If possible it ends them with a checksum block. It also narrows c to the records that remain.
+func cutAhead(positions []int64, c coverage, k uint64, size int64) ([]int64, coverage) {
+	n := len(positions) - 1
+	if positions[n]-positions[0] > size {
+		n = max(1, sort.Search(n, func(i int) bool { return positions[i+1]-positions[0] > size }))
+	}
+	to := k + uint64(n)
+	c = c.ahead(k, to)
+	return positions[:min(to, c.to)-k+1], c
+}
+
+// cutBehind shortens positions, which end before record k, to their last size bytes but at least one
+// record. If possible it starts them with a checksum block. It also narrows c to the records that remain.
+func cutBehind(positions []int64, c coverage, k uint64, size int64) ([]int64, coverage) {
+	n := len(positions) - 1
+	first := min(n-1, sort.Search(n, func(i int) bool { return positions[n]-positions[i] <= size }))
+	from := k - uint64(n-first)
+	c = c.behind(from, k)
+	return positions[first:][max(from, c.from)-from:], c
+}
