@@ -1,12 +1,14 @@
 package writer
 
-// admit waits until a batch may be written, or returns the error that prevents it. exclusive is
-// set if the caller has called beginExclusive. The caller holds mu.
+// admit waits until a batch may be written, or returns the error that prevents it. A batch waits
+// while another caller has exclusive access, and while too much data is unsynced. exclusive means
+// that this caller is the one with exclusive access. The caller holds mu.
 func (w *Writer) admit(exclusive bool) error {
 	stalled := false
 	for {
 		if w.err == nil && w.publishErr != nil {
-			w.publish() // if the retry fails too, so does this append
+			// Retry the failed index write. If it fails again, this append fails too.
+			w.publish()
 		}
 		switch {
 		case w.err != nil:
@@ -14,17 +16,19 @@ func (w *Writer) admit(exclusive bool) error {
 		case w.publishErr != nil:
 			return w.publishErr
 		case w.tickets.busy() && !exclusive:
-			w.excluded++
+			w.blockedAppends++
 			w.changed.Wait()
-			w.excluded--
-			if w.excluded == 0 && len(w.atomics) > 0 && !w.tickets.busy() {
-				w.changed.Broadcast() // see runAtomic
+			w.blockedAppends--
+			if w.blockedAppends == 0 && len(w.atomics) > 0 && !w.tickets.busy() {
+				// The queued atomic appends have waited for the blocked appends to go first.
+				w.changed.Broadcast()
 			}
 		case !w.shared() && w.backlogFull():
-			// A shared writer calls syncBacklog under its locks instead, because its
-			// background sync would have to wait for exclusive access.
+			// A shared writer does not wait here, because its background sync would in turn wait
+			// for exclusive access. It syncs by itself once it holds the locks.
 			if !stalled {
-				w.stats.stalls, stalled = w.stats.stalls+1, true
+				w.stats.stalls++
+				stalled = true
 			}
 			w.changed.Wait()
 		default:
@@ -33,8 +37,8 @@ func (w *Writer) admit(exclusive bool) error {
 	}
 }
 
-// backlogFull reports whether appends must wait for a sync, and if so requests one. The caller
-// holds mu.
+// backlogFull reports whether so much data is unsynced, or for so long, that appends must wait. If
+// so, it also requests a background sync. The caller holds mu.
 func (w *Writer) backlogFull() bool {
 	if w.end()-w.synced.position >= stallBytes ||
 		w.opts.Sync == SyncInterval && w.dirty.age() >= 2*w.opts.interval() {

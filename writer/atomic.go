@@ -10,20 +10,21 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Atomic appends wait in a queue. Its first caller takes exclusive access, and commits as many of
-// them as fit in one group, so they share the syncs of the journal and of the records. Package
-// batches has the crash table.
+// Atomic appends wait in a queue. The caller at its head takes exclusive access and commits as many
+// queued appends as fit in one group, so that they share the syncs of the batch journal and of the
+// records. The comment of package batches lists what a crash at each step leaves.
 
-// atomicCall is a request in the queue. One without records only looks up its key.
+// atomicCall is a queued atomic append, with its result. A call without records stores nothing, and
+// only looks up its idempotency key in the batch journal.
 type atomicCall struct {
 	batches.Request
-	size int64
+	size int64     // bytes of the records, including their newlines
 	lead chan bool // receives true if the caller must commit the queue, or false once it has a result
 
-	stored  batches.Entry
-	entries []batches.Entry // the result of a lookup
+	stored  batches.Entry   // the offsets and the key of the stored records
+	entries []batches.Entry // the journal's entries for the key
 	err     error
-	decided bool // the result holds even if its group fails
+	decided bool // the result is final, even if the write of the other calls fails
 }
 
 // AppendAtomic durably stores all records of r or none. They must be valid. The error is
@@ -34,7 +35,8 @@ func (w *privateWriter) AppendAtomic(r batches.Request) (batches.Entry, error) {
 	return c.stored, c.err
 }
 
-// Entries returns the entries that the journal has for a key, oldest first. An error is a [*BatchError].
+// Entries returns the batch journal's entries for an idempotency key, oldest first. An error is a
+// [*BatchError].
 func (w *privateWriter) Entries(key batches.Key) ([]batches.Entry, error) {
 	c := &atomicCall{Request: batches.Request{Input: batches.Input{Key: key}}}
 	(*Writer)(w).runAtomic(c)
@@ -47,17 +49,18 @@ func (w *privateWriter) Prepare(data [][]byte) ([][]byte, error) { return w.opts
 // Fit returns how many leading records of data fit in one write and one segment. That is at least one.
 func (w *privateWriter) Fit(data [][]byte) int { return (*Writer)(w).fit(data) }
 
-// Paused calls do with the next offset while no append runs, so that it can use the journal. The
-// caller is within [Writer.Alone].
+// Paused blocks appends and calls do with the next offset, so that do can use the batch journal.
+// Call it only from the callback of [Writer.Alone].
 func (v *privateWriter) Paused(do func(next uint64) error) error {
 	w := (*Writer)(v)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.shared() { // otherwise Alone has exclusive access
+	if !w.shared() { // for a shared log, Alone already has exclusive access
 		w.beginExclusive()
 		defer w.endExclusive()
 	}
-	if w.err != nil { // an intent may be waiting for recovery
+	// The journal of a stopped writer may describe an unfinished append, which recovery needs.
+	if w.err != nil {
 		return w.err
 	}
 	w.mu.Unlock()
@@ -65,7 +68,8 @@ func (v *privateWriter) Paused(do func(next uint64) error) error {
 	return do(w.live.Next())
 }
 
-// runAtomic queues c, and returns when it has a result.
+// runAtomic queues c and returns when c has a result. If c reaches the head of the queue, this
+// caller commits it together with the calls behind it, and then wakes their callers.
 func (w *Writer) runAtomic(c *atomicCall) {
 	w.mu.Lock()
 	w.atomics = append(w.atomics, c)
@@ -78,7 +82,7 @@ func (w *Writer) runAtomic(c *atomicCall) {
 		w.mu.Lock()
 	}
 	defer w.mu.Unlock()
-	for w.excluded > 0 && !w.tickets.busy() {
+	for w.blockedAppends > 0 && !w.tickets.busy() {
 		w.changed.Wait() // a busy queue must not starve ordinary appends
 	}
 	w.beginExclusive()
@@ -87,7 +91,9 @@ func (w *Writer) runAtomic(c *atomicCall) {
 	calls := w.atomics[:w.fitAtomics()]
 	r := result{err: lockErr}
 	if lockErr == nil {
-		w.publish() // the mark must follow the entries of all earlier records
+		// An atomic append first writes a partial index entry, which flags it as unfinished. The
+		// entries of all earlier records must precede that one.
+		w.publish()
 		r.err = w.admit(true)
 		w.mu.Unlock()
 		if r.err == nil {
@@ -97,7 +103,9 @@ func (w *Writer) runAtomic(c *atomicCall) {
 		w.mu.Lock()
 	}
 	for _, call := range calls {
-		if r.err != nil && !call.decided { // this also replaces a conflict with records that were not stored
+		// The group's failure also replaces a ConflictError, whose next offset may count records of
+		// this group that were not stored.
+		if r.err != nil && !call.decided {
 			call.err = &BatchError{Unknown: r.unknown && call.stored.Count > 0, Err: r.err}
 			call.stored = batches.Entry{}
 		}
@@ -111,7 +119,7 @@ func (w *Writer) runAtomic(c *atomicCall) {
 	}
 }
 
-// fitAtomics returns how many queued calls form the next group. The caller holds mu.
+// fitAtomics returns how many of the queued atomic appends fit in one write. The caller holds mu.
 func (w *Writer) fitAtomics() int {
 	records, size := 0, int64(0)
 	for i, c := range w.atomics {
@@ -123,8 +131,8 @@ func (w *Writer) fitAtomics() int {
 	return len(w.atomics)
 }
 
-// commitAtomics stores the calls whose conditions hold as one group, and sets the errors of the
-// others. The caller has exclusive access, and does not hold mu.
+// commitAtomics stores, in one write, the calls whose idempotency key and expected offset allow it.
+// It sets the errors of the other calls. The caller has exclusive access, and does not hold mu.
 func (w *Writer) commitAtomics(calls []*atomicCall) result {
 	if err := w.checkOwner(); err != nil {
 		return result{err: err}
@@ -136,7 +144,7 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 	}
 	defer func() {
 		if err := journal.Close(); err != nil {
-			w.warn(err.Error()) // everything that matters was synced
+			w.warn(err.Error()) // the journal was already synced, so no append fails
 		}
 	}()
 	g := w.newGroup()
@@ -144,7 +152,7 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 	for _, c := range calls {
 		c.err = g.checkKey(c)
 		if c.err != nil || len(c.Records) == 0 {
-			c.decided = true // after ErrStale, the caller looks the key up
+			c.decided = true // this answer does not depend on the write below
 			continue
 		}
 		if c.Expect != nil && *c.Expect != next {
@@ -154,7 +162,8 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 		start := len(g.buf)
 		g.add(c.Records)
 		c.stored = batches.Entry{Input: c.Input, First: next, Count: uint32(len(c.Records))}
-		if next = c.stored.Next(); c.Key != (batches.Key{}) {
+		next = c.stored.Next()
+		if c.Key != (batches.Key{}) {
 			c.stored.Sum = batches.Sum(g.buf[start:])
 			g.entries = append(g.entries, c.stored)
 		}
@@ -163,7 +172,8 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 		w.spare = groupBuffers{g.buf, g.ends}
 		return result{}
 	}
-	// If a power loss took earlier records, the watermark could stay below the intent after a recovery.
+	// Sync the earlier records first. If a power loss removed them, the recovered log would end
+	// before the offset at which the journal says that this batch begins.
 	if w.Durable() < w.live.Next() {
 		if err := w.syncRecords(); err != nil {
 			return result{err: err}
@@ -176,7 +186,9 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 	return g.part(0, len(g.ends))
 }
 
-// checkKey answers a lookup, or tests the condition on the key of an append.
+// checkKey reads the journal's entries for the idempotency key of c into c.entries. If c is an
+// append, it returns [batches.ErrStale] when the key has been used since the caller looked it up,
+// either in the journal or earlier in this group.
 func (g *group) checkKey(c *atomicCall) (err error) {
 	if c.Key == (batches.Key{}) {
 		return nil
@@ -188,7 +200,8 @@ func (g *group) checkKey(c *atomicCall) (err error) {
 	c.entries, err = g.journal.Entries(c.Key, limit)
 	if err != nil {
 		return &BatchError{Err: err}
-	} else if lookup {
+	}
+	if lookup {
 		return nil
 	}
 	inGroup := slices.ContainsFunc(g.entries, func(e batches.Entry) bool { return e.Key == c.Key })
@@ -198,8 +211,9 @@ func (g *group) checkKey(c *atomicCall) (err error) {
 	return nil
 }
 
-// storeAtomic is store for a group that must be stored whole. The caller holds syncMu, so that the
-// watermark stays where it is.
+// storeAtomic stores all records of g or none. It first syncs their extent to the batch journal, so
+// that recovery can drop an incomplete write. The caller holds syncMu, so that the synced position
+// does not move meanwhile.
 func (w *Writer) storeAtomic(g *group) (stored int, err error) {
 	first := w.live.Next()
 	intent, err := w.active.Announce(first, g.buf, len(g.ends), w.syncedTo().position == w.active.End())

@@ -14,7 +14,8 @@ const (
 	// parallelBytes is the least input that is validated in parallel. Less takes about as long as
 	// waking the other processors.
 	parallelBytes = 256 << 10
-	// partsPerWorker is more than one, because some processors have other work.
+	// partsPerWorker is the number of parts into which each goroutine's share of a parallel
+	// validation is divided. With several parts, fast goroutines take over work from slow ones.
 	partsPerWorker = 4
 )
 
@@ -45,7 +46,8 @@ func (o *Options) prepare(data [][]byte) ([][]byte, error) {
 	return nil, &RecordError{Index: i, Err: err}
 }
 
-// explain names the limit of the backend, if that is why a record is too large.
+// explain replaces the error for an oversized record with the backend's own error, if the backend
+// has lowered the size limit. It returns any other error unchanged.
 func (o *Options) explain(err error) error {
 	if o.tooLarge != nil && errors.Is(err, jsonl.ErrTooLarge) {
 		return o.tooLarge
@@ -56,19 +58,22 @@ func (o *Options) explain(err error) error {
 // check returns the index of the first invalid record and its error, or len(data) and nil.
 func (o *Options) check(data [][]byte) (bad int, err error) {
 	if len(data) > 1 && lineBytes(data) >= parallelBytes {
-		return o.checkOn(data, runtime.GOMAXPROCS(0)) // GOMAXPROCS takes a lock, so it comes last
+		return o.checkOnProcs(data, runtime.GOMAXPROCS(0)) // GOMAXPROCS takes a lock, so small inputs avoid it
 	}
 	return o.checkPart(data)
 }
 
-// checkOn is check on at most procs processors.
-func (o *Options) checkOn(data [][]byte, procs int) (bad int, err error) {
+// checkOnProcs validates data on at most procs processors. It returns the index of the first
+// invalid record and its error, or len(data) and nil.
+func (o *Options) checkOnProcs(data [][]byte, procs int) (bad int, err error) {
 	if n := min(procs, len(data)); n > 1 {
 		return o.checkParallel(data, n)
 	}
 	return o.checkPart(data)
 }
 
+// checkPart validates data on the calling goroutine. It returns the index of the first invalid
+// record and its error, or len(data) and nil.
 func (o *Options) checkPart(data [][]byte) (bad int, err error) {
 	limit := o.maxRecord()
 	for i, rec := range data {
@@ -82,9 +87,11 @@ func (o *Options) checkPart(data [][]byte) (bad int, err error) {
 	return len(data), nil
 }
 
-// checkParallel is check on n goroutines, including the caller's. The others end before it
-// returns. The workers take parts in order, so every part before an invalid record is checked.
-// They use a copy of data, because otherwise the slice of every append would escape to the heap.
+// checkParallel validates data on n goroutines, including the caller's, and waits for them. It
+// returns the index of the first invalid record and its error, or len(data) and nil.
+//
+// The goroutines take parts in order, so every part before an invalid record is checked. They use a
+// copy of the slice, because otherwise that of every append would escape to the heap.
 func (o *Options) checkParallel(data [][]byte, n int) (bad int, err error) {
 	parts := split(slices.Clone(data), lineBytes(data)/int64(n*partsPerWorker)+1)
 	var next, found atomic.Int64 // the next part to take; the number of invalid parts

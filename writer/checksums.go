@@ -20,22 +20,22 @@ func (w *Writer) checksummer() {
 			return
 		}
 		w.tasks.syncMu.Lock()
-		if _, _, err := w.beginSync(); err == nil { // appends report a poisoned writer
+		if _, _, err := w.beginSync(); err == nil { // an error means that the writer has stopped, which appends report
 			w.saveChecksums(false)
 		}
 		w.tasks.syncMu.Unlock()
 	}
 }
 
-// saveChecksums saves the checksums of the staged records, which must be durable.
-// A failure loses no record, so it does not stop the writer.
+// saveChecksums writes the checksums that were staged for saving, and syncs their file if sync is
+// set. Their records must be durable. A failure loses no record, so it is only a warning.
 func (w *Writer) saveChecksums(sync bool) {
 	if err := w.active.SaveChecksums(sync); err != nil {
 		w.warn(err.Error())
 	}
 }
 
-// warn reports an event that fails no append.
+// warn passes the partition a message about a problem that does not fail an append.
 func (w *Writer) warn(message string) {
 	if w.owner.Warn != nil {
 		w.owner.Warn(message)

@@ -11,15 +11,15 @@ import (
 const (
 	// syncBytes is the number of unsynced bytes that starts a background sync.
 	syncBytes = 64 << 20
-	// syncEntries is the number of unsynced index entries that starts one in a plain file. No
-	// partition.json records which of its entries to rebuild, and index.Trusted finds a hole from
-	// a power loss only in the last 524,288.
+	// syncEntries is the number of unsynced index entries that starts a background sync of a plain
+	// file. Such a file has no partition.json to say which entries to rebuild after a power loss,
+	// and only its last 524,288 entries are searched for a hole.
 	syncEntries = 1 << 18
 	// stallBytes is the number of unsynced bytes at which appends block.
 	stallBytes = segment.MaxUnsynced
 	// bufferBytes is the number of bytes at which SyncBuffered flushes.
 	bufferBytes = 256 << 10
-	// maxPending limits the index entries that wait to be published.
+	// maxPending is the number of unwritten index entries at which an append writes them at once.
 	maxPending = 1 << 16
 )
 
@@ -50,7 +50,8 @@ func (w *Writer) writeBatch(data [][]byte) result {
 	// Encoding in the tail cache saves a copy. room is nil if the batch is too large for the cache.
 	room := w.live.Room(size, len(data))
 	if room == nil && w.opts.Sync == SyncBuffered {
-		// Such a batch is written immediately, so the earlier records are flushed first.
+		// A batch that is too large for the cache is written immediately, so the buffered records
+		// must be written first.
 		if err := w.flush(); err != nil {
 			return result{first: w.live.Next(), err: err}
 		}
@@ -58,7 +59,7 @@ func (w *Writer) writeBatch(data [][]byte) result {
 	}
 	buf := w.encode(room, size, data)
 	first := w.live.Next()
-	w.markFirstRecord()
+	w.startAgeIfEmpty()
 	if room != nil && w.opts.Sync == SyncBuffered {
 		w.live.Buffer(w.ends, buf)
 	} else {
@@ -76,7 +77,8 @@ func (w *Writer) writeBatch(data [][]byte) result {
 	return result{first: first, stored: len(data), unknown: err != nil, err: err}
 }
 
-// encode returns the lines of data, in room if that is not nil. It sets w.ends.
+// encode joins the records of data into lines, which take size bytes. It appends them to room, or
+// uses w.buf if room is nil. It sets w.ends to the file position at which each line ends.
 func (w *Writer) encode(room []byte, size int64, data [][]byte) []byte {
 	buf := room
 	if buf == nil {
@@ -106,7 +108,8 @@ func (w *Writer) afterWrite(records int) error {
 			return err
 		}
 	}
-	// After an idle moment there is nothing to wait for. SyncBuffered waits anyway, because its
+	// The first append after an idle moment is published at once, because no burst is under way
+	// whose index entries could share the write. SyncBuffered always defers publishing, because its
 	// callers chose appends without system calls.
 	pending := len(w.live.Pending())
 	alone := pending == records && w.opts.Sync != SyncBuffered && w.bursts.Due()
@@ -120,8 +123,8 @@ func (w *Writer) afterWrite(records int) error {
 
 // syncIfDue requests a background sync if enough data is unsynced, or a roll is near.
 func (w *Writer) syncIfDue() {
-	bare := w.owner.Save == nil
-	if w.end()-w.synced.position >= syncBytes || bare && w.live.Next()-w.synced.next >= syncEntries {
+	plain := w.owner.Save == nil
+	if w.end()-w.synced.position >= syncBytes || plain && w.live.Next()-w.synced.next >= syncEntries {
 		w.tasks.wantSync()
 	} else if w.syncAhead() {
 		w.tasks.wantSync()

@@ -11,6 +11,9 @@
 //	defer p.Close() // also closes the writer
 //	w := p.Writer()
 //
+// Start with [Writer.Append] for one record, [Writer.AppendBatch] for several, and
+// [Writer.ReadFrom] for a stream of lines.
+//
 // # Write path
 //
 // Each batch goes through these steps:

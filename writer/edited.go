@@ -12,16 +12,18 @@ import (
 // Until the writer notices, records that the save dropped exist only in its process.
 const watchInterval = 500 * time.Millisecond
 
-// reconcile handles the result of a file check. It returns nil if the check passed, or
-// if an editor's save changed nothing and the file is complete again; see
-// [segment.Active.Reconcile]. The caller excludes all other writes.
+// reconcile handles checkErr, the result of checking that no other program has changed the records
+// file. It returns nil if the check passed, or if an editor saved the file without changing a
+// record and any records that the save dropped were restored. unaccepted holds the lines of a batch
+// that is written but not yet acknowledged. The caller excludes all other writes.
 func (w *Writer) reconcile(checkErr error, unaccepted []byte) error {
 	if !errors.Is(checkErr, segment.ErrReplaced) && !errors.Is(checkErr, segment.ErrForeignWrite) {
 		return checkErr
 	}
 	report, err := w.active.Reconcile(checkErr, w.live, unaccepted)
 	if err != nil {
-		// The checksums of the original records let Verify find the edit.
+		// Save the checksums of the original records, so that a later verification finds the edit.
+		// The records must be durable before their checksums.
 		if w.opts.Sync != SyncAlways {
 			if syncErr := w.active.SyncRecords(); syncErr != nil {
 				return errors.Join(err, syncErr)
@@ -40,8 +42,9 @@ func (w *Writer) reconcile(checkErr error, unaccepted []byte) error {
 	return nil
 }
 
-// checkFiles pauses appends, checks the files and reconciles them. An error poisons
-// the writer. The caller holds syncMu.
+// checkFiles pauses appends and checks whether another program has changed the files. It repairs a
+// harmless save by an editor. Any other change or error poisons the writer. The caller holds
+// syncMu.
 func (w *Writer) checkFiles() error {
 	w.committing.Lock()
 	defer w.committing.Unlock()
@@ -56,11 +59,12 @@ func (w *Writer) checkFiles() error {
 	return nil
 }
 
-// edited is [segment.Active.Edited] for a writer that can still append.
+// edited reports whether an editor seems to have saved the records file, and describes the file
+// that is now at its path. It reports false once the writer has stopped.
 func (w *Writer) edited() (vfs.Info, bool) {
 	w.mu.Lock()
 	active, end, stopped := w.active, int64(0), w.err != nil
-	if !w.shared() { // otherwise the end changes without mu
+	if !w.shared() { // the end of a shared log changes without mu, so it cannot be read here
 		end = active.End()
 	}
 	w.mu.Unlock()
@@ -70,7 +74,8 @@ func (w *Writer) edited() (vfs.Info, bool) {
 	return active.Edited(end)
 }
 
-// watcher reconciles an editor's save when no append does.
+// watcher runs in the background and checks whether an editor has saved the records file, which an
+// idle writer would not otherwise notice. It then starts a sync, which examines the file.
 func (w *Writer) watcher() {
 	ticker := time.NewTicker(watchInterval)
 	defer ticker.Stop()

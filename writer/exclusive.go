@@ -26,12 +26,12 @@ func (w *Writer) appendExclusive(data [][]byte, expect *uint64) result {
 	return all
 }
 
-// fit returns how many leading records of data fit in one batch.
+// fit returns how many leading records of data fit in one batch. The first always fits.
 func (w *Writer) fit(data [][]byte) int {
 	size := int64(0)
 	for i, rec := range data {
 		size += int64(len(rec)) + 1
-		if i > 0 && (size > w.batch || uint64(i) == w.opts.SegmentRecords) {
+		if i > 0 && (size > w.batchLimit || uint64(i) == w.opts.SegmentRecords) {
 			return i
 		}
 	}

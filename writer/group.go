@@ -14,16 +14,17 @@ import (
 type group struct {
 	buf    []byte
 	ends   []int64   // where each record ends in buf; commit converts them to file positions
-	since  time.Time // when the first caller joined
-	result result    // of the whole group; valid once done is closed
+	since  time.Time // when the first caller added its records
+	result result    // outcome for all callers; valid once done is closed
 
-	// Only a group of atomic appends has these.
+	// A group of atomic appends has the open batch journal, and an entry to store in it for each
+	// append with an idempotency key. Both are nil in other groups.
 	journal *batches.Journal
 	entries []batches.Entry
 
-	// The first caller that has to wait makes these, so a lone caller needs neither.
-	done chan struct{}
-	lead chan struct{} // makes one of its callers the leader
+	// The first caller that has to wait creates these channels, so a lone caller allocates neither.
+	done chan struct{} // closed when the group has been committed
+	lead chan struct{} // the caller that receives from it becomes the leader
 }
 
 // groupBuffers is the memory of a finished group, for reuse.
@@ -84,7 +85,8 @@ func (w *Writer) appendGrouped(data [][]byte) result {
 	return g.part(at, len(data))
 }
 
-// join waits for room in the forming group and adds data at index at. The caller holds mu.
+// join adds data to the group that will be committed next, and waits if that group is full. It
+// returns the group and the index in it of the first record of data. The caller holds mu.
 func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
 	size := lineBytes(data)
 	for {
@@ -108,13 +110,13 @@ func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
 // fits reports whether a group has room for a number of records of size bytes in total.
 func (w *Writer) fits(records int, size int64) bool {
 	limit := w.opts.SegmentRecords
-	return size <= w.batch && (limit == 0 || uint64(records) <= limit)
+	return size <= w.batchLimit && (limit == 0 || uint64(records) <= limit)
 }
 
 // commitForming closes g to further callers and commits it. It then makes one caller of the next
 // group the leader.
 func (w *Writer) commitForming(g *group) {
-	lockErr := w.lockShared() // other callers can still join during this wait
+	lockErr := w.lockShared() // other callers can still add records to g during this wait
 	w.mu.Lock()
 	w.forming = nil
 	w.changed.Broadcast()
@@ -140,8 +142,8 @@ func (w *Writer) commitForming(g *group) {
 	}
 }
 
-// commit stores a group and sets its result. The caller is the leader or has exclusive access, so
-// one commit runs at a time. It does not hold mu.
+// commit stores a group, after a roll if one is due, and sets its result. The caller leads the
+// group or has exclusive access, so one commit runs at a time. It does not hold mu.
 func (w *Writer) commit(g *group) {
 	err := w.checkOwner()
 	if err == nil && w.owner.Storing != nil {
@@ -172,7 +174,7 @@ func (w *Writer) commit(g *group) {
 		w.tasks.syncMu.Lock()
 	}
 	w.committing.Lock()
-	stored, err := 0, w.Err() // checkFiles may have stopped the writer meanwhile
+	stored, err := 0, w.Err() // a background check of the files may have poisoned the writer
 	if err == nil {
 		stored, err = store(g)
 	}
@@ -190,8 +192,8 @@ func (w *Writer) commit(g *group) {
 	}
 }
 
-// finishGroup sets the result of g and accepts its stored records. An uncertain outcome poisons
-// the writer.
+// finishGroup sets the result of g, and adds its stored records to the writer's state. If it is
+// uncertain what was stored, it poisons the writer.
 func (w *Writer) finishGroup(g *group, stored int, err error) {
 	start := w.active.End()
 	w.mu.Lock()
@@ -211,10 +213,12 @@ func (w *Writer) finishGroup(g *group, stored int, err error) {
 	}
 }
 
-// accept adds written and published records to the writer's state. The caller holds mu.
+// accept adds written and published records to the writer's state. lines holds the records, start
+// is the file position of the first, and ends has the position at which each one ends. The caller
+// holds mu.
 func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 	n := ends[len(ends)-1] - start
-	w.markFirstRecord()
+	w.startAgeIfEmpty()
 	w.active.Accept(n)
 	w.active.AddChecksums(w.live.Next(), lines[:n], ends, w.opts.Validate == Strict)
 	signal(w.tasks.checksums)
@@ -230,8 +234,9 @@ func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 	w.syncIfDue()
 }
 
-// store runs steps 1 to 4 of the write path for one batch, and returns the number of records
-// stored. If the error matches [segment.ErrUncertain], more may have been stored.
+// store writes one batch, syncs it, checks the file and publishes the batch in the index. These are
+// steps 1 to 4 of the package comment. It returns the number of records stored. If the error
+// matches [segment.ErrUncertain], more may have been stored.
 func (w *Writer) store(g *group) (stored int, err error) {
 	a, buf, ends := w.active, g.buf, g.ends
 	if err := a.Write(buf); err != nil {
@@ -258,7 +263,7 @@ func (w *Writer) store(g *group) (stored int, err error) {
 // syncs reports whether g must be durable before it is published.
 func (w *Writer) syncs(g *group) bool { return w.opts.Sync == SyncAlways || g.journal != nil }
 
-// syncBatch makes a written batch durable, if it must be.
+// syncBatch makes a written batch durable, if the sync mode or an atomic append requires it.
 func (w *Writer) syncBatch(g *group) error {
 	if !w.syncs(g) {
 		return nil
@@ -273,8 +278,8 @@ func (w *Writer) syncBatch(g *group) error {
 	return nil
 }
 
-// syncRollback syncs the truncation after the failure err, and returns err. Otherwise a power loss
-// could restore the failed write after records that were acknowledged later.
+// syncRollback syncs the truncation that has undone a failed write, and returns that failure, err.
+// Otherwise a power loss could restore the failed write after records that were acknowledged later.
 func (w *Writer) syncRollback(g *group, err error) error {
 	if errors.Is(err, segment.ErrUncertain) || !w.syncs(g) {
 		return err

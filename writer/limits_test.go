@@ -25,7 +25,7 @@ func TestLargeCallIsCut(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncOS} {
 		fsys := vfstest.NewFault(vfstest.NewMem(), nil)
 		w, _ := mustOpen(t, fsys, Options{Sync: sync})
-		w.batch = 20 // of lines of 8 bytes
+		w.batchLimit = 20 // of lines of 8 bytes
 		_, err := w.AppendBatch(recs(0, 9))
 		require.NoError(t, err)
 		for _, op := range fsys.Ops() {
@@ -40,7 +40,7 @@ func TestLargeCallIsCut(t *testing.T) {
 func TestLargeCallStops(t *testing.T) {
 	for _, sync := range []SyncMode{SyncAlways, SyncOS} {
 		w, s, mem := openFaulty(t, Options{Sync: sync})
-		w.batch = 20
+		w.batchLimit = 20
 		writes := 0
 		s.set(func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpWrite && op.Path == pair.Records {

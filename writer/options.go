@@ -120,8 +120,8 @@ type Options struct {
 	SegmentRecords uint64
 	SegmentAge     time.Duration
 
-	allowEmpty bool
-	tooLarge   error // if set, it replaces the error for a record above MaxRecordBytes
+	allowEmpty bool  // accept empty records, which a copy of another log may need
+	tooLarge   error // the backend's error for a record above MaxRecordBytes, or nil
 }
 
 // defaultBatch is the default batch size limit in bytes.
@@ -137,9 +137,11 @@ func (o Options) BatchBytes() int64 {
 	return max(batch, min(int64(o.maxRecord()), math.MaxInt64-1)+1)
 }
 
-// minBufferedTail is the memory that SyncBuffered needs.
+// minBufferedTail is the smallest tail cache for SyncBuffered, in bytes. That mode keeps its
+// unwritten records in the cache.
 const minBufferedTail = 2 * bufferBytes
 
+// tail returns the effective size of the cache of recent records, in bytes.
 func (o Options) tail() int {
 	tail := max(o.TailCache, 0)
 	if o.TailCache == 0 {

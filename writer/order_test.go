@@ -223,7 +223,7 @@ func TestGroupsAreBounded(t *testing.T) {
 	s := &switched{}
 	fsys := vfstest.NewFault(vfstest.NewMem(), s.hook)
 	w, _ := mustOpen(t, fsys, Options{})
-	w.batch = 32 // of lines of 8 bytes
+	w.batchLimit = 32 // of lines of 8 bytes
 	first := true
 	s.set(func(op vfstest.Op) error {
 		if op.Kind == vfstest.OpSync && op.Path == pair.Records && first {

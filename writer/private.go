@@ -9,6 +9,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
+// privateOptions and privateWriter carry the methods that other packages of jlq reach through
+// [private.Of], so that those methods are not part of the public API.
 type (
 	privateKey     = private.Key[*privateOptions]
 	privateOptions Options
@@ -34,10 +36,11 @@ func (o *privateOptions) SetLimit(maxBytes int, tooLarge error) {
 // Prepare validates and compacts records as [Writer.AppendBatch] does.
 func (o *privateOptions) Prepare(data [][]byte) ([][]byte, error) { return (*Options)(o).prepare(data) }
 
-// Valid reports whether a writer accepts all of data as it is. It leaves one processor to the
-// append of the previous batch, which would otherwise wait for one after each system call.
+// Valid reports whether a writer would accept all of data without compacting it. It leaves one
+// processor free, because the append of the previous batch may be running and would otherwise wait
+// for a processor after each system call.
 func (o *privateOptions) Valid(data [][]byte) bool {
-	_, err := (*Options)(o).checkOn(data, runtime.GOMAXPROCS(0)-1)
+	_, err := (*Options)(o).checkOnProcs(data, runtime.GOMAXPROCS(0)-1)
 	return err == nil
 }
 
@@ -49,9 +52,9 @@ func (w *privateWriter) AppendValid(data [][]byte) (first uint64, err error) {
 // NewWriter starts a Writer on a recovered segment and takes ownership of active.
 func (o *privateOptions) NewWriter(active *segment.Active, live *segment.Live, owner hooks.Owner) *Writer {
 	opts := Options(*o)
-	w := &Writer{opts: opts, batch: opts.BatchBytes(), active: active, live: live, owner: owner, synced: syncPoint{active.End(), live.Next()}}
+	w := &Writer{opts: opts, batchLimit: opts.BatchBytes(), active: active, live: live, owner: owner, synced: syncPoint{active.End(), live.Next()}}
 	if opts.SegmentBytes > 0 {
-		w.batch = min(w.batch, opts.SegmentBytes) // a larger call is divided into batches that each fit in a segment
+		w.batchLimit = min(w.batchLimit, opts.SegmentBytes) // a larger call is divided into batches that each fit in a segment
 	}
 	live.SetCacheSize(opts.tail())
 	w.changed = sync.NewCond(&w.mu)

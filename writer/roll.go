@@ -14,7 +14,8 @@ import (
 // rollRetry is the delay after a failed roll.
 const rollRetry = time.Second
 
-// syncAheadDivisor starts a sync when 1/8 of SegmentBytes remains.
+// syncAheadDivisor sets when a segment is synced in advance of its roll: when 1/8 of SegmentBytes
+// remains.
 const syncAheadDivisor = 8
 
 // ErrEmpty is returned by [Writer.Roll] when the active segment holds no
@@ -27,11 +28,11 @@ var ErrNoSegments = errors.New("a plain file has no segments; use a partition di
 // rolling holds the state that decides when to roll. Writer.mu guards it.
 type rolling struct {
 	created     time.Time  // when the active segment got its first record
-	expired     bool       // created is at least SegmentAge ago
-	unsaved     bool       // created is not yet in partition.json, where other shared writers read it
-	syncedAhead bool       // syncAhead has requested its sync
+	expired     bool       // the first record is at least SegmentAge old
+	unsaved     bool       // other shared writers cannot yet read created from partition.json
+	syncedAhead bool       // a sync was requested because the segment is nearly full
 	retryAt     time.Time  // when to retry a deferred roll; zero if there is none
-	timer       goroutines // rolls by age
+	timer       goroutines // the goroutine that rolls an expired segment
 }
 
 // Roll seals the active segment and starts a new one. It returns [ErrEmpty] if the
@@ -77,22 +78,23 @@ func (w *Writer) rollDue(records int, size int64) bool {
 	return due && !time.Now().Before(w.rolling.retryAt)
 }
 
-// rollIfDue rolls if a batch needs a new segment. If that fails, the batch goes to the old
-// segment, unless the writer is poisoned. It has the locking rules of roll.
+// rollIfDue rolls if a batch needs a new segment. If that fails, the batch goes to the old segment,
+// unless the writer is poisoned. The caller excludes all other appends and holds mu, which is
+// released during the roll.
 func (w *Writer) rollIfDue(records int, size int64) {
 	if w.rollDue(records, size) {
-		_ = w.roll() // the error goes to the owner and the statistics, or poisons the writer
+		_ = w.roll() // roll has reported the error or poisoned the writer
 	}
 }
 
-// lockAndRollIfDue is rollIfDue for a caller that holds only mu. Another caller may roll while it
-// waits for exclusive access.
+// lockAndRollIfDue takes exclusive access, and rolls if a batch still needs a new segment. Another
+// caller may have rolled during the wait. The caller holds mu.
 func (w *Writer) lockAndRollIfDue(records int, size int64) {
 	w.beginExclusive()
 	defer w.endExclusive()
 	if err := w.lockSharedWithMu(); err != nil {
 		w.rolling.retryAt = time.Now().Add(rollRetry)
-		return // the process that has the locks will roll, or else the next append
+		return // the process that holds the locks will roll, or a later append will
 	}
 	defer w.unlockShared()
 	w.rollIfDue(records, size)
@@ -141,7 +143,10 @@ func (w *Writer) rollFiles() error {
 	w.active = next
 	w.live.Roll()
 	w.synced, w.dirty = syncPoint{0, base}, dirty{}
-	w.rolling.created, w.rolling.expired, w.rolling.syncedAhead, w.rolling.retryAt = time.Now(), false, false, time.Time{}
+	w.rolling.created = time.Now()
+	w.rolling.expired = false
+	w.rolling.syncedAhead = false
+	w.rolling.retryAt = time.Time{}
 	w.stats.rolls++
 	w.stats.rollError = ""
 	w.changed.Broadcast()
@@ -167,12 +172,14 @@ func (w *Writer) seal() error {
 		return w.poison(err)
 	}
 	if unpublished != nil {
-		w.dirty.since = w.dirty.syncing // nothing was synced, so those writes keep their age
+		w.dirty.since = w.dirty.syncing // nothing was synced, so the unsynced writes are as old as before
 	}
 	w.dirty.syncing = time.Time{}
 	return unpublished
 }
 
+// sealFiles checks the files of the active segment, and then syncs its records, its checksums and
+// its index. to is the end of the segment.
 func (w *Writer) sealFiles(to syncPoint) error {
 	if err := w.checkFiles(); err != nil {
 		return err

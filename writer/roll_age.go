@@ -2,17 +2,17 @@ package writer
 
 import "time"
 
-// markFirstRecord starts the age of an empty segment, which does not expire while it has no
-// records. The caller holds mu.
-func (w *Writer) markFirstRecord() {
+// startAgeIfEmpty notes the time if the active segment is about to get its first record. SegmentAge
+// counts from then, so an empty segment never expires. The caller holds mu.
+func (w *Writer) startAgeIfEmpty() {
 	if w.opts.SegmentAge > 0 && w.activeRecords() == 0 {
 		w.rolling.created = time.Now()
 		w.rolling.unsaved = w.shared()
 	}
 }
 
-// saveAge stores the time of the segment's first record for the other shared writers. They would
-// otherwise count its age from its creation.
+// saveAge stores the time of the segment's first record in partition.json, unless that is done. The
+// other writers of a shared log would otherwise count the segment's age from its creation.
 func (w *Writer) saveAge() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -43,7 +43,7 @@ func (w *Writer) startRoller() {
 	r.timer.quit = make(chan struct{})
 	r.created = time.Now()
 	if c := w.owner.Created; !c.IsZero() && c.Before(r.created) {
-		r.created = c // a future time means that the clock was set back, and would delay the roll
+		r.created = c // a time in the future is ignored, because it would delay the roll
 	}
 	if w.opts.SegmentAge > 0 && w.owner.Next != nil {
 		w.updateExpired()

@@ -23,8 +23,9 @@ import (
 // shared reports whether other processes may append to the log.
 func (w *Writer) shared() bool { return w.owner.Enter != nil }
 
-// lockShared begins a turn if the log is shared. The caller excludes all other appends of this
-// process, and does not hold mu.
+// lockShared takes the locks of a shared log and loads what other processes have appended. It does
+// nothing for other logs. The caller excludes all other appends of this process, and does not hold
+// mu.
 func (w *Writer) lockShared() error {
 	if !w.shared() {
 		return nil // the caller's operation checks for a poisoned writer
@@ -50,7 +51,7 @@ func (w *Writer) lockSharedWithMu() error {
 	return w.lockShared()
 }
 
-// unlockShared ends a turn after a successful lockShared.
+// unlockShared releases the locks that a successful lockShared took.
 func (w *Writer) unlockShared() {
 	if w.shared() {
 		w.owner.Leave()
@@ -116,10 +117,12 @@ func (w *Writer) loadShared(t hooks.Taken) {
 	defer w.mu.Unlock()
 	if t.Active.Base != old.Base {
 		w.stats.seal(old.Base)
-		w.rolling.created, w.rolling.syncedAhead, w.rolling.retryAt = time.Now(), false, time.Time{}
+		w.rolling.created = time.Now()
+		w.rolling.syncedAhead = false
+		w.rolling.retryAt = time.Time{}
 		w.synced = syncPoint{0, t.Active.Base}
 	}
-	if t.Active != old { // a sync reads it without mu
+	if t.Active != old { // a running sync reads w.active without mu, so avoid a needless write
 		w.active = t.Active
 	}
 	w.live.Restart(t.Active.Base, t.Next, t.Active.End())
@@ -142,18 +145,19 @@ func (w *Writer) loadShared(t hooks.Taken) {
 	}
 }
 
-// syncInBackground is the sync of the syncer goroutine. In a shared log it syncs most of the data
-// before its turn, so that other writers wait only for the rest.
+// syncInBackground makes the accepted records durable for the background goroutine. In a shared
+// log, it syncs most of the data before it takes the locks, so that other writers wait only for the
+// rest.
 func (w *Writer) syncInBackground() error {
 	if !w.shared() {
 		return w.syncAll()
 	}
-	// Compare offsets, because the end position may be read only during a turn.
+	// Compare offsets, because the end position may be read only under the locks of the log.
 	w.mu.Lock()
 	idle := w.live.Next() == w.synced.next
 	w.mu.Unlock()
 	if idle {
-		return nil // without making other writers wait for the locks
+		return nil // nothing is unsynced, so do not take the locks from other writers
 	}
 	if err := w.presync(); err != nil {
 		return err
@@ -180,7 +184,8 @@ func (w *Writer) presync() error {
 // syncAll makes every record that was accepted before the call durable.
 func (w *Writer) syncAll() error { return w.Alone(Turn.Sync) }
 
-// syncAtClose is the last sync. The caller has exclusive access.
+// syncAtClose makes this writer's records durable before its files are closed. The caller has
+// exclusive access.
 func (w *Writer) syncAtClose() error {
 	if !w.shared() {
 		return w.syncNow()
@@ -197,8 +202,8 @@ func (w *Writer) syncAtClose() error {
 	return w.syncNow()
 }
 
-// syncBacklog syncs within the turn of a shared writer whose backlog is full. It also returns the
-// error of a poisoned writer, shared or not.
+// syncBacklog syncs a shared log if too much of it is unsynced. The caller holds the locks of the
+// log. For any log, it returns the error of a poisoned writer.
 func (w *Writer) syncBacklog() error {
 	w.mu.Lock()
 	err, full := w.err, w.shared() && w.backlogFull()

@@ -37,8 +37,8 @@ type SegmentStats struct {
 // maxSealed is the number of sealed segments whose statistics are kept.
 const maxSealed = 64
 
-// counts holds the counters for Stats. They are guarded by mu, because an atomic
-// addition would double the cost of a record.
+// counts holds the counters for Stats. Writer.mu guards them, because an atomic addition would
+// double the cost of a record.
 type counts struct {
 	batchRecords  Histogram
 	batchBytes    Histogram
@@ -53,7 +53,7 @@ type counts struct {
 	// before holds the totals when the active segment was started. Its statistics are
 	// derived by subtraction, so appends need no extra counters.
 	before SegmentStats
-	sealed []SegmentStats
+	sealed []SegmentStats // the most recently sealed segments, oldest first
 }
 
 // batch counts one batch.

@@ -2,7 +2,6 @@ package writer
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -14,12 +13,12 @@ import (
 )
 
 const (
-	// streamBytes is the size of each of a stream's two buffers. At a quarter of this
-	// size, handoffs take half of the time.
+	// streamBytes is the size of each of the two buffers of ReadFrom. With a quarter of this size,
+	// passing lines between its goroutines takes half of the time.
 	streamBytes = 1 << 20
 	// minRead is the minimum buffer space for a read.
 	minRead = 64 << 10
-	// maxEmptyReads limits consecutive reads that return no data.
+	// maxEmptyReads is the number of consecutive empty reads at which ReadFrom gives up.
 	maxEmptyReads = 100
 	// maxShownBytes limits LineError.Data for an oversized line.
 	maxShownBytes = 1 << 10
@@ -54,7 +53,7 @@ func (e *LineError) Unwrap() error { return e.Err }
 // last newline is discarded. A write failure is reported after the Read in
 // progress returns.
 func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
-	if err := cmp.Or(w.Err(), w.checkOwner()); err != nil {
+	if err := w.checkWritable(); err != nil {
 		return 0, &BatchError{Err: err}
 	}
 	return private.Of(&w.opts).ReadLines(r, func(lines [][]byte) (uint64, error) { return w.appendValid(lines, nil) })
@@ -67,7 +66,7 @@ func (o *privateOptions) ReadLines(r io.Reader, put func([][]byte) (first uint64
 	s.changed = sync.NewCond(&s.mu)
 	err := s.run()
 	if s.failure != nil {
-		err = s.failure // it concerns earlier lines than err
+		err = s.failure // the failed store concerns earlier lines than the input's error
 	}
 	if err == nil {
 		return s.read, nil
@@ -79,14 +78,14 @@ func (o *privateOptions) ReadLines(r io.Reader, put func([][]byte) (first uint64
 	return s.read, out
 }
 
-// stream is the state of one ReadFrom call. The calling goroutine reads and validates,
-// while a second one stores the lines that are ready. Handoffs do not block, and no
-// complete line is held back when the input pauses.
+// stream is the state of one ReadFrom call. The calling goroutine reads and validates, while a
+// second one stores the lines that are ready. Passing lines to it never blocks, and no complete
+// line is held back when the input pauses.
 type stream struct {
 	opts  *Options
-	put   func([][]byte) (first uint64, err error)
+	put   func([][]byte) (first uint64, err error) // stores valid lines
 	r     io.Reader
-	read  int64  // bytes
+	read  int64  // number of bytes read from r
 	line  uint64 // number of the next line
 	split jsonl.Splitter
 
@@ -94,17 +93,17 @@ type stream struct {
 	partial      int      // start of the incomplete line in buf
 	pending      [][]byte // complete lines that are not queued yet
 	spare        []byte   // the previous buffer; the two alternate
-	queuedAtSwap int      // value of queued at the last buffer swap
+	queuedAtSwap int      // number of lines that had been queued when the buffers were last swapped
 
 	mu       sync.Mutex
 	changed  *sync.Cond // signals a change to the fields below
 	ready    [][]byte   // valid lines waiting to be stored
 	queued   int        // total number of lines added to ready
-	released int        // lines whose memory can be reused
+	released int        // total number of lines that were stored or discarded
 	ended    bool       // the input has ended
-	first    uint64
-	stored   int
-	failure  error
+	first    uint64     // offset of the first stored line
+	stored   int        // number of lines stored
+	failure  error      // the first error of put
 }
 
 // run reads the input and waits for the storing goroutine, even if r panics.
@@ -121,8 +120,8 @@ func (s *stream) run() error {
 	return s.readAll()
 }
 
-// storeAll stores all ready lines together, so with SyncAlways the lines that arrive
-// during one fsync share the next.
+// storeAll stores lines until the input ends. Each append takes all lines that are ready, so with
+// SyncAlways the lines that arrive during one fsync share the next.
 func (s *stream) storeAll() {
 	var batch [][]byte
 	s.mu.Lock()
@@ -158,7 +157,7 @@ func (s *stream) storeAll() {
 func (s *stream) readAll() error {
 	for empty := 0; ; {
 		if !s.makeRoom() {
-			return nil // the caller reports s.failure
+			return nil // storing has failed, and the caller reports that error
 		}
 		n, err := s.r.Read(s.buf[len(s.buf):cap(s.buf)])
 		s.buf = s.buf[:len(s.buf)+n]
@@ -167,9 +166,9 @@ func (s *stream) readAll() error {
 			empty = 0
 		} else {
 			empty++
-			if err == nil && empty == maxEmptyReads {
-				err = io.ErrNoProgress
-			}
+		}
+		if err == nil && empty == maxEmptyReads {
+			err = io.ErrNoProgress
 		}
 		err = s.splitLines(err)
 		s.enqueue()

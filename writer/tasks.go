@@ -7,10 +7,12 @@ import (
 )
 
 const (
-	// publishDelay is how long the index entries of a burst are collected. A record stays invisible
-	// to other processes for at most twice as long, which leaves room for late timers within 2 ms.
+	// publishDelay is how long the index entries of a burst of appends are collected. A record
+	// stays invisible to other processes for at most twice as long. That keeps the promised limit
+	// of 2 ms even if a timer is late.
 	publishDelay = 800 * time.Microsecond
-	// flushDelay replaces publishDelay for SyncBuffered, whose limit is 10 ms.
+	// flushDelay replaces publishDelay for SyncBuffered, which promises to write a record within 10
+	// ms.
 	flushDelay = 4500 * time.Microsecond
 	// retryDelay is the time between attempts to publish on a full disk.
 	retryDelay = 100 * time.Millisecond
@@ -20,10 +22,10 @@ const (
 // for editors. They run until Close.
 type tasks struct {
 	goroutines
-	publish          chan struct{}
-	sync             chan struct{}
-	checksums        chan struct{} // nil without a checksummer
-	publishScheduled bool          // guarded by Writer.mu
+	publish          chan struct{} // wakes the goroutine that writes index entries
+	sync             chan struct{} // wakes the goroutine that syncs
+	checksums        chan struct{} // wakes the goroutine that saves checksums; nil if there is none
+	publishScheduled bool          // the publishing goroutine is awake; guarded by Writer.mu
 	syncMu           sync.Mutex    // serializes syncs, and keeps the active files open during one
 }
 
@@ -32,7 +34,8 @@ func (w *Writer) start() {
 	t.publish, t.sync, t.quit = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
 	if w.active.Editable() {
 		t.running.Go(w.watcher)
-		// A shared writer does not take the lock for checksums alone.
+		// A shared writer saves checksums only when it syncs, so that it need not take the locks of
+		// the log just for them.
 		if w.opts.Sync == SyncAlways && !w.shared() {
 			t.checksums = make(chan struct{}, 1)
 			t.running.Go(w.checksummer)
@@ -58,7 +61,8 @@ func (g *goroutines) stop() {
 	g.running.Wait()
 }
 
-// wantPublish schedules a publication, unless one is scheduled. The caller holds Writer.mu.
+// wantPublish asks the background goroutine to write the pending index entries soon, unless it has
+// been asked already. The caller holds Writer.mu.
 func (t *tasks) wantPublish() {
 	if !t.publishScheduled {
 		t.publishScheduled = true
@@ -77,9 +81,9 @@ func signal(c chan<- struct{}) {
 	}
 }
 
-// publisher publishes pending entries shortly after an append has left some. While appends
-// continue, it sets publishDue and the next append publishes. That append already holds mu, so it
-// does not wait for the publisher, and no goroutine is woken for each publication.
+// publisher runs in the background and writes pending index entries shortly after an append. While
+// appends keep arriving, it only sets publishDue, and the next append writes the entries. That
+// append already holds mu, so it neither waits for this goroutine nor has to wake it.
 func (w *Writer) publisher() {
 	delay := publishDelay
 	if w.opts.Sync == SyncBuffered {
@@ -192,9 +196,9 @@ func (w *Writer) syncNow() error {
 	return errors.Join(unpublished, w.err)
 }
 
-// syncRecords is like syncNow, but leaves the index and partition.json to the next sync. After a
-// crash, recovery adopts the records. A full disk therefore does not poison the writer here. A
-// failed fdatasync does.
+// syncRecords makes every accepted record durable, but leaves the index and partition.json to the
+// next full sync. After a crash, recovery finds the records by scanning. A full disk therefore does
+// not poison the writer here, although a failed fdatasync does.
 func (w *Writer) syncRecords() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
@@ -214,10 +218,11 @@ func (w *Writer) syncRecords() error {
 	return nil
 }
 
-// beginSync publishes the pending entries and returns the end that a sync will cover. It must
-// precede the fdatasync, which may miss later writes. unpublished is the error that left the index
-// incomplete, such as a full disk. The caller must then still sync the records, as the sync mode
-// guarantees, but nothing else.
+// beginSync writes the pending index entries and returns the end of the records that a sync will
+// cover. It must precede the fdatasync, which may miss later writes.
+//
+// unpublished is the error that left the index incomplete, such as a full disk. The caller must
+// then still sync the records, as the sync mode promises, but no other file.
 func (w *Writer) beginSync() (to syncPoint, unpublished, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -238,6 +243,8 @@ func (w *Writer) syncedTo() syncPoint {
 	return w.synced
 }
 
+// syncFiles syncs the records, which end at to. If they are all published in the index, it then
+// syncs the index and the checksums, and saves the synced position.
 func (w *Writer) syncFiles(to syncPoint, published bool) error {
 	if err := w.fsync(); err != nil {
 		return err

@@ -19,10 +19,10 @@ import (
 type Writer struct {
 	writerKey //lint:ignore U1000 private.Of uses it
 
-	opts  Options
-	batch int64
-	live  *segment.Live
-	owner hooks.Owner
+	opts       Options
+	batchLimit int64         // largest size of one batch, in bytes
+	live       *segment.Live // offsets and recent records, shared with the readers of this process
+	owner      hooks.Owner   // callbacks into the partition, which owns the directory and the locks
 
 	durable    atomic.Uint64 // offset below which records survive a power loss
 	publishDue atomic.Bool   // the next append must publish the pending index entries
@@ -31,24 +31,24 @@ type Writer struct {
 	// tasks.syncMu and before mu.
 	committing sync.Mutex
 
-	mu         sync.Mutex // guards the fields below, and the active segment
-	changed    *sync.Cond // wakes callers that wait for exclusive access, space or a sync
-	active     *segment.Active
-	stats      counts
-	err        error         // why the writer is poisoned or closed; sticky
-	publishErr error         // the last index write failed; the next append retries it
-	tickets    tickets       // the queue for exclusive access
-	excluded   int           // the appends that wait for exclusive access to end
-	atomics    []*atomicCall // the queue of atomic appends
-	leading    bool          // a leader is committing a group
-	forming    *group        // the group that appends join; nil if there is none
-	spare      groupBuffers
-	buf        []byte    // encodes a direct batch that does not fit in the tail cache
-	ends       []int64   // the end position of each record of a direct batch
-	synced     syncPoint // the records and the index are durable up to here
-	dirty      dirty
-	bursts     idle.Bursts // of direct appends
-	rolling    rolling
+	mu             sync.Mutex      // guards the fields below, and the active segment
+	changed        *sync.Cond      // wakes callers that wait for exclusive access, space or a sync
+	active         *segment.Active // the open files of the segment that receives appends
+	stats          counts
+	err            error         // why the writer is poisoned or closed; never cleared
+	publishErr     error         // the error of the last index write, which the next append retries
+	tickets        tickets       // the queue for exclusive access
+	blockedAppends int           // number of appends that wait for exclusive access to end
+	atomics        []*atomicCall // the queue of atomic appends
+	leading        bool          // one of the callers is committing a group of appends
+	forming        *group        // the group that appends join; nil if there is none
+	spare          groupBuffers  // memory for the next group
+	buf            []byte        // the lines of an ungrouped batch that does not fit in the tail cache
+	ends           []int64       // the end position of each record of an ungrouped batch
+	synced         syncPoint     // the records and the index are durable up to here
+	dirty          dirty         // the age of the unsynced writes
+	bursts         idle.Bursts   // tells a lone append from one in a burst
+	rolling        rolling
 
 	tasks tasks
 }
@@ -96,8 +96,8 @@ func (w *Writer) appendValid(data [][]byte, expect *uint64) (uint64, error) {
 	var r result
 	switch {
 	case len(data) == 0 && expect == nil:
-		r = result{first: w.Next(), err: cmp.Or(w.Err(), w.checkOwner())}
-	case expect != nil || lineBytes(data) > w.batch || w.opts.SegmentRecords > 0 && uint64(len(data)) > w.opts.SegmentRecords:
+		r = result{first: w.Next(), err: w.checkWritable()}
+	case expect != nil || lineBytes(data) > w.batchLimit || w.opts.SegmentRecords > 0 && uint64(len(data)) > w.opts.SegmentRecords:
 		r = w.appendExclusive(data, expect)
 	case w.opts.Sync == SyncAlways || w.shared():
 		r = w.appendGrouped(data)
@@ -113,7 +113,16 @@ func (w *Writer) appendValid(data [][]byte, expect *uint64) (uint64, error) {
 	return r.first, &BatchError{First: r.first, Stored: r.stored, Unknown: r.unknown, Err: r.err}
 }
 
-// checkOwner returns the owner's reason to refuse an append, if it has one.
+// checkWritable returns the error that an append would get before it writes anything, or nil.
+func (w *Writer) checkWritable() error {
+	if err := w.Err(); err != nil {
+		return err
+	}
+	return w.checkOwner()
+}
+
+// checkOwner asks the partition that owns the writer whether appends are allowed, and returns its
+// reason to refuse them, or nil.
 func (w *Writer) checkOwner() error {
 	if w.owner.Admit == nil {
 		return nil
@@ -130,11 +139,11 @@ func lineBytes(data [][]byte) int64 {
 	return n
 }
 
-// result is the outcome of one call.
+// result is the outcome of an append.
 type result struct {
-	first   uint64
-	stored  int
-	unknown bool // more records may have been stored
+	first   uint64 // offset of the first record
+	stored  int    // number of leading records that were stored
+	unknown bool   // more records may have been stored
 	err     error
 }
 
@@ -185,9 +194,11 @@ func (w *Writer) Sync() error { return w.syncAll() }
 // Close does not release the locks. If the Writer came from a partition, close the
 // partition instead.
 func (w *Writer) Close() error {
-	w.rolling.timer.stop() // first, because it needs exclusive access to finish
+	// A roll by age needs exclusive access to finish, and so does the background sync of a shared
+	// log. Stop them before taking that access.
+	w.rolling.timer.stop()
 	if w.shared() {
-		w.tasks.stop() // so does the sync of a shared log
+		w.tasks.stop()
 	}
 	w.mu.Lock()
 	w.beginExclusive()
@@ -217,7 +228,7 @@ type tickets struct {
 // busy reports whether a caller has exclusive access or waits for it.
 func (t *tickets) busy() bool { return t.next != t.serving }
 
-// beginExclusive waits for the appends in flight, and blocks all others of this process until
+// beginExclusive waits for the running appends, and blocks all other appends of this process until
 // endExclusive. The caller holds mu, and may release it in between.
 func (w *Writer) beginExclusive() {
 	ticket := w.tickets.next
