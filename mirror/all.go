@@ -18,11 +18,12 @@ import (
 )
 
 const (
-	// maxLogs is the number of logs that a copy or check that ends by itself handles at once.
-	// They share the limit on partitions.
+	// maxLogs is the number of logs that Options.All copies or checks at once, unless it follows
+	// them. Together they still work on at most maxCopying partitions.
 	maxLogs = 8
 
-	// Followers keep their partitions open, each with up to about filesPerPartition descriptors.
+	// maxFollowing is the most partitions that Options.All follows at once. Each stays open and
+	// needs up to about filesPerPartition file descriptors.
 	maxFollowing      = 1024
 	filesPerPartition = 16
 
@@ -33,7 +34,8 @@ const (
 	relistBucket = time.Minute
 )
 
-// logJob returns the job for one log. Its progress counts toward that of j.
+// logJob returns the job that copies or checks one log of a directory, cluster or prefix. Its
+// progress is added to the totals of j.
 func (j *job) logJob(e entry) *job {
 	c := j.child(j.from.Join(e.name), j.to.Join(e.copy))
 	var last Result
@@ -54,7 +56,7 @@ func (j *job) logJob(e entry) *job {
 	return c
 }
 
-// done reports the outcome for one log.
+// done counts a log that was copied without an error, and passes its outcome to Options.LogDone.
 func (j *job) done(e entry, r Result, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -67,9 +69,12 @@ func (j *job) done(e entry, r Result, err error) {
 	}
 }
 
-// copyEntry copies one log with c, its job.
+// copyEntry copies the log e by running its job c, and adds the result to the totals of j.
 func (j *job) copyEntry(ctx context.Context, e entry, c *job) error {
-	if err := cmp.Or(e.err, checkNotPlain(c.to.Location)); err != nil {
+	if e.err != nil {
+		return e.err
+	}
+	if err := checkNotPlain(c.to.Location); err != nil {
 		return err
 	}
 	err := c.copyLog(ctx, c.from.Location, c.to.Location)
@@ -125,7 +130,8 @@ func (j *job) eachLog(parent context.Context, logs []entry, do func(context.Cont
 	return cmp.Or(context.Cause(parent), errors.Join(errs...))
 }
 
-// errNoLogs is for a source without logs, which may be a disk that is not mounted.
+// errNoLogs returns the error for a source without logs. That is no success, because the source may
+// be a disk that is not mounted.
 func (j *job) errNoLogs() error { return fmt.Errorf("%s: no logs were found", j.from) }
 
 // copyAll copies every log of the source.
@@ -134,14 +140,17 @@ func (j *job) copyAll(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(logs) == 0 && !j.Follow {
-		return j.errNoLogs()
-	} else if len(logs) == 0 {
+	if len(logs) == 0 {
+		if !j.Follow {
+			return j.errNoLogs()
+		}
 		j.Logger.Info("waiting for the first log", "path", j.from.String())
 	}
 	if j.to.Can(store.Segments) {
-		err := ignore(j.fs.Mkdir(j.to.Path(), 0o700), fs.ErrExist)
-		if err = cmp.Or(err, ignore(vfs.SyncParent(j.fs, j.to.Path()), fs.ErrPermission)); err != nil {
+		if err := ignore(j.fs.Mkdir(j.to.Path(), 0o700), fs.ErrExist); err != nil {
+			return err
+		}
+		if err := ignore(vfs.SyncParent(j.fs, j.to.Path()), fs.ErrPermission); err != nil {
 			return err
 		}
 	}
@@ -158,12 +167,13 @@ func (j *job) copyAll(ctx context.Context) error {
 	})
 }
 
-// follower is one log of followAll. It takes turns with the others if they are too many.
+// follower is the state of one log while all logs of a source are followed. If they have too many
+// partitions to keep open, they take turns, and a turn ends when its log has caught up.
 type follower struct {
 	entry
-	result  Result    // of its finished turns
-	failure error     // of its last turn
-	due     time.Time // when it may have its next turn
+	result  Result    // totals of the finished turns
+	failure error     // error of the last turn; nil once the log has caught up again
+	due     time.Time // earliest time of the next turn
 
 	// These fields describe the current turn. job is nil between turns.
 	job        *job
@@ -181,9 +191,14 @@ func (j *job) followAll(ctx context.Context) error {
 	finish := func(f *follower, err error) {
 		f.stop()
 		r := f.job.result
-		f.job.Progress(Result{Records: r.Records, Bytes: r.Bytes}) // the next turn counts what is behind
-		r.Records, r.Bytes, r.DeadLetters = r.Records+f.result.Records, r.Bytes+f.result.Bytes, r.DeadLetters+f.result.DeadLetters
-		f.result, f.job, f.due, free = r, nil, time.Now(), free+f.partitions
+		f.job.Progress(Result{Records: r.Records, Bytes: r.Bytes}) // Behind is reset, because the next turn counts it again
+		r.Records += f.result.Records
+		r.Bytes += f.result.Bytes
+		r.DeadLetters += f.result.DeadLetters
+		f.result = r
+		f.job = nil
+		f.due = time.Now()
+		free += f.partitions
 		if err = ignore(err, context.Canceled); err != nil && ctx.Err() == nil {
 			f.due = f.due.Add(retryLog)
 			if f.failure == nil || f.failure.Error() != err.Error() {
@@ -233,7 +248,7 @@ func (j *job) followAll(ctx context.Context) error {
 				if crowded {
 					f.stop()
 					finish(f, <-f.ended)
-					if j.to.Can(store.Archival) { // each turn creates objects
+					if j.to.Can(store.Archival) { // each turn creates objects in the bucket, so turns must be rare
 						f.due = f.due.Add(cmp.Or(j.MaxLag, DefaultMaxLag) / 2)
 					}
 				}
@@ -255,13 +270,14 @@ func (j *job) followAll(ctx context.Context) error {
 				followers[e.name] = f
 			}
 			if f.job == nil && time.Now().After(f.due) {
-				f.entry, waiting = e, append(waiting, f)
+				f.entry = e
+				waiting = append(waiting, f)
 			}
 		}
 		slices.SortStableFunc(waiting, func(a, b *follower) int { return a.due.Compare(b.due) })
 		crowded = false
 		for _, f := range waiting {
-			m, _ := newEnd(j.from.Join(f.name)).topicMeta() // the copy reports the error of a topic
+			m, _ := newEndpoint(j.from.Join(f.name)).topicMeta() // if topic.json is unreadable, the copy reports that
 			f.partitions = min(limit, max(1, len(m.All())))
 			if f.partitions > free {
 				crowded = true
@@ -269,7 +285,10 @@ func (j *job) followAll(ctx context.Context) error {
 				break
 			}
 			turn, stop := context.WithCancel(ctx)
-			f.job, f.stop, f.ended, free = j.logJob(f.entry), stop, make(chan error, 1), free-f.partitions
+			f.job = j.logJob(f.entry)
+			f.stop = stop
+			f.ended = make(chan error, 1)
+			free -= f.partitions
 			go func() { f.ended <- j.copyEntry(turn, f.entry, f.job) }()
 		}
 		if err := sleep(ctx, poll); err != nil {

@@ -19,10 +19,10 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// entry is a log of a directory, cluster or prefix.
+// entry is one of the logs that Options.All finds in a directory, cluster or prefix.
 type entry struct {
-	name, copy string // in the source and in the destination
-	err        error  // why it cannot be copied
+	name, copy string // the log's names in the source and in the destination
+	err        error  // why the log cannot be copied, or nil
 }
 
 // list returns the logs of the source, sorted by name. It warns about the other entries.
@@ -39,13 +39,13 @@ func (j *job) list() (logs []entry, err error) {
 			log, plain, e.err = isLog(at)
 			if errors.Is(e.err, fs.ErrNotExist) {
 				if _, err := j.fs.Lstat(at.Path()); err != nil {
-					continue // it was removed meanwhile, unlike the target of a symbolic link
+					continue // the entry was removed meanwhile; a broken symbolic link stays an error
 				}
 			}
 		}
 		if at.Can(store.Archival) {
 			log, e.err = isArchive(at)
-			log = log && filepath.IsLocal(name) // a key can contain anything
+			log = log && filepath.IsLocal(name) // an object's key may contain "..", which must not reach a path
 		}
 		if name == filename.LostAndFound {
 			continue
@@ -87,8 +87,9 @@ func (j *job) list() (logs []entry, err error) {
 	return logs, nil
 }
 
-// checkNotPlain refuses to create the local log to beside a plain file that would be copied to
-// it. A restore would otherwise leave that file stale, and its consumers on it.
+// checkNotPlain refuses to create the directory to if a plain file has the same name plus an
+// extension, such as app.jsonl beside app. A restore would otherwise leave that file stale, while
+// its consumers keep reading it.
 func checkNotPlain(to store.Location) error {
 	if !to.Can(store.Segments) {
 		return nil
@@ -162,7 +163,7 @@ func holdsLogs(at store.Location) bool {
 		if log, err := isArchive(at); log || err != nil {
 			return false // opening the log reports the error
 		}
-		names, _ := at.List() // without it, the log is reported as missing
+		names, _ := at.List() // after an error, the caller reports the log as missing
 		return slices.ContainsFunc(names, func(name string) bool {
 			log, _ := isArchive(at.Join(name))
 			return log
@@ -174,7 +175,7 @@ func holdsLogs(at store.Location) bool {
 	if log, _, err := isLog(at); log || err != nil {
 		return false // opening the log reports the error
 	}
-	names, _ := at.List() // it fails for a plain file
+	names, _ := at.List() // List fails for a plain file, which holds no logs
 	return slices.ContainsFunc(names, func(name string) bool {
 		log, _, _ := isLog(at.Join(name))
 		return log
@@ -196,7 +197,7 @@ func (j *job) setDirs(from, to store.Location) (err error) {
 	if err := j.checkGroupsOption(from, to); err != nil {
 		return err
 	}
-	j.from, j.to = newEnd(from), newEnd(to)
+	j.from, j.to = newEndpoint(from), newEndpoint(to)
 	for _, at := range []store.Location{from, to} {
 		single := at.Name() != ""
 		if at.Can(store.Archival) {
@@ -211,9 +212,10 @@ func (j *job) setDirs(from, to store.Location) (err error) {
 			} else if errors.Is(err, fs.ErrNotExist) && at.Path() != from.Path() {
 				continue
 			}
-			if single = single || !info.Dir; err != nil {
+			if err != nil {
 				return err
 			}
+			single = single || !info.Dir
 		}
 		if single {
 			return fmt.Errorf("%s: %w: it does not hold several logs; omit --all to copy one log", at, fs.ErrInvalid)

@@ -194,7 +194,7 @@ func TestArchiveCrash(t *testing.T) {
 					require.NoError(t, err)
 					require.True(t, strings.HasPrefix(want.Lines, got.Lines) && strings.HasPrefix(want.Lines, zstdcat(t, b, "")), "step %d", step)
 					if key != nil && got.Lines != "" {
-						c, err := newEnd(store.Resolve(nil, url)).checkpoint()
+						c, err := newEndpoint(store.Resolve(nil, url)).checkpoint()
 						require.NoError(t, err)
 						require.Equal(t, got.Next, c.Next(), "step %d", step)
 					}

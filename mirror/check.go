@@ -57,13 +57,14 @@ func (c *checker) check(ctx context.Context) (Report, error) {
 type checker struct {
 	*job
 	findings
-	deadline time.Time // until when it waits for a destination that is behind
+	deadline time.Time // the time until which a destination that is behind may catch up
 }
 
-// goal is what a partition of the source had when the check began.
+// goal is the state of a source partition when the check began. The destination is behind unless it
+// has reached that state.
 type goal struct {
-	next   uint64
-	signed *merkle.Checkpoint // nil outside an audit log
+	next   uint64             // the next offset of the source
+	signed *merkle.Checkpoint // the checkpoint of the source; nil unless it is an audit log
 }
 
 // covered reports whether c is at least as recent as the checkpoint of the goal.
@@ -152,7 +153,7 @@ func (c *checker) run(ctx context.Context) error {
 	}
 	for i, l := range links {
 		if l.partitions > 0 && !old.Has(l.number) {
-			continue // reported with topic.json
+			continue // the finding about topic.json already covers this partition
 		}
 		if err := c.notePartition(l, l.close(c.partition(ctx, l, goals[i]))); err != nil {
 			return err
@@ -174,7 +175,8 @@ func topicChange(old, m *topic.Meta) string {
 	return "a partition was hidden or shown"
 }
 
-// notePartition is like note. In a topic, it also records a missing partition.
+// notePartition records err as a finding if it reports damage, a divergence, or a missing partition
+// of a topic. It returns any other error.
 func (c *checker) notePartition(l *link, err error) error {
 	if err == nil || l.partitions == 0 {
 		return c.note(l.from.String(), err)
@@ -208,7 +210,8 @@ func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
 	return g, err
 }
 
-// partition compares the two logs of l. The caller closes l.
+// partition compares the source and the destination of l, and records the findings. The destination
+// may catch up with g until the deadline. The caller closes l.
 func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	if err := l.openSource(ctx); err != nil {
 		return err
@@ -219,8 +222,8 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	}
 	defer dest.Close() // it was only read
 
-	// Each state is read before those that must include it: a checkpoint before its records,
-	// and the destination before the source.
+	// A mirror may be running, so read a checkpoint before its records, and the destination before
+	// the source. What is read later then includes what was read earlier.
 	var signedErr error
 	for {
 		l.signed, signedErr = l.to.checkpoint()
@@ -263,7 +266,7 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	if l.next >= g.next && !g.covered(l.signed) {
 		c.add(Finding{Verdict: Behind, Path: l.to.String(), Reason: "the latest checkpoint is not copied yet"})
 	}
-	if g.signed != nil && l.readable == 0 { // otherwise it fails for the records that were skipped
+	if g.signed != nil && l.readable == 0 { // verification would fail if the source has expired records
 		if err := l.from.verifySigned(ctx, c, l.source); err != nil {
 			return err
 		}
@@ -274,7 +277,8 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	return nil
 }
 
-// noteState notes errs, and the damage that no read within the bounds of log would find.
+// noteState records the damage that errs report. It also looks for damage that reading the records
+// of log would not find: an unreadable partition.json, or a lost end. It returns any other error.
 func (c *checker) noteState(log *openLog, errs ...error) error {
 	if log.segmented {
 		_, _, err := segment.ReadMeta(c.fs, log.Path())
@@ -294,8 +298,9 @@ const (
 	trimmedCopy   = "not compared: trimmed from the copy, but still in the source"
 )
 
-// noteTrimmedCopy reports the records [first, next), which the copy has dropped, unless the
-// source has dropped them too. Two streams with the same max_age do that at slightly different times.
+// noteTrimmedCopy reports the records [first, next), which the copy has dropped, as a difference
+// unless the source has dropped them too. It waits briefly for that, because two streams of a
+// cluster with the same max_age drop records at slightly different times.
 func (c *checker) noteTrimmedCopy(ctx context.Context, l *link, first, next uint64) error {
 	for began := time.Now(); first < next; {
 		start, _, err := l.source.Bounds(ctx)
@@ -356,7 +361,10 @@ func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, en
 	}
 	differ := "not the same as in " + l.from.String()
 	for a, b := range l.scanBoth(ctx, dest, first, next) {
-		if err := cmp.Or(inspect(l.source, a), inspect(dest, b)); err != nil {
+		if err := inspect(l.source, a); err != nil {
+			return err
+		}
+		if err := inspect(dest, b); err != nil {
 			return err
 		}
 		switch {
@@ -376,6 +384,7 @@ func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, en
 	return alone(next, math.MaxUint64)
 }
 
+// trimmed reports whether the records of k could not be read because they were trimmed.
 func trimmed(k chunk) bool {
 	e, ok := errors.AsType[*partition.RangeError](k.err)
 	return ok && e.Gone() > 0

@@ -17,11 +17,13 @@ import (
 // overlap is the number of records that are compared before a copy resumes.
 const overlap = 1000
 
-// overlapObjects limits them in object storage, where each run may have stored only one record.
+// overlapObjects is the most objects that are read for the comparison before a copy resumes in
+// object storage. Each earlier run may have stored an object with only one record.
 const overlapObjects = 4
 
-// compare loads the state of the destination, and checks that it is an earlier state of the
-// source. Unless recovered is set, the destination may have records that are not published.
+// compare loads the state of the destination into l, and checks that it is an earlier state of the
+// source. recovered means that the destination is open for writing, so that crash recovery has run.
+// Before that, compare accepts a destination that is empty or has lines without index entries.
 func (l *link) compare(ctx context.Context, recovered bool) error {
 	dest, err := l.read(l.to, false)
 	if err != nil {
@@ -49,7 +51,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 				return err
 			}
 		}
-		l.last = ""
+		l.lastCheck = ""
 		var common []string
 		start, end, err := l.resume(ctx)
 		if err == nil {
@@ -65,7 +67,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 			return err
 		}
 		if len(common) > 0 && l.next <= end {
-			l.last = common[len(common)-1]
+			l.lastCheck = common[len(common)-1]
 		} else if err := l.compareExpired(start, end); err != nil {
 			return err
 		}
@@ -77,8 +79,10 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 		before, again := l.at[l.number]
 		l.mu.Unlock()
 		var doubt string
-		if !again || before.log != l.identity.Log || before.next != l.next { // a topic opens each partition repeatedly
-			doubt, err = l.judgeID(common, !again && l.copiedBefore(l.held))
+		// The copy of a topic opens each partition several times. Judge the ID again only if
+		// something has changed.
+		if !again || before.log != l.identity.Log || before.next != l.next {
+			doubt, err = l.judgeID(common, !again && l.copiedBefore(l.earlierHold))
 		}
 		if err != nil || !recovered {
 			return err
@@ -89,13 +93,13 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 	}
 }
 
-// commonRecords compares the last records that dest and the source both hold, and returns their
-// checks. start and end are the bounds of the source.
+// commonRecords compares the last records that dest and the source both hold, and returns a short
+// hash of each. start and end are the bounds of the source.
 func (l *link) commonRecords(ctx context.Context, dest *openLog, start, end uint64) ([]string, error) {
 	first := max(start, l.start, l.next-min(l.next, overlap))
 	until := max(first, min(end, l.next))
 	objects := overlapObjects
-	if replaced(l.destID, l.identity.Log) { // only the records can show that it is a copy
+	if replaced(l.destID, l.identity.Log) { // the IDs differ, so only the records can show that it is a copy
 		objects = overlap
 	}
 	for _, e := range []store.Location{l.from.Location, l.to.Location} {
@@ -149,7 +153,7 @@ func changed(log *openLog, offset uint64) error {
 // differs returns the error for a record that is not the same in both logs. If one of them
 // fails its checksum there, it is damaged, and restoring it is enough.
 func (l *link) differs(ctx context.Context, offset uint64) error {
-	for _, e := range []end{l.from, l.to} {
+	for _, e := range []endpoint{l.from, l.to} {
 		log, err := l.read(e, false)
 		if err != nil {
 			return err
@@ -168,20 +172,21 @@ func (l *link) gap(start uint64) error {
 	return diverged(l.from, l.to, "its next offset is %d, but the source was trimmed to offset %d", l.next, start)
 }
 
-// resume returns the bounds of the source, and checks that the end of the destination is a
-// position in it. An empty destination may also be before it.
+// resume returns the bounds of the source, and checks that the copy can continue at the end of the
+// destination. The source must have the same record before that offset, and must not be trimmed
+// past it unless the destination is empty.
 func (l *link) resume(ctx context.Context) (start, end uint64, err error) {
 	if start, end, err = l.source.Bounds(ctx); err != nil {
 		return 0, 0, err
 	}
 	now := position.State{Start: start, Next: end}
-	if l.last != "" && start < l.next && l.next < end { // an idle follower reads no record
+	if l.lastCheck != "" && start < l.next && l.next < end { // an idle follower reads no record
 		now.Check, err = private.Of(l.source.Log).CheckBefore(l.next)
 		if err != nil {
 			return 0, 0, err
 		}
 	}
-	saved := position.Position{Offset: l.next, Check: l.last}
+	saved := position.Position{Offset: l.next, Check: l.lastCheck}
 	switch r := saved.Resume(now); {
 	case r.Verdict == position.Trimmed && !l.empty():
 		err = l.gap(start)
@@ -193,8 +198,8 @@ func (l *link) resume(ctx context.Context) (start, end uint64, err error) {
 	return start, end, err
 }
 
-// explainShortSource returns the error for a source that ends before the destination, at end.
-// It returns nil if only the index of a plain file is behind.
+// explainShortSource returns the error for a source whose next offset, end, is below that of the
+// destination. It returns nil if the source is a plain file that has the records after all.
 func (l *link) explainShortSource(ctx context.Context, end uint64) error {
 	if err := l.source.CheckEnd(); err != nil {
 		return l.source.damaged(err)

@@ -1,10 +1,13 @@
-// Package mirror copies a log to another place, with its offsets and bytes unchanged.
+// Package mirror copies a log to another location, with its offsets and bytes unchanged.
+//
+// Start with [Copy], which creates or updates a copy, and [Check], which compares a copy with
+// its source:
 //
 //	result, err := mirror.Copy(ctx, "orders", "/backup/orders", &mirror.Options{Follow: true})
 //
 // The source is a partition, a plain file or a topic. The destination is a partition or a
 // topic. Either may be on a cluster or in object storage; see [example.com/jlq/cluster.Connect]
-// and [example.com/jlq/bucket.Connect]. [Check] compares a copy with its source.
+// and [example.com/jlq/bucket.Connect].
 //
 // # Checksums
 //
@@ -24,7 +27,8 @@
 //
 // A copy has the ID of its source, so a position in one is valid in the other. A destination
 // with another ID takes that of the source after all partitions are compared, and before it
-// gets a record. docs/guarantees.md lists the evidence that this needs.
+// gets a record. Copy refuses a destination that began as another log, unless its records show
+// that it is a copy.
 //
 // # Durability
 //
@@ -53,7 +57,7 @@
 // # Groups and settings
 //
 // With Options.Groups, Copy reads the offsets, the redrive states and the settings of the
-// source before its records, and stores them afterward. It takes no claim. Instead it leaves
+// source before its records, and stores them afterward. It locks no partition. Instead it leaves
 // a group alone that has members in the destination, and raises the generation of each entry
 // that it stores.
 //
@@ -79,7 +83,8 @@
 //
 // # Crashes
 //
-// The next call continues from each of these states:
+// The hold is the consumer group that keeps uncopied records in the source, and the frontier is
+// the right edge of an audit log's tree. The next call continues from each of these states:
 //
 //	a crash before this step     leaves
 //	register the hold            nothing

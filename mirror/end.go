@@ -17,19 +17,20 @@ import (
 	"example.com/jlq/topic"
 )
 
-// end is the source or the destination of a copy: a log or a topic.
-type end struct {
+// endpoint is the source or the destination of a copy: a log or a topic.
+type endpoint struct {
 	store.Location
 	backend
 }
 
-// backend has the steps that depend on how an end is stored. The methods from open on
-// write to a destination, and their l is its link. Only open acquires resources.
+// backend has the steps that depend on whether an endpoint is in local files, on a cluster or in
+// object storage. The methods from open on write to a destination, and their argument l is the copy
+// in progress. Only open acquires resources.
 type backend interface {
-	// hashes returns the stored hashes of the tree of c.
+	// hashes returns a reader of the stored hashes of the Merkle tree that c signs.
 	hashes(c *merkle.Checkpoint) (merkle.HashSource, error)
 	// verifySigned checks the records, hashes and history of an audit log against its own
-	// checkpoint. Equal logs can be wrong in the same way.
+	// checkpoint. Comparing two logs is not enough, because both can be wrong in the same way.
 	verifySigned(ctx context.Context, c *checker, log *openLog) error
 
 	// open opens the log for appending. If it is missing, it is created at the offset start,
@@ -39,7 +40,7 @@ type backend interface {
 	setID(ctx context.Context, id position.ID) error
 	// check returns an error if the open log was deleted or replaced.
 	check(ctx context.Context) error
-	// moveStart makes start the next offset of a log without records. It exceeds l.next.
+	// moveStart makes start the next offset of a log without records. start must exceed l.next.
 	moveStart(ctx context.Context, l *link, start uint64) error
 	// batchLimits returns the number and the size of the records at which a batch ends.
 	batchLimits() (records, bytes int)
@@ -48,10 +49,12 @@ type backend interface {
 	// append stores leading records at l.next, at least one unless it fails. lines holds the same
 	// records. c is the checkpoint that will sign them, or nil. stored is also valid after an error.
 	append(ctx context.Context, l *link, lines []byte, records [][]byte, c *merkle.Checkpoint) (stored int, err error)
-	// published returns the offset below which the source need not keep records for this log.
+	// published returns the offset below which readers of the destination see every record. The
+	// source need not keep those records for it.
 	published(l *link) uint64
-	// signedTree returns the tree of a prefix of the log, which has the checkpoint l.signed.
-	// It returns nil if the records must be hashed again. c is the checkpoint of the source.
+	// signedTree returns the Merkle tree of the records that the destination's own checkpoint,
+	// l.signed, covers. It returns nil if those records must be hashed again. c is the checkpoint
+	// of the source.
 	signedTree(l *link, c *merkle.Checkpoint) (*merkle.Frontier, error)
 	// storeHashes stores one level of the hashes of trimmed records, from number first on.
 	storeHashes(c *merkle.Checkpoint, level int, first int64, parts hashParts) error
@@ -59,38 +62,39 @@ type backend interface {
 	storeCheckpoint(ctx context.Context, l *link, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) error
 	close() error
 
-	// claimTopic prepares an end without a topic.json. If it holds anything but the remains
-	// of an interrupted copy, the error wraps notTopic.
+	// claimTopic prepares a destination without a topic.json to become a topic. If it holds
+	// anything but the remains of an interrupted copy, the error wraps notTopic.
 	claimTopic(notTopic error) error
 	// addPartition prepares a partition of a topic for open.
 	addPartition() error
-	// addDead prepares the copy of some dead letters for open. It returns the permission for its
-	// files, which is that of model.
+	// addDead prepares the location to receive the dead letters that source describes. It returns
+	// the permission for their files, which is that of the file at the path model.
 	addDead(ctx context.Context, source deadState, model string) (fs.FileMode, error)
 	// storeTopic makes data the durable content of topic.json. nil keeps the content.
 	storeTopic(ctx context.Context, data []byte) error
 }
 
-func newEnd(loc store.Location) end {
+func newEndpoint(loc store.Location) endpoint {
 	if loc.Can(store.Segments) {
-		return end{loc, &files{Location: loc}}
+		return endpoint{loc, &files{Location: loc}}
 	}
 	if loc.Can(store.Archival) {
-		return end{loc, &objects{Location: loc}}
+		return endpoint{loc, &objects{Location: loc}}
 	}
-	return end{loc, &stream{Location: loc}}
+	return endpoint{loc, &stream{Location: loc}}
 }
 
-func (e end) partition(i int) end { return newEnd(e.Join(strconv.Itoa(i))) }
+func (e endpoint) partition(i int) endpoint { return newEndpoint(e.Join(strconv.Itoa(i))) }
 
-func (e end) isTopic() (bool, error) {
+func (e endpoint) isTopic() (bool, error) {
 	_, err := e.Join(filename.Topic).Stat()
 	return err == nil, ignore(ignore(err, fs.ErrNotExist), syscall.ENOTDIR)
 }
 
-// pin returns a function that fails if the stream of e was deleted or created again after
-// this call. Files pass: an editor replaces those, and they are compared again.
-func (e end) pin() (check func() error, err error) {
+// pin returns a function that fails if the log on a cluster or in object storage was deleted or
+// created again after this call. For local files the function always succeeds, because an editor
+// may replace them harmlessly, and the mirror then compares their records again.
+func (e endpoint) pin() (check func() error, err error) {
 	if e.Can(store.Segments) {
 		return func() error { return nil }, nil
 	}
@@ -104,12 +108,12 @@ func (e end) pin() (check func() error, err error) {
 	}, err
 }
 
-func (e end) topicMeta() (topic.Meta, error) {
+func (e endpoint) topicMeta() (topic.Meta, error) {
 	return private.Of(&topic.Options{}).ReadMeta(e.Location)
 }
 
 // checkpoint returns the checkpoint of a log, or nil if it is not an audit log.
-func (e end) checkpoint() (*merkle.Checkpoint, error) {
+func (e endpoint) checkpoint() (*merkle.Checkpoint, error) {
 	if e.Can(store.Segments) {
 		if info, err := e.Stat(); err == nil && !info.Dir {
 			return nil, nil // a plain file
@@ -119,15 +123,17 @@ func (e end) checkpoint() (*merkle.Checkpoint, error) {
 	return c, ignore(err, merkle.ErrNotAudit)
 }
 
-// openLog is an end that is open for reading.
+// openLog is a source or destination that is open for reading.
 type openLog struct {
 	*reader.Log
-	at        end
-	plain     bool // it is a plain file
-	segmented bool // it has segments and a partition.json
+	at        endpoint
+	plain     bool // the log is a plain file
+	segmented bool // the log is a local partition directory
 }
 
-func (j *job) read(e end, wholeLines bool) (*openLog, error) {
+// read opens the log at e for reading. With wholeLines, a last line without a newline is not a
+// record.
+func (j *job) read(e endpoint, wholeLines bool) (*openLog, error) {
 	log, err := reader.Open(e.Path(), &reader.Options{FS: j.fs, MaxRecordBytes: math.MaxInt32, WholeLines: wholeLines, Logger: j.Logger})
 	if err != nil {
 		return nil, err

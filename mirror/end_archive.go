@@ -18,13 +18,14 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// objects is the backend of an end with [store.Archival]. Each batch becomes one object.
+// objects is the backend of a log or topic in object storage. Each batch becomes one object.
 type objects struct {
 	store.Location
 	writer *archive.Writer // nil until it is opened
 }
 
-// objectRecords bounds the memory for the hashes of very short records.
+// objectRecords is the most records in one object. It bounds the memory for their hashes if the
+// records are very short.
 const objectRecords = 256 << 10
 
 func (*objects) batchLimits() (records, bytes int) { return objectRecords, archive.ObjectBytes }
@@ -68,8 +69,9 @@ func (o *objects) open(ctx context.Context, l *link, start uint64) (err error) {
 	return nil
 }
 
-// checkPrefix refuses a name for a new log or topic that is inside another, or would hide others.
-// own accepts the names beneath it that an interrupted copy can leave.
+// checkPrefix refuses a name for a new log or topic if it lies inside another one, or if other
+// names exist beneath it. own reports whether such a name may be left from an interrupted copy,
+// which is allowed.
 func (o *objects) checkPrefix(own func(name string) bool) error {
 	refuse := func(format string, args ...any) error {
 		return fmt.Errorf("%s: %w: %s", o, fs.ErrInvalid, fmt.Sprintf(format, args...))
@@ -81,7 +83,7 @@ func (o *objects) checkPrefix(own func(name string) bool) error {
 		return refuse("%s is the name of one of jlq's files; use another prefix", name)
 	}
 	for dir := o.Dir(); dir.Name() != ""; dir = dir.Dir() {
-		if _, err := dir.Stat(); err == nil { // any error may mean that it is out of this user's reach
+		if _, err := dir.Stat(); err == nil { // errors are ignored, because this user may lack access to the parents
 			return refuse("%s is a log or topic, so it cannot contain another; use another prefix", dir)
 		}
 	}
@@ -124,7 +126,10 @@ func (o *objects) storeHashes(c *merkle.Checkpoint, level int, _ int64, parts ha
 }
 
 func (o *objects) storeCheckpoint(ctx context.Context, _ *link, c *merkle.Checkpoint, history []byte, _ *merkle.Frontier) error {
-	return cmp.Or(context.Cause(ctx), o.Error("append", o.writer.Publish(ctx, c, history)))
+	if err := context.Cause(ctx); err != nil {
+		return err
+	}
+	return o.Error("append", o.writer.Publish(ctx, c, history))
 }
 
 func (o *objects) claimTopic(notTopic error) error {

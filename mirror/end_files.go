@@ -24,7 +24,7 @@ import (
 	"example.com/jlq/partition"
 )
 
-// files is the backend of an end with [store.Segments].
+// files is the backend of a log or topic in local files.
 type files struct {
 	store.Location
 	writer *partition.Partition // nil unless it is open
@@ -46,12 +46,12 @@ func (c *checker) verify(ctx context.Context, path string) error {
 	report, err := audit.Verify(ctx, path, &audit.VerifyOptions{
 		UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
 	})
-	cold := false // it fails a verification, but is no difference
+	cold := false // records in archival storage fail a verification, but are no difference
 	for _, part := range report.Partitions {
 		for _, p := range part.Problems {
 			if p.Kind == audit.KindCold {
 				cold = true
-			} else if !p.Note && p.Kind != partition.KindChecksum { // those were reported with the records
+			} else if !p.Note && p.Kind != partition.KindChecksum { // checksums were compared with the records
 				c.add(Finding{Different, p.Path, p.Offset, p.Records, p.Reason})
 			}
 		}
@@ -60,7 +60,7 @@ func (c *checker) verify(ctx context.Context, path string) error {
 	if errors.Is(err, audit.ErrMismatch) && !cold {
 		c.Verdict = Different
 	}
-	return ignore(err, audit.ErrMismatch) // the report is then complete
+	return ignore(err, audit.ErrMismatch) // a mismatch is a finding, not a failure of the check
 }
 
 func (f *files) open(ctx context.Context, l *link, start uint64) error {
@@ -72,7 +72,8 @@ func (f *files) open(ctx context.Context, l *link, start uint64) error {
 	return f.openWriter(l, start, 0)
 }
 
-// openWriter opens the log for records of at least size bytes.
+// openWriter opens the log for writing, or creates it at the offset start. It raises the record
+// size limit to size bytes if that exceeds the default.
 func (f *files) openWriter(l *link, start uint64, size int) error {
 	// In a plain file a torn record looks like a whole one, so a copy could not resume.
 	if info, err := f.Stat(); err == nil && !info.Dir || err != nil && foreign.LinesName(f.Path()) {
@@ -90,7 +91,11 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 		}
 	}
 	f.limit = max(size, jsonl.DefaultMaxBytes)
-	opts.MaxRecordBytes, opts.TailCache, opts.AllowNetwork, opts.Logger, opts.FS = f.limit, -1, l.AllowNetwork, l.Logger, l.fs
+	opts.MaxRecordBytes = f.limit
+	opts.TailCache = -1
+	opts.AllowNetwork = l.AllowNetwork
+	opts.Logger = l.Logger
+	opts.FS = l.fs
 	f.writer, err = private.Of(&opts).OpenMirror(f.Path(), start, l.identity.Log, c != nil)
 	return err
 }
@@ -102,20 +107,23 @@ func (f *files) setID(_ context.Context, id position.ID) error {
 // check does nothing, because the writer holds the lock, and checks its files at each append.
 func (*files) check(context.Context) error { return nil }
 
-// moveStart renames the empty records file. Without a partition.json, a log starts at its
-// first records file, so a crash leaves an empty log at the old or the new offset.
+// moveStart makes an empty log begin at start, by removing partition.json and renaming the empty
+// records file. Without a partition.json, a log starts at its first records file, so a crash leaves
+// an empty log at the old or the new offset.
 func (f *files) moveStart(_ context.Context, l *link, start uint64) error {
 	fsys, dir := f.FS(), f.Path()
 	set, old := segment.Place{Path: dir}.Segments(fsys), segment.PairAt(dir, l.next)
 	move := func() error {
-		// Another writer may have had the lock in between.
+		// Another writer may have appended between closing the log and locking it again.
 		found, err := set.List()
 		if err != nil {
 			return err
 		}
-		if info, err := fsys.Stat(old.Records); err != nil {
+		info, err := fsys.Stat(old.Records)
+		if err != nil {
 			return err
-		} else if len(found) > 1 || info.Size > 0 {
+		}
+		if len(found) > 1 || info.Size > 0 {
 			return diverged(l.from, l.to, "it has records besides those that were copied")
 		}
 		if err := fsys.Remove(f.Join(filename.Partition).Path()); err != nil {
@@ -124,13 +132,25 @@ func (f *files) moveStart(_ context.Context, l *link, start uint64) error {
 		if err := fsys.SyncDir(dir); err != nil {
 			return err
 		}
-		if err := cmp.Or(set.RemoveOptional(old), fsys.Remove(old.Index), fsys.SyncDir(dir)); err != nil {
+		if err := set.RemoveOptional(old); err != nil {
 			return err
 		}
-		return cmp.Or(fsys.Rename(old.Records, set.Pair(start).Records), fsys.SyncDir(dir))
+		if err := fsys.Remove(old.Index); err != nil {
+			return err
+		}
+		if err := fsys.SyncDir(dir); err != nil {
+			return err
+		}
+		if err := fsys.Rename(old.Records, set.Pair(start).Records); err != nil {
+			return err
+		}
+		return fsys.SyncDir(dir)
+	}
+	if err := f.close(); err != nil {
+		return err
 	}
 	var locks segment.Locks
-	err := cmp.Or(f.close(), locks.Take(fsys, dir))
+	err := locks.Take(fsys, dir)
 	if err == nil {
 		err = move()
 	}
@@ -202,7 +222,8 @@ func (f *files) storeCheckpoint(ctx context.Context, _ *link, c *merkle.Checkpoi
 
 func (f *files) close() (err error) {
 	if f.writer != nil {
-		err, f.writer = f.writer.Close(), nil
+		err = f.writer.Close()
+		f.writer = nil
 	}
 	return err
 }
@@ -232,7 +253,10 @@ func (f *files) addPartition() error {
 func (f *files) addDead(_ context.Context, _ deadState, model string) (fs.FileMode, error) {
 	for _, dir := range []store.Location{f.Dir().Dir(), f.Dir(), f.Location} {
 		// A directory that exists is synced too, because an earlier call may have been killed.
-		if err := cmp.Or(ignore(f.FS().Mkdir(dir.Path(), 0), fs.ErrExist), f.FS().SyncDir(dir.Dir().Path())); err != nil {
+		if err := ignore(f.FS().Mkdir(dir.Path(), 0), fs.ErrExist); err != nil {
+			return 0, err
+		}
+		if err := f.FS().SyncDir(dir.Dir().Path()); err != nil {
 			return 0, err
 		}
 	}
@@ -242,7 +266,10 @@ func (f *files) addDead(_ context.Context, _ deadState, model string) (fs.FileMo
 func (f *files) storeTopic(_ context.Context, data []byte) error {
 	fsys, dir := f.FS(), f.Path()
 	if data == nil { // an earlier call may have been killed before these syncs
-		return cmp.Or(fsys.SyncDir(dir), ignore(vfs.SyncParent(fsys, dir), fs.ErrPermission))
+		if err := fsys.SyncDir(dir); err != nil {
+			return err
+		}
+		return ignore(vfs.SyncParent(fsys, dir), fs.ErrPermission)
 	}
 	path, lock := filepath.Join(dir, filename.Topic), filepath.Join(dir, filename.TopicLock)
 	created, err := vfs.Like(fsys, path).Open(lock, os.O_RDONLY|os.O_CREATE, 0)
@@ -251,7 +278,10 @@ func (f *files) storeTopic(_ context.Context, data []byte) error {
 	}
 	var locks segment.Locks
 	if err = errors.Join(created.Close(), locks.Take(fsys, lock)); err == nil {
-		err = cmp.Or(vfs.ReplaceFile(vfs.Like(fsys), path, data, 0), vfs.SyncParent(fsys, dir))
+		err = vfs.ReplaceFile(vfs.Like(fsys), path, data, 0)
+	}
+	if err == nil {
+		err = vfs.SyncParent(fsys, dir)
 	}
 	return errors.Join(err, locks.Release())
 }

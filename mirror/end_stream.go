@@ -17,7 +17,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// stream is the backend of an end whose logs are [store.Log] values.
+// stream is the backend of a log or topic on a cluster, where each log is a stream.
 type stream struct {
 	store.Location
 	log store.Log // nil until it is opened
@@ -35,7 +35,8 @@ func (s *stream) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 
 func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) error {
 	path := s.String()
-	// A checkpoint is stored after its records, and before a trim drops them.
+	// Read the start, the checkpoint and the end in this order. A checkpoint is stored after its
+	// records and before a trim drops them, so it then lies within those bounds.
 	start, _, err := log.Bounds(ctx)
 	if err != nil {
 		return err
@@ -97,7 +98,7 @@ func (s *stream) append(_ context.Context, l *link, _ []byte, records [][]byte, 
 }
 
 func (s *stream) signedTree(l *link, _ *merkle.Checkpoint) (*merkle.Frontier, error) {
-	if l.next < l.signed.Next() { // the checkpoint has outlived an earlier stream
+	if l.next < l.signed.Next() { // the checkpoint is left from an earlier stream of this name
 		return nil, nil
 	}
 	data, err := s.Join(filename.Frontier).Read(merkle.PartHashes * tlog.HashSize)
@@ -114,7 +115,7 @@ func (s *stream) storeCheckpoint(_ context.Context, l *link, c *merkle.Checkpoin
 	if l.signed == nil || l.signed.HistoryHash != c.HistoryHash {
 		err = s.Join(filename.History).Update(0, func(old []byte) ([]byte, error) {
 			if bytes.HasPrefix(old, history) {
-				return old, nil // another mirror may have stored a checkpoint that needs the rest
+				return old, nil // keep a longer history, which another mirror's checkpoint may need
 			}
 			return history, nil
 		})

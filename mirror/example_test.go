@@ -10,7 +10,8 @@ import (
 	"example.com/jlq/mirror"
 )
 
-func ExampleCopy() {
+// A second copy adds only what is new, and a check compares every record.
+func Example() {
 	dir, err := os.MkdirTemp("", "mirror")
 	if err != nil {
 		log.Fatal(err)
@@ -28,7 +29,13 @@ func ExampleCopy() {
 		}
 		fmt.Println(result.Records, "records copied")
 	}
+	report, err := mirror.Check(context.Background(), from, to, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("identical:", report.Verdict == mirror.Identical)
 	// Output:
 	// 2 records copied
 	// 0 records copied
+	// identical: true
 }

@@ -19,9 +19,10 @@ import (
 	"example.com/jlq/partition"
 )
 
-// withGroups calls copyRecords, and copies the groups and settings that the source had before.
-// A follower repeats that beside copyRecords. A group that cannot be copied stops neither the
-// records nor the other groups.
+// withGroups reads the groups and settings of the source, calls copyRecords, and then stores them
+// in the destination. In that order, no copied offset lies beyond the copied records. A follower
+// instead copies the groups repeatedly while copyRecords runs. A group that cannot be copied stops
+// neither the records nor the other groups.
 func (j *job) withGroups(ctx context.Context, copyRecords func(context.Context) error) error {
 	if !j.Follow {
 		source, readErr := j.snapshot(ctx, j.from)
@@ -57,8 +58,9 @@ func (j *job) withGroups(ctx context.Context, copyRecords func(context.Context) 
 	return copyRecords(ctx)
 }
 
-// storeGroups gives the destination the groups and settings of source. The package comment
-// has its crash table.
+// storeGroups gives the destination the groups and settings of source. It stores dead letters
+// before the offsets that have passed their records, and the settings last, so that the next call
+// can continue after a crash at any step.
 func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	refused := map[string]error{}
 	for name, g := range source.groups {
@@ -75,8 +77,9 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		return err
 	}
 
-	// The ledger first lists the old and the new version of each item, so that both are
-	// replaceable after a crash.
+	// The ledger records which versions of the offsets and settings a mirror stored, and only those
+	// may be replaced. It first lists both the old and the new versions, so that the next call may
+	// replace either after a crash.
 	saved := dest.ledger
 	ledger := ledger{Format: ledgerFormat, Copied: maps.Clone(saved.Copied), Unused: saved.Unused}
 	save := func() error {
@@ -85,7 +88,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		}
 		saved = ledger
 		saved.Copied = maps.Clone(ledger.Copied)
-		return ledger.write(dest.place)
+		return ledger.write(dest.paths)
 	}
 	var changed []string
 	for _, name := range groupNames(source, dest) {
@@ -112,7 +115,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	for _, name := range changed {
 		for number, d := range source.groups[name].dead {
 			if refused[name] == nil {
-				refused[name] = j.storeDead(ctx, dest.place, name, number, d, dest.groups[name].dead[number])
+				refused[name] = j.storeDead(ctx, dest.paths, name, number, d, dest.groups[name].dead[number])
 			}
 		}
 	}
@@ -132,7 +135,7 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		}
 		j.warnErased(source, dest, name)
 		digests := source.groups[name].digests(name)
-		if slices.Contains(changed, name) { // a full file drops progress
+		if slices.Contains(changed, name) { // a full offsets file omits some acks, so use what was stored
 			digests[offsetsItem(name)] = offsetsDigest(storedOffsets.Groups[name])
 		}
 		for item, digest := range digests {
@@ -173,14 +176,15 @@ func (j *job) awaitRecords(ctx context.Context, entries map[string]offsets.Entry
 			if next >= need {
 				break
 			}
-			if waited%poll == 0 { // the records may never come
+			if waited%poll == 0 { // check whether the source has the records at all
 				from := j.from
 				if topicName != "" {
 					m, err := from.topicMeta()
 					if err != nil {
 						return err
 					}
-					if from = from.partition(number); m.Name != topicName || !m.Has(number) {
+					from = from.partition(number)
+					if m.Name != topicName || !m.Has(number) {
 						break // no consumer reads this entry
 					}
 				}
@@ -224,14 +228,16 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 		return false, have.err
 	}
 	advice := fmt.Sprintf("if the log has moved, stop this mirror; to discard that work, run 'jlq group delete %s %s' and mirror again", human.ShellPath(j.to.String()), name)
-	// That advice must also discard the redrives.
+	// Deleting a group keeps its redrive state. That state may then be replaced too, or following
+	// the advice above would not help.
 	recopied := want.entries != nil && have.entries == nil
 	old := have.digests(name)
 	for item, digest := range want.digests(name) {
 		if digest == old[item] {
 			continue
 		}
-		if stale = true; old[item] != "" && !recopied && !replaceable(source, dest, item, old[item]) {
+		stale = true
+		if old[item] != "" && !recopied && !replaceable(source, dest, item, old[item]) {
 			return false, diverged(j.from, j.to, "the group was used or changed in the copy, and is left as it is; %s", advice)
 		}
 	}
@@ -252,18 +258,18 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	return true, err
 }
 
-// storeDead copies the dead letters of one partition, and then their redrive state. have
-// describes those of the destination, which is at place.
-func (j *job) storeDead(ctx context.Context, place offsets.Place, name string, number int, want, have deadState) (err error) {
-	to := place.DeadDir(name, number).Like(place.Model())
+// storeDead copies the dead letters of one partition, and then their redrive state. want describes
+// those of the source, and have those of the destination, whose group files are at paths.
+func (j *job) storeDead(ctx context.Context, paths offsets.Place, name string, number int, want, have deadState) (err error) {
+	to := paths.DeadDir(name, number).Like(paths.Model())
 	if !sameLetters(want, have) {
-		dead := j.child(want.at, place.DeadDir(name, number))
+		dead := j.child(want.at, paths.DeadDir(name, number))
 		dead.Follow, dead.writer.Override = false, partition.AllSettings
-		dead.writer.Mode, err = newEnd(to).addDead(ctx, want, place.Model())
+		dead.writer.Mode, err = newEndpoint(to).addDead(ctx, want, paths.Model())
 		if err != nil {
 			return err
 		}
-		// A consumer may be about to publish the last one.
+		// The last dead letter may not be in the index yet, so repeat the copy until it arrives.
 		for began := time.Now(); err == nil; err = sleep(ctx, poll) {
 			if err = (&link{job: dead, from: dead.from, to: dead.to}).run(ctx); err != nil || dead.at[0].next >= want.next {
 				break
@@ -301,7 +307,7 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 	if len(names) == 0 {
 		return nil, nil
 	}
-	_, err = offsets.Update(dest.place, 0, func(f *offsets.File) error {
+	_, err = offsets.Update(dest.paths, 0, func(f *offsets.File) error {
 		stored = f
 		for _, name := range names {
 			want, old := source.groups[name].entries, f.Groups[name]
@@ -316,7 +322,7 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 				f.Register(name)
 			}
 			for key, e := range want {
-				e.Gen = old[key].Gen + 1 // as in a reset, this fences a consumer that has just joined
+				e.Gen = old[key].Gen + 1 // the new generation rejects commits of a consumer that has just joined
 				f.Set(name, key, e)
 			}
 		}
@@ -330,7 +336,8 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 		var was []string
 		back := false
 		for _, key := range slices.Sorted(maps.Keys(old)) {
-			was, back = append(was, fmt.Sprintf("%s@%d", key, old[key].Next)), back || want[key].Next < old[key].Next
+			was = append(was, fmt.Sprintf("%s@%d", key, old[key].Next))
+			back = back || want[key].Next < old[key].Next
 		}
 		log := j.Logger.With("log", j.to.String(), "group", name)
 		switch {
@@ -342,5 +349,5 @@ func (j *job) storeOffsets(source, dest *snapshot, names []string) (stored *offs
 			log.Info("copied a group again that was deleted in the copy")
 		}
 	}
-	return stored, offsets.Settle(dest.place)
+	return stored, offsets.Settle(dest.paths)
 }

@@ -43,7 +43,8 @@ func (c *checker) groups(ctx context.Context) error {
 				switch digest := old[item]; {
 				case digest == digests[item], digest == firstSource.groups[name].digests(name)[item]:
 				case digest == "" || replaceable(source, dest, item, digest):
-					// A busy group never stays equal, so an update during the check is enough.
+					// A busy group is never equal in both logs. Its copy counts as current if it
+					// was updated during the check.
 					if digest == firstDest.groups[name].digests(name)[item] {
 						add(Behind, "%s lack a change of the source", what)
 					}
@@ -77,7 +78,7 @@ func (c *checker) groups(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(firstSource.groups)) {
 		dead := firstSource.groups[name].dead
 		for _, number := range slices.Sorted(maps.Keys(dead)) {
-			d, to := dead[number], dest.place.DeadDir(name, number)
+			d, to := dead[number], dest.paths.DeadDir(name, number)
 			if _, ok := dest.groups[name].dead[number]; !ok {
 				c.addRange(Behind, to.String(), d.start, d.next, "not copied yet")
 				continue

@@ -19,7 +19,7 @@ func (j *job) warnErased(source, dest *snapshot, name string) {
 		want, exists := source.groups[name].dead[number]
 		if !exists {
 			if copied.entries != nil && !replaceable(source, dest, offsetsItem(name), offsetsDigest(copied.entries)) {
-				continue // they may be the work of a consumer in the copy
+				continue // a consumer of the copy may have written these dead letters
 			}
 			want.start, want.next = have.next, have.next
 		}

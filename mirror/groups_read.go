@@ -30,40 +30,43 @@ const maxRedriveBytes = 256 << 20
 // noRedrives is the content of a redrive.json that means the same as a missing file.
 var noRedrives = []byte(`{"format":1}` + "\n")
 
-// holdPattern matches the groups of mirrors, which describe other destinations.
+// holdPattern matches the names of the consumer groups that mirrors register in a source. They are
+// not copied, because they track other destinations.
 var holdPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^mirror-[0-9a-f]{8}$`) })
 
-// snapshot is what [Options.Groups] copies, as one log had it at one time.
+// snapshot holds the groups, dead letters and settings of one log, as read at one time.
 type snapshot struct {
-	place       offsets.Place
+	paths       offsets.Place // where the log keeps the files of its groups
 	groups      map[string]groupState
 	settings    partition.Config
 	settingsErr error // why the settings are unknown
 	ledger      ledger
 
-	// Removing the last group or setting leaves its file. A missing file is new, or was lost.
+	// These report whether the offsets file and the settings file exist. Removing the last group or
+	// setting leaves its file, so a missing file never existed or was lost.
 	hasOffsets, hasSettings bool
 }
 
-// groupState is one group in the form that a copy has. A partition of a topic becomes a log of
-// its own, so its number is 0.
+// groupState is the state of one consumer group, as it is stored in a copy. If only one partition
+// of a topic is copied, it becomes a log of its own and has the number 0 here.
 type groupState struct {
-	entries map[string]offsets.Entry // nil if the group is not registered; its dead letters remain
-	dead    map[int]deadState        // by partition
+	entries map[string]offsets.Entry // offsets by partition; nil for a deleted group that left dead letters
+	dead    map[int]deadState        // dead letters by partition number
 	err     error                    // why the group cannot be copied
 }
 
 // deadState describes the dead letters of one partition.
 type deadState struct {
-	at          store.Location
+	at          store.Location // the log that holds the dead letters
 	id          position.ID
-	start, next uint64
-	last        string // the check of the last dead letter
-	redrive     []byte // nil without redrives
+	start, next uint64 // the bounds of that log
+	last        string // short hash of the last dead letter
+	redrive     []byte // content of redrive.json; nil without redrives
 }
 
-// portable returns the entries without what belongs to a claim or to a plain file, or nil
-// for nil. The count of rotations stays, because dead letters refer to it.
+// portable returns a group's entries without the fields that are meaningless in a copy: the
+// generation, the Held flag and the identity of a plain file. The count of rotations stays, because
+// dead letters refer to it. The result is nil if entries is nil.
 func portable(entries map[string]offsets.Entry) map[string]offsets.Entry {
 	entries = maps.Clone(entries)
 	for key, e := range entries {
@@ -79,7 +82,8 @@ func redriveItem(group string, number int) string {
 	return path.Join(filename.Dead, group, strconv.Itoa(number))
 }
 
-// offsetsDigest returns "" if the group is not registered.
+// offsetsDigest returns a short hash of a group's offsets, attempts and acks, or "" if the group is
+// not registered.
 func offsetsDigest(entries map[string]offsets.Entry) string {
 	if entries == nil {
 		return ""
@@ -92,7 +96,8 @@ func offsetsDigest(entries map[string]offsets.Entry) string {
 	return position.Check(text)
 }
 
-// redriveDigest returns "" if there are no redrives.
+// redriveDigest returns a short hash of the content of a redrive.json, or "" if there are no
+// redrives.
 func redriveDigest(data []byte) string {
 	if data == nil || bytes.Equal(data, noRedrives) {
 		return ""
@@ -100,7 +105,8 @@ func redriveDigest(data []byte) string {
 	return position.Check(data)
 }
 
-// digests returns the digest of each item of a group.
+// digests returns short hashes of the group's offsets and of each partition's redrive state. The
+// keys are the names that these have in jlq-mirror.json.
 func (g groupState) digests(name string) map[string]string {
 	digests := map[string]string{offsetsItem(name): offsetsDigest(g.entries)}
 	for number, d := range g.dead {
@@ -109,33 +115,34 @@ func (g groupState) digests(name string) map[string]string {
 	return digests
 }
 
-// replaceable reports whether a version of an item in the destination holds nobody's work.
-// That is so if a mirror stored it there, or copied it from there to the source, as before
-// a migration that is now reversed.
+// replaceable reports whether the destination's version of an item, such as the offsets of a group,
+// can be overwritten without losing anyone's work. digest identifies the version. That is so if a
+// mirror stored the version there, or copied it from there to the source in a migration that is now
+// being reversed.
 func replaceable(source, dest *snapshot, item, digest string) bool {
 	return dest.ledger.has(item, digest) || source.ledger.has(item, digest)
 }
 
-// snapshot reads the groups and settings of a log. It reads offsets before dead letters, which
-// therefore include those that the offsets have passed.
-func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
+// snapshot reads the groups and settings of a log. It reads the offsets first, so the dead letters
+// include those of every record that the offsets have passed.
+func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err error) {
 	s := &snapshot{groups: map[string]groupState{}}
-	s.place, err = offsets.Locate(log.Location)
+	s.paths, err = offsets.Locate(log.Location)
 	if err != nil {
 		return nil, err
 	}
-	s.ledger, err = readLedger(s.place)
+	s.ledger, err = readLedger(s.paths)
 	if err != nil {
 		return nil, err
 	}
 	var settingsFile string
 	s.settings, settingsFile, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
-	_, err = s.place.Dir.Join(filepath.Base(s.place.File)).Stat()
+	_, err = s.paths.Dir.Join(filepath.Base(s.paths.File)).Stat()
 	if ignore(err, fs.ErrNotExist) != nil {
 		return nil, err
 	}
 	s.hasOffsets, s.hasSettings = err == nil, settingsFile != ""
-	file, fallback, err := offsets.Read(s.place)
+	file, fallback, err := offsets.Read(s.paths)
 	if err != nil {
 		return nil, err
 	}
@@ -147,16 +154,18 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 		if holdPattern().MatchString(name) {
 			continue
 		}
-		if isPartition(s.place) {
-			e, ok := entries[s.place.Key(s.place.Partition)]
-			if entries = map[string]offsets.Entry{}; ok {
+		if isPartition(s.paths) {
+			e, ok := entries[s.paths.Key(s.paths.Partition)]
+			entries = map[string]offsets.Entry{}
+			if ok {
 				entries["0"] = e
 			}
 		}
 		g := groupState{entries: portable(entries)}
-		if mark := entries["0"].File.Mark; s.place.Bare && mark.Head != "" {
-			// A file that is gone is harmless only if it had no records.
-			rotated, found, err := rotation.Remaining(j.fs, s.place.Path, mark)
+		if file := entries["0"].File.Mark; s.paths.Bare && file.Head != "" {
+			// A copy has only the current file of a rotated set, so the group's offset must refer
+			// to it.
+			rotated, found, err := rotation.Remaining(j.fs, s.paths.Path, file)
 			g.err = err
 			if err == nil && (len(rotated) > 0 || !found) {
 				g.err = errors.New("its offset is in a rotated file, whose records are not copied; run its consumer until it reaches the current file, or delete the group")
@@ -165,7 +174,7 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 		s.groups[name] = g
 	}
 
-	names, err := s.place.Dead.List()
+	names, err := s.paths.Dead.List()
 	if ignore(err, fs.ErrNotExist) != nil {
 		return nil, err
 	}
@@ -174,7 +183,7 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 			continue
 		}
 		g := s.groups[name]
-		g.dead, err = j.readDead(ctx, s.place, name)
+		g.dead, err = j.readDead(ctx, s.paths, name)
 		g.err = cmp.Or(g.err, err)
 		if g.err != nil || len(g.dead) > 0 {
 			s.groups[name] = g
@@ -183,23 +192,24 @@ func (j *job) snapshot(ctx context.Context, log end) (_ *snapshot, err error) {
 	return s, nil
 }
 
-// isPartition reports whether place is that of one partition of a topic.
-func isPartition(place offsets.Place) bool { return place.Topic != "" && place.Partition >= 0 }
+// isPartition reports whether paths were located for a single partition of a topic.
+func isPartition(paths offsets.Place) bool { return paths.Topic != "" && paths.Partition >= 0 }
 
 // readDead describes the dead letters of a group.
-func (j *job) readDead(ctx context.Context, place offsets.Place, group string) (map[int]deadState, error) {
-	names, err := place.Dead.Join(group).List()
+func (j *job) readDead(ctx context.Context, paths offsets.Place, group string) (map[int]deadState, error) {
+	names, err := paths.Dead.Join(group).List()
 	if err != nil {
 		return nil, ignore(err, fs.ErrNotExist)
 	}
 	dead := map[int]deadState{}
 	for _, name := range names {
 		number, ok := offsets.ParsePartition(name)
-		if !ok || isPartition(place) && number != place.Partition {
+		if !ok || isPartition(paths) && number != paths.Partition {
 			continue
 		}
-		d := deadState{at: place.DeadDir(group, number)}
-		// A redrive that fails is settled after its new dead letter is stored, so this is read first.
+		d := deadState{at: paths.DeadDir(group, number)}
+		// Read the redrive state before the dead letters. A failed redrive stores a new dead letter
+		// and then settles the old one, so the other order could miss both.
 		file := d.at.Join(filename.Redrive)
 		d.redrive, err = file.Read(maxRedriveBytes)
 		if ignore(err, fs.ErrNotExist) != nil {
@@ -211,7 +221,7 @@ func (j *job) readDead(ctx context.Context, place offsets.Place, group string) (
 		if redriveDigest(d.redrive) == "" {
 			d.redrive = nil
 		}
-		log, err := j.read(newEnd(d.at), false)
+		log, err := j.read(newEndpoint(d.at), false)
 		if errors.Is(err, partition.ErrNotLog) || errors.Is(err, fs.ErrNotExist) {
 			continue // the consumer crashed before its first dead letter
 		} else if err != nil {
@@ -235,7 +245,7 @@ func (j *job) readDead(ctx context.Context, place offsets.Place, group string) (
 		if err = errors.Join(err, log.Close()); err != nil {
 			return nil, err
 		}
-		if isPartition(place) {
+		if isPartition(paths) {
 			number = 0
 		}
 		dead[number] = d
@@ -243,7 +253,8 @@ func (j *job) readDead(ctx context.Context, place offsets.Place, group string) (
 	return dead, nil
 }
 
-// sameLetters reports whether b, a copy of the dead letters a, has their ID and ends with the same one.
+// sameLetters reports whether the dead-letter log b is an up-to-date copy of a: it has the same ID,
+// and ends with the same dead letter.
 func sameLetters(a, b deadState) bool {
 	return a.next == b.next && (a.last == b.last || a.start == a.next) && (a.id == b.id || a.id == "")
 }

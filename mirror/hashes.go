@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 
@@ -12,12 +11,13 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// hashParts passes one level of hashes to put, at most [merkle.PartHashes] at a time. index
-// is the number of the first.
+// hashParts passes the hashes of one level of a Merkle tree to put, at most [merkle.PartHashes] at
+// a time. index is the position in that level of the first hash of the call.
 type hashParts func(put func(index int64, hashes []byte) error) error
 
-// parts returns where to store the hashes of the copied records, or nil. Only a cluster
-// does not compute its own.
+// parts returns the files in which the mirror must store the hashes of copied records. It returns
+// nil unless the destination is on a cluster, because the other kinds compute their own, and also
+// if earlier hashes are lost.
 func (l *link) parts(c *merkle.Checkpoint) *merkle.Parts {
 	if l.to.Can(store.Segments) || l.to.Can(store.Archival) || l.hashless {
 		return nil
@@ -25,9 +25,9 @@ func (l *link) parts(c *merkle.Checkpoint) *merkle.Parts {
 	return &merkle.Parts{Dir: l.to.Location, First: c.First}
 }
 
-// destinationTree returns the tree of the destination's records that c, the checkpoint of the
-// source, covers. It has read the records from offset first on. An empty destination skips to
-// offset before that.
+// destinationTree returns the Merkle tree of the destination's records, as far as c, the checkpoint
+// of the source, covers them. An empty destination is first moved to start at offset. The records
+// from first on were read and hashed, and stored hashes stand in for the earlier ones.
 func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint, offset uint64) (tree *merkle.Frontier, first uint64, err error) {
 	if old := l.signed; old != nil && offset > max(l.next, old.Next()) && old.Size >= merkle.TileWidth {
 		// The source's hashes will replace those of the destination, so they must continue them.
@@ -43,8 +43,8 @@ func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint, offset
 	}
 	first = l.start
 	if l.signed != nil && l.signed.Next() >= l.start {
-		if tree = l.frontier; tree != nil {
-			tree = tree.Clone()
+		if l.frontier != nil {
+			tree = l.frontier.Clone()
 		} else if tree, err = l.to.signedTree(l, c); err != nil {
 			return nil, 0, err
 		}
@@ -74,7 +74,7 @@ func (l *link) fillHashes(ctx context.Context) error {
 	}
 	c, err := l.from.checkpoint()
 	if c == nil {
-		return err // catchUp reports that it is not an audit log
+		return err // if the source is no audit log, the copy of the records reports that
 	}
 	source, err := l.from.hashes(c)
 	if err != nil {
@@ -87,7 +87,8 @@ func (l *link) fillHashes(ctx context.Context) error {
 		// The destination has dropped records. It may hold the only intact hashes of earlier ones.
 		err := merkle.CheckTrim(source, l.from.String(), c, c.First, offset)
 		if rest := -(offset - c.First) % merkle.TileWidth; isDamage(err) && rest > 0 && offset+rest <= signed.Next() {
-			// The source has dropped them too, but it keeps the root of their tile.
+			// The source has dropped those records too, but it keeps one hash for each full tile of
+			// records. Start at the next tile.
 			offset += rest
 			if err = merkle.CheckTrim(source, l.from.String(), c, c.First, offset); err == nil {
 				l.Logger.Warn("the hashes of some dropped records are lost, so the copy cannot be restored until it is trimmed to this offset", "log", l.to.String(), "offset", offset)
@@ -129,7 +130,7 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint, start uint
 	for level := 0; size>>(level*merkle.TileHeight) > 0; level++ {
 		first, end := int64(0), size>>(level*merkle.TileHeight)
 		if level == 0 {
-			first = end - end%merkle.TileWidth // the level above stands in for the full tiles
+			first = end - end%merkle.TileWidth // for full tiles of records, the hashes of the next level suffice
 		}
 		if first == end {
 			continue
@@ -151,7 +152,10 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint, start uint
 		err = l.to.storeHashes(c, level, first, func(put func(index int64, hashes []byte) error) error {
 			for index := first; index < end; index += merkle.PartHashes {
 				hashes := buf[:min(end-index, merkle.PartHashes)*tlog.HashSize]
-				if err := cmp.Or(context.Cause(ctx), source(level, index, hashes)); err != nil {
+				if err := context.Cause(ctx); err != nil {
+					return err
+				}
+				if err := source(level, index, hashes); err != nil {
 					return err
 				}
 				if err := put(index, hashes); err != nil {
@@ -165,15 +169,16 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint, start uint
 		}
 	}
 	tree, err := trimmedTree(l.to, c, start)
-	if isDamage(err) { // they were just copied
+	if isDamage(err) { // the hashes were just copied, so those of the source are damaged
 		err = auditError(l.from, "the hashes of the trimmed records below offset %d are damaged", start)
 	}
 	return tree, err
 }
 
-// trimmedTree returns the tree of the records below start, the first offset of the log at
-// e. It checks that all levels of stored hashes agree, so that the root confirms each.
-func trimmedTree(e end, c *merkle.Checkpoint, start uint64) (*merkle.Frontier, error) {
+// trimmedTree returns the Merkle tree of the records below offset start, from the hashes that the
+// log at e stores. It checks that all levels of those hashes agree, so that a matching root
+// confirms every level.
+func trimmedTree(e endpoint, c *merkle.Checkpoint, start uint64) (*merkle.Frontier, error) {
 	stored, err := e.hashes(c)
 	if err != nil {
 		return nil, err
@@ -188,11 +193,12 @@ func trimmedTree(e end, c *merkle.Checkpoint, start uint64) (*merkle.Frontier, e
 	return tree, err
 }
 
-// hashRecords reads the records [from, end) of the log at e, and returns the tree that ends
-// with them. It stores their hashes in parts, unless that is nil. load returns the tree of the
-// records below an offset, or of a few more. It is called for the first record, and again after
-// any that retention drops meanwhile.
-func (j *job) hashRecords(ctx context.Context, e end, from, end uint64, parts *merkle.Parts, load func(offset uint64) (*merkle.Frontier, error)) (*merkle.Frontier, error) {
+// hashRecords reads the records [from, end) of the log at e, and returns the Merkle tree of all
+// records below end. It stores their hashes in parts, unless that is nil.
+//
+// load returns the tree of the records below an offset, or of a few more. It is called for the
+// first record, and again after any records that retention drops meanwhile.
+func (j *job) hashRecords(ctx context.Context, e endpoint, from, end uint64, parts *merkle.Parts, load func(offset uint64) (*merkle.Frontier, error)) (*merkle.Frontier, error) {
 	if from >= end {
 		return load(end)
 	}

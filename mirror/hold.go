@@ -21,10 +21,12 @@ import (
 	"example.com/jlq/topic"
 )
 
-// maxHoldPause is the longest time between two attempts to write a hold.
+// maxHoldPause is the longest time between two attempts to update the mirror's consumer group in
+// the source.
 const maxHoldPause = 5 * time.Minute
 
-// holdName returns the name of the consumer group for the destination.
+// holdName returns the name of the consumer group that keeps records in the source until this
+// destination has them. The name is derived from the destination's address.
 func (j *job) holdName() (string, error) {
 	to := j.to.Join().String()
 	if abs, err := filepath.Abs(to); err == nil && j.to.Can(store.Segments) {
@@ -43,29 +45,30 @@ func (j *job) holdName() (string, error) {
 	return fmt.Sprintf("mirror-%x", sum[:4]), nil
 }
 
-// storedHold returns the entries of the destination's group in the source, or nil if they cannot be read.
+// storedHold returns the offsets of the consumer group that this mirror has in the source. It
+// returns nil if there is none or it cannot be read.
 func (j *job) storedHold() map[string]offsets.Entry {
 	name, nameErr := j.holdName()
-	place, err := offsets.Locate(j.from.Location)
+	paths, err := offsets.Locate(j.from.Location)
 	if nameErr != nil || err != nil {
 		return nil
 	}
-	file, _, err := offsets.Read(place)
+	file, _, err := offsets.Read(paths)
 	if err != nil {
 		return nil
 	}
 	return file.Groups[name]
 }
 
-// hold keeps a consumer group of the source at the position of the destination, until
-// stop is called. Only a follower, or a copy to object storage, registers the group. Any copy
-// advances an existing one.
+// hold keeps a consumer group of the source at the next offset of the destination until stop is
+// called, so that retention keeps the records that are not copied yet. Only a follower, or a copy
+// to object storage, registers the group. Any copy advances an existing one.
 //
 // It writes offsets.json directly, because package group cannot commit in a partition that
 // is hidden from consumers.
 func (j *job) hold() (stop func()) {
 	stop = func() {}
-	if j.from.Can(store.Archival) { // it has no groups
+	if j.from.Can(store.Archival) { // object storage has no consumer groups
 		return stop
 	}
 	registers := j.Follow || j.to.Can(store.Archival)
@@ -76,11 +79,11 @@ func (j *job) hold() (stop func()) {
 		}
 		warned = true
 	}
-	var place offsets.Place
+	var paths offsets.Place
 	var sameSource func() error
 	name, err := j.holdName()
 	if err == nil {
-		place, err = offsets.Locate(j.from.Location)
+		paths, err = offsets.Locate(j.from.Location)
 	}
 	if err == nil {
 		sameSource, err = j.from.pin()
@@ -91,32 +94,32 @@ func (j *job) hold() (stop func()) {
 		}
 		return stop
 	}
-	file, _, failed := offsets.Read(place) // failed is the error of the last attempt
+	file, _, failed := offsets.Read(paths) // failed is the error of the last attempt
 	existed := file.Groups[name] != nil
-	j.held = file.Groups[name]
+	j.earlierHold = file.Groups[name]
 	if !existed && !registers {
 		return stop
 	}
-	existed = existed || failed != nil // it must not be released
+	existed = existed || failed != nil // a group that may have existed must not be deleted
 
 	var saved map[int]progress // nil until an update succeeds
 	update := func(last bool) error {
 		copied := j.positions()
 		at := copied
-		if place.Topic != "" && place.Partition >= 0 {
+		if paths.Topic != "" && paths.Partition >= 0 {
 			// A group holds every partition of its topic, so it skips those that are not copied.
-			at = j.withOthers(place, at[0])
+			at = j.withOthers(paths, at[0])
 		}
 		// A mirror that could not start must not block retention.
 		release := last && !existed && !j.started.Load()
 		if saved != nil && maps.Equal(at, saved) && !release {
 			return nil
 		}
-		if err := sameSource(); err != nil { // the positions mean nothing in another log
+		if err := sameSource(); err != nil { // the offsets mean nothing in another log
 			return err
 		}
-		_, err := offsets.Update(place, 0, func(f *offsets.File) error {
-			if f.Groups[name] == nil && len(copied) > 0 { // it may have been deleted with the source
+		_, err := offsets.Update(paths, 0, func(f *offsets.File) error {
+			if f.Groups[name] == nil && len(copied) > 0 { // the group may have been deleted with the source
 				present, err := j.sourcePresent(copied)
 				if err != nil {
 					return err
@@ -127,9 +130,9 @@ func (j *job) hold() (stop func()) {
 				delete(f.Groups, name)
 				return nil
 			}
-			f.Register(name) // without an entry, it holds every record
+			f.Register(name) // a group without offsets keeps every record
 			for i, p := range at {
-				key := place.Key(i)
+				key := paths.Key(i)
 				e, _ := f.Lookup(name, key)
 				f.Set(name, key, offsets.Entry{Log: p.log, Next: p.published, Gen: e.Gen})
 			}
@@ -153,10 +156,10 @@ func (j *job) hold() (stop func()) {
 		}
 	}
 
-	// A failure can take the whole timeout of a cluster or a lock. So the copy waits for
-	// only one, and the attempts in the background become rare.
+	// A failed attempt can take the whole timeout of a cluster or a lock. So the copy waits for at
+	// most one, and later attempts in the background back off.
 	if failed == nil {
-		attempt(false) // before the start of the source is read
+		attempt(false) // protect the records before the copy begins to read them
 	} else {
 		warn(failed)
 	}
@@ -164,7 +167,8 @@ func (j *job) hold() (stop func()) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		for pause := poll; ; attempt(false) {
-			if pause = min(4*pause, maxHoldPause); failed == nil {
+			pause = min(4*pause, maxHoldPause)
+			if failed == nil {
 				pause = poll
 			}
 			if sleep(ctx, pause) != nil {
@@ -200,19 +204,20 @@ func (j *job) sourcePresent(copied map[int]progress) (bool, error) {
 	return false, nil
 }
 
-// withOthers returns own as the position of the partition at place, and the end of each other
-// partition of its topic. It omits those that it cannot read, so they stay held.
-func (j *job) withOthers(place offsets.Place, own progress) map[int]progress {
+// withOthers returns the offsets for the mirror's group when only one partition of a topic is
+// copied. That partition gets own, and each other one its next offset, so that the group keeps none
+// of its records. Partitions that cannot be read are omitted, so their records stay.
+func (j *job) withOthers(paths offsets.Place, own progress) map[int]progress {
 	at := map[int]progress{}
 	if own != (progress{}) {
-		at[place.Partition] = own
+		at[paths.Partition] = own
 	}
-	m, _ := private.Of(&topic.Options{}).ReadMeta(place.Dir)
+	m, _ := private.Of(&topic.Options{}).ReadMeta(paths.Dir)
 	for _, i := range m.All() {
-		if i == place.Partition {
+		if i == paths.Partition {
 			continue
 		}
-		log, err := reader.Open(place.Dir.Join(strconv.Itoa(i)).Path(), &reader.Options{FS: j.fs})
+		log, err := reader.Open(paths.Dir.Join(strconv.Itoa(i)).Path(), &reader.Options{FS: j.fs})
 		if err == nil {
 			var next uint64
 			if _, next, err = log.Bounds(context.Background()); err == nil {

@@ -14,14 +14,25 @@ import (
 	"example.com/jlq/partition"
 )
 
-// judgeID decides whether the destination may take the ID of the source. common holds the checks
-// of their last common records, which are equal. held is the result of copiedBefore.
-// doubt is a warning for the user, or "". docs/guarantees.md has the rules.
+// judgeID decides whether the destination may take the ID of the source. The destination is already
+// known to be an earlier state of the source. common holds the hashes of the last records that
+// both have, which are equal. held means that the mirror's consumer group in the source shows an
+// earlier copy. doubt is a warning for the user, or "". The first matching row applies:
+//
+//	the destination never had a record, or has a checkpoint of the same audit log  accepted
+//	the source has a provisional ID or none                                        accepted
+//	an older release made the destination, and the logs share two different
+//	records or the source has the mirror's group                                   accepted
+//	the logs share two different records, or every record of the destination       accepted with a warning
+//	any other case                                                                 refused
+//
+// The second row also gives a warning if the source has dropped every record of the destination
+// and lacks the mirror's group.
 func (l *link) judgeID(common []string, held bool) (doubt string, err error) {
 	if l.destID != "" && l.destID == l.identity.Log || l.next == 0 || l.signed != nil {
-		return "", nil // sourceCheckpoint has compared the origins of audit logs
+		return "", nil // the origins of audit logs were compared with their checkpoints
 	}
-	// Unrelated logs can share a header or a heartbeat.
+	// Unrelated logs can share a header or a heartbeat, so one repeated record proves nothing.
 	varied := slices.ContainsFunc(common, func(check string) bool { return check != common[0] })
 	switch {
 	case !replaced(l.destID, l.identity.Log):
@@ -39,7 +50,8 @@ func (l *link) judgeID(common []string, held bool) (doubt string, err error) {
 	return "", diverged(l.from, l.to, "%s, and no records show that they are the same log", l.otherID())
 }
 
-// copiedBefore reports whether the mirror's group shows that an earlier call accepted this source.
+// copiedBefore reports whether hold, the offsets of the mirror's consumer group in the source,
+// shows that an earlier call accepted this source.
 func (l *link) copiedBefore(hold map[string]offsets.Entry) bool {
 	for _, e := range hold {
 		if !replaced(e.Log, l.identity.Log) {
@@ -58,14 +70,15 @@ func (l *link) otherID() string {
 	return fmt.Sprintf("it began as another log than the source (ID %s, not %s)", l.destID, l.identity.Log)
 }
 
-// warnOfHistory reports a doubt about the destination, unless it is "".
+// warnOfHistory logs a reason to doubt that the destination is a copy of the source. It does
+// nothing if doubt is "".
 func (l *link) warnOfHistory(doubt string) {
 	if doubt != "" {
 		notice.Log(l.Logger, notice.Newf(notice.PositionUnverified, l.to.String(), "%s", doubt))
 	}
 }
 
-// adoptID gives the destination the ID of the source, after compare has accepted it.
+// adoptID gives the destination the ID of the source. The caller has already compared the two logs.
 func (l *link) adoptID(ctx context.Context) error {
 	id := l.identity.Log
 	if id == "" || id == l.destID {
@@ -84,10 +97,13 @@ func (l *link) adoptID(ctx context.Context) error {
 	return nil
 }
 
-// detachGroups removes the old ID of the destination from its groups, which would otherwise take
-// the new one for another log. Their checks remain.
+// detachGroups removes the old ID of the destination from the offsets of its groups, which would
+// otherwise take the new ID for another log. Each group still verifies the last record that it
+// consumed.
 func (l *link) detachGroups() error {
-	if !replaced(l.destID, l.identity.Log) || l.empty() && l.next > 0 { // nothing shows what they have read
+	// If the IDs conflict and the destination has dropped all its records, nothing shows that its
+	// groups consumed this log. They then keep the old ID.
+	if !replaced(l.destID, l.identity.Log) || l.empty() && l.next > 0 {
 		return nil
 	}
 	detach := func(f *offsets.File) (changed bool) {
@@ -101,27 +117,28 @@ func (l *link) detachGroups() error {
 		}
 		return changed
 	}
-	place, err := offsets.Locate(l.to.Location)
+	paths, err := offsets.Locate(l.to.Location)
 	if err != nil {
 		return err
 	}
-	if file, _, err := offsets.Read(place); err != nil || !detach(&file) {
+	if file, _, err := offsets.Read(paths); err != nil || !detach(&file) {
 		return err
 	}
-	_, err = offsets.Update(place, 0, func(f *offsets.File) error {
+	_, err = offsets.Update(paths, 0, func(f *offsets.File) error {
 		detach(f)
 		return nil
 	})
 	return err
 }
 
-// confirmSource fails if the records that were just read may be from another history. Files are
-// opened by name, whereas other backends check each read.
+// confirmSource fails if the source was replaced or rewritten, so that the records just read may
+// not continue the destination. Only local files need this, because they are opened by name. Other
+// backends check each read.
 func (l *link) confirmSource(ctx context.Context) error {
 	if !l.source.segmented && !l.source.plain {
 		return nil
 	}
-	r, err := private.Of(l.source.Log).Resume(ctx, position.Position{Log: l.identity.Log, Offset: l.next, Check: l.last})
+	r, err := private.Of(l.source.Log).Resume(ctx, position.Position{Log: l.identity.Log, Offset: l.next, Check: l.lastCheck})
 	if err == nil && r.Diverged() {
 		return diverged(l.from, l.to, "%v", r.Err("the source changed during the copy"))
 	}

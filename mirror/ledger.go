@@ -17,8 +17,9 @@ const (
 	maxLedgerBytes = 64 << 20
 )
 
-// ledger is the content of jlq-mirror.json in a destination. Offsets and settings can change
-// in any direction, so only the ledger tells a stale copy from the work of others.
+// ledger is the content of jlq-mirror.json, in which a destination records the offsets and settings
+// that a mirror stored. Those can change in any direction, so only this record tells a stale copy
+// from one that others have changed.
 type ledger struct {
 	Format int `json:"format"`
 	// Copied holds the digests of the versions of each item that mirror stored. An item is
@@ -30,10 +31,10 @@ type ledger struct {
 
 func (l *ledger) has(item, digest string) bool { return slices.Contains(l.Copied[item], digest) }
 
-func readLedger(place offsets.Place) (ledger, error) {
-	file := place.Dir.Join(filename.Mirror)
+func readLedger(paths offsets.Place) (ledger, error) {
+	file := paths.Dir.Join(filename.Mirror)
 	l := ledger{Format: ledgerFormat}
-	if !place.Bare {
+	if !paths.Bare {
 		data, err := file.Read(maxLedgerBytes)
 		if errors.Is(err, fs.ErrNotExist) {
 			data = []byte("{}")
@@ -52,8 +53,8 @@ func readLedger(place offsets.Place) (ledger, error) {
 	return l, nil
 }
 
-func (l *ledger) write(place offsets.Place) error {
-	return place.Dir.Join(filename.Mirror).Like(place.Model()).Update(0, func([]byte) ([]byte, error) {
+func (l *ledger) write(paths offsets.Place) error {
+	return paths.Dir.Join(filename.Mirror).Like(paths.Model()).Update(0, func([]byte) ([]byte, error) {
 		data, err := json.Marshal(l)
 		return append(data, '\n'), err
 	})

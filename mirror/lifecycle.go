@@ -17,8 +17,9 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// original implements [archive.Original].
-type original struct{ end }
+// original gives the writer of an audit log in object storage access to the history and hashes of
+// the source. It implements [archive.Original].
+type original struct{ endpoint }
 
 func (o original) History(c *merkle.Checkpoint) ([]byte, error) {
 	return merkle.HistoryText(o.Location, c)
@@ -31,7 +32,7 @@ func (o original) Hashes(level int, index int64, dst []byte) error {
 	}
 	height, count := level*merkle.TileHeight, int64(len(dst)/tlog.HashSize)
 	if index+count > c.Size>>height {
-		return auditError(o.end, "its checkpoint was replaced by an earlier one")
+		return auditError(o.endpoint, "its checkpoint was replaced by an earlier one")
 	}
 	stored, err := o.hashes(c)
 	if err != nil {
@@ -48,8 +49,9 @@ func (o original) Hashes(level int, index int64, dst []byte) error {
 	return nil
 }
 
-// update is copyPresent. In object storage, it also keeps a quiet log from expiring as a whole, and
-// reports records that have expired.
+// update copies the records that the source has now. In object storage, it also renews the catalog,
+// so that a lifecycle rule does not delete a log without new records, and warns if records have
+// expired.
 func (l *link) update(ctx context.Context) error {
 	if err := l.copyPresent(ctx); err != nil {
 		return l.explainUnreadable(ctx, err)
@@ -70,8 +72,9 @@ func (l *link) update(ctx context.Context) error {
 	return nil
 }
 
-// compareExpired compares the last record of a destination in object storage by the check in its
-// catalog, if the record itself cannot be read. start and end are the bounds of the source.
+// compareExpired compares the last record of a destination in object storage with the source, when
+// that record itself cannot be read. It uses the record's hash in the destination's catalog. start
+// and end are the bounds of the source.
 func (l *link) compareExpired(start, end uint64) error {
 	dest, ok := l.to.backend.(*objects)
 	if !ok || l.next <= start || l.next > end {
@@ -88,14 +91,14 @@ func (l *link) compareExpired(start, end uint64) error {
 	if err == nil && got != "" && got != want {
 		return diverged(l.from, l.to, "the records at offset %d differ", l.next-1)
 	}
-	l.last = want
+	l.lastCheck = want
 	return err
 }
 
-// warnOfDeleted is for a destination that does not exist. In a bucket without versions, only the
-// mirror's group shows that it did.
+// warnOfDeleted warns if a destination that does not exist was copied before. In a bucket without
+// versions, only the mirror's consumer group in the source shows that.
 func (l *link) warnOfDeleted() {
-	for key, e := range l.held {
+	for key, e := range l.earlierHold {
 		if _, number, err := offsets.ParseKey(key); err == nil && e.Next > 0 && (l.partitions == 0 || number == l.number) {
 			l.warnOnce("an earlier copy was deleted or has expired; the new one gets only the records that the source still has", "log", l.to.String())
 		}
@@ -109,8 +112,9 @@ func (j *job) positions() map[int]progress {
 	return maps.Clone(j.at)
 }
 
-// renewTopic renews the catalogs of a topic in object storage and of its quiet partitions, because the
-// topic cannot be read without them. before holds the positions at the previous call, and is updated.
+// renewTopic stores the catalogs of a topic in object storage again, including those of partitions
+// without new records. A lifecycle rule would otherwise delete them, and the topic cannot be read
+// without them. before holds each partition's progress at the previous call, and is updated.
 func (j *job) renewTopic(ctx context.Context, before map[int]progress) error {
 	if !j.to.Can(store.Archival) {
 		return nil
@@ -134,7 +138,7 @@ func (j *job) renewTopic(ctx context.Context, before map[int]progress) error {
 	}
 	err = j.each(ctx, &m, quiet, func(l *link, ctx context.Context) error {
 		if _, linked := now[l.number]; linked && !copied {
-			return nil // its link renews it every day
+			return nil // the copy of that partition renews its catalog every day
 		}
 		return j.limited(ctx, func() error { return archive.Renew(ctx, l.to.Location, copied) })
 	})
@@ -161,26 +165,28 @@ func (l *link) skipUnreadable(ctx context.Context) error {
 	return l.findReadable(ctx)
 }
 
-// findReadable sets l.readable and l.omitted for a source in object storage.
+// findReadable finds where the expired or archived records at the start of a source in object
+// storage end. It stores that offset in l.readable, and their description in l.skipReason.
 func (l *link) findReadable(ctx context.Context) error {
 	d, err := l.source.archive().Unreadable(ctx)
 	if d != nil {
-		l.readable, l.omitted = d.Offset+d.Records, d.Reason
+		l.readable, l.skipReason = d.Offset+d.Records, d.Reason
 	}
 	return l.from.Error("read", err)
 }
 
-// archive returns a log that is in object storage.
+// archive returns the backend of log, which must be in object storage.
 func (log *openLog) archive() store.Archive { return private.Of(log.Log).Remote().(store.Archive) }
 
-// explainUnreadable adds the remedy to an error about a cold or lost object of the source.
+// explainUnreadable adds advice to an error about an object of the source that is lost or in an
+// archival storage class.
 func (l *link) explainUnreadable(ctx context.Context, err error) error {
 	if !l.from.Can(store.Archival) {
 		return err
 	}
 	skippable := errors.Is(err, store.ErrCold)
 	if isDamage(err) {
-		d, _ := l.source.archive().Expired(ctx) // an error only loses the remedy
+		d, _ := l.source.archive().Expired(ctx) // after an error, the message just lacks the advice
 		skippable = d != nil && d.Offset+d.Records > max(l.next, l.readable)
 	}
 	switch {
@@ -204,13 +210,14 @@ func (c *checker) noteSkipped(ctx context.Context, l *link, start uint64) (uint6
 		return 0, err
 	}
 	first := max(start, min(l.start, l.readable))
-	c.addRange(Identical, l.from.String(), start, first, "not compared: the source begins with "+l.omitted)
+	c.addRange(Identical, l.from.String(), start, first, "not compared: the source begins with "+l.skipReason)
 	return first, nil
 }
 
-// noteExpired reports the oldest records of a destination in object storage if they have expired, even
-// if earlier versions still hold them. It returns the offset from which to read the destination. That
-// is also after the cold records below start, the first offset of the source.
+// noteExpired reports the oldest records of a destination in object storage if they have expired,
+// even if earlier versions of their objects remain. It returns the offset from which to read the
+// destination. That offset also skips records in an archival storage class that lie below start,
+// the first offset of the source.
 func (c *checker) noteExpired(ctx context.Context, l *link, start uint64) (kept uint64, err error) {
 	kept = l.start
 	if !l.to.Can(store.Archival) {

@@ -19,28 +19,29 @@ import (
 	"example.com/jlq/reader"
 )
 
-// link copies one partition. It belongs to one goroutine.
+// link is the state of copying or checking one partition. It belongs to one goroutine.
 type link struct {
 	*job
-	from, to   end
-	number     int // in its topic
-	partitions int // the count in the destination's topic.json; 0 outside a topic
+	from, to   endpoint
+	number     int // the partition's number in its topic
+	partitions int // number of partitions in the destination's topic.json; 0 outside a topic
 
 	source  *openLog
-	rotated map[rotatedVersion]bool // its rotated files that were examined; nil before the first update
+	rotated map[rotatedVersion]bool // rotated files of the source that were examined; nil at first
 
-	start, next uint64             // the bounds of the destination
+	// These fields describe the destination.
+	start, next uint64             // its first and next offsets
 	destID      position.ID        // its ID
-	last        string             // the check of its last record; "" if that was never read
+	lastCheck   string             // short hash of its last record; "" if that was never read
 	signed      *merkle.Checkpoint // its checkpoint, or nil
-	frontier    *merkle.Frontier   // the tree of signed; nil until this link has stored a checkpoint
+	frontier    *merkle.Frontier   // the Merkle tree of that checkpoint; nil until this link has stored one
 	hashless    bool               // some of its hashes are lost, so no more are stored
 
-	end      uint64         // the next offset of the source, as of the last catchUp
-	readable uint64         // an empty destination skips the records below it; see Options.SkipExpired
-	omitted  string         // describes those records
-	waiting  time.Time      // since when the record at next has awaited its signature; zero if it has not
-	identity store.Identity // of the source when it was opened
+	sourceNext    uint64         // the next offset of the source at the last update
+	readable      uint64         // with Options.SkipExpired, the first offset of the source that can be read
+	skipReason    string         // why the records below readable cannot be read
+	unsignedSince time.Time      // since when the record at next has awaited a signature; zero if it has not
+	identity      store.Identity // the identity of the source when it was opened
 }
 
 // run copies the partition once, or until ctx ends if the job follows.
@@ -48,12 +49,13 @@ func (l *link) run(ctx context.Context) error {
 	var began time.Time
 	err := l.limited(ctx, func() error {
 		began = time.Now()
-		err := l.first(ctx)
+		err := l.openAndCopy(ctx)
 		if err == nil {
 			err = l.warnOfUnindexed(ctx)
 		}
 		if err != nil || !l.Follow {
-			return l.close(err) // within the limit, because a topic can have thousands of partitions
+			// Close before giving up the slot, because a topic can have thousands of partitions.
+			return l.close(err)
 		}
 		return nil
 	})
@@ -71,8 +73,8 @@ func (l *link) run(ctx context.Context) error {
 	return l.close(l.follow(ctx))
 }
 
-// first opens both logs, and copies what the source has now.
-func (l *link) first(ctx context.Context) error {
+// openAndCopy opens both logs, and copies what the source has now.
+func (l *link) openAndCopy(ctx context.Context) error {
 	return l.besideOthers(ctx, func(ctx context.Context) error {
 		if l.source == nil {
 			if err := l.open(ctx); err != nil {
@@ -101,44 +103,48 @@ func (l *link) warnOfUnindexed(ctx context.Context) error {
 		return err
 	}
 	_, end, err := l.source.Bounds(ctx)
-	if err == nil && end <= l.end {
+	if err == nil && end <= l.sourceNext {
 		l.Logger.Warn("lines without index entries are not copied; if the writer crashed, start it or run 'jlq repair'", "log", l.from.String(), "lines", lines)
 	}
 	return err
 }
 
-// copyPresent is like catchUp, which leaves the records that are not signed yet. It waits for
-// those, unless a later call will copy them in time.
+// copyPresent copies the records that the source has now. In an audit log, it waits for the last
+// ones to be signed, unless a follower's next update will copy them in time.
 func (l *link) copyPresent(ctx context.Context) error {
 	err := l.catchUp(ctx)
 	if l.Follow && !l.to.Can(store.Archival) {
 		return err
 	}
-	for end := l.end; err == nil && l.next < min(end, l.end); {
+	for end := l.sourceNext; err == nil && l.next < min(end, l.sourceNext); {
 		if err = sleep(ctx, retry); err != nil {
 			return err
 		}
-		if c, _, _ := l.sourceCheckpoint(); l.Follow && c != nil && c.Next() >= end { // catchUp reports an error
-			break // they arrived just before this round, so the next one is soon enough
+		// An error in reading the checkpoint is left for catchUp to report.
+		if c, _, _ := l.sourceCheckpoint(); l.Follow && c != nil && c.Next() >= end {
+			break // they arrived just before this update, so the next one is soon enough
 		}
 		err = l.catchUp(ctx)
 	}
 	return err
 }
 
-// report records the position of the link, after records with the given size were stored.
+// report updates the job's progress for this partition, after records of size bytes in total were
+// stored.
 func (l *link) report(records, size int) {
-	l.advance(l.number, progress{l.next, l.end, l.to.published(l), l.identity.Log}, records, size)
+	l.advance(l.number, progress{l.next, l.sourceNext, l.to.published(l), l.identity.Log}, records, size)
 }
 
 // follow copies new records until an error occurs or ctx ends.
 func (l *link) follow(ctx context.Context) error {
 	var waiter reader.Waiter
-	defer waiter.Close() // it only watches
+	defer waiter.Close() // it only watches files, so an error loses nothing
 	for checked := time.Now(); ; {
 		err := waiter.Wait(ctx, nil, poll, reader.Place{Log: l.source.Log, Next: l.next})
-		if err == nil && time.Since(checked) >= poll { // an idle link has no append that could fail
-			err, checked = l.to.check(ctx), time.Now()
+		// Without new records, no append would reveal that the destination was deleted.
+		if err == nil && time.Since(checked) >= poll {
+			err = l.to.check(ctx)
+			checked = time.Now()
 		}
 		if err == nil {
 			err = l.reopenReplaced(ctx)
@@ -156,7 +162,7 @@ func (l *link) follow(ctx context.Context) error {
 // if it was replaced. Otherwise the reader would keep the old files open and stay idle.
 func (l *link) reopenReplaced(ctx context.Context) error {
 	if !l.source.plain && !l.source.segmented {
-		return nil // every read checks the stream
+		return nil // other backends detect a replacement at each read
 	}
 	identity, err := l.from.Identify(ctx)
 	for began := time.Now(); errors.Is(err, fs.ErrNotExist) && time.Since(began) < l.patience; {
@@ -168,14 +174,19 @@ func (l *link) reopenReplaced(ctx context.Context) error {
 	if err != nil || identity == l.identity {
 		return err
 	}
-	err, l.source = l.source.Close(), nil
-	if err := cmp.Or(err, l.openSource(ctx)); err != nil {
+	err = l.source.Close()
+	l.source = nil
+	if err != nil {
+		return err
+	}
+	if err := l.openSource(ctx); err != nil {
 		return err
 	}
 	return l.compare(ctx, true)
 }
 
-// close closes both logs. It returns err, unless that is nil.
+// close closes both logs. It returns err if that is not nil, and otherwise the first error in
+// closing.
 func (l *link) close(err error) error {
 	err = cmp.Or(err, l.to.close())
 	if l.source != nil {
@@ -211,19 +222,21 @@ func (l *link) open(ctx context.Context) error {
 
 // catchUp copies the records and the checkpoint that the source has now.
 //
-// Until a record is stored, a trim of the source is no loss. But it can remove the hashes or
-// the records that an audit log's first pass needs, so catchUp then begins again.
+// A trim of the source does no harm while the destination is empty, because the copy can start
+// later. But it can remove hashes or records that the check of an audit log is reading, so catchUp
+// then begins again.
 func (l *link) catchUp(ctx context.Context) error {
 	const attempts = 10
 	for attempt, start := 1, l.next; ; attempt++ {
 		err := l.copyNew(ctx)
 		gone, ok := errors.AsType[*partition.RangeError](err)
-		switch ok = ok && gone.Start > l.next; {
-		case ok && !l.empty():
+		overtaken := ok && gone.Start > l.next // a trim dropped records that are not copied yet
+		switch {
+		case overtaken && !l.empty():
 			return l.gap(gone.Start)
-		case ok && attempt == attempts:
+		case overtaken && attempt == attempts:
 			return fmt.Errorf("%s: retention drops its records faster than they are read; keep them longer, and run the mirror again", l.from)
-		case !ok && !errors.Is(err, merkle.ErrMismatch), !l.empty(), attempt == attempts:
+		case !overtaken && !errors.Is(err, merkle.ErrMismatch), !l.empty(), attempt == attempts:
 			return err
 		}
 		now, _, boundsErr := l.source.Bounds(ctx)
@@ -234,7 +247,8 @@ func (l *link) catchUp(ctx context.Context) error {
 	}
 }
 
-// copyNew is one attempt of catchUp.
+// copyNew makes one attempt to copy the new records of the source. It copies signed records first,
+// with their checkpoint, and then any records that need not wait for a signature.
 func (l *link) copyNew(ctx context.Context) error {
 	// The checkpoint is read first, so that the bounds include its records.
 	c, history, err := l.sourceCheckpoint()
@@ -242,8 +256,9 @@ func (l *link) copyNew(ctx context.Context) error {
 		return err
 	}
 	start, end, err := l.resume(ctx)
-	if err == nil && l.last == "" && !l.empty() && start < l.next && l.next < end {
-		err = l.compare(ctx, true) // the source did not have the last record then
+	if err == nil && l.lastCheck == "" && !l.empty() && start < l.next && l.next < end {
+		// The last record was never compared, because the source was too short at that time.
+		err = l.compare(ctx, true)
 	}
 	if err != nil {
 		return err
@@ -251,7 +266,7 @@ func (l *link) copyNew(ctx context.Context) error {
 	if err := l.adoptID(ctx); err != nil {
 		return err
 	}
-	l.end = max(end, l.next)
+	l.sourceNext = max(end, l.next)
 	l.report(0, 0)
 	if end > max(l.next, start) {
 		l.warnOfRotated(ctx)
@@ -272,8 +287,9 @@ func (l *link) copyNew(ctx context.Context) error {
 	return l.source.damaged(l.source.CheckEnd())
 }
 
-// syncSource makes the records of the source below end durable. Waiting for the synced
-// position in partition.json would not do: under SyncOS it advances only every 64 MiB.
+// syncSource makes the records of the source below end durable, so that a power loss cannot take
+// copied records from it. Waiting for its writer would not do, because with SyncOS that syncs only
+// every 64 MiB.
 func (l *link) syncSource(end uint64) error {
 	if !l.source.plain && !l.source.segmented {
 		return nil // other backends publish only durable records
@@ -292,7 +308,7 @@ func (l *link) syncSource(end uint64) error {
 		}
 	}
 	flag := os.O_RDONLY
-	if runtime.GOOS == "windows" { // it syncs only a file that is open for writing
+	if runtime.GOOS == "windows" { // Windows syncs only a file that is open for writing
 		flag = os.O_RDWR
 	}
 	f, err := l.fs.Open(path, flag, 0)

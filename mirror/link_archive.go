@@ -14,20 +14,24 @@ import (
 // DefaultMaxLag is the default of [Options].MaxLag.
 const DefaultMaxLag = 10 * time.Minute
 
-// followInRounds is follow for object storage, where each update creates objects that stay for
-// years. The source holds the records between the rounds. The last one began at began.
+// followInRounds follows a source into object storage. It copies only as often as Options.MaxLag
+// requires, because each update creates objects that stay for years. began is when the previous
+// update started.
 func (l *link) followInRounds(ctx context.Context, began time.Time) error {
 	maxLag := cmp.Or(l.MaxLag, DefaultMaxLag)
 	for first := true; ; first = false { // the first copy can take any time
-		// A record that arrives just after a round has begun is published when the next one ends.
-		// That may take longer than the last one.
+		// A record that arrives just after a round has begun is published only when the next round
+		// ends. That round may be slower than the last one, so leave a margin.
 		took := time.Since(began)
 		if err := l.awaitRound(ctx, max(maxLag-maxLag/10-3*took, retry)); err != nil {
 			return err
 		}
 		previous, before := began, l.next
 		began = time.Now()
-		if err := cmp.Or(l.to.check(ctx), l.reopenReplaced(ctx)); err != nil {
+		if err := l.to.check(ctx); err != nil {
+			return err
+		}
+		if err := l.reopenReplaced(ctx); err != nil {
 			return err
 		}
 		if err := l.limited(ctx, func() error { return l.besideOthers(ctx, l.update) }); err != nil {
@@ -54,7 +58,9 @@ func (l *link) awaitRound(ctx context.Context, d time.Duration) error {
 	if now, err := l.from.Identify(ctx); err == nil && now == l.identity {
 		return nil
 	}
-	if err := l.to.check(ctx); err != nil { // after a conflict, the old file could not be opened again
+	// Check the destination first, because a conflict reopens the source by name, and that name no
+	// longer leads to the old file.
+	if err := l.to.check(ctx); err != nil {
 		return err
 	}
 	l.source = &openLog{Log: pinned, at: source.at, plain: true}
@@ -62,10 +68,11 @@ func (l *link) awaitRound(ctx context.Context, d time.Duration) error {
 	return l.limited(ctx, func() error { return l.catchUp(ctx) })
 }
 
-// besideOthers calls update. Object storage has no write lock, so two mirrors of one source can
-// overlap, as runs from cron do. The one that loses a race continues after the other's records.
+// besideOthers calls update, and repeats it if another mirror appended first. Object storage has no
+// write lock, so two mirrors of one source can overlap, as runs from cron do. The one that loses a
+// race continues after the other's records.
 func (l *link) besideOthers(ctx context.Context, update func(context.Context) error) error {
-	const attempts = 10 // without progress by either mirror
+	const attempts = 10 // consecutive conflicts without progress by either mirror
 	err := update(ctx)
 	for failed, reached := 0, l.next; l.to.Can(store.Archival) && errors.Is(err, store.ErrConflict); failed++ {
 		if l.next > reached {
@@ -75,7 +82,11 @@ func (l *link) besideOthers(ctx context.Context, update func(context.Context) er
 			return fmt.Errorf("%w; stop any other mirror to %s, and run this one again", err, l.to)
 		}
 		l.frontier = nil
-		if err = cmp.Or(l.close(nil), sleep(ctx, retry)); err == nil {
+		err = l.close(nil)
+		if err == nil {
+			err = sleep(ctx, retry)
+		}
+		if err == nil {
 			err = l.open(ctx)
 		}
 		if err == nil {

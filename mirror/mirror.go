@@ -29,7 +29,7 @@ const (
 	// its records, a mirror to copy them, or an editor to save a file.
 	defaultPatience = 3 * time.Second
 
-	// retry is how often that work is checked.
+	// retry is how often the mirror checks whether another process has finished its work.
 	retry = 50 * time.Millisecond
 
 	// poll is how often a follower checks for changes that add no record.
@@ -128,7 +128,7 @@ func (e *DivergedError) Error() string {
 	return fmt.Sprintf("%s has diverged from %s: %s", e.To, e.From, e.Reason)
 }
 
-func diverged(from, to end, format string, args ...any) error {
+func diverged(from, to endpoint, format string, args ...any) error {
 	return &DivergedError{From: from.String(), To: to.String(), Reason: fmt.Sprintf(format, args...)}
 }
 
@@ -157,7 +157,8 @@ func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 
 // copyLog copies one log or topic.
 func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) {
-	// A later run gets past an outage of object storage, so retention must wait for that run.
+	// An outage of object storage must not skip the registration of the mirror's group, because
+	// retention must keep the records for a later run.
 	outage := func(err error) bool { return to.Can(store.Archival) && errors.Is(err, store.ErrUnavailable) }
 	if err = j.setLogs(from, to); err == nil {
 		err = j.prepareWriter()
@@ -170,7 +171,7 @@ func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) 
 		if outage(err) {
 			j.started.Store(true)
 		} else if to.Can(store.Archival) && j.result.Records == 0 && errors.As(err, new(*DivergedError)) {
-			j.started.Store(false) // another log was first
+			j.started.Store(false) // a copy of another log got there first, so keep no records for this one
 		}
 		stop()
 	}()
@@ -193,9 +194,10 @@ func (j *job) copyRecords(ctx context.Context) error {
 	return (&link{job: j, from: j.from, to: j.to}).run(ctx)
 }
 
-// setLogs is like setEnds, but first refuses the arguments that suit other options.
+// setLogs sets the source and the destination of a job for one log or topic. It refuses arguments
+// that contradict the options.
 func (j *job) setLogs(from, to store.Location) error {
-	j.from, j.to = newEnd(from), newEnd(to)
+	j.from, j.to = newEndpoint(from), newEndpoint(to)
 	if holdsLogs(from) {
 		return from.Error("open", ErrManyLogs)
 	}
@@ -204,14 +206,15 @@ func (j *job) setLogs(from, to store.Location) error {
 	}
 	if j.Groups {
 		// Opening the destination reports any error.
-		if place, err := offsets.Locate(to); err == nil && isPartition(place) {
+		if paths, err := offsets.Locate(to); err == nil && isPartition(paths) {
 			return fmt.Errorf("%s: %w: the partitions of a topic share their groups and settings; mirror the whole topic, or omit --groups", to, fs.ErrInvalid)
 		}
 	}
-	return j.setEnds(from, to)
+	return j.setEndpoints(from, to)
 }
 
-// checkGroupsOption refuses Options.Groups for an end that cannot have groups.
+// checkGroupsOption refuses Options.Groups if either side is in object storage, which has no
+// groups.
 func (j *job) checkGroupsOption(from, to store.Location) error {
 	if j.Groups && (from.Can(store.Archival) || to.Can(store.Archival)) {
 		return fmt.Errorf("%w: object storage holds no groups or settings; omit --groups", fs.ErrInvalid)
@@ -232,7 +235,7 @@ func newJob(opts *Options) *job {
 // child returns a job for other logs, which shares the limits and warnings of j.
 func (j *job) child(from, to store.Location) *job {
 	c := newJob(&j.Options)
-	c.from, c.to, c.slots, c.warned = newEnd(from), newEnd(to), j.slots, j.warned
+	c.from, c.to, c.slots, c.warned = newEndpoint(from), newEndpoint(to), j.slots, j.warned
 	c.All, c.Progress, c.Checking = false, nil, nil
 	return c
 }
@@ -244,9 +247,9 @@ func (j *job) warnOnce(message string, args ...any) {
 	}
 }
 
-// setEnds sets the source and the destination, and checks that they differ.
-func (j *job) setEnds(from, to store.Location) error {
-	j.from, j.to = newEnd(from), newEnd(to)
+// setEndpoints sets the source and the destination, and checks that they differ.
+func (j *job) setEndpoints(from, to store.Location) error {
+	j.from, j.to = newEndpoint(from), newEndpoint(to)
 	source, err := j.from.Identify(context.Background())
 	if err != nil {
 		return err
@@ -265,8 +268,8 @@ func (j *job) checkSource(ctx context.Context) error {
 	if !j.from.Can(store.Segments) {
 		return nil
 	}
-	place, err := segment.Locate(j.fs, j.from.Path())
-	if err != nil || !place.Bare {
+	log, err := segment.Locate(j.fs, j.from.Path())
+	if err != nil || !log.Bare {
 		return err
 	}
 	return foreign.Check(ctx, j.fs, j.from.Path(), segment.BarePair(j.from.Path()).Index, foreign.ReadLines)
@@ -275,33 +278,34 @@ func (j *job) checkSource(ctx context.Context) error {
 // job is one call of Copy or Check.
 type job struct {
 	Options
-	from, to   end
+	from, to   endpoint
 	ofTopic    bool          // the source is a topic
 	slots      chan struct{} // has an element for each partition that is being copied
 	started    atomic.Bool   // the destination has passed its checks
 	hasRecords atomic.Bool   // a log of the destination was found with records
 
-	held map[string]offsets.Entry // the group of this destination in the source, before the call
+	earlierHold map[string]offsets.Entry // offsets of the mirror's group in the source before this call
 
 	writer      partition.Options // the settings and mode for a local destination
-	warned      *sync.Map         // the messages of warnOnce
+	warned      *sync.Map         // the warnings that were already logged
 	groupsTried atomic.Bool       // a follower has copied the groups once, or failed to
 
 	mu     sync.Mutex
 	result Result
-	at     map[int]progress // by partition number; 0 outside a topic
+	at     map[int]progress // progress by partition number, which is 0 outside a topic
 
-	checked, toCheck int64 // the arguments of Checking; guarded by mu
+	checked, toCheck int64 // bytes read and expected in all, for Options.Checking; guarded by mu
 }
 
-// progress is the next offset of a destination and of its source.
+// progress is how far the copy of one partition has come.
 type progress struct {
-	next, end uint64
-	published uint64      // see backend.published
-	log       position.ID // of the source
+	next, end uint64      // the next offsets of the destination and of the source
+	published uint64      // readers of the destination see the records below this offset
+	log       position.ID // the ID of the source
 }
 
-// advance records the position of a partition after records with the given size were stored.
+// advance stores the progress of a partition, adds records of size bytes in total to the result,
+// and calls Options.Progress.
 func (j *job) advance(number int, at progress, records int, size int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -315,21 +319,24 @@ func (j *job) advance(number int, at progress, records int, size int) {
 	}
 }
 
-// meter returns a function that reports the progress of a pass over total records. Each
-// call adds the number and size of the records that were read.
+// meter returns a function that reports to Options.Checking how far the reading of total records
+// has come. Each call adds the number and size of the records that were read. The total size is
+// estimated from their average.
 func (j *job) meter(total uint64) func(records uint64, size int) {
 	var count uint64
 	var done int64
 	report := j.pass()
 	return func(records uint64, size int) {
-		if count, done = count+records, done+int64(size); count > 0 {
+		count += records
+		done += int64(size)
+		if count > 0 {
 			report(done, int64(float64(done)/float64(count)*float64(max(total, count))))
 		}
 	}
 }
 
-// pass returns a function that sets the progress of one pass, in bytes. Checking receives
-// the sums of all passes.
+// pass returns a function that sets how many bytes one pass over a log has read, and how many it
+// expects. Options.Checking receives the sums of all passes.
 func (j *job) pass() func(done, total int64) {
 	var lastDone, lastTotal int64
 	return func(done, total int64) {
@@ -338,7 +345,8 @@ func (j *job) pass() func(done, total int64) {
 		}
 		j.mu.Lock()
 		defer j.mu.Unlock()
-		j.checked, j.toCheck = j.checked+done-lastDone, j.toCheck+total-lastTotal
+		j.checked += done - lastDone
+		j.toCheck += total - lastTotal
 		lastDone, lastTotal = done, total
 		j.Checking(j.checked, j.toCheck)
 	}
@@ -358,6 +366,7 @@ func (j *job) limited(ctx context.Context, do func() error) error {
 	return do()
 }
 
+// ignore returns err, or nil if err matches target.
 func ignore(err, target error) error {
 	if errors.Is(err, target) {
 		return nil

@@ -22,24 +22,26 @@ const (
 	batchRecords = 32 << 10
 )
 
-// batch holds consecutive records. The same records always make the same batches.
+// batch holds consecutive records that are stored together. Its limits depend only on the records,
+// so reading them twice gives the same batches.
 type batch struct {
 	first   uint64   // the offset of the first record
 	lines   []byte   // the records, each with its newline
-	ends    []int    // the end of each line
-	records [][]byte // slices of lines, for store
-	cut     error    // the read error that ended the batch early, if any
+	ends    []int    // the position in lines after each newline
+	records [][]byte // the lines without their newlines; set when the batch is stored
+	readErr error    // the read error that ended the batch early, if any
 }
 
 func (b *batch) next() uint64 { return b.first + uint64(len(b.ends)) }
 
-// batches passes the records of the source from l.next to end to do, after they have passed
-// their checksums. It reads one batch while do handles the previous one. After a read error, do
-// still receives every record before the error. A batch also ends at each of marks.
+// batches reads the records of the source from l.next to end, verifies their checksums, and passes
+// them to do in batches. It reads one batch while do handles the previous one. After a read error,
+// do still receives every record before the error. If digests describes the batches of an earlier
+// pass, the new batches end at the same offsets.
 //
 // If the destination is empty, the first batch starts after the records that retention has
 // dropped. There is no batch if it has dropped all of them.
-func (l *link) batches(ctx context.Context, end uint64, marks []mark, do func(*batch) error) error {
+func (l *link) batches(ctx context.Context, end uint64, digests []batchDigest, do func(*batch) error) error {
 	from, skip := l.next, l.empty()
 	if skip {
 		from = max(from, l.readable)
@@ -55,7 +57,7 @@ func (l *link) batches(ctx context.Context, end uint64, marks []mark, do func(*b
 	var readErr, err error
 	go func() {
 		defer close(full)
-		readErr = l.readBatches(ctx, from, end, skip, marks, free, full)
+		readErr = l.readBatches(ctx, from, end, skip, digests, free, full)
 	}()
 	for b := range full {
 		if err = cmp.Or(err, context.Cause(ctx)); err == nil {
@@ -70,14 +72,14 @@ func (l *link) batches(ctx context.Context, end uint64, marks []mark, do func(*b
 
 // readBatches fills batches from free with the records in [from, end), and sends them to full.
 // With skip, it passes over trimmed records until it has sent a batch.
-func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, marks []mark, free <-chan *batch, full chan<- *batch) (err error) {
+func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, digests []batchDigest, free <-chan *batch, full chan<- *batch) (err error) {
 	log, limit := l.source, l.to.MaxBytes()
 	most, fullBytes := l.to.batchLimits()
 	most = cmp.Or(l.batch, most)
 	var b *batch
 	send := func() {
 		if b != nil && len(b.ends) > 0 {
-			b.cut = err
+			b.readErr = err
 			full <- b
 			b, skip = nil, false
 		}
@@ -85,9 +87,10 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, mar
 	defer send()
 	for c := range log.scan(ctx, from, end) {
 		if skip && trimmed(c) {
-			if from = c.next; b != nil {
+			from = c.next
+			if b != nil {
 				b.first, b.lines, b.ends = from, b.lines[:0], b.ends[:0]
-				marks = marksAfter(marks, from)
+				digests = digestsAfter(digests, from)
 			}
 			continue
 		}
@@ -110,12 +113,12 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, mar
 			if b == nil {
 				b = <-free
 				b.first, b.lines, b.ends = from, b.lines[:0], b.ends[:0]
-				marks = marksAfter(marks, from)
+				digests = digestsAfter(digests, from)
 			}
 			b.lines = append(append(b.lines, record...), '\n')
 			b.ends = append(b.ends, len(b.lines))
 			from++
-			if len(b.ends) == most || len(b.lines) >= fullBytes || len(marks) > 0 && from == marks[0].next {
+			if len(b.ends) == most || len(b.lines) >= fullBytes || len(digests) > 0 && from == digests[0].next {
 				send()
 			}
 		}
@@ -137,10 +140,10 @@ func (l *link) skipTo(ctx context.Context, offset uint64) error {
 	}
 	message := "records were trimmed before they were copied, so the copy starts after them"
 	if l.readable > l.next {
-		message = "the copy omits " + l.omitted
+		message = "the copy omits " + l.skipReason
 	}
 	l.Logger.Warn(message, "log", l.from.String(), "offset", l.next, "records", offset-l.next)
-	l.start, l.next, l.last = offset, offset, ""
+	l.start, l.next, l.lastCheck = offset, offset, ""
 	l.report(0, 0)
 	return nil
 }
@@ -159,7 +162,8 @@ func (l *link) copyUnsigned(ctx context.Context, end uint64) error {
 	return err
 }
 
-// store appends a batch at l.next. c is the checkpoint that will sign it, or nil.
+// store appends a batch to the destination at l.next. c is the checkpoint that signs its records,
+// or nil.
 func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error {
 	if err := l.confirmSource(ctx); err != nil {
 		return err
@@ -167,7 +171,8 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 	b.records = b.records[:0]
 	begin := 0
 	for _, end := range b.ends {
-		b.records, begin = append(b.records, b.lines[begin:end-1]), end
+		b.records = append(b.records, b.lines[begin:end-1])
+		begin = end
 	}
 	for done, begin := 0, 0; done < len(b.records); {
 		if ctx.Err() != nil {
@@ -178,7 +183,8 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 		if stored > 0 {
 			done += stored
 			end := b.ends[done-1]
-			l.next, l.last = l.next+uint64(stored), position.Check(b.records[done-1])
+			l.next += uint64(stored)
+			l.lastCheck = position.Check(b.records[done-1])
 			l.report(stored, end-begin)
 			begin = end
 		}
@@ -187,7 +193,9 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 			return context.Cause(ctx)
 		case errors.As(err, new(*DivergedError)):
 			return err
-		case conflict, errors.Is(err, store.ErrConflict) && !l.to.Can(store.Archival): // see besideOthers
+		// In object storage, a conflict is no divergence: the caller continues after the other
+		// mirror's records.
+		case conflict, errors.Is(err, store.ErrConflict) && !l.to.Can(store.Archival):
 			return cmp.Or(l.to.check(ctx), diverged(l.from, l.to, "another writer appended to it at offset %d", l.next))
 		case errors.Is(err, partition.ErrReplaced), errors.Is(err, fs.ErrNotExist):
 			return fmt.Errorf("%s: cannot store the records from offset %d: %w", l.to, l.next, err)

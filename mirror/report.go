@@ -47,9 +47,11 @@ func (f Finding) String() string {
 // findings collects a report.
 type findings struct {
 	Report
-	kept   []*Finding
-	recent [4]*Finding // the last ones, kept or not; damage on both sides alternates with differences
-	counts [Different + 1]int
+	kept []*Finding // the findings for the report
+	// recent holds the latest findings, kept or not, which the next one may extend. It has several,
+	// because damage in both logs can alternate with differences.
+	recent [4]*Finding
+	counts [Different + 1]int // number of findings for each verdict
 }
 
 // add records a finding, or extends a recent one that it continues.

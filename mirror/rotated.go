@@ -13,15 +13,17 @@ import (
 	"example.com/jlq/internal/storage/rotation"
 )
 
-// headerLines is how many lines a follower expects the files of a log to share, at most. Once the
-// copy has more, it stops listing the directory, and its last record reveals a rotation.
+// headerLines is the most header lines that the files of a rotated set are expected to share. Once
+// the copy has more records, its last one reveals a rotation, so a follower stops listing the
+// directory.
 const headerLines = 32
 
-// rotatedVersion identifies a rotated file under any name.
+// rotatedVersion identifies a rotated file by its size and modification time, which a rename keeps.
 type rotatedVersion struct{ size, modified int64 }
 
-// warnOfRotated names the rotated files of a plain source that also continue the destination. A plain
-// file has no ID, so a copy that holds only a shared header could be from any of them.
+// warnOfRotated warns if a rotated file of the source also begins with all records of the
+// destination. A plain file has no ID, so a copy that holds only a shared header could have been
+// made from either file.
 func (l *link) warnOfRotated(ctx context.Context) {
 	if !l.source.plain || l.rotated != nil && l.next > headerLines {
 		return
@@ -50,7 +52,8 @@ func (l *link) warnOfRotated(ctx context.Context) {
 	}
 }
 
-// continuesOtherwise reports whether s has the lines of the source below l.next, and then others.
+// continuesOtherwise reports whether the rotated file s begins with the lines that were already
+// copied, and is not just a backup of the current file.
 func (l *link) continuesOtherwise(ctx context.Context, s rotation.Sibling) (bool, error) {
 	file, err := rotation.Open(l.fs, l.from.Path(), s)
 	if err != nil {

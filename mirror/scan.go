@@ -36,7 +36,8 @@ func (c *chunk) cut(offset uint64) (lines []byte) {
 			size += bytes.IndexByte(c.lines[size:], '\n') + 1
 		}
 	}
-	lines, c.lines, c.first = c.lines[:size], c.lines[size:], max(c.first, min(offset, c.next))
+	lines, c.lines = c.lines[:size], c.lines[size:]
+	c.first = max(c.first, min(offset, c.next))
 	return lines
 }
 
@@ -108,7 +109,8 @@ func (log *openLog) scan(ctx context.Context, from, end uint64) iter.Seq[chunk] 
 	}
 }
 
-// omitted returns the reason why the reader omitted records from offset on.
+// omitted returns the error for a read that yielded no record at offset, although the log had one:
+// it was trimmed, or the log has changed.
 func (log *openLog) omitted(ctx context.Context, offset uint64) error {
 	if !log.plain {
 		start, next, err := log.Bounds(ctx)

@@ -15,14 +15,14 @@ import (
 
 // settingsPlan says what becomes of the settings of a source.
 type settingsPlan struct {
-	all            partition.Config // including those that the source does not use itself
-	usable, unused partition.Config // all, divided by whether the destination can use them
+	all            partition.Config // all settings of the source, even those that have no effect there
+	usable, unused partition.Config // those that do and do not have an effect in the destination
 	own            bool             // the destination has other settings that no mirror stored
-	stale          bool             // usable is to be stored
-	err            error            // the settings of one log are unknown
+	stale          bool             // the destination's settings must be replaced by usable
+	err            error            // why the settings of either log are unknown
 }
 
-// settingsDigest returns "" if there are no settings.
+// settingsDigest returns a short hash of c, or "" if it has no settings.
 func settingsDigest(c partition.Config) string {
 	if c == (partition.Config{}) {
 		return ""
@@ -35,7 +35,7 @@ func settingNames(c partition.Config) string {
 	return cmp.Or(settings.Values(c).Among(partition.AllSettings).String(), "none")
 }
 
-// withSegments returns c with the settings that need segments taken from other.
+// withSegments returns c, with the settings that apply only to local segments taken from other.
 func withSegments(c, other partition.Config) partition.Config {
 	return partition.Config(settings.Values(c).With(settings.NeedSegments, settings.Values(other)))
 }
@@ -64,7 +64,8 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 		p.usable, p.unused = withSegments(p.all, partition.Config{}), withSegments(partition.Config{}, p.all)
 	}
 	if p.usable != dest.settings {
-		// Settings that were removed from a copy stay removed, because they delete records.
+		// If someone removed the settings from a copy, do not store them again, because retention
+		// limits delete records.
 		digest := settingsDigest(dest.settings)
 		p.stale = digest == "" && dest.ledger.Copied[filename.Config] == nil || replaceable(source, dest, filename.Config, digest)
 		p.own = !p.stale
@@ -72,7 +73,8 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 	return p
 }
 
-// storeSettings carries out p, and enters the result in l.
+// storeSettings stores the settings in the destination if p says that they are stale, and records
+// in l which version the destination has.
 func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 	if p.stale {
 		p.err = partition.UpdateConfig(j.to.Path(), &partition.Options{NoCreate: true, AllowNetwork: j.AllowNetwork, FS: j.fs}, func(c *partition.Config) error {
@@ -98,7 +100,7 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 		delete(l.Copied, filename.Config)
 	case p.all == p.usable:
 		l.Copied[filename.Config] = []string{settingsDigest(p.all)}
-	default: // a copy in the other direction finds all
+	default: // a mirror in the other direction will find all settings there
 		l.Copied[filename.Config] = []string{settingsDigest(p.usable), settingsDigest(p.all)}
 	}
 	if p.stale {
@@ -116,13 +118,13 @@ func (j *job) prepareWriter() error {
 	if !j.to.Can(store.Segments) {
 		return nil
 	}
-	read := func(log end) (s snapshot, err error) {
-		s.place, err = offsets.Locate(log.Location)
+	read := func(log endpoint) (s snapshot, err error) {
+		s.paths, err = offsets.Locate(log.Location)
 		if err != nil {
 			return s, nil
 		}
 		s.settings, _, s.settingsErr = partition.ReadConfig(log.Path(), &partition.Options{FS: j.fs})
-		s.ledger, err = readLedger(s.place)
+		s.ledger, err = readLedger(s.paths)
 		return s, err
 	}
 	dest, err := read(j.to)

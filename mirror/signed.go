@@ -13,17 +13,19 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// mark is what the first pass over signed records keeps of a batch.
-type mark struct {
+// batchDigest identifies a batch of signed records. They are read once to check them against the
+// checkpoint and again to store them, and the digests show that they did not change in between.
+type batchDigest struct {
 	next        uint64            // the offset after the batch
-	lines, tree [sha256.Size]byte // the digests of the batch, and of the frontier at next
+	lines, tree [sha256.Size]byte // SHA-256 of the lines, and of the Merkle tree's right edge at next
 }
 
-func marksAfter(marks []mark, offset uint64) []mark {
-	for len(marks) > 0 && marks[0].next <= offset {
-		marks = marks[1:]
+// digestsAfter returns the digests of the batches that end after offset.
+func digestsAfter(digests []batchDigest, offset uint64) []batchDigest {
+	for len(digests) > 0 && digests[0].next <= offset {
+		digests = digests[1:]
 	}
-	return marks
+	return digests
 }
 
 // copySigned copies the records that c covers, and then c. It reads them twice. The first
@@ -31,25 +33,26 @@ func marksAfter(marks []mark, offset uint64) []mark {
 // The second stores only batches that have the digests of the first.
 func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
 	switch {
-	case c.Next() > l.end:
-		return auditError(l.from, "the signed records from offset %d on are missing", l.end)
+	case c.Next() > l.sourceNext:
+		return auditError(l.from, "the signed records from offset %d on are missing", l.sourceNext)
 	case c.Next() < l.start:
 		return auditError(l.from, "the copy starts at offset %d, after the signed records", l.start)
 	case l.partitions > 0 && c.Member.Partitions > l.partitions:
-		// Usually partitions were just added. Then copyTopic updates topic.json and starts again.
+		// Usually partitions were just added. The copy of the topic then updates topic.json and
+		// starts again.
 		return fmt.Errorf("%s: %w: it was signed as one of %d partitions, but the topic has %d", l.from, merkle.ErrMismatch, c.Member.Partitions, l.partitions)
 	}
 	// The trees are loaded after the first batch is read, because retention can drop the
 	// source's first records at any time.
-	var stored, tree *merkle.Frontier // of the destination, and of the first pass
-	var first uint64                  // the records before it are signed or trimmed
+	var stored, tree *merkle.Frontier // the destination's tree, and that tree plus the records read
+	var first uint64                  // the first offset that no stored hash covers
 	begin := func(offset uint64) (err error) {
 		if stored, first, err = l.destinationTree(ctx, c, offset); err == nil {
 			tree = stored.Clone()
 		}
 		return err
 	}
-	var marks []mark
+	var digests []batchDigest
 	progress := l.meter(c.Next() - min(l.next, c.Next()))
 	err := l.batches(ctx, c.Next(), nil, func(b *batch) error {
 		if tree == nil {
@@ -58,7 +61,7 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 			}
 		}
 		tree.Add(b.lines)
-		marks = append(marks, mark{b.next(), sha256.Sum256(b.lines), sha256.Sum256(tree.Bytes())})
+		digests = append(digests, batchDigest{b.next(), sha256.Sum256(b.lines), sha256.Sum256(tree.Bytes())})
 		progress(uint64(len(b.ends)), len(b.lines))
 		return nil
 	})
@@ -73,27 +76,30 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 	}
 
 	signed := tree
-	err = l.batches(ctx, c.Next(), marks, func(b *batch) error {
-		marks = marksAfter(marks, b.first)
-		same := sha256.Sum256(b.lines) == marks[0].lines
-		if b.first > l.next { // a trim since the first pass; hashes stand in for the start of the batch
+	err = l.batches(ctx, c.Next(), digests, func(b *batch) error {
+		digests = digestsAfter(digests, b.first)
+		same := sha256.Sum256(b.lines) == digests[0].lines
+		// A trim since the first pass has dropped the start of the batch. Stored hashes stand in
+		// for those records, so compare the trees instead of the lines.
+		if b.first > l.next {
 			if err := begin(b.first); err != nil {
 				return err
 			}
 			tree.Add(b.lines)
-			same = sha256.Sum256(tree.Bytes()) == marks[0].tree
+			same = sha256.Sum256(tree.Bytes()) == digests[0].tree
 		}
 		if !same {
-			return cmp.Or(b.cut, auditError(l.from, "%s changed after the root was checked", integrity.RecordRange(l.next, uint64(len(b.ends)))))
+			return cmp.Or(b.readErr, auditError(l.from, "%s changed after the root was checked", integrity.RecordRange(l.next, uint64(len(b.ends)))))
 		}
-		if parts := l.parts(c); parts != nil { // first, because the records can be dropped once they are stored
+		// Store the hashes first, because a cluster can drop the records as soon as it has them.
+		if parts := l.parts(c); parts != nil {
 			if err := parts.Add(stored, b.lines); err != nil {
 				return err
 			}
 		}
 		return l.store(ctx, b, c)
 	})
-	if err == nil && l.next < c.Next() { // that trim dropped every record
+	if err == nil && l.next < c.Next() { // a trim since the first pass dropped every record
 		if err = begin(c.Next()); err == nil && !tree.Matches(c) {
 			err = l.wrongRoot(ctx, c, first)
 		}
@@ -109,7 +115,7 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 }
 
 // auditError reports damage to the audit log at e.
-func auditError(e end, format string, args ...any) error {
+func auditError(e endpoint, format string, args ...any) error {
 	remedy := "run 'jlq verify " + human.ShellPath(e.String()) + "' and restore the files that it names"
 	if !e.Can(store.Segments) {
 		remedy = "use another copy of the log"
@@ -117,8 +123,9 @@ func auditError(e end, format string, args ...any) error {
 	return &merkle.MismatchError{Path: e.String(), Reason: fmt.Sprintf(format, args...) + "; " + remedy}
 }
 
-// wrongRoot returns the error for records from offset first on that do not have the root
-// of c. Some of them may have been read from the destination, so it compares those.
+// wrongRoot returns the error for records from offset first on that do not lead to the root that c
+// signs. Some of them may have been read from the destination, so it first looks for one that
+// differs between the two logs.
 func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64) error {
 	dest, err := l.read(l.to, false)
 	if err != nil {
@@ -146,19 +153,20 @@ func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64
 	return auditError(l.from, "the signed root does not match %s, so no record was copied from offset %d on", what, l.next)
 }
 
-// giveUpOnSignature reports whether to copy the unsigned records at the end of the source.
-// A running writer signs them within a second, and they are then checked first. Those of a
-// crashed writer may have been acknowledged, so a backup must not lack them.
+// giveUpOnSignature reports whether to copy the unsigned records at the end of the source. A
+// running writer signs them within a second, so the mirror waits, in order to check them first.
+// Those of a crashed writer may have been acknowledged, so a backup must not lack them. advanced
+// means that signed records were just copied, which restarts the wait.
 func (l *link) giveUpOnSignature(advanced bool) bool {
 	switch {
-	case l.next >= l.end:
-		l.waiting = time.Time{}
-	case advanced || l.waiting.IsZero():
-		l.waiting = time.Now()
-	case time.Since(l.waiting) > l.patience:
+	case l.next >= l.sourceNext:
+		l.unsignedSince = time.Time{}
+	case advanced || l.unsignedSince.IsZero():
+		l.unsignedSince = time.Now()
+	case time.Since(l.unsignedSince) > l.patience:
 		l.Logger.Warn("copying records that no writer has signed; they are checked against the root once they are signed",
-			"log", l.from.String(), "offset", l.next, "records", l.end-l.next)
-		l.waiting = time.Time{}
+			"log", l.from.String(), "offset", l.next, "records", l.sourceNext-l.next)
+		l.unsignedSince = time.Time{}
 		return true
 	}
 	return false

@@ -61,6 +61,7 @@ func (j *job) copyTopic(ctx context.Context) error {
 			}
 			err = j.each(pass, &m, m.All(), (*link).run)
 			if !j.Follow && (err == nil || isDamage(err)) {
+				// Damage in one partition must not let the catalogs of the others expire.
 				err = cmp.Or(err, j.renewTopic(ctx, before))
 			}
 			if j.Follow && err == nil { // every partition is deleted
@@ -75,15 +76,15 @@ func (j *job) copyTopic(ctx context.Context) error {
 		if err != nil && ctx.Err() != nil || j.Follow && err == nil {
 			return context.Cause(ctx)
 		}
-		// The deletion of a partition causes errors that the next pass does not have.
+		// If topic.json has changed, the error may come from a deleted partition, so start again.
 		if err == nil || unchanged() {
 			return err
 		}
 	}
 }
 
-// each calls do for the given partitions concurrently. The first error cancels the others,
-// except that a damaged partition does not stop a copy that will end by itself.
+// each calls do for the given partitions concurrently. The first error cancels the others. Without
+// Options.Follow, a damaged partition is reported only after the others have finished.
 func (j *job) each(ctx context.Context, m *topic.Meta, numbers []int, do func(*link, context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

@@ -10,9 +10,9 @@ import (
 	"example.com/jlq/topic"
 )
 
-// wanted returns the topic.json that the destination should have, given its old one and m, that of
-// the source. Object storage outlives the retention of the source, so it keeps a partition that
-// the source has deleted. That partition stays readable.
+// wanted returns the topic.json that the destination should have. old is its current one, and m is
+// that of the source. A copy in object storage outlives the retention of the source, so it keeps a
+// partition that the source has deleted, and only hides it from producers.
 func (j *job) wanted(old, m *topic.Meta) (*topic.Meta, error) {
 	if !j.to.Can(store.Archival) || len(m.Deleted) == 0 {
 		return m, nil
@@ -21,7 +21,7 @@ func (j *job) wanted(old, m *topic.Meta) (*topic.Meta, error) {
 	want.Deleted, want.Hidden.Producers = nil, slices.Clone(m.Hidden.Producers)
 	for _, i := range m.Deleted {
 		err := error(fs.ErrNotExist)
-		if !slices.Contains(old.Deleted, i) { // old may be lost, so the partition itself decides
+		if !slices.Contains(old.Deleted, i) { // the old topic.json may be lost, so look for the partition itself
 			_, err = j.to.partition(i).Stat()
 		}
 		switch {
@@ -48,7 +48,7 @@ func (j *job) claimArchive(ctx context.Context, m *topic.Meta) error {
 		at := j.at[i]
 		j.mu.Unlock()
 		if l := j.link(m, i); at.next < at.end {
-			err := j.limited(ctx, func() error { return l.close(l.first(ctx)) })
+			err := j.limited(ctx, func() error { return l.close(l.openAndCopy(ctx)) })
 			if isDamage(err) {
 				return nil // the copy of all partitions reports it
 			}
