@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// ack finishes a message that could not take the lock-free path of Message.Ack.
+// ack finishes m under the stream's lock. It serves messages that Message.Ack cannot acknowledge
+// atomically, because they are no longer the most recent one or were already answered.
 func (s *stream) ack(m *Message) {
 	s.mu.Lock()
 	ok := m.resolve()
@@ -20,7 +21,8 @@ func (s *stream) ack(m *Message) {
 	}
 }
 
-// clearCurrent clears the current message if it is m, so that the next read skips it.
+// clearCurrent forgets m if it is the most recently delivered message, so that the next read does
+// not finish or copy it again. The caller holds s.mu.
 func (s *stream) clearCurrent(m *Message) {
 	if s.cur == m {
 		s.cur = nil

@@ -13,7 +13,8 @@ func (m *Member) claimSome(ctx context.Context, numbers []int, count int) (got i
 	count = m.claimable(numbers, count)
 	for got < count && len(numbers) > 0 && ctx.Err() == nil {
 		var locked []*claim
-		if locked, numbers = m.lockSome(ctx, numbers, count-got); len(locked) == 0 {
+		locked, numbers = m.lockSome(ctx, numbers, count-got)
+		if len(locked) == 0 {
 			break // the rest are held by other members or are in backoff
 		}
 		for _, b := range m.g.activate(ctx, locked) {
@@ -64,7 +65,8 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 	return locked, nil
 }
 
-// deliverFrom starts the stream of a claim.
+// deliverFrom starts delivery from a claimed partition. It first reports any records that the group
+// has lost to a trim or missed in a rotation.
 func (m *Member) deliverFrom(c *claim, lost *LostError) {
 	if lost != nil {
 		m.report(&PartitionError{Partition: c.number, Err: lost})
@@ -86,10 +88,11 @@ func (m *Member) fail(number int, err error) {
 	m.mu.Lock()
 	f := m.failed[number]
 	repeated := f.text == err.Error()
-	f.text, f.until = err.Error(), time.Now().Add(claimBackoff)
+	f.text = err.Error()
+	f.until = time.Now().Add(claimBackoff)
 	f.add(err)
 	if m.g.opts.NoCommit {
-		f.stalled = err // it is not tried again
+		f.stalled = err // without a claim, the partition is never tried again
 	}
 	m.failed[number] = f
 	m.mu.Unlock()

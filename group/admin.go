@@ -34,16 +34,16 @@ func (g *Group) Reset(ctx context.Context, to To, partitions ...int) (moved []Mo
 	return g.move(ctx, to, partitions, false)
 }
 
-// Commit marks every record before a position as consumed, for callers that read
-// without a [Member]. Unlike [Group.Reset], it never moves the group back, keeps
-// later acks, and always registers a new group, at Options.Start. It fails with a
-// [*TruncatedError] if the committed offset belongs to another history of a partition.
+// Commit counts every record before an offset as consumed, for callers that read without a
+// [Member]. Unlike [Group.Reset], it never moves the group back, keeps later acks, and always
+// registers a new group, at Options.Start. It fails with a [*TruncatedError] if a partition was
+// replaced or rewritten since the last commit.
 func (g *Group) Commit(ctx context.Context, to To, partitions ...int) (moved []Moved, err error) {
 	return g.move(ctx, to, partitions, true)
 }
 
-// move sets the committed offsets. With forwardOnly, every finished record stays
-// finished.
+// move sets the committed offsets of the partitions to the offsets that to selects. With
+// forwardOnly, no offset moves back and later acks are kept.
 func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly bool) (moved []Moved, err error) {
 	if forwardOnly || g.opts.CreateOnReset {
 		// Validate first: a group left by a refused move would block retention.
@@ -58,7 +58,8 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 	if err != nil {
 		return nil, err
 	}
-	before, err := g.readRegistered() // before the claims create directories for it
+	// Check that the group exists before the claims create lock directories for it.
+	before, err := g.readRegistered()
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +79,8 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 		for i, c := range claims {
 			now, err := stateOf(ctx, c.log)
 			if err == nil && forwardOnly && !g.src.rotates() {
-				// Only a reset may carry an offset into another history.
+				// Refuse an offset that was committed in a log that has since been replaced or
+				// rewritten. Only a reset may move such a group.
 				_, err = c.adopt(before.Groups[g.name][c.key], now)
 			}
 			if err != nil {
@@ -100,7 +102,8 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 				if err != nil {
 					return err
 				}
-				// The new generation keeps an earlier holder from undoing this.
+				// The new generation rejects any commit of an earlier holder, which would undo this
+				// move.
 				next := offsets.Entry{Next: moved[i].To, Check: checks[i], Log: c.id, Gen: e.Gen + 1, File: e.File}
 				if forwardOnly {
 					next.Progress = e.Progress.From(next.Next)
@@ -122,7 +125,8 @@ func (g *Group) PlanReset(ctx context.Context, to To, partitions ...int) (moved 
 	return g.preview(ctx, to, partitions, g.opts.CreateOnReset)
 }
 
-// preview plans a move without claiming the partitions.
+// preview returns how the committed offsets would move, without claiming the partitions. With
+// create, an unknown group is taken to be at Options.Start.
 func (g *Group) preview(ctx context.Context, to To, partitions []int, create bool) (moved []Moved, err error) {
 	numbers, err := g.selectPartitions(partitions)
 	if err != nil {
@@ -140,8 +144,8 @@ func (g *Group) preview(ctx context.Context, to To, partitions []int, create boo
 	return g.plan(ctx, to, claims, create)
 }
 
-// plan resolves to in each partition. With create, an unknown group is taken to
-// be at Options.Start.
+// plan returns the committed offset of each claim's partition, and the offset that to selects
+// there. With create, an unknown group is taken to be at Options.Start.
 func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) ([]Moved, error) {
 	file, err := g.readOffsets()
 	if err != nil {
@@ -216,7 +220,7 @@ func (g *Group) Unregister(ctx context.Context) error {
 func (g *Group) entryNumbers(file offsets.File) (numbers []int) {
 	for key := range file.Groups[g.name] {
 		name, n, err := offsets.ParseKey(key)
-		if err == nil && name == g.src.place.Topic {
+		if err == nil && name == g.src.paths.Topic {
 			numbers = append(numbers, n)
 		}
 	}

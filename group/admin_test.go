@@ -147,7 +147,7 @@ func TestUnregisterLeavesTheLocksOfOthers(t *testing.T) {
 	dir := other.holderFile(0).Dir().Path()
 	theirs := other.newClaim(0)
 	g := open(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
-		if op.Kind == vfstest.OpRename && op.To == other.src.place.File && theirs.lock == nil {
+		if op.Kind == vfstest.OpRename && op.To == other.src.paths.File && theirs.lock == nil {
 			require.NoError(t, mem.Rename(dir, dir+"-away"))
 			require.NoError(t, theirs.acquire(""))
 			require.NoError(t, theirs.lock.Publish())

@@ -2,11 +2,11 @@ package group
 
 import "slices"
 
-// share is a member's assignment: all partitions in Own, plus Any of those in Free.
+// share is the assignment of one member: all partitions in Own, plus a number of those in Free.
 type share struct {
-	Own  []int // pinned partitions for which this member has priority
+	Own  []int // the partition on which this member was opened, if it has priority for it
 	Any  int   // number of partitions to claim from Free
-	Free []int // partitions that the unpinned members share
+	Free []int // partitions on which no member was opened, which the others share
 }
 
 // shareOf computes the share of one member. members must be sorted oldest first, so
@@ -41,8 +41,8 @@ func shareOf(self string, numbers []int, members []MemberInfo) share {
 	return s
 }
 
-// surplus returns the held partitions to release: those outside the share, and those of
-// Free after the first Any.
+// surplus returns the held partitions that the member must release, because they are not in its
+// share or exceed the number that it may take from s.Free.
 func (s share) surplus(held []int) []int {
 	var out []int
 	kept := 0

@@ -25,7 +25,7 @@ func TestCloseSettles(t *testing.T) {
 		}
 	}
 	require.NoError(t, m.Close())
-	f, err := mem.Open(g.src.place.File, os.O_RDWR, 0)
+	f, err := mem.Open(g.src.paths.File, os.O_RDWR, 0)
 	require.NoError(t, err)
 	require.NoError(t, f.Truncate(1))
 	require.NoError(t, f.Close())

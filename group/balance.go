@@ -16,8 +16,8 @@ import (
 const (
 	// balanceEvery is the interval at which a member lists the live members.
 	balanceEvery = 500 * time.Millisecond
-	// fastPoll is the initial interval while a member lacks partitions. It also applies
-	// while a rotation is pending.
+	// fastPoll is the first interval at which a member tries again while it lacks partitions of its
+	// share. It is also the interval at which it checks whether it can leave a rotated file.
 	fastPoll = 100 * time.Millisecond
 	// claimBackoff is the delay before a failed claim is retried.
 	claimBackoff = 3 * time.Second
@@ -57,8 +57,8 @@ func (m *Member) run() {
 	}
 }
 
-// rebalance runs balance once, and returns the delay until the next run. The delay is short
-// when partitions are missing, and grows while they stay missing.
+// rebalance adjusts the member's partitions to its share once, and returns the delay until the next
+// time. The delay is short when partitions are missing, and grows while they stay missing.
 func (m *Member) rebalance() time.Duration {
 	if m.g.opts.NoCommit {
 		m.reportOnce(taskBalance, m.dropDeleted())
@@ -129,7 +129,8 @@ func (m *Member) balance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The last commit after a lease has run out succeeds unless another member has the partition.
+	// Release each partition whose lease on a cluster has expired. The commit at that release still
+	// succeeds unless another member has claimed the partition.
 	for _, s := range *m.list.Load() {
 		if !s.claim.expired() {
 			continue
@@ -151,7 +152,7 @@ func (m *Member) balance(ctx context.Context) error {
 	err = m.releasePartitions(surplus)
 	own, free, count := s.missing(m.Partitions())
 	m.mu.Lock()
-	maps.DeleteFunc(m.failed, func(n int, _ failure) bool { // it is no longer this member's to claim
+	maps.DeleteFunc(m.failed, func(n int, _ failure) bool { // forget failures of partitions that are not wanted now
 		return !slices.Contains(own, n) && (count == 0 || !slices.Contains(free, n))
 	})
 	m.mu.Unlock()
@@ -184,7 +185,8 @@ func (m *Member) liveMembers() ([]MemberInfo, error) {
 	return append(members, m.Info()), errors.Join(old.Close(), m.releasePartitions(m.orphans()))
 }
 
-// orphans returns the partitions whose locks no longer exclude other members.
+// orphans returns the held partitions whose locks no longer exclude other members, for example
+// because the lock directory was removed.
 func (m *Member) orphans() (numbers []int) {
 	for _, s := range *m.list.Load() {
 		if !s.claim.lock.Intact() {
@@ -203,7 +205,7 @@ func (m *Member) releasePartitions(numbers []int) error {
 	streams := m.remove(numbers)
 	drainAll(streams, m.g.opts.DrainTimeout)
 	for _, s := range streams {
-		s.abort() // unfinished messages are returned, and count as no crash
+		s.abort() // the next holder gets the unfinished records, without counting a crash
 	}
 	m.rotating.Store(false) // the next holder finishes the rotation
 	err := m.commit(streams)
@@ -214,7 +216,8 @@ func (m *Member) releasePartitions(numbers []int) error {
 	return err
 }
 
-// drainAll drains the streams concurrently, within one timeout.
+// drainAll stops delivery from the streams, and waits for the acks and nacks of all of them within
+// one timeout.
 func drainAll(streams []*stream, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -121,7 +121,7 @@ func TestPinnedMember(t *testing.T) {
 		newTopic(t, mem, 3, 0)
 		all := open(t, mem, "orders", Options{})
 		one := open(t, mem, "orders/1", Options{})
-		require.Equal(t, all.src.place.File, one.src.place.File)
+		require.Equal(t, all.src.paths.File, one.src.paths.File)
 		a := join(t, all)
 		b := join(t, one)
 		require.Equal(t, []int{2, 1}, settle(t, 3, a, b))

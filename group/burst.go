@@ -6,24 +6,27 @@ import (
 	"example.com/jlq/internal/base/private"
 )
 
-// A burst continues the fast path without the stream's lock, which costs as much as reading a
-// record. It covers only records that the reader has in memory, so it cannot block or fail.
+// A burst delivers consecutive records to a consumer that acks each one in order, without taking
+// the stream's lock. That lock costs as much as reading a record. A burst covers only records that
+// the reader has in memory, so it cannot block or fail.
 //
-// Code that changes a condition of the fast path takes the lock before it relies on the change,
-// and taking the lock ends the burst.
-// Until then the window and the reader stay at its first record, and the upper bits of
-// Message.state count its records. One compare-and-swap thus finishes a record and puts the next
-// one in flight, or finds that the burst has ended. Code that holds the lock never sees the count.
+// During a burst, the stream's other state still describes the first record, and the upper bits of
+// Message.state count the records delivered. One compare-and-swap thus finishes a record and puts
+// the next one in flight, or finds that the burst has ended.
 //
-// Only the goroutine that pulls sets these fields, and it holds the lock to do so.
+// Taking the stream's lock ends the burst and updates that state, so code that holds the lock never
+// sees the count. Code that must interrupt delivery takes the lock before it relies on that.
+//
+// Only the delivering goroutine sets these fields, and it holds the lock to do so.
 type burst struct {
 	msg       *Message // carries each record in turn
 	first     uint64   // offset of the first record
-	records   uint32
-	lines     []byte
-	positions []int64 // of each record, and of the end of the last
+	records   uint32   // number of records in the burst
+	lines     []byte   // the records, in the reader's buffer
+	positions []int64  // file position of each record, and of the end of the last
 }
 
+// The low two bits of Message.state hold the state. The others count the records of a burst.
 const (
 	countShift = 2
 	stateMask  = 1<<countShift - 1
@@ -35,16 +38,17 @@ func (b *burst) data(i uint32) []byte {
 	return b.lines[start:end:end]
 }
 
-// startBurst makes the message that the fast path has just filled the first of a burst. It must
-// be the last step under the lock.
+// startBurst begins a burst with m, which has just received a record. It must be the last step
+// under the stream's lock.
 func (s *stream) startBurst(m *Message) {
 	lines, positions := private.Of(s.cursor.r).Buffered()
 	records := s.beforeBlank(s.until - m.Offset)
-	if s.claim.expires { // a lease runs out without taking the lock
+	// A lease can expire without anything taking the lock, so it must be checked for each record.
+	if s.claim.expires {
 		records = 1
 	}
 	s.burst = burst{msg: m, first: m.Offset, records: uint32(records), lines: lines, positions: positions}
-	m.state.Store(1 << countShift) // the low bits are zero, which is current
+	m.state.Store(1 << countShift) // one record so far, in the state current, which is zero
 }
 
 // next returns the next message if the previous one was acked and the burst lasts. Otherwise it
@@ -63,13 +67,15 @@ func (b *burst) next() *Message {
 	return m
 }
 
-// streamLock is the lock of a stream.
+// streamLock is the mutex of a stream. Locking it also ends any delivery that runs without the
+// lock.
 type streamLock struct {
 	mutex  sync.Mutex
 	stream *stream
 }
 
-// Lock takes the lock, ends any burst and brings the window and the reader up to date.
+// Lock takes the lock. If a burst has been delivering records without it, Lock ends the burst and
+// advances the reader and the window of unfinished records to its last one.
 func (l *streamLock) Lock() {
 	l.mutex.Lock()
 	s := l.stream
@@ -78,7 +84,7 @@ func (l *streamLock) Lock() {
 	}
 	last := s.cur.state.And(stateMask)>>countShift - 1
 	private.Of(s.cursor.r).Extend(int(last))
-	s.w.replace(s.burst.first+uint64(last), int64(len(s.burst.data(last))))
+	s.window.replace(s.burst.first+uint64(last), int64(len(s.burst.data(last))))
 }
 
 // Unlock releases the lock.

@@ -17,29 +17,31 @@ import (
 	"example.com/jlq/reader"
 )
 
-// claim is a partition that is held for the group. Its lock is the right to deliver, and its
-// generation is the right to commit.
+// claim is a partition that a member or an operator holds for the group. Its lock is the right to
+// deliver records. Its generation, a counter in the offsets file that each new holder increments,
+// is the right to commit.
 type claim struct {
 	g       *Group
-	number  int
-	key     string
-	path    string      // for messages
-	log     *reader.Log // compares no checksums; see Group.forDelivery
-	ownLog  bool
-	lock    store.Lock // nil with Options.NoCommit
-	expires bool       // caches lock.Expires, which saves a call per record
-	gen     uint64
+	number  int         // the partition's number
+	key     string      // the partition's key in the offsets file
+	path    string      // the partition's path, for error messages
+	log     *reader.Log // the partition; reads through it compare no checksums
+	ownLog  bool        // closing the claim closes log
+	lock    store.Lock  // nil with Options.NoCommit
+	expires bool        // the lock is a lease; cached to save a call for each record
+	gen     uint64      // the generation; 0 until it is taken
 
-	id    position.ID       // of the log when it was claimed
+	id    position.ID       // the ID of the log when it was claimed
 	began position.Position // where delivery began
 
-	// For a plain file, log reads only file, even after a rotation.
-	walker      *rotation.Walker
-	file        *rotation.File    // that of walker
-	rotated     bool              // it already had another name when it was claimed
-	fileState   offsets.PlainFile // from the entry; Member.commitMu guards changes
-	missed      error             // records that may have been missed, until they are reported
-	skippedFile bool              // the file of the stored entry is gone, and file is a later one
+	// These fields serve a plain file, which may be rotated. A claim reads one file of the rotated
+	// set, even after that is renamed.
+	walker      *rotation.Walker  // finds the file that follows
+	file        *rotation.File    // the file that log reads; nil for other kinds of log
+	rotated     bool              // the file was already rotated when it was claimed
+	fileState   offsets.PlainFile // the file's state in the offsets file; Member.commitMu guards changes
+	missed      error             // describes records that may have been missed, until it is reported
+	skippedFile bool              // the file of the committed offset is gone, and file is a later one
 
 	// Delivery begins at next. attempts counts the consumer crashes with that record in
 	// flight. suspect means that a record in flight may have crashed an earlier holder,
@@ -48,33 +50,35 @@ type claim struct {
 	attempts int
 	suspect  bool
 
-	// floating is the result of Group.floats. backlog is then the records that the log held at
-	// the claim. Until the first is read, the group loses nothing if they are trimmed.
+	// floating means that the group is new, and starts at whichever record is the oldest when it
+	// first reads. backlog is then the range that the log held at the claim. Until a record is
+	// read, a trim within that range is not reported as a loss.
 	floating bool
 	backlog  reader.Span
 
-	// These fields mirror the claim's entry in the offsets file; marked is its
-	// Held. Member.commitMu guards them.
+	// These fields repeat what the offsets file has for this partition: the committed offset, the
+	// hash of the record before it, the later acks and nacks, and the Held flag. Member.commitMu
+	// guards them.
 	committed uint64
 	check     string
 	progress  offsets.Progress
-	marked    bool
+	heldFlag  bool
 
 	// Member.commitMu also guards these.
-	confirmedAt uint64 // the committer's Loads when a commit last called confirm
-	abandoned   bool   // see Member.leaveHistory
+	confirmedAt uint64 // how often offsets.json had been loaded when a commit last checked for a restore
+	abandoned   bool   // the log was replaced or restored, so nothing more is committed
 
-	// held means that the offsets file has the Held mark, so records may be delivered.
-	// See Member.hold.
-	held atomic.Bool
+	// mayDeliver means that the offsets file has the Held flag and no commit is about to clear it,
+	// so records may be delivered without writing that file first.
+	mayDeliver atomic.Bool
 }
 
 func (g *Group) newClaim(number int) *claim {
 	return &claim{g: g, number: number, key: g.src.key(number), path: g.src.log(number).String()}
 }
 
-// claimResult is the outcome of activating a locked claim. The claim may deliver if err is
-// nil. lost is set if unconsumed records were trimmed.
+// claimResult is the outcome of preparing a locked claim for delivery. The claim may deliver if err
+// is nil. lost is set if unconsumed records were trimmed.
 type claimResult struct {
 	*claim
 	lost *LostError
@@ -142,7 +146,8 @@ func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
 	return out
 }
 
-// registered returns the claim's entry in any generation, or [ErrNotRegistered].
+// registered returns the partition's entry in the offsets file, whatever its generation, or
+// [ErrNotRegistered].
 func (c *claim) registered(file offsets.File) (offsets.Entry, error) {
 	e, ok := file.Lookup(c.g.name, c.key)
 	if !ok {
@@ -151,7 +156,8 @@ func (c *claim) registered(file offsets.File) (offsets.Entry, error) {
 	return e, nil
 }
 
-// validate checks an entry against the log and sets where delivery resumes.
+// validate checks that the committed offset in e still applies to the log, and sets where delivery
+// resumes. It returns a LostError if unconsumed records were trimmed.
 func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, error) {
 	now, err := stateOf(ctx, c.log)
 	if err != nil {
@@ -168,14 +174,16 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 	}
 	lost, err := c.adopt(e, now)
 	if t, ok := errors.AsType[*TruncatedError](err); ok && !t.replaced && e.Next <= next && c.file == nil && c.g.src.loc.Can(store.Segments) {
-		// Only the operator can tell an edit of the last consumed record from another history.
+		// Only the operator can tell an edit of the last consumed record from a rewritten log.
 		return nil, fmt.Errorf("%w; if that record was only edited, restore the file, or run 'jlq repair %s' and reset the group to offset %d",
 			err, human.ShellPath(c.path), e.Next)
 	}
 	return lost, err
 }
 
-// adopt takes the position and the progress of an entry, unless they belong to another history.
+// adopt makes the claim resume at the committed offset in e, with its later acks and nacks. now is
+// the state of the log. It fails with a [*TruncatedError] if the log was replaced or rewritten
+// since the commit, and returns a LostError if unconsumed records were trimmed.
 func (c *claim) adopt(e offsets.Entry, now position.State) (*LostError, error) {
 	result, err := c.compare(e.Position(), now)
 	if err = cmp.Or(err, c.diverged(result)); err != nil {
@@ -189,13 +197,15 @@ func (c *claim) adopt(e offsets.Entry, now position.State) (*LostError, error) {
 	return &LostError{Group: c.g.name, Path: c.path, Partition: c.number, From: e.Next, To: c.next}, nil
 }
 
-// takeGeneration increments the generation of the entry, whose offset was validated at next.
+// takeGeneration increments the partition's generation in f, which rejects later commits of earlier
+// holders. It counts an attempt if the previous holder crashed with records in flight. next is the
+// committed offset that was validated, which must not have changed.
 func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	e, err := c.registered(*f)
 	if err != nil {
 		return err
 	}
-	if e.Next != next { // a mirror takes no claim
+	if e.Next != next { // a mirror can change the offset without locking the partition
 		return fmt.Errorf("%w: group %s, partition %d: the offset moved while the partition was claimed", ErrFenced, c.g.name, c.number)
 	}
 	if c.skippedFile {
@@ -206,7 +216,7 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	}
 	e.Gen++
 	e.Log = c.id
-	e.Progress = c.progress // without what restore rejected
+	e.Progress = c.progress // drops acks and nacks of records that the log no longer has
 	c.identify(&e)
 	c.suspect = e.Held || e.Attempts > 0
 	if e.Held {
@@ -216,7 +226,7 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	f.Set(c.g.name, c.key, e)
 	c.gen, c.committed, c.check, c.attempts = e.Gen, e.Next, e.Check, e.Attempts
 	if c.next != c.committed {
-		c.attempts = 0 // they belong to a record that was trimmed
+		c.attempts = 0 // the attempts belong to a record that was trimmed
 	}
 	return nil
 }

@@ -6,13 +6,11 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Each claim keeps a lock file open. A member limits its claims so that file
-// descriptors remain for reads and commits.
-
-// claimable returns how many of count partitions the member may still claim. It
-// reports a shortfall once, as an error of the first partition left out.
+// claimable returns how many of count partitions the member may still claim. Each claim keeps a
+// lock file open, so claims may use only half of the open-file limit, which leaves descriptors for
+// reads and commits. It reports a shortfall once, as an error of the first partition left out.
 func (m *Member) claimable(numbers []int, count int) int {
-	most, held := m.g.files/2, len(m.Partitions()) // 0 means no limit
+	most, held := m.g.fileLimit/2, len(m.Partitions()) // 0 means no limit
 	if count == 0 || most == 0 || held+count <= most {
 		return count
 	}
@@ -20,7 +18,7 @@ func (m *Member) claimable(numbers []int, count int) int {
 	if !m.limitReported {
 		m.limitReported = true
 		m.report(&PartitionError{Partition: numbers[room], Err: &CrowdedError{
-			Group: m.g.name, Held: held + room, Left: count - room, Files: m.g.files}})
+			Group: m.g.name, Held: held + room, Left: count - room, Files: m.g.fileLimit}})
 	}
 	return room
 }
@@ -32,5 +30,5 @@ func (g *Group) fileLimitHint(claims int, err error) error {
 		return err
 	}
 	return fmt.Errorf("group %s: locking %d partitions needs one open file each, and the open-file limit is %d; raise it with ulimit -n: %w",
-		g.name, claims, g.files, err)
+		g.name, claims, g.fileLimit, err)
 }

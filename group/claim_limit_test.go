@@ -21,7 +21,7 @@ func TestMemberLeavesFilesFree(t *testing.T) {
 		mem := vfstest.NewMem()
 		newTopic(t, mem, 10, 2)
 		g := open(t, mem, "orders", Options{})
-		g.files = 8
+		g.fileLimit = 8
 		a := join(t, g)
 		require.Len(t, a.Partitions(), 4)
 		err := a.nextReport()
@@ -103,7 +103,7 @@ func TestStoppedWithinACommit(t *testing.T) {
 		}
 		require.NoError(t, m.CommitSync())
 		msgs := take(t, m, 1)
-		stopped, err := mem.Lock(g.src.place.Lock)
+		stopped, err := mem.Lock(g.src.paths.Lock)
 		require.NoError(t, err)
 		msgs[0].Ack()
 		for _, msg := range take(t, m, 5) {
@@ -112,7 +112,7 @@ func TestStoppedWithinACommit(t *testing.T) {
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		require.NoError(t, m.nextReport(), "the loop goes on")
-		require.Contains(t, text.String(), g.src.place.Lock)
+		require.Contains(t, text.String(), g.src.paths.Lock)
 		require.Contains(t, text.String(), "suspended or hung")
 		require.NoError(t, stopped.Close())
 		time.Sleep(20 * time.Second)

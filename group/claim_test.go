@@ -218,16 +218,16 @@ func TestDamagedOffsets(t *testing.T) {
 				_, err = f.WriteAt([]byte(content), 0)
 				require.NoError(t, errors.Join(err, f.Close()))
 			}
-			damage(g.src.place.File)
+			damage(g.src.paths.File)
 			m := join(t, g)
 			require.Equal(t, []int{0}, m.Partitions())
 			require.NoError(t, m.Close())
 			require.Equal(t, uint64(6), place(t, g))
-			damage(g.src.place.File)
-			damage(g.src.place.Prev())
+			damage(g.src.paths.File)
+			damage(g.src.paths.Prev())
 			_, err := g.Join(t.Context())
 			require.ErrorIs(t, err, offsets.ErrDamaged)
-			require.ErrorContains(t, err, g.src.place.File)
+			require.ErrorContains(t, err, g.src.paths.File)
 		})
 	}
 }
@@ -245,7 +245,7 @@ func TestFenced(t *testing.T) {
 	c, _, err := g.take(t.Context(), 0)
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), c.gen)
-	s.claim.marked = true // it was held before: a commit has to take the mark away
+	s.claim.heldFlag = true // it was held before: a commit has to take the mark away
 	require.ErrorIs(t, m.CommitSync(), ErrFenced)
 	require.Empty(t, m.Partitions())
 	require.Equal(t, offsets.Entry{Gen: 2}, entry(t, g))
@@ -278,7 +278,7 @@ func TestHold(t *testing.T) {
 	m := join(t, g)
 	s := (*m.list.Load())[0]
 	require.NoError(t, m.hold(s))
-	require.True(t, s.claim.held.Load())
+	require.True(t, s.claim.mayDeliver.Load())
 	require.True(t, entry(t, g).Held)
 	ops := len(fault.Ops())
 	require.NoError(t, m.hold(s))
@@ -295,7 +295,7 @@ func TestCommitClearsHold(t *testing.T) {
 	s := (*m.list.Load())[0]
 	require.NoError(t, m.hold(s))
 	require.NoError(t, m.CommitSync())
-	require.False(t, s.claim.held.Load(), "nothing is in flight")
+	require.False(t, s.claim.mayDeliver.Load(), "nothing is in flight")
 	require.False(t, entry(t, g).Held)
 	require.NoError(t, m.hold(s))
 	require.True(t, entry(t, g).Held)

@@ -11,11 +11,11 @@ import (
 // commitEntry is what a commit stores for one partition.
 type commitEntry struct {
 	s        *stream
-	next     uint64
-	check    string
-	progress offsets.Progress
-	marked   bool
-	lost     error // why the claim has ended: it was fenced, or the log was replaced
+	next     uint64           // the offset to commit
+	check    string           // short hash of the record before next
+	progress offsets.Progress // acks and nacks above next
+	heldFlag bool             // the Held flag: records are still in flight
+	lost     error            // why the claim has ended: it was fenced, or the log was replaced
 }
 
 // advances reports whether v has acks or nacks that are not committed yet.
@@ -35,13 +35,16 @@ func (v *commitEntry) revert() {
 // cannot be read does not keep the others from being committed.
 func (m *Member) commit(streams []*stream) error { return m.commitWith(m.committer.Replace, streams) }
 
-// commitToJournal is like commit, but appends to the journal. It is for a commit that delivery or
-// a caller waits for.
+// commitToJournal commits the finished records of the streams by appending to the journal of the
+// offsets file. That is faster than replacing the file, so it serves commits for which delivery or
+// a caller waits.
 func (m *Member) commitToJournal(streams []*stream) error {
 	m.journaling.Store(true)
 	return m.commitWith(m.committer.Append, streams)
 }
 
+// commitWith calls Options.BeforeCommit, and then stores the finished records of the streams with
+// one call of save. It releases any partition that the member turns out to have lost.
 func (m *Member) commitWith(save saver, streams []*stream) error {
 	if m.g.opts.NoCommit {
 		return nil
@@ -64,7 +67,7 @@ func (m *Member) commitWith(save saver, streams []*stream) error {
 			flushErr = flush()
 		}
 		if flushErr != nil {
-			// No offset advances. The Held mark is still cleared, because no consumer crashed.
+			// No offset advances. The Held flag is still cleared, because no consumer crashed.
 			for i := range all {
 				all[i].revert()
 			}
@@ -80,17 +83,22 @@ func (m *Member) commitWith(save saver, streams []*stream) error {
 	return err
 }
 
+// planEntry returns what a commit would store for s. ok is false if nothing has changed. The caller
+// holds Member.commitMu.
 func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	c := s.claim
 	if c.abandoned {
 		return v, false, nil
 	}
-	held := c.held.Swap(false) // before checking for records in flight; see Member.hold
+	// Clear mayDeliver before looking for records in flight. Delivery counts a record as in flight
+	// before it reads mayDeliver, so either this commit sees the record or delivery sets the Held
+	// flag again.
+	held := c.mayDeliver.Swap(false)
 	next, progress, idle := s.progress()
 	if held && !idle {
-		c.held.Store(true)
+		c.mayDeliver.Store(true)
 	}
-	v = commitEntry{s: s, next: max(next, c.committed), marked: c.marked && !idle}
+	v = commitEntry{s: s, next: max(next, c.committed), heldFlag: c.heldFlag && !idle}
 	v.progress = progress.From(v.next)
 	if v.advances() {
 		v.check, v.progress.Check, err = s.checks(v.next, v.progress.End())
@@ -101,12 +109,13 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	if errors.Is(err, ErrLogTruncated) || errors.Is(err, errRewritten) {
 		// In-flight messages belong to the replaced log. Discard them without counting a crash.
 		s.abort()
-		v.marked, v.lost, err = false, err, nil
+		v.heldFlag, v.lost, err = false, err, nil
 	}
-	return v, v.advances() || v.marked != c.marked || v.lost != nil, err
+	return v, v.advances() || v.heldFlag != c.heldFlag || v.lost != nil, err
 }
 
-// writeCommit stores the entries. Its error applies to all of them.
+// writeCommit stores the entries in the offsets file, and updates their claims to match. Its error
+// applies to all entries. It sets lost in those whose partition the member no longer has.
 func (m *Member) writeCommit(save saver, all []commitEntry) error {
 	err := m.updateClaims(save, func(f offsets.Entries) error {
 		for i := range all {
@@ -124,22 +133,25 @@ func (m *Member) writeCommit(save saver, all []commitEntry) error {
 			if v.next > c.committed {
 				c.committed, c.check = v.next, v.check
 			}
-			c.progress, c.marked = v.progress, v.marked
+			c.progress, c.heldFlag = v.progress, v.heldFlag
 		} else {
-			c.marked = c.marked && v.marked // after an error, the file may have either value
+			c.heldFlag = c.heldFlag && v.heldFlag // after an error, the file may have either value
 		}
 	}
 	return err
 }
 
-// put changes the entry of one claim, or returns [ErrFenced]. In another history, it only clears Held.
+// put stores v in f, or returns [ErrFenced] if another holder has taken the partition. If the log
+// was replaced or restored, it only clears the Held flag.
 func (v *commitEntry) put(f offsets.Entries) error {
 	c := v.s.claim
 	e, err := c.entry(f)
 	if err != nil {
 		return err
 	}
-	// A restore brings back an entry of the same generation, while the claim still reads the old files.
+	// Restoring a backup brings back an entry of the same generation, while the claim still reads
+	// the old files. So whenever the offsets file was loaded again, check that the log at the path
+	// still has the records to commit.
 	if loads := v.s.m.committer.Loads(); v.lost == nil && c.confirmedAt != loads && (v.next > e.Next || v.advances()) {
 		planned := offsets.Entry{Log: c.id, Next: v.next, Check: v.check, Progress: v.progress}
 		if err := c.confirm(planned.Furthest()); errors.Is(err, ErrLogTruncated) {
@@ -161,8 +173,8 @@ func (v *commitEntry) put(f offsets.Entries) error {
 		}
 	}
 	e.Progress = v.progress.From(e.Next)
-	e.Held = v.marked
-	e.Log = c.id // an older release may have dropped it
+	e.Held = v.heldFlag
+	e.Log = c.id // an older release may have dropped the ID
 	c.identify(&e)
 	f.Set(c.g.name, c.key, e)
 	return nil

@@ -39,6 +39,8 @@ func (m *Member) Seek(partition int, offset uint64) error {
 	return nil
 }
 
+// each calls do with the stream of each given partition that the member holds, or of all its
+// partitions if none is given.
 func (m *Member) each(partitions []int, do func(*stream)) {
 	if len(partitions) == 0 {
 		partitions = m.Partitions()
@@ -76,10 +78,10 @@ func (m *Member) InFlight() []InFlight {
 		defer s.mu.Unlock()
 		s.finishAcked()
 		f := InFlight{
-			Partition: s.claim.number, Next: s.w.next, Done: s.w.frontier(),
-			Records: s.w.open, Bytes: s.w.bytes, Waiting: len(s.retry.queue),
+			Partition: s.claim.number, Next: s.window.next, Done: s.window.frontier(),
+			Records: s.window.open, Bytes: s.window.bytes, Waiting: len(s.retry.queue),
 		}
-		if s.w.open > 0 {
+		if s.window.open > 0 {
 			f.Since = s.stuckSince(f.Done, time.Now())
 		}
 		out = append(out, f)
@@ -87,8 +89,9 @@ func (m *Member) InFlight() []InFlight {
 	return out
 }
 
-// stuckSince returns when done was first observed at this value. Reading the clock for
-// each record would cost more than delivering it.
+// stuckSince returns when done, the offset of the first unfinished record, was first seen to have
+// this value. It only samples the time, because reading the clock for each record would cost more
+// than delivering it.
 func (s *stream) stuckSince(done uint64, now time.Time) time.Time {
 	if s.stuckAt != done || s.stuck.IsZero() {
 		s.stuckAt, s.stuck = done, now

@@ -19,7 +19,7 @@ import (
 func finish(s *stream, next uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.w = newWindow(next)
+	s.window = newWindow(next)
 }
 
 // reached is how far a member got before the file system crashed: what it was
@@ -92,7 +92,7 @@ func TestCrashMatrix(t *testing.T) {
 
 func checkAfterCrash(t *testing.T, name string, after *vfstest.Mem, r reached) {
 	g := open(t, after, "log", Options{Start: ToOffset(1)})
-	place := g.src.place
+	place := g.src.paths
 	place.Dir = store.Local(after, place.Dir.Path())
 	f, _, err := offsets.Read(place)
 	require.NoError(t, err, name)

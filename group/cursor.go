@@ -20,12 +20,13 @@ type cursor struct {
 	seeking  bool
 	acked    ranges // records ahead that are already finished, and are skipped
 
-	// A commit must describe the records that were delivered, even if the log no longer has them.
-	// The cursor of a restorable log therefore keeps the last record of each block that it reads.
-	claim     *claim // nil for other logs
+	// A commit must describe the records that were delivered, even if a restored backup has
+	// replaced them. In a local partition, the cursor therefore keeps the last record of each block
+	// that it reads.
+	claim     *claim // nil unless the log is a local partition
 	lastEnd   uint64 // the offset after last; 0 before the first read
-	last      []byte
-	connected bool // the reader continues after last, and so detects another history itself
+	last      []byte // copy of the last record of the latest block
+	connected bool   // the reader continues right after last, so it detects a restore itself
 }
 
 // idle reports whether the next record to deliver is the reader's next record.
@@ -50,13 +51,14 @@ func (c *cursor) next() (reader.Record, error) {
 	return c.read()
 }
 
-// read returns the reader's next record.
+// read returns the reader's next record. In a local partition, after a seek or an error, it also
+// checks that the log still has the records that were read before.
 func (c *cursor) read() (reader.Record, error) {
 	rec, err := c.r.Next()
 	if err == io.EOF || c.claim == nil || c.connected && rec.Offset < c.lastEnd && err == nil {
 		return rec, err
 	}
-	// This follows the read, so that it also covers a change during the read.
+	// The check comes after the read, so that it also covers a change during the read.
 	if !c.connected || err != nil {
 		failed := c.claim.confirm(cmp.Or(c.reached(), c.claim.began))
 		switch {

@@ -55,7 +55,7 @@ func TestOffsetsDamagedWhileConsuming(t *testing.T) {
 					for _, step := range steps[:at+1] {
 						step()
 					}
-					damage(t, mem, g.src.place.File)
+					damage(t, mem, g.src.paths.File)
 					_, err := g.Lag(t.Context())
 					require.NoError(t, err)
 					time.Sleep(rebalanceWithin)

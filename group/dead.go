@@ -32,8 +32,8 @@ type Letter struct {
 	Record    json.RawMessage `json:"record,omitempty"`     // the record, if it can be embedded as JSON
 	RecordB64 []byte          `json:"record_b64,omitempty"` // the record otherwise
 
-	// Rotation tells apart the files of a rotated plain file, whose offsets all start at 0.
-	// It is the number of files that the group had left.
+	// Rotation tells apart the files of a rotated plain file, whose offsets all start at 0. It is
+	// the number of files that the group had finished before this one.
 	Rotation uint64 `json:"rotation,omitempty"`
 	// Lost is the number of unreadable records starting at Offset. If it is not
 	// zero, the dead letter contains no record.
@@ -51,8 +51,8 @@ type Letter struct {
 // origin identifies the record of a dead letter. Its offset alone does not, because offsets
 // repeat after a restore or a repair, and in the files of a rotated set.
 type origin struct {
-	rotation uint64
-	after    position.Position
+	rotation uint64            // number of rotated files that the group had finished
+	after    position.Position // the log's ID, the offset after the record, and the record's hash
 }
 
 func (l *Letter) origin() origin {
@@ -86,11 +86,11 @@ type deadLetters struct {
 	p      *partition.Partition
 	closed bool
 
-	recovered bool // crash recovery has run
+	recovered bool // the dead-letter partition was opened once, or does not exist
 }
 
 func (g *Group) deadLetters(number int) *deadLetters {
-	return &deadLetters{dir: g.src.place.DeadDir(g.name, number), model: g.src.place.Model(), opts: &g.opts}
+	return &deadLetters{dir: g.src.paths.DeadDir(g.name, number), model: g.src.paths.Model(), opts: &g.opts}
 }
 
 // newLetter returns the dead letter for a message.
@@ -222,7 +222,8 @@ func (d *deadLetters) recover() error {
 	return ifExists(err)
 }
 
-// get reads a dead letter through a view of their log.
+// get reads the dead letter with the given offset. view wraps the dead-letter log to apply the
+// group's checksum policy.
 func (d *deadLetters) get(number uint64, view func(*reader.Log) *reader.Log) (l Letter, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -232,7 +233,7 @@ func (d *deadLetters) get(number uint64, view func(*reader.Log) *reader.Log) (l 
 	}
 	data, err := view(p.Log()).Get(number)
 	if needsRepair(err) {
-		d.p = nil // a repair needs the writer's lock
+		d.p = nil // close the partition, because a repair needs its lock
 		return l, errors.Join(withRemedy(err, d.dir.String()), p.Close())
 	}
 	if err == nil {

@@ -47,7 +47,7 @@ func (g *Group) DeadLetters(ctx context.Context) iter.Seq2[DeadLetter, error] {
 
 // deadNumbers returns the partitions that have dead letters.
 func (g *Group) deadNumbers() (out []int, err error) {
-	names, err := g.src.place.Dead.Join(g.name).List()
+	names, err := g.src.paths.Dead.Join(g.name).List()
 	if err != nil {
 		return nil, ifExists(err)
 	}
@@ -119,7 +119,7 @@ func lastLetters(ctx context.Context, log *reader.Log) (map[origin]uint64, error
 			return nil, err
 		}
 		var l Letter
-		if rec.Decode(&l) == nil { // lettersOf reports the error
+		if rec.Decode(&l) == nil { // the listing reports a dead letter that cannot be decoded
 			last[l.origin()] = rec.Offset
 		}
 	}
@@ -138,7 +138,7 @@ var ErrNoRecord = errors.New("the dead letter has no record because the log was 
 // more attempts. If those fail, it is dead-lettered again. Nothing is appended
 // to the consumed log.
 func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
-	return g.mark(ctx, choose, (*redriveState).want, func(l DeadLetter) error {
+	return g.updateLetters(ctx, choose, (*redriveState).want, func(l DeadLetter) error {
 		if l.Lost > 0 {
 			return fmt.Errorf("%s@%d: %w", l.Partition, l.Offset, ErrNoRecord)
 		}
@@ -150,12 +150,13 @@ func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int,
 // redriven. It selects and counts them like [Group.Redrive]. They remain in the
 // dead-letter partition until that is trimmed.
 func (g *Group) DropDead(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
-	return g.mark(ctx, choose, (*redriveState).settle, func(DeadLetter) error { return nil })
+	return g.updateLetters(ctx, choose, (*redriveState).settle, func(DeadLetter) error { return nil })
 }
 
-// mark applies do to the selected dead letters that refuse accepts, one
-// partition at a time.
-func (g *Group) mark(ctx context.Context, choose func(DeadLetter) bool, do func(*redriveState, uint64), refuse func(DeadLetter) error) (n int, err error) {
+// updateLetters applies do to the redrive state of each dead letter that choose selects, and
+// returns their number. It skips those for which refuse returns an error, and joins these errors.
+// It updates one partition at a time.
+func (g *Group) updateLetters(ctx context.Context, choose func(DeadLetter) bool, do func(*redriveState, uint64), refuse func(DeadLetter) error) (n int, err error) {
 	chosen := map[int][]uint64{}
 	var refused error
 	for l, err := range g.DeadLetters(ctx) {

@@ -2,6 +2,9 @@
 // partitions of a log, each record is delivered at least once, and the group's
 // offsets are stored on disk.
 //
+// Start with [Open] and [Group.Join]. Then loop over [Member.Messages] and call
+// [Message.Ack] for each, or pass a function to [Member.Handle]:
+//
 //	g, err := group.Open("orders", "billing", nil)
 //	...
 //	m, err := g.Join(ctx)
@@ -43,9 +46,10 @@
 // in flight. To release a partition, it stops delivery, waits a bounded time for
 // messages in flight, commits and unlocks.
 //
-// Before a member delivers the first record, it durably marks the partition as
-// held. The same write marks its other partitions that are about to deliver. A
-// commit clears the mark if no message is awaiting an ack or nack.
+// Before a member delivers the first record, it durably sets the partition's Held
+// flag in the offsets file, so that the next holder can detect a crash. The same
+// write sets the flag of its other partitions that are about to deliver. A commit
+// clears the flag if no message is awaiting an ack or nack.
 //
 // A commit checks the generation under the lock of the offsets file. If the
 // member lost the partition, because the lock directory was removed or the group
@@ -115,7 +119,7 @@
 //     begins at the registered start offset.
 //   - The generation was incremented. Nothing was delivered, so delivery begins
 //     at the committed offset.
-//   - The partition was marked as held, or records were delivered but not
+//   - The Held flag was set, or records were delivered but not
 //     committed. A record may have caused the crash, so the next holder counts an
 //     attempt and redelivers from the committed offset, one record at a time.
 //   - Acks and nacks above the committed offset were committed. Acked records

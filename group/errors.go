@@ -36,7 +36,7 @@ type TruncatedError struct {
 	Next      uint64 // the log's next offset
 
 	replaced bool // the log has another ID
-	running  bool // a member found the change, so the stored offset may still be valid
+	running  bool // the log changed under a running member, so the stored offset may still be valid
 }
 
 // Error implements error.

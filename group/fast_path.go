@@ -8,20 +8,19 @@ import "example.com/jlq/internal/base/private"
 func (s *stream) fastPath() bool {
 	m := s.cur
 	return m != nil && m.state.Load() == acked && m.session == s.session && m.extra == nil && !m.copied &&
-		!invariants && s.w.single() && s.unacked == 1 && s.idle()
+		!invariants && s.window.single() && s.unacked == 1 && s.idle()
 }
 
 // idle reports whether the stream only needs to read the next record.
 func (s *stream) idle() bool {
-	return s.cursor.idle() && s.retry.idle(s.w.next) && s.redrive.idle() && s.errs.idle() &&
-		!s.stopped && !s.paused && !s.filters && s.opts.Decode == nil && s.w.next < s.until &&
-		s.claim.held.Load() && !s.claim.expired()
+	return s.cursor.idle() && s.retry.idle(s.window.next) && s.redrive.idle() && s.errs.idle() &&
+		!s.stopped && !s.paused && !s.filters && s.opts.Decode == nil && s.window.next < s.until &&
+		s.claim.mayDeliver.Load() && !s.claim.expired()
 }
 
-// fastNext finishes the current message and reuses it for the next record. It is equivalent
-// to retireCurrent followed by nextRecord. No other record is in flight, so the size limit
-// does not apply. The lock is held throughout, so no commit can clear the held mark between
-// the two records.
+// fastNext finishes the acked current message and reuses it for the next record. No other record is
+// in flight, so Options.MaxInFlightBytes does not apply. The lock is held throughout, so no commit
+// can clear the Held flag between the two records.
 func (s *stream) fastNext() (*Message, deferred, error) {
 	rec, err := s.cursor.read()
 	if err != nil {
@@ -41,7 +40,7 @@ func (s *stream) fastNext() (*Message, deferred, error) {
 	}
 	m := s.cur
 	m.Record, m.Value, m.Attempts = rec, nil, 1
-	s.w.replace(rec.Offset, int64(len(rec.Data)))
+	s.window.replace(rec.Offset, int64(len(rec.Data)))
 	s.startBurst(m)
 	return m, nil, nil
 }
@@ -54,19 +53,20 @@ type privateMember Member
 // Bind implements [private.Of].
 func (*privateMember) Bind(m *Member) *privateMember { return (*privateMember)(m) }
 
-// Lines returns the data of the message that was just delivered. If nothing else is in flight, it
-// adds the next records that are in memory, each after a newline. They finish with msg, which must
-// be acked or left unanswered. Only the goroutine of the iteration may call Lines.
+// Lines returns the data of msg, which was just delivered. If nothing else is in flight, it adds
+// the next records that are in memory, each after a newline. Those records are finished when msg
+// is, so msg must be acked or left unanswered, and not nacked. Only the goroutine of the iteration
+// may call Lines.
 func (m *privateMember) Lines(msg *Message) []byte {
 	s := msg.stream
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.cur != msg || msg.session != s.session || msg.extra != nil || msg.copied || !s.w.single() || s.unacked != 1 || !s.idle() {
+	if s.cur != msg || msg.session != s.session || msg.extra != nil || msg.copied || !s.window.single() || s.unacked != 1 || !s.idle() {
 		return msg.Data
 	}
-	records := s.beforeBlank(1 + min(uint64(m.quota), s.until-s.w.next))
+	records := s.beforeBlank(1 + min(uint64(m.quota), s.until-s.window.next))
 	lines, n := private.Of(s.cursor.r).Extend(int(records - 1))
 	m.quota -= n
-	s.w.extend(uint64(n))
+	s.window.extend(uint64(n))
 	return lines
 }

@@ -12,17 +12,19 @@ import (
 	"example.com/jlq/reader"
 )
 
-// omits reports whether a line is passed over as blank. In a partition, such a line is a record
-// that was stored with frame validation, or the only trace of a lost one.
+// omits reports whether line is a blank line of a plain file, which is not delivered. In a
+// partition, a blank line is delivered: it is a record that was stored with frame validation, or
+// the only trace of a lost one.
 func (s *stream) omits(line []byte) bool { return s.plain && jsonl.IsBlank(line) }
 
-// beforeBlank returns how many records in memory precede the first that is omitted, starting with
-// the one that was just read. It looks at no more than most.
+// beforeBlank returns how many records in the reader's buffer can be delivered in a row, starting
+// with the one that was just read. The count never exceeds most. In a plain file it also stops at a
+// blank line, or after about roundRobinBatch lines.
 func (s *stream) beforeBlank(most uint64) uint64 {
 	lines, positions := private.Of(s.cursor.r).Buffered()
 	most = min(most, uint64(len(positions)-1))
 	for i := uint64(1); s.plain && i < most; i++ {
-		// A burst can end at any time, so looking far ahead would be wasted.
+		// The caller may not deliver all of these records, so looking far ahead would be wasted.
 		if i > roundRobinBatch || s.omits(lines[positions[i]-positions[0]:positions[i+1]-1-positions[0]]) {
 			return i
 		}
@@ -30,7 +32,8 @@ func (s *stream) beforeBlank(most uint64) uint64 {
 	return most
 }
 
-// matches reports whether a record passes the filters. An error makes it a dead letter.
+// matches reports whether a record passes Options.Tags and Options.Where. After an error, the
+// caller makes the record a dead letter.
 func (s *stream) matches(rec reader.Record) (bool, error) {
 	if len(s.opts.Tags) > 0 && !tagged(rec.Data, s.opts.TagField, s.opts.Tags) {
 		return false, nil

@@ -14,10 +14,10 @@ import (
 // Group is a handle for joining and administering a consumer group. It keeps no
 // files open and needs no Close. It is safe for concurrent use.
 type Group struct {
-	name  string
-	opts  Options
-	src   source
-	files int // the process's open-file limit, or 0 if unknown
+	name      string
+	opts      Options
+	src       source
+	fileLimit int // the process's open-file limit, or 0 if unknown
 
 	warned notice.Collector // the notices that the logger has received
 }
@@ -38,7 +38,7 @@ func Open(path, name string, opts *Options) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Group{name: name, opts: o, files: vfs.OpenLimit(), src: src}, nil
+	return &Group{name: name, opts: o, fileLimit: vfs.OpenLimit(), src: src}, nil
 }
 
 // OpenOn is like [Open] for a partition that is already open in this process.
@@ -56,16 +56,16 @@ func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) 
 // Name returns the name of the group.
 func (g *Group) Name() string { return g.name }
 
-// holderFile returns the lock of a partition. Like all files that the group creates, it
-// gets the owner, group and mode of the log.
+// holderFile returns the file that names the holder of a partition, and through which it is locked.
+// Like all files that the group creates, it gets the owner, group and mode of the log.
 func (g *Group) holderFile(number int) store.Location {
-	return g.src.place.ClaimDir(g.name, number).Join(filename.Holder).Like(g.src.place.Model())
+	return g.src.paths.ClaimDir(g.name, number).Join(filename.Holder).Like(g.src.paths.Model())
 }
 
 func (g *Group) membersDir() store.Location {
-	return g.src.place.MembersDir(g.name).Like(g.src.place.Model())
+	return g.src.paths.MembersDir(g.name).Like(g.src.paths.Model())
 }
 
 // DeadPath returns the directory that holds the group's dead letters for a
 // partition. The directory may not exist.
-func (g *Group) DeadPath(number int) string { return g.src.place.DeadDir(g.name, number).Path() }
+func (g *Group) DeadPath(number int) string { return g.src.paths.DeadDir(g.name, number).Path() }

@@ -100,12 +100,14 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 	return nil
 }
 
-// handlerContext caches the handler's context, which all messages of a claim share.
+// handlerContext caches the context that is passed to a handler. It has the values of the caller's
+// context, and is canceled when the member loses the partition. Consecutive messages of a partition
+// share it.
 type handlerContext struct {
-	claim  context.Context
+	claim  context.Context // the messages' own context, which ends with the claim
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	detach func() bool
+	detach func() bool // stops watching claim
 }
 
 func (c *handlerContext) of(base context.Context, msg *Message) context.Context {
@@ -128,8 +130,8 @@ func (c *handlerContext) end() {
 	}
 }
 
-// crash leaves m unfinished after its handler panicked. The partition stays marked as
-// held, so the next holder treats the panic as a consumer crash.
+// crash leaves m unfinished after its handler panicked. The partition keeps its Held flag in the
+// offsets file, so the next holder treats the panic as a consumer crash.
 func (s *stream) crash(m *Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

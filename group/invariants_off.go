@@ -2,5 +2,5 @@
 
 package group
 
-// invariants is off, so messages are reused.
+// invariants is false in ordinary builds, which reuse a [Message] after its ack.
 const invariants = false

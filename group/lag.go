@@ -116,7 +116,7 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 		if opened {
 			now, err = stateOf(ctx, log)
 		}
-		info := sync.OnceValue(log.Info) // it stats every segment
+		info := sync.OnceValue(log.Info) // shared by all groups, because it stats every segment
 		for _, g := range groups {
 			l := &all[g.name][i]
 			l.Start, l.Next, l.Err = now.Start, now.Next, err
@@ -135,7 +135,8 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 	return all, nil
 }
 
-// measure fills in the fields that depend on the records in [l.Start, l.Next).
+// measure sets the lag, the lost and acked counts, and the age of the oldest unconsumed record. e
+// is the group's entry in the offsets file, and now is the state of the log.
 func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, now position.State, info func() reader.Info) {
 	older, since, rotated, err := c.g.backlog(ctx, e)
 	l.Err = err
@@ -151,7 +152,8 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, n
 		return
 	}
 	if e.Next == 1 && c.g.src.rotates() {
-		// Unlike a consumer, this log takes a hole for a part of the first record.
+		// A copytruncate rotation can leave NULs before the first record. A consumer skips them but
+		// this reader does not, so the record's hash cannot be compared.
 		if first, err := c.log.Get(0); err == nil && bytes.HasPrefix(first, []byte{0}) {
 			e.Check = ""
 		}
@@ -200,21 +202,22 @@ func readGroups(loc store.Location, o *Options) (source, offsets.File, error) {
 	if err != nil {
 		return source{}, offsets.File{}, err
 	}
-	file, fallback, err := offsets.Read(src.place)
+	file, fallback, err := offsets.Read(src.paths)
 	if fallback != nil {
 		o.Logger.Warn(fallback.String())
 	}
 	return src, file, err
 }
 
-// backlog returns the number of unconsumed records in the rotated files of a plain file.
-// rotated is false if the entry refers to the file at the log's path. Lag is measured too
-// often to decompress files, so one that was written after the commit counts as one record.
+// backlog returns the number of unconsumed records in the rotated files of a plain file, and the
+// modification time of the oldest such file. rotated is false if e refers to the file at the log's
+// path. Lag is measured too often to decompress files, so a compressed file that was written after
+// the commit counts as one record.
 func (g *Group) backlog(ctx context.Context, e offsets.Entry) (records uint64, oldest time.Time, rotated bool, err error) {
 	if !g.src.rotates() {
 		return 0, oldest, false, nil
 	}
-	files, found, err := rotation.Remaining(g.src.fs, g.src.place.Path, e.File.Mark)
+	files, found, err := rotation.Remaining(g.src.fs, g.src.paths.Path, e.File.Mark)
 	if err != nil || len(files) == 0 {
 		return 0, oldest, false, err
 	}
@@ -239,7 +242,8 @@ func (g *Group) backlog(ctx context.Context, e offsets.Entry) (records uint64, o
 		if records == 0 && n > 0 {
 			oldest = s.Info.ModTime
 		}
-		records, e = records+n, offsets.Entry{}
+		records += n
+		e = offsets.Entry{} // nothing of the later files is consumed
 	}
 	return records, oldest, true, nil
 }

@@ -42,7 +42,7 @@ func TestMarkStaysWhileInFlight(t *testing.T) {
 		e := entry(t, g)
 		require.True(t, e.Held)
 		require.Equal(t, uint64(2), e.Next)
-		require.True(t, (*m.list.Load())[0].claim.held.Load())
+		require.True(t, (*m.list.Load())[0].claim.mayDeliver.Load())
 		break
 	}
 	require.NoError(t, m.Close())

@@ -28,19 +28,19 @@ type Member struct {
 
 	ctx           context.Context // canceled by Close or by a fatal error
 	cancel        context.CancelCauseFunc
-	done          chan struct{} // closed when the goroutine has ended
+	done          chan struct{} // closed when the background goroutine has ended
 	commitRequest chan struct{} // signaled by Commit
-	claimRequest  chan struct{} // a plain file was released and should be claimed again
+	claimRequest  chan struct{} // signaled when a rotated or edited plain file must be claimed again
 	iterating     atomic.Bool   // an iteration or Puller is active
 	wake          chan struct{} // wakes the delivery loop
-	quota         int           // records that the iteration may still deliver from its partition in a row
+	quota         int           // records that the current partition may still deliver before the next one's turn
 	closeOnce     sync.Once
 	closeErr      error
 
-	roundTurn chan struct{}               // has an element during a round of CommitSync; taken before commitMu
-	nextRound atomic.Pointer[commitRound] // the round that has not begun, or nil
+	roundTurn chan struct{}               // held during each commit of CommitSync; taken before commitMu
+	nextRound atomic.Pointer[commitRound] // the commit that new calls of CommitSync share, or nil
 
-	journaling atomic.Bool // commitToJournal was called
+	journaling atomic.Bool // the member has committed through the journal
 	committer  *offsets.Committer
 	commitMu   sync.Mutex    // serializes commits; taken before mu
 	unsaved    offsets.Entry // with Options.NoCommit, where to continue in a plain file; guarded by commitMu
@@ -50,25 +50,25 @@ type Member struct {
 	reports []error         // errors for Messages to yield
 	failed  map[int]failure // partitions that could not be claimed
 
-	rotating atomic.Bool // see Rotating
+	rotating atomic.Bool // the member is waiting to move on from a rotated file
 
 	list atomic.Pointer[[]*stream] // sorted snapshot of streams for the delivery loop
 
-	// These belong to Join, then to the member's goroutine, then to Close.
-	presence      store.Lock // nil with Options.NoCommit
+	// These fields need no lock. Join uses them, then the background goroutine, and then Close.
+	presence      store.Lock // the lock that shows that the member is alive; nil with Options.NoCommit
 	roster        *roster
-	lastError     [taskCount]string // of each task
+	lastError     [taskCount]string // text of the last error of each periodic task
 	registered    []int             // partitions known to be in the offsets file
-	floating      bool              // during Join, the result of Group.floats
+	floating      bool              // during Join: the group is new, so a trim of its first records is no loss
 	limitReported bool              // a CrowdedError was reported
-	missing       int               // partitions of its share that it does not hold
-	pollDelay     time.Duration     // before it tries to claim them again
+	missing       int               // number of partitions of its share that it does not hold
+	pollDelay     time.Duration     // the wait before it tries to claim those again
 }
 
 // failure records why a partition could not be claimed, and when to retry.
 type failure struct {
-	text  string
-	until time.Time
+	text  string    // the last error, so that a repeat is not reported
+	until time.Time // no attempt is made before this time
 	streak
 }
 
@@ -84,7 +84,7 @@ func (g *Group) Join(ctx context.Context) (*Member, error) {
 		g: g, done: make(chan struct{}), commitRequest: make(chan struct{}, 1), wake: make(chan struct{}, 1),
 		claimRequest: make(chan struct{}, 1), streams: map[int]*stream{}, failed: map[int]failure{},
 		roundTurn: make(chan struct{}, 1),
-		committer: offsets.NewCommitter(g.src.place, g.name, g.opts.Mode, g.opts.Logger, g.confirmEntry),
+		committer: offsets.NewCommitter(g.src.paths, g.name, g.opts.Mode, g.opts.Logger, g.confirmEntry),
 	}
 	m.ctx, m.cancel = context.WithCancelCause(context.Background())
 	m.publish()
@@ -187,7 +187,8 @@ func (m *Member) CommitSync() error {
 	return round.err
 }
 
-// errCommitPanicked is what the other callers of a round get if Options.BeforeCommit panics.
+// errCommitPanicked is returned to the calls of CommitSync that shared a commit in which
+// Options.BeforeCommit panicked.
 var errCommitPanicked = errors.New("a concurrent commit panicked; nothing was committed")
 
 // commitRound is one commit for all calls of CommitSync that arrive before it begins.
@@ -209,7 +210,7 @@ func (m *Member) Close() error {
 
 // report queues a non-fatal error for Messages to yield.
 func (m *Member) report(err error) {
-	const limit = 1000 // no loop may be active
+	const limit = 1000 // bounds the queue while nothing iterates over the messages
 	m.mu.Lock()
 	if len(m.reports) < limit {
 		m.reports = append(m.reports, err)
@@ -230,7 +231,8 @@ func (m *Member) nextReport() error {
 	return err
 }
 
-// publish updates m.list. The caller holds m.mu, or is the only user of m.
+// publish gives the delivery loop a new snapshot of the held partitions, and wakes it. The caller
+// holds m.mu, or is the only user of m.
 func (m *Member) publish() {
 	list := make([]*stream, 0, len(m.streams))
 	for _, n := range slices.Sorted(maps.Keys(m.streams)) {

@@ -44,7 +44,7 @@ func join(t *testing.T, g *Group) *Member {
 // entry is the group's entry in the file, for partition 0 of what is no topic.
 func entry(t *testing.T, g *Group) offsets.Entry {
 	t.Helper()
-	f, fallback, err := offsets.Read(g.src.place)
+	f, fallback, err := offsets.Read(g.src.paths)
 	require.NoError(t, err)
 	require.Nil(t, fallback)
 	e, ok := f.Lookup("g", "0")

@@ -19,7 +19,7 @@ import (
 // MemberInfo identifies a member.
 type MemberInfo struct {
 	ID    string    `json:"id"`
-	Name  string    `json:"name"` // see Options.Member
+	Name  string    `json:"name"` // the value of Options.Member
 	PID   int       `json:"pid"`
 	Host  string    `json:"host"`
 	Since time.Time `json:"since"`          // when the member joined
@@ -80,7 +80,7 @@ func (m *Member) announce() error {
 		}
 		// Another member may have removed the file as stale before it was locked.
 		if attempt == maxNewMember || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
-			return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
+			return &SaveError{Group: g.name, Path: g.src.paths.File, Err: err}
 		}
 	}
 }

@@ -40,12 +40,13 @@ type Message struct {
 	copied bool // Data is a private copy; guarded by the stream's lock
 }
 
-// States of a Message. Only the change from current to acked happens without the
-// stream's lock, which makes Ack cheap. The stream notices it at the next fetch or
-// commit. A burst also changes acked to current, and uses the upper bits.
+// These are the states of a Message. Ack changes current to acked without the stream's lock, which
+// makes it cheap, and the stream notices that at the next fetch or commit. Delivery may also change
+// acked back to current without the lock, to reuse the message for the next record. All other
+// changes hold the lock.
 const (
 	current  = iota // the most recently delivered message
-	kept            // an ack or nack must notify the stream
+	kept            // still in flight, but an ack or nack must notify the stream
 	acked           // acked, but not yet noticed by the stream
 	resolved        // the stream has processed or ignored the outcome
 )
@@ -141,11 +142,11 @@ func (m *Message) String() string { return m.stream.claim.key + "@" + strconv.Fo
 type extra struct {
 	letter     uint64 // offset in the dead-letter partition plus 1; 0 unless redriven
 	rotation   uint64 // Letter.Rotation of a redriven message
-	logID      string // its Letter.LogID
+	logID      string // Letter.LogID of a redriven message
 	limit      int    // attempt limit of a redriven message
 	lost       uint64 // number of unreadable records that the message represents
 	deadReason error  // if set, dead-letter the message instead of delivering it
-	unprepared bool   // not yet prepared for its first delivery
+	unprepared bool   // the Held flag could not be stored, so the message was never delivered
 	rejected   error  // why an unprepared message must be dead-lettered, or nil
 
 	notice *reader.Notice // why the record of a redriven message may be wrong, or nil
@@ -190,8 +191,8 @@ func newSession(s *stream) *session {
 	return x
 }
 
-// resolve reports whether this is the first ack or nack of m. The caller holds the
-// stream's lock.
+// resolve records that m was answered, and reports whether this is its first ack or nack. The
+// caller holds the stream's lock.
 func (m *Message) resolve() bool {
 	return m.state.CompareAndSwap(current, resolved) || m.state.CompareAndSwap(kept, resolved)
 }
@@ -200,6 +201,7 @@ func (m *Message) resolve() bool {
 // stream's lock and is the only user of Data.
 func (m *Message) detach() {
 	if !m.copied {
-		m.copied, m.Data = true, bytes.Clone(m.Data)
+		m.Data = bytes.Clone(m.Data)
+		m.copied = true
 	}
 }

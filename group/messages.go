@@ -82,14 +82,14 @@ type loop struct {
 	toEnd     bool // stop at the end that each partition had when it was first read
 	awaitAcks bool // with toEnd, also wait for messages in flight, which may be nacked
 	serial    bool // deliver one message of a partition at a time
-	ordered   bool // see privatePuller.Order
+	ordered   bool // a record that waits for its retry also blocks its partition
 	noWait    bool // return ErrNone instead of waiting
 
-	s      *stream // the stream being served
-	i      int     // its index in Member.list, modulo the length
-	seen   map[*stream]bool
-	tails  []reader.Place // ends of the logs to wait on
-	due    time.Time      // when to wake up at the latest
+	s      *stream          // the stream being served
+	i      int              // its index in Member.list, modulo the length
+	seen   map[*stream]bool // the streams that have this loop's settings
+	tails  []reader.Place   // the next offset of each log that has no more records, to wait on
+	due    time.Time        // when to wake up at the latest
 	waiter reader.Waiter
 }
 
@@ -119,7 +119,8 @@ func (p *loop) next() (*Message, error) {
 	}
 }
 
-// isConsumerError reports whether an error of pull must be yielded to the consumer.
+// isConsumerError reports whether err is a real error for the consumer, and not one of the values
+// with which a stream says that it has no message now.
 func isConsumerError(err error) bool {
 	switch err {
 	case nil, errEnd, errBlocked, errRetryLater, errYield:
@@ -192,7 +193,8 @@ func (m *Member) noneExpected() bool {
 	return failed > 0 || err == nil && len(numbers) == 0
 }
 
-// attach prepares a stream that is new to the loop. Its errors are those of pull.
+// attach gives a stream the loop's settings and its end offset, unless it has them. It returns
+// errBlocked if the partition was just released.
 func (p *loop) attach(s *stream) error {
 	if p.seen[s] {
 		return nil
@@ -202,13 +204,13 @@ func (p *loop) attach(s *stream) error {
 		_, next, err := s.claim.log.Bounds(p.ctx)
 		switch {
 		case err != nil && s.isStopped():
-			return errBlocked // it was released after the loop loaded the list
+			return errBlocked // the partition was released after the loop loaded the list
 		case err != nil:
 			return s.lockAndFail(err)
 		}
 		until = next
 		if lost, ok := errors.AsType[*partition.CorruptError](s.claim.log.CheckEnd()); ok {
-			until += max(lost.Records, 1) // read into the loss, so that it is reported
+			until += max(lost.Records, 1) // the log has lost its last records; read on, so that this is reported
 		}
 	}
 	s.mu.Lock()
@@ -263,5 +265,5 @@ func (s *stream) caughtUp(finish bool) bool {
 	if s.stopped || s.paused || !s.errs.resume.IsZero() {
 		return true
 	}
-	return s.w.next >= s.until && !s.tail.rotating && len(s.retry.queue) == 0 && s.redrive.idle() && (!finish || s.unacked == 0)
+	return s.window.next >= s.until && !s.tail.rotating && len(s.retry.queue) == 0 && s.redrive.idle() && (!finish || s.unacked == 0)
 }

@@ -15,12 +15,14 @@ import (
 )
 
 // forDelivery returns the view of a log through which records reach the consumer. It applies
-// Options.OnMismatch. suspect also receives each notice of records that may be wrong.
+// Options.OnMismatch. The function suspect receives each notice about delivered records that may be
+// wrong.
 func (g *Group) forDelivery(log *reader.Log, suspect func(*reader.Notice)) *reader.Log {
 	return log.View(context.Background(), reader.ViewOptions{
 		OnMismatch: g.opts.OnMismatch,
 		Notify: func(n *reader.Notice) {
-			// MismatchFail delivers no misplaced line, and the notice would outlast a repair.
+			// A wrong index entry makes no record suspect under MismatchFail, which delivers no
+			// line from a wrong position. Its notice would also remain after a repair.
 			if n.AffectsResult && (g.opts.OnMismatch != reader.MismatchFail || n.Code != notice.IndexMismatch) {
 				suspect(n)
 			}
@@ -62,7 +64,7 @@ func needsRepair(err error) bool {
 	return errors.Is(err, partition.ErrChecksum) || errors.Is(err, jsonl.ErrNUL)
 }
 
-// withRemedy adds what to do to such an error of the log at path.
+// withRemedy adds advice to err if it reports changed records in the log at path.
 func withRemedy(err error, path string) error {
 	if !needsRepair(err) {
 		return err
@@ -70,11 +72,11 @@ func withRemedy(err error, path string) error {
 	return fmt.Errorf("%w; restore the file from a copy, or accept the change with 'jlq repair %s'", err, human.ShellPath(path))
 }
 
-// keepNotice keeps a notice of the cursor until its records are finished. The read that
-// calls it holds s.mu.
+// keepNotice remembers a notice about records that may be wrong, until those records are finished.
+// It is called during a read, which holds s.mu.
 func (s *stream) keepNotice(n *reader.Notice) {
 	s.notices = slices.DeleteFunc(s.notices, func(old *reader.Notice) bool {
-		return old.To <= s.w.frontier() || n.From <= old.From && old.To <= n.To
+		return old.To <= s.window.frontier() || n.From <= old.From && old.To <= n.To
 	})
 	s.notices = append(s.notices, n)
 }
@@ -86,7 +88,7 @@ func (*privatePuller) Notice(msg *Message) *reader.Notice {
 			return nil
 		}
 		n := *msg.extra.notice
-		n.From, n.To = msg.Offset, msg.Offset+1 // not the offsets among the dead letters
+		n.From, n.To = msg.Offset, msg.Offset+1 // name the original record, not its dead letter
 		return &n
 	}
 	s := msg.stream

@@ -39,7 +39,7 @@ func (m *Member) reopenNoCommit() {
 // reads only one partition keeps failing instead, because it has nothing left to wait for.
 func (m *Member) dropDeleted() error {
 	src := m.g.src
-	if _, pinned := src.pinned(); pinned || src.place.Topic == "" {
+	if _, pinned := src.pinned(); pinned || src.paths.Topic == "" {
 		return nil
 	}
 	numbers, err := src.partitions()

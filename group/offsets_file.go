@@ -10,7 +10,7 @@ import (
 
 // readOffsets returns the offsets file. It logs any fallback to the previous version.
 func (g *Group) readOffsets() (offsets.File, error) {
-	f, fallback, err := offsets.Read(g.src.place)
+	f, fallback, err := offsets.Read(g.src.paths)
 	g.logFallback(fallback)
 	return f, err
 }
@@ -27,7 +27,7 @@ func (g *Group) readRegistered() (offsets.File, error) {
 // updateOffsets changes the offsets file, durably and under its lock.
 func (g *Group) updateOffsets(change func(*offsets.File) error) error {
 	var refused error
-	fallback, err := offsets.Update(g.src.place, g.opts.Mode, func(f *offsets.File) error {
+	fallback, err := offsets.Update(g.src.paths, g.opts.Mode, func(f *offsets.File) error {
 		refused = change(f)
 		return refused
 	})
@@ -38,7 +38,8 @@ func (g *Group) updateOffsets(change func(*offsets.File) error) error {
 // saver is [offsets.Committer.Append] or [offsets.Committer.Replace].
 type saver func(change func(offsets.Entries) error) error
 
-// updateClaims is like updateOffsets, for the entries that the member has claimed.
+// updateClaims durably changes the entries of the member's partitions in the offsets file. save
+// chooses between replacing the file and appending to its journal.
 func (m *Member) updateClaims(save saver, change func(offsets.Entries) error) error {
 	var refused error
 	err := save(func(f offsets.Entries) error {
@@ -48,12 +49,13 @@ func (m *Member) updateClaims(save saver, change func(offsets.Entries) error) er
 	return m.g.saveError(err, refused)
 }
 
-// saveError describes the error of an update. refused is the error of its change.
+// saveError wraps err, a failure to update the offsets file, in a [*SaveError]. It returns err
+// unchanged if the file is damaged, or if the caller's own change failed with the error refused.
 func (g *Group) saveError(err, refused error) error {
 	if err == nil || refused != nil || errors.Is(err, offsets.ErrDamaged) {
 		return err
 	}
-	return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
+	return &SaveError{Group: g.name, Path: g.src.paths.File, Err: err}
 }
 
 // settleOffsets moves the journal into the offsets file. It then makes the backup equal to that
@@ -65,12 +67,12 @@ func (m *Member) settleOffsets() error {
 	}
 	err := m.committer.Close()
 	if err == nil {
-		err = offsets.Settle(g.src.place)
+		err = offsets.Settle(g.src.paths)
 	}
 	if ifExists(err) == nil || errors.Is(err, offsets.ErrDamaged) { // the topic may have been deleted
 		return nil
 	}
-	return &SaveError{Group: g.name, Path: g.src.place.File, Err: err}
+	return &SaveError{Group: g.name, Path: g.src.paths.File, Err: err}
 }
 
 func (g *Group) logFallback(fallback *offsets.Fallback) {
@@ -141,7 +143,9 @@ func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int
 	})
 }
 
-// startEntry returns the group's initial entry for a partition. announced is as for awaitTrim.
+// startEntry returns the group's initial entry for a partition, at the offset that to selects.
+// announced is the offset to which a running trim on a cluster will move the start, or 0.
+// startEntry waits for that trim.
 func (g *Group) startEntry(ctx context.Context, number int, to To, announced uint64) (e offsets.Entry, err error) {
 	log, own, err := g.src.open(number, &g.opts)
 	if err != nil {

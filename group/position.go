@@ -15,10 +15,11 @@ import (
 	"example.com/jlq/reader"
 )
 
-// This file keeps a claim in one history of its log. Every verdict comes from
-// [position.Position.Resume]. The callers differ in how much of the log's state they can afford to read.
+// The functions in this file detect that a log was replaced, restored or rewritten since the group
+// read it. They all leave the decision to [position.Position.Resume], and differ in how much of the
+// log's state they can afford to read.
 
-// stateOf returns the ID and the bounds of a log, which serve all positions in it.
+// stateOf returns the ID and the bounds of a log, against which saved offsets are validated.
 func stateOf(ctx context.Context, log *reader.Log) (now position.State, err error) {
 	now.Start, now.Next, err = log.Bounds(ctx)
 	if err != nil {
@@ -28,7 +29,8 @@ func stateOf(ctx context.Context, log *reader.Log) (now position.State, err erro
 	return now, err
 }
 
-// compare returns what has become of a stored position. now is the result of stateOf.
+// compare reports whether reading can continue at saved, or whether the log was trimmed, rewritten
+// or replaced since. now holds the ID and the bounds of the log.
 func (c *claim) compare(saved position.Position, now position.State) (_ position.Result, err error) {
 	if now.Start < saved.Offset && saved.Offset <= now.Next {
 		now.Check, err = checkBefore(c.log, saved.Offset)
@@ -36,15 +38,15 @@ func (c *claim) compare(saved position.Position, now position.State) (_ position
 	return saved.Resume(now), err
 }
 
-// checkBefore returns the check of the record before next, or "" if that record was trimmed
-// or is damaged. Delivery reports those cases.
+// checkBefore returns the short hash of the record before offset next. It returns "" if that record
+// was trimmed or is damaged, which delivery reports.
 func checkBefore(log *reader.Log, next uint64) (string, error) {
 	return private.Of(log).CheckBefore(next)
 }
 
-// checks returns the checks of the records before next and before end, for a commit. If the log
-// has another history by now, it returns an error that ends the claim: a check taken from that
-// history would mark its records as consumed.
+// checks returns the short hashes of the records before the offsets next and end, for a commit. If
+// the log was rewritten since they were delivered, it returns an error that ends the claim, because
+// a hash of a new record would make the new records count as consumed.
 func (s *stream) checks(next, end uint64) (check, endCheck string, err error) {
 	c := s.claim
 	s.mu.Lock()
@@ -59,7 +61,8 @@ func (s *stream) checks(next, end uint64) (check, endCheck string, err error) {
 	if endCheck, err = c.recheck(position.Position{Offset: end}); err != nil {
 		return "", "", err
 	}
-	// The known positions come last, so that they also reveal a change during this call.
+	// Compare the records whose hashes are already known last, so that they also reveal a change
+	// during this call.
 	furthest := position.Position{Offset: c.committed, Check: c.check}
 	if read.Check != "" && read.Offset >= c.committed {
 		furthest = read
@@ -75,8 +78,9 @@ func (s *stream) checks(next, end uint64) (check, endCheck string, err error) {
 	return check, endCheck, nil
 }
 
-// recheck compares a position with the open files, and returns its check. It costs one point read,
-// which usually needs no system call.
+// recheck reads the record before p from the open files, and returns its short hash. It fails if
+// the log ends before p, or if p has another hash. It costs one point read, which usually needs no
+// system call.
 func (c *claim) recheck(p position.Position) (string, error) {
 	if p.Offset == 0 {
 		return "", nil
@@ -95,12 +99,14 @@ func (c *claim) recheck(p position.Position) (string, error) {
 	return now.Check, c.diverged(p.Resume(now))
 }
 
-// restorable reports whether other files can take the place of the log's without a failed read.
-// A cluster reports a new stream, and package rotation watches a plain file.
-func (s *source) restorable() bool { return s.loc.Can(store.Segments) && !s.place.Bare }
+// restorable reports whether the log is in local segments, which a backup can replace while reads
+// of the old files still succeed. On a cluster such a read fails, and a plain file is watched for
+// rotation.
+func (s *source) restorable() bool { return s.loc.Can(store.Segments) && !s.paths.Bare }
 
-// confirm compares a position with the files at the log's path, which may not be the open ones.
-// It reads the ID and the bounds only if the record does not settle the question.
+// confirm returns a [*TruncatedError] if the files at the log's path, which a restore may have
+// replaced, do not have the record before p. It reads the log's ID and bounds only if the hash of
+// that record does not match.
 func (c *claim) confirm(p position.Position) error {
 	if p.Offset == 0 || !c.g.src.restorable() {
 		return nil
@@ -117,7 +123,9 @@ func (c *claim) confirm(p position.Position) error {
 	return c.diverged(result)
 }
 
-// confirmEntry is like confirm, for a committed entry whose claim may have ended.
+// confirmEntry returns a [*TruncatedError] if the partition with the given key no longer has the
+// records that e says were consumed. It opens the log itself, because the claim that committed e
+// may have ended.
 func (g *Group) confirmEntry(key string, e offsets.Entry) error {
 	if !g.src.restorable() {
 		return nil
@@ -134,12 +142,13 @@ func (g *Group) confirmEntry(key string, e offsets.Entry) error {
 	return errors.Join(c.confirm(e.Furthest()), c.closeLog())
 }
 
-// diverged returns a [*TruncatedError] if a position belongs to another history.
+// diverged returns a [*TruncatedError] if r says that the log was replaced or rewritten, and nil
+// otherwise.
 func (c *claim) diverged(r position.Result) error {
 	if !r.Diverged() {
 		return nil
 	}
-	if r.Now.Next == math.MaxUint64 { // the end was not loaded
+	if r.Now.Next == math.MaxUint64 { // the log's next offset was not read
 		r.Now.Next = r.Saved.Offset
 	}
 	return &TruncatedError{
@@ -154,8 +163,9 @@ func (c *claim) truncated(committed, next uint64) error {
 	return &TruncatedError{Group: c.g.name, Path: c.path, Partition: c.number, Committed: committed, Next: next}
 }
 
-// leaveHistory ends a claim whose log has changed under its reader. Nothing is committed after
-// that. The next claim continues if the stored position is valid, as it is after a restore of both.
+// leaveHistory ends a claim whose log was replaced or restored while it was read. Nothing is
+// committed after that. The next claim continues if the stored offset is valid, as it is if the
+// offsets were restored with the log.
 func (m *Member) leaveHistory(s *stream, cause error) {
 	c := s.claim
 	if e, ok := errors.AsType[*position.Error](cause); ok {
@@ -165,7 +175,7 @@ func (m *Member) leaveHistory(s *stream, cause error) {
 	m.commitMu.Lock()
 	c.abandoned = true
 	var err error
-	if c.marked { // no consumer has crashed
+	if c.heldFlag { // clear the Held flag, because no consumer has crashed
 		err = m.writeCommit(m.committer.Replace, []commitEntry{{s: s, lost: cause}})
 	}
 	m.commitMu.Unlock()
@@ -175,7 +185,8 @@ func (m *Member) leaveHistory(s *stream, cause error) {
 	}
 }
 
-// unreadable reports whether err concerns the record itself, unlike an I/O error.
+// unreadable reports whether err means that the record is missing or damaged, as opposed to an I/O
+// error.
 func unreadable(err error) bool {
 	_, beyond := errors.AsType[*partition.RangeError](err)
 	return beyond || damaged(err)

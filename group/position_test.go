@@ -225,7 +225,7 @@ func TestJournaledCommitAfterARestore(t *testing.T) {
 				ackNext(t, m, 5)
 				require.NoError(t, m.CommitSync())
 
-				require.NoError(t, os.Remove(g.src.place.Journal()))
+				require.NoError(t, os.Remove(g.src.paths.Journal()))
 				restore(false)
 				extend(t, path, history, 9)
 				require.NoError(t, m.Close())

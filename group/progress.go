@@ -9,18 +9,18 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// progress returns what a commit stores: the offset below which every record is
-// finished, and the state of the later records, without its check. idle reports
-// that no record is being processed, so that none could cause a crash.
+// progress returns what a commit stores: the offset below which every record is finished, and the
+// acks and nacks of later records. The caller must add the hash p.Check. idle reports that no
+// record is being processed, so that none could cause a crash.
 func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.finishAcked()
-	if s.w.open > 0 {
-		s.stuckSince(s.w.frontier(), time.Now())
+	if s.window.open > 0 {
+		s.stuckSince(s.window.frontier(), time.Now())
 	}
 	acked := s.finished()
-	next = acked.skip(s.w.frontier(), 0)
+	next = acked.skip(s.window.frontier(), 0)
 	acked = acked[acked.at(next):]
 	p.Acked = acked[:min(len(acked), offsets.MaxPairs)]
 	for _, offset := range slices.Sorted(maps.Keys(s.retry.nacks)) {
@@ -33,19 +33,18 @@ func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 	return next, p, s.unacked == 0 && s.redrive.inFlight == 0 && !s.crashed
 }
 
-// finished returns the finished records from the window's frontier on,
-// including those that earlier holders of the partition finished.
+// finished returns the finished records above the first unfinished one, including those that
+// earlier holders of the partition finished.
 func (s *stream) finished() ranges {
-	all := s.w.finished()
+	all := s.window.finished()
 	for _, r := range s.cursor.acked {
-		all.extend(max(r[0], s.w.next), r[1])
+		all.extend(max(r[0], s.window.next), r[1])
 	}
 	return all
 }
 
-// restore adopts stored progress if the log still holds the
-// records that it describes. Otherwise new records at the same offsets would be
-// skipped.
+// restore adopts the acks and nacks that e has above the committed offset, if the log still holds
+// the records that they describe. Otherwise new records at the same offsets would be skipped.
 func (c *claim) restore(e offsets.Entry, now position.State) error {
 	p := e.Progress.From(c.next)
 	if p.End() == 0 {

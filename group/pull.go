@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// The reasons for which pull returns no message.
+// These are the reasons why a stream has no message now. None of them reaches the consumer.
 var (
 	errEnd        = errors.New("at the end of the log")
 	errBlocked    = errors.New("waiting for an ack or nack")
@@ -25,9 +25,8 @@ const skipBatch = 4096
 // without the stream's lock. If it returns neither a message nor an error, pull continues.
 type deferred func() (*Message, error)
 
-// pull returns the next message. If there is none, it returns errEnd, errBlocked,
-// errRetryLater, errYield or an error for the consumer. It retires the previous message
-// first.
+// pull returns the next message. If there is none, it returns errEnd, errBlocked, errRetryLater,
+// errYield or an error for the consumer. It first finishes the previous message if that was acked.
 func (s *stream) pull() (*Message, error) {
 	for {
 		m, work, err := s.next()
@@ -43,14 +42,15 @@ func (s *stream) pull() (*Message, error) {
 	}
 }
 
-// next is the part of pull that holds the lock.
+// next looks for the next message under the stream's lock. It returns the message, an error, or a
+// step that the caller must run without the lock.
 func (s *stream) next() (m *Message, work deferred, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.fastPath() {
 		return s.fastNext()
 	}
-	s.burst = burst{} // it would keep an old buffer alive
+	s.burst = burst{} // an ended burst would keep an old read buffer alive
 	s.retireCurrent()
 	switch {
 	case len(s.errs.unreported) > 0:
@@ -62,7 +62,7 @@ func (s *stream) next() (m *Message, work deferred, err error) {
 	case time.Now().Before(s.errs.resume):
 		return nil, nil, errRetryLater
 	}
-	s.errs.resume = time.Time{} // a time in the past would make the loop spin; see due
+	s.errs.resume = time.Time{} // a time in the past would wake the delivery loop endlessly
 	s.errs.streak.last = nil
 	if m, work = s.nextRedelivery(); m != nil || work != nil {
 		return m, work, nil
@@ -95,9 +95,9 @@ func (s *stream) retireCurrent() {
 	}
 }
 
-// reuse keeps an acked and retired message for the next record, because an allocation costs
-// more than reading a record. A message that was kept or nacked is not reused. With
-// invariants none is, and a later ack or nack panics.
+// reuse keeps a finished message for the next record, because an allocation costs more than reading
+// a record. A message whose data was copied is not reused, because the consumer may still have it.
+// Builds with the race detector reuse none, and make a later ack or nack panic.
 func (s *stream) reuse(m *Message) {
 	switch {
 	case m.copied:
@@ -139,7 +139,7 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 	case x != nil && x.unprepared:
 		x.unprepared = false
 		return nil, func() (*Message, error) { return s.prepare(m, x.rejected) }
-	case !s.claim.held.Load(): // a commit cleared the mark while m waited
+	case !s.claim.mayDeliver.Load(): // a commit cleared the Held flag while m waited
 		return nil, func() (*Message, error) { return s.prepare(m, nil) }
 	}
 	s.cur = m
@@ -151,13 +151,13 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 	for range skipBatch {
 		if len(s.cursor.acked) > 0 {
 			// Move past the records that an earlier holder finished.
-			if to := s.cursor.acked.skip(s.w.next, 0); to > s.w.next {
-				s.w.pass(to)
+			if to := s.cursor.acked.skip(s.window.next, 0); to > s.window.next {
+				s.window.pass(to)
 				s.cursor.seek(to)
 			}
-			s.cursor.acked = s.cursor.acked[s.cursor.acked.at(s.w.next):]
+			s.cursor.acked = s.cursor.acked[s.cursor.acked.at(s.window.next):]
 		}
-		if s.w.next >= s.until {
+		if s.window.next >= s.until {
 			if s.claim.file == nil {
 				return nil, nil, errEnd
 			}
@@ -173,11 +173,11 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 			s.cursor.unread(rec)
 			return nil, work, err
 		}
-		if s.errs.streak.count > 0 { // even if the filter skips the record
+		if s.errs.streak.count > 0 { // a successful read ends a series of failures, even if the record is skipped
 			s.errs.reset()
 		}
 		if s.omits(rec.Data) {
-			s.w.pass(rec.Offset + 1)
+			s.window.pass(rec.Offset + 1)
 			continue
 		}
 		if !s.filters {
@@ -189,7 +189,7 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 		if match || rejected != nil {
 			return s.deliver(rec, rejected)
 		}
-		s.w.pass(rec.Offset + 1)
+		s.window.pass(rec.Offset + 1)
 	}
 	return nil, nil, errYield
 }
@@ -200,13 +200,13 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 // the record that caused it.
 func (s *stream) admit(rec reader.Record) (work deferred, err error) {
 	// The read of rec may have outlasted the lease.
-	if s.claim.expired() || !s.w.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
+	if s.claim.expired() || !s.window.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
 		return nil, errBlocked
 	}
 	if rec.Offset >= s.retry.isolateTo {
 		return nil, nil
 	}
-	if s.w.open > 0 {
+	if s.window.open > 0 {
 		return nil, errBlocked
 	}
 	if rec.Offset != s.retry.committed {
@@ -215,10 +215,10 @@ func (s *stream) admit(rec reader.Record) (work deferred, err error) {
 	return nil, nil
 }
 
-// commitToCursor commits all records before the buffered one.
+// commitToCursor commits all records before the one that was read but is not delivered yet.
 func (s *stream) commitToCursor() (*Message, error) {
 	s.mu.Lock()
-	s.w.pass(s.cursor.record.Offset) // all earlier records are finished or filtered out
+	s.window.pass(s.cursor.record.Offset) // all earlier records are finished or filtered out
 	at := s.cursor.record.Offset
 	s.mu.Unlock()
 	if err := s.m.commitToJournal([]*stream{s}); err != nil {
@@ -240,7 +240,7 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 	}
 	m.Record, m.session, m.Attempts = rec, s.session, 1+s.retry.nacks[rec.Offset]
 	m.state.Store(current)
-	s.w.deliver(rec.Offset, int64(len(rec.Data)))
+	s.window.deliver(rec.Offset, int64(len(rec.Data)))
 	s.unacked++
 	if s.retry.crashes > 0 && rec.Offset == s.claim.next {
 		m.Attempts += s.retry.crashes
@@ -251,17 +251,18 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 			rejected = crashCountError(s.retry.crashes)
 		}
 	}
-	if rejected == nil && s.opts.Decode == nil && s.claim.held.Load() {
+	if rejected == nil && s.opts.Decode == nil && s.claim.mayDeliver.Load() {
 		s.cur = m
 		return m, nil, nil
 	}
 	return nil, func() (*Message, error) { return s.prepare(m, rejected) }, nil
 }
 
-// prepare marks the partition as held, decodes a message that is already in flight and makes it
-// the current one. It runs without the lock.
+// prepare does the steps of delivering m that must run without the stream's lock: it stores the
+// partition's Held flag, and decodes the record. m is already in flight. If rejected is not nil or
+// decoding fails, m becomes a dead letter and prepare returns no message.
 func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
-	if !s.claim.held.Load() {
+	if !s.claim.mayDeliver.Load() {
 		// From here on a crash counts as an attempt.
 		if err := s.m.hold(s); err != nil {
 			s.mu.Lock()
@@ -309,7 +310,7 @@ func (s *stream) readFailed(err error) (work deferred, _ error) {
 		return s.atEnd(true)
 	}
 	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Start > e.Offset {
-		s.w.pass(e.Start)
+		s.window.pass(e.Start)
 		s.cursor.seek(e.Start)
 		if b := &s.claim.backlog; e.Offset == b.From && e.Start <= b.To {
 			b.From = e.Start

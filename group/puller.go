@@ -69,8 +69,9 @@ func (*privatePuller) Bind(p *Puller) *privatePuller { return (*privatePuller)(p
 // or its retry delay. Retries then come first, in offset order. Call it before the first fetch.
 func (p *privatePuller) Order() { p.p.ordered, p.p.serial = true, true }
 
-// TryMore is like TryNext. After Order, it extends a batch instead: it returns the successor of
-// the message that was just returned, although that is still in flight.
+// TryMore returns another message without blocking. After Order, it returns the next one from the
+// partition of the previous message, although that is still in flight, so that the caller can build
+// a batch. Without Order, it is [Puller.TryNext].
 func (p *privatePuller) TryMore() (*Message, error) {
 	if !p.p.ordered {
 		return (*Puller)(p).TryNext()
@@ -108,7 +109,7 @@ func (m *Member) Waiting(ctx context.Context) (n uint64, err error) {
 			return 0, &PartitionError{Partition: s.claim.number, Err: err}
 		}
 		s.mu.Lock()
-		n += s.cursor.acked.missing(max(s.w.next, start), next) + uint64(len(s.retry.queue))
+		n += s.cursor.acked.missing(max(s.window.next, start), next) + uint64(len(s.retry.queue))
 		s.mu.Unlock()
 	}
 	return n, nil

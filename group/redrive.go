@@ -15,15 +15,15 @@ import (
 
 // redrive is a stream's state for redriving dead letters.
 type redrive struct {
-	wanted     []uint64   // offsets in the dead-letter partition
-	inFlight   int        // delivered and not finished
-	done       []uint64   // finished and not yet marked as settled
+	wanted     []uint64   // dead letters to deliver, by offset in the dead-letter partition
+	inFlight   int        // number of dead letters that are delivered and not finished
+	done       []uint64   // finished dead letters that redrive.json does not list as settled yet
 	nextPoll   time.Time  // when to poll again
 	seen       store.Info // version of redrive.json that wanted was read from
 	failed     string     // last delivery error reported to the consumer
-	pollFailed string     // the same for polls; only the delivery loop uses it, without the lock
+	pollFailed string     // last polling error reported; only the delivery loop uses it, without the lock
 
-	saving sync.Mutex // held while done is saved, before the stream's lock
+	saving sync.Mutex // held while done is saved; taken before the stream's lock
 }
 
 // idle reports whether no dead letter is waiting for delivery.
@@ -55,8 +55,8 @@ func (s *stream) pollRedrive(now time.Time) error {
 	return &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("dead letters of group %s: %w", s.m.g.name, err)}
 }
 
-// saveRedrive marks finished redrives as settled. After an earlier crash they are
-// delivered again.
+// saveRedrive lists the finished redrives as settled in redrive.json. If the process crashes before
+// that, they are delivered again.
 func (s *stream) saveRedrive() error {
 	s.redrive.saving.Lock()
 	defer s.redrive.saving.Unlock()

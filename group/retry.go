@@ -9,7 +9,7 @@ import (
 type retryState struct {
 	queue   retries
 	nacks   map[uint64]int // nack counts of unfinished records, by offset
-	crashes int            // consumer crashes with the record at claim.next in flight
+	crashes int            // consumer crashes that the first record of this claim may have caused
 
 	// After a crash, the records below isolateTo are delivered and committed one at a time.
 	isolateTo uint64
@@ -48,7 +48,8 @@ type retry struct {
 
 func (r *retries) add(due time.Time, msg *Message) { heap.Push(r, retry{due, msg}) }
 
-// noDelay is the time of a retry that has no delay left. Such retries are in offset order.
+// noDelay returns the due time of a retry that need not wait. All such retries share it, so they
+// are delivered in offset order.
 func noDelay() time.Time { return time.Unix(0, 0) }
 
 // take removes and returns a message that is due, or nil. It works in rounds: all messages

@@ -16,19 +16,22 @@ import (
 // claims the partition again. A crash leaves one entry or the other, and both are valid.
 
 // rotates reports whether the log is a plain file that another program may rotate.
-func (s *source) rotates() bool { return s.place.Bare && s.shared == nil }
+func (s *source) rotates() bool { return s.paths.Bare && s.shared == nil }
 
-// inCopy reports whether the claim reads a file that may lack its last records: a
-// consumer can have read them between the copy and the truncation of the original.
+// inCopy reports whether the claim reads a rotated file or a copy, which may lack its last records.
+// In a copytruncate rotation, a consumer can have read those between the copy and the truncation of
+// the original.
 func (c *claim) inCopy() bool { return c.file != nil && (c.rotated || c.file.State().Copied) }
 
-// followsHole reports whether the last committed record comes right after a hole. A reset or an older
-// release includes the hole in the check, so only the mark identifies that line.
+// followsHole reports whether the last committed record is the first of its file and comes after a
+// run of NULs, as a copytruncate rotation can leave. A reset or an older release includes those
+// NULs in the record's hash, so that hash must not be compared.
 func (c *claim) followsHole(e offsets.Entry) bool {
 	return e.Next == 1 && c.file != nil && c.file.State().Hole > 0
 }
 
-// identify stores in an entry which file the claim reads.
+// identify stores in e the identity of the plain file that the claim reads. It does nothing for
+// other logs.
 func (c *claim) identify(e *offsets.Entry) {
 	if c.file != nil {
 		e.File = c.fileState
@@ -36,17 +39,18 @@ func (c *claim) identify(e *offsets.Entry) {
 	}
 }
 
-// atCurrent returns e for the file that is at the log's path now. If e refers to a rotated
-// file, none of the current one has been consumed.
+// atCurrent converts the entry e of a plain file so that it refers to the file that is at the log's
+// path now. If e refers to a rotated file, the new offset is 0, because nothing of the current file
+// has been consumed.
 func (g *Group) atCurrent(e offsets.Entry) (offsets.Entry, error) {
 	if !g.src.rotates() {
 		return e, nil
 	}
-	w, err := rotation.Resume(g.src.fs, g.src.place.Path, rotation.Position{}, rotation.Options{})
+	w, err := rotation.Resume(g.src.fs, g.src.paths.Path, rotation.Position{}, rotation.Options{})
 	if err != nil {
 		return e, err
 	}
-	rotated, found, err := rotation.Remaining(g.src.fs, g.src.place.Path, e.File.Mark)
+	rotated, found, err := rotation.Remaining(g.src.fs, g.src.paths.Path, e.File.Mark)
 	if len(rotated) > 0 {
 		e.Next, e.Progress = 0, offsets.Progress{}
 	}
@@ -57,7 +61,9 @@ func (g *Group) atCurrent(e offsets.Entry) (offsets.Entry, error) {
 	return e, errors.Join(err, w.Close())
 }
 
-// noteMissed logs a [rotation.Doubt] as a warning. It keeps any other cause for the member to report as an error.
+// noteMissed handles a report that a rotation may have made the group miss records. A mere
+// possibility, which is a [rotation.Doubt], is logged as a warning. Any other cause is kept for the
+// member to report as an error.
 func (c *claim) noteMissed(cause error) {
 	if late, ok := errors.AsType[*rotation.LateError](cause); ok {
 		cause = fmt.Errorf("%s: missed records that were written to %s after group %s had moved to the next file; read them with 'jlq cat -o %d: %s'",

@@ -8,11 +8,12 @@ import (
 	"example.com/jlq/internal/storage/rotation"
 )
 
-// tailState tracks the end of a plain file. It belongs to the goroutine that pulls.
+// tailState tracks a stream that has reached the end of a plain file. It belongs to the delivering
+// goroutine.
 type tailState struct {
 	rotating bool  // the file has a successor
-	size     int64 // its size before the last read
-	leaving  bool  // the check before the move to the next file is done
+	size     int64 // the file's size before the last read; -1 if unknown
+	leaving  bool  // the previous file had its last check for late records
 }
 
 // atEnd handles the end of the claim's log. If a plain file was rotated, its records must be
@@ -33,7 +34,8 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	if work, err := s.checkLateWrites(false); work != nil || err != nil {
 		return work, err
 	}
-	if changed = changed && !c.inCopy(); next == nil && !changed {
+	changed = changed && !c.inCopy()
+	if next == nil && !changed {
 		if err := c.g.src.checkLink(); err != nil {
 			return nil, s.fail(err)
 		}
@@ -65,7 +67,9 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	if !next.Settled || len(s.retry.queue) > 0 {
 		return nil, errEnd
 	}
-	if !s.tail.leaving { // the next offsets entry no longer identifies the previous file
+	// Check the previous file for late records one last time, because after the move the offsets
+	// file no longer identifies it.
+	if !s.tail.leaving {
 		work, err := s.checkLateWrites(true)
 		s.tail.leaving = err == nil
 		if work != nil || err != nil {
@@ -75,8 +79,9 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	return func() (*Message, error) { return nil, s.m.rotate(s, next) }, nil
 }
 
-// checkLateWrites reports records that were appended to the previous file after the group left it, and
-// any other loss that the walker has noticed. The deferred work saves that it was reported.
+// checkLateWrites reports records that were appended to the previous file after the group left it,
+// and any other records that a rotation made the group miss. It checks at most once a second,
+// unless now is set. The returned step stores in the offsets file that they were reported.
 func (s *stream) checkLateWrites(now bool) (work deferred, _ error) {
 	c := s.claim
 	left, err := c.walker.CheckLeft(now)
@@ -113,11 +118,11 @@ func (m *Member) Rotating() bool { return m.rotating.Load() }
 // checkLink returns an error if the log was named by a symbolic link that now leads to
 // another log. That log has its own offsets file.
 func (s *source) checkLink() error {
-	if s.loc.Path() == s.place.Path {
+	if s.loc.Path() == s.paths.Path {
 		return nil
 	}
 	now, err := offsets.Locate(s.loc)
-	if err != nil || now.File == s.place.File {
+	if err != nil || now.File == s.paths.File {
 		return ifExists(err)
 	}
 	return fmt.Errorf("%s: the link now leads to %s, which has its own offsets; start the consumer again to continue there", s.loc, now.Path)
@@ -126,25 +131,26 @@ func (s *source) checkLink() error {
 // rotate moves the group from a finished file to the start of the next one.
 func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	c := s.claim
-	// This calls Options.BeforeCommit, without which the records are not finished.
+	// Commit first, because the consumer's results may be buffered until Options.BeforeCommit runs.
 	if err := m.commit([]*stream{s}); err != nil || s.isStopped() {
 		return err
 	}
 	p := c.walker.Leave(next, s.tail.size)
-	place := offsets.PlainFile{Mark: p.Mark, Rotations: c.fileState.Rotations + 1}
+	nextFile := offsets.PlainFile{Mark: p.Mark, Rotations: c.fileState.Rotations + 1}
 	if p.Left.Head != "" {
-		place.Left = offsets.LeftFile{Mark: p.Left.Mark, Size: p.Left.Size, Next: s.position()}
+		nextFile.Left = offsets.LeftFile{Mark: p.Left.Mark, Size: p.Left.Size, Next: s.position()}
 	}
 	var unfinished error
 	var last [1]byte
-	if n, _ := c.file.ReadAt(last[:], max(s.tail.size-1, 0)); n == 1 && last[0] != '\n' { // the reader has just read it
+	// A read error is ignored, because the reader has just read this byte.
+	if n, _ := c.file.ReadAt(last[:], max(s.tail.size-1, 0)); n == 1 && last[0] != '\n' {
 		unfinished = fmt.Errorf("%s: the last line of %s was not consumed, because it has no newline", c.path, c.file.State().Name)
 	}
 
 	m.commitMu.Lock()
 	err := m.updateEntry(c, func(e *offsets.Entry) {
 		// The new generation rejects any later commit of an offset of the old file.
-		*e = offsets.Entry{Gen: e.Gen + 1, File: place}
+		*e = offsets.Entry{Gen: e.Gen + 1, File: nextFile}
 	})
 	m.commitMu.Unlock()
 	if errors.Is(err, ErrFenced) {

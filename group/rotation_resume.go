@@ -22,7 +22,7 @@ func (c *claim) openFile(ctx context.Context, e offsets.Entry) error {
 		return err
 	}
 	left := rotation.Left{Mark: c.fileState.Left.Mark, Size: c.fileState.Left.Size}
-	c.walker, err = rotation.Resume(src.fs, src.place.Path, rotation.Position{Mark: e.File.Mark, Left: left}, rotation.Options{
+	c.walker, err = rotation.Resume(src.fs, src.paths.Path, rotation.Position{Mark: e.File.Mark, Left: left}, rotation.Options{
 		Notify: func(n *notice.Notice) { c.noteMissed(n.Err) },
 		Fit:    func(f *rotation.File) (rotation.Fit, error) { return c.g.fit(ctx, f, e) },
 	})
@@ -30,17 +30,18 @@ func (c *claim) openFile(ctx context.Context, e offsets.Entry) error {
 		return err
 	}
 	c.file = c.walker.File()
-	c.log, err = reader.Open(src.place.Path, c.g.opts.forReader(c.file.Pin()))
-	c.ownLog, c.rotated = true, c.file.State().Name != src.place.Path
+	c.log, err = reader.Open(src.paths.Path, c.g.opts.forReader(c.file.Pin()))
+	c.ownLog, c.rotated = true, c.file.State().Name != src.paths.Path
 	return err
 }
 
-// fit compares a file with the last committed record of an entry.
+// fit reports whether the file f has the last record that e has committed, has another record
+// there, or is too short.
 func (g *Group) fit(ctx context.Context, f *rotation.File, e offsets.Entry) (_ rotation.Fit, err error) {
 	if e.Check == "" {
 		return rotation.Fits, nil
 	}
-	log, err := reader.Open(g.src.place.Path, g.opts.forReader(f.Pin()))
+	log, err := reader.Open(g.src.paths.Path, g.opts.forReader(f.Pin()))
 	if err != nil {
 		return rotation.Differs, err
 	}
@@ -75,7 +76,7 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 	if e.File.Head == "" && e.Next <= 1 {
 		guess := e
 		var err error
-		guess.File.Mark, err = c.guessMark(e)
+		guess.File.Mark, err = c.guessFile(e)
 		if err == nil {
 			err = c.resumeFile(ctx, guess)
 		}
@@ -90,7 +91,7 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 // target has offsets of its own.
 func (c *claim) warnOfSwitchedLink() error {
 	src := c.g.src
-	if src.loc.Path() == src.place.Path {
+	if src.loc.Path() == src.paths.Path {
 		return nil
 	}
 	set, err := rotation.Siblings(src.fs, src.loc.Path())
@@ -103,7 +104,8 @@ func (c *claim) warnOfSwitchedLink() error {
 	return err
 }
 
-// resumeFile is resume for a plain file.
+// resumeFile opens the file of a rotated set to which e refers, and sets where delivery begins. If
+// that file was deleted, delivery begins at the start of the next one.
 func (c *claim) resumeFile(ctx context.Context, e offsets.Entry) error {
 	err := c.openFile(ctx, e)
 	if errors.Is(err, rotation.ErrReplaced) {
@@ -131,7 +133,7 @@ func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
 	_, err := c.validate(ctx, e)
 	switch {
 	case err != nil || e.Next > 1:
-	case e.Next == 1: // that record may be a header
+	case e.Next == 1: // the one matching record may be a header that every file has
 		c.g.warnOfMissed(c.path, "the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed")
 	case e.File.Rotations > 0:
 		err = c.truncated(0, 0)
@@ -139,26 +141,26 @@ func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
 		c.g.warnOfMissed(c.path, "the file was replaced before the group committed any of its records; starting with the new file")
 	}
 	if errors.Is(err, ErrLogTruncated) {
-		return fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1", err, c.g.src.place.Path)
+		return fmt.Errorf("%w or, if the file was rotated, restore the old one as %s.1", err, c.g.src.paths.Path)
 	}
 	return err
 }
 
-// guessMark returns a mark for an entry that an older release wrote before the second record.
-// At most a header identifies its file, but the group cannot have finished one that is newer
-// than the offsets.
-func (c *claim) guessMark(e offsets.Entry) (mark rotation.Mark, err error) {
+// guessFile returns a file identity for an entry that has none, because an older release wrote it
+// before the second record was consumed. The identity selects the first file that is newer than the
+// offsets file, since the group cannot have finished that one.
+func (c *claim) guessFile(e offsets.Entry) (file rotation.Mark, err error) {
 	src := c.g.src
-	if set, err := rotation.Siblings(src.fs, src.place.Path); len(set) == 0 {
-		return mark, err
+	if set, err := rotation.Siblings(src.fs, src.paths.Path); len(set) == 0 {
+		return file, err
 	}
-	saved, err := src.fs.Stat(src.place.File)
+	saved, err := src.fs.Stat(src.paths.File)
 	if err != nil {
-		return mark, ifExists(err)
+		return file, ifExists(err)
 	}
-	current, err := src.fs.Stat(src.place.Path)
+	current, err := src.fs.Stat(src.paths.Path)
 	if ifExists(err) != nil {
-		return mark, err
+		return file, err
 	}
 	if e.Next == 0 {
 		c.g.warnOfMissed(c.path, "the group's offset does not identify its file; reading only the rotated files that are newer than the offsets file")

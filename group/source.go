@@ -17,16 +17,16 @@ import (
 
 // source is the topic, partition or plain file that a group consumes.
 type source struct {
-	loc    store.Location // as the caller named it
-	fs     vfs.FS         // of loc
-	place  offsets.Place
-	id     string      // see [store.Location.RootID]; "" if it is not checked
-	shared *reader.Log // the log of a partition that is open in this process, or nil
+	loc    store.Location // the log, as the caller named it
+	fs     vfs.FS         // the file system of loc
+	paths  offsets.Place  // where the log keeps the files of its groups
+	id     string         // tells the log from a later one of the same name; "" if that is not checked
+	shared *reader.Log    // the log of a partition that is open in this process, or nil
 }
 
 func newSource(loc store.Location) (source, error) {
-	place, err := offsets.Locate(loc)
-	s := source{loc: loc, fs: loc.FS(), place: place}
+	paths, err := offsets.Locate(loc)
+	s := source{loc: loc, fs: loc.FS(), paths: paths}
 	if err == nil {
 		s.id, err = loc.RootID()
 		if errors.Is(err, fs.ErrNotExist) { // the other partitions can still be used
@@ -38,15 +38,15 @@ func newSource(loc store.Location) (source, error) {
 
 // pinned returns the partition of a topic on which the group was opened, if any.
 func (s *source) pinned() (number int, ok bool) {
-	return s.place.Partition, s.place.Topic != "" && s.place.Partition >= 0
+	return s.paths.Partition, s.paths.Topic != "" && s.paths.Partition >= 0
 }
 
 // partitions returns the partitions that are visible to consumers, in ascending order.
 func (s *source) partitions() ([]int, error) {
-	if s.place.Topic == "" {
+	if s.paths.Topic == "" {
 		return []int{0}, nil
 	}
-	meta, err := private.Of(&topic.Options{}).ReadMeta(s.place.Dir)
+	meta, err := private.Of(&topic.Options{}).ReadMeta(s.paths.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -62,18 +62,18 @@ func (s *source) partitions() ([]int, error) {
 
 // log returns the location of a partition.
 func (s *source) log(number int) store.Location {
-	if s.place.Topic == "" {
+	if s.paths.Topic == "" {
 		return s.loc
 	}
-	return s.place.Dir.Join(strconv.Itoa(number))
+	return s.paths.Dir.Join(strconv.Itoa(number))
 }
 
 // key returns the key of a partition in the offsets file.
-func (s *source) key(number int) string { return s.place.Key(number) }
+func (s *source) key(number int) string { return s.paths.Key(number) }
 
-// open opens a partition for reading. own reports whether the caller must close it. A last
-// line without a newline is not a record here: it may still grow, and its rest would never
-// be delivered. The log compares no checksums; see Group.forDelivery.
+// open opens a partition for reading. own reports whether the caller must close it. A last line
+// without a newline is not a record here: it may still grow, and its rest would never be delivered.
+// The log compares no checksums, so delivery must read through a view that does.
 func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err error) {
 	if s.shared != nil {
 		return s.shared, false, nil

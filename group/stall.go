@@ -20,8 +20,8 @@ const stallAfter = claimBackoff
 
 // streak tracks the consecutive failures of a partition.
 type streak struct {
-	count   int
-	since   time.Time // of the first failure after the last transient one
+	count   int       // number of consecutive failures
+	since   time.Time // when the failures that are not transient began
 	last    error     // the last error, until the partition is tried again
 	stalled error     // the last error, once it is considered permanent
 }
@@ -31,7 +31,8 @@ func (k *streak) add(err error) {
 		store.ErrUnavailable, os.ErrDeadlineExceeded, context.DeadlineExceeded, vfs.ErrLocked, ErrFenced,
 		syscall.ENOSPC, syscall.EDQUOT,
 	}
-	k.count, k.last = k.count+1, err
+	k.count++
+	k.last = err
 	switch {
 	case slices.ContainsFunc(transient, func(kind error) bool { return errors.Is(err, kind) }):
 		k.since, k.stalled = time.Time{}, nil
@@ -57,7 +58,8 @@ func (m *privateMember) Failing() error {
 	return (*Member)(m).firstFailure(func(k streak) error { return k.last })
 }
 
-// firstFailure returns the first error that pick finds in the streaks of all partitions.
+// firstFailure applies pick to the consecutive failures of each partition, and returns the first
+// error that it picks, as a [*PartitionError].
 func (m *Member) firstFailure(pick func(streak) error) error {
 	var first error
 	note := func(number int, err error) {

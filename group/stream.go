@@ -15,8 +15,8 @@ import (
 // due, and redriven dead letters. One goroutine at a time pulls, and any goroutine may
 // ack or nack.
 //
-// Its lock is held while the log is read, and never during writes. A burst delivers records
-// from memory without it.
+// Its lock is held while the log is read, and never during writes. Records that are already in
+// memory may be delivered without it.
 type stream struct {
 	m       *Member
 	claim   *claim
@@ -24,35 +24,35 @@ type stream struct {
 	dead    *deadLetters
 	filters bool    // Options.Where or Options.Tags is set
 	plain   bool    // the log is a plain file
-	jitter  float64 // see backoff
-	burst   burst
+	jitter  float64 // random factor in [0, 1) that shortens this stream's retry delays
+	burst   burst   // the records that are being delivered without the lock
 
 	mu        streamLock
-	changed   chan struct{} // wakes drain after an ack or nack
-	w         window
-	cur       *Message // the most recently delivered message
-	spare     *Message // reused for the next message
-	unacked   int      // delivered messages awaiting an ack or nack
-	session   *session // messages of other sessions are invalid
+	changed   chan struct{} // signaled by an ack or nack once delivery has stopped
+	window    window        // the records in flight
+	cur       *Message      // the most recently delivered message
+	spare     *Message      // reused for the next message
+	unacked   int           // delivered messages awaiting an ack or nack
+	session   *session      // shared by the valid messages; replaced by a seek or a release
 	paused    bool
 	stopped   bool   // delivery has ended
 	crashed   bool   // a handler panicked, which counts as a consumer crash
 	loopEnded bool   // no iteration is active, so no ack is expected for cur
 	serial    bool   // the iteration takes one message at a time
-	ordered   bool   // see privatePuller.Order
+	ordered   bool   // a record that waits for its retry blocks the later ones
 	until     uint64 // the iteration stops before this offset
 
-	// The fast path applies only while these four parts are idle.
+	// Delivery takes its fast path only while these four parts have no pending work.
 	cursor  cursor
 	retry   retryState
 	redrive redrive
 	errs    errorState
 
-	tail    tailState
-	notices []*reader.Notice // see keepNotice
+	tail    tailState        // progress of a rotation at the end of a plain file
+	notices []*reader.Notice // notices about unfinished records that may be wrong
 
-	stuckAt uint64    // the frontier when InFlight was last called
-	stuck   time.Time // when stuckAt was first observed
+	stuckAt uint64    // the offset of the first unfinished record when it was last sampled
+	stuck   time.Time // when stuckAt was first seen to have this value
 }
 
 // newStream returns the stream for a claim. After a consumer crash, the records that
@@ -62,7 +62,7 @@ func newStream(m *Member, c *claim) *stream {
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
 		filters: m.g.opts.Where != nil || len(m.g.opts.Tags) > 0,
 		plain:   private.Of(c.log).Place().Bare,
-		changed: make(chan struct{}, 1), w: newWindow(c.next), until: noEnd,
+		changed: make(chan struct{}, 1), window: newWindow(c.next), until: noEnd,
 		cursor: cursor{acked: c.progress.Acked},
 		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts, committed: c.committed},
 		tail:   tailState{size: -1}, jitter: rand.Float64(),
@@ -86,7 +86,7 @@ func newStream(m *Member, c *claim) *stream {
 func (s *stream) position() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.w.next
+	return s.window.next
 }
 
 // finishAcked finishes the current message if it was acked.
@@ -107,13 +107,14 @@ func (s *stream) finish(m *Message) {
 		s.redrive.inFlight--
 		s.redrive.done = append(s.redrive.done, letter)
 	} else {
-		s.w.finish(m.Offset)
+		s.window.finish(m.Offset)
 		delete(s.retry.nacks, m.Offset)
 	}
 	s.wakeDrain()
 }
 
-// wakeDrain wakes drain after the number of unacknowledged messages has dropped.
+// wakeDrain wakes the goroutine that waits to release a stopped stream, after the number of
+// unacknowledged messages has dropped.
 func (s *stream) wakeDrain() {
 	if s.stopped {
 		notify(s.changed)
@@ -131,11 +132,13 @@ var (
 func (s *stream) seek(offset uint64) {
 	s.mu.Lock()
 	s.invalidate(errSeek)
-	s.retry.crashes, s.cursor.acked = 0, nil
+	s.retry.crashes = 0
+	s.cursor.acked = nil
 	clear(s.retry.nacks)
 	s.cursor.seek(offset)
-	s.w = newWindow(offset)
-	s.retry.isolateTo, s.claim.backlog = 0, reader.Span{}
+	s.window = newWindow(offset)
+	s.retry.isolateTo = 0
+	s.claim.backlog = reader.Span{}
 	s.errs.reset()
 	s.mu.Unlock()
 	notify(s.m.wake)
@@ -144,10 +147,12 @@ func (s *stream) seek(offset uint64) {
 // invalidate invalidates the messages in flight. It leaves the current message to the
 // next pull, because its Data may be in use until then.
 func (s *stream) invalidate(why error) {
-	s.cursor.buffered, s.retry.queue, s.unacked = false, nil, 0
+	s.cursor.buffered = false
+	s.retry.queue = nil
+	s.unacked = 0
 	s.redrive.inFlight, s.redrive.wanted, s.redrive.seen = 0, nil, store.Info{} // the requests remain in redrive.json
-	s.cursor.acked = s.finished()                                               // for the last commit
-	s.w = newWindow(s.w.frontier())
+	s.cursor.acked = s.finished()                                               // keep the acks for the last commit
+	s.window = newWindow(s.window.frontier())
 	s.session.cancel(why)
 	s.session = newSession(s)
 	s.wakeDrain()
@@ -180,8 +185,8 @@ func (s *stream) drain(ctx context.Context) {
 	}
 }
 
-// abort ends delivery and invalidates unfinished messages, which the next holder
-// delivers again. progress still reports the finished records.
+// abort ends delivery and invalidates unfinished messages, which the next holder delivers again.
+// The finished records can still be committed.
 func (s *stream) abort() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -14,12 +14,13 @@ var errRewritten = errors.New("the file was truncated or rewritten")
 
 // errorState tracks the errors of a stream, such as failed reads.
 type errorState struct {
-	streak     streak
+	streak     streak    // consecutive failures to read or deliver
 	resume     time.Time // when to retry after a failure
 	reported   string    // the last error reported to the consumer
 	unreported []error   // errors to report at the next pull
 
-	// Delivery continues while a dead letter cannot be written, so that is tracked separately.
+	// deadStreak tracks consecutive failures to write a dead letter. They are counted separately,
+	// because delivery continues meanwhile.
 	deadStreak streak
 }
 
@@ -35,7 +36,8 @@ func (s *stream) failureDelay(k streak) time.Duration {
 	return min(s.backoff().delay(k.count), claimBackoff)
 }
 
-// lockAndFail is like fail for a caller that does not hold s.mu.
+// lockAndFail suspends the partition after err, and returns the error for the delivery loop. The
+// caller does not hold s.mu.
 func (s *stream) lockAndFail(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +74,7 @@ func (s *stream) skipDamage(why error) (work deferred, err error) {
 	m := &Message{Attempts: 1, session: s.session, copied: true, extra: &extra{lost: to - from}}
 	m.Offset = from
 	m.state.Store(resolved)
-	s.w.deliverRange(from, to)
+	s.window.deliverRange(from, to)
 	s.unacked++
 	reason := fmt.Errorf("%s cannot be read: %w", segment.Plural(to-from, "record"), why)
 	return func() (*Message, error) { s.writeDead(m, reason); return nil, nil }, nil

@@ -12,9 +12,9 @@ import (
 // zero value is [ToStart].
 type To struct {
 	kind   toKind
-	offset uint64
-	by     int64
-	times  reader.TimeRange
+	offset uint64           // the offset of ToOffset, or the count of ToLast
+	by     int64            // the distance of ToBy
+	times  reader.TimeRange // the time of ToTime or ToSince
 }
 
 type toKind int

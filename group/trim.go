@@ -17,11 +17,13 @@ import (
 // trimWait limits the wait for an announced trim, because its process may have been killed.
 const trimWait = 3 * time.Second
 
-// awaitTrim waits until log starts at or after the announced offset.
+// awaitTrim waits until log starts at or after announced, the offset to which a trim on a cluster
+// is about to move the start. It gives up after trimWait.
 func awaitTrim(ctx context.Context, log *reader.Log, announced uint64) error {
 	for end := time.Now().Add(trimWait); announced > 0 && time.Now().Before(end); {
 		start, next, err := log.Bounds(ctx)
-		if err != nil || start >= announced || next < announced { // the latter was for an earlier log of this name
+		// An announcement beyond the end of the log is left from an earlier log of this name.
+		if err != nil || start >= announced || next < announced {
 			return err
 		}
 		select {
@@ -33,15 +35,16 @@ func awaitTrim(ctx context.Context, log *reader.Log, announced uint64) error {
 	return nil
 }
 
-// floats reports whether a new member begins at the first record that it can read, instead of
-// reporting the records that are trimmed while it starts. That applies to a group that is not in
-// file yet, on a cluster, whose servers can expire records several times a second.
+// floats reports whether a new member begins at the first record that it can read, without
+// reporting the records that are trimmed while it starts. That applies to a group that the offsets
+// file does not have yet, on a cluster, whose servers can expire records several times a second.
 func (g *Group) floats(file offsets.File) bool {
 	return file.Groups[g.name] == nil && g.opts.Start.kind == toStart && g.src.loc.Can(store.Replication)
 }
 
-// avoidTrim treats e, which to has selected, as if the trim to offset announced had come first.
-// earlier is the announcement from before that selection.
+// avoidTrim moves e past a trim that was announced while to was selecting its offset. earlier and
+// announced are the trim's target offsets before and after that selection. If to names an exact
+// offset, avoidTrim fails instead.
 func (to To) avoidTrim(e *offsets.Entry, earlier, announced uint64) error {
 	switch {
 	case announced == earlier || announced <= e.Next:

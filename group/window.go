@@ -19,7 +19,7 @@ type window struct {
 // slot is a delivered record.
 type slot struct {
 	offset uint64
-	extra  uint64 // following records that finish with it
+	extra  uint64 // number of following records that finish together with this one
 	size   int64
 	done   bool
 }
@@ -34,7 +34,7 @@ func (w *window) frontier() uint64 {
 	return w.next
 }
 
-// tracked returns the number of slots from the first unfinished record on.
+// tracked returns the number of delivered records from the first unfinished one on.
 func (w *window) tracked() int { return len(w.slots) - w.head }
 
 // pass records that every record below offset was delivered or skipped.
@@ -61,7 +61,7 @@ func (w *window) deliverRange(from, to uint64) {
 	w.pass(to)
 }
 
-// finished returns the finished and skipped records above the frontier.
+// finished returns the finished and skipped records above the first unfinished one.
 func (w *window) finished() (all ranges) {
 	from := w.frontier()
 	for _, s := range w.slots[w.head:] {
@@ -96,20 +96,20 @@ func (w *window) finish(offset uint64) bool {
 // single reports whether the window tracks exactly one record, which is unfinished.
 func (w *window) single() bool { return w.open == 1 && w.tracked() == 1 }
 
-// replace finishes the only record and adds the next one.
+// replace finishes the only record in flight, and puts the record at offset in flight instead.
 func (w *window) replace(offset uint64, size int64) {
 	w.slots[w.head] = slot{offset: offset, size: size}
 	w.next, w.bytes = offset+1, size
 }
 
-// extend makes the next n records finish together with the only record.
+// extend makes the next n records finish together with the only record in flight.
 func (w *window) extend(n uint64) {
 	w.slots[w.head].extra += n
 	w.next += n
 }
 
-// admits reports whether another record of this size may be in flight. A record above the
-// size limit is admitted alone.
+// admits reports whether another record of size bytes may be in flight, given the limits records
+// and bytes. A record above the size limit is admitted alone.
 func (w *window) admits(size int64, records int, bytes int64) bool {
 	return w.open == 0 || w.open < records && w.bytes+size <= bytes && w.tracked() < records*spanFactor
 }
