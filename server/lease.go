@@ -111,7 +111,8 @@ func (m *membership) expire() (leased bool) {
 	m.mu.Lock()
 	now := time.Now()
 	for receipt, l := range m.leases {
-		if leased = true; now.After(l.until) || l.message.Context().Err() != nil {
+		leased = true
+		if now.After(l.until) || l.message.Context().Err() != nil {
 			overdue = append(overdue, receipt)
 		}
 	}

@@ -46,20 +46,20 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 	}
 	l.pin, l.copy = s, s.Name()
 	for _, f := range l.set.files {
-		if s.bytes > 0 { // the previous file must end with exactly one newline
-			end := make([]byte, min(s.bytes, 4<<10))
-			_, err = s.ReadAt(end, s.bytes-int64(len(end)))
-			blank := int64(len(end) - len(bytes.TrimRight(end, " \t\r\n")))
-			err = cmp.Or(err, s.Truncate(s.bytes-blank), s.reserve(-blank), s.copy(strings.NewReader("\n")))
+		if err := s.endLine(); err != nil {
+			return err
 		}
-		if f == s.last && err == nil {
+		var countErr error
+		if f == s.last {
 			source, _ := query.FromReader(l.name, io.NewSectionReader(s, 0, s.bytes), nil) // only options can be invalid
-			l.set.recordsBeforeLast, err = source.Count(c.life, nil)
+			l.set.recordsBeforeLast, countErr = source.Count(c.life, nil)
+			if countErr != nil && !errors.Is(countErr, query.ErrMalformed) {
+				return countErr
+			}
 		}
-		err = cmp.Or(err, f.Read(0, s.copy))
+		err := cmp.Or(countErr, f.Read(0, s.copy)) // the last file is copied even if an earlier one is malformed
 		if errors.Is(err, query.ErrMalformed) {
 			l.set.warnings = append(l.set.warnings, warningEvent(notice.InputIncomplete, "%s: %v; skipping the rest", filepath.Base(f.Path), err))
-			err = nil
 		} else if err != nil {
 			return err
 		}
@@ -84,6 +84,31 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 		private.Of(&query.Query{}).SetPartition(l.source, l.set.partition)
 	}
 	return err
+}
+
+// endLine makes a copy that is not empty end with exactly one newline, so that the next file
+// starts on a line of its own.
+func (s *spool) endLine() error {
+	if s.bytes == 0 {
+		return nil
+	}
+	end := make([]byte, min(s.bytes, 4<<10))
+	if _, err := s.ReadAt(end, s.bytes-int64(len(end))); err != nil {
+		return err
+	}
+	blank := len(end) - len(bytes.TrimRight(end, " \t\r\n"))
+	if err := s.shorten(int64(blank)); err != nil {
+		return err
+	}
+	return s.copy(strings.NewReader("\n"))
+}
+
+// shorten removes the last n bytes of the copy, and stops counting them against the limit on space.
+func (s *spool) shorten(n int64) error {
+	if err := s.Truncate(s.bytes - n); err != nil {
+		return err
+	}
+	return s.reserve(-n)
 }
 
 // dropUnfinished removes a last record that its writer has not finished. Decoding would give
@@ -111,7 +136,7 @@ func (s *spool) dropUnfinished() error {
 	}
 	s.log.set.warnings = append(s.log.set.warnings,
 		warningEvent(notice.LineUnfinished, "did not read the last line of %s, because its record is unfinished", filepath.Base(s.last.Path)))
-	return cmp.Or(s.Truncate(s.bytes-dropped), s.reserve(-dropped))
+	return s.shorten(dropped)
 }
 
 // reserve counts n more bytes of temporary files, and makes room for them.
@@ -167,11 +192,14 @@ func (l *openLog) followCopy(ctx context.Context, q query.Query, limit uint64, e
 		stored.Follow = false
 		stored.Spans = map[int]reader.Span{set.partition: {From: from, To: before}}
 		sent, err = l.source.Run(ctx, &stored, emit)
+		if err != nil {
+			return err
+		}
 	}
 	if limit > 0 {
 		q.Take = query.First(limit - sent.Results)
 	}
-	if err = cmp.Or(err, set.last.Read(0, func(io.Reader) error { return nil })); err != nil { // it may have been rotated meanwhile
+	if err := set.last.Read(0, func(io.Reader) error { return nil }); err != nil { // it may have been rotated meanwhile
 		return err
 	}
 	live, err := query.Open(set.last.Path, nil)

@@ -78,7 +78,8 @@ func (a *app) filterCmd() *cobra.Command {
   jlq filter -o @-3h -n 10 orders '.total >= 1000 || .items[].name == "lamp"'
   kubectl logs web | jlq filter --level warn 'number(.status) >= 500'`,
 		Args: func(cmd *cobra.Command, args []string) error {
-			if logs = args; len(args) > 0 {
+			logs = args
+			if len(args) > 0 {
 				last := args[len(args)-1]
 				isLog := last == stdinArg || last != "." && exists(last)
 				if !isLog || len(args) > 1 && f.where.Level == 0 {

@@ -72,11 +72,14 @@ func (f *settingFlags) add(cmd *cobra.Command, which partition.Setting) {
 func (f *settingFlags) zero(s partition.Setting) bool { return f.given&s != 0 && !f.values.Has(s) }
 
 // overlay replaces the settings of c whose flags were given.
-func (f *settingFlags) overlay(c *partition.Config) (err error) {
+func (f *settingFlags) overlay(c *partition.Config) error {
 	for _, s := range settingUsage {
-		err = cmp.Or(err, (*settings.Values)(c).Set(s.Setting&f.given, cmp.Or(f.values.Get(s.Setting), "0")))
+		text := cmp.Or(f.values.Get(s.Setting), "0")
+		if err := (*settings.Values)(c).Set(s.Setting&f.given, text); err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
 
 // configure sets the options of a writer of the log at path. It rejects flags that

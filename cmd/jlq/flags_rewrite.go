@@ -33,12 +33,13 @@ func rewriteArgs(root *cobra.Command, args []string) []string {
 				out[i] += "=auto"
 			}
 		case i > 0 && len(arg) > 1 && arg[0] == '-' && arg[1] >= '0' && arg[1] <= '9': // a negative number
-			out[i] = guard + arg
 			switch cmd.Name() {
 			case "head", "tail":
 				out[i] = "-n" + arg[1:]
 			case "grep":
 				out[i] = "-C" + arg[1:]
+			default:
+				out[i] = guard + arg
 			}
 		case takesValue(cmd, arg):
 			i++

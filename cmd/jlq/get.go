@@ -288,7 +288,8 @@ func readRequests(ctx context.Context, stdin io.Reader, zone *zoneFlag, requests
 	var req getRequest
 	for n := 1; req.err == nil && (lines.Scan() || lines.Err() != nil); n++ {
 		req.text, _, _ = strings.Cut(lines.Text(), "\t")
-		req.text, req.err = strings.TrimSpace(req.text), lines.Err()
+		req.text = strings.TrimSpace(req.text)
+		req.err = lines.Err()
 		switch {
 		case req.err == bufio.ErrTooLong:
 			req.err = fmt.Errorf("not an offset: the line is longer than %d bytes", bufio.MaxScanTokenSize)

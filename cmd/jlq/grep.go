@@ -123,7 +123,8 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		together = len(logs)
 	}
 	if c.valueFlag() != "" && len(logs) > 1 {
-		if together = len(logs); c.summary() {
+		together = len(logs)
+		if c.summary() {
 			return &usageError{fmt.Errorf("grep: %s reads several LOGs as one, but -c, -l, -L and -q report on each", c.valueFlag()), "use 'jlq count --where EXPR " + c.valueFlag() + " FIELD' for a total"}
 		}
 	}
@@ -138,7 +139,8 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 		if c.noMessages && unreadable && exitCode(err) == exitUsage && !hasType[*partition.SegmentAwayError](err) {
 			err = silent(exitUsage) // -s does not hide damage
 		}
-		switch found = found || matches > 0; {
+		found = found || matches > 0
+		switch {
 		case len(logs) == 1 && positional && errors.Is(err, fs.ErrNotExist) && exists(c.patterns[0]) && strings.Trim(c.patterns[0], ".") != "":
 			return &usageError{err, fmt.Sprintf("the PATTERN comes before the LOG: jlq grep %s %s", human.ShellQuote(logs[0]), human.ShellPath(c.patterns[0]))}
 		case len(logs) == 1 && err != nil, exitCode(err) >= exitSignal:

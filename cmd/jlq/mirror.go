@@ -172,11 +172,10 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 	r, err := mirror.Copy(ctx, from, to, &opts)
 	if !opts.All {
 		done(from, to, r, err)
-	} else {
-		bar.Finish()
-		if r.Logs > 1 && failed == 0 {
-			a.report("%s: %s in %s", to, copiedText(r), ui.Count(r.Logs, "log"))
-		}
+	}
+	bar.Finish()
+	if opts.All && r.Logs > 1 && failed == 0 {
+		a.report("%s: %s in %s", to, copiedText(r), ui.Count(r.Logs, "log"))
 	}
 	if hintGroups {
 		a.hint("consumer groups are not copied; add --groups before you move a consumer")

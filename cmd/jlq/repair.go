@@ -202,12 +202,14 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 	var cut int64 // bytes that the index does not list
 	for _, a := range r.Actions {
 		if a.Action == partition.ActionCut && a.Lost == 0 {
-			cut, uncounted = cut+a.Length, true
-		}
-		lost += a.Lost
-		if a.Action == partition.ActionRewind {
-			lost = max(lost-a.Lost, a.Lost) // other actions may have counted the same records
+			cut += a.Length
 			uncounted = true
+		}
+		if a.Action == partition.ActionRewind {
+			lost = max(lost, a.Lost) // other actions may have counted the same records
+			uncounted = true
+		} else {
+			lost += a.Lost
 		}
 		uncounted = uncounted || strings.HasPrefix(a.Reason, integrity.LostEnd)
 		// An editor's change can be undone only before the repair.
@@ -233,11 +235,11 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 			c.hint(hint)
 		}
 	}
-	loss := ", " + ui.Records(lost) + " lost"
-	if uncounted {
-		if loss = ""; lost > 0 {
-			loss = ", at least " + ui.Records(lost) + " lost"
-		}
+	var loss string
+	if !uncounted {
+		loss = ", " + ui.Records(lost) + " lost"
+	} else if lost > 0 {
+		loss = ", at least " + ui.Records(lost) + " lost"
 	}
 	if cut > 0 {
 		loss += ", " + ui.Count(cut, "byte") + " cut from the end"

@@ -110,9 +110,12 @@ func (c *seekCommand) run(cmd *cobra.Command, path string, args []string) (err e
 			if err = cmp.Or(noTime[in.ID.Partition], err); err != nil {
 				return s.finish(err)
 			}
+			if span.From < next {
+				result = nil
+			}
 			if span.From >= next {
 				c.report("%s: no record at or after %s", in.Path, stamp(r.From.Time))
-			} else if result = nil; c.verbose {
+			} else if c.verbose {
 				c.report("%s: %s is %s; offset %d has %s", in.Path, args[i], stampIn(r.From.Time, now.Location()), span.From, c.timestampAt(cmd.Context(), s, in.ID, span.From))
 			}
 			if c.verbose && r.To.Kind == query.AtTime {

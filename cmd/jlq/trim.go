@@ -134,7 +134,10 @@ func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 			return badUsage(cmd, "--signing-key needs --before, --max-age or a --keep flag, because anyone can edit the stored limits")
 		}
 		stored, _, err := partition.ReadConfig(path, nil)
-		if err = cmp.Or(err, c.keep.overlay(&stored)); err != nil {
+		if err == nil {
+			err = c.keep.overlay(&stored)
+		}
+		if err != nil {
 			return noLog(path, err)
 		}
 		c.keep.values = settings.Values(stored)

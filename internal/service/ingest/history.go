@@ -163,7 +163,8 @@ func (s *sequence) find(t target, record *slot, data, source []byte) (err error)
 		record.offset = span.First + uint64(span.used-1)
 		replaced := i > 0 // the attempt that made a newer entry missed the record here
 		changed = span.Lost || replaced
-		if found = !changed; changed && !s.Atomic {
+		found = !changed
+		if changed && !s.Atomic {
 			// An attempt that stored other lost records again has seen this one.
 			seen := !replaced && s.count < share.refilled
 			if found, err = survives(t, record, data, source, seen); err != nil {

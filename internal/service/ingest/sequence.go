@@ -103,7 +103,10 @@ func (s *sequence) add(t target, b *Batch) error {
 			}
 		}
 		if len(s.entries) > 0 {
-			if err := cmp.Or(s.compare(), s.find(t, record, data, source)); err != nil {
+			if err := s.compare(); err != nil {
+				return err
+			}
+			if err := s.find(t, record, data, source); err != nil {
 				return err
 			}
 		}

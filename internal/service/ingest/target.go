@@ -144,7 +144,8 @@ func (t *topicTarget) partitions(hidden bool) (open []*partition.Partition, firs
 	}
 	for _, n := range numbers {
 		p, err := t.Partition(n)
-		if first = cmp.Or(first, err); err == nil {
+		first = cmp.Or(first, err)
+		if err == nil {
 			open = append(open, p)
 		}
 	}

@@ -87,12 +87,14 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 		}
 	} else if err == nil {
 		in := inputs[0]
-		o.Topic, err = in.ID.Topic, add(in.Log, in.ID.Partition, "")
+		o.Topic = in.ID.Topic
+		err = add(in.Log, in.ID.Partition, "")
 		if private.Of(in.Log).Place().Bare {
 			o.Kind = KindFile
 		} else if loc.Can(store.Verification) {
 			checkpoint, auditErr := readAudit(loc)
-			o.Audit, err = checkpoint != nil, cmp.Or(err, auditErr)
+			o.Audit = checkpoint != nil
+			err = cmp.Or(err, auditErr)
 		}
 	}
 	if errors.Is(err, store.ErrUnavailable) { // each further request would wait as long
@@ -100,7 +102,8 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 	}
 
 	rows, lagErr := Lag(ctx, loc, nil)
-	if err = cmp.Or(err, lagErr); err != nil || o.Kind == KindFile { // a group's offsets may refer to a rotated file
+	err = cmp.Or(err, lagErr)
+	if err != nil || o.Kind == KindFile { // a group's offsets may refer to a rotated file
 		o.Waits = waits.Observe(time.Now(), rows)
 	} else {
 		o.Waits, err = waits.observeIn(ctx, s, time.Now(), rows)
@@ -109,7 +112,8 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 		own := rows[:g.Partitions]
 		rows = rows[g.Partitions:]
 		backlog, deadErr := BacklogOf(ctx, loc, g.Group, own)
-		o.Groups, err = append(o.Groups, backlog), cmp.Or(err, deadErr)
+		o.Groups = append(o.Groups, backlog)
+		err = cmp.Or(err, deadErr)
 		if errors.Is(deadErr, store.ErrUnavailable) {
 			break
 		}

@@ -127,12 +127,15 @@ func scanRanges(ranges []Range, advance func(int) error) error {
 	for _, r := range ranges {
 		next := r.From
 		for rec, err := range r.Log.Range(r.From, r.To) {
-			pending += len(rec.Data) + 1
-			if err == nil && pending >= blockBytes {
-				err, pending = advance(pending), 0
-			}
 			if err != nil {
 				return err
+			}
+			pending += len(rec.Data) + 1
+			if pending >= blockBytes {
+				if err := advance(pending); err != nil {
+					return err
+				}
+				pending = 0
 			}
 			next++
 		}

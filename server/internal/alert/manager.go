@@ -175,9 +175,11 @@ func (m *Manager) Update(ctx context.Context, now time.Time, logs []Log, outage 
 				save = true
 			}
 		}
-		w.alerts, w.live = next, outage == nil
+		w.alerts = next
+		w.live = outage == nil
 		if w.live {
-			w.measured, save = now, save || w.measured.IsZero()
+			save = save || w.measured.IsZero()
+			w.measured = now
 		}
 		if len(w.alerts) == 0 && !w.warned {
 			w.warned = true

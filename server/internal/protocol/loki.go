@@ -2,7 +2,6 @@ package protocol
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -68,7 +67,10 @@ func (l *loki) add(sent time.Time, stamp, line, metadata []byte, out *Events) er
 	}
 	l.putAll("metadata.", l.metadata)
 	l.putAll("labels.", l.labels)
-	return cmp.Or(l.budget.Err, out.Add(append(l.record, '}')))
+	if l.budget.Err != nil {
+		return l.budget.Err
+	}
+	return out.Add(append(l.record, '}'))
 }
 
 // Reply succeeds if anything was stored. After Loki's 400, winston-loki would repeat the batch for ever.
