@@ -141,6 +141,9 @@ func (s *sequence) reused(format string, args ...any) error {
 }
 
 // find marks record s.count as repeated if the log has it from an earlier attempt.
+//
+// If a partition remembers only batches that replaced lost records, nothing shows how far the first
+// attempt got. A repeat can then store later records of the input again.
 func (s *sequence) find(t target, record *slot, data, source []byte) (err error) {
 	share := &s.shares[record.partition]
 	for ; len(share.spans) > 0 && share.spans[0].From <= s.count; share.spans = share.spans[1:] {

@@ -143,6 +143,8 @@ func (s *sequence) flush(t target, b *Batch, total *Result) (n int, err error) {
 		n = int(max(s.verified, base) - base)
 	}
 	// Any number of forgotten records can precede the first comparison, so they cannot all wait for it.
+	// The offsets of records whose batch is forgotten are reported only after the input has been compared
+	// with a remembered batch. The memory limit ends that wait after about a million records.
 	if n == 0 && full && s.missing == 0 && slices.ContainsFunc(s.held, func(r slot) bool { return r.offset == UnknownOffset }) {
 		for i := range s.held {
 			s.held[i].offset = UnknownOffset
