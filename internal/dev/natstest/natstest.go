@@ -40,7 +40,7 @@ const patience = 2 * time.Minute
 type Cluster struct {
 	Nodes  []*Node
 	t      testing.TB
-	routes map[[2]*Node]*Proxy // by the node that connects and the one that accepts
+	routes map[[2]*Node]*Proxy // the proxies between servers, by the node that connects and the one that accepts
 }
 
 // Node is one server. It keeps its ports and its data when it restarts.

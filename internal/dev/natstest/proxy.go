@@ -39,20 +39,21 @@ const (
 type Proxy struct {
 	Address string // nats://127.0.0.1:PORT
 
-	// Rule, unless it is nil, judges each frame in both directions. A frame is a line and
-	// its payload. While Rule runs, the later frames of that connection and direction wait.
+	// Rule, unless it is nil, decides what happens to each frame in both directions. A frame is a
+	// protocol line and its payload. While Rule runs, the later frames of that connection and
+	// direction wait.
 	Rule atomic.Pointer[func(frame []byte) Verdict]
 
-	route bool // the client is another server
+	route bool // the proxy links two servers, not a client and a server
 
 	mu    sync.Mutex
-	epoch context.Context // ends the connections that are open now
+	epoch context.Context // the context of the open connections; canceling it closes them
 	cut   context.CancelFunc
 	conns int
 	rate  int
 	ways  [2]struct {
-		released chan struct{} // nil unless the direction is held
-		busy     time.Time     // when the data that was sent so far has crossed the link
+		released chan struct{} // closed when a hold on this direction ends; nil if there is no hold
+		busy     time.Time     // when the data sent so far will have crossed the link at the limited rate
 	}
 }
 

@@ -53,7 +53,7 @@ type server struct {
 	dir     string
 	process *os.Process
 	exited  chan struct{}
-	ready   func() error // waits for the first successful write
+	ready   func() error // waits until the server has accepted a write
 }
 
 var (

@@ -10,7 +10,7 @@ import (
 // Call is one system call.
 type Call struct {
 	Name   string
-	Args   string // as printed, without the parentheses
+	Args   string // the arguments as strace prints them, without the parentheses
 	Result string // such as "0" or "-1 ENOENT (No such file or directory)"; "?" if it did not return
 }
 

@@ -17,10 +17,10 @@ type faults struct {
 	failed int
 }
 
-// rule lets operations of one kind fail.
+// rule makes operations of one kind fail if their data contains text.
 type rule struct {
 	op   string
-	left int // how many more; negative is all
+	left int // how many more operations fail; negative means all
 	text []byte
 }
 

@@ -27,7 +27,7 @@ type source struct {
 
 // codeLine is a line that contains more than comments and spaces.
 type codeLine struct {
-	number int // from 1
+	number int // the line number, from 1
 	tokens string
 }
 

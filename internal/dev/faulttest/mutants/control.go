@@ -7,11 +7,11 @@ import (
 	"sync"
 )
 
-// controls are the named tests without any mutant: a test that fails by itself
-// kills everything and shows nothing.
+// controls holds the results of the mutants' tests on unchanged code. A test that fails there would
+// kill every mutant and prove nothing.
 type controls struct {
 	packages []string
-	tests    map[string][]Test // by package
+	tests    map[string][]Test // the tests to run, by package
 
 	mu       sync.Mutex
 	verdicts map[Test]verdict

@@ -31,13 +31,13 @@ import (
 	"strings"
 )
 
-// Mutant is one change that takes a promise away.
+// Mutant is a change to the source that removes one safeguard.
 type Mutant struct {
 	Name    string
 	Package string // directory relative to the module root, with slashes
 	Func    string // optional: the function or Type.Method that contains the first edit
-	Why     string // what the lines are there for
-	Kills   []Test // which of them must fail: all
+	Why     string // what the changed lines guard against
+	Kills   []Test // the tests that must all fail with the change
 	Edits   []Edit
 }
 

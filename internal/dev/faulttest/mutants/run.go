@@ -29,16 +29,16 @@ func (o Outcome) String() string {
 type Result struct {
 	Mutant  Mutant
 	Outcome Outcome
-	Late    bool // a test was killed by its time limit, not by what it looks at
+	Late    bool // a test failed by timing out, not by one of its checks
 	Took    time.Duration
-	Err     error // why it is broken, or which test passed or skipped
+	Err     error // why the mutant is broken, or which test passed or was skipped
 }
 
 // Runner tries mutants on copies of a module.
 type Runner struct {
-	Root    string        // of the module; nothing in it is changed
-	Workers int           // copies that are worked on at once; 0 means one a core
-	Timeout time.Duration // the least limit of a test; 0 means 20 seconds
+	Root    string        // the root directory of the module, which is never modified
+	Workers int           // the number of copies in use at once; 0 means one for each core
+	Timeout time.Duration // the minimum time limit of a test; 0 means 20 seconds
 
 	// Report is called for each mutant, by one goroutine at a time.
 	Report func(Result)

@@ -14,7 +14,7 @@ import (
 
 // tree is a scratch copy of the module, for one worker.
 type tree struct {
-	dir string // holds src, the copy, and the test programs
+	dir string // a temporary directory with the copy, in src, and the test binaries
 }
 
 // newTree copies the module at root, tracked or not. What begins with a dot and
@@ -108,12 +108,12 @@ func (t *tree) program(pkg string) string {
 	return filepath.Join(t.dir, strings.NewReplacer("/", "_", ".", "").Replace(pkg)+".test.exe")
 }
 
-// verdict is what running a test gave.
+// verdict is the result of running the tests that one pattern selects.
 type verdict struct {
 	failed  bool
-	late    bool // it failed because its time was over
-	skipped bool // nothing passed or failed, because it was skipped
-	none    bool // the pattern names no test
+	late    bool // the run failed by timing out
+	skipped bool // every test was skipped
+	none    bool // the pattern matches no test
 	took    time.Duration
 	output  string
 }

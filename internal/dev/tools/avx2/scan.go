@@ -25,11 +25,11 @@ func place(l label) { build.Label(string(l)) }
 type scanner struct {
 	data, size reg.Register
 	at         reg.GPVirtual // the position of the next byte
-	c          reg.GPVirtual // a byte that was loaded
+	c          reg.GPVirtual // the byte that was loaded last
 	stringState
 
 	labels int
-	rare   []func() // code that is placed at the end, so that the usual path takes no jump
+	rare   []func() // generates the code for unusual cases, which goes at the end so that the usual path takes no jump
 }
 
 func scan() {

@@ -40,16 +40,18 @@ func declareStringTables() stringTables {
 	}
 }
 
+// stringState holds the registers with which the generated code searches a string for stops, in
+// windows of 32 bytes. A stop is a quote, a backslash or a control character.
 type stringState struct {
 	tables                   stringTables
 	flip, bound, backslashes reg.VecVirtual
 
-	lastPair reg.GPVirtual  // the position of the last two windows; may be negative
-	base     reg.GPVirtual  // the position of bit 0 of stops
-	stops    reg.GPVirtual  // a bit for each of the next stops that are known; may be 0
-	distance reg.GPVirtual  // from base to the first of them
-	escapes  reg.GPVirtual  // 1 after a backslash
-	allBytes reg.VecVirtual // the union of all windows
+	lastPair reg.GPVirtual  // the position at which the last two windows of the data start; may be negative
+	base     reg.GPVirtual  // the position that bit 0 of stops stands for
+	stops    reg.GPVirtual  // a bit for each upcoming stop that has been found; may be 0
+	distance reg.GPVirtual  // the bytes from base to the first of those stops
+	escapes  reg.GPVirtual  // 1 once a backslash has been seen
+	allBytes reg.VecVirtual // the bitwise OR of all windows, which shows whether the strings are ASCII
 }
 
 func (s *scanner) prepareStrings(t stringTables) {

@@ -8,7 +8,7 @@ import (
 
 // record is one line of the log. Fields are encoded in this order.
 type record struct {
-	arrives time.Time // when it reaches the log; TS is the service's own timestamp
+	arrives time.Time // when the record reaches the log; TS is the service's own timestamp
 
 	TS      stamp  `json:"ts"`
 	Level   string `json:"level"`
@@ -16,7 +16,7 @@ type record struct {
 	Msg     string `json:"msg"`
 	Trace   string `json:"trace_id,omitempty"`
 
-	User    **user   `json:"user,omitempty"` // a guest is null
+	User    **user   `json:"user,omitempty"` // nil omits the field; a pointer to nil is a guest, encoded as null
 	HTTP    *request `json:"http,omitempty"`
 	Order   uint64   `json:"order,omitempty"`
 	Items   []item   `json:"items,omitempty"`

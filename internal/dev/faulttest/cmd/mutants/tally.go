@@ -10,14 +10,14 @@ import (
 	"example.com/jlq/internal/dev/faulttest/mutants"
 )
 
-// tally prints what becomes of the mutants, and counts.
+// tally prints the outcome of each mutant, and counts the outcomes.
 type tally struct {
 	out      io.Writer
-	progress io.Writer // where a terminal shows how far it is
+	progress io.Writer // receives the progress line; io.Discard unless the output is a terminal
 	total    int
 	begun    time.Time
 	counts   map[mutants.Outcome]int
-	late     int
+	late     int // the number of mutants that were killed only by a timeout
 	done     int
 }
 
