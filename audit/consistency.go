@@ -153,9 +153,9 @@ func contradiction(old, head *merkle.Checkpoint, hashes []tlog.Hash) string {
 // records are those of the saved checkpoint.
 type Extension struct {
 	Origin  string    // identifies the partition
-	OldSize uint64    // the records that the saved checkpoint covers; 0 for a partition that it lacks
-	Size    uint64    // the records that the proof's checkpoint covers
-	Time    time.Time // when that checkpoint was signed; zero if it is plain
+	OldSize uint64    // the number of records that the saved checkpoint covers; 0 if it lacks this partition
+	Size    uint64    // the number of records that the proof's checkpoint covers
+	Time    time.Time // when that checkpoint was signed; zero if it is in the form of [PlainCheckpoint]
 }
 
 // CheckConsistency validates a proof from [ProveConsistency] without the log. saved is as in

@@ -2,12 +2,14 @@
 // that no record was changed, inserted, removed or reordered. The records remain
 // plain JSON lines.
 //
-// The owner of the log creates a key with [GenerateKey] and calls [Init]. From then
+// Start with [GenerateKey] and [Init] to sign a log, and with [Verify] to check it.
+//
+// The owner of the log creates the key and calls Init once. From then
 // on, every writer needs the key in [partition.Options].SigningKey, including the
 // writers of packages topic, queue and logsink. Reading, consuming and trimming
 // need no key.
 //
-// An auditor calls [Verify] to check a whole log. [Prove] makes a short proof for
+// An auditor calls Verify to check a whole log. [Prove] makes a short proof for
 // one record, which [Check] validates without the log.
 //
 // # Checkpoints

@@ -25,7 +25,7 @@ const proofHeader = "c2sp.org/tlog-proof@v1"
 
 // inclusionProof is the content of a c2sp.org/tlog-proof file.
 type inclusionProof struct {
-	index      int64 // of the leaf
+	index      int64 // the record's index among the leaves of the tree
 	hashes     tlog.RecordProof
 	checkpoint *merkle.Checkpoint
 }
@@ -101,7 +101,7 @@ type Inclusion struct {
 	// a key signs several logs, compare Origin with the one that you expect.
 	Origin string
 
-	ID   topic.ID  // of the record; outside a topic, only Offset is set
+	ID   topic.ID  // the record's ID; outside a topic, only Offset is set
 	Time time.Time // when the checkpoint was signed, by the signer's clock
 
 	// MaybeAdopted reports that the record lies between the first and the last

@@ -33,8 +33,8 @@ type source interface {
 
 // lineSink receives the leaf hashes of the lines of a log.
 type lineSink struct {
-	segment func(base uint64) error   // the following lines are numbered from base
-	leaves  func(hashes []byte) error // must not retain hashes
+	segment func(base uint64) error   // announces that the following lines have offsets from base on
+	leaves  func(hashes []byte) error // receives the concatenated hashes of the next lines, and must not retain them
 }
 
 func openSource(ctx context.Context, dir store.Location) (source, error) {

@@ -41,8 +41,9 @@ type VerifyOptions struct {
 	// signed after the call began.
 	CheckpointReader io.Reader
 
-	// Strict makes a problem of each change that the key holder did not authorize. It waits
-	// up to three seconds for the signature of a partition's last lines. It needs PublicKeys.
+	// Strict fails the verification for each change that the key holder did not authorize. Verify then
+	// waits up to three seconds for the signature of a partition's last lines. Strict needs
+	// PublicKeys.
 	Strict bool
 
 	// SignedWithin, unless it is 0, is the greatest age that the latest signature of each
@@ -53,7 +54,8 @@ type VerifyOptions struct {
 	// whatever was signed. It is for a copy that keeps more than the policy of its source.
 	RetainedFrom *uint64
 
-	// MaxRecordBytes is as in partition.Options.
+	// MaxRecordBytes is the size limit of a record, which should be that of the log's writers. 0 means
+	// the default of [partition.Options].
 	MaxRecordBytes int
 
 	// Progress, if not nil, receives the bytes read so far and the size of the partition

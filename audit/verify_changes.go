@@ -28,15 +28,15 @@ type change struct {
 type differ struct {
 	v     *verifier
 	want  Range  // the signed records that were not trimmed
-	named uint64 // earlier findings cover every difference below this offset
+	named uint64 // differences below this offset have been reported already
 
-	base  uint64      // of the current segment
-	line  uint64      // the number of lines[0]
-	lines []tlog.Hash // not aligned yet
-	next  uint64      // the signed record that lines[0] should be
+	base  uint64      // the base offset of the current segment
+	line  uint64      // the offset that lines[0] has by its position in the segment
+	lines []tlog.Hash // the hashes of the lines that are not aligned yet
+	next  uint64      // the offset of the signed record that lines[0] should match
 
 	changes []change
-	last    *Problem // the latest finding, even if changes had no room for it
+	last    *Problem // the latest finding, even if it was omitted from changes because of their limit
 }
 
 // findLaterChanges reads the log again, and reports the differences from offset named on. Only a

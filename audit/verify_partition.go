@@ -25,19 +25,19 @@ type verifier struct {
 	opts   *VerifyOptions
 	loc    store.Location
 	dir    string        // the path of loc
-	member merkle.Member // where the partition was found
+	member merkle.Member // the topic and partition number that the directory's location implies
 	source source
 
 	PartitionReport
-	head     *merkle.Checkpoint // nil if it is missing or malformed
-	meta     *segment.Meta      // likewise
-	history  []byte             // nil unless it matches head
-	keys     []*PublicKey       // those that may have signed a saved checkpoint
-	trusted  *merkle.Trusted    // the stored hashes of head; nil unless the records were compared
-	intact   bool               // the records lead to the root of head
-	ordinary int                // the index in Problems of the first finding of the ordinary checks
+	head     *merkle.Checkpoint // the partition's checkpoint; nil if it is missing or malformed
+	meta     *segment.Meta      // partition.json; nil if it is missing or malformed
+	history  []byte             // the text of the signed history; nil unless it matches head
+	keys     []*PublicKey       // the keys that are accepted for a checkpoint that the auditor saved earlier
+	trusted  *merkle.Trusted    // the stored hashes, authenticated by head; nil until the records have been compared
+	intact   bool               // all signed records are present or trimmed, and hash to the root of head
+	ordinary int                // the index in Problems at which the audit's findings end and those of an ordinary verification begin
 	saved    comparer
-	stray    bool // bytes that are no record follow the records of a closed checkpoint
+	stray    bool // bytes that are not a record follow the signed records, although the writer closed the log cleanly
 }
 
 func (v *verifier) rebuildAdvice() string {
@@ -182,7 +182,8 @@ func (v *verifier) authenticate() (err error) {
 	if errors.Is(err, ErrNotAudit) {
 		v.fail(KindAuditFile, Range{}, "the partition has no checkpoint: its audit files were removed, or 'jlq audit init' did not finish")
 		return nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return v.damaged(err)
 	}
 	head := v.head

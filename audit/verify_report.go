@@ -42,7 +42,8 @@ type Report struct {
 	Deleted    []int             // partitions that topic.json, which is not signed, lists as deleted
 	Problems   []Problem         // findings that belong to no entry of Partitions
 
-	// Unauthorized is like [PartitionReport.Unauthorized] for the changes of a topic.
+	// Unauthorized lists the changes to a topic that the key holder did not authorize, such as deleted
+	// or hidden partitions.
 	Unauthorized []Problem
 }
 
@@ -51,20 +52,20 @@ type Report struct {
 type PartitionReport struct {
 	Path   string    `json:"path"`
 	Origin string    `json:"origin"`        // identifies the log; empty without a checkpoint
-	Time   time.Time `json:"time,omitzero"` // of the checkpoint, by the writer's clock
+	Time   time.Time `json:"time,omitzero"` // when the checkpoint was signed, by the writer's clock
 	Key    string    `json:"key"`           // name and hash of the key that signed the checkpoint
 
-	Signed   Range   `json:"signed"`   // covered by the checkpoint
-	Verified Range   `json:"verified"` // present and as signed; ends before the first affected record
-	Trimmed  Range   `json:"trimmed"`  // removed from the start, which needs no key
+	Signed   Range   `json:"signed"`   // the records that the checkpoint covers
+	Verified Range   `json:"verified"` // records that are present and as signed, up to the first affected one
+	Trimmed  Range   `json:"trimmed"`  // records that were removed from the start, which needs no key
 	Unsigned Range   `json:"unsigned"` // complete lines after the checkpoint, indexed or not
-	PreInit  Range   `json:"pre_init"` // written before the log became an audit log, and signed then
-	Adopted  []Range `json:"adopted"`  // found unsigned by a writer, which then signed them
+	PreInit  Range   `json:"pre_init"` // records that were written before the log became an audit log, and signed then
+	Adopted  []Range `json:"adopted"`  // records that a writer found unsigned, and then signed
 
 	// Unauthorized lists the changes that the key holder did not authorize. With
 	// [VerifyOptions.Strict], they are in Problems too.
 	Unauthorized []Problem      `json:"unauthorized,omitempty"`
-	accepted     []merkle.Event // see merkle.Authority.Accepted
+	accepted     []merkle.Event // the events in which the key holder accepted deleted or hidden partitions
 
 	// EndsEarly means that the log ends before its checkpoint, and that no record is known
 	// to differ. The log was truncated, or copied while it was being written.
@@ -80,14 +81,16 @@ type PartitionReport struct {
 	// findings of the ordinary checks. Omitted counts the rest, except for notes.
 	Problems []Problem          `json:"-"`
 	Omitted  int                `json:"omitted"`
-	Totals   partition.Verified `json:"-"` // of the ordinary checks
+	Totals   partition.Verified `json:"-"` // how much the ordinary verification has read
 }
 
-// Comparison describes a successful comparison with a saved checkpoint.
+// Comparison describes a successful comparison with a checkpoint that the auditor saved earlier.
 type Comparison struct {
-	Time       time.Time `json:"time,omitzero"` // of the saved checkpoint; zero if it is plain
-	Matched    Range     `json:"matched"`       // the same in both checkpoints
-	Uncompared Range     `json:"uncompared"`    // if its last hashes were trimmed: at most 255 records, or all of a plain one
+	Time    time.Time `json:"time,omitzero"` // when the saved checkpoint was signed; zero if it is in the form of [PlainCheckpoint]
+	Matched Range     `json:"matched"`       // the records that are the same in both checkpoints
+	// Uncompared holds the last records of the saved checkpoint if their hashes were trimmed. They are
+	// at most 255 records, or all of them for a result of [PlainCheckpoint].
+	Uncompared Range `json:"uncompared"`
 }
 
 // Err returns nil if the log passed. Otherwise it returns an error that describes the

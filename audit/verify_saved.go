@@ -77,7 +77,7 @@ func compareSaved(ctx context.Context, saved *savedInput, verifiers []*verifier,
 	}
 	owner := savedOwner(verifiers, m)
 	authenticate := func(_ context.Context, c *merkle.Checkpoint, r *result) {
-		*r = (result{Checkpoint: c, owner: owner(c)})
+		*r = result{Checkpoint: c, owner: owner(c)}
 		if r.owner != nil && r.owner.Key != "" {
 			r.signature = c.Verify(r.owner.keys...)
 		}
@@ -130,16 +130,19 @@ func foreignText(c *merkle.Checkpoint, m *topic.Meta) string {
 	return fmt.Sprintf("the saved checkpoint belongs to another log: %s is %s", c.Origin, memberText(c.Member))
 }
 
-// comparer is the part of a verifier that concerns saved checkpoints.
+// comparer is the state with which a verifier compares a partition with checkpoints that the auditor
+// saved earlier.
 type comparer struct {
 	stored  merkle.HashSource
-	agreed  int64  // see rebuiltTree.agreed
-	matched uint64 // the records below this offset are those of the log's checkpoint
+	agreed  int64  // the number of leading leaves whose stored hashes all equal those computed from the records
+	matched uint64 // the records below this offset match the log's own checkpoint
 
-	vague       int    // the index in Problems of a range that saved checkpoints can narrow
-	vagueFormat string // its reason, with %s for the range; empty if there is no such range
+	// If the first difference could only be located within a range, a saved checkpoint may narrow that
+	// range.
+	vague       int    // the index of that finding among the partition's problems
+	vagueFormat string // the finding's reason, with %s for the range; empty if there is no such finding
 
-	failures  map[string]int    // by kind
+	failures  map[string]int    // the number of findings about saved checkpoints, by kind
 	histories map[int]tlog.Hash // the hash of each prefix of the history, by its length
 }
 

@@ -25,22 +25,23 @@ type chunk struct{ leaves []byte }
 
 var chunks = sync.Pool{New: func() any { return &chunk{make([]byte, 0, chunkBytes)} }}
 
-// scanner runs the ordinary checks, and collects the leaf hashes of the signed lines.
-// It numbers the lines of a segment by counting them from its base.
+// scanner reads the lines of a partition. It makes the checks of an ordinary verification, and
+// collects the leaf hashes of the signed lines. It numbers the lines of a segment by counting them
+// from its base offset.
 type scanner struct {
 	v    *verifier
 	want Range // the signed records that were not trimmed
-	rest chunk // leaves that have not been passed on
+	rest chunk // leaf hashes that do not fill a chunk yet
 
-	done     bool
+	done     bool // the scan has run
 	err      error
 	problems []Problem
-	gap      Range   // the first wanted records that are not at their offsets; otherwise empty and at want.To
+	gap      Range   // the first records of want that are missing or misplaced; if there are none, empty and at want.To
 	end      uint64  // offset after the last line of the log
 	segments []Range // offsets of the hashed lines of each segment
 	indexed  uint64  // offset after the last entry of the current segment's index
 	active   bool    // the current segment is the last
-	durable  int64   // position in the active segment from which a crash can damage it
+	durable  int64   // the durable watermark of the active segment; a crash can damage the bytes from here on
 }
 
 // run passes each full chunk to yield, up to the first gap.

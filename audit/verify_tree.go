@@ -24,7 +24,7 @@ func tileFloor(size int64) int64 { return size - size%merkle.TileWidth }
 // frontier is the right edge of a tree, which is enough to extend it and to compute its
 // root. A copy is a snapshot.
 type frontier struct {
-	size int64         // in leaves
+	size int64         // the number of leaves
 	last [64]tlog.Hash // the last complete subtree of each height
 }
 
@@ -52,23 +52,26 @@ func (f frontier) root(leaves []byte) (tlog.Hash, error) {
 	}))
 }
 
-// rebuiltTree is the tree of the lines that are in the segment files. Its root alone
-// decides whether they are what was signed. Stored hashes substitute for records that are
-// gone, and otherwise serve only to locate a difference.
+// rebuiltTree is the Merkle tree of the lines that are in the segment files. Its root alone decides
+// whether they are what was signed. Stored hashes substitute for records that are gone, and otherwise
+// serve only to locate a difference.
+//
+// A tile is a subtree of 256 leaves. Stored hashes of level 0 are leaves, those of level 1 are the
+// roots of tiles, and so on.
 type rebuiltTree struct {
 	ctx    context.Context
 	head   *merkle.Checkpoint
 	stored merkle.HashSource
 
-	trimmed frontier // the tiles before the start of the log
-	tiles   frontier // all full tiles so far
-	tail    []byte   // the leaves after those
+	trimmed frontier // the tree of the full tiles before the start of the log
+	tiles   frontier // the tree of all full tiles so far
+	tail    []byte   // the leaf hashes after the last full tile
 
 	matchesTiles bool // the tree starts with the full tiles that were signed
-	matches      bool // it is the tree that was signed
+	matches      bool // the whole tree is the one that was signed
 
-	differs    map[int]int64 // by level, the first leaf under the first stored hash that differs
-	suspect    []byte        // the leaves of the tile at differs[1]
+	differs    map[int]int64 // for each level, the first leaf under the first stored hash that differs from the computed one
+	suspect    []byte        // the computed leaves of the first tile whose stored root differs
 	unreadable error         // describes the first stored hash that is missing
 	buf        []byte
 }
@@ -150,7 +153,10 @@ func appendTileRoots(roots, leaves []byte) []byte {
 // addTiles extends the tree by the tiles that have the given roots, and compares the
 // stored hashes of every level. leaves is nil for trimmed tiles.
 func (t *rebuiltTree) addTiles(roots, leaves []byte) error {
-	if err := cmp.Or(t.compare(0, t.tiles.size, leaves), t.compare(1, t.tiles.size, roots)); err != nil {
+	if err := t.compare(0, t.tiles.size, leaves); err != nil {
+		return err
+	}
+	if err := t.compare(1, t.tiles.size, roots); err != nil {
 		return err
 	}
 	for root := range slices.Chunk(roots, tlog.HashSize) {
@@ -203,7 +209,10 @@ func (t *rebuiltTree) eachStored(level int, from, to int64, use func(hashes []by
 	from, to = from>>(level*merkle.TileHeight), to>>(level*merkle.TileHeight)
 	for buf := make([]byte, tileBytes); from < to; from += merkle.TileWidth {
 		hashes := buf[:min(to-from, merkle.TileWidth)*tlog.HashSize]
-		if err := cmp.Or(context.Cause(t.ctx), t.stored(level, from, hashes)); err != nil {
+		if err := context.Cause(t.ctx); err != nil {
+			return err
+		}
+		if err := t.stored(level, from, hashes); err != nil {
 			return err
 		}
 		if err := use(hashes); err != nil {

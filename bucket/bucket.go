@@ -32,7 +32,7 @@ type Bucket struct {
 type mounted struct {
 	client  *client
 	unmount func()
-	users   int // the open Buckets
+	users   int // the number of open Buckets that share the client
 }
 
 var mounts struct {

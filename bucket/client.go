@@ -42,9 +42,9 @@ type client struct {
 	config
 	transport *http.Transport
 	keys      keyring
-	upload    http.Header // Options.UploadHeaders
-	pageSize  int         // of a listing
-	accepted  atomic.Bool // a request has succeeded
+	upload    http.Header // the headers to add to each upload
+	pageSize  int         // the most keys to request in one page of a listing
+	accepted  atomic.Bool // a request has succeeded, so the credentials were valid at some time
 	lockable  atomic.Bool // the bucket is known to have Object Lock
 }
 
@@ -85,11 +85,12 @@ func proxy(r *http.Request) (*url.URL, error) {
 // request describes a call of the S3 API.
 type request struct {
 	method string
-	key    string // "" means the bucket
+	key    string // the object's key; "" addresses the bucket itself
 	query  url.Values
 	header http.Header
 	body   []byte
-	// read consumes a successful reply. If it returns an error that is no *failure, the request is retried.
+	// read consumes a successful reply. If it returns an error other than a *failure, the request is
+	// retried.
 	read func(*http.Response) error
 }
 

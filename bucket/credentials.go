@@ -85,7 +85,7 @@ func checkKeys(keys credentials.Value, origin string) error {
 type keyring struct {
 	sync.Mutex
 	current credentials.Value
-	due     time.Time // when to fetch others; zero means never
+	due     time.Time // when to renew current; zero means never
 	stale   bool      // the store has rejected current
 }
 

@@ -1,5 +1,7 @@
 // Package bucket keeps copies of logs in Amazon S3 or a compatible object store.
 //
+// Start with [Connect], and pass the result of [Bucket.Path] to mirror.Copy or to a reader:
+//
 //	b, err := bucket.Connect("s3://archive", nil)
 //	...
 //	defer b.Close()

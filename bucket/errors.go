@@ -26,8 +26,8 @@ import (
 type failure struct {
 	kind   error // may be nil
 	text   string
-	status int    // of the reply, if it caused the failure
-	code   string // of that reply
+	status int    // the HTTP status of the reply that caused the failure, or 0
+	code   string // the S3 error code in that reply
 }
 
 func (f *failure) Error() string { return f.text }

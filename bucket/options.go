@@ -50,9 +50,9 @@ type config struct {
 	Options
 	caBundle     string
 	source       keySource
-	files        profileFiles // for fileKeys
-	command      string       // for processKeys
-	roleEndpoint string       // for roleKeys; "" selects the default of the kind of role
+	files        profileFiles // the AWS files to read again, if the credentials come from a profile
+	command      string       // the program to run, if they come from credential_process
+	roleEndpoint string       // the service to ask, if they come from a role; "" selects the role's default
 }
 
 // lasting returns c without the credentials that another program may renew.

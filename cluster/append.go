@@ -39,29 +39,32 @@ const (
 	receiptBytes = 16 << 10
 )
 
-// lane is the condition of an append: the last message on a subject has a sequence number.
-// Producers in different lanes do not invalidate each other's batches.
+// lane is one of the subjects over which appends to a log are spread. An append succeeds only if the
+// lane's last message is still the expected one, so a retry cannot store it twice. Producers in
+// different lanes do not invalidate each other's batches.
 type lane struct {
-	suffix string // the end of the subject, with its dot; "" if a lane must be chosen
-	last   uint64
-	stored time.Time // when this writer stored the message at last; zero if it did not
+	suffix string    // the end of the subject, with its dot; "" if a lane must be chosen
+	last   uint64    // the expected sequence number of the subject's last message
+	stored time.Time // when this writer stored that message; zero if another did
 }
 
 func randomLane() string { return "." + strconv.Itoa(mathrand.N(lanes)) }
 
-// batch is one call of Append. The package comment describes the protocol.
+// batch is the state of one call of Append. Each attempt to store it carries a condition, the expected
+// last sequence number, that only one write can satisfy. After a lost reply, the next attempt first
+// finds out whether an earlier one was stored.
 type batch struct {
 	*log
 	lane
-	exact    bool    // lane.last refers to the whole stream
+	exact    bool    // lane.last is the expected last sequence number of the whole stream, not of one subject
 	whole    bool    // the records must not be divided into parts
-	end      *uint64 // if not nil, a second condition: the last sequence number of the stream
-	id       string
+	end      *uint64 // if not nil, the stream's last sequence number must also equal this
+	id       string  // a random ID by which this call recognizes its own messages
 	records  [][]byte
-	stored   int            // the leading records that are known to be stored; they end at lane.last
-	attempts map[string]int // the index of the first record that was sent under each batch ID
-	sent     bool           // records were sent on the current condition
-	floor    uint64         // those that were stored have a higher sequence number than this
+	stored   int            // the number of leading records that are known to be stored; they end at lane.last
+	attempts map[string]int // for the NATS batch ID of each attempt, the index of the first record that it sent
+	sent     bool           // records were sent under the current condition, and their outcome is not settled
+	floor    uint64         // if the records that were sent are stored, their sequence numbers are above this
 	unknown  bool           // the server may have stored more records, or may still store them
 	verbose  bool           // ask for a reply to each record, to learn which one the server refuses
 }
@@ -96,11 +99,15 @@ func (l *log) append(expect *uint64, records [][]byte, whole bool) (first uint64
 		}
 	}
 	if b.stored < len(records) {
-		if free = (lane{}); b.unknown {
+		free = lane{}
+		if b.unknown {
 			err = fmt.Errorf("%w; %w", err, store.ErrUnknown)
 		}
-	} else if err = nil; expect == nil {
-		free = b.lane
+	} else {
+		err = nil
+		if expect == nil {
+			free = b.lane
+		}
 	}
 	if b.stored == 0 {
 		return 0, 0, err

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -15,15 +14,16 @@ import (
 // guardedAttempts is the number of conflicts after which a batch stops requiring that the log has not grown.
 const guardedAttempts = 3
 
-// keyedBatch is an atomic append with an idempotency key. The package comment describes the protocol.
+// keyedBatch is an atomic append with an idempotency key. Before it sends the records, it lists itself
+// in the key's intent, from which any client can later find out whether it was stored.
 type keyedBatch struct {
 	batch
 	want      batches.Request
-	entry     keyEntry
-	key       *keyState // as the latest attempt left it
-	announced bool      // an intent may list this write
-	conflicts int
-	refused   error // the result, unless the log shows that records were stored
+	entry     keyEntry  // what the key will remember if this write is stored
+	key       *keyState // the key's state after the latest attempt
+	announced bool      // the key's intent may list this write
+	conflicts int       // the number of attempts whose condition failed
+	refused   error     // the server's refusal, which is returned unless the log shows that records were stored
 }
 
 func (l *log) appendKeyed(r batches.Request) (batches.Entry, error) {
@@ -79,7 +79,10 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	end := info.State.LastSeq
 	k, err := b.loadKey(ctx, b.want.Key)
 	if err == fs.ErrNotExist {
-		return cmp.Or[error](b.createStream(ctx, b.keyConfig(info.Config.Replicas)), transient{errNotReady})
+		if err := b.createStream(ctx, b.keyConfig(info.Config.Replicas)); err != nil {
+			return err
+		}
+		return transient{errNotReady}
 	} else if err != nil {
 		return err
 	}

@@ -43,22 +43,22 @@ type backend struct {
 	conn      *nats.Conn
 	link      link
 	close     func()
-	clustered bool   // the first server was part of a cluster
-	domain    string // of JetStream; "" if it has none
-	maxBytes  int
+	clustered bool   // the first server that it connected to was part of a cluster
+	domain    string // the JetStream domain; "" if there is none
+	maxBytes  int    // the largest record that the server accepts
 	bucket    bucket
 
 	limitsMu sync.RWMutex
-	limits   map[string]int // the largest record of each log whose stream has its own limit
+	limits   map[string]int // the largest record in bytes, by log name, for streams that have their own limit
 
-	reads     chan struct{} // has an element for each further read that may start
-	readBytes atomic.Int64  // the size of a read that the link carries in a second or two
+	reads     chan struct{} // a semaphore that limits concurrent reads; a read takes an element
+	readBytes atomic.Int64  // the bytes to request in one read, adapted so that it takes a second or two
 	maxBatch  atomic.Int64  // the most records in an atomic batch
 
 	timedOut   atomic.Pointer[time.Time] // when an operation last timed out
-	failedOver atomic.Pointer[time.Time] // when the server was last changed on purpose
-	cutOff     sync.Map                  // the time when each leadership was last seen without a majority
-	denied     sync.Map                  // the errors of the subjects for which the server refused permission
+	failedOver atomic.Pointer[time.Time] // when the connection was last moved to another server because no leader answered
+	cutOff     sync.Map                  // maps a leadership to the time.Time at which it was last seen without a majority
+	denied     sync.Map                  // maps a subject to the error with which the server refused permission for it
 }
 
 func (*backend) Capabilities() store.Capability { return store.Replication | store.Retention }

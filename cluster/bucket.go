@@ -20,21 +20,23 @@ const (
 	bucketSubject = "$KV.jlq."
 )
 
-// bucket is what a connection knows about the bucket, which all logs of an account share.
+// bucket is what a connection knows about the key-value bucket that holds the small files of all logs
+// in an account.
 type bucket struct {
-	known  atomic.Pointer[bucketState] // nil if the bucket may not exist
-	needed atomic.Uint64               // the most replicas of any log that was opened
+	known  atomic.Pointer[bucketState] // the latest confirmed description; nil if the bucket may not exist
+	needed atomic.Uint64               // the replicas that the bucket should have, which is the most of any log that was opened
 
-	raising sync.Mutex
-	raised  uint64 // the highest number of replicas that protectBucket has tried to set
+	raising sync.Mutex // guards raised, and is held while replicas are added
+	raised  uint64     // the highest number of replicas that this connection has tried to set
 }
 
-// bucketState is a confirmed description of the bucket.
+// bucketState is a description of the key-value bucket from a leader that was confirmed to have a
+// majority.
 type bucketState struct {
 	replicas  int
-	contested bool      // see [streamInfo.contested]
-	socket    *socket   // another server may reach another leader
-	until     time.Time // no other leader can be elected before this
+	contested bool      // a deposed leader may still answer too
+	socket    *socket   // the description holds only for this connection, because another server may reach another leader
+	until     time.Time // no other leader can be elected before this time
 }
 
 func (s *backend) bucketConfig() jetstream.StreamConfig {

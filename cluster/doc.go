@@ -1,6 +1,8 @@
 // Package cluster stores logs on a NATS JetStream cluster, which replicates them and lets
 // producers and consumers run on any host. It needs nats-server 2.12 or later.
 //
+// Start with [Connect], and then open a log with [Cluster.Open]:
+//
 //	c, err := cluster.Connect("nats://a:4222,b:4222,c:4222", nil)
 //	...
 //	defer c.Close()

@@ -22,10 +22,10 @@ func subjectOf(name string) (string, error) {
 	return bucketSubject + key, err
 }
 
-// entry is the last message on a subject of the bucket. Its Sequence is 0 if there is none.
+// entry is the last message on a subject of the key-value bucket. Its Sequence is 0 if there is none.
 type entry struct {
 	message
-	exists bool // false also for the marker that 'nats kv del' leaves
+	exists bool // false if there is no message, or if it is the delete marker that 'nats kv del' leaves
 }
 
 // entry returns a version that is not older than the operation.

@@ -27,22 +27,24 @@ const (
 	keyStreamBytes = 64 << 20
 )
 
-// keyState is the message of an idempotency key in the key stream of its log.
+// keyState is what a log remembers about one idempotency key. It is stored as one message in a
+// separate stream.
 type keyState struct {
 	Entries []keyEntry `json:"entries,omitempty"`
 	Write   string     `json:"write,omitempty"` // the ID of the write that stored the last entry
 	Intent  *intent    `json:"intent,omitempty"`
 
 	subject  string
-	revision uint64 // the sequence number of the message; 0 if there is none
+	revision uint64 // the sequence number of that message; 0 if it does not exist yet
 }
 
-// intent lists the writes that compete to be the first in a lane above the sequence number Floor.
-// None of them can be stored anywhere else.
+// intent announces appends with one idempotency key before they are sent. The writes compete to be the
+// first message above the sequence number Floor on the subject that ends in Lane. At most one is
+// therefore stored, and none can be stored anywhere else.
 type intent struct {
 	Lane   string              `json:"lane"`
 	Floor  uint64              `json:"floor"`
-	Writes map[string]keyEntry `json:"writes"` // by write ID, without First
+	Writes map[string]keyEntry `json:"writes"` // the entry that each write would add, by its ID; First is not known yet
 }
 
 // keyEntry is stored as in a local journal, in base64.

@@ -30,7 +30,7 @@ var (
 // streamInfo is the server's description of a stream.
 type streamInfo struct {
 	jetstream.StreamInfo
-	Total int // the subjects that match the filter; State.Subjects has one page of them
+	Total int // the number of subjects that match the request's filter; State.Subjects has one page of them
 
 	asked time.Time // when the request was sent
 }
@@ -56,6 +56,18 @@ type leadership struct{ stream, server string }
 
 // confirm returns a transient error unless info is from a server that was the only leader at
 // some time after the operation began. Nobody else can be elected before until.
+//
+// JetStream has no linearizable read. A leader's reply counts only if a majority has answered that
+// leader in the last three seconds, because an election needs four seconds of silence. A read can
+// still be stale in these cases, each of which needs a network partition:
+//
+//   - A replica that was silent for over 12 seconds wins an election without reaching the old
+//     leader. The old leader then answers for up to three more seconds.
+//   - The network heals, and a deposed leader hears from a replica before it learns of its successor.
+//     It answers until it steps down, which takes seconds only on a very slow route.
+//   - For two seconds after the network heals, both leaders answer for the key-value bucket. A small
+//     file is then read twice, with a check of the leader in between. The result is stale only if the
+//     old leader wins both reads and loses the check.
 func (s *backend) confirm(ctx context.Context, info *streamInfo) (until time.Time, err error) {
 	if until, err = info.confirm(began(ctx)); info.Cluster == nil {
 		return until, err

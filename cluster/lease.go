@@ -14,14 +14,14 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// lease implements store.Lock as an entry of the bucket that the server removes after
-// Options.Lease. The holder rewrites it five times in that period. The clocks of clients
-// need not agree with each other or with the servers.
+// lease implements store.Lock as an entry of the key-value bucket that the server removes after
+// Options.Lease. The holder rewrites it five times in that period. The clocks of clients need not
+// agree with each other or with the servers.
 type lease struct {
 	*backend
 	msg      *nats.Msg
-	sequence uint64                    // of the last write that is known to be stored
-	until    atomic.Pointer[time.Time] // nil once the lease is lost or closed
+	sequence uint64                    // the sequence number of the last write of the entry that is known to be stored
+	until    atomic.Pointer[time.Time] // when the lease expires unless it is renewed; nil once it is lost or closed
 
 	stop    context.CancelFunc
 	stopped chan struct{}

@@ -30,20 +30,20 @@ var errSilent = fmt.Errorf("the server sent nothing for %v", silentBeats*beat)
 // link tells a slow network from a dead one. The NATS client cannot: it measures only the
 // delay of its pings, which wait behind the records in both directions.
 type link struct {
-	socket  atomic.Pointer[socket] // the latest one
+	socket  atomic.Pointer[socket] // the latest connection
 	pinging atomic.Bool
 }
 
 // socket is one TCP connection.
 type socket struct {
 	net.Conn
-	abandoned atomic.Bool
-	silent    int // the beats since the last traffic; only link.watch uses it
+	abandoned atomic.Bool // the client closed the connection because the server had fallen silent
+	silent    int         // consecutive ping intervals without traffic; only the goroutine that pings uses it
 
-	// These are results of clock. Zero means none.
-	moved     atomic.Int64 // when data last arrived, or last left a full buffer
+	// These are monotonic times in nanoseconds. Zero means none.
+	moved     atomic.Int64 // when data last arrived, or when a write that had to wait completed
 	pinged    atomic.Int64 // when the unanswered ping was sent
-	uploading atomic.Int64 // until when a large message may be on its way
+	uploading atomic.Int64 // until when the upload of a large message excuses silence
 }
 
 var epoch = time.Now()

@@ -28,19 +28,19 @@ const (
 type log struct {
 	*backend
 	name, stream string
-	subject      string    // announces appends; the records are on subjects one level below it
+	subject      string    // the subject on which appends are announced; the records are on subjects one level below it
 	home         string    // the JetStream domain of the stream
-	inlet        string    // replaces subject in a message to the stream
-	created      time.Time // identifies the stream
-	replicas     int       // when it was opened
-	appends      chan lane // the lanes that no append is using
+	inlet        string    // the prefix under which records are published: subject, or a form of it that names the domain
+	created      time.Time // the stream's time of creation, which tells it from a later one with the same name
+	replicas     int       // the number of replicas when the log was opened
+	appends      chan lane // the idle lanes; each append takes one, which limits concurrent appends
 
-	seen     atomic.Uint64 // the end of the log is at least this
-	seenTime atomic.Uint64 // a message up to this time, in Unix nanoseconds, is from this stream
-	settled  atomic.Uint64 // SettleKeys has read the key stream up to this sequence number
+	seen     atomic.Uint64 // the highest end offset seen so far
+	seenTime atomic.Uint64 // the latest message time seen in this stream, in Unix nanoseconds; no later stream has older ones
+	settled  atomic.Uint64 // the idempotency keys are known to need no settling up to this sequence number of their stream
 
-	probed      atomic.Bool // MaxAtomic has asked the server
-	probeFailed atomic.Bool // it got no answer, and no append with a key has followed
+	probed      atomic.Bool // the server has been asked for its limit on atomic batches
+	probeFailed atomic.Bool // the server did not answer about that limit, so the next append with a key need not wait out the outage again
 }
 
 // raise sets v to n, unless it is higher.

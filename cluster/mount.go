@@ -14,9 +14,9 @@ import (
 type mounted struct {
 	address string
 	backend *backend
-	prefix  string // address, or address with a label
+	prefix  string // the start of the URLs that it serves: address, with a label if another connection has that
 	unmount func()
-	users   int // the open Clusters
+	users   int // the number of open Clusters that share the connection
 }
 
 var mounts struct {

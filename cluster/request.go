@@ -111,8 +111,8 @@ func (s *backend) api(ctx context.Context, operation string, request, result any
 type query struct {
 	Sequence  uint64    `json:"seq,omitempty"`
 	LastOn    string    `json:"last_by_subj,omitempty"`
-	NextOn    string    `json:"next_by_subj,omitempty"` // the first message on this subject from Sequence on
-	Since     time.Time `json:"start_time,omitzero"`    // in place of Sequence
+	NextOn    string    `json:"next_by_subj,omitempty"` // selects the first message on this subject from Sequence on
+	Since     time.Time `json:"start_time,omitzero"`    // starts at a time instead of at Sequence
 	Batch     uint64    `json:"batch,omitempty"`
 	MaxBytes  int       `json:"max_bytes,omitempty"`
 	NoHeaders bool      `json:"no_hdr,omitempty"`

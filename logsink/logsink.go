@@ -1,5 +1,7 @@
-// Package logsink stores the output of a JSON logger in a jlq log. A [Writer]
-// works with log/slog, zap and zerolog:
+// Package logsink stores the output of a JSON logger in a jlq log.
+//
+// Start with [Open], give the [Writer] to a logger, and call [Writer.Close] at the end.
+// A Writer works with log/slog, zap and zerolog:
 //
 //	slog.New(slog.NewJSONHandler(w, nil))
 //	zap.New(zapcore.NewCore(zapcore.NewJSONEncoder(config), w, zap.InfoLevel))
@@ -70,7 +72,7 @@ type Writer struct {
 	mu       sync.Mutex
 	closed   bool
 	partial  []byte // the start of a line whose newline has not arrived
-	overlong bool   // the start of the current line was reported as too large
+	overlong bool   // the current line was reported as too large, so the rest of it is reported too
 	failure  error  // the first failure since the last Sync
 
 	log        *partition.Partition // nil while the log cannot be opened

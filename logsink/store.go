@@ -22,7 +22,7 @@ var seed = maphash.MakeSeed()
 type failedOpen struct {
 	err   error
 	at    time.Time
-	stamp vfs.Stamp // of the log's directory or plain file
+	stamp vfs.Stamp // the state of the log's directory or plain file at that time, to detect a repair
 }
 
 // store appends or reports each of lines. It reopens a stopped log once.

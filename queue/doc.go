@@ -1,5 +1,7 @@
 // Package queue implements a durable queue of typed values, stored as JSON lines.
 //
+// Start with [Open], [Queue.Enqueue], [Queue.Dequeue] and [Item.Ack]:
+//
 //	q, err := queue.Open[Job]("jobs", nil)
 //	...
 //	defer q.Close()

@@ -59,7 +59,8 @@ func dequeue[T any](q *queue.Queue[T]) *queue.Item[T] {
 	return item
 }
 
-func ExampleOpen() {
+// Enqueue a value, dequeue it and acknowledge it.
+func Example() {
 	path, remove := scratch()
 	defer remove()
 

@@ -16,7 +16,7 @@ type Item[T any] struct {
 	Attempts int    // number of deliveries, including this one
 
 	msg      *group.Message
-	inFlight *atomic.Int64 // the queue's counter
+	inFlight *atomic.Int64 // the queue's count of items in flight, which resolving this item decrements
 	resolved atomic.Bool
 }
 

@@ -27,21 +27,21 @@ type Queue[T any] struct {
 	// wait for it.
 	lock   chan struct{}
 	member *group.Member // nil until the first dequeue
-	puller *group.Puller // nil until the next dequeue after joining or after Handle
+	puller *group.Puller // fetches values for Dequeue; created on demand, and nil again once Handle has taken over
 	peeked *Item[T]      // fetched by Peek; the next dequeue returns it
 
 	handling   atomic.Bool                             // Handle is running; set under the lock
-	contenders atomic.Int64                            // non-blocking calls that wait for the lock
-	interrupt  atomic.Pointer[context.CancelCauseFunc] // interrupts the Dequeue that blocks with the lock
+	contenders atomic.Int64                            // the number of non-blocking calls that are waiting for the lock
+	interrupt  atomic.Pointer[context.CancelCauseFunc] // makes a Dequeue that is blocked while it holds the lock release it
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	closed atomic.Bool
 
 	inFlight atomic.Int64 // dequeued items awaiting an ack or nack
-	dropper  *dropper     // nil unless DropConsumed
+	dropper  *dropper     // removes consumed segments; nil unless Options.DropConsumed is set
 
-	records sync.Pool // of *[]byte, for encoding values
+	records sync.Pool // *[]byte buffers for encoding values
 }
 
 // Open opens the queue at path, creating it if necessary. A new queue is a plain

@@ -76,9 +76,9 @@ type batch struct {
 // subBatch is the records of a batch that go to one partition.
 type subBatch struct {
 	partition int
-	records   []int
-	retry     bool // the partition was hidden or deleted, and stored nothing
-	unknown   bool
+	records   []int // indexes into the records of the whole batch
+	retry     bool  // the partition was hidden or deleted and stored nothing, so the records must be routed again
+	unknown   bool  // more records may have been stored than are known
 	err       error
 }
 

@@ -1,7 +1,6 @@
 package topic
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,8 +43,11 @@ func Create(dir string, partitions int, opts *Options) error {
 		m.Name = filepath.Base(abs)
 	}
 	loc := store.Resolve(o.fs(), dir)
-	if err := cmp.Or(loc.Writable("create"), loc.Error("create", m.check())); err != nil {
+	if err := loc.Writable("create"); err != nil {
 		return err
+	}
+	if err := m.check(); err != nil {
+		return loc.Error("create", err)
 	}
 	return backendOf(loc, &o).create(m)
 }

@@ -40,7 +40,7 @@ type DeletePlan struct {
 	Topic      string        `json:"topic"` // topic name; "" if there is no usable topic.json
 	Whole      bool          `json:"whole"` // the whole topic is deleted
 	Partitions []DeletedPart `json:"partitions"`
-	Dead       []DeletedDead `json:"dead,omitempty"`    // pending dead letters deleted with the topic
+	Dead       []DeletedDead `json:"dead,omitempty"`    // pending dead letters that are deleted with the topic
 	Unknown    []string      `json:"unknown,omitempty"` // paths of files that jlq did not create
 
 	Objections []string `json:"against,omitempty"` // reasons to refuse that concern no single partition
@@ -125,19 +125,19 @@ type deletion struct {
 	backend backend
 	what    Deletion
 
-	// load sets these fields.
-	meta    Meta  // without a usable topic.json, only Partitions is set
-	numbers []int // the partitions to delete, in ascending order
-	place   offsets.Place
+	// The fields below describe the log as it was found.
+	meta    Meta          // topic.json; if that is missing or damaged, only Partitions is set
+	numbers []int         // the partitions to delete, in ascending order
+	place   offsets.Place // where the offsets of the log's consumer groups are stored
 	remains
 }
 
-// remains describes a log without a usable topic.json.
+// remains describes what exists of a log that has no usable topic.json.
 type remains struct {
-	standalone  bool   // it is a partition outside a topic, which counts as partition 0
-	partitions  []int  // otherwise the partitions that exist, in ascending order
-	objection   string // why deleting it needs Force, or ""
-	interrupted bool   // a deletion has removed everything except the name
+	standalone  bool   // the log is a partition outside a topic, which counts as partition 0
+	partitions  []int  // unless standalone is set, the partitions that exist, in ascending order
+	objection   string // why the deletion needs Force, or ""
+	interrupted bool   // an earlier deletion has removed everything except the topic's name
 }
 
 // onlyCopy returns the objection to deleting the partitions of a topic without topic.json.
@@ -184,9 +184,10 @@ func (d *deletion) load() (err error) {
 	} else if err != nil {
 		return err
 	}
-	d.numbers = slices.Compact(slices.Sorted(slices.Values(d.what.Partitions)))
 	if d.what.Partitions == nil {
 		d.numbers = d.meta.All()
+	} else {
+		d.numbers = slices.Compact(slices.Sorted(slices.Values(d.what.Partitions)))
 	}
 	for _, i := range d.numbers {
 		if err := d.meta.need(d.dir, i); err != nil {

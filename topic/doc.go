@@ -1,6 +1,8 @@
 // Package topic implements a log with several partitions. The key of a record
 // selects its partition, so records with the same key stay in order.
 //
+// Start with [Create], [Open], [Topic.Append] and [Topic.Records]:
+//
 //	err := topic.Create("orders", 4, nil)
 //	...
 //	t, err := topic.Open("orders", nil)

@@ -25,7 +25,7 @@ type Topic struct {
 	dir    store.Location
 	opts   Options
 	writes bool
-	id     string // see [store.Location.RootID]
+	id     string // on a cluster, tells this topic from a later one with the same name; otherwise ""
 
 	current    atomic.Pointer[view]
 	roundRobin atomic.Uint64 // selects the target of the next record without a key
@@ -35,17 +35,17 @@ type Topic struct {
 	closed bool
 	writers
 	stop  chan struct{}
-	watch sync.WaitGroup // the goroutine that runs watchMeta
+	watch sync.WaitGroup // waits for the goroutine that reloads topic.json
 }
 
 // view is an immutable snapshot of the topic's metadata and open partitions.
 type view struct {
 	meta    Meta
-	visible []bool // by partition: whether it is visible to producers
-	targets []int  // the partitions that are visible to producers
-	parts   []*partition.Partition
-	writes  []bool // which of parts are open for appending
-	gone    error  // why the topic is no longer usable
+	visible []bool                 // for each partition, whether it is visible to producers
+	targets []int                  // the partitions that are visible to producers
+	parts   []*partition.Partition // the partitions by number; nil for one that is not open
+	writes  []bool                 // for each partition, whether it is open for appending
+	gone    error                  // why the topic is no longer usable, or nil
 }
 
 func newView(m Meta) *view {

@@ -16,13 +16,13 @@ const filesPerWriter = 16
 // limit. The idle writer that was opened first is closed to make room. A shared writer holds
 // no lock between batches, so closing it only makes its next batch slower.
 type writers struct {
-	maxOpen int           // 0 means no limit
-	slots   chan struct{} // limits concurrent appends to half of maxOpen
-	order   []int         // the open writers, oldest first; guarded by Topic.mu
-	failed  map[int]error // the errors of evicted writers; guarded by Topic.mu
+	maxOpen int           // the most writers to keep open; 0 means no limit
+	slots   chan struct{} // a semaphore that limits concurrent appends to half of maxOpen
+	order   []int         // the partitions with an open writer, oldest first; guarded by Topic.mu
+	failed  map[int]error // the errors from closing writers to make room, by partition; guarded by Topic.mu
 
-	busyMu sync.Mutex  // locked after Topic.mu
-	busy   map[int]int // the appends in flight, by partition
+	busyMu sync.Mutex  // guards busy; locked after Topic.mu
+	busy   map[int]int // the number of appends in flight, by partition
 }
 
 // newWriters derives the limit from files, the open-file limit. 0 means no limit.

@@ -19,14 +19,14 @@ import (
 )
 
 // backend presents the logs of a bucket under the names of the local layout. topic.json and
-// audit.checkpoint are fields of a head.
+// audit.checkpoint are not objects, but fields of a log's catalog.
 type backend struct {
 	address     string
 	objects     Objects
 	cache       cache
-	hidden      func(key, fault string) // if not nil, fetch calls it when it returns an earlier version
-	scanning    atomic.Int64            // the cursors that share readAheadBytes
-	conditional atomic.Bool             // the store has passed checkConditions
+	hidden      func(key, fault string) // if not nil, is called when an earlier version of an object stands in for a faulty current one
+	scanning    atomic.Int64            // the number of active cursors, which share the memory for reading ahead
+	conditional atomic.Bool             // the store has been shown to enforce conditional writes
 }
 
 // Mount makes objects serve the URLs that start with address, such as s3://bucket. See [store.Mount].

@@ -14,7 +14,7 @@ const (
 type cache struct {
 	mu    sync.Mutex
 	items map[any]*list.Element
-	order list.List // of *item, the latest first
+	order list.List // holds *item values, the most recently used first
 	size  int
 }
 

@@ -28,23 +28,25 @@ const (
 	maxObjectBytes = 1 << 30
 )
 
-// entry describes a records object or, if Level is positive, a page of entries of the next lower level.
+// entry is a node of a log's catalog, and covers the offsets [From, To). At level 0 it describes an
+// object of records. At a higher level it describes a page, which is an object that lists entries of
+// the next lower level.
 type entry struct {
 	Level int       `json:"level,omitempty"`
 	From  uint64    `json:"from"`
 	To    uint64    `json:"to"`
-	Time  time.Time `json:"time"` // when the last records were copied
+	Time  time.Time `json:"time"` // when the last of the records were copied to the bucket
 	digest
 
 	// These fields cover all records objects beneath the entry.
-	Bytes   int64             `json:"bytes"`  // of the lines
-	Stored  int64             `json:"stored"` // of the objects
+	Bytes   int64             `json:"bytes"`  // the size of the lines
+	Stored  int64             `json:"stored"` // the size of the compressed objects
 	Summary skipindex.Summary `json:"summary"`
-	Dropped int64             `json:"dropped,omitempty"` // the objects that a trim has taken from beneath a page
+	Dropped int64             `json:"dropped,omitempty"` // the number of objects that were trimmed from beneath a page
 
 	// Only a records object has these.
-	Search digest  `json:"search,omitzero"`
-	Hashes digest  `json:"hashes,omitzero"` // absent if the records were copied before they were signed
+	Search digest  `json:"search,omitzero"` // identifies the object's search index
+	Hashes digest  `json:"hashes,omitzero"` // identifies its audit hashes; absent if the records were copied before they were signed
 	Blocks []block `json:"blocks,omitempty"`
 }
 

@@ -26,8 +26,8 @@ const (
 // run is consecutive blocks of one object, which one request reads.
 type run struct {
 	done  chan struct{}
-	data  []byte // nil if the object is missing or has another size
-	fault string // the reason for that
+	data  []byte // the stored bytes; nil if the object is missing or has the wrong size
+	fault string // what is wrong with the object, or ""
 	err   error
 }
 
@@ -35,26 +35,26 @@ type run struct {
 type piece struct {
 	block
 	object *entry
-	first  uint64 // the offset of its first record
+	first  uint64 // the offset of the block's first record
 	run    *run
-	at     int64 // its position in the run
+	at     int64 // the block's byte position in run.data
 
-	decoded chan struct{} // nil until decoding starts
-	lines   *[]byte       // from linesPool
+	decoded chan struct{} // closed when lines or err is set; nil until decoding starts
+	lines   *[]byte       // the decompressed block, in a pooled buffer
 	err     error
 }
 
 var linesPool = sync.Pool{New: func() any { return new([]byte) }}
 
-// cursor implements [store.Cursor].
+// cursor implements [store.Cursor]. It requests blocks of records ahead of its reader.
 type cursor struct {
 	log      *log
-	ctx      context.Context // of the requests; nil while there are none
+	ctx      context.Context // the context of the requests; nil while there are none
 	cancel   context.CancelFunc
 	backward bool
-	queue    []*piece // consecutive, in the order of reading
-	stuck    error    // why the queue cannot be extended
-	read     int64    // the stored bytes of the pieces that have left the queue
+	queue    []*piece // the blocks that have been requested, in the order of reading
+	stuck    error    // the error that keeps the queue from growing; returned when the reader gets there
+	read     int64    // the compressed bytes consumed so far, with which the read-ahead grows
 }
 
 func (l *log) Cursor() store.Cursor { return &cursor{log: l} }
@@ -211,8 +211,8 @@ func (c *cursor) request(e *entry, offset, from, to uint64, size int64) (length 
 
 // blockKey is the key of a stored block in the cache.
 type blockKey struct {
-	object string // its SHA-256
-	at     int64
+	object string // the SHA-256 of the object
+	at     int64  // the block's byte position in it
 }
 
 // fetchRun reads the run of pieces. It caches a single block, which point reads often revisit.

@@ -17,12 +17,12 @@ const (
 	reasonChanged = "the object was changed after it was stored"
 )
 
-// fetched is the result of fetch.
+// fetched is the result of reading an object and checking its content.
 type fetched struct {
 	Object
 	fault   string    // what is wrong with the current version; "" if nothing is
-	intact  bool      // Data passed the check; with a fault, it is from an earlier version
-	current Condition // holds until the current version is replaced
+	intact  bool      // Data passed the check; if fault is also set, Data is from an earlier version
+	current Condition // the condition under which a write replaces exactly the current version
 }
 
 // lost reports whether no version is intact. It is false for an object that was not read.

@@ -17,11 +17,12 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// partFiles stores the files of [merkle.Parts], which are the only objects besides a head that change.
+// partFiles stores the files of audit hashes that [merkle.Parts] defines. They are the only objects,
+// besides a log's catalog, that change.
 type partFiles struct {
 	*backend
 	ctx  context.Context
-	seen *head // if not nil, reads are cached for as long as this is the log's head
+	seen *head // if not nil, reads are cached for as long as this is the log's current catalog
 }
 
 // partKey is the key of such a file in the cache.

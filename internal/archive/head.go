@@ -28,21 +28,21 @@ const (
 	headLife = time.Second
 )
 
-// head is the catalog of a log or topic. It is immutable once it is stored.
+// head is one version of the catalog of a log or topic. It is immutable once it is stored.
 type head struct {
-	ID      uint32          `json:"id"`                // random; tells a log from an earlier one of its name
-	Renewed string          `json:"renewed,omitempty"` // the day on which all shared objects were last stored
-	Topic   json.RawMessage `json:"topic,omitempty"`   // topic.json; a topic has no later field
+	ID      uint32          `json:"id"`                // a random number that tells a log from an earlier one with the same name
+	Renewed string          `json:"renewed,omitempty"` // the day on which the objects that all records depend on were last rewritten, so that they do not expire
+	Topic   json.RawMessage `json:"topic,omitempty"`   // the content of topic.json; if it is set, the fields below are not
 
-	LogID      position.ID `json:"log_id,omitempty"` // of the source; releases up to 0.3.0 drop it
+	LogID      position.ID `json:"log_id,omitempty"` // the ID of the source log; releases up to 0.3.0 drop it
 	InTopic    bool        `json:"in_topic,omitempty"`
 	Start      uint64      `json:"start"`
 	Next       uint64      `json:"next"`
-	Last       string      `json:"last,omitempty"`       // the position.Check of the last record, which outlives its object
-	TimeField  string      `json:"time_field,omitempty"` // of the search index
+	Last       string      `json:"last,omitempty"`       // the position.Check of the last record, which stays available after its object expires
+	TimeField  string      `json:"time_field,omitempty"` // the time field of the search index
 	Checkpoint string      `json:"checkpoint,omitempty"`
-	Frontier   []byte      `json:"frontier,omitempty"` // of the checkpoint's tree
-	Entries    []entry     `json:"entries,omitempty"`  // in order; the levels descend
+	Frontier   []byte      `json:"frontier,omitempty"` // the right edge of the checkpoint's Merkle tree, from which the tree can be extended
+	Entries    []entry     `json:"entries,omitempty"`  // the objects and pages in the order of their offsets; their levels descend
 }
 
 // signed returns the checkpoint, or nil.
@@ -84,9 +84,9 @@ func parseHead(data []byte) (*head, error) {
 	return h, nil
 }
 
-// stored is the result of reading a head.
+// stored is the result of reading the catalog of a log or topic.
 type stored struct {
-	*head // nil with an error
+	*head // nil if err is set
 	fetched
 	err  error
 	read time.Time

@@ -17,7 +17,7 @@ import (
 type log struct {
 	*backend
 	name   string
-	latest atomic.Pointer[head] // covers the records of every State so far
+	latest atomic.Pointer[head] // the newest catalog seen so far, which covers the records of every State that was returned
 }
 
 func (b *backend) newLog(name string, h *head) *log {

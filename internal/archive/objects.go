@@ -46,13 +46,13 @@ type Part struct {
 // Object is the result of [Objects.Get].
 type Object struct {
 	Data    []byte
-	Size    int64 // of the whole object, in bytes
+	Size    int64 // the size of the whole object in bytes, even if Data is only a part
 	ETag    string
 	ModTime time.Time
 }
 
 // Condition restricts a [Objects.Put]. The zero value always holds.
 type Condition struct {
-	Absent bool   // the key has no current version
-	ETag   string // unless it is "", the current version has this ETag; some stores also accept an absent key
+	Absent bool   // the key must have no current version
+	ETag   string // if not "", the current version must have this ETag; some stores also accept an absent key
 }

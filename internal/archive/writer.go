@@ -25,12 +25,12 @@ const ObjectBytes = 16 << 20
 // Writer extends a log. It holds no resources, and belongs to one goroutine. If another writer was
 // first, an error matches [store.ErrConflict]. After any error, open another Writer.
 type Writer struct {
-	Original Original // may be nil
+	Original Original // the audit log that is being copied; may be nil
 
 	*log
-	published *stored
-	next      head             // published, with the objects that were stored since
-	tree      *merkle.Frontier // of the records that have hashes; nil until it is needed
+	published *stored          // the catalog that readers see
+	next      head             // the next catalog to publish, which adds the objects that were stored since
+	tree      *merkle.Frontier // the right edge of the Merkle tree of the records that have hashes; nil until it is needed
 }
 
 // TakenError reports a records object that is not published, and holds other records than the
@@ -44,9 +44,9 @@ func (e *TakenError) Error() string {
 
 // NewLog describes a log that has no records yet.
 type NewLog struct {
-	ID        position.ID // of its source, or ""
+	ID        position.ID // the ID of the source log, or ""
 	Start     uint64      // the offset of its first record
-	TimeField string      // for its search index
+	TimeField string      // the time field of its search index
 	InTopic   bool
 }
 

@@ -23,10 +23,10 @@ const nextWriter = "the next writer to open the log "
 
 // recovery predicts how crash recovery will treat the active segment.
 type recovery struct {
-	durable *int64 // it may quarantine the bytes from this position on; nil until needed
-	cuts    bool   // there is an invalid line after durable
-	keeps   uint64 // unindexed lines before that line
-	refuses bool   // there is an invalid line before durable
+	durable *int64 // the durable watermark, from which recovery may quarantine bytes; nil until it is needed
+	cuts    bool   // there is an invalid line after the watermark, at which recovery will truncate
+	keeps   uint64 // the number of unindexed lines before that line
+	refuses bool   // there is an invalid line before the watermark, so recovery will fail
 }
 
 func (l *Log) repairAdvice() string {

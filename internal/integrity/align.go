@@ -14,12 +14,12 @@ type aligner struct {
 	newCursor func() entryFunc
 	entry     entryFunc
 	count     uint64 // entries in the index
-	size      int64  // of the records file
+	size      int64  // the size of the records file in bytes
 
-	next  uint64 // the entry that should match the next line end
-	shift int64  // how far edits have moved the current lines
+	next  uint64 // the number of the entry that should match the next line end
+	shift int64  // the bytes by which earlier edits have moved the current lines
 
-	open       *mismatch // not explained yet
+	open       *mismatch // the mismatch that is not explained yet, or nil
 	hypotheses []hypothesis
 	abandoned  bool // no hypothesis holds, so the entries are no longer compared
 }
@@ -33,31 +33,32 @@ type point struct {
 	start, end  int64
 }
 
-// mismatch is a range in which line ends and entries disagree.
+// mismatch is a range in which the line ends of a segment and its index entries disagree.
 type mismatch struct {
 	point        // the first line end that does not match
-	value uint64 // of its entry
+	value uint64 // the position that the entry for that line end holds
 	zeros bool   // all wrong entries are zero
 
-	explained bool  // they agree again, and the following fields are set
+	explained bool  // lines and entries agree again, so the following fields are set
 	to        point // the first line end that matches again
-	lines     int64 // lines added in between; negative if removed
-	bytes     int64 // bytes added in between
+	lines     int64 // the number of lines added between the two points; negative if lines were removed
+	bytes     int64 // the number of bytes added between them; negative if bytes were removed
 
-	unindexed      uint64 // lines after the last entry that were consumed meanwhile
-	unindexedStart int64
+	unindexed      uint64 // the number of lines after the last entry that were read before the mismatch was explained
+	unindexedStart int64  // the position of the first of them
 }
 
-// hypothesis assumes that, from some line on, line ends equal entries plus shift.
+// hypothesis is one possible explanation of a mismatch between lines and index entries. It assumes
+// that, from some line on, each line ends at its entry plus shift bytes.
 type hypothesis struct {
 	entry   entryFunc
 	next    uint64
 	shift   int64
-	inPlace bool // pairs lines and entries one to one, instead of searching
-	nonzero bool // inPlace, and a wrong entry was not zero
+	inPlace bool // only entries are wrong, so lines and entries pair one to one and no entry is skipped
+	nonzero bool // inPlace is set, and a wrong entry was not zero
 
-	run  uint64 // consecutive matches up to the current line
-	from point  // the first of them
+	run  uint64 // the number of consecutive matches up to the current line
+	from point  // the first of those matches
 
 	unindexed      uint64
 	unindexedStart int64

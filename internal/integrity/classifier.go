@@ -19,16 +19,16 @@ import (
 // maxPending bounds the findings that wait for an earlier mismatch to be explained.
 const maxPending = 1024
 
-// finding is a Problem whose Reason is only the diagnosis.
+// finding is a Problem whose Reason holds only the diagnosis. The advice is kept apart, because a
+// repair does not show it.
 type finding struct {
 	Problem
 	advice string
-	line   uint64 // number of the line end, for a problem within a line
+	line   uint64 // for a problem within a line, that line's number in the segment, from 1
 
-	// These describe a disagreement between the index and the lines.
-	index     bool
-	renumbers bool   // later lines may no longer have their original numbers
-	earlier   uint64 // how many records before Offset the cause may be
+	index     bool   // the index and the lines disagree, which the fields below describe
+	renumbers bool   // later records may no longer have their original offsets
+	earlier   uint64 // the cause may lie up to this many records before Offset
 	deleted   uint64 // how many lines an edit deleted
 	exact     bool   // the edit deleted only the line at Offset
 }
@@ -38,19 +38,19 @@ type classifier struct {
 	*layout
 	ctx     context.Context
 	h       *segment.Handle
-	active  bool // this is the last segment
-	last    bool // the same, but also set by a repair, which gives no advice about recovery
+	active  bool // this is the last segment, and findings should say what crash recovery will do
+	last    bool // this is the last segment
 	locked  bool // the caller holds the writer's lock
-	anyLine bool // every line without a NUL byte is a record
+	anyLine bool // every line without a NUL byte counts as a record, because the validation mode is unknown
 
 	onFinding  func(finding) error
 	onLine     func(start, end int64, bad *flaggedLine) // optional; bad is nil for a record or gap
 	onProgress func(position int64)                     // optional
 
-	// The workers read these and the fields above.
-	size, block int64
-	limit       int
-	known       byteRange // lines that need no parsing; see Observer.Segment
+	// The goroutines that validate lines read these fields and those above.
+	size, block int64     // bytes of records to check, and bytes in one goroutine's task
+	limit       int       // the length of the longest line that is validated
+	known       byteRange // lines that start in this range are known to be valid, and are not parsed
 	quarantined func() (segment.Quarantined, error)
 
 	_ [64]byte // padding, so that the workers share no cache line with the fields below
@@ -59,17 +59,17 @@ type classifier struct {
 	// read is never reported as damage.
 	err error
 
-	indexed   uint64            // records in the index
-	watermark int64             // durable position, or 0
-	sums      *checksum.Checker // nil for a plain file
+	indexed   uint64            // the number of records in the index
+	watermark int64             // the durable watermark if it is in this segment, or else 0
+	sums      *checksum.Checker // compares the checksums; nil for a plain file
 	align     aligner
-	lines     uint64    // complete lines so far
-	pos       int64     // start of the next line
-	extra     int64     // lines gained by splits: offsets follow the entries while positions agree
-	pending   []finding // waiting for align.open
-	unindexed Problem   // complete lines after the last entry
+	lines     uint64    // the number of complete lines so far
+	pos       int64     // the position of the next line
+	extra     int64     // lines that were gained by splitting a record, and so have no offset of their own
+	pending   []finding // findings whose offsets are unknown until the current index mismatch is explained
+	unindexed Problem   // describes the complete lines after the last index entry
 	recovery  recovery
-	outcome   segment.Outcome // of an interrupted atomic append; size excludes its Bytes
+	outcome   segment.Outcome // what recovery would do with an interrupted atomic append, whose bytes size excludes
 
 	hiddenEdit bool // only the checksums show that lines were inserted or deleted
 }

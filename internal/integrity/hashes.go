@@ -24,8 +24,8 @@ import (
 type auditPlan struct {
 	rebuild merkle.Rebuild
 	damaged []merkle.HashFile
-	ahead   *merkle.Checkpoint // the checkpoint that rebuild.Head replaces, or nil
-	left    string             // why the log will not verify; if set, nothing is changed
+	ahead   *merkle.Checkpoint // the current checkpoint, if the repair rewinds the log to an earlier one; otherwise nil
+	left    string             // why the log will still fail verification; if it is set, nothing is changed
 }
 
 // planAudit compares the records of an audit log with its checkpoint. The stored hashes are rebuilt

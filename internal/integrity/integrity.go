@@ -25,23 +25,23 @@ import (
 type Log struct {
 	segment.Set
 
-	MaxLine  int                     // longest line to validate, unless partition.json allows more
+	MaxLine  int                     // the longest line to validate, in bytes, unless partition.json allows more
 	Strict   bool                    // whether Verify requires JSON if there is no partition.json
 	Perm     fs.FileMode             // mode of new files; 0 copies the mode of the records
-	Progress func(done, total int64) // receives byte counts; may be nil
+	Progress func(done, total int64) // receives the bytes done so far and their total; may be nil
 	Warn     func(message string)    // receives messages other than problems and actions
 
 	// Grace is how long Verify waits for a running writer to finish an append
 	// before it reports the incomplete append as damage.
 	Grace time.Duration
 
-	Observer *Observer // for Verify only; may be nil
+	Observer *Observer // receives the hashes of the lines that Verify reads; may be nil
 
 	// Repaired, if not nil, repairs the files that depend on the records, which end before offset
 	// next. If applied is false, the repair is a preview and Repaired must change nothing.
 	Repaired func(next uint64, applied bool) error
 
-	block int64 // bytes per scan task; 0 means blockBytes
+	block int64 // the bytes in one task of the parallel scan; 0 selects the default
 }
 
 // Problem is documented as partition.Problem, to which it converts.

@@ -15,7 +15,7 @@ import (
 type layout struct {
 	*Log
 	meta    *segment.Meta // nil if partition.json is missing or damaged
-	badMeta error         // the damage in partition.json
+	badMeta error         // what is wrong with partition.json, or nil
 
 	files      []segment.Files // the directory listing
 	pairs      []segment.Pair  // retained segments that have a records file

@@ -29,16 +29,16 @@ var scanners = sync.Pool{New: func() any { return new(segment.Scanner) }}
 // batch holds the validated lines that start in one block of a records file.
 type batch struct {
 	ends    []int64 // position after each complete line
-	hashes  []byte  // leaf hash of each complete line, for the Observer
+	hashes  []byte  // the concatenated leaf hashes of those lines, if an audit needs them
 	flagged []flaggedLine
-	rest    *segment.Scanner // the remaining lines, if flagged is full
+	rest    *segment.Scanner // reads the remaining lines of the block if flagged reached its limit; otherwise nil
 	err     error
 }
 
 // flaggedLine is a line with a problem or a note.
 type flaggedLine struct {
 	Problem
-	i        int   // index into batch.ends; len(ends) for a line without a newline
+	i        int   // the line's index among the complete lines of its batch; one past the last if it has no newline
 	intact   int64 // position after the line's last NUL byte, or else its start
 	complete bool  // the line lacks a newline, but is a complete object or array
 }

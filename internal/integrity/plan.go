@@ -35,10 +35,10 @@ type damage struct {
 	start, end int64
 	reason     string
 	evidence   evidence
-	first      uint64 // number of its first record within the segment
-	slots      uint64 // lines that it has after the repair
-	kept, lost uint64 // records that survive, and that are known to be lost
-	saved      string // the quarantine file
+	first      uint64 // the number of the range's first record within the segment
+	slots      uint64 // the number of lines that the range has after the repair
+	kept, lost uint64 // the number of records that survive, and that are known to be lost
+	saved      string // the path of the quarantine file that receives the bytes
 }
 
 // filledEnd returns the end of the range after the repair. A range at the end of a
@@ -50,38 +50,38 @@ func (d *damage) filledEnd() int64 { return max(d.end, d.start+int64(d.slots)) }
 type plan struct {
 	segment.Pair
 	path string   // the records file, which may be compressed
-	info vfs.Info // of the records file when the plan was made
+	info vfs.Info // the state of the records file when the plan was made
 
-	stalePlain *vfs.Info // of an incomplete plain file beside the compressed one, to remove
+	stalePlain *vfs.Info // an incomplete uncompressed copy beside the compressed file, to be removed; nil if there is none
 
-	resaved       *vfs.Info // of a compressed file that needs a seek table, as it is stored
-	tableRestored bool
+	resaved       *vfs.Info // the compressed file as it is stored, if it lacks its seek table; otherwise nil
+	tableRestored bool      // the missing seek table has been written
 
-	damages     []damage
-	tail        *damage // to truncate
-	void        bool    // the intent of an atomic append is dropped
-	lostTail    uint64  // indexed records after the new end
-	newline     bool    // the last record lacks only its newline
-	indexReason string  // why the index is rebuilt; empty if it is kept
-	endReason   string  // why the index is longer than the file
+	damages     []damage // the ranges whose lost records are replaced by blank lines
+	tail        *damage  // the damaged end of the log, to be truncated; nil if there is none
+	void        bool     // an interrupted atomic append is to be dropped from the batch journal
+	lostTail    uint64   // the number of indexed records after the new end
+	newline     bool     // the last record lacks only its newline
+	indexReason string   // why the index is rebuilt; empty if it is kept
+	endReason   string   // why the index is longer than the file
 
-	changed       checksum.Blocks // checksum mismatches without other damage
+	changed       checksum.Blocks // blocks that fail their checksum and have no other damage
 	unchecksummed int64           // bytes that get their first checksum
-	edited        checksum.Blocks // mismatches that the end of the file does not explain
+	edited        checksum.Blocks // blocks that fail their checksum for a reason other than a truncation
 	newChecksums  bool
 	awaitsRoot    bool // the new checksums are written only if the audit log then verifies
 
-	records      uint64 // after the repair
-	end          int64  // size after the repair
-	longest      int64  // bytes of the longest line
-	watermarkHit bool   // a record ends at the durable watermark
-	rewriteFrom  int64  // start of the bytes that may not be durable; -1 for none
+	records      uint64 // the number of records after the repair
+	end          int64  // the size of the records file after the repair
+	longest      int64  // the length of the longest line in bytes
+	watermarkHit bool   // a record ends exactly at the durable watermark
+	rewriteFrom  int64  // the position from which bytes may not be durable and are written again; -1 for none
 
 	renumber     string // why offsets may change; empty if none does
-	renumberFrom uint64 // within the segment
-	ambiguous    string // warns that what looks like a truncation may be a deleted line
-	unrepairable string // if set, the segment is left unchanged
-	missingNext  uint64 // base of a missing segment that would explain unrepairable, or 0
+	renumberFrom uint64 // the number, within the segment, of the first record whose offset may change
+	ambiguous    string // a warning that what looks like a truncation may be a deleted line, or ""
+	unrepairable string // why the segment cannot be repaired; if it is set, the segment is left unchanged
+	missingNext  uint64 // the base offset of a missing segment that would explain unrepairable, or 0
 }
 
 func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != nil || p.newline }
@@ -94,23 +94,23 @@ func (p *plan) needed() bool {
 type planner struct {
 	*plan
 	*classifier
-	rec   io.ReaderAt // checks for cancellation
+	rec   io.ReaderAt // reads the records, and fails after a cancellation
 	entry entryFunc
 	buf   []byte
 
 	// The old index is evidence of record boundaries only as far as it increases.
-	claimed uint64 // its records, without trailing zeros
-	ordered uint64 // leading entries that increase from 0
-	breaks  uint64 // entries that do not exceed their predecessor
-	found   uint64 // result of the last search
+	claimed uint64 // the number of records in the old index, ignoring zero entries at its end
+	ordered uint64 // the number of leading entries that increase from 0
+	breaks  uint64 // the number of entries that do not exceed their predecessor
+	found   uint64 // the entry that the last search found, at which the next one starts
 
-	open        *damage // the range that the next invalid line extends
+	open        *damage // the damaged range that the next invalid line extends, or nil
 	cause       finding // the main finding about the index
-	edits       int     // findings that changed the size of a line
-	moved       bool    // a finding shows that lines changed their numbers
-	stale       bool    // a record does not end at its entry
-	staleFrom   uint64  // the first such record
-	staleAtLast bool    // so does the last indexed one
+	edits       int     // the number of findings in which a line changed its size
+	moved       bool    // a finding shows that records changed their offsets
+	stale       bool    // a record does not end where its index entry says
+	staleFrom   uint64  // the number of the first such record in the segment
+	staleAtLast bool    // the latest record that has an index entry is such a record
 }
 
 // planSegment plans the repair of a segment. next is the base of the following segment,

@@ -140,7 +140,7 @@ func (p *planner) canHold(size, records uint64) bool {
 type slot struct {
 	start, end int64
 	record     []byte // the record that survives in it, if any; valid until the next slot
-	continued  bool   // it exists only because the previous slot reached the length limit
+	continued  bool   // this line exists only because the previous one reached the length limit
 }
 
 // slots divides a damaged range into lines. It stops early if p.err is set.

@@ -36,15 +36,15 @@ type repairer struct {
 	journal batches.Repair
 
 	audited bool
-	saved   []*merkle.Checkpoint // from opts.Checkpoint
+	saved   []*merkle.Checkpoint // the earlier checkpoints that the user supplied for a rewind
 	audit   auditPlan
 
-	missing     []uint64 // bases of the missing segments
-	endLost     bool     // see endsBeforeSynced
+	missing     []uint64 // the base offsets of the missing segments
+	endLost     bool     // partition.json names a segment after all that exist, so the end of the log is lost
 	plans       []*plan
-	badMetaPath string // new name of a damaged partition.json
-	begun       bool
-	done, total int64 // bytes, for Progress
+	badMetaPath string // the path under which a damaged partition.json is kept
+	begun       bool   // the repair has started to change files
+	done, total int64  // the bytes done so far and their total, for progress reports
 }
 
 // Repair takes the writer's locks, plans the repair of the log and, with opts.Execute,
@@ -146,7 +146,8 @@ func (r *repairer) planLog() error {
 			r.endLost, err = r.endsBeforeSynced()
 			if err != nil {
 				return err
-			} else if !r.endLost {
+			}
+			if !r.endLost {
 				r.missing = append(r.missing, m.Synced.Base)
 			}
 		}

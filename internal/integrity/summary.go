@@ -22,13 +22,13 @@ const maxScans = 3
 
 // Summary is the state of a log's files. Its strings appear in JSON output.
 type Summary struct {
-	Index    string // complete, incomplete, behind, damaged, none or IndexForeign
-	Behind   uint64 // lines of the last segment that have no entry
-	Ahead    uint64 // entries of the last segment that have no line
+	Index    string // the state of the index: complete, incomplete, behind, damaged, none or IndexForeign
+	Behind   uint64 // lines of the last segment that have no index entry
+	Ahead    uint64 // index entries of the last segment that have no line
 	Meta     *segment.Meta
 	MetaErr  error
 	Outside  segment.Outside
-	Segments []SegmentSummary // including the missing ones
+	Segments []SegmentSummary // all segments, including missing ones
 	Problems []error          // *segment.CorruptError, *segment.SegmentAwayError or I/O errors
 
 	// Diagnosis is why the index of the last segment does not match, if that is known.
@@ -36,14 +36,14 @@ type Summary struct {
 
 	Unfinished int64 // bytes of an interrupted atomic batch, which Behind excludes
 
-	scans int // of sealed segments
+	scans int // the number of sealed segments that needed a full read for a diagnosis, which is limited
 }
 
 // SegmentSummary is the state of one segment.
 type SegmentSummary struct {
 	reader.SegmentInfo
-	Offsets    uint64 // number of offsets that it spans
-	State      string // sealed, active or away
+	Offsets    uint64 // the number of offsets that the segment spans
+	State      string // sealed, active, or away if the segment is missing
 	IndexState string // ok, missing, behind, damaged or unknown
 }
 

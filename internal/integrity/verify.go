@@ -31,7 +31,7 @@ type verifier struct {
 	totals  *Totals
 	yield   func(Problem) bool
 	stopped bool
-	gap     Problem // held back, because the next gap may extend it
+	gap     Problem // a note about blank lines left by a repair, held back so that adjacent ones can be joined to it
 
 	// The offset after the previous segment, according to its lines and to its index.
 	// If they differ, that has been reported, and either may be right.
@@ -295,14 +295,14 @@ func (v *verifier) report(p Problem) {
 	if g := &v.gap; p.Kind == kindGap && p.Saved == g.Saved && p.Position == g.Position+g.Length {
 		g.Records += p.Records
 		g.Length += p.Length
-	} else {
-		v.flushGap()
-		if p.Kind == kindGap {
-			v.gap = p
-		} else {
-			v.stopped = v.stopped || !v.yield(p)
-		}
+		return
 	}
+	v.flushGap()
+	if p.Kind == kindGap {
+		v.gap = p
+		return
+	}
+	v.stopped = v.stopped || !v.yield(p)
 }
 
 func (v *verifier) flushGap() {

@@ -47,13 +47,13 @@ func (b *Block) appendFilter(dst []byte, set *wordSet) []byte {
 	return dst
 }
 
-// prober looks up words in the filters of one sidecar.
+// prober looks up words in the Bloom filters of one search index file.
 type prober struct {
 	file  io.ReaderAt
 	block *Block
-	reads int    // of single buckets of block
-	whole bool   // buf holds the whole filter
-	buf   []byte // buckets
+	reads int    // the number of lookups in the filter of block so far
+	whole bool   // buf holds the whole filter, because so many lookups are cheaper that way
+	buf   []byte // the bucket that was read last, or the whole filter
 	err   error
 }
 
@@ -110,7 +110,7 @@ func (p *prober) verify(b *Block) error {
 
 // wordSet is a hash set with linear probing. It is several times faster than a map.
 type wordSet struct {
-	slots []words.Hash // 0 is free; the length is a power of two
+	slots []words.Hash // 0 is a free slot; the length is a power of two
 	n     int
 }
 

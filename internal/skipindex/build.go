@@ -26,8 +26,8 @@ const (
 
 // chunk is the input and the result of indexing one block.
 type chunk struct {
-	Block         // From and To are counted from the start of the block
-	lines  []byte // empty for a line that exceeds maxBlockBytes
+	Block         // From is 0 and To is the number of lines, until the block's offset is known
+	lines  []byte // the block's bytes; empty if it is one line that is too long to index
 	filter []byte
 	err    error
 }

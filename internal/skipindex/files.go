@@ -102,7 +102,7 @@ func removeSegments(fsys vfs.FS, log *reader.Log, onlyOrphans bool) error {
 type recordsFile struct {
 	segment.Pair
 	store segment.Set
-	next  uint64 // base of the next segment, or noNext
+	next  uint64 // the base offset of the next segment, or noNext for the last one
 }
 
 const noNext = math.MaxUint64
@@ -120,7 +120,7 @@ func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
 	pairs := private.Of(log).Files()
 	files := make([]recordsFile, len(pairs))
 	for i, pair := range pairs {
-		files[i] = (recordsFile{pair, private.Of(log).Place().Segments(fsys), noNext})
+		files[i] = recordsFile{pair, private.Of(log).Place().Segments(fsys), noNext}
 		if i > 0 {
 			files[i-1].next = pair.Base
 		}

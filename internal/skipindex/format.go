@@ -3,7 +3,20 @@
 // the time bounds and a Bloom filter of the words, so that a query can skip the block.
 //
 // The index is derived data. It may be missing, or cover only the start of its records
-// file. docs/format.md specifies the format and the effect of a crash at each step.
+// file. docs/format.md specifies the format.
+//
+// # Crashes
+//
+// An update holds the lock of the sidecar, and changes no committed byte except the header. To
+// rebuild a sidecar, it removes the file and creates another.
+//
+//	a crash before this step  leaves                             queries                the next update
+//	remove the old file       a stale or damaged file            ignore it and say so   rebuilds it
+//	write the first header    no file, or an empty one           read every record      builds it
+//	sync the new blocks       bytes after the committed size,    use the committed      truncates or rebuilds it
+//	                          or a damaged first header          blocks, if any
+//	make the header durable   the old header                     use the old blocks     truncates and continues
+//	sync the records          blocks for records that were lost  find that it is stale  rebuilds it
 package skipindex
 
 import (
@@ -57,18 +70,18 @@ func readFull(f io.ReaderAt, p []byte, at int64) error {
 	return err
 }
 
-// header is the only part of a sidecar that is overwritten.
+// header starts a search index file. It is the only part of the file that is overwritten.
 type header struct {
-	end       int64 // of the committed blocks in the sidecar
+	end       int64 // the position in the file at which the committed blocks end
 	stamp     stamp
 	timeField string
-	oldTimes  bool // only the words can be used
+	oldTimes  bool // an earlier release computed the time bounds, so only the words can be used
 }
 
 // stamp describes a records file as it was before its latest blocks were read.
 type stamp struct {
 	size, modTime int64
-	identity      uint64 // the inode number, which can be reused, XOR a plain file's creation time
+	identity      uint64 // the inode number; for a plain file, XORed with its creation time, because inode numbers are reused
 }
 
 // unicodeVersion identifies the tables that define words.
@@ -122,25 +135,26 @@ const (
 
 // Summary describes consecutive lines.
 type Summary struct {
-	Longest        int64 // length of the longest line, without its newline
-	Flags          Flags
-	Min, Max, Last time.Time // if Timed: the bounds, and the timestamp that the next line can inherit
+	Longest  int64 // length of the longest line, without its newline
+	Flags    Flags
+	Min, Max time.Time // the earliest and latest timestamp, if Flags has Timed
+	Last     time.Time // the last timestamp, which a following line without one inherits
 }
 
 // Block describes consecutive lines of one records file.
 type Block struct {
-	From, To      uint64 // offsets
-	Position, End int64  // bytes of the records file
+	From, To      uint64 // the offsets [From, To) of the lines
+	Position, End int64  // their byte range in the records file
 	Summary
 
 	// Lacks is set by [Load]. It reports that no line has the words that were asked for.
 	Lacks bool
 
 	sum     uint32 // checksum of the lines
-	buckets int    // size of the filter
-	probes  int    // bits for each word
-	seed    uint32 // checksum of the entry, which ties the buckets to it
-	filter  int64  // position of the filter in the sidecar
+	buckets int    // the size of the block's Bloom filter, in buckets
+	probes  int    // the number of bits that each word sets in the filter
+	seed    uint32 // the checksum of the block's stored entry, which seeds those of the buckets and so ties them to it
+	filter  int64  // the position of the filter in the search index file
 }
 
 // encode returns the entry of a block in the segment at base, and sets b.seed.
@@ -181,9 +195,9 @@ func readBlocks(f io.ReaderAt, h header, base uint64) (blocks []Block, err error
 	return blocks, nil
 }
 
-// Problem is the reason why a sidecar cannot be used.
+// Problem is the reason why a search index file cannot be used.
 type Problem struct {
-	Path string // of the sidecar
+	Path string // the path of the search index file
 	Err  error
 }
 

@@ -17,7 +17,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// Index is the result of looking up one query in the sidecars of a log.
+// Index is the result of looking up one query in the search index of a log. That index has one file, a
+// sidecar, for each records file.
 type Index struct {
 	// Blocks are in ascending order. Records without a usable sidecar leave gaps.
 	Blocks []Block
@@ -30,15 +31,16 @@ type Index struct {
 	TimeField      string
 	// Ignored lists the sidecars that are stale, damaged or unreadable.
 	Ignored []*Problem
-	// Summarized reports that a block may stand for many, if that makes no difference to this lookup.
+	// Summarized reports that an element of Blocks may stand for many blocks, where their details make
+	// no difference to this lookup.
 	Summarized bool
 }
 
 // Lookup is what a query asks of the search index.
 type Lookup struct {
 	Within reader.Span      // the offsets of interest
-	Times  reader.TimeRange // names the time field
-	Need   *words.Need      // nil if any record may match
+	Times  reader.TimeRange // the times of interest, and the field that holds them
+	Need   *words.Need      // the words that a matching record must have; nil if any record may match
 }
 
 // Load reads the search index of the files that hold q.Within. In that span it sets
@@ -119,13 +121,13 @@ func IsSidecar(path string) bool {
 	return ours
 }
 
-// Status is the result of [Check].
+// Status is the result of [Check]. A sidecar is the search index file of one records file.
 type Status struct {
 	Report            // what the usable sidecars cover; Added and Rebuilt are zero
 	Behind int64      // bytes of whole lines that no usable sidecar covers
 	Wrong  []*Problem // sidecars that are stale or damaged
 
-	OldTimes bool // a sidecar serves only words until it is rebuilt; see [Index]
+	OldTimes bool // an earlier release built a sidecar, whose time bounds are unusable until it is rebuilt
 }
 
 // Check compares the whole search index with the records, so it also finds the edits

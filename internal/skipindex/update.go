@@ -43,7 +43,7 @@ type Options struct {
 	FS         vfs.FS
 }
 
-// Report describes the search index of a log.
+// Report describes the search index of a log, which has one file, a sidecar, for each records file.
 type Report struct {
 	Blocks         int
 	Records, Added uint64 // records covered, and how many of them the update indexed
@@ -100,7 +100,9 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 		u.done += sizes[i]
 		u.progress(0)
 	}
-	return u.report, cmp.Or(err, removeSegments(u.FS, log, true))
+	// The sidecars of trimmed segments are removed even if another segment has failed.
+	removeErr := removeSegments(u.FS, log, true)
+	return u.report, cmp.Or(err, removeErr)
 }
 
 // TimeField returns the Options.TimeField that extends the search index of a log instead
@@ -125,7 +127,7 @@ type updater struct {
 	ctx         context.Context
 	log         *reader.Log
 	report      Report
-	done, total int64 // bytes of the finished files, and of all
+	done, total int64 // bytes of records in the finished files, and in all files
 }
 
 func (u *updater) progress(position int64) {
@@ -177,7 +179,10 @@ func (u *updater) update(r *recordsFile) (err error) {
 	} else if reason != nil {
 		// Queries that have the old file open can finish with it.
 		u.report.Rebuilt = cmp.Or(u.report.Rebuilt, reason.Error())
-		return cmp.Or(r.removeSidecar(), errSidecarRemoved)
+		if err := r.removeSidecar(); err != nil {
+			return err
+		}
+		return errSidecarRemoved
 	} else if info.Size > s.end {
 		err = file.Truncate(s.end) // an interrupted update did not commit these blocks
 	}

@@ -95,7 +95,7 @@ func TestUpdateExtends(t *testing.T) {
 	require.False(t, Exists(openLog(t, path)))
 }
 
-// TestCrash covers the crash table in docs/format.md.
+// TestCrash covers the crash table in the package comment.
 func TestCrash(t *testing.T) {
 	const path = "/app.jsonl"
 	ctx := context.Background()

@@ -29,7 +29,7 @@ type Bucket struct {
 	Weaken func(*archive.Condition)
 
 	mu       sync.Mutex
-	objects  map[string][]version // the current version is last
+	objects  map[string][]version // the versions of each key, with the current one last
 	serial   int
 	hook     func(Request) error
 	requests []Request
@@ -48,7 +48,7 @@ type version struct {
 type Request struct {
 	Op    string // get, put, list or versions; a hook also gets "reply" after a put has taken effect
 	Key   string
-	Bytes int // that were transferred; 0 for a hook
+	Bytes int // the bytes transferred; 0 in a request that is passed to a hook
 }
 
 // New returns an empty bucket, and the URL at which it is mounted until the test ends.
