@@ -52,7 +52,7 @@ type Source struct {
 	sourceKey //lint:ignore U1000 private.Of uses it
 
 	path  string
-	opts  *Options // the options given to Open or FromReader; nil if the log or topic is borrowed
+	opts  *Options  // the options given to Open or FromReader; nil if the log or topic is borrowed
 	owned io.Closer // what Close closes; nil if everything is borrowed
 
 	// A source reads a topic if topic is set, a union if members is set, and otherwise log.
