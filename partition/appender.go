@@ -9,14 +9,14 @@ import (
 	"example.com/jlq/writer"
 )
 
-// appender is the write side of a Partition. It is chosen once, when the log is opened:
-// a fileAppender, a storeAppender or readOnly. Its exported methods implement their
-// namesakes of [Partition].
+// appender is the write side of a Partition. Open chooses a fileAppender for local files and a
+// storeAppender for a cluster, and OpenReader chooses readOnly. Each exported method implements the
+// method of [Partition] that has the same name.
 type appender interface {
 	Append(data []byte) (offset uint64, err error)
-	// append stores data, but only at offset *expect if that is not nil. It returns the
-	// records that are stored, also with an error. Unless consecutive is set, the records
-	// of other writers may divide them into several runs. The first run is a separate
+	// append stores data. If expect is not nil, the first record must get the offset *expect. The
+	// results list the records that were stored, even after an error. Unless consecutive is set,
+	// the records of other writers may divide them into several runs. The first run is a separate
 	// result, so that a local append allocates nothing.
 	append(ctx context.Context, expect *uint64, data [][]byte, consecutive bool) (head run, rest []run, err error)
 	ReadFrom(r io.Reader) (int64, error)
@@ -45,7 +45,8 @@ func (a fileAppender) append(_ context.Context, expect *uint64, data [][]byte, _
 	return storedRun(run{head.first, len(data)}, err), nil, err
 }
 
-// storedRun returns the part of all that a writer has stored if its append returned err.
+// storedRun returns the records that a writer has stored, given that it was asked to store all and
+// returned err.
 func storedRun(all run, err error) run {
 	if err == nil {
 		return all
@@ -73,7 +74,8 @@ func (readOnly) append(_ context.Context, expect *uint64, _ [][]byte, _ bool) (r
 	return run{}, nil, &BatchError{Err: ErrReadOnly}
 }
 
-// needWriter returns nil if p is open for writing, and has a backend with the capability c.
+// needWriter returns an error unless p is open for writing and its backend has the capability c. op
+// names the operation in that error.
 func (p *Partition) needWriter(op string, c store.Capability) error {
 	if err := p.loc.Need(op, c); err != nil || p.appender != (readOnly{}) {
 		return err

@@ -14,7 +14,8 @@ import (
 	"example.com/jlq/writer"
 )
 
-// storeAppender appends to a [store.Log]. It holds no lock on the log and buffers nothing.
+// storeAppender appends to a log on a cluster. It holds no lock on the log and buffers nothing, so
+// other processes may append at the same time.
 type storeAppender struct {
 	loc      store.Location
 	log      store.Log
@@ -24,11 +25,14 @@ type storeAppender struct {
 	audited  bool           // the log mirrors an audit log, and so refuses appends
 	appended wakeup         // tells background retention that the log has grown
 
-	mu                   sync.Mutex
-	records, bytes, next uint64 // what it has stored, and the offset after that
+	mu      sync.Mutex // guards the fields below
+	records uint64     // the number of records that this appender has stored
+	bytes   uint64     // their size, with a newline for each
+	next    uint64     // the offset after the last of them
 }
 
-// maxPartBytes keeps a part of a batch well within the 128 MiB that NATS queues for a stream.
+// maxPartBytes limits one request to the backend. A larger batch is sent in parts. The limit is
+// well within the 128 MiB that NATS queues for a stream.
 const maxPartBytes = 32 << 20
 
 // errPayload returns the error for a record that exceeds the limit of its backend.
@@ -59,11 +63,13 @@ func (a *storeAppender) append(ctx context.Context, expect *uint64, data [][]byt
 	if err := a.checkWritable(); err != nil {
 		return run{}, nil, err
 	}
-	if len(data) == 0 && (expect != nil || consecutive) { // as in a local log, it tests its condition and gets the next offset
+	if len(data) == 0 && (expect != nil || consecutive) {
+		// As in a local log, an empty append still tests expect and returns the next offset.
 		_, next, err := a.reader.Bounds(ctx)
 		if err != nil {
 			return run{}, nil, &BatchError{Err: err}
-		} else if expect != nil && *expect != next {
+		}
+		if expect != nil && *expect != next {
 			err = &ConflictError{Expect: *expect, Next: next}
 		}
 		return run{first: next}, nil, err
@@ -88,8 +94,9 @@ func (a *storeAppender) ReadFrom(r io.Reader) (int64, error) {
 	})
 }
 
-// put stores validated records in parts that the backend accepts. If ctx ends, it stops
-// between two parts, so that the outcome is known.
+// put stores validated records, divided into parts of a size that the backend accepts. It returns
+// the runs that were stored, even after an error. If ctx ends, put stops between two parts, so that
+// the caller knows exactly which records are stored.
 func (a *storeAppender) put(ctx context.Context, expect *uint64, data [][]byte, consecutive bool) (head run, rest []run, err error) {
 	for stored := 0; stored < len(data); {
 		if ctx.Err() != nil {
@@ -108,26 +115,34 @@ func (a *storeAppender) put(ctx context.Context, expect *uint64, data [][]byte, 
 			} else {
 				rest = append(rest, run{first, n})
 			}
-			if stored, expect = stored+n, nil; consecutive {
+			stored += n
+			expect = nil
+			if consecutive {
 				expect = new(first + uint64(n))
 			}
 		}
-		// Without a condition, the rest of a part may follow another writer's records.
-		if conflict := errors.Is(err, store.ErrConflict); conflict && expect != nil {
-			if _, next, boundsErr := a.reader.Bounds(ctx); boundsErr != nil {
-				err = boundsErr
-			} else if err = (&ConflictError{Expect: *expect, Next: next}); stored == 0 {
-				return head, rest, err
+		// Another writer may have appended first. That is an error only if the offset was
+		// prescribed. Otherwise the loop sends the remaining records again.
+		conflict := errors.Is(err, store.ErrConflict)
+		if conflict && expect != nil {
+			_, next, err := a.reader.Bounds(ctx)
+			if err == nil {
+				err = &ConflictError{Expect: *expect, Next: next}
+				if stored == 0 {
+					return head, rest, err
+				}
 			}
 			return head, rest, &BatchError{First: head.first, Stored: stored, Err: err}
-		} else if err != nil && !conflict {
+		}
+		if err != nil && !conflict {
 			return head, rest, &BatchError{First: head.first, Stored: stored, Unknown: errors.Is(err, store.ErrUnknown), Err: a.loc.Error("append", err)}
 		}
 	}
 	return head, rest, nil
 }
 
-// count adds the records that were stored from offset first to the statistics.
+// count adds the records that were stored from offset first to the statistics, and wakes background
+// retention.
 func (a *storeAppender) count(first uint64, records [][]byte) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -52,7 +52,8 @@ type AppendOptions struct {
 func (p *Partition) AppendAtomic(data [][]byte, opts *AppendOptions) (first uint64, err error) {
 	opts = cmp.Or(opts, &AppendOptions{})
 	internal, ctx := private.Of(p), context.Background()
-	if data, err = internal.PrepareAtomic(data); err != nil {
+	data, err = internal.PrepareAtomic(data)
+	if err != nil {
 		return 0, err
 	}
 	r := batches.Request{Records: data, Expect: opts.Expect}
@@ -62,6 +63,8 @@ func (p *Partition) AppendAtomic(data [][]byte, opts *AppendOptions) (first uint
 			r.Digest = r.Digest.Add(record)
 		}
 	}
+	// A request names the last batch that it knows to be stored with its key, at first none. If the
+	// log has a later one, it refuses the request as stale, and that batch decides the outcome.
 	for {
 		if len(data) > 0 {
 			stored, err := internal.StoreAtomic(r)
@@ -96,13 +99,15 @@ func (p *privatePartition) PrepareAtomic(data [][]byte) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if data, err = log.Prepare(data); err != nil {
+	data, err = log.Prepare(data)
+	if err != nil {
 		return nil, &BatchError{Err: err}
 	}
 	return data, nil
 }
 
-// StoreAtomic stores a request whose records are valid. The error is [batches.ErrStale], or one of
+// StoreAtomic stores an atomic batch whose records have been validated. The error is
+// [batches.ErrStale] if the log has a later batch with the same key than r.After. Other errors are
 // those of [Partition.AppendAtomic].
 func (p *privatePartition) StoreAtomic(r batches.Request) (batches.Entry, error) {
 	log, err := p.atomicLog()
@@ -115,8 +120,9 @@ func (p *privatePartition) StoreAtomic(r batches.Request) (batches.Entry, error)
 	return log.AppendAtomic(r)
 }
 
-// FitAtomic returns how many leading records of a long input should form its next request, so that it
-// respects the limits of the backend and of a segment. That is at least one.
+// FitAtomic returns how many leading records of data fit in one atomic batch, within the limits of
+// the backend and of a segment. That is at least one. Callers use it to divide a long input into
+// batches.
 func (p *privatePartition) FitAtomic(data [][]byte) int {
 	log, err := p.atomicLog()
 	if err != nil {
@@ -125,8 +131,10 @@ func (p *privatePartition) FitAtomic(data [][]byte) int {
 	return batches.Fit(data[:log.Fit(data)])
 }
 
-// Entries returns the batches that were stored with a key, oldest first. The earliest ones of a long
-// input may be forgotten. It reads their records to set Lost. An error is a [*BatchError].
+// Entries returns the batches that were stored with an idempotency key, oldest first. If an input
+// was divided into many batches, the log may have forgotten the earliest. Entries reads the records
+// of each batch, and sets its Lost field if they are missing or changed. An error is a
+// [*BatchError].
 func (p *privatePartition) Entries(ctx context.Context, key batches.Key) ([]batches.Entry, error) {
 	log, err := p.atomicLog()
 	if err != nil || key == (batches.Key{}) {
@@ -149,7 +157,8 @@ func (p *privatePartition) Entries(ctx context.Context, key batches.Key) ([]batc
 	return entries, nil
 }
 
-// WarnStoredAgain reports a batch that has taken the place of records of a lost entry.
+// WarnStoredAgain warns that the batch e repeats an earlier batch with the same idempotency key,
+// whose records the log has lost. Readers may have seen both.
 func (p *privatePartition) WarnStoredAgain(e batches.Entry) {
 	logger := p.opts.Logger
 	if logger == notice.NoLogger { // duplicates must not go unnoticed
@@ -159,14 +168,20 @@ func (p *privatePartition) WarnStoredAgain(e batches.Entry) {
 		"readers may get them twice", e.First), "log", p.loc.String())
 }
 
-// atomicLog is the part of an appender that stores atomic batches. The writer documents its methods.
+// atomicLog is the part of an appender that stores atomic batches.
 type atomicLog interface {
+	// Prepare validates records, and returns them as they are to be stored.
 	Prepare(data [][]byte) ([][]byte, error)
+	// Fit returns how many leading records of data fit in one atomic batch.
 	Fit(data [][]byte) int
+	// AppendAtomic stores all records of r or none, and describes the stored batch.
 	AppendAtomic(r batches.Request) (batches.Entry, error)
+	// Entries returns the batches that were stored with an idempotency key, oldest first.
 	Entries(key batches.Key) ([]batches.Entry, error)
 }
 
+// atomicLog returns the appender for atomic batches, or a [*BatchError] if p is read-only or a
+// plain file.
 func (p *privatePartition) atomicLog() (atomicLog, error) {
 	switch a := p.appender.(type) {
 	case fileAppender:

@@ -33,17 +33,20 @@ import (
 //	String() string     // its name and short hash, never the secret
 type SigningKey = merkle.Key
 
-// InitAudit makes a new or existing partition an audit log, and signs the records
-// that it has with [Options.SigningKey]. It opens the log as [Open] does, and reports
-// to [Options.Progress]. It is safe to interrupt, and to repeat with the same key.
-// member is zero, except for a new partition that its topic does not list yet.
+// InitAudit makes a new or existing partition an audit log, and signs the records that it has with
+// [Options.SigningKey]. It opens the log as [Open] does, and reports to [Options.Progress]. It is
+// safe to interrupt, and to repeat with the same key. member gives the topic and number of a new
+// partition that its topic does not list yet. It is zero for any other log.
 func (v *privateOptions) InitAudit(ctx context.Context, path string, member merkle.Member) error {
 	o := (*Options)(v).withDefaults()
 	if o.SigningKey == nil {
 		return fmt.Errorf("%s: %w", path, ErrNoKey)
 	}
-	o.initAudit, o.member = ctx, member
-	o.Retention, o.Compress, o.Override = Retention{}, false, AllSettings
+	o.initAudit = ctx
+	o.member = member
+	o.Retention = Retention{}
+	o.Compress = false
+	o.Override = AllSettings
 	p, err := Open(path, &o)
 	if err != nil {
 		return err
@@ -99,24 +102,27 @@ func (a *auditor) admit() error {
 	return nil
 }
 
-// detect determines whether the locked log is an audit log. It runs before
-// recovery, so that a writer with the wrong key or sync mode changes nothing.
+// detect determines whether the locked log is an audit log, and if so loads its signer. It runs
+// before recovery, so that a writer with the wrong key or sync mode changes nothing. meta is the
+// content of partition.json, or nil if that file is missing.
 func (a *auditor) detect(meta *segment.Meta) error {
 	if !a.audited.Load() && (meta == nil || !meta.Audit) {
-		// A crash, a repair or an older version may have left partition.json without the mark.
+		// A crash, a repair or an older version may have left partition.json without its audit
+		// flag, so the presence of a checkpoint decides.
 		if _, err := a.opts.FS.Lstat(filepath.Join(a.path, filename.Checkpoint)); err != nil {
-			// The conversion of a topic may have been interrupted before this partition.
+			// Making a topic an audit log may have been interrupted before it reached this
+			// partition.
 			if _, numbered := offsets.ParsePartition(filepath.Base(a.path)); numbered {
-				place, err := offsets.Locate(a.loc)
+				topic, err := offsets.Locate(a.loc)
 				if errors.Is(err, syscall.EIO) {
 					return err
 				}
-				a.inAuditTopic.Store(err == nil && place.Audit) // a damaged topic.json does not block a partition
+				a.inAuditTopic.Store(err == nil && topic.Audit) // a damaged topic.json does not block a partition
 			}
 			return ignoreMissing(err)
 		}
-		// An interrupted init may not have synced the checkpoint's name. That name must
-		// be durable before partition.json marks the log.
+		// An interrupted InitAudit may not have synced the directory entry of the checkpoint. That
+		// entry must be durable before partition.json gets its audit flag.
 		if err := a.opts.FS.SyncDir(a.path); err != nil {
 			return err
 		}
@@ -128,8 +134,9 @@ func (a *auditor) detect(meta *segment.Meta) error {
 	return a.loadSigner(meta)
 }
 
-// loadSigner brings the signer up to the log's checkpoint, which another shared writer
-// may have replaced. meta may be nil.
+// loadSigner makes the signer continue from the checkpoint on disk, which another shared writer may
+// have replaced. It fails if that checkpoint does not extend the last one that this writer saw. It
+// does nothing without a signing key. meta is the content of partition.json, or nil.
 func (a *auditor) loadSigner(meta *segment.Meta) error {
 	s, fsys, dir := a.signing, a.opts.FS, a.path
 	if s == nil {
@@ -158,50 +165,60 @@ func (a *auditor) loadSigner(meta *segment.Meta) error {
 		if !extends {
 			return fmt.Errorf("%s: %w: the log was rolled back or replaced while it was open", dir, ErrAuditMismatch)
 		}
-		// The other writer may have been killed before it synced the checkpoint's name. A power loss
-		// would then bring back a clean close, with this writer's records after it.
+		// The other writer may have been killed before it synced the directory. A power loss would
+		// then restore the previous checkpoint, which says that the log was closed cleanly,
+		// although this writer's records follow it.
 		if !c.Closed {
 			if err := fsys.SyncDir(dir); err != nil {
 				return err
 			}
 		}
 	}
-	s.signer, s.err = signer, nil
+	s.signer = signer
+	s.err = nil
 	return nil
 }
 
-// recover signs the records below next that recovery found unsigned, and adds
-// them to report. For a new audit log, it writes the first checkpoint.
+// recover signs the records below offset next that the checkpoint does not cover, and adds their
+// range to report. For a new audit log, it writes the first checkpoint. segments lists the log's
+// segments. recover does nothing without a signing key.
 //
 // The effect of a power loss before each step:
 //
 //	write the hashes      nothing has changed
 //	write the checkpoint  the hashes are ignored, and the next attempt overwrites them
-//	mark partition.json   the next writer finds the checkpoint and adds the mark
+//	flag partition.json   the next writer finds the checkpoint and sets the audit flag
 func (a *auditor) recover(segments []segment.Pair, next uint64, report *RecoveryReport) (err error) {
 	s, dir, explicit := a.signing, a.path, a.opts.initAudit != nil
 	if s == nil {
 		return nil
 	}
-	defer func() { s.err, s.needsRecovery = err, err != nil }() // for the next batch of a shared writer
-	place, err := offsets.Locate(a.loc)
+	// A shared writer stays open after a failure, so its next batch must repeat the recovery.
+	defer func() {
+		s.err = err
+		s.needsRecovery = err != nil
+	}()
+	topic, err := offsets.Locate(a.loc)
 	if err != nil {
 		return err
 	}
 	member := a.opts.member
-	if member.Topic == "" && place.Topic != "" {
-		member = merkle.Member{Topic: place.Topic, Partition: place.Partition, Partitions: place.Partitions}
+	if member.Topic == "" && topic.Topic != "" {
+		member = merkle.Member{Topic: topic.Topic, Partition: topic.Partition, Partitions: topic.Partitions}
 	}
 	if !a.audited.Load() {
-		// Otherwise, removing the audit files would get any content signed.
-		if !explicit && (next > 0 || place.Topic != "") {
+		// Only InitAudit may sign a log that already has records or belongs to a topic. Otherwise,
+		// someone who removed the audit files would get any content signed.
+		if !explicit && (next > 0 || topic.Topic != "") {
 			return fmt.Errorf("%s: %w", dir, ErrNotAudit)
 		}
 		s.signer = merkle.Create(a.opts.FS, dir, a.opts.Mode.Perm(), s.key, a.meta.current().Start)
 		s.signer.Join(member)
 	} else if was := s.signer.Signed().Member; explicit && was.Topic == "" ||
-		was.Topic == member.Topic && was.Partition == member.Partition && was.Partitions < member.Partitions && a.countIsSigned(place.Path, member) {
-		s.signer.Join(member) // any other change would approve a moved or removed partition
+		was.Topic == member.Topic && was.Partition == member.Partition && was.Partitions < member.Partitions && a.countIsSigned(topic.Path, member) {
+		// The checkpoint may gain a topic, or a higher count of partitions. Signing any other
+		// change would approve a moved or removed partition.
+		s.signer.Join(member)
 	}
 
 	from := s.signer.Next()
@@ -219,14 +236,17 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 			return fmt.Errorf("cannot sign the records from offset %d: %w", from, err)
 		}
 	}
-	s.signer.SetClosed(true) // until the first append
-	if err := s.signer.Adopt(); vfs.IsDiskFull(err) && next == from && a.audited.Load() && !explicit {
+	// The log counts as closed until this writer first appends.
+	s.signer.SetClosed(true)
+	err = s.signer.Adopt()
+	if vfs.IsDiskFull(err) && next == from && a.audited.Load() && !explicit {
 		a.warn("cannot renew the signature: " + err.Error()) // the log must open, so that retention can make room
 		s.signer.SetClosed(s.signer.Signed().Closed)
 	} else if err != nil {
 		return err
 	}
-	if !a.audited.Swap(true) {
+	wasAudited := a.audited.Swap(true)
+	if !wasAudited {
 		return a.meta.change(func(m *segment.Meta) { m.Audit = true })
 	}
 	if next > from {
@@ -235,15 +255,17 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 	return nil
 }
 
-// countIsSigned reports whether the last partition of the topic in dir was signed as such. Anyone
-// can raise the count in topic.json, and signing it would make room for a planted partition.
+// countIsSigned reports whether the last partition of the topic in dir has a checkpoint, signed
+// with this writer's key, that states the partition count m.Partitions. Anyone can raise the count
+// in topic.json, and signing it unchecked would make room for a planted partition.
 func (a *auditor) countIsSigned(dir string, m merkle.Member) bool {
 	m.Partition = m.Partitions - 1
 	c, err := merkle.ReadCheckpoint(a.opts.FS, filepath.Join(dir, strconv.Itoa(m.Partition)))
 	return err == nil && c.Member == m && c.Verify(a.signing.key.Public()) == nil
 }
 
-// hashStored reads the records that signer lacks, up to offset next, and adds them.
+// hashStored reads the records from signer.Next() up to offset next from the files, and adds them
+// to signer. pairs lists the segments of the log.
 func (a *auditor) hashStored(ctx context.Context, signer *merkle.Signer, pairs []segment.Pair, next uint64) (err error) {
 	meta := a.meta.current()
 	log, err := reader.Open(a.path, &reader.Options{FS: a.opts.FS, MaxRecordBytes: a.lineLimit(&meta), Logger: a.opts.Logger})
@@ -271,7 +293,10 @@ func (a *auditor) hashStored(ctx context.Context, signer *merkle.Signer, pairs [
 			end = min(end, pairs[i+1].Base)
 		}
 		for block, err := range log.Blocks(signer.Next(), end) {
-			if err := cmp.Or(err, context.Cause(ctx)); err != nil {
+			if err != nil {
+				return err
+			}
+			if err := context.Cause(ctx); err != nil {
 				return err
 			}
 			signer.Add(pair.Base, block.Data)
@@ -295,8 +320,9 @@ func (a *auditor) hashStored(ctx context.Context, signer *merkle.Signer, pairs [
 	return nil
 }
 
-// checkLastSigned checks that the last record of c is in place. After an insertion,
-// the records that appear unsigned are old ones, and must not be signed a second time.
+// checkLastSigned checks that the last record that c covers is still at its offset. If lines were
+// inserted before it, the records that appear unsigned are old ones, and must not be signed a
+// second time.
 func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
 	dir := private.Of(log).Place().Path
 	tree, err := merkle.OpenTree(fsys, dir, c)
@@ -316,7 +342,7 @@ func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
 
 // checkpoint returns the log's checkpoint, or nil if it is not an audit log.
 func (a *auditor) checkpoint() (*merkle.Checkpoint, error) {
-	if a.meta != nil && !a.audited.Load() { // a writer has determined this in recovery
+	if a.meta != nil && !a.audited.Load() { // recovery has found that this is an ordinary log
 		return nil, nil
 	}
 	c, err := merkle.ReadCheckpoint(a.opts.FS, a.path)
@@ -326,7 +352,8 @@ func (a *auditor) checkpoint() (*merkle.Checkpoint, error) {
 	return c, err
 }
 
-// withTree calls do with the stored tree if the log is an audit log.
+// withTree calls do with the stored Merkle tree of an audit log. For any other log, it does
+// nothing.
 func (a *auditor) withTree(do func(*merkle.Tree) error) error {
 	c, err := a.checkpoint()
 	if c == nil {
@@ -339,14 +366,16 @@ func (a *auditor) withTree(do func(*merkle.Tree) error) error {
 	return do(tree)
 }
 
-// storedCheckpoint is checkpoint for a [store.Log].
+// storedCheckpoint returns the checkpoint of a log on a cluster or in object storage, or nil if it
+// is not an audit log. A partition of an audit topic that has no checkpoint yet gets an empty one,
+// which covers no record.
 func (a *auditor) storedCheckpoint() (*merkle.Checkpoint, error) {
 	c, err := merkle.CheckpointAt(a.loc)
 	if !errors.Is(err, ErrNotAudit) {
 		return c, err
 	}
-	place, err := offsets.Locate(a.loc)
-	if err != nil || !place.Audit {
+	topic, err := offsets.Locate(a.loc)
+	if err != nil || !topic.Audit {
 		return nil, err
 	}
 	return &merkle.Checkpoint{}, nil // the mirror has not stored the first checkpoint yet

@@ -9,30 +9,18 @@ import (
 	"example.com/jlq/writer"
 )
 
-// This file keeps a writer within what the key holder has authorized, and signs what the holder
-// adds to that. docs/format.md has the rules.
-//
-// The effect of a power loss before each step of a writer with the key:
-//
-//	sign that the log is open    nothing is stored, and later lines came after a clean close
-//	store and sign records       unsigned records are adopted as the remains of a crash
-//	sign that the log is closed  the same, and the next writer signs the close
-//
-// and of a signed trim:
-//
-//	sign the trim                nothing has changed
-//	raise the start offset       the records are present, but anyone may drop them
-
-// SetPolicy makes InitAudit sign policy too, unless it is nil.
+// SetPolicy sets a policy that InitAudit signs after it has signed the records. nil means none.
 func (o *privateOptions) SetPolicy(policy *merkle.Policy) { o.policy = policy }
 
-// SignPolicy signs policy as the policy of an audit log that is open with its key.
+// SignPolicy signs policy, which then determines what may be trimmed without the key. The log must
+// be an audit log that is open with its key.
 func (v *privatePartition) SignPolicy(policy merkle.Policy) error {
 	p := (*Partition)(v)
 	return p.audit.signAlone(p.Writer(), func(s *merkle.Signer) error { return s.SetPolicy(policy, p.audit.meta.current().Start) })
 }
 
-// AcceptChanges signs the acceptance of changes, in an audit log that is open with its key.
+// AcceptChanges records in the signed history that the key holder accepts changes. The log must be
+// an audit log that is open with its key.
 func (v *privatePartition) AcceptChanges(changes []merkle.Event) error {
 	p := (*Partition)(v)
 	return p.audit.signAlone(p.Writer(), func(s *merkle.Signer) error {
@@ -45,7 +33,8 @@ func (v *privatePartition) AcceptChanges(changes []merkle.Event) error {
 	})
 }
 
-// signAlone is signing.signWith for a caller that does not hold the locks of a shared log.
+// signAlone applies change to the signer and signs a checkpoint, while w keeps other processes from
+// appending. The caller must not hold the locks of a shared log.
 func (a *auditor) signAlone(w *writer.Writer, change func(*merkle.Signer) error) error {
 	if a.signing == nil {
 		return fmt.Errorf("%s: %w", a.path, ErrNoKey)
@@ -53,12 +42,13 @@ func (a *auditor) signAlone(w *writer.Writer, change func(*merkle.Signer) error)
 	return w.Alone(func(writer.Turn) error { return a.signing.signWith(change) })
 }
 
-// closeShared signs the clean close of a shared writer that has appended.
+// closeShared signs that the log was closed cleanly, if w is a shared writer that has appended with
+// a signing key. Otherwise it does nothing.
 func (a *auditor) closeShared(w *writer.Writer) (err error) {
 	if a.signing == nil || !a.opts.Shared || !a.signing.appending.Load() {
 		return nil
 	}
-	// Without a turn, the close is left to the writer that holds the locks or takes them next.
+	// If the locks cannot be taken, the writer that holds them or takes them next signs the close.
 	_ = w.Alone(func(writer.Turn) error {
 		err = a.signing.signClosed(a.warn)
 		return nil
@@ -66,8 +56,8 @@ func (a *auditor) closeShared(w *writer.Writer) (err error) {
 	return err
 }
 
-// renewWhileIdle renews the signature at the interval of the policy, first after wait, until ctx ends
-// or the writer fails.
+// renewWhileIdle signs the log again whenever its signed policy asks for a fresh signature, even if
+// nothing was appended. The first renewal comes after wait. It runs until ctx ends or w fails.
 func (a *auditor) renewWhileIdle(ctx context.Context, w *writer.Writer, wait time.Duration) {
 	for {
 		select {

@@ -244,7 +244,7 @@ func TestFaultAuditAfterRename(t *testing.T) {
 }
 
 // TestCrashAuditBeforeMark pins a case that TestCrashAuditTwice only samples: init dies
-// after it renames the checkpoint, and the next writer after it marks partition.json.
+// after it renames the checkpoint, and the next writer after it flags partition.json.
 func TestCrashAuditBeforeMark(t *testing.T) {
 	l, mem := newSignedLog(t), vfstest.NewMem()
 	for _, last := range []string{filename.Checkpoint, filename.Partition} {

@@ -11,26 +11,29 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// lossInterval is how long a writer relies on a listing of the segments, unless a signature
-// releases one earlier.
+// lossInterval is the longest time for which a signing writer relies on its last listing of the
+// segments. It lists them earlier if the next signature would allow one to be trimmed.
 const lossInterval = time.Minute
 
-// lossWatch records the loss of signed records before a signature can bring it within the policy.
-// If a crash discards the event, it discards that signature too. signing.mu guards it.
+// lossWatch detects signed records that were trimmed or removed although the signed policy still
+// keeps them. It runs before each signature, because later records could make the policy allow the
+// loss and so hide it. The loss goes into the same checkpoint as those records, so a crash discards
+// both or neither. The mutex of the signing that contains a lossWatch guards it.
 type lossWatch struct {
 	*target
 	meta     *metaWriter
-	listed   time.Time
-	boundary uint64 // the end of the oldest segment that the policy kept at that time
+	listed   time.Time // when the segments were last listed
+	boundary uint64    // the end offset of the oldest segment that the policy kept at that time
 }
 
-// observe adds what it finds to the next checkpoint of s.
+// observe looks for unauthorized trims and missing segments, and adds them to the next checkpoint
+// of s. It does nothing if the log has no signed policy.
 func (w *lossWatch) observe(s *merkle.Signer) error {
 	if s.Policy() == nil {
 		return nil
 	}
 	start := w.meta.current().Start
-	if !w.opts.Shared { // a shared writer has just read the file
+	if !w.opts.Shared { // a shared writer has just read partition.json
 		stored, err := w.readMeta()
 		if _, corrupt := errors.AsType[*segment.CorruptError](err); err != nil && !corrupt {
 			return err
@@ -54,21 +57,25 @@ func (w *lossWatch) observe(s *merkle.Signer) error {
 	if err != nil {
 		return err
 	}
-	if changed, err := s.ObserveAway(from, to); err != nil {
+	changed, err := s.ObserveAway(from, to)
+	if err != nil {
 		return err
-	} else if changed && from < to {
+	}
+	if changed && from < to {
 		w.warn(fmt.Sprintf("signed records are missing between offsets %d and %d, so retention stops before them; "+
 			"move their segments back, or drop them with 'jlq trim --before %d --signing-key FILE'", from, to-1, to))
 	}
 	_, next = s.MayTrim()
-	w.listed, w.boundary = time.Now(), s.Next()
+	w.listed = time.Now()
+	w.boundary = s.Next()
 	if i := slices.IndexFunc(pairs, func(pair segment.Pair) bool { return pair.Base > next }); i >= 0 {
 		w.boundary = pairs[i].Base
 	}
 	return nil
 }
 
-// missing returns the smallest range that has all offsets from covered on that lack a segment.
+// missing returns the smallest range [from, to) that contains every offset, from covered on, whose
+// segment is absent. Both are 0 if none is absent. pairs lists the segments that exist.
 func (w *lossWatch) missing(pairs []segment.Pair, covered uint64) (from, to uint64, err error) {
 	set := w.segments()
 	pairs = segment.Retained(pairs, covered)
@@ -99,7 +106,7 @@ func (w *lossWatch) missing(pairs []segment.Pair, covered uint64) (from, to uint
 		}
 		if n := index.Count(idx.Size); n > 0 {
 			covered = max(covered, pair.Base+n)
-		} else if i+1 < len(pairs) { // its length is unknown
+		} else if i+1 < len(pairs) { // without an index, assume that the segment reaches the next one
 			covered = pairs[i+1].Base
 		}
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// signDelay is how long appends are gathered for one checkpoint. It leaves 750 ms of
-	// the one-second limit for the fsyncs.
+	// signDelay is how long appends are gathered for one checkpoint. A record must be signed within
+	// a second, so this leaves 750 ms for the fsyncs.
 	signDelay = 250 * time.Millisecond
 
 	// maxUnhashed is the number of queued bytes at which an append waits for hashing.
@@ -25,35 +25,46 @@ const (
 // signing passes the appended records to a signer. It hashes a copy of the bytes that
 // the writer stored, so an edit of the file before the next checkpoint is not signed.
 //
-// An exclusive writer hashes and signs in the background. A shared writer signs before
-// it releases the log's locks, or the next writer would have to adopt its records.
+// An exclusive writer hashes and signs in the background. A shared writer signs before it releases
+// the log's locks, or the next writer would take its records for the remains of a crash.
+//
+// A checkpoint also says whether the log was closed cleanly. The effect of a power loss before each
+// step:
+//
+//	sign that the log is open    nothing is stored, and any later line follows a clean close
+//	store and sign records       the next writer adopts unsigned records as the remains of a crash
+//	sign that the log is closed  the same, and the next writer signs the close
 type signing struct {
-	wake, quit chan struct{} // nil if no loop runs
-	running    sync.WaitGroup
-	failed     atomic.Bool // err is set; lets appends avoid mu
-	appending  atomic.Bool // this writer has signed that the log is open
+	wake      chan struct{} // tells the background loop that lines are queued; nil for a shared writer
+	quit      chan struct{} // is closed to end that loop; nil for a shared writer
+	running   sync.WaitGroup
+	failed    atomic.Bool // err is not nil; appends test this without locking mu
+	appending atomic.Bool // this writer has signed that the log is open
 
-	// Recovery needs no mu, because the loop has not started or the log is shared.
+	// mu guards the fields from here to needsRecovery. Recovery uses them without it, because the
+	// background loop has not started yet, or the log is shared and has none.
 	mu     sync.Mutex
 	key    *SigningKey
 	signer *merkle.Signer
 	losses lossWatch
 	err    error  // why the last attempt to sign failed
-	spare  []byte // the previous queue, for reuse
+	spare  []byte // the buffer of the previous queue, kept for reuse
 
-	// needsRecovery is set from when a shared writer finds that the checkpoint does not
-	// end with the log until a recovery succeeds.
+	// needsRecovery is set when a shared writer finds that the checkpoint does not end where the
+	// log does. A successful recovery clears it.
 	needsRecovery bool
 
-	queueMu sync.Mutex // taken after mu
+	queueMu sync.Mutex // guards queue and base; lock it after mu
 	queue   []byte     // durable lines that are not hashed yet
-	base    uint64     // their segment; a roll empties the queue first
+	base    uint64     // the base offset of their segment; a roll empties the queue first
 }
 
-// add queues the lines of a stored batch.
+// add queues the lines of a batch that was stored in the segment at base, and wakes the background
+// loop. If the queue has grown too large, add hashes it before it returns.
 func (s *signing) add(base uint64, lines []byte) {
 	s.queueMu.Lock()
-	s.queue, s.base = append(s.queue, lines...), base
+	s.queue = append(s.queue, lines...)
+	s.base = base
 	full := len(s.queue) >= maxUnhashed
 	s.queueMu.Unlock()
 	if full {
@@ -65,7 +76,8 @@ func (s *signing) add(base uint64, lines []byte) {
 	}
 }
 
-// hash empties the queue, and reports whether the signer is full.
+// hash passes the queued lines to the signer. It reports whether the signer now holds so many
+// hashes in memory that they should be written out.
 func (s *signing) hash() (full bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -79,11 +91,13 @@ func (s *signing) hash() (full bool) {
 	return s.signer.Full()
 }
 
-// sign signs every record that was added before the call. It does nothing if s is nil.
-// Only a full disk is a temporary failure.
+// sign signs every record that was added before the call. It does nothing if s is nil. After a full
+// disk, a later call may succeed. Any other failure is permanent.
 func (s *signing) sign() error { return s.signWith(nil) }
 
-// signWith is like sign, but first applies change, unless it is nil.
+// signWith signs every record that was added before the call. If change is not nil, it first
+// applies change to the signer, so that the same checkpoint includes it. It does nothing if s is
+// nil. Any failure other than a full disk is permanent, because a failed fsync must not be retried.
 func (s *signing) signWith(change func(*merkle.Signer) error) error {
 	if s == nil {
 		return nil
@@ -111,8 +125,9 @@ func (s *signing) signWith(change func(*merkle.Signer) error) error {
 	return s.err
 }
 
-// signOpen withdraws the clean close before records are stored. A shared writer checks each time,
-// because another may have closed the log.
+// signOpen signs a checkpoint that no longer says that the log is closed. The writer calls it
+// before it stores records. An exclusive writer signs only the first time. A shared writer checks
+// each time, because another may have closed the log since.
 func (s *signing) signOpen() error {
 	if exclusive := s.quit != nil; exclusive && s.appending.Load() {
 		return nil
@@ -125,8 +140,8 @@ func (s *signing) signOpen() error {
 	return err
 }
 
-// signClosed signs the remaining records and the clean close. If only the close is missing, a
-// full disk is just a warning.
+// signClosed signs the remaining records, and that the log was closed cleanly. If the disk is full
+// but every record is already signed, it calls warn and succeeds.
 func (s *signing) signClosed(warn func(string)) error {
 	err := s.signWith(func(signer *merkle.Signer) error {
 		signer.SetClosed(true)
@@ -137,18 +152,20 @@ func (s *signing) signClosed(warn func(string)) error {
 	if s.onlyFull() {
 		warn("cannot sign the clean close: " + errors.Unwrap(err).Error())
 		s.signer.SetClosed(false)
-		s.err, err = nil, nil
+		s.err = nil
+		return nil
 	}
 	return err
 }
 
-// onlyFull reports whether a full disk has prevented a signature that no record needs. The caller
-// holds mu.
+// onlyFull reports whether the last signature failed because the disk was full, while every record
+// is already signed. The caller holds s.mu.
 func (s *signing) onlyFull() bool {
 	return vfs.IsDiskFull(s.err) && !s.stopped() && s.signer.Signed().Next() == s.signer.Next()
 }
 
-// observeStart is [merkle.Signer.ObserveStart]. It does nothing if s is nil.
+// observeStart tells the signer that the log now starts at offset start. If the signed policy does
+// not allow that trim, the next checkpoint records it. observeStart does nothing if s is nil.
 func (s *signing) observeStart(start uint64) error {
 	if s == nil {
 		return nil
@@ -158,7 +175,8 @@ func (s *signing) observeStart(start uint64) error {
 	return s.signer.ObserveStart(start)
 }
 
-// untilDue is [merkle.Signer.UntilDue]. The caller holds the locks of a shared log.
+// untilDue returns the time until the signed policy asks for a fresh signature, or [merkle.Never].
+// If the log is shared, the caller holds its locks.
 func (s *signing) untilDue() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +186,8 @@ func (s *signing) untilDue() time.Duration {
 // stopped reports whether the signer must not be used again. The caller holds mu.
 func (s *signing) stopped() bool { return errors.Is(s.err, ErrPoisoned) || s.err == errClosed }
 
-// rotate changes the key.
+// rotate signs the pending records with the current key, and then replaces that key with next. A
+// failure of the replacement is permanent.
 func (s *signing) rotate(next *SigningKey) error {
 	if err := s.sign(); err != nil {
 		return err
@@ -187,8 +206,8 @@ func (s *signing) rotate(next *SigningKey) error {
 	return nil
 }
 
-// flush is sign for a caller that may not hold the locks of a shared log, whose
-// batches are signed already.
+// flush signs the pending records of an exclusive writer. It does nothing if s is nil or the log is
+// shared. A shared writer has signed each batch already, and the caller may not hold its locks.
 func (s *signing) flush() error {
 	if s == nil || s.quit == nil {
 		return nil
@@ -196,7 +215,8 @@ func (s *signing) flush() error {
 	return s.sign()
 }
 
-// start runs the background loop of an exclusive writer until close.
+// start starts the background loop of an exclusive writer, which runs until s is closed. The loop
+// hashes records as they arrive, and signs them after signDelay. It passes each new error to warn.
 func (s *signing) start(warn func(string)) {
 	s.wake, s.quit = make(chan struct{}, 1), make(chan struct{})
 	s.running.Go(func() {
@@ -218,7 +238,8 @@ func (s *signing) start(warn func(string)) {
 			if err != nil && err.Error() != warned {
 				warn(err.Error())
 			}
-			due, warned = nil, errorText(err)
+			due = nil
+			warned = errorText(err)
 			if err != nil && !errors.Is(err, ErrPoisoned) {
 				due = time.After(signDelay)
 			}
@@ -226,8 +247,9 @@ func (s *signing) start(warn func(string)) {
 	})
 }
 
-// close signs the remaining records, after the writer has stopped. Unless that was clean, the
-// files may hold records that were never passed to add.
+// close stops the background loop and signs the remaining records. The writer must have stopped,
+// and clean reports whether it did so without an error. Only then is the log signed as closed,
+// because a failed writer may have left records that s never received.
 func (s *signing) close(clean bool, warn func(string)) (err error) {
 	if s == nil {
 		return nil
@@ -243,7 +265,7 @@ func (s *signing) close(clean bool, warn func(string)) (err error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.onlyFull() { // a shared writer has warned of that
+	if !s.onlyFull() { // a full disk that left no record unsigned was already reported as a warning
 		err = cmp.Or(err, s.err)
 	}
 	s.err = errClosed

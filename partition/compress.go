@@ -78,7 +78,8 @@ func Compress(ctx context.Context, path string, opts *Options, how CompressOptio
 	for i, pair := range pending {
 		// The sizes serve only to show progress. The conversion reports any error.
 		if info, err := t.segments().Stat(pair); err == nil {
-			sizes[i], total = info.Size, total+info.Size
+			sizes[i] = info.Size
+			total += info.Size
 		}
 	}
 	for i, pair := range pending {
@@ -88,7 +89,8 @@ func Compress(ctx context.Context, path string, opts *Options, how CompressOptio
 			}
 		}
 		for waited := time.Duration(0); ; waited += busyPoll {
-			if err = convert(ctx, t, pair, how.Undo, progress, &report); !errors.Is(err, ErrLocked) {
+			err = convert(ctx, t, pair, how.Undo, progress, &report)
+			if !errors.Is(err, ErrLocked) {
 				break
 			}
 			if waited == time.Second {
@@ -127,8 +129,10 @@ func selectSegments(t *target, how CompressOptions, report *CompressReport) (pen
 			Err: errors.New("partition.json is missing, so it is unknown which segments are sealed; run 'jlq roll' to recreate it")}
 	}
 	for i, f := range found {
-		// Recovery may write the segment that partition.json names, and any later one.
-		// If a user has replaced that file, only Undo makes such a segment writable.
+		// Recovery may write to the segment that partition.json names and to any later one, so only
+		// earlier segments count as sealed. If a user has replaced partition.json, a segment that
+		// does not count as sealed may already be compressed. Undo selects it, to make it writable
+		// again.
 		sealed := meta != nil && f.Base < meta.Synced.Base && i+1 < len(found)
 		switch {
 		case !f.HasRecords, !sealed && (!how.Undo || f.HasPlain):
@@ -148,14 +152,15 @@ func selectSegments(t *target, how CompressOptions, report *CompressReport) (pen
 	return pending, t.opts.FS.SyncDir(t.path)
 }
 
-// convert converts one segment and adds the outcome to report. progress receives a
-// share of its uncompressed size. The error matches ErrLocked if the segment is busy.
+// convert compresses one segment, or decompresses it if undo is set, and adds the outcome to
+// report. It calls progress with a value that rises from 0 to the segment's uncompressed size. The
+// error matches ErrLocked if another operation has locked the segment.
 func convert(ctx context.Context, t *target, pair segment.Pair, undo bool, progress func(done int64), report *CompressReport) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
 	var size, verified int64
-	passes := int64(3) // verify, write and compare
+	passes := int64(3) // compression reads the segment to verify it, to write it and to compare the result
 	if undo {
 		passes = 2
 	}
@@ -173,9 +178,11 @@ func convert(ctx context.Context, t *target, pair segment.Pair, undo bool, progr
 		if meta == nil || pair.Base >= meta.Synced.Base {
 			return errors.New("partition.json no longer lists the segment as sealed")
 		}
-		// Damage is easier to inspect and repair in the plain file.
+		// A damaged segment is not compressed, because damage is easier to inspect and repair in
+		// the uncompressed file.
 		checker := t.checker()
-		checker.Grace, checker.Progress = 0, func(done, _ int64) {
+		checker.Grace = 0
+		checker.Progress = func(done, _ int64) {
 			verified = done
 			progress(done / passes)
 		}
@@ -183,13 +190,15 @@ func convert(ctx context.Context, t *target, pair segment.Pair, undo bool, progr
 	}
 	compressed, err := c.Run()
 	if err != nil {
-		// A trim causes various errors, because it removes the files one by one.
+		// A concurrent trim removes the segment's files one by one, which causes various errors.
+		// None of them matters once the segment is no longer part of the log.
 		if _, gone := retained(t, pair); gone == errTrimmed {
 			if !errors.Is(err, fs.ErrNotExist) {
 				return nil
 			}
-			// The trim removed a file, so its start offset is durable. It overlooks the new
-			// copy if it listed the directory during the rename, or is an earlier version.
+			// The trim has removed a file, so its start offset is durable and the converted copy
+			// may go too. The trim itself misses that copy if it listed the directory during the
+			// rename, or was run by an earlier version of jlq.
 			return t.segments().Remove(segment.Files{Pair: pair, HasRecords: true, HasCompressed: true})
 		}
 	}
@@ -229,7 +238,8 @@ func retained(t *target, pair segment.Pair) (*segment.Meta, error) {
 	if err != nil {
 		return nil, err
 	}
-	if found = found[len(segment.FilesBelow(found, meta.Start)):]; len(found) == 0 || found[0].Base != pair.Base {
+	found = found[len(segment.FilesBelow(found, meta.Start)):]
+	if len(found) == 0 || found[0].Base != pair.Base {
 		return nil, errTrimmed
 	}
 	return meta, nil

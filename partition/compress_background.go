@@ -25,12 +25,13 @@ type CompressionStats struct {
 	Skipped []SkippedSegment `json:"skipped,omitempty"`
 }
 
-// compressRound is how long a round waits for a compressor, and how long it then keeps
-// starting on segments. Retention runs between rounds, so a backlog in this or another
-// partition cannot make the log outgrow its limits.
+// compressRound limits one round of background compression. A round waits this long for a free
+// slot, and then starts on further segments for this long. Retention runs between rounds, so a
+// backlog in this or another partition cannot make the log outgrow its limits.
 const compressRound = time.Second
 
-// compressorSlots bounds the memory and CPU use of a process with many partitions.
+// compressorSlots is a semaphore that limits how many partitions of this process compress at once,
+// to bound the use of memory and CPU.
 var compressorSlots = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 
 // compressor implements [Options.Compress]. The retention loop calls it, and Close does after that
@@ -42,9 +43,9 @@ type compressor struct {
 	stats  *jobStats
 }
 
-// round runs one round of Options.Compress, and records and logs the outcome.
-// It reports whether the round ran out of time, and whether a segment failed or was busy.
-// If ctx is canceled, it abandons the current segment.
+// round compresses sealed segments for about compressRound, and records and logs the outcome. more
+// reports that it ran out of time, and retry that a segment failed or was locked. If ctx is
+// canceled, it abandons the current segment.
 func (c *compressor) round(ctx context.Context) (more, retry bool) {
 	select {
 	case compressorSlots <- struct{}{}:
@@ -55,11 +56,14 @@ func (c *compressor) round(ctx context.Context) (more, retry bool) {
 		return false, false
 	}
 	deadline := time.Now().Add(compressRound)
-	stats := c.stats.compression // rounds are its only writer, and they do not overlap
+	// Reading the statistics needs no lock, because only rounds change them, and rounds never
+	// overlap.
+	stats := c.stats.compression
 
 	var report CompressReport
 	pending, err := selectSegments(c.target, CompressOptions{}, &report)
-	if err == nil { // forget segments that were trimmed or compressed since
+	if err == nil {
+		// Forget the skipped segments that have since been trimmed or compressed.
 		stats.Skipped = slices.DeleteFunc(slices.Clone(stats.Skipped), func(s SkippedSegment) bool {
 			return !slices.ContainsFunc(pending, func(pair segment.Pair) bool { return pair.Base == s.Base })
 		})
@@ -68,17 +72,20 @@ func (c *compressor) round(ctx context.Context) (more, retry bool) {
 		if slices.ContainsFunc(stats.Skipped, func(s SkippedSegment) bool { return s.Base == pending[i].Base }) {
 			continue
 		}
-		if err = convert(ctx, c.target, pending[i], false, func(int64) {}, &report); errors.Is(err, ErrLocked) {
-			err, retry = nil, true
+		err = convert(ctx, c.target, pending[i], false, func(int64) {}, &report)
+		if errors.Is(err, ErrLocked) {
+			err = nil
+			retry = true
 		} else {
 			more = err == nil && i+1 < len(pending) && time.Now().After(deadline)
 		}
 	}
 	if errors.Is(err, context.Canceled) {
-		err = nil // finishCompression repeats the conversion
+		err = nil // Close canceled the round, and repeats the conversion itself
 	}
 	if report.Segments > 0 && !c.closed.Load() {
-		private.Of(c.log).ReleaseStale() // a removed file takes up space while it is open
+		// Close the uncompressed files, which take up disk space for as long as they are open.
+		private.Of(c.log).ReleaseStale()
 	}
 
 	for _, s := range report.Skipped {
@@ -90,7 +97,8 @@ func (c *compressor) round(ctx context.Context) (more, retry bool) {
 	stats.Segments += uint64(report.Segments)
 	stats.Bytes += report.Bytes
 	stats.CompressedBytes += report.CompressedBytes
-	stats.Skipped, stats.Error = slices.Concat(stats.Skipped, report.Skipped), errorText(err)
+	stats.Skipped = slices.Concat(stats.Skipped, report.Skipped)
+	stats.Error = errorText(err)
 	c.stats.mu.Lock()
 	c.stats.compression = stats
 	c.stats.mu.Unlock()

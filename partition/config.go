@@ -72,6 +72,8 @@ func (c Config) apply(o *Options) Setting {
 		fillOption(o, SettingSearchIndex, &o.SearchIndex, c.SearchIndex)
 }
 
+// fillOption sets *option to stored and returns s, unless stored is zero, the option is already
+// set, or o overrides s. In those cases it returns 0.
 func fillOption[T comparable](o *Options, s Setting, option *T, stored T) Setting {
 	var zero T
 	if stored == zero || *option != zero || o.Override&s != 0 {
@@ -81,7 +83,8 @@ func fillOption[T comparable](o *Options, s Setting, option *T, stored T) Settin
 	return s
 }
 
-// applyConfig completes the options of a writer with the stored settings.
+// applyConfig completes t.opts with the settings that are stored with a local log. It returns which
+// options it has set.
 func (t *target) applyConfig() (configured Setting, err error) {
 	if t.plain || t.opts.Override == AllSettings {
 		return 0, nil
@@ -97,7 +100,8 @@ func (t *target) applyConfig() (configured Setting, err error) {
 	return configured, nil
 }
 
-// storeLimits returns Options.Retention with the settings that are stored now, and which those are.
+// storeLimits returns the retention limits of a log on a cluster: those of t.opts, completed with
+// the settings that are stored now. It also returns which limits came from those settings.
 func (t *target) storeLimits() (Retention, Setting, error) {
 	o := t.opts
 	if o.Override == AllSettings {

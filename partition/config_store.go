@@ -40,12 +40,15 @@ func (e *ConfigError) Unwrap() error { return e.Err }
 // [*ConfigError]. ReadConfig takes no lock. opts may be nil.
 func ReadConfig(path string, opts *Options) (c Config, file string, err error) {
 	loc := store.Resolve(opts.withDefaults().FS, path)
-	if c, file, err = readConfig(loc); err == nil && file == "" && !loc.Can(store.Segments) {
+	c, file, err = readConfig(loc)
+	if err == nil && file == "" && !loc.Can(store.Segments) {
 		_, err = loc.Stat() // the log may not exist
 	}
 	return c, file, err
 }
 
+// readConfig returns the settings that apply to the log at loc, and the file that holds them. Both
+// are zero if there is no such file.
 func readConfig(loc store.Location) (c Config, file string, err error) {
 	if !loc.Can(store.Retention) {
 		return Config{}, "", nil
@@ -65,7 +68,8 @@ func readConfig(loc store.Location) (c Config, file string, err error) {
 	}
 	file = filepath.Join(dir, filename.Config)
 	if dir != path {
-		// Ignoring this file could drop records that its author meant to keep.
+		// A partition of a topic must not have its own settings. Ignoring such a file could drop
+		// records that its author meant to keep, so it is an error.
 		own := filepath.Join(path, filename.Config)
 		if _, err := fsys.Lstat(own); err == nil {
 			return Config{}, "", fmt.Errorf("%s: the partitions of a topic share the settings in %s; move or remove this file", own, file)
@@ -77,7 +81,8 @@ func readConfig(loc store.Location) (c Config, file string, err error) {
 	return parseConfig(file, data, err)
 }
 
-// parseConfig returns the results of ReadConfig for the outcome of reading file.
+// parseConfig parses the settings in file, given the data and the error from reading it. It returns
+// them with the name of the file. If the file is missing, both are zero.
 func parseConfig(file string, data []byte, err error) (Config, string, error) {
 	var values settings.Values
 	if err == nil {
@@ -94,8 +99,9 @@ func parseConfig(file string, data []byte, err error) (Config, string, error) {
 	return Config{}, "", &ConfigError{Path: file, Err: err}
 }
 
-// settingsOwner is configDir for a backend without segments. It needs no I/O, because only the
-// partition of a topic has a name of two elements there.
+// settingsOwner returns the topic that loc is a partition of, or else loc itself, for a log on a
+// cluster or in object storage. It needs no I/O, because there only the partition of a topic has a
+// name with one slash.
 func settingsOwner(loc store.Location) store.Location {
 	if strings.Count(loc.Name(), "/") == 1 {
 		return loc.Dir()
@@ -103,10 +109,13 @@ func settingsOwner(loc store.Location) store.Location {
 	return loc
 }
 
-// configDir returns the directory of the topic that loc is a partition of, or else its own path.
+// configDir returns the directory that holds the settings of the local log at loc. That is the
+// directory of its topic, if it has one, and otherwise its own. For a plain file, the error matches
+// ErrNoSegments.
 func configDir(loc store.Location) (string, error) {
 	fsys, path := loc.FS(), loc.Path()
-	// Every writer calls this, and the name of most logs rules out a topic.
+	// The partitions of a topic are named by numbers. A directory with any other name needs no
+	// search for a topic, which saves most writers that cost.
 	name := filepath.Base(filepath.Clean(path))
 	if _, numbered := offsets.ParsePartition(name); !numbered && name != "." && name != ".." {
 		if info, err := fsys.Lstat(filepath.Clean(path)); err == nil && info.Mode.IsDir() {
@@ -122,14 +131,14 @@ func configDir(loc store.Location) (string, error) {
 	if !info.Mode.IsDir() {
 		return "", &fs.PathError{Op: "configure", Path: path, Err: ErrNoSegments}
 	}
-	place, err := offsets.Locate(loc)
+	topic, err := offsets.Locate(loc)
 	// A partition remains writable if its topic.json is damaged.
 	if e, ok := errors.AsType[*fs.PathError](err); ok && !errors.Is(err, syscall.EIO) && filepath.Base(e.Path) == filename.Topic && filepath.Dir(e.Path) != filepath.Clean(path) {
 		if _, statErr := fsys.Stat(e.Path); statErr == nil {
 			return filepath.Dir(e.Path), nil
 		}
 	}
-	return place.Dir.Path(), err
+	return topic.Dir.Path(), err
 }
 
 // UpdateConfig calls change with the settings of the partition or topic at path,
@@ -157,7 +166,9 @@ func WriteConfig(path string, opts *Options, c Config) error {
 	return storeConfig(store.Resolve(o.FS, path), o, true, func(old *Config) error { *old = c; return nil })
 }
 
-// storeConfig changes jlq-config.json under its lock.
+// storeConfig applies change to the settings of the log at loc, and stores the result in
+// jlq-config.json under a lock. If replace is set, invalid stored settings count as empty instead
+// of being an error.
 //
 // The effect of a power loss before each step:
 //
@@ -191,10 +202,13 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	}
 	waiter := newHandoff(o.LockWait, func(err error) { o.Logger.Info("waiting to store the settings", "log", path, "error", err) })
 
-	// A topic's own lock also excludes its deletion.
+	// A topic's settings are guarded by the topic's lock, which also prevents its deletion
+	// meanwhile. A partition has a separate lock file for them. New files get the owner and mode of
+	// model.
 	file := filepath.Join(path, filename.Config)
 	model, lock := filepath.Join(path, filename.Topic), filepath.Join(path, filename.TopicLock)
-	if _, err = o.FS.Stat(model); errors.Is(err, fs.ErrNotExist) {
+	_, err = o.FS.Stat(model)
+	if errors.Is(err, fs.ErrNotExist) {
 		model, lock = filepath.Join(path, filename.Partition), file+filename.LockExt
 		err = waiter.wait(func() error { // another process may be creating the log
 			if _, err := o.FS.Stat(model); !errors.Is(err, fs.ErrNotExist) {
@@ -229,8 +243,9 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	return vfs.ReplaceFile(like, file, data, 0)
 }
 
-// swapConfig is storeConfig for a backend that protects its small files itself. A crash
-// between its two steps leaves a new log without settings.
+// swapConfig applies change to the settings of a log on a cluster, whose backend updates small
+// files atomically and needs no lock. It first creates the log if that is missing. A crash between
+// the two steps leaves a new log without settings.
 func swapConfig(loc store.Location, o *Options, replace bool, change func(*Config) error) error {
 	_, err := loc.Stat()
 	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(loc.Name(), "/") {
@@ -256,7 +271,9 @@ func swapConfig(loc store.Location, o *Options, replace bool, change func(*Confi
 	})
 }
 
-// changeConfig returns the new content of jlq-config.json. c and err are the result of reading it.
+// changeConfig applies change to c, checks the result, and returns it as the new content of
+// jlq-config.json. c and err are the result of reading that file. If replace is set, an err that
+// reports invalid settings is ignored.
 func changeConfig(loc store.Location, c Config, err error, replace bool, change func(*Config) error) ([]byte, error) {
 	if _, invalid := errors.AsType[*ConfigError](err); err != nil && !(invalid && replace) {
 		return nil, err

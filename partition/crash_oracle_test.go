@@ -213,7 +213,7 @@ func (l crashLog) requireStable(t anyT, open *opened, again *vfstest.Mem, owed p
 }
 
 // onDisk is what a log owes whose lines are on the disk: no crash within
-// recovery takes any of them away. Of a bare file the last may still lack its
+// recovery takes any of them away. Of a plain file the last may still lack its
 // newline.
 func (l crashLog) onDisk(left disk, lines []string) promise {
 	if l.rolls {
@@ -272,7 +272,7 @@ func (l crashLog) requireReads(t anyT, fsys vfs.FS, lines []string, what func() 
 }
 
 // requireOwed: what must be there is, in order, and nothing that was not
-// sent. In a bare file nothing is cut, so what a power loss left behind the
+// sent. In a plain file nothing is cut, so what a power loss left behind the
 // promise stays, whatever it is.
 func (l crashLog) requireOwed(t anyT, lines []string, owed promise, what func() string) {
 	require.GreaterOrEqual(t, len(lines), owed.atLeast, "a promised record is lost: %s", lazy(what))

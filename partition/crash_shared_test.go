@@ -126,7 +126,7 @@ func (r *sharedRun) dies(op sharedOp, at int) bool {
 }
 
 // check holds a log against what was acknowledged. Half a line that a power loss
-// leaves in a bare file stays as a line.
+// leaves in a plain file stays as a line.
 func (r *sharedRun) check(fsys vfs.FS, what string, halves bool) {
 	p, err := Open(r.path, &Options{FS: fsys})
 	require.NoError(r.t, err, what)

@@ -53,7 +53,7 @@ func (t *target) create(path string) error {
 		if err := t.refuseNewMember(); err != nil {
 			return err
 		}
-		if !t.opts.mirror.on { // recovery warns a mirror
+		if !t.opts.mirror.on { // a mirror may copy a lost partition again, and gets a warning during recovery
 			if err := t.refuseLost(true); err != nil {
 				return err
 			}
@@ -61,7 +61,7 @@ func (t *target) create(path string) error {
 		if err := t.opts.FS.Mkdir(path, vfs.DirPerm(t.opts.filePerm())); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		return nil // recovery makes its name durable
+		return nil // recovery syncs the parent directory
 	}
 	if err := t.refuseSegment(); err != nil {
 		return err
@@ -101,8 +101,8 @@ func (t *target) checkAuditOptions() error {
 	return nil
 }
 
-// refuseSegment rejects a segment file as a plain file. Writing to it would
-// bypass the partition's lock and durable watermark.
+// refuseSegment returns an error if the log is a plain file that is really a segment of a
+// partition. Writing to it would bypass the partition's lock and durable watermark.
 func (t *target) refuseSegment() error {
 	if !t.plain || !segment.OwnedByPartition(t.opts.FS, t.path) {
 		return nil
@@ -111,6 +111,8 @@ func (t *target) refuseSegment() error {
 		Err: errors.New("is a file of a partition; use the partition directory instead")}
 }
 
+// refuseNetwork returns an error if the log is on a network file system, unless the options allow
+// that.
 func (t *target) refuseNetwork() error {
 	if t.plain {
 		return t.refuseNetworkDir(filepath.Dir(t.path))
@@ -118,7 +120,8 @@ func (t *target) refuseNetwork() error {
 	return t.refuseNetworkDir(t.path)
 }
 
-// refuseNetworkDir rejects a dir on a network file system. Call it before creating files there.
+// refuseNetworkDir returns an error if dir is on a network file system, unless the options allow
+// that. Call it before creating files there.
 func (t *target) refuseNetworkDir(dir string) error {
 	n, ok := t.opts.FS.(vfs.Networker)
 	if !ok || t.opts.AllowNetwork {
@@ -134,49 +137,58 @@ func (t *target) refuseNetworkDir(dir string) error {
 	return err
 }
 
-// refuseNewMember prevents the creation of a partition that its topic would not list or
-// could not verify. Package topic creates the directories of its own partitions.
+// refuseNewMember returns an error if a new numbered directory would lie in a topic that cannot
+// accept it: the topic has deleted that partition, or signing is involved and the topic could not
+// verify it. Package topic creates the directories of its own partitions, so this does not affect
+// them.
 func (t *target) refuseNewMember() error {
 	number, numbered := offsets.ParsePartition(filepath.Base(t.path))
 	if !numbered {
 		return nil
 	}
 	parent, err := offsets.Locate(store.Local(t.opts.FS, vfs.Parent(t.path)))
-	if err == nil && parent.Partition < 0 && (parent.Audit || t.opts.SigningKey != nil) { // a damaged topic.json does not block a partition
+	if err != nil || parent.Partition >= 0 {
+		return nil // the parent is not a topic, or its topic.json is damaged, which does not block a partition
+	}
+	if parent.Audit || t.opts.SigningKey != nil {
 		return fmt.Errorf("%s: topic %s has no such partition; add one with 'jlq topic add-partition', or restore a lost one from a copy", t.path, parent.Topic)
 	}
-	if err == nil && parent.Partition < 0 && slices.Contains(parent.Deleted, number) { // the topic's next change would remove its records
+	if slices.Contains(parent.Deleted, number) { // the topic's next change would remove its records
 		return fmt.Errorf("%s: partition %d of topic %s was deleted; add another with 'jlq topic add-partition'", t.path, number, parent.Topic)
 	}
 	return nil
 }
 
-// refuseLost keeps a partition without files from starting again, which would reuse its record IDs.
-// A topic lists a partition only after it has created its files.
+// refuseLost returns an error if the log, which has no files, is a partition that its topic lists.
+// A topic lists a partition only after creating its files, so they were lost, and starting again
+// would reuse record IDs. created reports that the directory was missing too.
 func (t *target) refuseLost(created bool) error {
-	place, err := offsets.Locate(t.loc)
+	topic, err := offsets.Locate(t.loc)
 	if number, numbered := offsets.ParsePartition(filepath.Base(t.path)); numbered && errors.Is(err, fs.ErrNotExist) {
-		if place, err = offsets.Locate(t.loc.Join().Dir()); place.Partition >= 0 {
+		// The partition's directory does not exist, so look for the topic in its parent.
+		topic, err = offsets.Locate(t.loc.Join().Dir())
+		if topic.Partition >= 0 {
 			return nil // the parent is not a topic
 		}
-		place.Partition = number
+		topic.Partition = number
 	}
 	if errors.Is(err, syscall.EIO) {
 		return err
 	}
 	// A damaged topic.json does not block a partition.
-	if err != nil || place.Partition >= place.Partitions || slices.Contains(place.Deleted, place.Partition) {
+	if err != nil || topic.Partition >= topic.Partitions || slices.Contains(topic.Deleted, topic.Partition) {
 		return nil
 	}
-	// A topic.json that a person wrote has no lock file, and may precede the directories.
-	if _, err := t.opts.FS.Lstat(filepath.Join(place.Path, filename.TopicLock)); created && err != nil {
+	// A topic.json that was written by hand has no lock file beside it, and may list partitions
+	// whose directories never existed.
+	if _, err := t.opts.FS.Lstat(filepath.Join(topic.Path, filename.TopicLock)); created && err != nil {
 		return ignoreMissing(err)
 	}
-	if t.opts.mirror.on { // it brings the history back
-		t.warn(fmt.Sprintf("partition %d of topic %s has lost its files, and is copied again; check that its disk is mounted", place.Partition, place.Topic))
+	if t.opts.mirror.on { // a mirror copies the lost records again
+		t.warn(fmt.Sprintf("partition %d of topic %s has lost its files, and is copied again; check that its disk is mounted", topic.Partition, topic.Topic))
 		return nil
 	}
 	return &fs.PathError{Op: "append", Path: t.path, Err: fmt.Errorf(
 		"%w: partition %d of topic %s has lost its files; mount its disk, or restore it from a copy; if the records are gone for good, see 'jlq help topic'",
-		ErrNotLog, place.Partition, place.Topic)}
+		ErrNotLog, topic.Partition, topic.Topic)}
 }

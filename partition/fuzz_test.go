@@ -69,7 +69,7 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// FuzzOpenBare is FuzzOpen for a bare file, of which every byte stays.
+// FuzzOpenBare is FuzzOpen for a plain file, of which every byte stays.
 func FuzzOpenBare(f *testing.F) {
 	const lines = "\xef\xbb\xbf{}\r\n\n[1]\n\x00\n"
 	f.Add(lines, string(newlineIndex(lines)))

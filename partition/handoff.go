@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// defaultLockWait outlasts any batch, even on a disk that stalls.
+	// defaultLockWait is the default of Options.LockWait. It is longer than any batch takes, even
+	// on a disk that stalls.
 	defaultLockWait = time.Minute
 
 	// pollLock is the interval between attempts to lock. Writers poll because a
@@ -24,11 +25,12 @@ const (
 	// contentionWindow is how long another writer is assumed to be waiting after it
 	// was last seen.
 	contentionWindow = 100 * time.Millisecond
-	// yieldInterval is how often a writer pauses even without seeing contention,
-	// because a starved writer leaves no trace.
+	// yieldInterval is how often a writer leaves the lock free even if it has seen no other writer.
+	// A writer that never gets the lock cannot be seen.
 	yieldInterval = 100 * time.Millisecond
 
-	// closeWait is how long Close waits for the lock, which it can do without.
+	// closeWait is how long a writer that is closing still waits for the lock. It is short, because
+	// Close can finish without the lock.
 	closeWait = 20 * time.Millisecond
 )
 
@@ -39,10 +41,10 @@ const (
 //
 // Only stop is safe for concurrent use.
 type handoff struct {
-	timeout    time.Duration // negative means none
-	onLongWait func(error)
-	quit       chan struct{}
-	stop       func() // ends current and future waits
+	timeout    time.Duration // how long to wait for the lock; negative means no limit
+	onLongWait func(error)   // is called once in a wait that has lasted longWait
+	quit       chan struct{} // is closed by stop
+	stop       func()        // ends current and future waits
 
 	released  time.Time // when this process last released the lock
 	paused    time.Time // when it last left the lock free for a poll interval
@@ -55,7 +57,9 @@ func newHandoff(timeout time.Duration, onLongWait func(error)) *handoff {
 	return h
 }
 
-// wait calls try until it returns anything but ErrLocked, or the timeout expires.
+// wait calls try, which attempts to take the lock, until it returns anything but ErrLocked or the
+// timeout expires. If this process has only just released the lock, wait may first pause to let
+// another one take it.
 func (h *handoff) wait(try func() error) error {
 	if now := time.Now(); now.Sub(h.released) >= pollLock {
 		h.paused = now
@@ -75,7 +79,8 @@ func (h *handoff) wait(try func() error) error {
 			if !reported {
 				h.onLongWait(err)
 			}
-			delay, reported = pollLong, true
+			delay = pollLong
+			reported = true
 		}
 		h.contended = time.Now()
 		switch stopped := !h.sleep(delay); {

@@ -9,24 +9,24 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// A log gets its ID under the lock of its directory:
+// identifyNew durably stores the ID of a log that has no segments yet. A mirror gets the ID of its
+// source. The caller holds the lock of the directory, and creates the first segment afterwards:
 //
-//	a crash before this step     leaves                        the next Open
-//	store the ID of a new log    no log, maybe an earlier ID   stores a new ID
-//	create its first segment     an ID and no log              stores a new ID
-//	store the ID of an old log   a log without an ID           stores a provisional ID
+//	a crash before this step   leaves                        the next Open
+//	store the ID               no log, maybe an earlier ID   stores a new ID
+//	create the first segment   an ID and no log              stores a new ID
 //
-// No segment of a new log therefore lies beside the ID of a deleted one, which older releases leave behind.
-// The directory is synced between the first two steps even if no earlier ID is visible. Otherwise a power
-// loss could keep the segment, and lose its ID or restore one that was just removed.
-
-// identifyNew stores the ID of a log that has no files yet. A mirror continues the history of its source.
+// A segment of the new log therefore never lies beside the ID of a deleted log, which older
+// releases leave behind. The directory is synced between the two steps even if no earlier ID is
+// visible. Otherwise a power loss could keep the segment, and lose its ID or restore one that was
+// just removed.
 func (o *fileOwner) identifyNew() error {
 	id := position.NewID()
 	if o.opts.mirror.on {
 		id = cmp.Or(o.opts.mirror.id, position.NewProvisionalID())
 	}
-	// Replacing the ID of a deleted log would keep that file's owner and mode. Its keys must not count either.
+	// Remove what a deleted log has left. Its ID file would pass its owner and mode to the new one,
+	// and its batch journal holds idempotency keys that do not apply to this log.
 	for _, name := range []string{filename.ID, filename.Batches} {
 		if err := ignoreMissing(o.opts.FS.Remove(filepath.Join(o.path, name))); err != nil {
 			return err
@@ -35,8 +35,9 @@ func (o *fileOwner) identifyNew() error {
 	return position.WriteID(o.opts.FS, o.path, id, o.opts.Mode.Perm())
 }
 
-// identifyExisting gives a recovered log an ID if it has none. A failure is only a warning,
-// because the log works without an ID, and a full disk must not prevent a trim.
+// identifyExisting gives a recovered log a provisional ID if it has none. A failure is only a
+// warning, because the log works without an ID, and a full disk must not prevent a trim. After a
+// failure or a crash, the next Open tries again.
 func (o *fileOwner) identifyExisting() {
 	id, err := position.ReadID(o.opts.FS, o.path)
 	if id == "" && err == nil {

@@ -69,7 +69,8 @@ func (j *batchJournal) releaseKeys(w *writer.Writer, plan *TrimPlan) error {
 	return j.tolerateDamage(err)
 }
 
-// tolerateDamage turns a damaged journal into a warning, so that it stops only atomic appends.
+// tolerateDamage returns err, unless it reports a damaged journal. That is logged as a warning
+// instead, so that the damage stops only atomic appends.
 func (j *batchJournal) tolerateDamage(err error) error {
 	if !errors.Is(err, batches.ErrDamaged) {
 		return err
@@ -78,13 +79,15 @@ func (j *batchJournal) tolerateDamage(err error) error {
 	return nil
 }
 
-// batchFinder opens its own reader when it needs one, because recovery has none yet.
+// batchFinder checks whether the records of a batch in the journal are still in the log. It opens
+// its own reader on first use, because the partition has none during recovery.
 type batchFinder struct {
 	*target
 	log *reader.Log
 }
 
-// find is a [batches.Finder]. Records that are trimmed or damaged are not found.
+// find reports whether the log has the records of the batch e, unchanged. Records that are trimmed
+// or damaged count as not found.
 func (f *batchFinder) find(e batches.Entry) (found bool, err error) {
 	if f.log == nil {
 		f.log, err = reader.Open(f.path, f.opts.reader())

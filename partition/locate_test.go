@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-// TestLocateWhileAppended asks for the place of records while they come: each is
+// TestLocateWhileAppended asks for the position of records while they come: each is
 // there or not, wherever it is by then.
 func TestLocateWhileAppended(t *testing.T) {
 	const n = 50_000

@@ -18,23 +18,25 @@ type metaWriter struct {
 	dir  string
 	perm fs.FileMode
 
-	mu   sync.Mutex
-	meta segment.Meta // as last written
+	mu   sync.Mutex   // guards meta and err, and is held during a write
+	meta segment.Meta // the content of partition.json, as last written or read
 	err  error        // if set, all further updates fail
 }
 
-// change applies do and durably replaces partition.json. After an error, the
-// change may or may not be on disk, and the next one starts from the old value.
+// change applies do to the metadata and durably replaces partition.json. After an error, the change
+// may or may not be on disk, and the next change starts from the old value.
 func (w *metaWriter) change(do func(*segment.Meta)) error { return w.changeOver("", do) }
 
-// changeOver is change for a full disk. It uses up the file spare; see [segment.WriteMetaOver].
+// changeOver applies do to the metadata and replaces partition.json on a full disk. It needs no
+// free space, because it overwrites the existing file spare and renames that to partition.json.
 func (w *metaWriter) changeOver(spare string, do func(*segment.Meta)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.write(spare, do)
 }
 
-// write is change, or changeOver if spare is set, for a caller that holds mu.
+// write applies do to the metadata and replaces partition.json, by overwriting and renaming the
+// file spare unless that is "". The caller holds w.mu.
 func (w *metaWriter) write(spare string, do func(*segment.Meta)) (err error) {
 	if w.err != nil {
 		return w.err
@@ -52,11 +54,10 @@ func (w *metaWriter) write(spare string, do func(*segment.Meta)) (err error) {
 	return err
 }
 
-// roll makes the segment at base the active one. If the write fails, roll calls
-// read to check partition.json. Unless the file still names the old segment,
-// either segment could be active after a power loss, and the error matches
-// [segment.ErrUncertain]. All later updates then fail, because a concurrent trim
-// would write the old segment back.
+// roll records in partition.json that the segment at base is the active one. If the write fails,
+// roll calls read to see what the file now holds. Unless it still names the old segment, either
+// segment could be active after a power loss, and the error matches [segment.ErrUncertain]. All
+// later updates then fail, because a concurrent trim would write the old segment back.
 func (w *metaWriter) roll(base uint64, read func() (*segment.Meta, error)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -72,11 +73,13 @@ func (w *metaWriter) roll(base uint64, read func() (*segment.Meta, error)) error
 	return w.err
 }
 
-// restart resets w to m, after another process may have changed partition.json.
+// restart makes m the current metadata and clears any permanent error, without writing. It is
+// called after recovery, and whenever another process may have changed partition.json.
 func (w *metaWriter) restart(m segment.Meta) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.meta, w.err = m, nil
+	w.meta = m
+	w.err = nil
 }
 
 // current returns the content of partition.json.

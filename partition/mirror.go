@@ -12,7 +12,7 @@ import (
 
 // mirrorOptions holds the arguments of OpenMirror.
 type mirrorOptions struct {
-	on    bool
+	on    bool        // the log was opened by OpenMirror
 	first uint64      // the start offset of a new log
 	id    position.ID // the ID of a new log; "" if the source has none
 	audit bool        // the source is an audit log
@@ -23,19 +23,20 @@ type mirrorOptions struct {
 // If audit is set, retention keeps every record until CopyCheckpoint covers it.
 func (v *privateOptions) OpenMirror(path string, first uint64, id position.ID, audit bool) (*Partition, error) {
 	o := (*Options)(v).withDefaults()
-	o.Validate, o.mirror = Frame, mirrorOptions{on: true, first: first, id: id, audit: audit}
+	o.Validate = Frame
+	o.mirror = mirrorOptions{on: true, first: first, id: id, audit: audit}
 	return Open(path, &o)
 }
 
-// CopyCheckpoint hashes the records that c adds, and stores c and its history if they
-// match. The log must come from OpenMirror and hold those records. Before the first
-// call, it must hold the hashes of the records that were trimmed from the source.
-// A power loss has the effects that are listed at recoverAudit.
+// CopyCheckpoint stores the checkpoint c and the history of the audit log that this log mirrors, if
+// the copied records match c. The log must come from OpenMirror and hold those records. Before the
+// first call, it must hold the hashes of the records that were trimmed from the source. After a
+// power loss, the log has the old checkpoint or the new one, and the call can be repeated.
 func (v *privatePartition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
 	p := (*Partition)(v)
 	p.trimmer.mu.Lock() // a trim would move the hashes
 	defer p.trimmer.mu.Unlock()
-	// Without the index, a power loss would hide signed records from readers.
+	// Sync the index too, or a power loss could hide signed records from readers.
 	if err := p.Sync(); err != nil {
 		return err
 	}

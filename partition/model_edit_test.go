@@ -183,7 +183,7 @@ func sameShape(old, now string) bool {
 }
 
 // personSees is what recovery keeps of records that it does not refuse:
-// every line of a bare file; of a partition all that was promised, and the
+// every line of a plain file; of a partition all that was promised, and the
 // good lines behind.
 func (l crashLog) personSees(t anyT, f triple) string {
 	if l.bare {

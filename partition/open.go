@@ -174,7 +174,7 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	return nil
 }
 
-// openStore opens or creates the log of a backend without segments.
+// openStore opens a log on a cluster for writing, and creates it if necessary.
 func (p *Partition) openStore() (err error) {
 	if err := p.loc.Writable("open"); err != nil {
 		return err
@@ -189,10 +189,15 @@ func (p *Partition) openStore() (err error) {
 		}
 	}
 	p.log, err = reader.Open(p.loc.Path(), o.reader())
-	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(p.loc.Name(), "/") { // only its topic creates a partition
-		if groups, err := offsets.ForgetOrphans(p.loc); err != nil {
+	// Create a missing log, unless its name has a slash. Such a log is a partition, which only its
+	// topic may create.
+	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(p.loc.Name(), "/") {
+		var groups []string
+		groups, err = offsets.ForgetOrphans(p.loc)
+		if err != nil {
 			return err
-		} else if len(groups) > 0 {
+		}
+		if len(groups) > 0 {
 			o.Logger.Warn("removed the groups of an earlier log of this name, whose stream is gone", "log", p.loc.String(), "groups", strings.Join(groups, " "))
 		}
 		if _, err := p.loc.OpenOrCreateLog(context.Background(), 0); err != nil {

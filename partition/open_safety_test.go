@@ -15,7 +15,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestBareNameIsDurable: what is acknowledged in a bare file is there after a
+// TestBareNameIsDurable: what is acknowledged in a plain file is there after a
 // power loss, whoever made the file just now, and also where an index lay there
 // already, which need not be replaced.
 func TestBareNameIsDurable(t *testing.T) {

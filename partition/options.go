@@ -176,10 +176,10 @@ type Options struct {
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
-	// initAudit and member are the arguments of the InitAudit call that opens the log, if any.
-	initAudit context.Context
-	member    merkle.Member
-	policy    *merkle.Policy // see SetPolicy
+	// These fields are set only while InitAudit opens the log.
+	initAudit context.Context // the context of that call; nil for any other Open
+	member    merkle.Member   // the topic and number of a partition that its topic does not list yet
+	policy    *merkle.Policy  // the policy to sign; may be nil
 
 	// mirror holds the arguments of the OpenMirror call that opens the log, if any.
 	mirror mirrorOptions
@@ -203,6 +203,7 @@ func (o *Options) withDefaults() Options {
 	return c
 }
 
+// writer returns the options for the log's writer.
 func (o *Options) writer() writer.Options {
 	tail := o.TailCache
 	if o.Shared {
@@ -215,6 +216,7 @@ func (o *Options) writer() writer.Options {
 	}
 }
 
+// reader returns the options for the log's reader.
 func (o *Options) reader() *reader.Options {
 	return &reader.Options{
 		MaxRecordBytes: o.MaxRecordBytes, Retain: o.Retain, Poll: o.Poll, OnMismatch: o.OnMismatch, Notify: o.Notify,

@@ -9,9 +9,9 @@ import (
 	"example.com/jlq/reader"
 )
 
-// fileOwner holds the write locks of a local log, and makes the changes that go beyond appending
-// to the active segment: it recovers the log, rolls it, and takes turns with other shared writers.
-// After Open, only the writer calls it, through hooks and one call at a time.
+// fileOwner holds the write locks of a local log, and makes the changes that go beyond appending to
+// the active segment: it recovers the log, rolls it, and takes turns with other shared writers.
+// Between Open and Close, only the writer uses it, through callbacks and one call at a time.
 type fileOwner struct {
 	*target
 	audit   *auditor
@@ -19,7 +19,7 @@ type fileOwner struct {
 	meta    *metaWriter   // nil for a plain file
 	journal *batchJournal // nil for a plain file
 	live    *segment.Live // the writer's progress in the active segment; nil until Open has recovered
-	log     *reader.Log   // is told of each roll; nil until Open has recovered
+	log     *reader.Log   // the partition's reader, which is told of each roll; nil until Open has recovered
 	locks   segment.Locks
 	created bool // Open created the log
 
@@ -56,7 +56,8 @@ func (o *fileOwner) hooks(rolled wakeup) hooks.Owner {
 	return h
 }
 
-// mode returns the guarantees of this writer, as partition.json records them.
+// mode returns this writer's sync mode, validation mode, batch size and audit flag, in the form in
+// which partition.json records them.
 func (o *fileOwner) mode() segment.Meta {
 	w := o.opts.writer()
 	return segment.Meta{
@@ -65,8 +66,8 @@ func (o *fileOwner) mode() segment.Meta {
 	}
 }
 
-// save stores the durable watermark and, if known, the time of the active
-// segment's first record.
+// save records in partition.json that the active segment is durable up to the byte position. It
+// also records created, the time of that segment's first record, unless that is zero.
 func (o *fileOwner) save(position int64, created time.Time) error {
 	return o.meta.change(func(m *segment.Meta) {
 		m.Synced.Position = position
@@ -76,8 +77,9 @@ func (o *fileOwner) save(position int64, created time.Time) error {
 	})
 }
 
-// relock locks the file that has replaced the records file. A writer that waits for
-// a plain file can hold that lock for a moment, until it fails to lock the index.
+// relock moves the lock of the records file to the new file of that name, after another program has
+// replaced it. It retries for about 100 ms, because a writer that waits for a plain file can hold
+// the new file's lock for a moment, until it fails to lock the index.
 func (o *fileOwner) relock(records string) error {
 	if err := o.locks.Unlock(records); err != nil {
 		return err

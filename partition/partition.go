@@ -104,10 +104,11 @@ func (p *Partition) AppendAt(expect uint64, data ...[]byte) error {
 	return err
 }
 
-// AppendRuns is like [Partition.AppendBatch], or like [Partition.AppendAt] if expect is not
-// nil. On a cluster it continues if another writer appends between two parts of the batch.
-// It calls stored for each run of consecutive records, in order, even if it then fails.
-// If ctx ends, an append to a cluster stops between two parts. A local append ignores ctx.
+// AppendRuns is like [Partition.AppendBatch], or like [Partition.AppendAt] if expect is not nil,
+// but the records need not get consecutive offsets. On a cluster, a large batch is sent in parts,
+// and other writers may append between them. AppendRuns calls stored for each run of consecutive
+// records, in order, even if it then fails. If ctx ends, an append to a cluster stops between two
+// parts. A local append ignores ctx.
 func (p *privatePartition) AppendRuns(ctx context.Context, expect *uint64, data [][]byte, stored func(first uint64, n int)) error {
 	head, rest, err := p.appender.append(ctx, expect, data, false)
 	if head.n > 0 {

@@ -174,7 +174,7 @@ func readerWritesNothing(t *testing.T) {
 	}
 }
 
-// TestBareFile: every line of a bare file is a record and stays as it is.
+// TestBareFile: every line of a plain file is a record and stays as it is.
 func TestBareFile(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after string

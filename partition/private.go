@@ -9,6 +9,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
+// privatePartition and privateOptions have the methods that jlq's other packages call through
+// private.Of, and that are not part of the API. Embedding a key gives access to them.
 type (
 	partitionKey     = private.Key[*privatePartition]
 	privatePartition Partition
@@ -23,8 +25,8 @@ func (*privateOptions) Bind(o *Options) *privateOptions       { return (*private
 // Location returns where the log is stored.
 func (p *privatePartition) Location() store.Location { return p.loc }
 
-// Check returns the error for which a log would reject a record, or nil. maxBytes is
-// the [store.Location.MaxBytes] of that log.
+// Check returns the error for which a log with these options would reject record, or nil. maxBytes
+// is the size of the largest record that the log's backend accepts.
 func (o *privateOptions) Check(record []byte, maxBytes int) error {
 	if len(record) > maxBytes {
 		return errPayload(maxBytes)
@@ -38,8 +40,9 @@ func (o *privateOptions) Valid(records [][]byte) bool {
 	return private.Of(&opts).Valid(records)
 }
 
-// AppendValid is AppendRuns for records that Valid has accepted with the options of p. A local
-// log does not validate them again.
+// AppendValid stores records that the caller has already validated with the options of p, so a
+// local log does not validate them again. It calls stored for each run of consecutive offsets, even
+// if it then fails.
 func (p *privatePartition) AppendValid(ctx context.Context, data [][]byte, stored func(first uint64, n int)) error {
 	local, ok := p.appender.(fileAppender)
 	if !ok {

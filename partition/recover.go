@@ -22,7 +22,8 @@ type recovered struct {
 	report   RecoveryReport
 }
 
-// recoverAtOpen runs the recovery of Open and saves its report.
+// recoverAtOpen locks and recovers the log for Open. A shared writer waits for the locks, and any
+// other writer fails if they are taken.
 func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
 	try := func() (err error) {
 		r, err = o.recover()
@@ -33,6 +34,7 @@ func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
 	} else {
 		err = try()
 	}
+	// Open creates a plain file before recovery, which therefore cannot tell that it is new.
 	if o.plain {
 		r.report.Created = o.created
 	}
@@ -40,7 +42,9 @@ func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
 	return r, err
 }
 
-// recover locks and recovers the log.
+// recover locks the log and recovers it from any crash. It runs in Open, and again whenever a
+// shared writer finds the log in a state from which it cannot simply continue. After an error, the
+// caller must release the locks.
 func (o *fileOwner) recover() (recovered, error) {
 	if o.plain {
 		return o.recoverPlain()
@@ -48,7 +52,9 @@ func (o *fileOwner) recover() (recovered, error) {
 	return o.recoverDir()
 }
 
-// recoverDir locks a partition directory and recovers its active segment.
+// recoverDir locks a partition directory and recovers it. [segment.Recover] repairs the records and
+// the index. recoverDir adds the steps that concern the whole partition: its ID, its batch journal,
+// its signatures and an interrupted trim.
 func (o *fileOwner) recoverDir() (recovered, error) {
 	// Take the locks, and choose the segments to check.
 	if err := o.locks.Take(o.opts.FS, o.path); err != nil {
@@ -74,8 +80,9 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 	}
 	mode, limit := o.mode(), o.lineLimit(meta)
 	if meta == nil {
-		// Like readers, start at the first records file, because the log may have been trimmed.
-		mode.Start = chain[0].Base // if there is none, recovery creates this one
+		// partition.json is missing, and the log may have been trimmed. It therefore starts at its
+		// first records file, as readers also assume.
+		mode.Start = chain[0].Base // the segment that is created if no records file exists
 		if i := slices.IndexFunc(found, func(f segment.Files) bool { return f.HasRecords }); i >= 0 {
 			mode.Start = found[i].Base
 		}
@@ -139,10 +146,12 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 	return recovered{active: a, next: next, segments: segments, report: report}, nil
 }
 
+// recoverPlain locks a plain file, checks that it has the right format, and brings its index up to
+// date.
 func (o *fileOwner) recoverPlain() (recovered, error) {
 	pair := segment.BarePair(o.path)
-	// Lock the index too. A writer whose records file was replaced still holds it,
-	// and it must not be rebuilt under that writer.
+	// Lock the records and the index. A writer whose records file was replaced still holds the lock
+	// of the index, which must not be rebuilt while that writer runs.
 	if err := o.locks.Take(o.opts.FS, pair.Records); err != nil {
 		return recovered{}, err
 	}

@@ -10,12 +10,15 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// chain returns the segments that recovery checks: the one that partition.json
-// names, and any later ones. Earlier segments are sealed and are not read.
+// chain returns the segments of found that recovery must check: the one that partition.json names,
+// and any later ones. Earlier segments are sealed and are not read. For a new log, it returns the
+// segment to create. meta is the content of partition.json, or nil if that is missing.
 func (o *fileOwner) chain(meta *segment.Meta, found []segment.Files) ([]segment.Files, error) {
 	if len(found) == 0 && (meta == nil || meta.Synced == segment.Mark{} && meta.Start == 0) {
 		// The log is new, or its files never reached the disk.
-		if first := o.opts.mirror.first; first > 0 && meta == nil { // partition.json would keep its start of 0
+		if first := o.opts.mirror.first; first > 0 && meta == nil {
+			// A new mirror begins at the first offset of its source. That is impossible once
+			// partition.json exists, because the file would keep its start offset of 0.
 			return []segment.Files{{Pair: o.segments().Pair(first)}}, o.refuseForeign(nil)
 		}
 		return []segment.Files{{Pair: o.segments().Pair(0)}}, o.refuseForeign(meta)
@@ -39,7 +42,8 @@ func (o *fileOwner) chain(meta *segment.Meta, found []segment.Files) ([]segment.
 	return found[from:], o.checkOverlap(found[:from], found[from].Base, inMeta)
 }
 
-// chainFrom returns the index in found of the first segment of the chain.
+// chainFrom returns the index in found of the segment that partition.json names. If meta is nil
+// because that file is missing, it returns that of the last segment that has records.
 func (o *fileOwner) chainFrom(meta *segment.Meta, found []segment.Files) (int, error) {
 	if meta == nil {
 		// Segments after the last one with records can only be left over from an interrupted roll.
@@ -65,14 +69,14 @@ func (o *fileOwner) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 		return from, nil
 	}
 	if err := o.checkOverlap(found[:from], meta.Synced.Base, true); err != nil {
-		return 0, err // an overlap, not a missing segment
+		return 0, err // an earlier segment covers that offset, which explains more than a missing file
 	}
 	return 0, o.missingSegment(meta.Synced.Base)
 }
 
-// checkOverlap rejects a segment that begins before the last sealed one ends,
-// because offsets would be assigned twice. It also rejects a gap, unless inMeta
-// reports that partition.json names the segment.
+// checkOverlap returns an error if the segment at base begins before the last of the sealed
+// segments ends, because offsets would be assigned twice. A gap between them is an error too,
+// unless inMeta reports that partition.json names the segment at base.
 func (o *fileOwner) checkOverlap(sealed []segment.Files, base uint64, inMeta bool) error {
 	for len(sealed) > 0 && !sealed[len(sealed)-1].HasRecords {
 		sealed = sealed[:len(sealed)-1]
@@ -92,7 +96,8 @@ func (o *fileOwner) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 	if next == base || inMeta {
 		return nil
 	}
-	// There is a gap if the index of the sealed segment is complete.
+	// The index ends before base. That proves a gap only if the index covers its whole records
+	// file.
 	h, err := o.segments().Open(before.Pair)
 	if err != nil {
 		return err
@@ -105,8 +110,8 @@ func (o *fileOwner) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 	return o.missingSegment(next)
 }
 
-// lockRecords locks the last two existing records files, because recovery may append to
-// either.
+// lockRecords locks the last two records files of chain that exist. After an interrupted roll,
+// either may become the active segment.
 func (o *fileOwner) lockRecords(chain []segment.Files) error {
 	locked := 0
 	for i := len(chain) - 1; i >= 0 && locked < 2; i-- {
@@ -121,7 +126,9 @@ func (o *fileOwner) lockRecords(chain []segment.Files) error {
 	return nil
 }
 
-// lockActive leaves only the records of a locked. Recovery may have just created them.
+// lockActive makes the active segment a the only segment of chain whose records file is locked. It
+// takes that lock if recovery has just created the file, and checks that the locked file is the
+// open one.
 func (o *fileOwner) lockActive(chain []segment.Files, a *segment.Active) error {
 	created := true
 	for _, f := range chain {
@@ -141,8 +148,10 @@ func (o *fileOwner) lockActive(chain []segment.Files, a *segment.Active) error {
 	return a.LockedBy(&o.locks)
 }
 
-// refuseForeign checks a directory without segments. It keeps a mistyped path, or
-// a topic that lost its topic.json, from becoming a partition.
+// refuseForeign returns an error if a directory without segments must not become a new partition.
+// That is so if it holds unrelated files, as after a mistyped path, if it is a topic that lost its
+// topic.json, or if it is a topic's partition that lost its files. A directory with a
+// partition.json, given as meta, is always accepted.
 func (o *fileOwner) refuseForeign(meta *segment.Meta) error {
 	if meta != nil {
 		return nil

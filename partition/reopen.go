@@ -8,7 +8,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// Reopen opens an existing partition directory for writing, with the options that Inherit returns.
+// Reopen opens an existing partition directory for maintenance, such as a roll or a trim. It keeps
+// the sync mode, validation and record limit of the last writer, and ignores the stored settings.
 func (o *privateOptions) Reopen(dir string) (*Partition, error) {
 	t, err := locate(dir, (*Options)(o))
 	if err != nil {

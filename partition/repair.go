@@ -92,7 +92,8 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 	checker := t.checker()
 	checker.Repaired = func(next uint64, applied bool) error { return repairGroups(t, next, applied, &derived) }
 	r, err := checker.Repair(ctx, integrity.RepairOptions(how))
-	// The search index has its own locks, and is compared with a readable log.
+	// The search index is repaired last, and only if no damage remains, because it is compared with
+	// the records. It has its own locks, so the writer's lock is not needed.
 	if err == nil && !t.plain && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
 		err = repairSearch(ctx, t, r.Done, &derived)
 	}
@@ -156,7 +157,8 @@ func (a RepairAction) String() string {
 	var text string
 	switch a.Action {
 	case ActionFill:
-		if text = records + ", " + save + write; a.Kept == a.Records {
+		text = records + ", " + save + write
+		if a.Kept == a.Records {
 			text += " the missing newlines; no record is lost"
 		} else {
 			text += " " + segment.Plural(a.Records-a.Kept, "blank line")
@@ -165,11 +167,13 @@ func (a RepairAction) String() string {
 			}
 		}
 	case ActionCut:
-		if text = save + tense("truncate", "truncated") + " the file"; a.Lost > 0 {
+		text = save + tense("truncate", "truncated") + " the file"
+		if a.Lost > 0 {
 			text += lost
 		}
 	case ActionLost:
-		if text = a.Reason + lost; strings.HasPrefix(a.Reason, integrity.LostEnd) {
+		text = a.Reason + lost
+		if strings.HasPrefix(a.Reason, integrity.LostEnd) {
 			count := "any records in it are"
 			if a.Lost > 0 {
 				count = "at least " + segment.Plural(a.Lost, "record")
@@ -183,7 +187,8 @@ func (a RepairAction) String() string {
 	case ActionChecksum:
 		text = fmt.Sprintf("%s: %s: %s the current content", records, a.Reason, tense("accept", "accepted"))
 	case ActionMeta:
-		if text = a.Reason + "; "; a.Saved != "" {
+		text = a.Reason + "; "
+		if a.Saved != "" {
 			text += fmt.Sprintf("%s the file to %s and ", tense("rename", "renamed"), filepath.Base(a.Saved))
 		}
 		text += write + " a new one"

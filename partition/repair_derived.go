@@ -22,21 +22,21 @@ import (
 // otherwise refuse to run. The caller holds the writer's lock. The offsets file is
 // replaced atomically, so after a crash the next repair finds the same groups or none.
 func repairGroups(t *target, next uint64, execute bool, report *RepairReport) error {
-	place, err := offsets.Locate(t.loc)
+	groupStore, err := offsets.Locate(t.loc)
 	if pe, ok := errors.AsType[*fs.PathError](err); ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == filename.Topic {
 		t.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
 		return nil
 	} else if err != nil {
 		return err
 	}
-	file, _, err := offsets.Read(place)
+	file, _, err := offsets.Read(groupStore)
 	if errors.Is(err, offsets.ErrDamaged) { // the log itself is usable without its groups
 		t.warn(fmt.Sprintf("consumer groups were not checked: %v", err))
 		return nil
 	} else if err != nil {
 		return err
 	}
-	key := place.Key(place.Partition)
+	key := groupStore.Key(groupStore.Partition)
 	var actions []RepairAction
 	change := func(f *offsets.File) error {
 		actions = nil
@@ -52,14 +52,15 @@ func repairGroups(t *target, next uint64, execute bool, report *RepairReport) er
 			e.Progress = offsets.Progress{}
 			e.Gen++ // rejects the commits of a consumer that is still running
 			f.Set(group, key, e)
-			actions = append(actions, RepairAction{Action: ActionGroup, Path: place.File, Offset: e.Next, Done: execute,
+			actions = append(actions, RepairAction{Action: ActionGroup, Path: groupStore.File, Offset: e.Next, Done: execute,
 				Reason: fmt.Sprintf("group %s has consumed records up to %d, but %s ends at offset %d", group, reached-1, t.path, next)})
 		}
 		return nil
 	}
-	if err = change(&file); len(actions) > 0 && execute {
+	err = change(&file)
+	if len(actions) > 0 && execute {
 		report.Begun = true
-		_, err = offsets.Update(place, t.opts.Mode.Perm(), change)
+		_, err = offsets.Update(groupStore, t.opts.Mode.Perm(), change)
 	}
 	if err == nil {
 		report.Actions = append(report.Actions, actions...)
@@ -67,9 +68,10 @@ func repairGroups(t *target, next uint64, execute bool, report *RepairReport) er
 	return err
 }
 
-// repairSearch rebuilds the files of the search index that are stale or damaged.
+// repairSearch adds the stale or damaged files of the search index to report, and rebuilds them if
+// execute is set.
 func repairSearch(ctx context.Context, t *target, execute bool, report *RepairReport) (err error) {
-	if t.opts.FS != vfs.OS { // queries use a search index only there
+	if t.opts.FS != vfs.OS { // queries use a search index only on the real file system
 		return nil
 	}
 	if names, err := t.opts.FS.List(t.path); err != nil || !slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }) {

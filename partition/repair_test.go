@@ -253,7 +253,7 @@ func TestRepairLargeRecords(t *testing.T) {
 	requireSound(t, fsys, 4)
 }
 
-// TestRepairForeignWrite: what another program appends to a bare file while it
+// TestRepairForeignWrite: what another program appends to a plain file while it
 // is repaired is neither cut nor overwritten.
 func TestRepairForeignWrite(t *testing.T) {
 	for name, text := range map[string]string{

@@ -114,10 +114,10 @@ type TrimPolicy struct {
 	// Do not sign limits that others can edit, such as those of [ReadConfig].
 	Sign bool
 
-	routine    bool            // a signed policy binds it; see trimAuthority
-	brief      bool            // omit the reasons of segments that are within the limits
-	background bool            // it is the policy of a round, which may drop less to save work
-	ctx        context.Context // may be nil
+	routine    bool            // the trim must stay within the signed policy of an audit log
+	brief      bool            // the plan omits the reasons for keeping segments that are within the limits
+	background bool            // this is background retention on a cluster, which may drop less to save reads
+	ctx        context.Context // interrupts the trim of a log without segments; nil means never
 }
 
 type (
@@ -158,9 +158,9 @@ type TrimPlan struct {
 	// policy nor a signature releases. A strict verification then fails.
 	Unauthorized bool `json:"unauthorized,omitempty"`
 
-	awaitsPolicy bool // the signed policy keeps the first segment that is kept
-	overruled    bool // it does so because the limits are stricter than the signed ones
-	misdated     bool // the first segment that is kept is newer than one that has expired
+	awaitsPolicy bool // the trim stopped at a segment that the signed policy of an audit log keeps
+	overruled    bool // awaitsPolicy is set, and the trim's limits are stricter than the signed ones
+	misdated     bool // the trim stopped at a segment whose files are newer than a later, expired one
 }
 
 // Loss reports that a trim drops Records records, starting at Offset, that the
@@ -176,7 +176,7 @@ type TrimSegment struct {
 	Base       uint64    `json:"base"` // first offset
 	Records    uint64    `json:"records"`
 	Bytes      int64     `json:"bytes"`                // uncompressed size of the records file
-	LastAppend time.Time `json:"last_append,omitzero"` // see Retention.MaxAge; zero if unknown
+	LastAppend time.Time `json:"last_append,omitzero"` // the time from which Retention.MaxAge counts; zero if unknown
 	Active     bool      `json:"active,omitempty"`     // this is the active segment
 	Away       bool      `json:"away,omitempty"`       // the records file is missing
 	Action     string    `json:"action"`               // TrimDrop or TrimKeep
@@ -206,13 +206,17 @@ func (p *TrimPlan) dropped() (n int) {
 	return n
 }
 
-// prepend adds the segments that an earlier pass of the same trim has dropped.
+// prepend merges the plan of an earlier pass of the same trim into p, so that p reports everything
+// that both passes dropped.
 func (p *TrimPlan) prepend(earlier *TrimPlan) {
-	p.Done, p.Start, p.Unauthorized = true, earlier.Start, p.Unauthorized || earlier.Unauthorized
+	p.Done = true
+	p.Start = earlier.Start
+	p.Unauthorized = p.Unauthorized || earlier.Unauthorized
 	p.Segments = slices.Concat(earlier.Segments[:earlier.dropped()], p.Segments)
 	for _, l := range earlier.Lost {
 		if i := slices.IndexFunc(p.Lost, func(later Loss) bool { return later.Name == l.Name }); i >= 0 {
-			p.Lost[i].Offset, p.Lost[i].Records = l.Offset, l.Records+p.Lost[i].Records
+			p.Lost[i].Offset = l.Offset
+			p.Lost[i].Records += l.Records
 		} else {
 			p.Lost = append(p.Lost, l)
 		}

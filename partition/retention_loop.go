@@ -7,15 +7,16 @@ import (
 )
 
 const (
-	// retryRetention is the delay after a round that failed or found segments held.
-	// Nothing signals that a hold was released, so the loop polls.
+	// retryRetention is the delay before a background job tries again, after it has failed or found
+	// segments held. Nothing signals that a hold was released, so retention polls.
 	retryRetention = 10 * time.Second
 
 	// maxAgeRound is the longest time between two checks of segment ages.
 	maxAgeRound = time.Minute
 
-	// storeRound is how long a writer of a log without segments collects appends for one round.
-	// minStoreRound is the shortest time between its checks of ages.
+	// storeRound is how long a writer on a cluster waits after an append before it applies
+	// retention, so that one round covers many appends. minStoreRound is the shortest time between
+	// two of its checks for expired records.
 	storeRound    = 5 * time.Second
 	minStoreRound = 250 * time.Millisecond
 )
@@ -32,7 +33,9 @@ type retainer struct {
 	started    bool        // the loop has begun its first round; read it only after the loop has ended
 }
 
-// run applies Options.Retention and Options.Compress until Close cancels ctx.
+// run applies retention and compression to a local log until ctx ends. It runs a round at the
+// start, after each roll, and periodically if an age limit is set or work remains. After ctx has
+// ended, it applies retention once more.
 func (r *retainer) run(ctx context.Context) {
 	if !r.awaitUse(ctx.Done()) {
 		return
@@ -72,9 +75,10 @@ func (r *retainer) run(ctx context.Context) {
 	}
 }
 
-// runStore is retentionLoop for a log without segments. It waits before its first
-// round, so a short-lived writer runs only the one in Close. Each round reads the stored
-// settings again, because a log can have too many writers to restart after a limit is raised.
+// runStore applies the retention limits to a log on a cluster until ctx ends, and then once more.
+// It waits before its first round, so a short-lived writer runs only the last one. Each round reads
+// the stored settings again, because a log can have too many writers to restart them all after a
+// limit is raised.
 func (r *retainer) runStore(ctx context.Context, limits Retention) {
 	if !r.awaitUse(ctx.Done()) {
 		return
@@ -99,14 +103,18 @@ func (r *retainer) runStore(ctx context.Context, limits Retention) {
 		current, _, err := r.storeLimits()
 		if err != nil {
 			r.trimmer.stats.countTrim(&plan, err)
-		} else if limits = current; limits.any() {
-			plan, err = r.trimmer.trim(&TrimPolicy{Retention: limits, brief: true, background: true, routine: true}, false)
+		} else {
+			limits = current
+			if limits.any() {
+				plan, err = r.trimmer.trim(&TrimPolicy{Retention: limits, brief: true, background: true, routine: true}, false)
+			}
 		}
 		r.trimmer.logTrim(&plan, err)
 		if last {
 			return
 		}
-		if wait = math.MaxInt64; err != nil || len(plan.Held) > 0 || plan.awaitsPolicy {
+		wait = math.MaxInt64
+		if err != nil || len(plan.Held) > 0 || plan.awaitsPolicy {
 			wait = retryRetention
 		}
 	}
@@ -116,9 +124,10 @@ func (r *retainer) runStore(ctx context.Context, limits Retention) {
 // compression. Without a limit, the records of an idle service would never expire.
 const idleStart = time.Minute
 
-// awaitUse blocks until background retention and compression may start; see
-// [Config]. It returns false if quit was closed and no record has been stored.
-// It polls, so that appends pay nothing for it.
+// awaitUse blocks until background retention and compression may start. If they come from stored
+// settings, that is once this writer has stored a record or has been open for idleStart, so a
+// program that fails to append drops nothing. It returns false if quit is closed before then. It
+// polls, so that it adds no work to appends.
 func (r *retainer) awaitUse(quit <-chan struct{}) bool {
 	if r.configured&^(SegmentLimits|SettingSearchIndex) == 0 {
 		return true

@@ -1,7 +1,6 @@
 package partition
 
 import (
-	"cmp"
 	"errors"
 	"io/fs"
 
@@ -39,14 +38,16 @@ func (o *Options) hasSegmentLimit() bool {
 	return o.SegmentRecords > 0 || o.SegmentBytes > 0 || o.SegmentAge > 0
 }
 
-// nextSegment performs steps 1 to 4 of a roll, as package segment numbers them,
-// and releases the old segment.
+// nextSegment durably creates the segment that starts at offset base, names it in partition.json,
+// and closes and unlocks old. The writer has already synced old. In an audit log, the records of
+// old are signed first. After an error, old is still the active segment, unless the error matches
+// [segment.ErrUncertain].
 func (o *fileOwner) nextSegment(old *segment.Active, base uint64) (*segment.Active, error) {
 	if err := o.audit.signing.sign(); err != nil {
 		return nil, err
 	}
-	// Remove the files of failed rolls. After a successful roll, recovery would not find
-	// them, and readers would take them for the end of the old segment.
+	// Remove the files of earlier, failed rolls. Once this roll has succeeded, recovery would no
+	// longer look at them, and readers would take them for the end of the old segment.
 	for _, pair := range o.rollLeftovers {
 		if err := segment.RemoveEmpty(o.opts.FS, pair); err != nil {
 			return nil, err
@@ -58,8 +59,9 @@ func (o *fileOwner) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	}
 	next, err := old.Next(base, &o.locks)
 	if err == nil {
+		err = o.meta.roll(next.Base, o.readMeta)
 		// If it is unknown which segment partition.json names, neither may be appended to.
-		if err = o.meta.roll(next.Base, o.readMeta); errors.Is(err, segment.ErrUncertain) {
+		if errors.Is(err, segment.ErrUncertain) {
 			err = errors.Join(err, next.Close())
 		} else if err != nil {
 			err = errors.Join(err, next.Discard(&o.locks))
@@ -83,8 +85,9 @@ func (o *fileOwner) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 // errOverlappingFile reports a foreign file that is named like a segment.
 var errOverlappingFile = errors.New("the file is named like a segment that overlaps the active segment; move it out of the directory")
 
-// listedPerRoll is the average number of segments that a roll may list. A larger
-// directory is listed only every few rolls, so that n rolls take O(n) time.
+// listedPerRoll is the average number of segments that a roll may list when it checks the directory
+// for overlapping files. A larger directory is listed only every few rolls, so that n rolls take
+// O(n) time.
 const listedPerRoll = 64
 
 // checkNoOverlap makes sure that no file is named like a segment between the offsets
@@ -112,8 +115,12 @@ func (o *fileOwner) checkNoOverlap(from, next uint64) error {
 			}
 		}
 		for _, name := range []string{f.Records, f.Index} {
-			if _, err := o.opts.FS.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
-				return cmp.Or[error](err, &fs.PathError{Op: "roll", Path: name, Err: errOverlappingFile})
+			_, err := o.opts.FS.Lstat(name)
+			if err == nil {
+				return &fs.PathError{Op: "roll", Path: name, Err: errOverlappingFile}
+			}
+			if !errors.Is(err, fs.ErrNotExist) {
+				return err
 			}
 		}
 	}

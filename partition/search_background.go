@@ -18,16 +18,18 @@ type SearchIndexStats struct {
 }
 
 const (
-	// searchPoll is the shortest time between two rounds. The loop polls the size of the
-	// active segment, so appends pay nothing, and records of other shared writers count.
+	// searchPoll is the shortest time between two updates of the search index. The indexer polls
+	// the size of the active segment, so it adds no work to appends, and also notices the records
+	// of other shared writers.
 	searchPoll = time.Second
 
 	// searchAtClose is the longest time that Close spends on the search index.
 	searchAtClose = 2 * time.Second
 )
 
-// indexerSlots bounds the memory and CPU use of a process with many partitions. It is separate
-// from compressorSlots, so that a long first build does not hold up compression.
+// indexerSlots is a semaphore that limits how many partitions of this process update their search
+// index at once, to bound the use of memory and CPU. Compression has its own semaphore, so that a
+// long first build of an index does not delay it.
 var indexerSlots = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 
 // indexer implements [Options.SearchIndex]. Only its loop uses it, and Close after the loop has ended.
@@ -40,21 +42,26 @@ type indexer struct {
 	unfinished bool       // the last round failed or was interrupted
 }
 
-// roundedEnd is the end of the log, rounded down to a multiple of skipindex.BlockBytes. The rounding
-// lets small appends of many short-lived writers add up to a round.
+// roundedEnd is the end of the log, rounded down to a multiple of skipindex.BlockBytes. The indexer
+// runs when this value changes. It depends only on the files, so the small appends of many
+// short-lived writers add up and eventually change it.
 type roundedEnd struct {
-	base  uint64
-	steps int64
+	base   uint64 // the first offset of the active segment
+	blocks int64  // its size, in units of skipindex.BlockBytes
 }
 
+// logEnd returns the current end of the log.
 func (x *indexer) logEnd() roundedEnd {
 	pair := x.segments().Pair(x.live.Base())
-	info, _ := x.segments().StatActive(pair) // an error changes the mark, and the round reports it
+	// An error gives a size of 0. That differs from the last end, so a round runs and reports it.
+	info, _ := x.segments().StatActive(pair)
 	return roundedEnd{pair.Base, info.Size / skipindex.BlockBytes}
 }
 
-// due reports whether a round has work to do. A round reads every sidecar, which
-// would otherwise dominate the cost of appending one record to a large log.
+// due reports whether the search index needs an update: the last one is unfinished, the log has
+// grown, or the active segment has no search index. An update reads the search index of every
+// segment, so running one regardless would dominate the cost of appending one record to a large
+// log.
 func (x *indexer) due() bool {
 	if x.unfinished || x.logEnd() != x.lastEnd {
 		return true
@@ -63,7 +70,7 @@ func (x *indexer) due() bool {
 	return err != nil
 }
 
-// run applies Options.SearchIndex until Close cancels ctx.
+// run keeps the search index up to date until ctx ends.
 func (x *indexer) run(ctx context.Context) {
 	for wait, first := searchPoll, true; ; first = false {
 		select {
@@ -71,21 +78,24 @@ func (x *indexer) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if wait = searchPoll; !first && !x.due() {
+		wait = searchPoll
+		if !first && !x.due() {
 			continue
 		}
 		begun := time.Now()
 		x.round(ctx, 1)
 		if x.unfinished {
 			wait = retryRetention
-		} else { // the fixed cost of a round grows with the log, so a large log gets fewer
+		} else {
+			// The fixed cost of a round grows with the log, so a slow round lengthens the pause.
 			wait = min(max(wait, 4*time.Since(begun)), retryRetention)
 		}
 	}
 }
 
-// round runs one round of Options.SearchIndex, and records and logs the outcome.
-// If ctx ends, the round keeps the blocks that are done and returns the cause.
+// round updates the search index with the given number of workers, and records and logs the
+// outcome. If ctx ends, it keeps the blocks that are done and returns the cause. It returns no
+// other error.
 func (x *indexer) round(ctx context.Context, workers int) (interrupted error) {
 	x.lastEnd = x.logEnd()
 	x.unfinished = true
@@ -95,7 +105,8 @@ func (x *indexer) round(ctx context.Context, workers int) (interrupted error) {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	// x.log is closed before the last round, so each round has its own reader.
+	// Each round opens its own reader, because the last one runs after the partition's reader is
+	// closed.
 	var report skipindex.Report
 	log, err := reader.Open(x.path, &reader.Options{FS: x.opts.FS, Logger: x.opts.Logger})
 	if err == nil {

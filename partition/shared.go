@@ -10,8 +10,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// This file implements Options.Shared. Package writer describes the crash states,
-// and handoff decides which process gets the lock next.
+// This file implements Options.Shared, with which several processes append to one log. Each takes
+// the locks for one batch, catches up with the others, writes, and releases the locks.
 
 // checkShared rejects options that conflict with Shared.
 func (o *Options) checkShared() error {
@@ -32,17 +32,21 @@ func (o *fileOwner) releaseOnError(try func() error) func() error {
 	}
 }
 
-// lockShared takes the locks for one batch and finds the current end of the log.
+// lockShared takes the locks for one batch of a shared writer, and returns the current end of the
+// log. active is the segment that this writer last appended to. If it cannot simply continue there,
+// as after another process has rolled the log or crashed, lockShared runs recovery.
 func (o *fileOwner) lockShared(active *segment.Active) (taken hooks.Taken, err error) {
 	err = o.handoff.wait(o.releaseOnError(func() (err error) {
 		var ok bool
-		if taken, ok, err = o.catchUp(active); err != nil || ok {
+		taken, ok, err = o.catchUp(active)
+		if err != nil || ok {
 			return err
 		}
 		if err := o.refuseEmptied(); err != nil {
 			return err
 		}
-		// A file that differs from the log is left to recovery, as in Open.
+		// If an editor has replaced the records file with an earlier state, restore it. Any other
+		// replacement is left to recovery, as in Open.
 		if report, err := active.ReconcileShared(); errors.Is(err, ErrReplaced) {
 			o.warn(err.Error())
 		} else if err != nil {
@@ -50,7 +54,7 @@ func (o *fileOwner) lockShared(active *segment.Active) (taken hooks.Taken, err e
 		} else if report != "" {
 			o.warn(report)
 		}
-		// Recovery replaces the segment and the checksums that it holds in memory.
+		// Recovery opens the segment anew, which would lose the checksums that are only in memory.
 		if err := o.saveChecksums(active); err != nil {
 			return err
 		}
@@ -74,8 +78,9 @@ func (o *fileOwner) lockShared(active *segment.Active) (taken hooks.Taken, err e
 	return taken, err
 }
 
-// refuseEmptied applies Options.NoCreate to a directory whose files were deleted while the log
-// was open. Recovery would begin a new log there, without the settings of the old one.
+// refuseEmptied returns an error if Options.NoCreate is set and the files of the partition were
+// deleted while it was open. Recovery would begin a new log there, without the settings of the old
+// one.
 func (o *fileOwner) refuseEmptied() error {
 	if o.plain || !o.opts.NoCreate {
 		return nil
@@ -110,10 +115,11 @@ func (o *fileOwner) saveChecksums(active *segment.Active) error {
 	return nil
 }
 
-// unlockShared signs a batch of an audit log, and releases the locks.
+// unlockShared releases the locks after a batch of a shared writer. In an audit log, it first signs
+// the batch.
 func (o *fileOwner) unlockShared() {
 	if err := o.audit.signing.sign(); err != nil {
-		o.warn(err.Error()) // the records are stored, and the next batch adopts them
+		o.warn(err.Error()) // the records are stored, and the next writer to take the locks signs them
 	}
 	if err := o.locks.Release(); err != nil {
 		// Even a failed close releases the lock, and no record depends on it.
@@ -166,7 +172,9 @@ func (o *fileOwner) catchUp(active *segment.Active) (taken hooks.Taken, ok bool,
 
 // lockPlain locks a plain file, and reports whether it is still the open one.
 func (o *fileOwner) lockPlain(active *segment.Active) (ok bool, err error) {
-	for _, name := range []string{active.Index, active.Records} { // the records may be missing while an editor saves them
+	for _, name := range []string{active.Index, active.Records} {
+		// The index is locked first, because the records file may be missing while an editor saves
+		// it.
 		if ok, err := o.lockFile(name); err != nil || !ok {
 			return false, err
 		}
@@ -174,8 +182,10 @@ func (o *fileOwner) lockPlain(active *segment.Active) (ok bool, err error) {
 	return active.LockedBy(&o.locks) == nil && active.IndexLockedBy(&o.locks) == nil, nil
 }
 
-// lockDir locks the directory and reads partition.json. If that still names active as the active
-// segment, it locks its records too.
+// lockDir locks the directory of a shared log, and reports whether the writer can continue in the
+// segment active. If so, it also locks that segment's records, loads the metadata and checkpoint
+// that other writers have saved, and stores the durable watermark and the segment's creation time
+// in taken.
 func (o *fileOwner) lockDir(active *segment.Active, taken *hooks.Taken) (ok bool, err error) {
 	if err := o.locks.Take(o.opts.FS, o.path); err != nil {
 		return false, err
@@ -194,7 +204,8 @@ func (o *fileOwner) lockDir(active *segment.Active, taken *hooks.Taken) (ok bool
 		return false, err
 	}
 	o.meta.restart(meta)
-	taken.Position, taken.Created = meta.Synced.Position, meta.Created
+	taken.Position = meta.Synced.Position
+	taken.Created = meta.Created
 	return active.LockedBy(&o.locks) == nil, nil
 }
 
@@ -207,8 +218,9 @@ func (o *fileOwner) lockFile(name string) (ok bool, err error) {
 	return err == nil, err
 }
 
-// metaMatches reports whether partition.json names the open segment and this writer's guarantees.
-// Otherwise recovery would assume the wrong guarantees for its records.
+// metaMatches reports whether meta, the content of partition.json, names active as the active
+// segment and records this writer's modes. If it did not, a later recovery would assume the wrong
+// guarantees for this writer's records.
 func (o *fileOwner) metaMatches(meta *segment.Meta, active *segment.Active) bool {
 	mode := o.mode()
 	return meta.Sync == mode.Sync && meta.Validate == mode.Validate && meta.Batch >= mode.Batch &&

@@ -209,7 +209,7 @@ func requireEachOnce(t *testing.T, path string, acked map[string]uint64) {
 	for offset, rec := range read(t, p, 0) {
 		var r sharedRecord
 		if json.Unmarshal([]byte(rec), &r) != nil || r.P == 0 {
-			require.Equal(t, ".jsonl", filepath.Ext(path), "half a line: %s", rec) // it stays, in a bare file
+			require.Equal(t, ".jsonl", filepath.Ext(path), "half a line: %s", rec) // it stays, in a plain file
 			continue
 		}
 		require.False(t, seen[rec], "%s is there twice", rec)

@@ -70,7 +70,7 @@ func writeFixture(t *testing.T, name, about string, files, got map[string]string
 	require.NoError(t, os.WriteFile(name, txtar.Format(archive), 0o644))
 }
 
-// logOf is the log that a fixture's files make: a bare file where there is one
+// logOf is the log that a fixture's files make: a plain file where there is one
 // of that name.
 func logOf(files map[string]string) string {
 	if _, bare := files["app.jsonl"]; bare {

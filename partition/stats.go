@@ -14,7 +14,7 @@ import (
 type Stats struct {
 	Start   uint64 `json:"start"`   // first retained offset
 	Next    uint64 `json:"next"`    // offset of the next append
-	Durable uint64 `json:"durable"` // see Partition.Durable
+	Durable uint64 `json:"durable"` // the durable watermark: records below it survive a power loss
 
 	Read    reader.Stats `json:"read"`
 	Written writer.Stats `json:"written"` // zero for a read-only partition

@@ -39,9 +39,10 @@ func (t *target) segments() segment.Set {
 	return segment.Place{Path: t.path, Bare: t.plain}.Segments(t.opts.FS)
 }
 
-// warn logs an event that fails no call.
+// warn logs a problem that does not make any call fail.
 func (t *target) warn(message string) { t.opts.Logger.Warn(message, "log", t.path) }
 
+// readMeta returns the content of partition.json, or nil if that file does not exist.
 func (t *target) readMeta() (*segment.Meta, error) {
 	meta, ok, err := segment.ReadMeta(t.opts.FS, t.path)
 	if err != nil || !ok {
@@ -55,8 +56,8 @@ func (t *target) missingSegment(base uint64) error {
 	return &SegmentAwayError{Path: t.segments().Pair(base).Records, Base: base}
 }
 
-// lineLimit returns the longest record that this writer, or the one that wrote
-// meta, can store.
+// lineLimit returns the size in bytes of the longest record that a writer with t.opts can store. If
+// meta is not nil, it also allows for the earlier writer that meta describes.
 func (t *target) lineLimit(meta *segment.Meta) int {
 	batch := t.opts.writer().BatchBytes()
 	if meta != nil {

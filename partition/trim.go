@@ -79,7 +79,7 @@ type trimmer struct {
 
 	mu sync.Mutex // is held during a trim, and by callers that must not overlap one
 	// savedEdge is the start offset for which the running trim has saved the edge of an audit log,
-	// which is the hashes that stand in for the dropped records. It is 0 between trims.
+	// which is the hashes of dropped records that later proofs need. It is 0 between trims.
 	savedEdge uint64
 	// statCache maps the base offset of a sealed segment to its trimSeg. Without it,
 	// a stat of every segment after each roll would dominate the cost of retention.
@@ -116,7 +116,8 @@ func (t *trimmer) preview(policy *TrimPolicy) (TrimPlan, error) {
 	if t.writer == nil {
 		return t.withHolds(policy, false, makePlan)
 	}
-	// Lock the log before the holds, as trim does, or two processes could deadlock.
+	// Lock the log before reading the holds. A trim locks in that order too, and two processes that
+	// used different orders could deadlock.
 	var plan TrimPlan
 	err := t.writer.Alone(func(writer.Turn) (err error) {
 		plan, err = t.withHolds(policy, false, makePlan)
@@ -125,15 +126,17 @@ func (t *trimmer) preview(policy *TrimPolicy) (TrimPlan, error) {
 	return plan, err
 }
 
-// trim applies policy. It may drop the active segment only if seal is set.
+// trim drops the segments that policy selects, and adds the result to the statistics. It may seal
+// and drop the active segment only if seal is set. In an audit log, it keeps the edge: the hashes
+// of dropped records that proofs of the remaining ones need.
 //
 // The effect of a power loss before each step:
 //
 //	sync the retained records   nothing has changed
-//	check and sync the keys     nothing has changed
+//	check the idempotency keys  nothing has changed
 //	sign the trim, if asked to  nothing has changed
-//	save an audit log's edge    nothing has changed
-//	write the new start offset  the edge file repeats hashes that still exist
+//	save an audit log's edge    the records are present; if the trim was signed, anyone may drop them
+//	write the new start offset  the same, and the edge file repeats hashes that still exist
 //	each unlink                 readers ignore segments below the start, and Open
 //	                            removes those that partition.json lists as dropped
 func (t *trimmer) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
@@ -159,9 +162,11 @@ func (t *trimmer) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 	}
 	plan, err := pass()
 	if seal && plan.Done && vfs.IsDiskFull(err) {
-		// The dropped segments have made room for sealing the active one.
+		// The disk was too full to seal the active segment. The segments that were dropped have
+		// made room, so try again.
 		var rest TrimPlan
-		if rest, err = pass(); rest.Done {
+		rest, err = pass()
+		if rest.Done {
 			rest.prepend(&plan)
 			plan = rest
 		}
@@ -183,8 +188,9 @@ func (t *trimmer) withHolds(policy *TrimPolicy, lock bool, do func([]Hold) (Trim
 	return plan, errors.Join(err, release())
 }
 
-// readHolds returns the holds from the first source that is set: hold, the
-// partition's HoldFunc, or the consumer groups. release is never nil.
+// readHolds returns the holds from the first source that is set: hold, the partition's HoldFunc, or
+// the consumer groups. If lock is set, the groups cannot commit or reset until release is called.
+// release is never nil.
 func (t *trimmer) readHolds(hold HoldFunc, lock bool) (holds []Hold, release func() error, err error) {
 	release = func() error { return nil }
 	if hold == nil {
@@ -197,16 +203,17 @@ func (t *trimmer) readHolds(hold HoldFunc, lock bool) (holds []Hold, release fun
 		}
 		return holds, release, err
 	}
-	// The location is not cached, because the log may have joined a topic.
-	place, err := offsets.Locate(t.loc)
+	// The groups are located each time, because the log may have joined a topic since it was
+	// opened.
+	groupStore, err := offsets.Locate(t.loc)
 	if err != nil {
 		return nil, release, err
 	}
 	var groups []offsets.Hold
 	if lock {
-		groups, release, err = offsets.Holds(place, place.Partition)
+		groups, release, err = offsets.Holds(groupStore, groupStore.Partition)
 	} else {
-		groups, err = offsets.Peek(place, place.Partition)
+		groups, err = offsets.Peek(groupStore, groupStore.Partition)
 	}
 	for _, g := range groups {
 		from, err := g.From(private.Of(t.log).Resume)
@@ -227,11 +234,13 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 	}
 	var sealErr error
 	if plan.seals() {
-		if sealErr = turn.Roll(); errors.Is(sealErr, ErrEmptySegment) {
+		sealErr = turn.Roll()
+		if errors.Is(sealErr, ErrEmptySegment) {
 			sealErr = nil // another roll sealed it first
 		}
 		// Plan again: records appended before the roll may have to be kept.
-		if plan, err = t.planTrim(policy, holds, false); err != nil {
+		plan, err = t.planTrim(policy, holds, false)
+		if err != nil {
 			return plan, errors.Join(sealErr, err)
 		}
 	}
@@ -248,7 +257,8 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 			return plan, errors.Join(sealErr, err)
 		}
 	}
-	// The path may name another directory by now.
+	// The directory may have been renamed or replaced since Open, and another log's files must not
+	// be removed.
 	if err := turn.CheckNames(); err != nil {
 		return plan, errors.Join(sealErr, err)
 	}
@@ -270,7 +280,8 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 	return plan, errors.Join(sealErr, t.audit.signing.observeStart(plan.NewStart), t.log.Refresh())
 }
 
-// planTrim applies policy to the current segments.
+// planTrim returns the plan for trimming a local log with policy and holds. The plan may include
+// the active segment only if seal is set.
 func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPlan, error) {
 	for {
 		log, err := t.snapshot()
@@ -289,16 +300,19 @@ func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPla
 		if err != nil {
 			return TrimPlan{}, err
 		}
-		if t.audit.signing == nil { // otherwise each segment is signed when it is sealed
+		if t.audit.signing == nil {
+			// Without the key, unsigned records must be kept. A writer with the key needs no such
+			// limit, because it signs each segment when it seals it.
 			d.signed = c
 			if d.signed == nil && t.opts.mirror.audit {
-				d.signed = &merkle.Checkpoint{} // the first checkpoint needs the hash of every record
+				d.signed = &merkle.Checkpoint{} // keep everything until the mirror has hashed it for its first checkpoint
 			}
 		}
 		plan := d.plan()
 
-		// A user may have touched or replaced a sealed segment. Check the cached
-		// values of the dropped segments and of the first one that is kept.
+		// A user may have touched or replaced a sealed segment since its size and time were cached.
+		// Check the dropped segments and the first one that is kept, and plan again if any has
+		// changed.
 		stale := false
 		for _, old := range log.segs[:min(plan.dropped()+1, len(log.segs))] {
 			if !old.cached {

@@ -10,8 +10,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// planArchive is planTrim for a log in object storage. Its objects take the place of segments, and
-// nothing holds them.
+// planArchive returns the plan for trimming a log in object storage. Each object counts as a
+// segment, and no holds apply.
 func (t *trimmer) planArchive(policy *TrimPolicy) (TrimPlan, error) {
 	if err := policy.check(); err != nil {
 		return TrimPlan{}, err

@@ -8,27 +8,30 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 )
 
-// maxSkew is how long retention waits after records have expired, so that a verifier whose clock
-// is slightly behind agrees. Short age limits get a fraction of the limit instead.
+// Retention of an audit log keeps expired records a little longer, so that a verifier whose clock
+// is slightly behind agrees that they had expired. The delay is the signed age limit divided by
+// skewsPerAge, but at most maxSkew.
 const (
 	maxSkew     = time.Minute
 	skewsPerAge = 32
 )
 
-// trimAuthority is how far an audit log can be trimmed without the key.
+// trimAuthority describes how far an audit log may be trimmed without the signing key.
 type trimAuthority struct {
 	limit    uint64 // dropping a record from this offset on is unauthorized
-	binds    bool   // the trim stops at limit
-	away     bool   // limit is where a writer found records missing
-	stricter bool   // the trim has limits beyond those of the signed policy
+	binds    bool   // the trim must stop at limit; otherwise passing it is only reported
+	away     bool   // limit is this low because a writer found signed records missing there
+	stricter bool   // the limits of the trim are stricter than those of the signed policy
 }
 
-// trimAuthority judges policy in the log with the checkpoint c. It returns nil if c is nil.
+// trimAuthority returns how far a trim with policy may go in the audit log whose checkpoint is c.
+// It returns nil if no limit applies, because c is nil or the trim will be signed.
 //
-// The signed policy binds routine retention, whose limits anyone may have edited, and limits that
-// are no stricter than its own. Any other trim is deliberate, and is only reported.
+// Two kinds of trim must stay within the signed policy: routine retention, whose limits anyone may
+// have edited, and a trim whose limits are no stricter than the signed ones. Any other trim is
+// deliberate, so it proceeds and is reported as unauthorized.
 func (t *trimmer) trimAuthority(c *merkle.Checkpoint, policy *TrimPolicy) (*trimAuthority, error) {
-	if c == nil || c.Origin == "" || policy.Sign { // a mirror has no origin before its first checkpoint
+	if c == nil || c.Origin == "" || policy.Sign { // a mirror's checkpoint is empty until the first one is copied
 		return nil, nil
 	}
 	a, err := merkle.AuthorityAt(t.loc, c)

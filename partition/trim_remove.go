@@ -10,10 +10,11 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// commitTrim records the new start offset and the dropped segments in
-// partition.json. On a full disk it takes the space from those segments, and leaves
-// the edge of an audit log to removeDropped. If it fails for lack of space, every record
-// can still be read and verified.
+// commitTrim records the new start offset and the dropped segments in partition.json. In an audit
+// log, it first saves the edge: the hashes of dropped records that later proofs need. On a full
+// disk, it postpones that until the segments are removed, and frees space by giving up their
+// checksums, their search indexes and finally one index. If it still fails for lack of space, every
+// record can be read and verified.
 //
 // The effect of a power loss on a full disk, after each step:
 //
@@ -21,7 +22,8 @@ import (
 //	overwriting one index               reading that segment fails until the next trim or repair
 //	renaming it to partition.json       the trim is committed; the hash files stand in for the edge
 func (t *trimmer) commitTrim(plan *TrimPlan) error {
-	// While a segment is missing, a repair cannot rebuild the hashes, and the trim is the remedy.
+	// Check the stored hashes of an audit log, because they cannot be rebuilt once their records
+	// are gone. If a segment is missing, they cannot be rebuilt anyway, and the trim is the remedy.
 	if !slices.ContainsFunc(plan.Segments, func(s TrimSegment) bool { return s.Away }) {
 		if err := t.audit.withTree(func(tree *merkle.Tree) error { return tree.CheckTrim(plan.Start, plan.NewStart) }); err != nil {
 			return fmt.Errorf("nothing was dropped: %w", err)
@@ -46,15 +48,16 @@ func (t *trimmer) commitTrim(plan *TrimPlan) error {
 	if !vfs.IsDiskFull(err) {
 		return err
 	}
-	// Freed space can go to another process, or to the blocks that are reserved for root.
-	// Removing an index might therefore gain nothing, and the segment needs it.
+	// As a last resort, overwrite the index of a dropped segment with the new partition.json.
+	// Removing the index instead might gain nothing, because freed space can go to another process
+	// or to the blocks that are reserved for root, and the segment would then be unreadable.
 	for _, s := range dropped {
 		index := set.Pair(s.Base).Index
 		info, statErr := t.opts.FS.Lstat(index)
 		if ignoreMissing(statErr) != nil {
 			return errors.Join(err, statErr)
 		}
-		if statErr == nil && info.Mode.IsRegular() && info.Size > 0 && info.Links == 1 { // a link may belong to a backup
+		if statErr == nil && info.Mode.IsRegular() && info.Size > 0 && info.Links == 1 { // another hard link to the file may belong to a backup
 			err = t.meta.changeOver(index, drop)
 			break
 		}
@@ -65,7 +68,8 @@ func (t *trimmer) commitTrim(plan *TrimPlan) error {
 	return err
 }
 
-// saveEdge durably saves the hashes below start that an audit log still needs.
+// saveEdge durably saves the hashes of the records below offset start that proofs of later records
+// need. It does nothing unless the log is an audit log.
 func (t *trimmer) saveEdge(start uint64) error {
 	return t.audit.withTree(func(tree *merkle.Tree) error { return tree.SaveEdge(start, t.opts.Mode.Perm()) })
 }
@@ -77,13 +81,13 @@ func (t *trimmer) saveEdge(start uint64) error {
 // The effect of a power loss before each step:
 //
 //	an unlink           the next Open removes the file
-//	saving the edge     the hash files still exist; the next Open saves it
+//	saving edge hashes  the hash files still exist; the next Open saves them
 //	the directory sync  any unlink may be undone; the next Open repeats it
 //	clearing the list   the next Open finds nothing to remove
 func (t *trimmer) removeDropped() (removed int, err error) {
 	meta := t.meta.current()
 	hasEdge := t.savedEdge == meta.Start
-	t.savedEdge = 0 // a shared writer may replace the edge before the next call
+	t.savedEdge = 0 // another shared writer may replace the saved hashes before the next call
 	if meta.Dropping == (segment.Span{}) {
 		return 0, nil
 	}
@@ -102,7 +106,8 @@ func (t *trimmer) removeDropped() (removed int, err error) {
 	if len(errs) > 0 {
 		return removed, errors.Join(errs...)
 	}
-	// The hashes go last, because a full disk may have room for the edge only now.
+	// Remove the hash files of an audit log last. Those hashes that later proofs need must be saved
+	// first, and a full disk may have room for that only now.
 	if !hasEdge {
 		if err := t.saveEdge(meta.Start); err != nil {
 			return removed, err

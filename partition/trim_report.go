@@ -10,7 +10,7 @@ type RetentionStats struct {
 	Rounds   uint64 `json:"rounds"`          // retention checks and trims
 	Segments uint64 `json:"segments"`        // segments dropped; 0 on a cluster
 	Records  uint64 `json:"records"`         // records dropped
-	Bytes    int64  `json:"bytes"`           // bytes of records dropped; see TrimPlan.Ranges
+	Bytes    int64  `json:"bytes"`           // bytes of records dropped; an estimate on a cluster
 	Held     []Hold `json:"held,omitempty"`  // holds that kept segments in the last round
 	Lost     uint64 `json:"lost,omitempty"`  // records dropped despite a hold
 	Error    string `json:"error,omitempty"` // error of the last round, if any
@@ -21,7 +21,8 @@ func (s *jobStats) countTrim(plan *TrimPlan, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.retention.Rounds++
-	s.retention.Held, s.retention.Error = plan.Held, errorText(err)
+	s.retention.Held = plan.Held
+	s.retention.Error = errorText(err)
 	if !plan.Done {
 		return
 	}
@@ -33,7 +34,7 @@ func (s *jobStats) countTrim(plan *TrimPlan, err error) {
 	s.retention.Bytes += bytes
 	lost := uint64(0)
 	for _, l := range plan.Lost {
-		lost = max(lost, l.Records) // the ranges overlap
+		lost = max(lost, l.Records) // each consumer's lost range ends at the new start, so the largest includes the others
 	}
 	s.retention.Lost += lost
 }

@@ -14,28 +14,30 @@ import (
 
 // trimLog is the snapshot of a log from which a trim is planned.
 type trimLog struct {
-	start, next uint64
-	segs        []trimSeg // in order; the last is the active one
+	start, next uint64    // the log has the offsets [start, next)
+	segs        []trimSeg // oldest first; the last is the active segment
 
-	// In a log without segments, segs are ranges whose bytes are estimates, and none is active.
+	// ranges is set for a log on a cluster. Its segs are ranges of records with estimated sizes,
+	// and none is active. sizes then holds the measured sizes of its newest records.
 	ranges bool
 	sizes  sizes
 }
 
 // trimSeg is one segment of a trimLog.
 type trimSeg struct {
-	base       uint64
-	from, end  uint64 // its retained offsets, half-open
-	bytes      int64
-	compressed int64     // size on disk if compressed, otherwise 0
-	last       time.Time // of the last append; zero if unknown
-	indexed    uint64    // record count if the index is complete, otherwise 0
-	active     bool
-	missing    bool // there is no records file
-	cached     bool // the sizes, last and indexed come from Partition.statCache
+	base       uint64    // the first offset, which names the segment's files
+	from, end  uint64    // the retained records are the offsets [from, end)
+	bytes      int64     // the uncompressed size of the records
+	compressed int64     // the size on disk if the segment is compressed, otherwise 0
+	last       time.Time // the time of the last append; zero if unknown
+	indexed    uint64    // the number of records in the index if that is complete, otherwise 0
+	active     bool      // the writer appends to this segment
+	missing    bool      // there is no records file
+	cached     bool      // the sizes, last and indexed come from the trimmer's cache, and may be stale
 }
 
-// snapshot takes a snapshot of the log.
+// snapshot lists the segments of a local log with their offsets, sizes and times. It uses cached
+// values for sealed segments.
 func (t *trimmer) snapshot() (trimLog, error) {
 	active := uint64(math.MaxUint64)
 	if t.live != nil {
@@ -54,7 +56,7 @@ func (t *trimmer) snapshot() (trimLog, error) {
 	if err != nil {
 		return trimLog{}, err
 	}
-	var orphans []uint64 // missing segments whose index remains
+	var orphans []uint64 // the base offsets of missing segments whose index remains
 	for _, f := range found {
 		if n, err := t.segments().OrphanRecords(f, start); err != nil {
 			return trimLog{}, err
@@ -69,7 +71,10 @@ func (t *trimmer) snapshot() (trimLog, error) {
 		v, _ := t.statCache.Load(s.base)
 		if known, ok := v.(trimSeg); ok && !s.active && found[at].HasPlain == (known.compressed == 0) {
 			s.compressed = known.compressed
-			s.bytes, s.last, s.indexed, s.cached = known.bytes, known.last, known.indexed, true
+			s.bytes = known.bytes
+			s.last = known.last
+			s.indexed = known.indexed
+			s.cached = true
 		} else if err := t.statSegment(s); err != nil {
 			return trimLog{}, err
 		}
@@ -92,9 +97,10 @@ func segmentsFrom(start, next uint64, pairs []segment.Pair) trimLog {
 	return log
 }
 
-// withMissing adds a segment for each range of offsets that no file holds, split
-// at the sorted base offsets in orphans. Otherwise the range would count as part of
-// the previous segment, and would be dropped unreported and by that segment's age.
+// withMissing returns l with a missing segment for each range of offsets that no file holds.
+// Otherwise the range would count as part of the previous segment, and would be dropped unreported
+// and by that segment's age. orphans has the sorted base offsets of segments of which only the
+// index remains, and a range is split at each of them.
 func (l trimLog) withMissing(orphans []uint64) trimLog {
 	untilOrphan := func(from, end uint64) uint64 {
 		if i, _ := slices.BinarySearch(orphans, from+1); i < len(orphans) {
@@ -107,7 +113,8 @@ func (l trimLog) withMissing(orphans []uint64) trimLog {
 	for _, s := range l.segs {
 		for covered < s.from {
 			gap := trimSeg{base: covered, from: covered, end: untilOrphan(covered, s.from), missing: true}
-			all, covered = append(all, gap), gap.end
+			all = append(all, gap)
+			covered = gap.end
 		}
 		switch {
 		case s.active:
@@ -116,15 +123,17 @@ func (l trimLog) withMissing(orphans []uint64) trimLog {
 		default:
 			s.end = untilOrphan(s.base, s.end)
 		}
-		if s.end > s.from || s.active { // otherwise it ends below start
-			all, covered = append(all, s), s.end
+		if s.end > s.from || s.active { // omit a segment that ends at or below the start of the log
+			all = append(all, s)
+			covered = s.end
 		}
 	}
 	l.segs = all
 	return l
 }
 
-// statSegment fills in s from its files and updates the cache.
+// statSegment sets the sizes, time and record count of s from its files, and caches them if s is
+// sealed. If the records file does not exist, it sets s.missing.
 func (t *trimmer) statSegment(s *trimSeg) error {
 	pair := t.segments().Pair(s.base)
 	info, compressed, err := t.segments().StatStored(pair)
@@ -142,7 +151,8 @@ func (t *trimmer) statSegment(s *trimSeg) error {
 	if ignoreMissing(err) != nil {
 		return err
 	}
-	s.bytes, s.indexed = info.Size, 0
+	s.bytes = info.Size
+	s.indexed = 0
 	s.last, err = t.segments().LastAppend(pair, info, idx)
 	if err != nil || s.active {
 		return err
@@ -150,7 +160,8 @@ func (t *trimmer) statSegment(s *trimSeg) error {
 	n := index.Count(idx.Size)
 	complete := n == 0 || s.base+n == s.end
 	if !complete {
-		if complete, err = t.segments().IndexCovers(pair, n, s.bytes); err != nil {
+		complete, err = t.segments().IndexCovers(pair, n, s.bytes)
+		if err != nil {
 			return err
 		}
 	}

@@ -17,7 +17,9 @@ const (
 	sizesFormat   = 1
 	maxSizesBytes = 1 << 20
 
-	// A range holds up to this fraction of a size limit. Background retention keeps whole ranges.
+	// rangesPerLimit is the number of ranges into which the records within a size limit are divided
+	// when they are measured. Background retention drops only whole ranges, so it can exceed the
+	// limit by that fraction.
 	rangesPerLimit = 32
 
 	// roundBytes is how much a background round may read beyond what its writer has appended,
@@ -25,12 +27,13 @@ const (
 	roundBytes = 64 << 20
 )
 
-// sizesFile is the content of sizes.json. A [store.Log] reports its size only with an overhead
-// that differs between records, so size limits have to read the records. This cache lets all
-// writers together read each record about once.
+// sizesFile is the content of sizes.json, which caches the sizes of the records of a log on a
+// cluster. The cluster reports only a total that includes an overhead, which differs between
+// records, so a size limit has to read the records. With this cache, all writers together read each
+// record about once.
 type sizesFile struct {
 	Format int    `json:"format"`
-	Log    string `json:"log"` // see store.State.ID
+	Log    string `json:"log"` // identifies the log, so that a new log of the same name ignores the file
 	Ranges sizes  `json:"ranges"`
 }
 
@@ -66,11 +69,15 @@ func (s sizes) cut(limit int64) uint64 {
 	return 0
 }
 
-// measure returns the sizes of the newest records, as far back as the size limits of policy
-// reach. Unless policy is that of a background round, a range begins exactly at each limit.
+// measure returns the sizes of the newest records of a log on a cluster, as far back as the size
+// limits of policy reach. It reads the records that sizes.json does not cover, and updates that
+// file if save is set. For an explicit trim, a range begins exactly where each limit is reached.
+// Background retention accepts coarser ranges, to read less.
 func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPolicy, save bool) (measured sizes, _ error) {
 	limits := slices.DeleteFunc([]int64{min(policy.MaxBytes, policy.MaxHeldBytes), max(policy.MaxBytes, policy.MaxHeldBytes)}, func(n int64) bool {
-		return n == 0 || n > state.Bytes && !policy.background // a round measures ahead, so that none has much to read
+		// Ignore a limit that the log has not reached. Background retention measures even then, so
+		// that no later round has much to read.
+		return n == 0 || n > state.Bytes && !policy.background
 	})
 	if len(limits) == 0 {
 		return nil, nil
@@ -88,24 +95,30 @@ func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPo
 		return slices.ContainsFunc(limits, func(limit int64) bool { return total < limit && total+bytes >= limit })
 	}
 	rangeBytes := func() int64 { return max(limits[0], total) / rangesPerLimit }
-	sealed := false // a limit is reached at the start of the last range, so that must not grow
+	sealed := false // the last range reaches a limit at its first record, so it must not be extended
 	add := func(r sizedRange) {
 		if last := len(measured) - 1; last >= 0 && !sealed && measured[last].Bytes+r.Bytes <= rangeBytes() {
-			measured[last].From, measured[last].Bytes = r.From, measured[last].Bytes+r.Bytes
+			measured[last].From = r.From
+			measured[last].Bytes += r.Bytes
 		} else {
 			measured = append(measured, r)
 		}
-		sealed, at, total = reaches(r.Bytes), r.From, total+r.Bytes
+		sealed = reaches(r.Bytes)
+		at = r.From
+		total += r.Bytes
 	}
 	budget := roundBytes + int64(t.appender.Stats().Bytes)
 	more := func() bool { return at > state.Start && total < need && (!policy.background || read < budget) }
-	// An unreadable record counts as empty, which keeps more.
+	// An unreadable record counts as empty, so the trim keeps more rather than less.
 	log := t.log.View(ctx, reader.ViewOptions{Skip: func(Damage) error { return nil }})
 	for more() {
 		if len(known) > 0 && known[0].To >= at {
 			r := known[0]
-			coarse := !policy.background || r.Bytes > rangeBytes() // too coarse to hold a limit
-			if known = known[1:]; r.To == at && !(coarse && reaches(r.Bytes)) {
+			// A cached range in which a limit is reached is read again if it is too coarse to
+			// locate the limit.
+			coarse := !policy.background || r.Bytes > rangeBytes()
+			known = known[1:]
+			if r.To == at && !(coarse && reaches(r.Bytes)) {
 				add(r)
 			}
 			continue
@@ -132,10 +145,10 @@ func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPo
 	if !save || read == 0 {
 		return measured, nil
 	}
-	// An unfinished round passes on what earlier ones have measured.
+	// If this round stopped early, keep the older ranges that earlier rounds have measured.
 	known = slices.DeleteFunc(known, func(r sizedRange) bool { return r.To > at || total >= need })
 	if data, err = json.Marshal(sizesFile{sizesFormat, state.ID, slices.Concat(measured, known)}); err == nil {
-		err = file.Update(0, func([]byte) ([]byte, error) { return append(data, '\n'), nil }) // any version is correct
+		err = file.Update(0, func([]byte) ([]byte, error) { return append(data, '\n'), nil }) // a concurrent writer's version is equally valid
 	}
 	if err != nil { // full storage must not stop the trim that frees it
 		t.opts.Logger.Warn("cannot save the sizes of the records, so the next trim reads them again", "log", t.path, "error", err)

@@ -17,7 +17,9 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// trimStore is trim for a [store.Log]. Any number of processes may run it at once.
+// trimStore applies policy to a log on a cluster. Any number of processes may run it at once. It
+// takes no lock on the consumer groups, and plans again if one of them has meanwhile come to need
+// the dropped records.
 //
 // The effect of a crash before each step:
 //
@@ -33,7 +35,8 @@ func (t *trimmer) trimStore(policy *TrimPolicy) (TrimPlan, error) {
 			if err != nil || plan.NewStart == plan.Start {
 				return plan, err
 			}
-			// A trim must work on full storage, and for a user who can reach only the log's own stream.
+			// A trim must work even if the keys cannot be updated, because the storage is full or
+			// the user may access only the log's own stream.
 			log := private.Of(t.log).Remote()
 			if err := log.SettleKeys(ctx); errors.Is(err, syscall.ENOSPC) || errors.Is(err, fs.ErrPermission) {
 				t.warn(fmt.Sprintf("cannot update the idempotency keys before a trim, so the repeat of an interrupted append may be refused: %v", err))
@@ -41,7 +44,8 @@ func (t *trimmer) trimStore(policy *TrimPolicy) (TrimPlan, error) {
 				return plan, t.loc.Error("trim", err)
 			}
 			if policy.Hold == nil && t.opts.Retention.Hold == nil {
-				// Force proceeds without offsets.json, but still reports what a new hold loses.
+				// With Force, the trim proceeds even if offsets.json cannot be updated. A new hold
+				// still causes a new plan, so that the loss is reported.
 				if err := t.announce(&plan, holds); err != nil && (!policy.Force || errors.Is(err, offsets.ErrNewHold)) {
 					return plan, fmt.Errorf("nothing was dropped: %w", err)
 				}
@@ -56,9 +60,11 @@ func (t *trimmer) trimStore(policy *TrimPolicy) (TrimPlan, error) {
 	}
 }
 
-// announce tells the consumer groups about a trim that was planned with holds.
+// announce records the planned trim in offsets.json, so that no consumer group moves into the
+// dropped records afterwards. holds are the group offsets from which plan was made. If a group now
+// needs other dropped records, the error matches [offsets.ErrNewHold].
 func (t *trimmer) announce(plan *TrimPlan, holds []Hold) error {
-	place, err := offsets.Locate(t.loc)
+	groupStore, err := offsets.Locate(t.loc)
 	if err != nil {
 		return err
 	}
@@ -66,12 +72,12 @@ func (t *trimmer) announce(plan *TrimPlan, holds []Hold) error {
 	for _, h := range holds {
 		known[h.Name] = h.Offset
 	}
-	return offsets.Announce(place, plan.NewStart, plan.Next, known)
+	return offsets.Announce(groupStore, plan.NewStart, plan.Next, known)
 }
 
-// planStore is planTrim for a [store.Log]. It cuts the log at each offset where the decision
-// can change, and gives the planner these ranges as segments. With save, it stores the sizes
-// that it has measured.
+// planStore returns the plan for trimming a log on a cluster, which has no segments. It divides the
+// log at each offset where the decision can change, and gives the planner these ranges as segments.
+// If save is set, it stores the sizes that it has measured.
 func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPlan, error) {
 	ctx, log := cmp.Or(policy.ctx, context.Background()), private.Of(t.log).Remote()
 	if policy.MaxSegments > 0 {
@@ -86,14 +92,15 @@ func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPl
 	}
 	d := trimPlanner{policy: policy, holds: holds, log: trimLog{start: state.Start, next: state.Next, ranges: true}}
 	dated := !policy.brief || policy.MaxAge > 0 || policy.MaxHeldAge > 0
-	if dated { // a client whose clock is wrong must not expire records
+	if dated { // use the servers' clock, so that a client with a wrong one expires nothing early
 		d.now, err = log.Now(ctx)
 		if err != nil {
 			return TrimPlan{}, t.loc.Error("trim", err)
 		}
 	}
 
-	// The limits select the records below limit, and the limits of holds those below override.
+	// Find the offsets at which to divide the log. The retention limits select the records below
+	// limit. Held records are kept, except those below override, which exceed the limits on holds.
 	d.log.sizes, err = t.measure(ctx, state, policy, save)
 	if err != nil {
 		return TrimPlan{}, err
@@ -108,7 +115,8 @@ func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPl
 	if err != nil {
 		return TrimPlan{}, err
 	}
-	if limit = max(limit, policy.Before); policy.MaxRecords > 0 {
+	limit = max(limit, policy.Before)
+	if policy.MaxRecords > 0 {
 		limit = max(limit, state.Next-min(state.Next, policy.MaxRecords))
 	}
 	limit = min(limit, state.Next)
@@ -127,13 +135,15 @@ func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPl
 		d.signed, err = t.audit.storedCheckpoint()
 		if err != nil {
 			return TrimPlan{}, err
-		} else if d.signed != nil {
+		}
+		if d.signed != nil {
 			cuts = append(cuts, min(d.signed.Next(), limit))
 		}
 		d.authority, err = t.trimAuthority(d.signed, policy)
 		if err != nil {
 			return TrimPlan{}, err
-		} else if d.authority != nil && d.authority.binds {
+		}
+		if d.authority != nil && d.authority.binds {
 			cuts = append(cuts, min(d.authority.limit, limit))
 		}
 	}
@@ -156,7 +166,8 @@ func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPl
 				s.last = d.now
 			}
 		}
-		d.log.segs, from = append(d.log.segs, s), end
+		d.log.segs = append(d.log.segs, s)
+		from = end
 	}
 	plan := d.plan()
 	if d.signed != nil && plan.NewStart > plan.Start {

@@ -103,6 +103,7 @@ func (p *Partition) verify(ctx context.Context, totals *integrity.Totals, yield 
 // writerGrace is ample time for a running writer to finish a write that it has started.
 const writerGrace = 50 * time.Millisecond
 
+// checker returns the verifier and repairer for the files of a local log.
 func (t *target) checker() *integrity.Log {
 	return &integrity.Log{
 		Set: t.segments(), MaxLine: t.lineLimit(nil), Strict: t.opts.Validate != Frame,

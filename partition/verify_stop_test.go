@@ -20,7 +20,7 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-// bigFile makes a bare file of so many bytes, all of them bad lines.
+// bigFile makes a plain file of so many bytes, all of them bad lines.
 func bigFile(t testing.TB, size int) string {
 	t.Helper()
 	return writeFile(t, filepath.Join(t.TempDir(), "f.jsonl"), strings.Repeat("bad\n", size/4))
@@ -176,7 +176,7 @@ func TestVerifyMemory(t *testing.T) {
 	}
 }
 
-// goodFile makes a bare file of so many bytes, in lines of 64.
+// goodFile makes a plain file of so many bytes, in lines of 64.
 func goodFile(t testing.TB, size int) string {
 	t.Helper()
 	line := `{"text":"` + strings.Repeat("x", 64-12) + "\"}\n"

@@ -20,23 +20,25 @@ type trimPlanner struct {
 	now    time.Time
 	seal   bool // the active segment may be dropped too
 
-	signed    *merkle.Checkpoint // if set, the records after it are kept, because they are unsigned
-	authority *trimAuthority     // nil unless the trim of an audit log is unsigned
+	signed    *merkle.Checkpoint // the checkpoint of an audit log, whose later, unsigned records are kept; may be nil
+	authority *trimAuthority     // how far an audit log may be trimmed without its key; nil if no such limit applies
 }
 
-// trimCandidate is a segment with the values that the limits are compared with.
+// trimCandidate is a segment with the values that retention limits are compared with: how much of
+// the log follows it, and its age.
 type trimCandidate struct {
 	*trimSeg
 	newerRecords  uint64
 	newerBytes    int64
 	newerSegments int
-	// appended is last, unless that is unknown or in the future. Then it is the next
-	// segment's, which is an upper bound, or zero if there is none.
+	// appended is the time of the segment's last append. If that is unknown or in the future, it is
+	// the time of the next segment that has a valid one, which is an upper bound. It is zero if
+	// there is no such segment.
 	appended time.Time
 }
 
-// plan drops the oldest segments, up to the first that is within every limit or
-// is held.
+// plan returns a plan that drops the oldest segments, up to the first that must be kept. It gives a
+// reason for each segment.
 func (d *trimPlanner) plan() TrimPlan {
 	candidates := make([]trimCandidate, len(d.log.segs))
 	var c trimCandidate
@@ -51,7 +53,7 @@ func (d *trimPlanner) plan() TrimPlan {
 		candidates[i] = c
 		c.newerRecords += c.end - c.from
 		c.newerBytes += c.bytes
-		if c.end > c.from { // or a roll alone would drop the newest records
+		if c.end > c.from { // an empty active segment does not count, or a roll alone could drop the newest records
 			c.newerSegments++
 		}
 	}
@@ -99,8 +101,9 @@ func (d *trimPlanner) plan() TrimPlan {
 			Active: c.active, Away: c.missing, Action: action, Reason: reason,
 		}
 	}
-	// A segment whose files were all copied or rebuilt looks like one that was written before
-	// the clock was set back. It must be kept, but not silently.
+	// A segment whose files were all copied or rebuilt looks newer than the segments after it, and
+	// blocks their expiry. It cannot be told from one that was written before the clock was set
+	// back. It is therefore kept, and its reason explains the situation.
 	if n := plan.dropped(); n < len(candidates) && !candidates[n].missing && len(plan.Held) == 0 {
 		byAge := Retention{MaxAge: d.policy.MaxAge}
 		expired := func(c trimCandidate) bool { return c.end > c.from && d.exceeds(c, &byAge) != "" }
