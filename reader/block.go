@@ -122,24 +122,6 @@ func (b *block) salvage(from, to int) {
 
 var newline = []byte{'\n'}
 
-// nthNewline returns the index of the n-th newline of p. n is at least 1, and p has that many.
-func nthNewline(p []byte, n uint64) int {
-	const chunk = 4 << 10
-	at := 0
-	for len(p)-at > chunk {
-		lines := uint64(bytes.Count(p[at:at+chunk], newline))
-		if lines >= n {
-			break
-		}
-		n -= lines
-		at += chunk
-	}
-	for ; n > 1; n-- {
-		at += bytes.IndexByte(p[at:], '\n') + 1
-	}
-	return at + bytes.IndexByte(p[at:], '\n')
-}
-
 // buffers is the memory of one Reader. A pooled Reader keeps it for its next use.
 type buffers struct {
 	buf       []byte

@@ -98,7 +98,7 @@ func tooLarge(path string, offset uint64, start, limit int64) error {
 	if offset == UnknownOffset {
 		return fmt.Errorf("%s: record at position %d: %w: more than %d bytes", path, start, jsonl.ErrTooLarge, limit)
 	}
-	if start < 0 {
+	if start < 0 { // A damaged index entry can be negative.
 		return fmt.Errorf("%s: record at offset %d: %w: more than %d bytes", path, offset, jsonl.ErrTooLarge, limit)
 	}
 	return fmt.Errorf("%s: record at offset %d, position %d: %w: more than %d bytes", path, offset, start, jsonl.ErrTooLarge, limit)

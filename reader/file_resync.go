@@ -275,7 +275,7 @@ func (s *resync) read(start int64) ([]byte, error) {
 		return nil, err
 	}
 	s.buf = grown(s.buf, int(n))
-	got, err := s.seg.readAt(s.buf, at)
+	got, err := s.seg.ReadUpTo(s.buf, at)
 	s.buf, s.at = s.buf[:got], at
 	return s.buf[min(start-at, int64(got)):], err
 }

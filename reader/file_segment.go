@@ -1,22 +1,19 @@
 package reader
 
 import (
-	"bytes"
 	"container/list"
-	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"math"
 	"sync"
 	"sync/atomic"
 
 	"example.com/jlq/index"
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader/internal/linesearch"
 )
 
 // openSegment is the open files of a segment and the cached facts about them.
@@ -36,7 +33,7 @@ type openSegment struct {
 	kept         keptChecksums
 	verified     atomic.Pointer[verifiedSet] // only if it cannot be mapped
 	scanned      atomic.Int64                // bytes scanned without a mapping
-	lines        lineTable                   // for plain files
+	lines        linesearch.Table            // for plain files
 
 	// The state of dropIndex.
 	dropping  sync.Mutex
@@ -78,102 +75,6 @@ func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 	return seg, nil
 }
 
-// checkIndex decides whether to use the index. That of a partition or of a writer in
-// this process is always used. That of a plain file may predate a rewrite.
-func (l *fileSource) checkIndex(seg *openSegment) error {
-	seg.useIndex = seg.Idx != nil
-	n, err := seg.recount()
-	if err != nil || !l.foreign {
-		return err
-	}
-	if seg.useIndex {
-		if n, err = l.validateIndex(seg, n); err != nil {
-			return err
-		}
-	}
-	// The line table starts where the index ends.
-	m := mark{offset: n}
-	if n > 0 {
-		m.pos, err = index.Entry(seg.Idx, n)
-	}
-	seg.lines.start(m)
-	return err
-}
-
-// validateIndex returns n if a sample of the index matches the file. Otherwise it disables
-// the index and returns 0.
-func (l *fileSource) validateIndex(seg *openSegment, n uint64) (uint64, error) {
-	// Get the size after the count, because a writer may be appending.
-	size, err := seg.size()
-	if err != nil {
-		return 0, err
-	}
-	ok, reason, err := index.Trusted(seg.Idx, n, seg.Rec, size)
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		// Another program is rewriting the files.
-		ok, reason, err = false, err.Error(), nil
-	}
-	if err != nil || ok {
-		return n, err
-	}
-	l.notify(Notice{Code: notice.IndexIgnored, Err: fmt.Errorf("%s: index does not match the file; reading the file without it: %s", seg.Index, reason)})
-	seg.useIndex = false
-	seg.count.Store(0)
-	return 0, nil
-}
-
-// dropIndex stops the use of a plain file's index, after a read has met an edit that the sample missed.
-// It returns false if the number of lines has changed, because the offsets in use are then wrong.
-func (l *fileSource) dropIndex(ctx context.Context, seg *openSegment, offset uint64) (bool, error) {
-	seg.dropping.Lock()
-	defer seg.dropping.Unlock()
-	end := seg.lines.indexEnd()
-	if end.offset == 0 || seg.miscounts {
-		return seg.dropped.Load(), nil
-	}
-	var lines uint64
-	var hole bool
-	err := l.scan(ctx, seg, 0, end.pos, func(_ int64, p []byte) bool {
-		lines += uint64(bytes.Count(p, newline))
-		hole = hole || bytes.IndexByte(p, 0) >= 0
-		return true
-	})
-	if err != nil || lines != end.offset {
-		seg.miscounts = err == nil
-		seg.stale.Store(seg.miscounts && !hole)
-		return false, err
-	}
-	seg.dropped.Store(true)
-	seg.count.Store(0)
-	seg.lines.start(mark{})
-	l.notify(Notice{Code: notice.IndexIgnored, Err: fmt.Errorf("%s: index does not match the file at offset %d; reading the file without it; %s",
-		seg.Index, offset, seg.rebuildHint())})
-	return true, nil
-}
-
-func (s *openSegment) rebuildHint() string {
-	return fmt.Sprintf("to rebuild it, run 'jlq index --drop %s' and 'jlq index %[1]s'", human.ShellPath(s.Records))
-}
-
-// matchesIndex reports whether a plain file still contains the lines that were indexed when it
-// was opened. Truncation in place, as by copytruncate, leaves a stale index. The check
-// runs only if the size has changed.
-func (s *openSegment) matchesIndex() (bool, error) {
-	end := s.lines.indexEnd().pos
-	if !s.useIndex || end == 0 {
-		return true, nil
-	}
-	size, err := s.size()
-	if err != nil || size == s.matchedSize.Load() {
-		return err == nil, err
-	}
-	ok, err := s.lineEnds(uint64(end))
-	if ok {
-		s.matchedSize.Store(size)
-	}
-	return ok, err
-}
-
 // size returns the current size of the records file.
 func (s *openSegment) size() (int64, error) {
 	info, err := s.Rec.Stat()
@@ -182,7 +83,7 @@ func (s *openSegment) size() (int64, error) {
 
 // readAt reads the records file at position at. A short read at its end is not an
 // error.
-func (s *openSegment) readAt(p []byte, at int64) (int, error) {
+func (s *openSegment) ReadUpTo(p []byte, at int64) (int, error) {
 	n, err := s.Rec.ReadAt(p, at)
 	s.counts.disk.count(n)
 	return n, ignoreEOF(err)
@@ -249,7 +150,7 @@ func (s *openSegment) lineEnds(position uint64) (bool, error) {
 		return position == 0, nil
 	}
 	var b [1]byte
-	n, err := s.readAt(b[:], int64(position)-1)
+	n, err := s.ReadUpTo(b[:], int64(position)-1)
 	return n == 1 && b[0] == '\n', err
 }
 

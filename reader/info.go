@@ -59,7 +59,7 @@ func (l *fileSource) info() Info {
 		if seg, err := l.acquire(ly.slots[0]); err == nil {
 			defer seg.release()
 			head := make([]byte, len(bom))
-			n, err := seg.readAt(head, 0)
+			n, err := seg.ReadUpTo(head, 0)
 			info.BOM = err == nil && bytes.Equal(head[:n], bom)
 		}
 	}

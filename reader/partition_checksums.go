@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"math"
+	"sync"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/notice"
@@ -100,6 +101,10 @@ func (r *fileCursor) applyMismatchPolicy(c coverage, offset uint64) error {
 	return nil
 }
 
+// checksumBuffers holds buffers for the part of a checksum block that the caller did not ask for.
+var checksumBuffers = sync.Pool{New: func() any { return new([blockBytes]byte) }}
+
+// errMisplaced reports intact lines that the index lists under the wrong offsets.
 var errMisplaced = mismatch("the index entries point to other lines")
 
 // matchesPart reports whether the lines of b are those that sum describes from record k on. It
@@ -123,8 +128,8 @@ func (s *openSegment) matchesAt(sum checksum.Block, start int64, k uint64, b *bl
 	if from < start || to-start > sum.Len() {
 		return false, nil
 	}
-	buf := scanBuffers.Get().(*[blockBytes]byte)
-	defer scanBuffers.Put(buf)
+	buf := checksumBuffers.Get().(*[blockBytes]byte)
+	defer checksumBuffers.Put(buf)
 	crc, record := uint32(0), sum.First
 	for at, end := start, start+sum.Len(); at < end; {
 		p := b.lines(0)
@@ -134,7 +139,7 @@ func (s *openSegment) matchesAt(sum checksum.Block, start int64, k uint64, b *bl
 				until = from
 			}
 			p = buf[at%cacheLine:][:min(until-at, blockBytes-cacheLine)]
-			if n, err := s.readAt(p, at); n < len(p) {
+			if n, err := s.ReadUpTo(p, at); n < len(p) {
 				return false, err
 			}
 		}

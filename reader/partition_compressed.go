@@ -10,10 +10,10 @@ import "slices"
 // frame is not decoded for it.
 func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
 	if at == start || !s.Frames.StartsFrame(start) {
-		return s.readAt(p, at)
+		return s.ReadUpTo(p, at)
 	}
 	p[0] = '\n'
-	n, err := s.readAt(p[1:], start)
+	n, err := s.ReadUpTo(p[1:], start)
 	return n + 1, err
 }
 

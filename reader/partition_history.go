@@ -90,7 +90,7 @@ func (r *partitionCursor) disturbed(err error) bool {
 		return !bytes.Equal(r.before, m.record)
 	}
 	m.scratch = grown(m.scratch, len(m.record))
-	n, err := seg.readAt(m.scratch, m.at)
+	n, err := seg.ReadUpTo(m.scratch, m.at)
 	return err != nil || !bytes.Equal(m.scratch[:n], m.record)
 }
 

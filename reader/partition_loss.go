@@ -311,7 +311,7 @@ func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err er
 		return 0, 0, 0, err
 	}
 	from, end := end, min(fileSize-outcome.Bytes, end+BehindLimit)
-	err = files.scan(l.ctx, seg, from, end, func(at int64, p []byte) bool {
+	err = files.search(seg).Scan(l.ctx, from, end, func(at int64, p []byte) bool {
 		lines += uint64(bytes.Count(p, newline))
 		if last := bytes.LastIndexByte(p, '\n'); last >= 0 {
 			size = at + int64(last) + 1 - from

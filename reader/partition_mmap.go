@@ -224,7 +224,7 @@ func (r *fileCursor) readRecords(seg *openSegment, p []byte, at int64) (int, err
 	if m := seg.slot.mapping.Load(); m != nil && m.of(seg) && m.read(p, at) {
 		return len(p), nil
 	}
-	n, err := seg.readAt(p, at)
+	n, err := seg.ReadUpTo(p, at)
 	if r.purpose.expectsMore && err == nil && !r.files.opts.unmappedScans {
 		r.files.mapScanned(seg, n-1) // without the byte before the block
 	}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"sync"
 	"sync/atomic"
+
+	"example.com/jlq/reader/internal/linesearch"
 )
 
 // The lines of a plain file are found in order, but most of a scan's time goes to the kernel's
@@ -73,7 +75,7 @@ func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	var whole bool
 	load := func(before int) {
 		text := buf[start-before : start+chunkBytes]
-		n, err := r.lease.seg.readAt(text, at-int64(before))
+		n, err := r.lease.seg.ReadUpTo(text, at-int64(before))
 		count, behind, whole = bytes.Count(text[before:], newline), before, err == nil && n == len(text)
 	}
 	load(int(min(c.guess.Load()+usualLine, chunkBytes, at)))
@@ -100,7 +102,7 @@ func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	r.line.pos += int64(len(lines.Data))
 	if r.step == 1 {
 		r.next += uint64(count)
-		r.lease.seg.lines.add(mark{r.next, r.line.pos}, r.line.overlap)
+		r.lease.seg.lines.Add(linesearch.Line{Offset: r.next, Position: r.line.pos}, r.line.overlap)
 	}
 	r.log.stats.blocks.Add(1)
 	r.log.stats.bytes.Add(uint64(len(lines.Data)))

@@ -171,7 +171,7 @@ func (r *plainCursor) load(throughIndex indexedLoad) (err error) {
 // loadBack reads the block that ends before r.next.
 func (r *plainCursor) loadBack(throughIndex indexedLoad) error {
 	switch {
-	case r.byLine && (r.step == 0 || r.line.pos > r.lease.seg.lines.indexEnd().pos):
+	case r.byLine && (r.step == 0 || r.line.pos > r.lease.seg.lines.First().Position):
 		return r.loadLinesBack()
 	case r.next > r.indexed:
 		return r.switchToLinesBack()
@@ -219,17 +219,17 @@ func (r *plainCursor) seekBefore(before uint64) error {
 		r.next = before
 		return nil
 	}
-	if before == UnknownOffset && size-seg.lines.furthest().pos > maxCounted {
+	if before == UnknownOffset && size-seg.lines.Last().Position > maxCounted {
 		r.step, r.next = 0, UnknownOffset
 		return r.seekFileEnd(size)
 	}
-	m, err := r.files.seekLine(r.ctx, seg, before, size)
-	if err != nil || m.offset == before {
+	line, err := r.files.search(seg).Seek(r.ctx, before, size)
+	if err != nil || line.Offset == before {
 		r.next = before
 		return err
 	}
-	open, err := r.hasUnterminated(seg, m.pos)
-	r.next = m.offset
+	open, err := r.hasUnterminated(seg, line.Position)
+	r.next = line.Offset
 	if open {
 		r.next++
 	}
@@ -240,7 +240,7 @@ func (r *plainCursor) seekBefore(before uint64) error {
 // record follows.
 func (r *plainCursor) seekFileEnd(size int64) error {
 	seg := r.lease.seg
-	last, err := r.files.lineStart(seg, size, 0, 1)
+	last, err := r.files.search(seg).LineStart(size, 0, 1)
 	if err != nil {
 		return err
 	}
@@ -269,7 +269,7 @@ func (r *plainCursor) backLines(n uint64) error {
 	if n == 0 {
 		return nil
 	}
-	pos, err := r.files.lineStart(r.lease.seg, r.line.pos, 0, n+1)
+	pos, err := r.files.search(r.lease.seg).LineStart(r.line.pos, 0, n+1)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader/internal/linesearch"
 )
 
 const (
@@ -195,7 +196,7 @@ func (g *generation) detach() {
 	slot := l.layout.Load().last()
 	seg := &openSegment{Handle: &segment.Handle{Pair: slot.Pair, Rec: g.file, RecInfo: g.file.Opened()}, slot: slot, counts: loadOrNew(&slot.counts), isPlain: true}
 	seg.refs.Store(1)
-	seg.lines.start(mark{})
+	seg.lines.Reset(linesearch.Line{})
 	r.lease.set(seg)
 	r.byLine, r.indexed, r.window.seg = true, 0, nil
 	if r.line.pos == 0 && r.step == 1 {

@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader/internal/linesearch"
 )
 
 const (
@@ -37,25 +38,25 @@ type lineState struct {
 // switchToLines starts to read by newlines, because the index ends before r.next.
 func (r *plainCursor) switchToLines() error {
 	seg := r.lease.seg
-	m, err := r.files.seekLine(r.ctx, seg, r.next, r.end)
+	line, err := r.files.search(seg).Seek(r.ctx, r.next, r.end)
 	if err != nil {
 		return err
 	}
-	if m.offset < r.next { // the file has too few lines
-		unterminated, err := r.hasUnterminated(seg, m.pos)
+	if line.Offset < r.next { // the file has too few lines
+		unterminated, err := r.hasUnterminated(seg, line.Position)
 		if unterminated {
-			m.offset++
+			line.Offset++
 		}
-		if err != nil || r.clamp || r.next == m.offset {
+		if err != nil || r.clamp || r.next == line.Offset {
 			return err
 		}
-		return &segment.RangeError{Offset: r.next, Next: m.offset}
+		return &segment.RangeError{Offset: r.next, Next: line.Offset}
 	}
-	if m.pos == r.line.pos && len(r.line.overlap) > 0 {
+	if line.Position == r.line.pos && len(r.line.overlap) > 0 {
 		r.byLine = true // the overlap is known already
 		return r.loadLines()
 	}
-	if err := r.seekPosition(m.pos); err != nil {
+	if err := r.seekPosition(line.Position); err != nil {
 		return err
 	}
 	return r.loadLines()
@@ -65,7 +66,7 @@ func (r *plainCursor) switchToLines() error {
 func (r *plainCursor) seekPosition(pos int64) error {
 	seg := r.lease.seg
 	overlap := grown(r.line.overlap, int(min(overlapBytes, pos)))
-	n, err := seg.readAt(overlap, pos-int64(len(overlap)))
+	n, err := seg.ReadUpTo(overlap, pos-int64(len(overlap)))
 	if err != nil {
 		return err
 	}
@@ -89,17 +90,17 @@ func (r *plainCursor) hasUnterminated(seg *openSegment, pos int64) (bool, error)
 	if err != nil {
 		return false, err
 	}
-	return r.files.complete(seg, pos, min(size, r.end))
+	return r.files.isWholeValue(seg, pos, min(size, r.end))
 }
 
 // complete reports whether the bytes from start to end are one complete JSON
 // object or array.
-func (l *fileSource) complete(seg *openSegment, start, end int64) (bool, error) {
+func (l *fileSource) isWholeValue(seg *openSegment, start, end int64) (bool, error) {
 	if end <= start || end-start > l.recordLimit() {
 		return false, nil
 	}
 	tail := make([]byte, end-start)
-	n, err := seg.readAt(tail, start)
+	n, err := seg.ReadUpTo(tail, start)
 	return err == nil && n == len(tail) && jsonl.Complete(tail), err
 }
 
@@ -111,7 +112,7 @@ func (r *plainCursor) loadLines() error {
 		if err != nil {
 			return err
 		}
-		r.positions = appendLineEnds(append(r.positions[:0], r.line.pos), body, r.line.pos, r.lineLimit())
+		r.positions = linesearch.AppendLineEnds(append(r.positions[:0], r.line.pos), body, r.line.pos, r.lineLimit())
 		r.block.positions, r.block.n = r.positions, len(r.positions)-1
 		switch {
 		case r.block.n > 0:
@@ -120,7 +121,7 @@ func (r *plainCursor) loadLines() error {
 			}
 			r.advanceLines(false)
 			if r.step == 1 {
-				r.lease.seg.lines.add(mark{r.next + uint64(r.block.n), r.line.pos}, r.line.overlap)
+				r.lease.seg.lines.Add(linesearch.Line{Offset: r.next + uint64(r.block.n), Position: r.line.pos}, r.line.overlap)
 			}
 			return nil
 		case int64(len(body)) > limit:
@@ -156,7 +157,7 @@ func (r *plainCursor) readBody(want int) (body []byte, atEnd bool, err error) {
 		n = int(max(0, r.end-at))
 	}
 	buf := r.bytes(n, at, r.log.opts.Retain)
-	got, err := seg.readAt(buf, at)
+	got, err := seg.ReadUpTo(buf, at)
 	if err != nil {
 		return nil, false, err
 	}
@@ -197,20 +198,6 @@ func (r *plainCursor) lineLimit() int {
 	return int(min(maxLines, r.limit-r.next))
 }
 
-// appendLineEnds appends the position after each newline of p, which starts at position at,
-// until it has found the positions of most lines.
-func appendLineEnds(positions []int64, p []byte, at int64, most int) []int64 {
-	for done := 0; len(positions) <= most; {
-		i := bytes.IndexByte(p[done:], '\n')
-		if i < 0 {
-			break
-		}
-		done += i + 1
-		positions = append(positions, at+int64(done))
-	}
-	return positions
-}
-
 // advanceLines moves r.line to the end of the block, and saves the overlap.
 func (r *plainCursor) advanceLines(open bool) {
 	end := r.block.positions[r.block.n]
@@ -248,7 +235,7 @@ func (r *plainCursor) skipped(backward bool) error {
 		r.line.pos = r.bad.start
 		return nil
 	}
-	end, err := r.files.lineEnd(r.ctx, r.lease.seg, r.line.pos, r.end)
+	end, err := r.files.search(r.lease.seg).LineEnd(r.ctx, r.line.pos, r.end)
 	if err != nil {
 		return err
 	}
@@ -260,14 +247,14 @@ func (r *plainCursor) wholeLines() bool { return r.purpose.waitsAtEnd || r.log.o
 
 // switchToLinesBack starts to read backwards by newlines, because the index does not reach r.next.
 func (r *plainCursor) switchToLinesBack() error {
-	m, err := r.files.seekLine(r.ctx, r.lease.seg, r.next, r.end)
+	line, err := r.files.search(r.lease.seg).Seek(r.ctx, r.next, r.end)
 	if err != nil {
 		return err
 	}
-	if m.offset < r.next {
-		return r.loadLastLine(m.pos)
+	if line.Offset < r.next {
+		return r.loadLastLine(line.Position)
 	}
-	r.byLine, r.line = true, lineState{pos: m.pos, overlap: r.line.overlap[:0]}
+	r.byLine, r.line = true, lineState{pos: line.Position, overlap: r.line.overlap[:0]}
 	return r.loadLinesBack()
 }
 
@@ -295,7 +282,7 @@ func (r *plainCursor) loadLastLine(pos int64) error {
 func (r *plainCursor) loadLinesBack() error {
 	seg, floor := r.lease.seg, int64(0)
 	if r.step == 1 {
-		floor = seg.lines.indexEnd().pos
+		floor = seg.lines.First().Position
 	}
 	limit := r.files.recordLimit()
 	// The longest record needs room for a newline on each side. limit+2 could overflow.
@@ -320,7 +307,7 @@ func (r *plainCursor) loadLinesBack() error {
 		}
 		if want > limit {
 			// Find the start of the oversized line without buffering it.
-			start, err := r.files.lineStart(seg, r.line.pos-1, floor, 1)
+			start, err := r.files.search(seg).LineStart(r.line.pos-1, floor, 1)
 			if err != nil {
 				return err
 			}
@@ -335,7 +322,7 @@ func (r *plainCursor) findLinesBack(from int64) {
 	if from == 0 {
 		positions = append(positions, 0)
 	}
-	r.positions = appendLineEnds(positions, b.buf, b.at, math.MaxInt)
+	r.positions = linesearch.AppendLineEnds(positions, b.buf, b.at, math.MaxInt)
 	b.n = min(len(r.positions)-1, maxLines)
 	b.positions = r.positions[len(r.positions)-1-b.n:]
 }

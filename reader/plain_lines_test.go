@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"testing"
 
@@ -242,25 +241,6 @@ func TestTableGrowing(t *testing.T) {
 	require.Less(t, log.Stats().ScanBytes, size+4*blockBytes)
 }
 
-// TestTableThins keeps the table of a very large file small, and right.
-func TestTableThins(t *testing.T) {
-	var table lineTable
-	table.start(mark{})
-	const lines = 3 * maxMarks
-	for i := 1; i <= lines; i++ {
-		table.add(mark{uint64(i), int64(i) * markStride}, []byte("\n"))
-	}
-	require.LessOrEqual(t, len(table.marks), maxMarks)
-	rng := rand.New(rand.NewPCG(1, 1))
-	for range 1000 {
-		want := rng.Uint64N(lines + 100)
-		m := table.before(want)
-		require.LessOrEqual(t, m.offset, want)
-		require.EqualValues(t, m.offset*markStride, m.pos)
-		require.Less(t, min(want, lines)-m.offset, uint64(8))
-	}
-}
-
 // TestBoundsStops ends counting with the context.
 func TestBoundsStops(t *testing.T) {
 	d := osDisk(t)
@@ -271,24 +251,6 @@ func TestBoundsStops(t *testing.T) {
 	cancel(why)
 	_, _, err := log.Bounds(ctx)
 	require.Equal(t, why, err)
-}
-
-// TestNthNewline compares with counting one by one.
-func TestNthNewline(t *testing.T) {
-	rng := rand.New(rand.NewPCG(2, 2))
-	p := make([]byte, 30_000)
-	for i := range p {
-		p[i] = "abc\n"[rng.IntN(4)]
-	}
-	n := uint64(0)
-	for i, c := range p {
-		if c == '\n' {
-			n++
-			if got := nthNewline(p, n); got != i {
-				t.Fatalf("newline %d is at %d, not at %d", n, i, got)
-			}
-		}
-	}
 }
 
 // TestIndexGrows uses a bare file's index that is extended, made or replaced

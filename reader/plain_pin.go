@@ -52,15 +52,15 @@ func (l *privateLog) Unread() (size int64, start []byte, err error) {
 	if now, err := seg.size(); now != end || err != nil {
 		return 0, nil, err
 	}
-	from, err := files.lineStart(seg, end, 0, 1)
+	from, err := files.search(seg).LineStart(end, 0, 1)
 	if err != nil {
 		return 0, nil, err
 	}
-	if record, err := files.complete(seg, from, end); record && !l.opts.WholeLines || err != nil {
+	if record, err := files.isWholeValue(seg, from, end); record && !l.opts.WholeLines || err != nil {
 		return 0, nil, err
 	}
 	start = make([]byte, min(end-from, smallRead))
-	n, err := seg.readAt(start, from)
+	n, err := seg.ReadUpTo(start, from)
 	if jsonl.IsBlank(start[:n]) && end-from <= smallRead {
 		return 0, nil, err
 	}

@@ -28,15 +28,15 @@ func (l *plainSource) bounds(ctx context.Context) (start, next uint64, err error
 		return 0, 0, err
 	}
 	defer seg.release()
-	m, err := l.seekLine(ctx, seg, UnknownOffset, size)
+	line, err := l.search(seg).Seek(ctx, UnknownOffset, size)
 	if err != nil || l.opts.WholeLines {
-		return 0, m.offset, err
+		return 0, line.Offset, err
 	}
-	unterminated, err := l.complete(seg, m.pos, size)
+	unterminated, err := l.isWholeValue(seg, line.Position, size)
 	if unterminated {
-		m.offset++
+		line.Offset++
 	}
-	return 0, m.offset, err
+	return 0, line.Offset, err
 }
 
 // plainFile returns the files of a log that can be read by byte position. That includes a
@@ -92,7 +92,7 @@ func (l *Log) Uncounted() (bool, error) {
 		return false, err
 	}
 	defer seg.release()
-	return size-seg.lines.furthest().pos > maxCounted, nil
+	return size-seg.lines.Last().Position > maxCounted, nil
 }
 
 // BlocksAt is like [Log.Blocks] for a byte range of a plain file. The blocks have
@@ -196,17 +196,17 @@ func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 	n = min(n, math.MaxInt64)
 	for i, part := range slices.Backward(parts) {
 		end := min(part.To, size)
-		last, err := files.lineStart(seg, end, part.From, 1)
+		last, err := files.search(seg).LineStart(end, part.From, 1)
 		if err != nil {
 			return nil, err
 		}
-		if unterminated, err := files.complete(seg, last, end); err != nil {
+		if unterminated, err := files.isWholeValue(seg, last, end); err != nil {
 			return nil, err
 		} else if unterminated && !l.opts.WholeLines {
 			n--
 		}
 		// The newline before the first line of a part lies outside the part.
-		start, missing, err := files.countBack(seg, last, part.From, n+1)
+		start, missing, err := files.search(seg).CountBack(last, part.From, n+1)
 		if err != nil {
 			return nil, err
 		}

@@ -143,11 +143,3 @@ func (l *fileSource) id(context.Context) (position.ID, error) {
 	}
 	return position.VisibleID(l.opts.FS, l.path)
 }
-
-func (l *backendSource) id(ctx context.Context) (position.ID, error) {
-	state, err := l.log.State(ctx)
-	if err != nil {
-		return "", cmp.Or(context.Cause(ctx), l.loc.Error("read", err))
-	}
-	return state.LogID, nil
-}

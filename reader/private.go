@@ -71,7 +71,7 @@ func (l *privateLog) Files() []segment.Pair {
 // KnownStart returns the first retained offset as the latest read found it. It does no I/O.
 func (l *privateLog) KnownStart() uint64 {
 	if s, ok := l.source.(*backendSource); ok {
-		return s.start.Load()
+		return s.remote.KnownStart()
 	}
 	return l.source.files().layout.Load().start
 }
@@ -79,7 +79,7 @@ func (l *privateLog) KnownStart() uint64 {
 // Remote returns the backend's log, or nil if l reads files.
 func (l *privateLog) Remote() store.Log {
 	if s, ok := l.source.(*backendSource); ok {
-		return s.log
+		return s.remote.Store
 	}
 	return nil
 }

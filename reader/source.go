@@ -36,7 +36,7 @@ type source interface {
 	watchTarget() target
 	// watch signals w.changed when the log may have grown. A nil result means that the
 	// log must be polled.
-	watch(w *Waiter, t target) (*subscription, error)
+	watch(w *Waiter, t target) (subscription, error)
 
 	// files returns nil if the log has no files.
 	files() *fileSource

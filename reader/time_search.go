@@ -1,7 +1,6 @@
 package reader
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,9 +12,6 @@ import (
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/timesearch"
 )
-
-// smallRemoteBytes replaces [timesearch.SmallBytes] on a cluster, which delivers one record per message.
-const smallRemoteBytes = 8 << 20
 
 // WithTimeNotes returns a view of l whose searches by time use and update notes, and leave it to
 // the caller to report them. The searches must not run concurrently.
@@ -188,26 +184,18 @@ func (t *timeLog) ByPosition(r timesearch.Range) (*timesearch.Search, error) {
 }
 
 func (t *timeLog) LineEnd(from, to uint64) (uint64, error) {
-	at, err := t.files.lineEnd(t.ctx, t.file, int64(from), int64(to))
+	at, err := t.files.search(t.file).LineEnd(t.ctx, int64(from), int64(to))
 	return uint64(at), err
 }
 
 func (t *timeLog) Back(position, n uint64) (uint64, error) {
-	at, err := t.files.lineStart(t.file, int64(position), 0, n)
+	at, err := t.files.search(t.file).LineStart(int64(position), 0, n)
 	return uint64(at), err
 }
 
 func (t *timeLog) Forward(from, to, n uint64) (uint64, error) {
-	found := to
-	err := t.files.scan(t.ctx, t.file, int64(from), int64(to), func(at int64, p []byte) bool {
-		if lines := uint64(bytes.Count(p, newline)); lines < n {
-			n -= lines
-			return true
-		}
-		found = uint64(at) + uint64(nthNewline(p, n)) + 1
-		return false
-	})
-	return found, err
+	at, err := t.files.search(t.file).CountForward(t.ctx, int64(from), int64(to), n)
+	return uint64(at), err
 }
 
 func (t *timeLog) Close() { t.file.release() }

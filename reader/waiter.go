@@ -7,13 +7,29 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
+	"example.com/jlq/reader/internal/filewatch"
+	"example.com/jlq/reader/internal/remote"
 )
 
-// Place is the position of a reader at the end of Log. Next is the offset that it
-// waits for.
+// Place names a log and the offset of the record that a reader at its end waits for.
 type Place struct {
 	Log  *Log
 	Next uint64
+}
+
+// target identifies what has to be watched to see a log grow. Exactly one field is set.
+type target struct {
+	files   filewatch.Target
+	backend *remote.Log
+}
+
+// subscription signals the channel of a Waiter when a log may have grown.
+type subscription interface {
+	// Stale reports whether the signals have stopped, so that a new subscription is needed.
+	Stale() bool
+	// Partial reports whether some appends raise no signal, so that the log must be polled too.
+	Partial() bool
+	Cancel()
 }
 
 // watchedPoll is how often a watched log is checked anyway, because a notification can be lost.
@@ -24,10 +40,10 @@ const watchedPoll = time.Second
 type Waiter struct {
 	waiterKey //lint:ignore U1000 private.Of uses it
 
-	changed  chan struct{}
-	subs     map[target]*subscription // nil for a target that could not be watched
-	retry    time.Time                // when to try those targets again
-	acquired bool                     // notifications must be released
+	changed  chan struct{}           // is signaled when any of the logs may have grown
+	subs     map[target]subscription // holds nil for a target that could not be watched
+	retry    time.Time               // when to try again to watch such targets
+	acquired bool                    // Close must call filewatch.Release
 }
 
 // Wait returns nil when there may be records after one of the places, when it
@@ -50,7 +66,7 @@ func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Dura
 		if p.Log.live != nil {
 			running.Go(func() {
 				if p.Log.live.Wait(live, p.Next) == nil || live.Err() == nil {
-					signal(w.changed) // if the log was closed, the next read reports it
+					filewatch.Signal(w.changed) // If the log was closed, the next read reports it.
 				}
 			})
 		}
@@ -63,22 +79,23 @@ func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Dura
 func (p *privateWaiter) WaitFile(ctx context.Context, path string, limit time.Duration) error {
 	w := (*Waiter)(p)
 	w.init()
-	t := plainTarget(path)
-	if s := w.subs[t]; s == nil && time.Now().After(w.retry) || s != nil && s.stale.Load() {
-		s.cancel()
+	t := target{files: filewatch.PlainFile(path)}
+	if s := w.subs[t]; s == nil && time.Now().After(w.retry) || s != nil && s.Stale() {
+		w.unsubscribe(t)
 		var err error
 		w.subs[t], err = w.watchPath(t)
 		if err != nil {
 			w.retry = time.Now().Add(watchedPoll)
 		}
-		return nil // the file may have grown before the watch began
+		return nil // The file may have grown before the watch began.
 	}
 	return w.sleep(ctx, nil, limit)
 }
 
 func (w *Waiter) init() {
 	if w.subs == nil {
-		w.changed, w.subs = make(chan struct{}, 1), map[target]*subscription{}
+		w.changed = make(chan struct{}, 1)
+		w.subs = map[target]subscription{}
 	}
 }
 
@@ -108,67 +125,92 @@ func (w *Waiter) watch(at ...Place) (poll time.Duration) {
 		t := p.Log.source.watchTarget()
 		wanted[t] = true
 		s, tried := w.subs[t]
-		if !tried || s == nil && retry || s != nil && s.stale.Load() {
-			s.cancel()
+		if !tried || s == nil && retry || s != nil && s.Stale() {
+			w.unsubscribe(t)
 			s = w.subscribe(p.Log, t)
 			w.subs[t] = s
 		}
 		interval := watchedPoll
-		if s == nil || s.partial {
+		if s == nil || s.Partial() {
 			interval = p.Log.opts.Poll
 		}
 		if poll == 0 || interval < poll {
 			poll = interval
 		}
 	}
-	for t, s := range w.subs {
+	for t := range w.subs {
 		if !wanted[t] {
-			s.cancel()
-			delete(w.subs, t)
+			w.unsubscribe(t)
 		}
 	}
 	return poll
 }
 
 // subscribe watches the target of l. It returns nil if l has to be polled.
-func (w *Waiter) subscribe(l *Log, t target) *subscription {
+func (w *Waiter) subscribe(l *Log, t target) subscription {
 	s, err := l.source.watch(w, t)
 	if err != nil {
 		l.logger.Debug("notifications are unavailable; polling", "path", l.loc.String(), "interval", l.opts.Poll, "error", err)
 		w.retry = time.Now().Add(watchedPoll)
 	}
 	if s != nil {
-		signal(w.changed) // the log may have grown before the watch began
+		filewatch.Signal(w.changed) // The log may have grown before the watch began.
 	}
 	return s
 }
 
-func (l *fileSource) watch(w *Waiter, t target) (*subscription, error) {
+// unsubscribe stops watching t, and forgets it.
+func (w *Waiter) unsubscribe(t target) {
+	if s := w.subs[t]; s != nil {
+		s.Cancel()
+	}
+	delete(w.subs, t)
+}
+
+func (l *fileSource) watchTarget() target {
+	if l.isPlain {
+		return target{files: filewatch.PlainFile(l.path)}
+	}
+	var activeIndex string
+	if last := l.layout.Load().last(); last != nil {
+		activeIndex = last.Index
+	}
+	return target{files: filewatch.Partition(l.path, activeIndex)}
+}
+
+// watch subscribes w to the files of t. It returns nil for a simulated file system, of which the
+// kernel knows nothing.
+func (l *fileSource) watch(w *Waiter, t target) (subscription, error) {
 	if pinned, ok := l.opts.FS.(*rotation.Pinned); l.opts.FS != vfs.OS && !(ok && pinned.FS == vfs.OS) {
 		return nil, nil
 	}
 	return w.watchPath(t)
 }
 
-func (w *Waiter) watchPath(t target) (*subscription, error) {
+// watchPath subscribes to the files of t. It returns nil with an error.
+func (w *Waiter) watchPath(t target) (subscription, error) {
 	if !w.acquired {
-		if err := notifications.acquire(); err != nil {
+		if err := filewatch.Acquire(); err != nil {
 			return nil, err
 		}
 		w.acquired = true
 	}
-	return notifications.subscribe(t, w.changed)
+	s, err := filewatch.Subscribe(t.files, w.changed)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
 }
 
 // Close ends watching. The Waiter may be used again.
 func (w *Waiter) Close() error {
-	for _, s := range w.subs {
-		s.cancel()
+	for t := range w.subs {
+		w.unsubscribe(t)
 	}
 	acquired := w.acquired
 	*w = Waiter{}
 	if !acquired {
 		return nil
 	}
-	return notifications.release()
+	return filewatch.Release()
 }

@@ -34,7 +34,7 @@ var layers = [][]string{
 	{"partition"},
 	{"internal/archive", "internal/integrity"},
 	{"internal/skipindex"},
-	{"reader", "writer"},
+	{"reader", "writer"}, // with reader/internal/filewatch, linesearch and remote
 	{"internal/storage"},
 	{"index"},
 	{"internal/record"},
@@ -57,13 +57,17 @@ var denied = map[string][]string{
 	"server":  {"internal/storage/segment", "internal/base/vfs"},
 	"reader":  {"writer"},
 	"writer":  {"reader"},
+
+	"reader/internal/filewatch":  {"writer"},
+	"reader/internal/linesearch": {"writer"},
+	"reader/internal/remote":     {"writer"},
 }
 
 // owners lists the only packages, besides bench, that may import each library.
 var owners = map[string][]string{
 	"github.com/bytedance/sonic":    {"internal/record/codec"},
 	"golang.org/x/exp/mmap":         {"internal/base/vfs"},
-	"github.com/fsnotify/fsnotify":  {"reader"},
+	"github.com/fsnotify/fsnotify":  {"reader/internal/filewatch"},
 	"github.com/spf13/cobra":        {"cmd/jlq", "cmd/jlq/internal/help", "cmd/jlq/internal/complete"},
 	"github.com/gdamore":            {"internal/service/browse/screen"},
 	"github.com/nats-io":            {"cluster"},

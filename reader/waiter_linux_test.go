@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/reader/internal/filewatch"
 )
 
 func inotifyInstances(t *testing.T) (n int) {
@@ -73,8 +74,8 @@ func TestFollowersShareOneWatcher(t *testing.T) {
 
 // The strategy for kqueue also works with inotify, so it is tested here.
 func TestWatchFilesWatchesOnlyTheActiveIndex(t *testing.T) {
-	watchFiles = true
-	t.Cleanup(func() { watchFiles = false })
+	filewatch.FilesOnly = true
+	t.Cleanup(func() { filewatch.FilesOnly = false })
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	writeSegment(t, dir, 0)
@@ -85,13 +86,13 @@ func TestWatchFilesWatchesOnlyTheActiveIndex(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.NoError(t, f.wait(t.Context()))
-	require.Equal(t, []string{active}, notifications.watcher.WatchList())
+	require.Equal(t, []string{active}, filewatch.Watched())
 
 	require.NoError(t, os.Rename(active, active+".old"))
 	requireEvent(t, f)
 	writeSegment(t, dir, 1)
 	require.NoError(t, f.wait(t.Context()))
-	require.Equal(t, []string{active}, notifications.watcher.WatchList(), "a rebuilt index is watched again")
+	require.Equal(t, []string{active}, filewatch.Watched(), "a rebuilt index is watched again")
 	writeSegment(t, dir, 1)
 	requireEvent(t, f)
 }

@@ -1,0 +1,110 @@
+package reader
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/reader/internal/linesearch"
+)
+
+// checkIndex decides whether to use the index. That of a partition or of a writer in
+// this process is always used. That of a plain file may predate a rewrite.
+func (l *fileSource) checkIndex(seg *openSegment) error {
+	seg.useIndex = seg.Idx != nil
+	n, err := seg.recount()
+	if err != nil || !l.foreign {
+		return err
+	}
+	if seg.useIndex {
+		if n, err = l.validateIndex(seg, n); err != nil {
+			return err
+		}
+	}
+	// The line table starts where the index ends.
+	first := linesearch.Line{Offset: n}
+	if n > 0 {
+		first.Position, err = index.Entry(seg.Idx, n)
+	}
+	seg.lines.Reset(first)
+	return err
+}
+
+// validateIndex returns n if a sample of the index matches the file. Otherwise it disables
+// the index and returns 0.
+func (l *fileSource) validateIndex(seg *openSegment, n uint64) (uint64, error) {
+	// Get the size after the count, because a writer may be appending.
+	size, err := seg.size()
+	if err != nil {
+		return 0, err
+	}
+	ok, reason, err := index.Trusted(seg.Idx, n, seg.Rec, size)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		// Another program is rewriting the files.
+		ok, reason, err = false, err.Error(), nil
+	}
+	if err != nil || ok {
+		return n, err
+	}
+	l.notify(Notice{Code: notice.IndexIgnored, Err: fmt.Errorf("%s: index does not match the file; reading the file without it: %s", seg.Index, reason)})
+	seg.useIndex = false
+	seg.count.Store(0)
+	return 0, nil
+}
+
+// dropIndex stops the use of a plain file's index, after a read has met an edit that the sample missed.
+// It returns false if the number of lines has changed, because the offsets in use are then wrong.
+func (l *fileSource) dropIndex(ctx context.Context, seg *openSegment, offset uint64) (bool, error) {
+	seg.dropping.Lock()
+	defer seg.dropping.Unlock()
+	end := seg.lines.First()
+	if end.Offset == 0 || seg.miscounts {
+		return seg.dropped.Load(), nil
+	}
+	var lines uint64
+	var hole bool
+	err := l.search(seg).Scan(ctx, 0, end.Position, func(_ int64, p []byte) bool {
+		lines += uint64(bytes.Count(p, newline))
+		hole = hole || bytes.IndexByte(p, 0) >= 0
+		return true
+	})
+	if err != nil || lines != end.Offset {
+		seg.miscounts = err == nil
+		seg.stale.Store(seg.miscounts && !hole)
+		return false, err
+	}
+	seg.dropped.Store(true)
+	seg.count.Store(0)
+	seg.lines.Reset(linesearch.Line{})
+	l.notify(Notice{Code: notice.IndexIgnored, Err: fmt.Errorf("%s: index does not match the file at offset %d; reading the file without it; %s",
+		seg.Index, offset, seg.rebuildHint())})
+	return true, nil
+}
+
+func (s *openSegment) rebuildHint() string {
+	return fmt.Sprintf("to rebuild it, run 'jlq index --drop %s' and 'jlq index %[1]s'", human.ShellPath(s.Records))
+}
+
+// matchesIndex reports whether a plain file still contains the lines that were indexed when it
+// was opened. Truncation in place, as by copytruncate, leaves a stale index. The check
+// runs only if the size has changed.
+func (s *openSegment) matchesIndex() (bool, error) {
+	end := s.lines.First().Position
+	if !s.useIndex || end == 0 {
+		return true, nil
+	}
+	size, err := s.size()
+	if err != nil || size == s.matchedSize.Load() {
+		return err == nil, err
+	}
+	ok, err := s.lineEnds(uint64(end))
+	if ok {
+		s.matchedSize.Store(size)
+	}
+	return ok, err
+}

@@ -1,0 +1,104 @@
+package reader
+
+import (
+	"context"
+	"iter"
+
+	"example.com/jlq/index"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/reader/internal/linesearch"
+)
+
+// This file connects a plain file to package linesearch, which finds the lines that no index covers.
+
+// search returns the means to search the records file of seg for newlines.
+func (l *fileSource) search(seg *openSegment) linesearch.File {
+	return linesearch.File{Data: seg, Table: &seg.lines, Caller: l, Progress: l.opts.Counting}
+}
+
+// Alive implements [linesearch.Caller].
+func (l *fileSource) Alive() error { return l.alive() }
+
+// CountScanned implements [linesearch.Caller].
+func (l *fileSource) CountScanned(n int) { l.stats.scanBytes.Add(uint64(n)) }
+
+// ShrunkError implements [linesearch.Data].
+func (s *openSegment) ShrunkError(position int64) error {
+	return s.corrupt(UnknownOffset, position, 0, ErrChanged)
+}
+
+// OffsetOf returns the number of lines of a plain file that start before a position. It uses the
+// index as far as that reaches, and otherwise counts from the nearest known line.
+func (p *privateLog) OffsetOf(ctx context.Context, position int64) (uint64, error) {
+	files, seg, _, err := (*Log)(p).openPlain()
+	if err != nil {
+		return 0, err
+	}
+	defer seg.release()
+	if unindexed := seg.lines.First(); position < unindexed.Position {
+		offset, found, err := index.Search(seg.Idx, unindexed.Offset, position)
+		if found || isIOError(err) {
+			return offset, err
+		}
+		// The index is outdated, but a count is always right.
+	}
+	return files.search(seg).OffsetOf(ctx, position)
+}
+
+// LineEnd returns the position after the line of a plain file that contains a position, or
+// io.EOF if that line has no newline.
+func (p *privateLog) LineEnd(ctx context.Context, position int64) (int64, error) {
+	files, seg, size, err := (*Log)(p).openPlain()
+	if err != nil {
+		return 0, err
+	}
+	defer seg.release()
+	return files.search(seg).LineEnd(ctx, position, size)
+}
+
+// AssumeLines records the offsets and positions of some lines of a plain file, in ascending
+// order, so that reads need not count the lines before them. It fails with [ErrChanged]
+// if the log does not read the file that info describes.
+func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
+	files, seg, _, err := (*Log)(p).openPlain()
+	if err != nil {
+		return err
+	}
+	defer seg.release()
+	if !seg.RecInfo.Same(info) {
+		return ErrChanged
+	}
+	return files.search(seg).Assume(starts)
+}
+
+// BlankLines returns the number of blank lines in spans of a plain file. The first call reads the whole
+// file and counts its lines, so that Bounds need not. A span is read again only if the file has blank lines.
+// The result is 0 for any other log, and for a large file with an index.
+func (p *privateLog) BlankLines(spans []Span) (uint64, error) {
+	l, ok := p.source.(*plainSource)
+	if !ok {
+		return 0, nil
+	}
+	seg, size, err := l.openFile()
+	if err != nil {
+		return 0, err
+	}
+	defer seg.release()
+	file := l.search(seg)
+	lines, blank, err := file.SurveyBlank(l.ctx, size)
+	if err != nil {
+		return 0, err
+	}
+	var sum uint64
+	for _, s := range spans {
+		if blank == 0 || s.From == 0 && s.To >= lines {
+			return blank, nil
+		}
+		n, err := file.CountBlank(l.ctx, s.From, s.To, size)
+		if err != nil {
+			return 0, err
+		}
+		sum += n
+	}
+	return sum, nil
+}
