@@ -12,16 +12,16 @@ import (
 // block is a run of whole lines that was read at once. Line i is the bytes from positions[i] up
 // to positions[i+1], the last of which is its newline.
 type block struct {
-	n            int     // number of lines; 0 if there is no block
+	n            int     // the number of lines; 0 if there is no block
 	positions    []int64 // n+1 positions, increasing
-	buf          []byte  // the bytes from position at
-	at           int64   // positions[0]-1, or positions[0] if that is 0 or the lines come from memory
+	buf          []byte  // the bytes of the file from position at on
+	at           int64   // the position of buf[0]; for lines from a file, this is before the first line unless that starts the file
 	noNUL        bool    // a line with a NUL byte does not pass validation
 	unterminated bool    // the last line has no newline, so its end position is one past the bytes
 
-	// What is known of the lines.
-	verified bool // they match their checksums
-	json     bool // and passed strict validation when they were written
+	// The remaining fields hold the results of checks.
+	verified bool // the lines match their checksums
+	json     bool // they also passed strict JSON validation when they were written
 	changed  bool // they do not match their checksum
 	nulFree  bool // they have no NUL byte
 }
@@ -32,7 +32,7 @@ func (b *block) data(i int) []byte {
 	return b.buf[start:end:end]
 }
 
-// lines returns lines i and following with their newlines, as they are stored.
+// lines returns the lines from number i on, with their newlines, as they are stored.
 func (b *block) lines(i int) []byte {
 	end := b.positions[b.n] - b.at
 	if b.unterminated {
@@ -57,13 +57,13 @@ func (b *block) valid() bool {
 		prev = end
 	}
 	body := b.buf[b.positions[0]-b.at : prev]
-	// The checksums state the number of lines, and JSON has no NUL, so they replace the search.
+	// Matching checksums state the number of lines, and valid JSON has no NUL, so b.json makes the search unnecessary.
 	b.nulFree = b.json || rare.CountEither(body, '\n', 0) == b.n
 	return b.nulFree || !b.noNUL && bytes.Count(body, newline) == b.n
 }
 
-// startsLine reports whether line i starts the file or follows a newline. With noNUL, it may
-// also follow a NUL byte, since a hole may have replaced the newline.
+// startsLine reports whether line i starts the file or follows a newline. With noNUL, it may also
+// follow a NUL byte, because a crash that zeroed the previous record may have zeroed its newline too.
 func (b *block) startsLine(i int) bool {
 	before := b.positions[i] - 1 - b.at
 	if before < 0 {
@@ -132,8 +132,8 @@ type buffers struct {
 // several times as long if source and destination are at different offsets in a cache line.
 const cacheLine = 64
 
-// bytes returns a buffer of n bytes for the data at position. With fresh, the buffer is newly
-// allocated and never reused.
+// bytes returns a buffer of n bytes, aligned for the data at position. With fresh, the buffer is
+// newly allocated and never reused.
 func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
 	skew := int(position % cacheLine)
 	n += skew
@@ -152,7 +152,7 @@ func roomFor(n int) int {
 		return max(n, blockBytes+overlapBytes)
 	}
 	if n >= checksum.BlockBytes && n < checksum.BlockBytes*9/8 {
-		return checksum.BlockBytes * 9 / 8 // a wide merge holds one checksum block of each log
+		return checksum.BlockBytes * 9 / 8 // This stays tight, because a merge holds one checksum block of each of many logs.
 	}
 	return 1 << bits.Len(uint(n))
 }
@@ -168,14 +168,14 @@ func (b *buffers) positionBuffer(n int) []int64 {
 // grown returns s with length n. It does not keep the contents if it has to allocate.
 func grown[E any](s []E, n int) []E { return slices.Grow(s[:0], n)[:n] }
 
-// poisonLine overwrites line i once it has expired.
+// poisonLine overwrites line i in builds with invariants, so that a caller that kept the record too long notices.
 func (r *Reader) poisonLine(i int) {
 	if invariants && i >= 0 && i < r.block.n && !r.log.opts.Retain {
 		poison(r.block.data(i))
 	}
 }
 
-// endBlock ends the use of the block. With invariants, its memory is overwritten and never
+// endBlock drops the current block. In builds with invariants, its memory is overwritten and never
 // reused, so that a caller that kept a slice notices.
 func (r *Reader) endBlock() {
 	if invariants && r.log != nil && !r.log.opts.Retain {

@@ -34,7 +34,8 @@ func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 	}
 }
 
-// blocks yields the blocks within the bounds. err is the result of setting them.
+// blocks yields the blocks up to the limit of the read. If err, the result of setting that limit,
+// is not nil, blocks yields only the error, or nothing for io.EOF.
 func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 	if o := &r.log.opts; o.Skip == nil && o.SkipLarge != nil {
 		r.skip = onlyLarge(func(d Damage) error {

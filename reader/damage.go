@@ -18,18 +18,18 @@ type Damage struct {
 	Err      error  // the error that Reader.Next returns for the run
 }
 
-// badRange is the records that caused the last error and that Skip moves past.
+// badRange describes the records that caused a Reader's last error, and that Skip moves past.
 type badRange struct {
-	set       bool
-	oversized bool   // one record that exceeds the limit
-	boundary  bool   // a mismatch between adjacent segments; no record is affected
+	set       bool   // the error can be skipped; otherwise all fields are zero
+	oversized bool   // the error is for one record that exceeds the size limit
+	boundary  bool   // the error is a disagreement between adjacent segments, and affects no record
 	records   uint64 // the number of affected records
-	start     int64  // position of an oversized record
-	end       int64  // 0 if unknown
+	start     int64  // the position of an oversized record
+	end       int64  // the position after it, or 0 if unknown
 }
 
-// skippable marks err as skippable, unless it is an I/O error, which says nothing
-// about the records.
+// skippable returns err, and lets Skip move past the one record that caused it. An I/O error cannot
+// be skipped, because it says nothing about the record.
 func (r *Reader) skippable(err error) error {
 	if !isIOError(err) {
 		r.bad = badRange{set: true, records: 1}
@@ -37,8 +37,8 @@ func (r *Reader) skippable(err error) error {
 	return err
 }
 
-// warnOfNUL reports the records with a NUL byte that the policy has let into the block, which
-// starts at offset.
+// warnOfNUL raises a notice if the block, which starts at offset, has records with a NUL byte that
+// the options allow to be returned.
 func (r *Reader) warnOfNUL(offset uint64) {
 	b := &r.block
 	if b.nulFree || b.changed || r.onMismatch == MismatchIgnore || r.log.opts.RejectNUL {
@@ -69,7 +69,7 @@ func (r *Reader) Skip() error {
 	return nil
 }
 
-// skip returns the effective damage callback for sequences, or nil.
+// skip returns the function that decides whether a sequence continues after damage, or nil if it never does.
 func (o *Options) skip() func(Damage) error {
 	if o.Skip != nil || o.SkipLarge == nil {
 		return o.Skip
@@ -77,8 +77,8 @@ func (o *Options) skip() func(Damage) error {
 	return onlyLarge(o.SkipLarge)
 }
 
-// quietSkip skips the same records as skip without reporting them. A search visits
-// records that the caller did not ask for, often more than once.
+// quietSkip returns a function that skips what Skip or SkipLarge would receive, without calling them.
+// A search by time uses it, because it visits records that the caller did not ask for, often more than once.
 func (o *Options) quietSkip() func(Damage) error {
 	ignore := func(Damage) error { return nil }
 	switch {
@@ -90,7 +90,7 @@ func (o *Options) quietSkip() func(Damage) error {
 	return nil
 }
 
-// onlyLarge restricts skip to oversized records.
+// onlyLarge returns a function that passes oversized records to skip, and fails at any other damage.
 func onlyLarge(skip func(Damage) error) func(Damage) error {
 	return func(d Damage) error {
 		if !errors.Is(d.Err, jsonl.ErrTooLarge) {
@@ -100,8 +100,8 @@ func onlyLarge(skip func(Damage) error) func(Damage) error {
 	}
 }
 
-// skipOrFail skips the damage that err reports if the policy allows it, and otherwise
-// returns an error.
+// skipOrFail moves past the records that caused err, if the caller's Skip function accepts their loss.
+// Otherwise it returns an error.
 func (r *Reader) skipOrFail(err error) error {
 	if r.skip == nil || !r.bad.set {
 		return err
@@ -112,7 +112,8 @@ func (r *Reader) skipOrFail(err error) error {
 	return r.Skip()
 }
 
-// skipOrFailBack is skipOrFail for backward reads.
+// skipOrFailBack moves backwards past the records that caused err, if the caller's Skip function
+// accepts their loss. Otherwise it returns an error.
 func (r *Reader) skipOrFailBack(err error) error {
 	if r.skip == nil || !r.bad.set {
 		return err

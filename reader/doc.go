@@ -1,6 +1,9 @@
 // Package reader reads a log sequentially, by offset, backwards or by time, and
 // follows it as it grows. A log is a partition directory or a plain JSON-lines file.
 //
+// Start with [Open]. Then use [Log.Get] for one record, [Log.Records] for all records from an
+// offset on, or [Log.Follow] to wait for new ones too.
+//
 //	log, err := reader.Open("orders/0", nil) // or "app.jsonl"
 //	if err != nil {
 //		return err
@@ -12,6 +15,25 @@
 //		}
 //		fmt.Println(rec.Offset, string(rec.Data))
 //	}
+//
+// # Choosing an iterator
+//
+//	To read                               Use           It gives you
+//	from an offset to the end             Records       records; an offset outside the log is an error
+//	the offsets [from, to)                Range         records; offsets outside the log are ignored
+//	the newest records first              Backward      records
+//	from an offset, and then new records  Follow        records, until the context ends
+//	the last n, and then new records      FollowTail    records, until the context ends
+//	a range as fast as possible           Blocks        many lines at a time
+//	a range on several goroutines         Pieces        parts that each yield blocks
+//	with pauses and seeks                 Reader        a cursor with Next, Seek and WriteTo
+//	the last n records                    Tail          the same cursor
+//	several logs in turn, as in a merge   Pull          a range with Next and Close
+//	the same, newest records first        PullBackward  a range with Next and Close
+//
+// Five more read a plain file by byte position, so they need not count the lines before it:
+// RecordsAt, BackwardAt, FollowAt, BlocksAt and PiecesAt. To read a range of times, get its
+// offsets from [Log.Between], or its bytes from [Log.BetweenPositions].
 //
 // A sequence does no work until it is iterated, and releases its resources when the
 // loop ends. Unless it follows the log, it stops at the high watermark (the offset

@@ -32,8 +32,8 @@ func (l *Log) rangeError(offset uint64) error {
 	return &segment.RangeError{Offset: offset, Start: start, Next: next}
 }
 
-// checkPastEnd returns the error for an offset past the end, or the new end if the log has
-// grown to include it.
+// checkPastEnd takes an offset that was past the end of the log. It returns a RangeError, or the new
+// end if the log has since grown to include the offset.
 func (l *Log) checkPastEnd(offset uint64) (next uint64, err error) {
 	err = l.rangeError(offset)
 	if next, ok := offsetNowExists(err); ok {
@@ -94,6 +94,7 @@ func mismatch(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", segment.ErrIndexMismatch, fmt.Sprintf(format, args...))
 }
 
+// tooLarge returns the error for the record at offset and position start, which has more than limit bytes.
 func tooLarge(path string, offset uint64, start, limit int64) error {
 	if offset == UnknownOffset {
 		return fmt.Errorf("%s: record at position %d: %w: more than %d bytes", path, start, jsonl.ErrTooLarge, limit)

@@ -14,7 +14,7 @@ const (
 	// maxOpen is the number of segments that one log keeps open, unless more are in use.
 	maxOpen = 16
 
-	// maxSweep bounds the work of one eviction pass.
+	// maxSweep is the most segments that one eviction pass examines.
 	maxSweep = 64
 )
 
@@ -35,22 +35,22 @@ func cacheLimit(files int) int {
 // per log and per process. Segments are reference counted, so one that is
 // evicted, trimmed or replaced stays readable until its last reader releases it.
 type fileCache struct {
-	limit int
+	limit int          // the number of segments to keep open
 	count atomic.Int64 // all.Len(), readable without mu
 
-	mu  sync.Mutex // also guards each log's list; never held during I/O
-	all list.List  // of *openSegment, in clock order
+	mu  sync.Mutex // guards all, and the list of open segments of each log; never held during I/O
+	all list.List  // every *openSegment of the process, in the order in which eviction examines them
 }
 
 func (c *fileCache) overLimit() bool { return c.count.Load() > int64(c.limit) }
 
-// hasSpare reports whether a segment may keep a third file open.
+// hasSpare reports whether there are enough file descriptors for a segment to keep its checksum file open too.
 func (c *fileCache) hasSpare() bool { return c.limit >= maxOpen && !c.overLimit() }
 
-// add installs a newly opened segment in its slot, replacing any other. The caller holds
-// the slot's lock, and on success a reference. On failure the segment is closed.
+// add installs a newly opened segment in its slot, replacing any other, and evicts idle segments. The
+// caller must hold seg.slot.opening. On success the caller has a reference to seg. On failure seg is closed.
 func (c *fileCache) add(l *fileSet, seg *openSegment) error {
-	seg.refs.Store(2) // the slot and the caller
+	seg.refs.Store(2) // One reference is the slot's, and one is the caller's.
 	seg.used.Store(true)
 	c.mu.Lock()
 	if l.root.ended.Load() {
@@ -69,8 +69,8 @@ func (c *fileCache) add(l *fileSet, seg *openSegment) error {
 	return nil
 }
 
-// evict advances a clock by up to steps while it holds more than limit segments. It
-// closes the idle segments that were not used since its previous pass.
+// evict examines up to steps segments of clock in rotation, as long as it has more than limit. It
+// closes those that no reader holds and that were not used since they were last examined.
 func (c *fileCache) evict(clock *list.List, limit, steps int) {
 	for range steps {
 		c.mu.Lock()
@@ -90,7 +90,8 @@ func (c *fileCache) evict(clock *list.List, limit, steps int) {
 	}
 }
 
-// evictIdle closes every segment that is not in use, which takes two passes.
+// evictIdle closes every segment that no reader holds. That takes two passes, because the first only
+// clears the used flags.
 func (c *fileCache) evictIdle() { c.evict(&c.all, 0, 2*int(c.count.Load())) }
 
 // close closes seg unless it is closed already, even if it is in use.
@@ -108,7 +109,8 @@ func (c *fileCache) close(seg *openSegment) error {
 	return seg.Close()
 }
 
-// appendSegments appends the open segments of l, even those that have left their slots.
+// appendSegments appends the open segments of l to open. That includes those that were evicted or
+// replaced, but that a reader still holds.
 func (c *fileCache) appendSegments(open []*openSegment, l *fileSet) []*openSegment {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,10 +131,10 @@ func (s *slot) retain() *openSegment {
 	return nil
 }
 
-// release drops one reference to s, which may be nil.
+// release drops one reference to s, which may be nil, and closes its files after the last one.
 func (s *openSegment) release() {
 	if s != nil && s.refs.Add(-1) == 0 {
-		_ = openFiles.close(s) // the files were only read
+		_ = openFiles.close(s) // The files were only read, so an error loses nothing.
 	}
 }
 
@@ -151,7 +153,7 @@ func (l *lease) set(seg *openSegment) {
 // readable, but its disk space is not freed until it is closed.
 const sweepInterval = time.Minute
 
-// sweeper runs releaseIdle and releaseStale periodically.
+// sweeper periodically frees the mappings that a log no longer reads, and closes files that were deleted or replaced.
 type sweeper struct {
 	mu    sync.Mutex // held during a sweep, so that Close waits for it
 	timer *time.Timer
@@ -160,7 +162,7 @@ type sweeper struct {
 // start starts the sweeps unless they are running.
 func (s *sweeper) start(l *fileSource) {
 	if !s.mu.TryLock() {
-		return // the holder is starting, sweeping or closing
+		return // Whoever holds the lock is starting the sweeps, sweeping, or closing the log.
 	}
 	defer s.mu.Unlock()
 	if s.timer != nil || l.ended.Load() {
@@ -185,7 +187,7 @@ func (s *sweeper) stop() {
 	}
 }
 
-// releaseIdle drops the mappings that have no open files, and were not read since its last call.
+// releaseIdle drops the mappings of segments that are not open and were not read since its previous call.
 func (l *fileSource) releaseIdle() {
 	for _, s := range l.layout.Load().slots {
 		if m := s.mapping.Load(); m != nil && !m.used.Swap(false) && s.seg.Load() == nil {

@@ -76,7 +76,7 @@ func (r *fileCursor) seek() {
 
 func (r *fileCursor) mayBeSaving(err error) bool {
 	if e, ok := errors.AsType[*segment.RangeError](err); ok {
-		return e.Gone() == 0 && r.files.layout.Load().last() == nil // the only records file is missing
+		return e.Gone() == 0 && r.files.layout.Load().last() == nil // The log looks empty while its only records file is missing.
 	}
 	return errors.Is(err, segment.ErrIndexMismatch) || isMissingSegment(err)
 }
@@ -119,8 +119,8 @@ func (r *fileCursor) unpublishedEntries(offset, n uint64) []int64 {
 	return positions[:got]
 }
 
-// indexError converts an error of reading the index into a CorruptError. An I/O error is not
-// corruption, and is returned unchanged.
+// indexError converts an error of reading the index entry for offset into a CorruptError. An I/O error
+// is not corruption, and is returned unchanged.
 func (r *fileCursor) indexError(seg *openSegment, offset uint64, err error) error {
 	if _, system := errors.AsType[*fs.PathError](err); system {
 		return err
@@ -213,7 +213,8 @@ func (r *fileCursor) checkLines() error {
 	return r.withinLimit(r.next)
 }
 
-// withinLimitBack drops the last oversized record of the block and all before it.
+// withinLimitBack drops the last oversized record of the block and all records before it. It returns
+// the error for that record if nothing remains.
 func (r *fileCursor) withinLimitBack() error {
 	limit := r.files.recordLimit()
 	if limit >= blockBytes {
@@ -235,8 +236,9 @@ func (r *fileCursor) withinLimitBack() error {
 	return nil
 }
 
-// withinLimit ends the block before its first oversized record. checkLength has already checked
-// any record that is larger than a block.
+// withinLimit ends the block, which starts at offset, before its first oversized record. It returns the
+// error for that record if nothing remains. A limit of blockBytes or more needs no look at the block,
+// because a record of that size is checked before it is read.
 func (r *fileCursor) withinLimit(offset uint64) error {
 	limit := r.files.recordLimit()
 	if limit >= blockBytes {
@@ -271,8 +273,8 @@ func (r *fileCursor) checkLength(seg *openSegment, offset uint64, start, end int
 	return r.checkLimit(seg.Path(), offset, start, end-start-1)
 }
 
-// checkLimit returns an error if length exceeds the limit. It first rereads partition.json,
-// because a later writer may have a higher limit.
+// checkLimit returns a skippable error if the record at offset, of length bytes, is too large. It first
+// rereads partition.json, because a later writer may have raised the limit.
 func (r *fileCursor) checkLimit(path string, offset uint64, start, length int64) error {
 	if length <= r.files.recordLimit() {
 		return nil

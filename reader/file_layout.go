@@ -19,21 +19,21 @@ import (
 // slot represents one segment of the log, whether or not its files are open.
 type slot struct {
 	segment.Pair
-	mapping atomic.Pointer[mapping]     // nil if the files are not mapped
-	misses  atomic.Int64                // point reads since they were last mapped
-	opening sync.Mutex                  // held while they are being opened or mapped
-	seg     atomic.Pointer[openSegment] // nil if they are not open
-	counts  atomic.Pointer[segmentCounts]
+	mapping atomic.Pointer[mapping]       // nil if the files are not mapped
+	misses  atomic.Int64                  // point reads that used the files since they were last mapped
+	opening sync.Mutex                    // held while the files are being opened or mapped
+	seg     atomic.Pointer[openSegment]   // nil if the files are not open
+	counts  atomic.Pointer[segmentCounts] // the read statistics; nil before the first read
 }
 
 // layout is an immutable snapshot of the segments of a log.
 type layout struct {
-	start uint64 // first retained offset
+	start uint64 // first // the first retained offset
 	slots []*slot
-	limit int64 // bytes of the longest record
+	limit int64 // the size in bytes of the largest record that may be read
 
-	// missing is a missing segment after the last one, which partition.json or a
-	// remaining index reveals. It is nil if nothing is missing at the end.
+	// missing is the error for a segment that should follow the last one, as partition.json or a
+	// leftover index shows. It is nil if nothing is missing at the end.
 	missing *segment.SegmentAwayError
 	synced  segment.Mark // the durable watermark
 	known   bool         // partition.json exists and is intact
@@ -75,8 +75,8 @@ func (l *fileSource) refresh() error {
 	return err
 }
 
-// reload reads and publishes a new layout. pairs lists the segments; if it is nil, reload
-// reads the directory.
+// reload reads the list of segments again, makes it the log's layout, and releases the segments that
+// are gone. pairs lists the segments; if it is nil, reload reads the directory.
 func (l *fileSource) reload(pairs []segment.Pair) (*layout, error) {
 	l.layoutMu.Lock()
 	defer l.layoutMu.Unlock()
@@ -106,8 +106,8 @@ func (l *fileSource) reload(pairs []segment.Pair) (*layout, error) {
 	return ly, nil
 }
 
-// slotsOf returns a slot for each pair, and reuses those of old. gone are the other slots of
-// old, which retention has removed. Both lists are sorted, so one pass suffices.
+// slotsOf returns a slot for each pair, and reuses the slots of old, which may be nil. It also returns
+// the slots of old that have no pair any more. Both lists are sorted, so one pass suffices.
 func slotsOf(pairs []segment.Pair, old *layout) (slots, gone []*slot) {
 	var known []*slot
 	if old != nil {
@@ -127,8 +127,8 @@ func slotsOf(pairs []segment.Pair, old *layout) (slots, gone []*slot) {
 	return slots, append(gone, known...)
 }
 
-// readLayout reads the inputs of a layout. It reads partition.json first, so that the
-// listing includes every segment that the file mentions.
+// readLayout returns a new layout that has no slots yet, and the segments for them. It reads
+// partition.json before the directory, so that the listing includes every segment that the file mentions.
 func (l *fileSource) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 	if l.isPlain {
 		return &layout{limit: l.opts.limit(0)}, []segment.Pair{l.store.Pair(0)}, nil
@@ -211,7 +211,7 @@ func (l *fileSource) missingLast(meta segment.Meta, pairs []segment.Pair) *segme
 		return nil
 	}
 	if len(pairs) == 0 && base == 0 && meta.Synced.Position == 0 {
-		return nil // created a moment ago
+		return nil // The partition is new, and its first segment is about to be created.
 	}
 	return l.missingSegment(base)
 }
@@ -220,9 +220,9 @@ func (l *fileSource) missingSegment(base uint64) *segment.SegmentAwayError {
 	return &segment.SegmentAwayError{Path: l.store.Pair(base).Records, Base: base}
 }
 
-// find returns the segment that holds offset, refreshing the layout if necessary. A
-// trim may be in progress, so a segment counts as missing only once the start offset
-// is stable.
+// find returns the segment that holds offset and the offset at which it ends. It rereads the list of
+// segments if necessary. A trim may be in progress, so a segment counts as missing only once the start
+// offset is stable.
 func (l *fileSource) find(offset uint64) (*slot, uint64, error) {
 	ly := l.layout.Load()
 	for {
@@ -255,7 +255,7 @@ func (l *fileSource) notFoundError(ly *layout, offset uint64) error {
 	case ly.missing != nil:
 		return ly.missing
 	case offset == ly.start:
-		return io.EOF // there is no segment yet
+		return io.EOF // The log has no segment yet.
 	}
 	return l.rangeError(offset)
 }
@@ -277,9 +277,9 @@ func (p *privateLog) Rolled(base uint64) {
 	l.sweeper.start(l.root)
 }
 
-// orphanAfter returns the error for the first segment after last whose index lists records
-// but whose records file is missing, or nil. It does no I/O unless the directory listing,
-// files, has an index without records there.
+// orphanAfter returns the error for the first segment after last whose index lists records but whose
+// records file is missing, or nil. files is the directory listing. No I/O is needed unless that shows
+// such an index.
 func (l *fileSource) orphanAfter(last segment.Pair, files []segment.Files) (*segment.SegmentAwayError, error) {
 	after, _ := segment.FindBase(files, last.Base+1)
 	for _, f := range files[after:] {
@@ -293,18 +293,16 @@ func (l *fileSource) orphanAfter(last segment.Pair, files []segment.Files) (*seg
 			return nil, err
 		}
 		info, err := l.store.StatIndex(last)
-		if err != nil || f.Base >= last.Base+index.Count(info.Size) { // otherwise its offsets were reused
+		if err != nil || f.Base >= last.Base+index.Count(info.Size) { // An index whose offsets last has reused shows no loss.
 			return l.missingSegment(f.Base), ignoreMissing(err)
 		}
 	}
 	return nil, nil
 }
 
-// A deferred roll leaves its empty files if it cannot remove them, and the previous
-// segment then grows past their base offset. Such files are not a segment.
-
-// withoutLeftovers omits the segments of unfinished or failed rolls. Those can only
-// follow the segment that partition.json names.
+// withoutLeftovers omits the files of unfinished or failed rolls from pairs. A writer that cannot finish
+// a roll may leave empty files, and the previous segment then grows past their base offset. Such files
+// can only follow the segment that partition.json names. known reports whether meta could be read.
 func (l *fileSource) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bool) ([]segment.Pair, error) {
 	n := len(pairs)
 	if l.live != nil {
@@ -336,9 +334,8 @@ func (l *fileSource) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, k
 	return kept, nil
 }
 
-// overlaps reports whether the base of pair lies within the previous segment. A
-// non-empty pair would then be another program's, so the overlapping record must
-// pass validation.
+// overlaps reports whether the base of pair lies within the segment before it, so that pair is not a
+// real segment. If pair has data, the index of before is believed only if the record at that base is valid.
 func (l *fileSource) overlaps(before, pair segment.Pair) (bool, error) {
 	info, err := l.store.Stat(pair)
 	if err != nil {
@@ -362,7 +359,7 @@ func (l *fileSource) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 	if err != nil {
 		return false, ignoreMissing(err)
 	}
-	defer h.Close() // it was only read
+	defer h.Close() // The files are only read, so an error loses nothing.
 	if h.Idx == nil {
 		return false, nil
 	}

@@ -12,8 +12,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// widenDamage extends an error about one record to the whole run of unreadable records in
-// the direction of reading.
+// widenDamage extends an error about one record to the whole run of unreadable records in the
+// direction of reading, so that one Skip passes them all. It returns any other error unchanged.
 func (r *fileCursor) widenDamage(err error, backward bool) error {
 	if e := cmp.Or(segment.Undecodable(err), changedBlock(err)); e != nil {
 		return r.lostUnit(*e, backward)
@@ -44,20 +44,20 @@ func (r *fileCursor) widenDamage(err error, backward bool) error {
 	}
 	wide.Path, wide.Position, wide.End = seg.Path(), run.start, run.end
 	if run.end == 0 && wide.Records == 1 && e.Path == wide.Path {
-		wide.End = e.End // unconfirmed, from the index
+		wide.End = e.End // This end comes from the index, and is not confirmed.
 	}
 	hole, err := s.contains(run.start, run.start+min(max(run.end-run.start, smallRead), ly.limit), 0)
 	if err != nil {
 		return err
 	}
 	if hole && !seg.isPlain {
-		wide.Err = jsonl.ErrNUL // the records are damaged, not the index
+		wide.Err = jsonl.ErrNUL // The records are damaged, not the index.
 	}
 	return &wide
 }
 
-// lostUnit makes the records of a damaged frame or checksum block skippable, as far as the read
-// covers them.
+// lostUnit takes the error for a whole compressed frame or checksum block. It narrows the error to the
+// records that this read would have returned, and lets Skip pass them.
 func (r *fileCursor) lostUnit(e segment.CorruptError, backward bool) error {
 	seg := r.lease.seg
 	from, to := r.next, max(r.next+1, min(e.Offset+e.Records, r.limit, seg.Base+r.indexed))
@@ -80,7 +80,7 @@ func (r *fileCursor) lostUnit(e segment.CorruptError, backward bool) error {
 // byte range.
 type damagedRun struct {
 	from, to   uint64
-	start, end int64 // end is 0 if unknown
+	start, end int64 // end is 0 // the byte range; end is 0 if unknown
 	located    bool  // start is known
 }
 
@@ -91,12 +91,12 @@ type resync struct {
 	ctx     context.Context
 	seg     *openSegment
 	entries *index.Cursor
-	size    uint64 // of the records file
-	limit   int64  // largest record
-	noNUL   bool
+	size    uint64 // of the records // the size of the records file
+	limit   int64  // largest // the size of the largest valid record
+	noNUL   bool   // a record with a NUL byte is not valid
 
 	buf []byte // cached bytes of the records file
-	at  int64  // position of buf
+	at  int64  // position of buf // the position of buf[0]
 }
 
 // newResync prepares a search in seg, which must have an index.
@@ -121,7 +121,7 @@ func (s *openSegment) findLast(entries *index.Cursor, first, n uint64, match fun
 		ok := false
 		if err == nil {
 			ok, err = match(n-1, start, end)
-		} else if errors.Is(err, io.EOF) { // the index was truncated: resume at its new end
+		} else if errors.Is(err, io.EOF) { // The index was truncated, so continue at its new end.
 			var count uint64
 			count, err = s.Published()
 			n = min(n, count+1)
@@ -133,8 +133,8 @@ func (s *openSegment) findLast(entries *index.Cursor, first, n uint64, match fun
 	return first, nil
 }
 
-// forward returns the run from the damaged record k to the next valid record, or to
-// record limit.
+// forward returns the run of damaged records that starts with record k. It ends before the next valid
+// record, or before record limit.
 func (s *resync) forward(k, limit uint64) (damagedRun, error) {
 	const lookBack = 64
 	run := damagedRun{from: k, to: limit}
@@ -144,7 +144,7 @@ func (s *resync) forward(k, limit uint64) (damagedRun, error) {
 	}
 	run.located = true
 	if k > lookBack && claimed <= s.size {
-		run.start = int64(claimed) // unconfirmed, but better than nothing
+		run.start = int64(claimed) // This start is used only if no nearby entry can be confirmed.
 	}
 	// The run starts at the nearest entry up to k that is the start of a line.
 	var anchor, anchorAt uint64
@@ -163,7 +163,7 @@ func (s *resync) forward(k, limit uint64) (damagedRun, error) {
 			return run, ignoreEOF(err)
 		}
 		if start < anchorAt+(i-anchor) {
-			continue // each record in between takes at least one byte
+			continue // The entry is too low, because each record in between takes at least one byte.
 		}
 		if ok, err := s.isRecord(start, end); ok || err != nil {
 			run.to, run.end = i, int64(start)
@@ -179,8 +179,8 @@ func (s *resync) forward(k, limit uint64) (damagedRun, error) {
 	return run, err
 }
 
-// backward returns the run from the damaged record k-1 back to the previous valid
-// record, or to record first.
+// backward returns the run of damaged records that ends with record k-1. It starts after the previous
+// valid record, or with record first.
 func (s *resync) backward(k, first uint64) (damagedRun, error) {
 	run := damagedRun{to: k, located: true}
 	high, exact, err := s.lineAt(k)
@@ -192,7 +192,7 @@ func (s *resync) backward(k, first uint64) (damagedRun, error) {
 	}
 	run.from, err = s.seg.findLast(s.entries, first, k-1, func(i, start, end uint64) (bool, error) {
 		if exact && (end > high || high-end < k-i-1) {
-			return false, nil // each record in between takes at least one byte
+			return false, nil // The entry is too high, because each record in between takes at least one byte.
 		}
 		ok, err := s.isRecord(start, end)
 		if ok {
@@ -211,8 +211,8 @@ func (s *resync) lineAt(i uint64) (position uint64, ok bool, err error) {
 	return position, ok, ignoreEOF(err)
 }
 
-// startsLine reports whether position is 0 or follows a newline. With noNUL, it may
-// also follow a NUL byte, since a hole may have replaced the newline.
+// startsLine reports whether position is 0 or follows a newline. With noNUL, it may also follow a NUL
+// byte, because a crash that zeroed the previous record may have zeroed its newline too.
 func (s *resync) startsLine(position uint64) (bool, error) {
 	if position == 0 || position > s.size {
 		return position == 0, nil

@@ -16,36 +16,38 @@ import (
 	"example.com/jlq/reader/internal/linesearch"
 )
 
-// openSegment is the open files of a segment and the cached facts about them.
+// openSegment is the open files of a segment and the cached facts about them. It is safe for concurrent use.
 type openSegment struct {
 	*segment.Handle
 	slot   *slot
-	counts *segmentCounts // shared with the slot
+	counts *segmentCounts // the read statistics, which the slot keeps after the files are closed
 
-	useIndex     bool                            // the index exists and may be used
-	isPlain      bool                            // a plain file, whose index is used entirely or not at all
-	count        atomic.Uint64                   // records in the index at the last recount
-	checkedCount atomic.Uint64                   // last count whose final entry was found to increase
-	indexedTo    atomic.Int64                    // the value of that entry
-	validCount   atomic.Uint64                   // last count whose final entry was found to end a line
-	matchedSize  atomic.Int64                    // last size at which a plain file still matched its index
-	checksums    atomic.Pointer[checksum.Blocks] // the page that was read last
-	kept         keptChecksums
-	verified     atomic.Pointer[verifiedSet] // only if it cannot be mapped
-	scanned      atomic.Int64                // bytes scanned without a mapping
-	lines        linesearch.Table            // for plain files
+	useIndex     bool          // the index exists and may be used
+	isPlain      bool          // this is a plain file, whose index is used entirely or not at all
+	count        atomic.Uint64 // the number of records in the index when they were last counted
+	checkedCount atomic.Uint64 // the last count whose final index entry was found to exceed the one before
+	indexedTo    atomic.Int64  // the position in that final entry
+	validCount   atomic.Uint64 // the last count whose final index entry was found to end a line
 
-	// The state of dropIndex.
-	dropping  sync.Mutex
-	dropped   atomic.Bool
-	stale     atomic.Bool // the index miscounts, and no NUL byte suggests damage
-	miscounts bool        // the index has the wrong number of lines
+	// Only a partition uses these fields.
+	checksums atomic.Pointer[checksum.Blocks] // the page of checksums that was read last
+	kept      keptChecksums
+	verified  atomic.Pointer[verifiedSet] // the records that Get need not check; used only without a mapping
+	scanned   atomic.Int64                // the bytes that scans have read since the segment was last mapped
 
-	// The state of the file cache.
-	used           atomic.Bool  // read since the last eviction pass
-	refs           atomic.Int32 // one for the slot and one for each reader
-	owner          *fileSet     // nil once closed; guarded by openFiles.mu
-	inLog, inCache *list.Element
+	// Only a plain file uses these fields.
+	lines       linesearch.Table // known lines after the end of the index
+	matchedSize atomic.Int64     // the last size at which the file still matched its index
+	dropping    sync.Mutex       // held while deciding whether to read on without the index
+	dropped     atomic.Bool      // the index was found to be wrong, and is no longer used
+	miscounts   bool             // the index has the wrong number of lines; guarded by dropping
+	stale       atomic.Bool      // an edit explains that miscount, because the file has no NUL byte
+
+	// The cache of open files uses these fields.
+	used           atomic.Bool   // the segment was read since the last eviction pass
+	refs           atomic.Int32  // one reference for the slot, and one for each reader
+	owner          *fileSet      // the log that opened the segment; nil once closed; guarded by openFiles.mu
+	inLog, inCache *list.Element // the segment's elements in owner.open and openFiles.all
 }
 
 // Close closes the files.
@@ -81,15 +83,16 @@ func (s *openSegment) size() (int64, error) {
 	return info.Size, err
 }
 
-// readAt reads the records file at position at. A short read at its end is not an
-// error.
+// ReadUpTo reads the records file at position at, and adds the read to the statistics. A short read at
+// the end of the file is not an error.
 func (s *openSegment) ReadUpTo(p []byte, at int64) (int, error) {
 	n, err := s.Rec.ReadAt(p, at)
 	s.counts.disk.count(n)
 	return n, ignoreEOF(err)
 }
 
-// corrupt returns a CorruptError for the records starting at offset.
+// corrupt returns a CorruptError for the records that start at offset and lie in the bytes [position, end).
+// end is 0 if unknown.
 func (s *openSegment) corrupt(offset uint64, position, end int64, err error) error {
 	return &segment.CorruptError{Path: s.Path(), Offset: offset, Position: position, End: max(end, 0), Err: err}
 }
@@ -100,7 +103,7 @@ func (s *openSegment) corrupt(offset uint64, position, end int64, err error) err
 // entries are unreadable records: a scan that reaches them fails, Bounds
 // excludes them, and CheckEnd reports them.
 
-// recount returns the current number of records in the index.
+// recount returns the current number of records in the index, without any garbage at its end.
 func (s *openSegment) recount() (uint64, error) {
 	if !s.useIndex || s.dropped.Load() {
 		return 0, nil
@@ -154,7 +157,7 @@ func (s *openSegment) lineEnds(position uint64) (bool, error) {
 	return n == 1 && b[0] == '\n', err
 }
 
-// indexEnd returns the last index entry, which is the end of the published data.
+// indexEnd returns the last index entry, which is the position at which the published records end.
 func (s *openSegment) indexEnd() (int64, error) {
 	n, err := s.recount()
 	if err != nil || n == 0 {

@@ -23,41 +23,44 @@ type fileSource struct {
 	*fileSet
 }
 
-// fileSet is the state of the files, which all views share.
+// fileSet is the state of a log's files, which all views of the log share.
 type fileSet struct {
-	root    *fileSource // of the Log that Open returns
+	root    *fileSource // the source of the Log that Open returned, which outlives the views
 	store   segment.Set
 	isPlain bool // the log is a plain file
-	foreign bool // and another program writes it, so that the index may be outdated
+	foreign bool // the log is a plain file that another program writes, so its index may be outdated
 
 	layoutMu sync.Mutex // serializes changes of layout
-	rolled   uint64     // base of the last segment that this process created; guarded by layoutMu
+	rolled   uint64     // the base of the last segment that this process created; guarded by layoutMu
 	layout   atomic.Pointer[layout]
-	open     list.List // of *openSegment; guarded by openFiles.mu
+	open     list.List // every *openSegment of the log; guarded by openFiles.mu
 	sweeper  sweeper
 	dir      vfs.Info                     // the partition directory when the log was opened
-	metaPath string                       // "" in the writer's process
+	metaPath string                       // the path of partition.json; "" in the writer's process, which need not watch it
 	metaSeen atomic.Pointer[vfs.Info]     // the partition.json that was last found to agree with the layout
 	synced   atomic.Pointer[segment.Mark] // the durable watermark that was read last; may be newer than the layout
 }
 
-// openFileSource chooses the source for the files at place. pairs lists the segments, or is nil.
-func openFileSource(loc store.Location, place segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
-	var all struct { // one allocation, because a query may open thousands of logs
+// openFileSource opens a local partition or plain file. live is the state of its writer in this process,
+// or nil. pairs lists the segments; if it is nil, the directory is read.
+func openFileSource(loc store.Location, local segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
+	var all struct { // These share one allocation, because a query may open thousands of logs.
 		shared   shared
 		set      fileSet
 		segments partitionSource
 		plain    plainSource
 	}
 	set := &all.set
-	set.store, set.isPlain, set.foreign = place.Segments(opts.FS), place.Bare, place.Bare && live == nil
+	set.store = local.Segments(opts.FS)
+	set.isPlain = local.Bare
+	set.foreign = local.Bare && live == nil
 	if live == nil {
 		set.store.FS = vfs.Rationed(opts.FS)
-		set.metaPath = filepath.Join(place.Path, filename.Partition)
+		set.metaPath = filepath.Join(local.Path, filename.Partition)
 	}
-	if !place.Bare {
+	if !local.Bare {
 		var err error
-		set.dir, err = opts.FS.Stat(place.Path)
+		set.dir, err = opts.FS.Stat(local.Path)
 		if err != nil {
 			return nil, err
 		}
@@ -67,23 +70,23 @@ func openFileSource(loc store.Location, place segment.Place, live *segment.Live,
 		src = &all.plain
 	}
 	set.root = src.files()
-	l := set.root.init(all.shared.init(loc, place.Path, live, opts), set, src)
+	l := set.root.init(all.shared.init(loc, local.Path, live, opts), set, src)
 	if err := set.root.probe(pairs); err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	if set.foreign && filename.Classify(filepath.Base(place.Path)).Kind == filename.Records {
-		if _, err := opts.FS.Stat(strings.TrimSuffix(place.Path, filename.RecordsExt) + filename.ChecksumsExt); err == nil {
-			l.notify(*notice.Newf(notice.ChecksumsUnreadable, place.Path, "reading this segment as a plain file; to compare its checksums, name its directory"))
+	if set.foreign && filename.Classify(filepath.Base(local.Path)).Kind == filename.Records {
+		if _, err := opts.FS.Stat(strings.TrimSuffix(local.Path, filename.RecordsExt) + filename.ChecksumsExt); err == nil {
+			l.notify(*notice.Newf(notice.ChecksumsUnreadable, local.Path, "reading this segment as a plain file; to compare its checksums, name its directory"))
 		}
 	}
 	return l, nil
 }
 
-// init makes l a part of source, and returns its Log.
+// init sets up l as the part of src that reads the files in set. It returns the Log that l embeds, a copy of base.
 func (l *fileSource) init(base Log, set *fileSet, src source) *Log {
 	l.Log, l.fileSet, l.source = base, set, src
 	if set.isPlain {
-		l.opts.RejectNUL, l.opts.OnMismatch = false, MismatchIgnore // they apply only to partitions
+		l.opts.RejectNUL, l.opts.OnMismatch = false, MismatchIgnore // These options apply only to partitions.
 	}
 	return &l.Log
 }
@@ -117,8 +120,8 @@ func (l *fileSource) isSmall() (bool, error) {
 	return true, nil
 }
 
-// probe opens the last segment, so that Open reports a missing or forbidden file.
-// Damage and missing segments are reported by the reads that reach them.
+// probe reads the list of segments and opens the last one, so that Open reports a missing or forbidden
+// file. Damage and missing segments are reported by the reads that reach them.
 func (l *fileSource) probe(pairs []segment.Pair) error {
 	ly, err := l.reload(pairs)
 	for err == nil && ly.last() != nil {
@@ -171,7 +174,8 @@ func (l *fileSource) acquire(s *slot) (*openSegment, error) {
 	return seg, openFiles.add(l.fileSet, seg)
 }
 
-// acquireFresh is like acquire, but reopens files that were replaced or rewritten.
+// acquireFresh returns the open segment of s, and reopens it if its files were replaced or rewritten.
+// The caller releases it.
 func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
 	seg, err := l.acquire(s)
 	if err != nil || l.pin != nil {
@@ -180,7 +184,7 @@ func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
 	fresh, err := l.store.Fresh(seg.Handle)
 	if err == nil && fresh && l.foreign {
 		if fresh, err = seg.matchesIndex(); errors.Is(err, vfs.ErrGone) {
-			err = nil // it was rewritten
+			err = nil // The file was rewritten, and is reopened below.
 		}
 	}
 	if err == nil && !fresh {
@@ -196,14 +200,14 @@ func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
 	return l.acquire(s)
 }
 
-// replace reopens the segment of seg. If the file is missing, as it is during an
-// editor's save, seg stays in use.
+// replace opens the files that are now at the paths of seg, and puts them in its slot. If the records
+// file is missing, as it is while an editor saves it, seg stays in use.
 func (l *fileSource) replace(seg *openSegment) error {
 	s := seg.slot
 	s.opening.Lock()
 	defer s.opening.Unlock()
 	if s.seg.Load() != seg {
-		return nil // another goroutine already replaced it
+		return nil // Another goroutine has replaced it already.
 	}
 	now, err := l.openSlot(s)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -2,15 +2,16 @@ package reader
 
 import "example.com/jlq/index"
 
-// window caches a run of index entries for several blocks.
+// window caches consecutive index entries of one segment, so that one read of the index serves several blocks.
 type window struct {
-	seg       *openSegment
-	first     uint64  // the record that starts at positions[0]
-	positions []int64 // one more than there are records
-	raw       []byte
+	seg       *openSegment // the segment of the entries; nil if the window is empty
+	first     uint64       // the number, within the segment, of the record that starts at positions[0]
+	positions []int64      // the start of each record, and the end of the last
+	raw       []byte       // the buffer for reading the index
 }
 
-// ahead returns the positions of up to n records from record k.
+// ahead returns the positions of up to n records from record k of seg, and the end of the last. It
+// returns fewer if the window holds enough for half a block, or if an entry is damaged.
 func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
 	if held := w.held(seg, k); len(held) > 1 {
 		if uint64(len(held)-1) >= n {
@@ -23,10 +24,11 @@ func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
 	if err := w.read(seg, k, n); err != nil && len(w.positions) < 2 {
 		return nil, err
 	}
-	return w.positions, nil // the records before a bad entry come first
+	return w.positions, nil // A damaged entry is reported once the records before it have been read.
 }
 
-// behind returns the positions of up to n records that end with record k-1.
+// behind returns the positions of up to n records before record k of seg, and the end of the last. It
+// returns fewer if the window holds enough for half a block, or if an entry is damaged.
 func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
 	n = min(n, k)
 	if w.seg == seg && k > w.first && k-w.first < uint64(len(w.positions)) {
@@ -40,7 +42,7 @@ func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
 	}
 	err := w.read(seg, k-n, n)
 	for ; err != nil && n > 1; err = w.read(seg, k-n, n) {
-		n /= 2 // the records after a bad entry come first
+		n /= 2 // A damaged entry is reported once the records after it have been read.
 	}
 	if err != nil {
 		return nil, err
@@ -48,7 +50,7 @@ func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
 	return w.positions, nil
 }
 
-// held returns the cached positions from record k.
+// held returns the cached positions from record k of seg on, or nil if the window lacks that record.
 func (w *window) held(seg *openSegment, k uint64) []int64 {
 	if w.seg != seg || k < w.first || k-w.first >= uint64(len(w.positions)) {
 		return nil
@@ -66,6 +68,7 @@ func (w *window) read(seg *openSegment, first, n uint64) error {
 	if err == nil && got < want {
 		err = mismatch("the index is truncated before entry %d", first+n)
 	}
-	w.positions, w.seg, w.first = w.positions[:got], seg, first
+	w.positions = w.positions[:got]
+	w.seg, w.first = seg, first
 	return err
 }

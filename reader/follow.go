@@ -65,6 +65,8 @@ func (l *Log) FollowAt(ctx context.Context, position int64) iter.Seq2[Record, er
 	})
 }
 
+// follow yields records and waits for more until ctx ends or the log is closed. newReader makes its Reader,
+// and start moves that to the first record.
 func (l *Log) follow(ctx context.Context, newReader func(purpose) *Reader, start func(*Reader) error) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		ctx, cancel := context.WithCancelCause(ctx)
@@ -107,7 +109,7 @@ func (l *Log) follow(ctx context.Context, newReader func(purpose) *Reader, start
 	}
 }
 
-// startFollowing adapts r to a follower that ends with ctx.
+// startFollowing makes the reads of r end with ctx, and lets them wait while an editor saves the file.
 func (r *Reader) startFollowing(ctx context.Context) {
 	r.ctx = ctx
 	r.retries = saveRetries
@@ -116,8 +118,8 @@ func (r *Reader) startFollowing(ctx context.Context) {
 // rebuildWait is how long a follower waits for a missing index.
 const rebuildWait = time.Minute
 
-// follower is the state of one iteration of Follow. A [fileFollower] takes over r if
-// another program writes the log as a plain file.
+// follower is the state of one iteration of Follow. If the log is a plain file that another program
+// writes, a [fileFollower] does the reading, and the follower only waits.
 type follower struct {
 	log    *Log
 	r      *Reader
@@ -125,10 +127,10 @@ type follower struct {
 
 	missed  time.Time // since when the index has been missing, or zero
 	retried bool      // the last read failed, perhaps only because the index was being rebuilt
-	begun   bool      // the current offset has been valid before
+	begun   bool      // a read has succeeded, so the current offset was valid once
 }
 
-// read returns the next available record, io.EOF or errAgain.
+// read returns the next record. It returns io.EOF if the caller should wait, and errAgain if it should call again at once.
 func (f *follower) read() (Record, error) {
 	rec, err := f.r.Next()
 	if err == nil || err == io.EOF {
@@ -169,7 +171,7 @@ func (f *follower) indexWithdrawn(err error) bool {
 		return false
 	}
 	if next > f.r.next {
-		return beyond // the record was out of range but is available again
+		return beyond // The record was out of range, but is available again.
 	}
 	if !l.hasUnindexed() {
 		// The records are gone too, and new ones would reuse their offsets. One more read
@@ -186,7 +188,7 @@ func (f *follower) indexWithdrawn(err error) bool {
 	return true
 }
 
-// errAgain asks the caller to call read again unless the context is done.
+// errAgain tells the loop of a follower to read again without waiting, unless its context is done.
 var errAgain = errors.New("again")
 
 // wait returns when there may be more to read.

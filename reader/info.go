@@ -66,13 +66,14 @@ func (l *fileSource) info() Info {
 	return info
 }
 
-// note keeps the first I/O error.
+// note saves err in i.Err if it is the first I/O error. A missing file does not count.
 func (i *Info) note(err error) {
 	if _, failed := errors.AsType[*fs.PathError](err); failed && i.Err == nil && !errors.Is(err, fs.ErrNotExist) {
 		i.Err = err
 	}
 }
 
+// segmentInfo describes the segment s from the sizes of its files, and notes any I/O error in info.
 func (l *fileSource) segmentInfo(s *slot, info *Info) SegmentInfo {
 	si := SegmentInfo{Base: s.Base, Records: s.Records, Index: s.Index}
 	st, compressed, err := l.store.StatStored(s.Pair)
@@ -95,8 +96,8 @@ func (l *fileSource) segmentInfo(s *slot, info *Info) SegmentInfo {
 	return si
 }
 
-// inspect corrects the description of the last segment. The index next to a plain file may
-// belong to another file.
+// inspect opens the last segment, s, and corrects its description in info. The size of its index can
+// mislead: it may end in invalid entries, and the index next to a plain file may belong to another file.
 func (l *fileSource) inspect(s *slot, info *Info) {
 	seg, err := l.acquireFresh(s)
 	if err != nil {
@@ -106,7 +107,7 @@ func (l *fileSource) inspect(s *slot, info *Info) {
 	defer seg.release()
 	info.HasIndex = seg.useIndex
 	last := &info.Segments[len(info.Segments)-1]
-	if l.pin != nil { // the path may name another file
+	if l.pin != nil { // The path may name another file by now.
 		last.Bytes, err = seg.size()
 		info.note(err)
 	}

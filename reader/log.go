@@ -20,39 +20,39 @@ type Log struct {
 	*shared
 	source source
 	opts   Options
-	ctx    context.Context // life, or the context of a view
+	ctx    context.Context // ends when the log is closed; in a view, it is the view's context
 	isView bool
-	pin    *pin // nil: a plain file is whichever file has the path
+	pin    *pin // the plain file that a view stays with; nil to read whichever file has the path
 
-	unordered  func(reason error) error // ViewOptions.Unordered
-	onMissed   func(reason error)       // ViewOptions.Missed
-	lostEnd    func(Damage) error       // ViewOptions.LostEnd
-	missingEnd func(error)              // see WithMissingEnd
-	timeNotes  *timesearch.Notes        // see privateLog.WithTimeNotes
-	timeZones  []timesearch.Zone        // see privateLog.WithZones
+	unordered  func(reason error) error // is told that a large log is not in time order; nil raises a notice
+	onMissed   func(reason error)       // is told that a follower may have missed records; nil raises a notice
+	lostEnd    func(Damage) error       // decides about records that are lost at the end; nil fails the read
+	missingEnd func(error)              // is told of a missing last segment; nil fails the read
+	timeNotes  *timesearch.Notes        // collects the doubts of searches by time; nil raises notices
+	timeZones  []timesearch.Zone        // known time ranges of parts of the log, which a search need not read
 }
 
 // shared is the state that a Log shares with its views.
 type shared struct {
 	loc    store.Location
 	path   string        // as passed to Open
-	live   *segment.Live // nil: the writer, if any, is another process
+	live   *segment.Live // the state of the writer in this process; nil if there is none
 	logger *slog.Logger
 	logged notice.Collector // the notices that logger has received
 	stats  counters
 
-	metaDamaged atomic.Bool // partition.json was found damaged; see privateLog.RecheckMeta
+	metaDamaged atomic.Bool // partition.json was found damaged, and has not been seen intact since
 
-	ordered    atomic.Pointer[timesearch.Checked]  // saved by the last search by time
-	surveyed   atomic.Pointer[timesearch.Surveyed] // likewise
-	mismatches atomic.Uint64                       // changed blocks that reads have returned
-	smallBytes int64                               // the size up to which such a search checks every record
+	ordered    atomic.Pointer[timesearch.Checked]  // the last successful check that a large log is in time order
+	surveyed   atomic.Pointer[timesearch.Surveyed] // the summary of a small log's times that the last search made
+	mismatches atomic.Uint64                       // how many blocks were returned although they did not match their checksum
+	smallBytes int64                               // the size of log up to which a search by time tests every record
 
 	// life is canceled by Close, which wakes followers and stops long scans.
 	life   context.Context
-	end    context.CancelCauseFunc
-	ended  atomic.Bool  // life was canceled; checked by every read
-	closed fs.PathError // its cause
+	end    context.CancelCauseFunc // cancels life
+	ended  atomic.Bool             // life was canceled; every read tests this, which is cheaper than asking life
+	closed fs.PathError            // the error of reads after Close
 }
 
 // Open opens the partition directory or JSON-lines file at path for reading. It
@@ -64,16 +64,18 @@ func Open(path string, opts *Options) (*Log, error) {
 	if !loc.Can(store.Segments) {
 		return openBackend(new(shared).init(loc, path, nil, filled))
 	}
-	place, err := segment.Locate(filled.FS, loc.Path())
+	local, err := segment.Locate(filled.FS, loc.Path())
 	if err != nil {
 		return nil, err
 	}
-	return openFileSource(loc, place, nil, nil, filled)
+	return openFileSource(loc, local, nil, nil, filled)
 }
 
 // init prepares s, and returns a Log for it that has no source yet.
 func (s *shared) init(loc store.Location, path string, live *segment.Live, opts Options) Log {
-	s.loc, s.path, s.live, s.logger, s.smallBytes = loc, path, live, opts.Logger, timesearch.SmallBytes
+	s.loc, s.path, s.live = loc, path, live
+	s.logger = opts.Logger
+	s.smallBytes = timesearch.SmallBytes
 	s.closed = fs.PathError{Op: "read", Path: loc.String(), Err: ErrClosed}
 	s.life, s.end = context.WithCancelCause(context.Background())
 	return Log{shared: s, opts: opts, ctx: s.life}
@@ -101,6 +103,7 @@ func (l *Log) alive() error {
 	return nil
 }
 
+// cause returns why the log was closed or the view's context is done, or nil if neither has happened.
 func (l *Log) cause() error {
 	switch {
 	case l.ended.Load():

@@ -35,7 +35,8 @@ func (l *Log) displayName() string { return cmp.Or(l.opts.name, l.opts.Name, l.l
 // Notify reports a notice as if a read of l had raised it.
 func (l *privateLog) Notify(n *Notice) { (*Log)(l).notify(*n) }
 
-// WithNotices is like a [Log.View] that sets only OnMismatch and Notify, and keeps all else.
+// WithNotices returns a view of l that differs only in its OnMismatch and Notify options. A zero
+// argument keeps the option of l.
 func (l *privateLog) WithNotices(policy MismatchPolicy, notify func(*Notice)) *Log {
 	if policy == MismatchDefault && notify == nil {
 		return (*Log)(l)
@@ -48,7 +49,7 @@ func (l *privateLog) WithNotices(policy MismatchPolicy, notify func(*Notice)) *L
 	}
 	view := l.source.view(v)
 	if segments, ok := view.source.(*partitionSource); ok {
-		segments.hasRead.Store(true) // a view for each Get must still use the remembered checks
+		segments.hasRead.Store(true) // A caller that makes a view for each Get must still benefit from earlier checks.
 	}
 	return view
 }

@@ -20,9 +20,9 @@ const (
 	// blockEntries is how many index entries are read at once.
 	blockEntries = 4 << 10
 
-	// A follower keeps its buffers while it waits, and a server has hundreds of followers, so
-	// they read less at once, or one checksum block.
-	// followBytes leaves room for alignment in a buffer of 32 KiB.
+	// followBytes and followEntries are the smaller read sizes of a follower. It keeps its buffers
+	// while it waits, and a server has hundreds of followers. followBytes leaves room for alignment
+	// in a buffer of 32 KiB.
 	followBytes   = 31 << 10
 	followEntries = 255
 
@@ -124,10 +124,10 @@ type Options struct {
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
-	name          string        // takes precedence over Name
-	unmappedScans bool          // see privateLog.KeepScansUnmapped
-	smallBlocks   bool          // read as little at once as a follower does
-	origins       jsonl.Origins // nil unless the file is a decoded copy of a stream
+	name          string        // replaces the path of a temporary copy in messages; takes precedence over Name
+	unmappedScans bool          // scans never map a segment into memory
+	smallBlocks   bool          // every read uses the small blocks of a follower
+	origins       jsonl.Origins // the times from the prefixes or envelopes of a decoded stream; otherwise nil
 }
 
 // filled returns a copy of o with its defaults; o may be nil.
@@ -141,6 +141,7 @@ func (o *Options) filled() Options {
 	return f
 }
 
+// rejectsNUL reports whether a record with a NUL byte counts as damaged.
 func (o *Options) rejectsNUL() bool {
 	return o.RejectNUL || o.OnMismatch == MismatchFail || o.OnMismatch == MismatchSalvage
 }

@@ -9,8 +9,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// HasBatch reports whether the log has the records that e describes, or else whether a trim has
-// dropped any of them. An error means that they cannot be read.
+// HasBatch reports whether the log has exactly the records of the batch that e describes. If not, trimmed
+// reports whether a trim has dropped any of them. An error means that they cannot be read.
 func (l *privateLog) HasBatch(ctx context.Context, e batches.Entry) (found, trimmed bool, err error) {
 	log := (*Log)(l)
 	if err := log.reopenAt(e.First); err != nil {
@@ -18,15 +18,17 @@ func (l *privateLog) HasBatch(ctx context.Context, e batches.Entry) (found, trim
 	}
 	r := log.View(ctx, ViewOptions{}).source.newReader(forPass)
 	defer r.recycle()
-	r.onMismatch = MismatchIgnore // other records of the same blocks do not matter
+	r.onMismatch = MismatchIgnore // Damage to other records of the same checksum blocks does not matter.
 	sum := batches.NewSummer()
 	for r.next, r.limit = e.First, e.Next(); r.next < e.Next(); {
 		record, err := r.Next()
 		if outside, ok := errors.AsType[*segment.RangeError](err); ok {
 			return false, outside.Gone() > 0, nil
-		} else if err == io.EOF {
+		}
+		if err == io.EOF {
 			return false, false, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return false, false, err
 		}
 		sum.Add(record.Data)

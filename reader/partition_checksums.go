@@ -16,8 +16,8 @@ import (
 // partition's files passes through it. The cursor cuts each read so that its records share one
 // result. A read covers whole checksum blocks, a part of one, or records without a checksum.
 
-// verifyWhole marks b as verified if its lines, which start with record k, are exactly the
-// checksum blocks of c and match them. The positions of b need not be valid.
+// verifyWhole sets b.verified if the lines of b, which start with record k, are exactly the checksum
+// blocks of c and match them. The positions of b need not be valid.
 func (b *block) verifyWhole(c coverage, k uint64) {
 	if len(c.sums) == 0 || c.from != k || c.to != k+uint64(b.n) {
 		return
@@ -107,13 +107,13 @@ var checksumBuffers = sync.Pool{New: func() any { return new([blockBytes]byte) }
 // errMisplaced reports intact lines that the index lists under the wrong offsets.
 var errMisplaced = mismatch("the index entries point to other lines")
 
-// matchesPart reports whether the lines of b are those that sum describes from record k on. It
-// returns errMisplaced if they are intact, but are other records of that block.
+// matchesPart reports whether the checksum block of sum is intact, and has the lines of b from record k
+// on. It returns errMisplaced if the block is intact, but those lines are other records of it.
 func (s *openSegment) matchesPart(sum checksum.Block, k uint64, b *block) (bool, error) {
 	if matches, err := s.matchesAt(sum, sum.Start, k, b); matches || err != nil || s.Idx == nil {
 		return matches, err
 	}
-	// An edit of an earlier block moves this one, as a rebuilt index shows.
+	// An edit of an earlier block moves this one. If the index was rebuilt since, it has the new position.
 	moved, err := index.Entry(s.Idx, sum.First)
 	if err != nil || moved == sum.Start {
 		return false, onlyIOError(err)
@@ -121,8 +121,8 @@ func (s *openSegment) matchesPart(sum checksum.Block, k uint64, b *block) (bool,
 	return s.matchesAt(sum, moved, k, b)
 }
 
-// matchesAt is matchesPart for a checksum block at position start. It takes the lines from b,
-// so that the bytes that it checks are those that the caller gets, and reads the rest.
+// matchesAt reports whether the bytes at position start match sum, and have the lines of b from record k
+// on. It takes those lines from b, so that it checks the bytes that the caller gets, and reads the rest.
 func (s *openSegment) matchesAt(sum checksum.Block, start int64, k uint64, b *block) (bool, error) {
 	from, to := b.positions[0], b.positions[b.n]
 	if from < start || to-start > sum.Len() {
@@ -155,8 +155,8 @@ func (s *openSegment) matchesAt(sum checksum.Block, start int64, k uint64, b *bl
 	return crc == sum.CRC, nil
 }
 
-// precedesRecords reports whether sum covers records of which no other file knows. A copy of a
-// live log is in that state if its checksums were copied last.
+// precedesRecords reports whether sum covers records that are not in the records file, the index or the
+// durable watermark. A copy of a growing log is in that state if its checksums were copied last.
 func (r *fileCursor) precedesRecords(sum checksum.Block) (bool, error) {
 	seg, synced := r.lease.seg, r.files.synced.Load()
 	if r.segEnd != math.MaxUint64 || synced == nil || synced.Base > seg.Base || synced.Base == seg.Base && synced.Position >= sum.End {
@@ -166,8 +166,8 @@ func (r *fileCursor) precedesRecords(sum checksum.Block) (bool, error) {
 	return err == nil && size < sum.End && seg.count.Load() < sum.Next, err
 }
 
-// isTorn reports whether the block of sum has a hole, or is cut off within a line. Disks and
-// copies leave such damage, and it moves no line. An editor does not.
+// isTorn reports whether the checksum block of sum has a NUL byte, or is cut off within a line. Disks and
+// copies leave such damage, which moves no line. An editor does not leave it.
 func (r *fileCursor) isTorn(sum checksum.Block) (bool, error) {
 	s, err := r.files.newResync(r.ctx, r.lease.seg, 0, false)
 	if err != nil {
@@ -180,7 +180,7 @@ func (r *fileCursor) isTorn(sum checksum.Block) (bool, error) {
 	return !whole, err
 }
 
-// changedBlock returns err if it reports the records of a checksum block, and otherwise nil.
+// changedBlock returns err as a CorruptError if it reports a checksum mismatch, and otherwise nil.
 func changedBlock(err error) *segment.CorruptError {
 	if e, ok := errors.AsType[*segment.CorruptError](err); ok && e.Err == segment.ErrChecksum {
 		return e

@@ -2,12 +2,11 @@ package reader
 
 import "slices"
 
-// The store makes a compressed segment read like a plain one. The code here only avoids
-// needless decoding, and confines damage to the records of its frame.
+// A compressed segment is a series of frames, which segment.Set presents as the original bytes. This file
+// only avoids needless decoding, and confines damage to the records of its frame.
 
-// readFrames is readRecords for a block of a compressed segment. p starts with the byte
-// before the block. At the start of a frame that byte is a newline, so the previous
-// frame is not decoded for it.
+// readFrames fills p from position at of a compressed segment, for a block that starts at position start.
+// If the block starts a frame, the byte before it must be a newline, so the previous frame is not decoded for it.
 func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
 	if at == start || !s.Frames.StartsFrame(start) {
 		return s.ReadUpTo(p, at)
@@ -32,7 +31,7 @@ func (r *fileCursor) decodeAhead(positions []int64) {
 	r.scannedTo = positions[n]
 }
 
-// firstFrame cuts positions at the end of the frame of the first record.
+// firstFrame returns the leading positions that lie in one compressed frame, or all if the segment is not compressed.
 func (s *openSegment) firstFrame(positions []int64) []int64 {
 	if s.Frames != nil {
 		if i := slices.IndexFunc(positions[1:], s.Frames.StartsFrame); i >= 0 {
@@ -42,7 +41,7 @@ func (s *openSegment) firstFrame(positions []int64) []int64 {
 	return positions
 }
 
-// lastFrame cuts positions at the start of the frame of the last record.
+// lastFrame returns the trailing positions that lie in one compressed frame, or all if the segment is not compressed.
 func (s *openSegment) lastFrame(positions []int64) []int64 {
 	for i := len(positions) - 2; i > 0 && s.Frames != nil; i-- {
 		if s.Frames.StartsFrame(positions[i]) {

@@ -15,20 +15,20 @@ import (
 
 // This file finds the checksums for a read.
 
-// coverage is the checksums of the records [from, to), counted within a segment.
+// coverage is the checksums of the records [from, to), which are numbered from the start of their segment.
 type coverage struct {
 	from, to uint64
-	sums     checksum.Blocks // adjacent; empty if the records have no checksum
+	sums     checksum.Blocks // adjacent checksum blocks; empty if the records have no checksum
 	unknown  bool            // the checksums were not read
 }
 
 // unchecked is the coverage of a read that compares no checksums.
 var unchecked = coverage{to: math.MaxUint64, unknown: true}
 
-// gap is records that had no checksum when a cursor last looked.
+// gap is a run of records that had no checksum when a cursor last looked.
 type gap struct {
 	coverage
-	seen time.Time
+	seen time.Time // when it looked
 }
 
 // coverageAt returns the checksums around record k of the current segment, from a cache if possible.
@@ -135,10 +135,10 @@ func (r *fileCursor) readPage(k uint64, many bool) (page checksum.Blocks, absent
 type keptChecksums struct {
 	mu     sync.Mutex
 	file   *checksum.File // nil if there is none
-	closed bool
+	closed bool           // the segment was closed, so no file is kept any more
 }
 
-// set takes over f, and closes the previous file. After a nil f, no file is kept again.
+// set keeps f open, and closes the previous file. A nil f closes c for good: set then closes each later file at once.
 func (c *keptChecksums) set(f *checksum.File) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -152,6 +152,7 @@ func (c *keptChecksums) set(f *checksum.File) error {
 	return f.Close()
 }
 
+// page returns the checksums around record k from the kept file, or nil if there is none.
 func (c *keptChecksums) page(k uint64) (checksum.Blocks, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,7 +165,8 @@ func (c *keptChecksums) page(k uint64) (checksum.Blocks, error) {
 	return c.file.Page(k, false)
 }
 
-// coverageIn returns the coverage of record k and of its neighbors in page.
+// coverageIn returns the adjacent checksums around record k in page. If k has none, it returns the
+// range of its neighbors that have none either.
 func coverageIn(page checksum.Blocks, k uint64) coverage {
 	all := coverage{sums: page}
 	first := all.find(k)
@@ -179,7 +181,7 @@ func coverageIn(page checksum.Blocks, k uint64) coverage {
 		return c
 	}
 	last := first
-	const reach = 8 // more checksums than a block usually has
+	const reach = 8 // This is more checksums than one read usually covers.
 	low, high := max(first-reach, 0), min(last+reach, len(page)-1)
 	for first > low && page[first-1].Next == page[first].First {
 		first--
@@ -200,7 +202,8 @@ func (c coverage) only(first, last int) coverage {
 	return coverage{from: c.sums[first].First, to: c.sums[last].Next, sums: c.sums[first : last+1]}
 }
 
-// ahead narrows c to the checksums of one block that starts with record from, and ends by record to.
+// ahead narrows c for a read that starts with record from and ends before record to, or earlier. The
+// result has the whole checksum blocks in that range, or else the one that holds record from.
 func (c coverage) ahead(from, to uint64) coverage {
 	if len(c.sums) == 0 {
 		return c
@@ -212,7 +215,8 @@ func (c coverage) ahead(from, to uint64) coverage {
 	return c.only(first, max(first, c.find(to)-1))
 }
 
-// behind is like ahead for a block that ends before record to, and starts at record from or later.
+// behind narrows c for a read that ends before record to and starts with record from, or later. The
+// result has the whole checksum blocks in that range, or else the one that holds record to-1.
 func (c coverage) behind(from, to uint64) coverage {
 	if len(c.sums) == 0 {
 		return c

@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// partitionCursor is the cursor of a partitionSource.
+// partitionCursor reads the segments of a partition one after another.
 type partitionCursor struct {
 	fileCursor
 	source     *partitionSource
@@ -28,7 +28,9 @@ func (l *partitionSource) newReader(p purpose) *Reader {
 
 func (r *partitionCursor) reset() {
 	r.fileCursor.reset()
-	r.source, r.idle, r.lastRecord = nil, idleChecks{}, lastRecord{}
+	r.source = nil
+	r.idle = idleChecks{}
+	r.lastRecord = lastRecord{}
 }
 
 func (r *partitionCursor) skipped(bool) error {
@@ -142,9 +144,9 @@ func (r *partitionCursor) enterAt(offset uint64) error {
 	return nil
 }
 
-// openFailed handles a segment that could not be opened. If its file does not exist, the layout
-// is reloaded. A segment that is still listed then may be a dangling link into cold storage, or
-// may have reappeared only briefly.
+// openFailed handles the error of opening the segment s, which holds offset. If its file does not exist,
+// openFailed rereads the list of segments, and returns nil if the caller should try again. A segment
+// that is still listed may be a dangling link into cold storage, or may have reappeared only briefly.
 func (r *partitionCursor) openFailed(s *slot, offset uint64, err error) error {
 	if !errors.Is(err, fs.ErrNotExist) || r.files.isPlain {
 		return err
@@ -154,29 +156,29 @@ func (r *partitionCursor) openFailed(s *slot, offset uint64, err error) error {
 	}
 	now, end := r.files.layout.Load().find(offset)
 	if now != s {
-		return nil // the next attempt uses the new layout
+		return nil // The next attempt uses the new list.
 	}
 	if _, err := r.files.store.Stat(s.Pair); !errors.Is(err, fs.ErrNotExist) {
-		return err // the file has reappeared, or Stat failed
+		return err // Either the file has reappeared and err is nil, or Stat failed.
 	}
 	r.allowSkipOfMissing(s.Base, offset, end)
 	return r.files.missingSegment(s.Base)
 }
 
-// allowSkipOfMissing marks the missing records [base, end) as skippable, if their end is known. offset
-// is the one that is read next.
+// allowSkipOfMissing lets Skip pass the missing records [base, end), if their end is known. offset is
+// the record that the read wanted.
 func (r *partitionCursor) allowSkipOfMissing(base, offset, end uint64) {
 	end = min(end, r.limit)
 	switch {
-	case offset < r.next: // backwards
+	case offset < r.next: // The read goes backwards.
 		r.bad = badRange{set: true, records: r.next - base}
 	case end != math.MaxUint64:
 		r.bad = badRange{set: true, records: end - offset}
 	}
 }
 
-// makeRoom releases the reader's segment between blocks if too many are open. A plainCursor
-// never does that, because its offsets are valid only for the file that it has open.
+// makeRoom releases the cursor's segment between blocks if the process has too many open, so that the
+// cache can close it. The next block opens it again.
 func (r *partitionCursor) makeRoom() {
 	if openFiles.overLimit() && !r.purpose.pointRead {
 		r.releaseSegment()

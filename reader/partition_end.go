@@ -34,15 +34,15 @@ func (r *partitionCursor) atSegmentEnd() error {
 	return r.atEnd()
 }
 
-// leaveSealed leaves a sealed segment after checking its record count against the base
-// offset of the next one.
+// leaveSealed releases a sealed segment that was read to its end. It fails if the index has more
+// records than the base offset of the next segment allows.
 func (r *partitionCursor) leaveSealed(seg *openSegment) error {
 	n, err := seg.recount()
 	if err != nil {
 		return err
 	}
 	if n > r.segEnd-seg.Base {
-		// A deferred roll may have left its empty files.
+		// The next segment may be only the empty files of a roll that the writer gave up.
 		if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 			return err
 		}
@@ -54,11 +54,11 @@ func (r *partitionCursor) leaveSealed(seg *openSegment) error {
 	return nil
 }
 
-// gap handles an index that ends before the next segment, or before a high watermark
-// that was seen earlier.
+// gap handles an index that ends too early: before the next segment, or before a high watermark that
+// was seen earlier. It returns nil if the records have appeared meanwhile, and otherwise the loss.
 func (r *partitionCursor) gap(seg *openSegment) error {
 	if left, err := r.releaseIfMoved(seg, r.next); left || err != nil {
-		return err // the missing data was restored, or the check failed
+		return err // Unless the check failed, the missing records were restored.
 	}
 	if fresh, err := r.files.store.Fresh(seg.Handle); err != nil || !fresh {
 		return errors.Join(err, r.reopen(r.next, nil))
@@ -78,8 +78,8 @@ func (r *partitionCursor) gap(seg *openSegment) error {
 	return err
 }
 
-// releaseIfMoved refreshes the layout. It leaves seg if offset now belongs to another
-// segment, or if the end of this segment has changed.
+// releaseIfMoved rereads the list of segments. It releases seg and returns true if offset now belongs
+// to another segment, or if the end of seg has changed.
 func (r *partitionCursor) releaseIfMoved(seg *openSegment, offset uint64) (left bool, err error) {
 	ly, err := r.files.reload(nil)
 	if err != nil {
@@ -92,8 +92,8 @@ func (r *partitionCursor) releaseIfMoved(seg *openSegment, offset uint64) (left 
 	return true, nil
 }
 
-// skippableLoss extends an error about a short index to all the records it lacks, so that
-// they can be skipped.
+// skippableLoss returns err, which reports a short index or a missing segment, and lets Skip pass the
+// given number of lost records.
 func (r *partitionCursor) skippableLoss(err error, records uint64) error {
 	e, corrupt := errors.AsType[*segment.CorruptError](err)
 	if corrupt {
@@ -105,9 +105,9 @@ func (r *partitionCursor) skippableLoss(err error, records uint64) error {
 	return err
 }
 
-// gapError distinguishes a missing segment from a truncated index. If the n indexed
-// records fill the records file, seg is intact and the next segment is missing. offset
-// is the first unavailable record.
+// gapError returns the error for a segment whose index ends too early, after n records. offset is the
+// first unavailable record. If those n records fill the records file, seg is intact and the next segment
+// is missing. Otherwise the index is missing or truncated.
 func (r *partitionCursor) gapError(seg *openSegment, n, offset uint64) error {
 	size, err := seg.size()
 	if err != nil {
@@ -131,7 +131,8 @@ func (r *partitionCursor) gapError(seg *openSegment, n, offset uint64) error {
 	return r.indexError(seg, offset, mismatch("the index is truncated"))
 }
 
-// atEnd checks whether another process has published more records or segments.
+// atEnd handles the end of the last known segment. It returns nil if another process has since published
+// more records or segments, and io.EOF if the log really ends here.
 func (r *partitionCursor) atEnd() error {
 	_, next, err := r.source.watermark()
 	if r.next != next {
@@ -152,10 +153,10 @@ func (r *partitionCursor) atEnd() error {
 	return err
 }
 
-// idleChecks is the state of checkFiles.
+// idleChecks is the state of a cursor that waits at the end of a log, and checks now and then that its files still exist.
 type idleChecks struct {
-	checked time.Time // zero before the first wait
-	missing time.Time // since when the reader's segment has been missing, or zero
+	checked time.Time // when the files were last checked; zero before the first wait
+	missing time.Time // since when the cursor's segment has been missing, or zero
 }
 
 // missingFor is how long the active segment may be missing, as it is while an editor saves it.
@@ -180,10 +181,11 @@ func (r *partitionCursor) checkFiles() error {
 	} else if time.Since(idle.missing) >= missingFor {
 		return l.missingSegment(seg.Base)
 	}
-	// Errors are left to the next read. The index comes first, because a writer extends it last.
+	// Errors are left to the next read. The index is examined before the size of the records file,
+	// because a writer extends the index last.
 	end, indexErr := seg.indexEnd()
 	if size, err := seg.size(); err == nil && indexErr == nil && size < end {
-		defer r.releaseSegment() // a repair or an editor may replace the file
+		defer r.releaseSegment() // A repair or an editor may replace the file.
 		return seg.corrupt(r.next, size, end, mismatch("the file was truncated to %d bytes, but its index ends at %d", size, end))
 	}
 	idle.checked = time.Now()

@@ -10,24 +10,28 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
+// This file is the layer that keeps a long-lived cursor within one history of a partition. Between
+// two blocks, another process may replace the partition or restore an older version of it.
+
 // lastRecordBytes limits the part of a record that a cursor keeps, so that large records cost no more.
 const lastRecordBytes = 4 << 10
 
-// lastRecord is the position of a cursor that outlives changes to another process's partition.
-// It keeps the record itself instead of its check, so that most blocks need no hash.
+// lastRecord is the last record that a cursor has loaded. If the log no longer has that record at that
+// offset, it has another history. The bytes are kept instead of a hash, so that most blocks need no hashing.
 type lastRecord struct {
-	identified bool // log was read
-	log        position.ID
-	offset     uint64 // after the last block that was loaded; 0 if there was none
-	record     []byte // the start of the record before offset; empty if it is unknown
+	identified bool        // the log's ID has been read
+	log        position.ID // that ID
+	offset     uint64      // the offset after the record; 0 if nothing was loaded yet
+	record     []byte      // the first bytes of the record; empty if they are unknown
 
-	seg     *openSegment // held that record; never read, so it needs no reference
+	seg     *openSegment // the segment that held the record; it is never read, so it may be closed
 	at      int64        // the record's position in seg
-	scratch []byte
+	scratch []byte       // a buffer for reading the record again
 }
 
-// forward loads the next block, and fails if that may belong to another history than the last one.
-// The check follows the read, so it also covers a change during the read.
+// forward loads the next block. For a cursor that can pause, it also fails if the block may belong to
+// another history of the log than the previous block. That check follows the read, so it also covers a
+// change during the read.
 func (r *partitionCursor) forward() (err error) {
 	if !r.purpose.checksHistory || r.log.live != nil {
 		return r.retry((*partitionCursor).nextBlock)
@@ -54,25 +58,27 @@ func (r *partitionCursor) forward() (err error) {
 			return cmp.Or(result.Err(r.log.displayName()), err, failed)
 		}
 		if err == io.EOF {
-			r.releaseSegment() // a copy has taken its place
+			r.releaseSegment() // The segment was replaced by a copy with the same history.
 		}
 	}
 	if b := &r.block; err == nil {
 		last := b.data(b.n - 1)
 		m.record = append(m.record[:0], last[:min(len(last), lastRecordBytes)]...)
-		m.offset, m.seg, m.at = r.next+uint64(b.n), r.lease.seg, b.positions[b.n-1]
+		m.offset = r.next + uint64(b.n)
+		m.seg, m.at = r.lease.seg, b.positions[b.n-1]
 	} else if err == io.EOF && m.offset == 0 && r.next > 0 {
 		m.record, err = r.log.recordBefore(m.record, r.next, lastRecordBytes)
 		if err != nil {
 			return err
 		}
-		m.offset, m.seg, err = r.next, nil, io.EOF
+		m.offset, m.seg = r.next, nil
+		return io.EOF
 	}
 	return err
 }
 
-// disturbed reports whether the lastRecord must be compared with the files at the log's path, after
-// a read that returned err. It need not be while its file is unchanged, or is open and has the same bytes.
+// disturbed reports whether the history of the log may have changed, after a load that returned err. It
+// has not while the file of the cursor's last record is unchanged, or is open and still has that record.
 func (r *partitionCursor) disturbed(err error) bool {
 	m, seg := &r.lastRecord, r.lease.seg
 	switch {
@@ -94,8 +100,9 @@ func (r *partitionCursor) disturbed(err error) bool {
 	return err != nil || !bytes.Equal(m.scratch[:n], m.record)
 }
 
-// resume compares the lastRecord with the log. It leaves the bounds to the read itself, which can
-// wait for an index that is being rebuilt.
+// resume compares the ID and the last record that the cursor has saved with the log that is at the path
+// now. It does not check the bounds, because the read itself does that and can wait for an index that is
+// being rebuilt.
 func (r *partitionCursor) resume() (_ position.Result, err error) {
 	m, now := &r.lastRecord, position.State{Next: math.MaxUint64}
 	now.Log, err = r.source.id(r.ctx)

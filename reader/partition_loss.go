@@ -41,7 +41,8 @@ func (l *privateLog) WithMissingEnd(report func(error)) *Log {
 	return l.source.view(v)
 }
 
-// checkEnd is CheckEnd without ViewOptions.LostEnd.
+// checkEnd returns a CorruptError if a partition has lost records after its last readable one. Unlike
+// CheckEnd, it never passes the loss to ViewOptions.LostEnd.
 func (l *Log) checkEnd() error {
 	files, ok := l.externalPartition()
 	if !ok {
@@ -71,7 +72,8 @@ func (l *Log) checkEnd() error {
 	return l.truncated()
 }
 
-// reportEnd passes a loss at the end of the log to ViewOptions.LostEnd, if that is set.
+// reportEnd passes a loss at the end of the log to ViewOptions.LostEnd, and returns the result. It
+// returns err itself if that option is not set, or if err is no such loss.
 func (l *Log) reportEnd(err error) error {
 	e, ok := errors.AsType[*segment.CorruptError](err)
 	if !ok || l.lostEnd == nil {
@@ -80,9 +82,8 @@ func (l *Log) reportEnd(err error) error {
 	return l.lostEnd(damageOf(e))
 }
 
-// truncated returns an error that matches ErrTruncated if the index of the last segment
-// ends before the durable watermark. The caller has just called watermark, so an intact
-// log needs no I/O.
+// truncated returns an error that matches ErrTruncated if the index of the last segment ends before the
+// durable watermark. The caller must just have loaded the bounds of the log. An intact log then needs no I/O.
 func (l *Log) truncated() error {
 	files, ok := l.externalPartition()
 	if !ok {
@@ -103,14 +104,14 @@ func (l *Log) truncated() error {
 	}
 	seg, err := files.acquireFresh(s)
 	if err != nil {
-		return ignoreMissing(err) // trimmed, or reported by the read that needs it
+		return ignoreMissing(err) // A missing segment was trimmed, or is reported by the read that needs it.
 	}
 	defer seg.release()
 	n, err := seg.recount()
 	var end int64
 	if err == nil && n > 0 {
 		if end, err = index.Entry(seg.Idx, n); err != nil && !isIOError(err) {
-			return nil // a garbage entry, which is reported with its record
+			return nil // The entry is garbage, which the read of its record reports.
 		}
 	}
 	if err != nil || end >= meta.Synced.Position {
@@ -131,7 +132,7 @@ func (l *Log) truncated() error {
 			segment.ErrIndexMismatch, ErrTruncated, cause, meta.Synced.Position, min(end, size))}
 }
 
-// skipEnd is CheckEnd with a damage policy, which may be nil.
+// skipEnd calls CheckEnd. If the number of lost records is known and skip is not nil, skip decides whether their loss is an error.
 func (l *Log) skipEnd(skip func(Damage) error) error {
 	err := l.CheckEnd()
 	if e, ok := errors.AsType[*segment.CorruptError](err); ok && e.Records > 0 && skip != nil {
@@ -144,8 +145,8 @@ func damageOf(e *segment.CorruptError) Damage {
 	return Damage{Offset: e.Offset, Records: e.Records, Position: e.Position, End: e.End, Err: e}
 }
 
-// countValid returns how many of the first n records lie up to the last valid entry. A
-// valid entry is greater than its predecessor and follows a newline in the file.
+// countValid returns how many of the first n records of seg remain without the invalid index entries at
+// their end. A valid entry is greater than its predecessor and follows a newline in the file.
 func (l *fileSource) countValid(seg *openSegment, n uint64) (uint64, error) {
 	if n == 0 {
 		return 0, nil
@@ -166,7 +167,7 @@ func (l *fileSource) countValid(seg *openSegment, n uint64) (uint64, error) {
 		}
 		ok, err := s.startsLine(end)
 		if segment.Undecodable(err) != nil {
-			return true, nil // the read that reaches the damage reports it
+			return true, nil // The read that reaches the damaged frame reports it.
 		}
 		return ok, err
 	})
@@ -176,7 +177,7 @@ func (l *fileSource) countValid(seg *openSegment, n uint64) (uint64, error) {
 	return valid, err
 }
 
-// validEnd lowers next to exclude invalid entries at the end of the index.
+// validEnd lowers the high watermark next, to exclude invalid entries at the end of the last index.
 func (l *partitionSource) validEnd(next uint64) (uint64, error) {
 	s := l.layout.Load().last()
 	if s == nil || l.live != nil || next <= s.Base {
@@ -243,7 +244,8 @@ const BehindLimit = 64 << 20
 // ms for which a writer may defer publishing them.
 const settle = 20 * time.Millisecond
 
-// settleAtomic replaces settle during an atomic append, which may have to sync 32 MiB.
+// settleAtomic is how long the lines of an atomic append must remain unindexed to be counted. Its writer
+// may have to sync 32 MiB first.
 const settleAtomic = 2 * time.Second
 
 // Behind returns the number and total size of the complete lines after the end of
@@ -291,20 +293,22 @@ func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err er
 		return 0, 0, 0, err
 	}
 	wait := min(max(settleAtomic-time.Since(written.ModTime), settle), settleAtomic)
-	for marked := true; marked && wait > 0 && l.ctx.Err() == nil; wait -= settle {
+	for inFlight := true; inFlight && wait > 0 && l.ctx.Err() == nil; wait -= settle {
 		time.Sleep(settle)
-		if marked, err = seg.Marked(); err != nil {
+		if inFlight, err = seg.Marked(); err != nil {
 			return 0, 0, 0, err
 		}
 		if end, err = seg.indexEnd(); err != nil || end >= fileSize {
 			return 0, 0, 0, err
 		}
 	}
-	var meta *segment.Meta
-	if m, known, err := files.readMeta(); err != nil {
+	stored, known, err := files.readMeta()
+	if err != nil {
 		return 0, 0, 0, err
-	} else if known {
-		meta = &m
+	}
+	var meta *segment.Meta
+	if known {
+		meta = &stored
 	}
 	outcome, err := batches.Predict(l.opts.FS, seg.Handle, fileSize, meta)
 	if err != nil {

@@ -13,6 +13,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
+// This file is the shortcut through memory mappings.
+//
 // A mapping speeds up point reads and repeated scans. It needs no descriptor, so it belongs
 // to the slot and outlasts the open files. A point read therefore reopens no file, even among
 // thousands of segments.
@@ -26,18 +28,21 @@ import (
 // when no read refers to it.
 type mapping struct {
 	idx, rec vfs.Mapping
-	count    uint64
-	limit    int64 // longest record
+	count    uint64 // the number of records that the mapped index lists
+	limit    int64  // the size in bytes of the largest record that may be read
 	reads    *mappedCount
-	trusted  atomic.Bool // the files were at their paths less than recheckAfter ago
-	used     atomic.Bool // read since the last sweep
-	verified atomic.Pointer[verifiedSet]
-	files    *segment.Handle // identifies the mapped files; may be closed
+	trusted  atomic.Bool                 // the files were at their paths less than recheckAfter ago
+	used     atomic.Bool                 // the mapping was read since the last periodic sweep
+	verified atomic.Pointer[verifiedSet] // the records that are known to match their checksum
+	files    *segment.Handle             // identifies the mapped files; may be closed
 }
 
 const (
+	// A miss is a point read that uses the files. A segment is mapped after missesBeforeMap of them.
+	// Opening it counts as missesPerOpen, because that costs as much as several reads. To replace a
+	// mapping takes one more miss for each bytesPerMiss of its size.
 	missesBeforeMap = 16
-	missesPerOpen   = 4 // opening a segment costs as much as several reads
+	missesPerOpen   = 4
 	bytesPerMiss    = 1 << 20
 
 	// recheckAfter is how long point reads may miss that a mapped file was changed, replaced or removed.
@@ -59,8 +64,8 @@ func (m *mapping) of(seg *openSegment) bool {
 	return m.files == seg.Handle || m.files.RecInfo.Same(seg.RecInfo) && seg.Idx != nil && m.files.IdxInfo.Same(seg.IdxInfo)
 }
 
-// mapped reads record k from the mapping. If the record is not mapped, is not known to match its
-// checksum or fails validation, ok is false, and the caller reads the files.
+// getMapped copies record k of the segment s from its mapping into dst. If the record is not mapped, is
+// not known to match its checksum or fails validation, ok is false, and the caller reads the files.
 func (l *fileSource) getMapped(s *slot, dst []byte, k uint64) (data []byte, ok bool) {
 	m := s.mapping.Load()
 	if m == nil || !m.trusted.Load() && !l.recheck(s, m) || k >= m.count {
@@ -77,7 +82,8 @@ func (l *fileSource) getMapped(s *slot, dst []byte, k uint64) (data []byte, ok b
 	return data, ok
 }
 
-// recheck reports whether the files of m are still at their paths. Otherwise it releases them.
+// recheck reports whether the files of m are still at their paths, and then trusts m for another period.
+// Otherwise it drops m from s.
 func (l *fileSource) recheck(s *slot, m *mapping) bool {
 	rec, _, recErr := l.store.StatStored(s.Pair)
 	idx, idxErr := l.store.StatIndex(s.Pair)
@@ -93,7 +99,7 @@ func (l *fileSource) recheck(s *slot, m *mapping) bool {
 	return false
 }
 
-// trust starts a timer, so that a read need not ask for the time.
+// trust lets point reads use m for the time of recheckAfter. A timer ends that, so that a read need not ask for the time.
 func (m *mapping) trust() {
 	m.used.Store(true)
 	if !m.trusted.Swap(true) {
@@ -120,8 +126,8 @@ func (m *mapping) get(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 	return data, true
 }
 
-// copyLine copies line k including its last byte, which should be a newline. ok reports that its
-// index entries are plausible and that a line starts at the first.
+// copyLine copies line k including its last byte, which should be a newline. ok reports that its index
+// entries are plausible and that a newline precedes it. copyLine sets *fault if a mapped file was truncated.
 func (m *mapping) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok bool) {
 	defer vfs.Unguard(vfs.Guard(), fault)
 	dst = grown(dst, 2*index.EntrySize)
@@ -148,7 +154,7 @@ func (l *fileSource) countMiss(seg *openSegment, k uint64) {
 	due := int64(missesBeforeMap)
 	if m := seg.slot.mapping.Load(); m != nil {
 		if k < m.count {
-			return // it was mapped, but had to be checked
+			return // The record was mapped, but its checksum had to be compared.
 		}
 		due += m.bytes() / bytesPerMiss
 	}
@@ -219,14 +225,14 @@ func (m *mapping) bytes() int64 { return m.idx.Len() + m.rec.Len() }
 // scanMapped is the size limit for scanning a records file through a memory mapping.
 const scanMapped = 1 << 30
 
-// readRecords reads from the mapping if possible, and otherwise from the file.
+// readRecords fills p from position at of the records file. It uses the mapping if possible, and otherwise the file.
 func (r *fileCursor) readRecords(seg *openSegment, p []byte, at int64) (int, error) {
 	if m := seg.slot.mapping.Load(); m != nil && m.of(seg) && m.read(p, at) {
 		return len(p), nil
 	}
 	n, err := seg.ReadUpTo(p, at)
 	if r.purpose.expectsMore && err == nil && !r.files.opts.unmappedScans {
-		r.files.mapScanned(seg, n-1) // without the byte before the block
+		r.files.mapScanned(seg, n-1) // The byte before the block was counted with the previous one.
 	}
 	return n, err
 }

@@ -17,21 +17,22 @@ import (
 // A sealed segment has as many records as the base of the next one implies, and ends where its
 // index does. Those sizes reveal a loss or an edit without reading any record.
 
-// measure returns the number of records in the index, and whether the last ends at size.
+// measure returns the number of records in the index, and whether the last of them ends at size, the size of the records file.
 func (s *openSegment) measure(size int64) (records uint64, fits bool, err error) {
 	if records, err = s.recount(); err != nil || records == 0 {
 		return 0, true, err
 	}
 	end, err := index.Entry(s.Idx, records)
 	if err != nil {
-		return records, true, onlyIOError(err) // the read that needs the entry reports it
+		return records, true, onlyIOError(err) // The read that needs a damaged entry reports it.
 	}
 	// Without its seek table, the size of a compressed file comes from the index.
 	return records, end == size && (!s.IsCompressed || s.Frames != nil), nil
 }
 
-// checkSealed warns if the cursor has entered a sealed segment with the wrong sizes. A read of
-// some records may not notice that, because after an edit their entries can match other lines.
+// checkSealed raises a notice if the cursor has entered a sealed segment whose record count or file size is
+// wrong. A read of only some records may not notice that, because after an edit their index entries can
+// match other lines. checkSealed releases the segment if it finds that the files were replaced.
 func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	if r.segEnd == math.MaxUint64 || r.verifiedRecords().has(r.next-seg.Base) {
 		return nil
@@ -39,7 +40,8 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	info, err := seg.Rec.Stat()
 	if errors.Is(err, vfs.ErrGone) {
 		return r.reopen(seg.Base, nil)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	// An editor saves under a new inode, and the cache of open files would go on serving the old one.
@@ -54,19 +56,19 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	if err != nil || n == want && fits {
 		return err
 	}
-	// A deferred roll may have left its empty files.
+	// The next segment may be only the empty files of a roll that the writer gave up.
 	if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 		return err
 	}
 	if n < want && isMissingSegment(r.gapError(seg, n, seg.Base+n)) {
-		return nil // the index is complete, but a later segment is missing
+		return nil // The index is complete, but a later segment is missing.
 	}
 	// A repair may have replaced the files.
 	if err := r.reopen(seg.Base, nil); err != nil || r.lease.seg == nil {
 		return err
 	}
 	if seg.IsCompressed && seg.Frames == nil {
-		return nil // every read fails
+		return nil // No notice is needed, because every read of the segment fails.
 	}
 	err = fmt.Errorf("%s: file size does not match the index; offsets may refer to the wrong lines until the segment is repaired", seg.Records)
 	if n != want {

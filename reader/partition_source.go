@@ -11,8 +11,8 @@ import (
 type partitionSource struct {
 	fileSource
 
-	// The first point read of a view relies on no earlier check, so that a request for one
-	// record notices an edit at once.
+	// hasRead is set by the first Get of a view. That Get relies on no earlier check of a checksum,
+	// so that a request for one record notices an edit at once.
 	hasRead atomic.Bool
 }
 
@@ -21,8 +21,8 @@ func (l *partitionSource) view(base Log) *Log {
 	return v.init(base, l.fileSet, v)
 }
 
-// external returns the source of a partition that this process does not write. Only the end
-// of such a log is inferred from files, which a crash may have left inconsistent.
+// externalPartition returns the source of l, and whether it is a partition that this process does not write.
+// Only the end of such a log is inferred from files, which a crash may have left inconsistent.
 func (l *Log) externalPartition() (*partitionSource, bool) {
 	s, ok := l.source.(*partitionSource)
 	return s, ok && l.live == nil
@@ -62,12 +62,12 @@ func (l *partitionSource) watermark() (start, next uint64, err error) {
 	return 0, 0, l.errFilesChanging()
 }
 
-// lastSegmentEnd returns the end offset of the last segment of ly. more reports that ly is stale,
-// because a segment was added or the last one was removed.
+// lastSegmentEnd returns the offset at which the last segment of ly ends. more reports that ly is outdated,
+// because a segment was added or removed. The caller must then reread the list of segments and try again.
 func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, err error) {
 	if ly.missing != nil {
 		if _, err := l.store.Stat(l.store.Pair(ly.missing.Base)); err == nil {
-			return 0, true, nil // the segment was restored
+			return 0, true, nil // The segment was restored.
 		}
 		return ly.missing.Base, false, ly.missing
 	}
@@ -144,7 +144,7 @@ func (l *partitionSource) metaAhead(ly *layout) (bool, error) {
 	if err != nil || known && (meta.Synced.Base > ly.last().Base || meta.Start > ly.start) {
 		return err == nil, err
 	}
-	seen := info // the copy keeps info on the stack in the other paths
+	seen := info // With this copy, the returns above need not allocate info on the heap.
 	l.metaSeen.Store(&seen)
 	return false, nil
 }

@@ -6,12 +6,12 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// In the writer's process, recent lines are read from its tail cache. They need no
-// validation: the writer checked them, and they cannot change while they are held.
+// This file is the shortcut for reads in the writer's process. They take recent lines from the writer's
+// tail cache. Those need no validation: the writer checked them, and they cannot change while they are held.
 
-// pinRecent pins the cached lines that include offset, if offset is retained in ly and is
-// below the high watermark. The caller must keep using ly for these lines, because a
-// newer layout may start after them.
+// pinRecent holds the part of the tail cache that has offset, until the caller releases h. It also returns
+// the high watermark. ok is false if offset is not cached, or is trimmed in ly. The caller must keep using
+// ly for these lines, because a newer layout may start after them.
 func (l *partitionSource) pinRecent(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
 	if l.live == nil {
 		return h, 0, false
@@ -58,7 +58,7 @@ func (r *partitionCursor) endRecent(next uint64) error {
 	return io.EOF
 }
 
-// loadRecentBack is loadRecent for the lines that end before r.next.
+// loadRecentBack loads the block that ends before r.next from the tail cache, if it is there.
 func (r *partitionCursor) loadRecentBack() (done bool, err error) {
 	if r.next == 0 {
 		return false, nil
@@ -82,7 +82,7 @@ func (r *partitionCursor) loadRecentBack() (done bool, err error) {
 	return true, nil
 }
 
-// tooLarge is checkLimit for a cached line.
+// tooLarge returns the error for the cached record at offset, or nil if the size limit was raised meanwhile.
 func (r *partitionCursor) tooLarge(h segment.Held, offset uint64) error {
 	start := h.Position(offset)
 	return r.checkLimit(r.files.store.Pair(h.Base()).Records, offset, start, int64(h.Size(offset, offset+1))-1)
@@ -96,7 +96,7 @@ func (r *partitionCursor) copyRecent(h segment.Held, from, to uint64) {
 	h.Copy(buf, positions, from)
 	r.block = block{n: int(to - from), positions: positions, buf: buf, at: position, nulFree: true}
 	if seg := r.lease.seg; seg != nil && seg.Base != h.Base() {
-		r.releaseSegment() // the lines belong to another segment
+		r.releaseSegment() // The lines belong to another segment.
 	}
 	r.source.countRecent(from, size)
 }
@@ -108,7 +108,7 @@ func (l *partitionSource) countRecent(offset uint64, bytes int) {
 	}
 }
 
-// recent appends the record at offset to dst, if the tail cache can serve it.
+// getRecent appends the record at offset to dst, and reports whether the tail cache could serve it.
 func (l *partitionSource) getRecent(dst []byte, offset uint64) ([]byte, bool) {
 	ly := l.layout.Load()
 	h, _, ok := l.pinRecent(ly, offset)

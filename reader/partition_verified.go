@@ -11,17 +11,17 @@ import (
 	"example.com/jlq/internal/storage/checksum"
 )
 
-// A scan checks every block that it reads. A point read would check 64 KiB for one record, so a
-// segment that gets many of them remembers which records have passed.
+// A scan compares every block that it reads with its checksum. A point read would have to compare 64 KiB
+// for one record, so a segment that gets many point reads remembers which records have passed.
 
-// verifiedSet is a cache of the records of a segment that need no check. It divides them into
-// ranges of less than a checksum block, and keeps one verified span of each range in a cell.
-// It is safe for concurrent use, and a nil set is empty.
+// verifiedSet is a cache of the records of a segment that are known to match their checksum. It divides
+// the segment into equal ranges of records, each smaller than a checksum block. For each range, one cell
+// holds one span of verified records. The set is safe for concurrent use, and a nil set is empty.
 type verifiedSet struct {
 	cells []atomic.Uint64 // the first record of a span, shifted left by spanBits, plus its length
 	shift uint            // a range has 1<<shift records
 
-	// The files at the time when the set was empty.
+	// created is when the set was made. rec and idx describe the records file and the index at that time.
 	created  time.Time
 	rec, idx vfs.Stamp
 
@@ -29,7 +29,7 @@ type verifiedSet struct {
 }
 
 const (
-	spanBits = 17 // for the length of a range, which is at most checksum.BlockBytes
+	spanBits = 17 // the bits for the length of a span, which is at most checksum.BlockBytes
 
 	// maxCells limits the cells of the process to 32 MiB, which is enough for 64 GiB of records.
 	// Beyond that, ranges share cells, and point reads check more often.
@@ -38,8 +38,8 @@ const (
 	// forgetAfter limits how long a set can miss a change that no file time shows, as on a failing disk.
 	forgetAfter = time.Minute
 
-	// recheckBytes is how much of a growing file is checked again in each period of recheckAfter.
-	// It keeps that work from growing with the file.
+	// recheckBytes limits the cost of forgetting the set of a growing file. The set lives for one period of
+	// recheckAfter for each recheckBytes of the file, so the work of refilling it does not grow with the file.
 	recheckBytes = 64 << 20
 )
 
@@ -74,7 +74,7 @@ func (v *verifiedSet) has(k uint64) bool {
 	return k-span>>spanBits < span&(1<<spanBits-1)
 }
 
-// add adds the records [from, to). It may displace others.
+// add adds the records [from, to) to the set. That may push other records out of it.
 func (v *verifiedSet) add(from, to uint64) {
 	for from < min(to, 1<<(64-spanBits)) {
 		end := min(to, (from>>v.shift+1)<<v.shift)
@@ -128,11 +128,12 @@ func (r *fileCursor) verifiedRecords() *verifiedSet {
 	return v
 }
 
-// renewVerified starts or renews the set of a segment that cannot be mapped.
+// renewVerified returns the set of verified records for a segment that has no mapping. It replaces the set
+// with an empty one if there is none yet, or if the files may have changed.
 func (s *openSegment) renewVerified() (v *verifiedSet) {
 	rec, recErr := s.Rec.Stat()
 	idx, idxErr := s.Idx.Stat()
-	if recErr == nil && idxErr == nil { // otherwise every read is checked
+	if recErr == nil && idxErr == nil { // After an error there is no set, so every read is checked.
 		v = s.verified.Load().renewed(rec, idx)
 	}
 	s.verified.Store(v)

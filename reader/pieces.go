@@ -50,7 +50,7 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 			at = end
 		}
 		if to > next && l.checkEnd() != nil {
-			l.serialPieces(max(from, next), to)(yield) // a serial read reports the loss
+			l.serialPieces(max(from, next), to)(yield) // Records are lost at the end, and this read reports that.
 		}
 	}
 }
@@ -94,12 +94,12 @@ func (l *partitionSource) pieceEnd(from, to uint64) uint64 {
 	return from + n
 }
 
-// gapGuard ensures that the pieces that a trim silently removes from a scan form a
-// prefix of it, in whatever order the pieces are read.
+// gapGuard keeps a trim from silently leaving a gap in a parallel scan. Trimmed pieces may be omitted only
+// if they precede every piece that yields records, in whatever order the pieces are read.
 type gapGuard struct {
 	mu          sync.Mutex
-	firstRead   uint64 // start of the lowest piece that has yielded
-	lastOmitted uint64 // start of the highest piece that was omitted
+	firstRead   uint64 // the first offset of the lowest piece that has yielded records
+	lastOmitted uint64 // the first offset of the highest piece that was omitted
 }
 
 // read reports whether the piece at from may yield its records.
@@ -124,8 +124,7 @@ func (g *gapGuard) omit(from uint64) bool {
 	return true
 }
 
-// piece reads [from, to). The range lies in one segment, so a trim removes all of
-// it or nothing.
+// piece returns the Piece for the offsets [from, to). They lie in one segment, so a trim removes all of them or none.
 func (l *partitionSource) piece(from, to uint64, gaps *gapGuard) Piece {
 	return func(yield func(Lines, error) bool) {
 		empty := true
@@ -144,7 +143,7 @@ func (l *partitionSource) piece(from, to uint64, gaps *gapGuard) Piece {
 // copied pools buffers for blocks that must outlive the next read.
 var copied = sync.Pool{New: func() any { return new([]byte) }}
 
-// serialPieces is [Log.Pieces] with one cursor.
+// serialPieces yields the pieces of [from, to) from one cursor, which reads in the goroutine that iterates.
 func (l *Log) serialPieces(from, to uint64) iter.Seq[Piece] {
 	return func(yield func(Piece) bool) {
 		r := l.borrowRange(from, true)
@@ -153,8 +152,9 @@ func (l *Log) serialPieces(from, to uint64) iter.Seq[Piece] {
 	}
 }
 
-// pieces is like blocks, but copies each block into its own [Piece]. In a plain file, pieces
-// that read for themselves may follow a block.
+// pieces copies each block up to the limit of the read into its own [Piece]. If err, the result of setting
+// that limit, is not nil, the only piece has that error. After a block of a plain file, pieces may yield
+// further ones that do their own reading.
 func (r *Reader) pieces(err error, yield func(Piece) bool) {
 	plain, _ := r.cursor.(*plainCursor)
 	r.blocks(err, func(lines Lines, err error) bool {

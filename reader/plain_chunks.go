@@ -8,12 +8,13 @@ import (
 	"example.com/jlq/reader/internal/linesearch"
 )
 
-// The lines of a plain file are found in order, but most of a scan's time goes to the kernel's
-// copy. So each [Piece] reads and counts a chunk of fixed size by itself. It then waits for the
-// chunk before it, from which it learns its first offset and where its first line starts.
+// This file parallelizes the scan of a plain file without an index. Its lines must be found in order, but
+// most of a scan's time goes to the kernel's copy. So each [Piece] reads a chunk of fixed size and counts
+// its newlines by itself. It then waits for the chunk before it, from which it learns its first offset and
+// where its first line starts.
 //
 // Chunks handle only ordinary lines. At anything else they stop, and the cursor reads on from the
-// last whole line. It thus reports every error, oversized record and rewrite.
+// last whole line. The cursor therefore reports every error, oversized record and rewrite.
 
 const (
 	chunkBytes = blockBytes
@@ -25,16 +26,16 @@ type chunkBuffer [overlapBytes + 2*chunkBytes + cacheLine]byte
 
 var chunkBuffers = sync.Pool{New: func() any { return new(chunkBuffer) }}
 
-// relay passes a cursor from each chunk to the next.
+// relay passes a cursor from each chunk of a parallel scan to the next, so that only one chunk moves it at a time.
 type relay struct {
 	cursor  *plainCursor
-	seen    []byte // the cursor's overlap, and the bytes that were read after it
-	stopped atomic.Bool
-	guess   atomic.Int64 // how long seen is likely to be at most
+	seen    []byte       // the end of the last whole line, and the unfinished line after it
+	stopped atomic.Bool  // a chunk has met something that only the cursor can handle
+	guess   atomic.Int64 // a likely upper limit for the length of seen
 }
 
-// yieldChunks yields pieces from the end of the block, and leaves the cursor after their last
-// line. It returns false if yield did.
+// yieldChunks yields pieces that each read one chunk of the file after the current block. It leaves the
+// cursor after their last line, and returns false if yield did. It yields nothing unless the block had ordinary lines.
 func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 	ordinary := r.byLine && r.i == r.block.n && r.block.n > 1 && r.block.n < r.lineLimit() && len(r.line.overlap) == overlapBytes
 	if !ordinary || r.log.opts.smallBlocks || r.files.recordLimit() < 2*chunkBytes {
@@ -66,8 +67,8 @@ func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 	return true
 }
 
-// read returns the lines that end in the chunk at position at, or none if the relay stops.
-// previous returns once the chunk before it has been read.
+// read reads the chunk at position at into buf, and returns the lines that end in it. It returns none if
+// the relay has stopped, or stops at this chunk. previous must return once the chunk before has been read.
 func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	r := c.cursor
 	start := overlapBytes + chunkBytes + int(at%cacheLine)
@@ -76,7 +77,9 @@ func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	load := func(before int) {
 		text := buf[start-before : start+chunkBytes]
 		n, err := r.lease.seg.ReadUpTo(text, at-int64(before))
-		count, behind, whole = bytes.Count(text[before:], newline), before, err == nil && n == len(text)
+		count = bytes.Count(text[before:], newline)
+		behind = before
+		whole = err == nil && n == len(text)
 	}
 	load(int(min(c.guess.Load()+usualLine, chunkBytes, at)))
 
@@ -84,7 +87,7 @@ func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	if c.stopped.Load() {
 		return Lines{}
 	}
-	// One read must cover the first line and the overlap before it. Otherwise a rewrite of the
+	// One read must cover the first line and the end of the line before it. Otherwise a rewrite of the
 	// file could join the start of an old line to the end of a new one.
 	if len(c.seen) > behind {
 		load(len(c.seen))

@@ -11,13 +11,14 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// plainCursor is the cursor of a plainSource, and of every read by byte position.
+// plainCursor reads a plain file. It uses the index as far as that reaches, and then searches for newlines.
+// It also serves every read by byte position.
 type plainCursor struct {
 	fileCursor
-	byLine bool // the cursor is past the index, at line
-	line   lineState
-	end    int64 // the position at which the read ends
-	short  bool  // the read will probably stop after a few lines
+	byLine bool      // the cursor finds lines by their newlines, not through the index
+	line   lineState // where the next line starts, if byLine is set
+	end    int64     // the position at which the read ends
+	short  bool      // the read will probably stop after a few lines
 }
 
 var plainCursors sync.Pool
@@ -34,7 +35,8 @@ func (l *fileSource) newPlainCursor(p purpose) *plainCursor {
 // holdFile makes seg the current file. It takes over the caller's reference.
 func (r *plainCursor) holdFile(seg *openSegment) {
 	r.hold(seg, UnknownOffset)
-	r.byLine, r.line = false, lineState{overlap: r.line.overlap[:0]}
+	r.byLine = false
+	r.line = lineState{overlap: r.line.overlap[:0]}
 }
 
 // openFile moves the cursor to the file that now has the log's path, and returns its size.
@@ -67,11 +69,15 @@ func (r *plainCursor) limitTo(to uint64) error {
 		return err
 	}
 	size, err := r.lease.seg.size()
-	r.limit, r.end, r.bounded = to, size, true
+	r.limit, r.end = to, size
+	r.bounded = true
 	return err
 }
 
-func (r *plainCursor) unlimit() { r.limit, r.end, r.bounded = math.MaxUint64, math.MaxInt64, false }
+func (r *plainCursor) unlimit() {
+	r.limit, r.end = math.MaxUint64, math.MaxInt64
+	r.bounded = false
+}
 
 // floatToStart does nothing, because a plain file is never trimmed.
 func (r *plainCursor) floatToStart() error { return nil }
@@ -147,7 +153,7 @@ func (r *plainCursor) retry(load func(indexedLoad) error, normal, careful indexe
 	return nil
 }
 
-// load reads the block at r.next, through the index as far as that reaches.
+// load loads the block at r.next. It calls throughIndex as far as the index reaches, and then searches for newlines.
 func (r *plainCursor) load(throughIndex indexedLoad) (err error) {
 	if r.byLine {
 		return r.loadLines()
@@ -163,12 +169,13 @@ func (r *plainCursor) load(throughIndex indexedLoad) (err error) {
 	}
 	err = throughIndex(&r.fileCursor, r.indexed-r.next)
 	if err == nil && r.block.n > 0 {
-		r.advanceLines(false) // if the index ends here, the lines continue from here
+		r.advanceLines(false) // If the index ends with this block, the search for newlines continues here.
 	}
 	return err
 }
 
-// loadBack reads the block that ends before r.next.
+// loadBack loads the block that ends before r.next. It searches for newlines until it reaches the indexed
+// records, and then calls throughIndex.
 func (r *plainCursor) loadBack(throughIndex indexedLoad) error {
 	switch {
 	case r.byLine && (r.step == 0 || r.line.pos > r.lease.seg.lines.First().Position):
@@ -184,7 +191,7 @@ func (r *plainCursor) loadBack(throughIndex indexedLoad) error {
 const maxCounted = 64 << 20
 
 func (r *plainCursor) seekTail(n uint64) error {
-	r.step = 1 // an attempt that failed may have changed it
+	r.step = 1 // A failed attempt may have given up offsets.
 	if err := r.seekBefore(UnknownOffset); err != nil {
 		return err
 	}
@@ -208,8 +215,8 @@ func (r *plainCursor) startBack(before uint64) error {
 }
 
 // seekBefore moves to offset before, or to the end of the file if that is lower. If before is
-// UnknownOffset and more than maxCounted bytes are uncounted, it calls seekFileEnd and gives up
-// offsets.
+// UnknownOffset and more than maxCounted bytes would have to be counted, it moves to the end by position.
+// The records then have no offsets.
 func (r *plainCursor) seekBefore(before uint64) error {
 	seg, size, err := r.openFile()
 	if err != nil {
@@ -259,7 +266,7 @@ func (r *plainCursor) seekFileEnd(size int64) error {
 func (r *plainCursor) backLines(n uint64) error {
 	if r.line.unterminated {
 		r.line.unterminated = false
-		if n == 0 { // move past the unterminated last line
+		if n == 0 { // Move past the unterminated last line.
 			err := r.loadLines()
 			r.i = r.block.n
 			return err

@@ -29,23 +29,24 @@ const (
 // fileFollower follows a plain file that another program writes and rotates.
 type fileFollower struct {
 	log     *fileSource
-	current *generation
-	rotated []*generation // oldest first
-	reading *generation   // has a block with unread records, or is nil
-	removed bool          // the missing file has been logged
+	current *generation   // the newest file that the follower has reached
+	rotated []*generation // older files that stay open for late writers, oldest first
+	reading *generation   // the file whose block was loaded last, or nil
+	removed bool          // the file is missing, and the logger has been told
 }
 
 // generation is a file that has or had the log's name.
 type generation struct {
 	r      *plainCursor
-	walker *rotation.Walker // nil until r has opened the file
-	file   *rotation.File   // that of walker
-	size   int64            // when r last reached the end
+	walker *rotation.Walker // finds the file that follows this one; nil until r has opened the file
+	file   *rotation.File   // the walker's open file, which detects copies and rewrites
+	size   int64            // the size when r last reached the end; -1 just after the rotation
 	grown  time.Time        // when that size was first seen
-	late   bool             // it has grown since the follower moved on
+	late   bool             // the file has grown since the follower moved on to a newer one
 }
 
-// read returns the next available record, io.EOF or errAgain.
+// read returns the next record of any of the files. It returns io.EOF if the caller should wait, and
+// errAgain if it should call again at once.
 func (f *fileFollower) read() (Record, error) {
 	if g := f.reading; g != nil && g.r.i < g.r.block.n {
 		return g.r.Next()
@@ -62,7 +63,8 @@ func (f *fileFollower) read() (Record, error) {
 			if err != io.EOF && !errors.Is(err, ErrChanged) {
 				return rec, err
 			}
-			g.size, g.grown, g.late = info.Size, time.Now(), g.size >= 0
+			g.late = g.size >= 0
+			g.size, g.grown = info.Size, time.Now()
 		}
 		if state.Copied || state.Rewritten || info.Links == 0 && time.Since(g.grown) > deletedFor {
 			f.rotated = slices.Delete(f.rotated, i, i+1)
@@ -93,9 +95,9 @@ func (f *fileFollower) read() (Record, error) {
 	return Record{}, f.advance()
 }
 
-// adopt gives the first generation a walker for the file that its cursor has open.
+// adopt prepares g, the first file of the follower, for rotations. It gives g a walker for the file that its cursor has open.
 func (f *fileFollower) adopt(g *generation) (err error) {
-	if err := g.r.resolveTail(); err != nil { // it opens the file again
+	if err := g.r.resolveTail(); err != nil { // This comes first, because it opens the file again.
 		return err
 	}
 	if err := g.r.ready(); err != nil {
@@ -113,10 +115,14 @@ func (f *fileFollower) adopt(g *generation) (err error) {
 		return err
 	}
 	g.file = g.walker.File()
-	if r, hole := g.r, g.file.State().Hole; hole > 0 { // the cursor has counted it, but the file does not
+	// A file that was truncated under its writer starts with NUL bytes. The cursor's position includes
+	// them, but g.file hides them.
+	if r, hole := g.r, g.file.State().Hole; hole > 0 {
 		next, pos := r.next, r.line.pos
 		g.detach()
-		r.next, r.byLine, r.line = next, r.step == 0, lineState{pos: max(0, pos-hole)}
+		r.next = next
+		r.byLine = r.step == 0
+		r.line = lineState{pos: max(0, pos-hole)}
 	}
 	return nil
 }
@@ -130,7 +136,7 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 			return Record{}, err
 		}
 	} else if r.lease.seg.Rec != g.file {
-		// New content can fit the old index.
+		// The cursor still reads through the index, which would not reveal new content that happens to fit it.
 		if _, err := g.file.Stat(); err != nil {
 			return Record{}, err
 		}
@@ -144,7 +150,7 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 		return rec, err
 	}
 	if seg.Rec != g.file {
-		// The log's own open segment is used for as long as its index is.
+		// The cursor shares the log's open file only as long as it can use the index.
 		stale := errors.Is(err, segment.ErrIndexMismatch) && f.log.indexOutdated(seg)
 		if r.byLine || stale {
 			g.detach()
@@ -190,7 +196,7 @@ func (l *fileSource) indexOutdated(seg *openSegment) bool {
 	return !now.useIndex || !now.RecInfo.Same(seg.RecInfo)
 }
 
-// detach makes the reader continue in g.file, line by line.
+// detach makes the cursor of g read g.file by newlines. It then no longer shares the log's open file and index.
 func (g *generation) detach() {
 	r, l := g.r, g.r.files
 	slot := l.layout.Load().last()
@@ -198,7 +204,9 @@ func (g *generation) detach() {
 	seg.refs.Store(1)
 	seg.lines.Reset(linesearch.Line{})
 	r.lease.set(seg)
-	r.byLine, r.indexed, r.window.seg = true, 0, nil
+	r.byLine = true
+	r.indexed = 0
+	r.window.seg = nil
 	if r.line.pos == 0 && r.step == 1 {
 		r.next = 0
 	}
@@ -207,7 +215,7 @@ func (g *generation) detach() {
 func (g *generation) close() {
 	g.r.recycle()
 	if g.file != nil {
-		_ = g.walker.Close() // it was only read
+		_ = g.walker.Close() // The file was only read, so an error loses nothing.
 	}
 }
 
@@ -230,19 +238,21 @@ func (f *fileFollower) advance() error {
 	return io.EOF
 }
 
-// moveTo makes next the current file.
+// moveTo makes next the current file, and reports the rotation. It keeps the old file open if a program may
+// still write to it. It returns errAgain after a move, and io.EOF if next was renamed before it could be opened.
 func (f *fileFollower) moveTo(next *rotation.Successor) error {
 	l, old := f.log, f.current
 	state := old.file.State()
 	inPlace := next.Info.Same(old.file.Opened())
 	if i := slices.IndexFunc(f.rotated, func(g *generation) bool { return g.file.Opened().Same(next.Info) }); i >= 0 {
-		f.current = f.rotated[i] // the file was renamed back
+		f.current = f.rotated[i] // The file was renamed back.
 		f.rotated = slices.Delete(f.rotated, i, i+1)
 	} else {
 		walker, err := old.walker.Open(next)
 		if errors.Is(err, rotation.ErrMoved) {
 			return io.EOF
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		f.current = &generation{r: l.newPlainCursor(forFollow), walker: walker, file: walker.File()}
@@ -257,7 +267,7 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 		attrs = append(attrs, "file", filepath.Base(next.Path))
 	}
 	if info, err := old.file.Stat(); err == nil && (state.Copied || !inPlace) && !state.Rewritten && info.Size > old.r.line.pos {
-		attrs = append(attrs, "unfinished", info.Size-old.r.line.pos) // bytes after the last newline of the old file
+		attrs = append(attrs, "unfinished", info.Size-old.r.line.pos) // These bytes follow the last newline of the old file.
 		// In a renamed file, the line may yet be finished.
 		if state.Copied {
 			l.notify(*notice.Newf(notice.LineUnfinished, l.path, "the last line of %s was not read, because it has no newline", filepath.Base(state.Name)))
@@ -265,7 +275,7 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 	}
 	switch {
 	case state.Copied && inPlace:
-		// No loss is known, so this is not for ViewOptions.Missed.
+		// A loss is possible but not known, so this raises a notice and does not call ViewOptions.Missed.
 		l.notify(*notice.Newf(notice.RecordsMissed, l.path,
 			"file was copied and truncated, which loses any lines written between the two steps; following it from the beginning"))
 	case !inPlace && !state.Rewritten:
@@ -289,7 +299,8 @@ func (f *fileFollower) close() {
 	}
 }
 
-// missed reports records that a follower could not read. The message starts with the path.
+// missed passes reason, which says why a follower may have missed records, to ViewOptions.Missed, or else
+// raises a notice. The text of reason starts with the path of the log.
 func (l *Log) missed(reason error) {
 	if l.onMissed != nil {
 		l.onMissed(reason)

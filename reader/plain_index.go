@@ -13,8 +13,10 @@ import (
 	"example.com/jlq/reader/internal/linesearch"
 )
 
-// checkIndex decides whether to use the index. That of a partition or of a writer in
-// this process is always used. That of a plain file may predate a rewrite.
+// This file decides whether the index next to a plain file can be trusted.
+
+// checkIndex decides whether to use the index of a newly opened segment. The index of a partition, or
+// of a writer in this process, is always used. That of another program's file may predate a rewrite.
 func (l *fileSource) checkIndex(seg *openSegment) error {
 	seg.useIndex = seg.Idx != nil
 	n, err := seg.recount()
@@ -26,7 +28,7 @@ func (l *fileSource) checkIndex(seg *openSegment) error {
 			return err
 		}
 	}
-	// The line table starts where the index ends.
+	// Searches for newlines start where the index ends.
 	first := linesearch.Line{Offset: n}
 	if n > 0 {
 		first.Position, err = index.Entry(seg.Idx, n)
@@ -35,8 +37,8 @@ func (l *fileSource) checkIndex(seg *openSegment) error {
 	return err
 }
 
-// validateIndex returns n if a sample of the index matches the file. Otherwise it disables
-// the index and returns 0.
+// validateIndex returns n, the number of records in the index, if a sample of its entries matches the
+// file. Otherwise it disables the index and returns 0.
 func (l *fileSource) validateIndex(seg *openSegment, n uint64) (uint64, error) {
 	// Get the size after the count, because a writer may be appending.
 	size, err := seg.size()
@@ -57,8 +59,9 @@ func (l *fileSource) validateIndex(seg *openSegment, n uint64) (uint64, error) {
 	return 0, nil
 }
 
-// dropIndex stops the use of a plain file's index, after a read has met an edit that the sample missed.
-// It returns false if the number of lines has changed, because the offsets in use are then wrong.
+// dropIndex stops the use of a plain file's index, after a read at offset has found that it does not
+// match the file. It reports whether reading can continue without the index. That is impossible if the
+// number of lines has changed, because the offsets in use are then wrong.
 func (l *fileSource) dropIndex(ctx context.Context, seg *openSegment, offset uint64) (bool, error) {
 	seg.dropping.Lock()
 	defer seg.dropping.Unlock()

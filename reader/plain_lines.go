@@ -18,7 +18,7 @@ const (
 	// smallRead is the size of the first read for a single line.
 	smallRead = 4 << 10
 
-	// maxLines bounds the lines of one block. The positions of a file of newlines would
+	// maxLines limits the lines of one block. The positions of a block of empty lines would
 	// otherwise take eight times its size.
 	maxLines = 32 << 10
 )
@@ -27,12 +27,11 @@ const (
 // is wrapped in a partition.CorruptError.
 var ErrChanged = errors.New("file changed while it was being read")
 
-// lineState is the position of a cursor that reads by newlines. overlap holds the last bytes
-// before pos as they were read. They reveal a rewrite that did not shorten the file.
+// lineState is the position of a cursor that finds lines by their newlines.
 type lineState struct {
-	pos          int64
-	overlap      []byte
-	unterminated bool // the last line had no newline, and pos is one past its end
+	pos          int64  // the position at which the next line starts
+	overlap      []byte // the last bytes before pos as they were read; they reveal a rewrite of the file
+	unterminated bool   // the last line had no newline, and pos is one past its end
 }
 
 // switchToLines starts to read by newlines, because the index ends before r.next.
@@ -42,7 +41,7 @@ func (r *plainCursor) switchToLines() error {
 	if err != nil {
 		return err
 	}
-	if line.Offset < r.next { // the file has too few lines
+	if line.Offset < r.next { // The file has too few lines.
 		unterminated, err := r.hasUnterminated(seg, line.Position)
 		if unterminated {
 			line.Offset++
@@ -53,7 +52,7 @@ func (r *plainCursor) switchToLines() error {
 		return &segment.RangeError{Offset: r.next, Next: line.Offset}
 	}
 	if line.Position == r.line.pos && len(r.line.overlap) > 0 {
-		r.byLine = true // the overlap is known already
+		r.byLine = true // The previous block ended here, so its last bytes need not be read again.
 		return r.loadLines()
 	}
 	if err := r.seekPosition(line.Position); err != nil {
@@ -62,7 +61,7 @@ func (r *plainCursor) switchToLines() error {
 	return r.loadLines()
 }
 
-// seekPosition moves the cursor to the line that starts at pos.
+// seekPosition moves the cursor to the line that starts at pos, and saves the bytes before it. It fails if no line starts there.
 func (r *plainCursor) seekPosition(pos int64) error {
 	seg := r.lease.seg
 	overlap := grown(r.line.overlap, int(min(overlapBytes, pos)))
@@ -76,7 +75,8 @@ func (r *plainCursor) seekPosition(pos int64) error {
 	if n > 0 && overlap[n-1] != '\n' {
 		return seg.corrupt(r.next, pos, 0, mismatch("no newline before position %d", pos))
 	}
-	r.byLine, r.line = true, lineState{pos: pos, overlap: overlap}
+	r.byLine = true
+	r.line = lineState{pos: pos, overlap: overlap}
 	return nil
 }
 
@@ -93,8 +93,8 @@ func (r *plainCursor) hasUnterminated(seg *openSegment, pos int64) (bool, error)
 	return r.files.isWholeValue(seg, pos, min(size, r.end))
 }
 
-// complete reports whether the bytes from start to end are one complete JSON
-// object or array.
+// isWholeValue reports whether the bytes [start, end) are one complete JSON object or array. A last line
+// without a newline counts as a record only if it is.
 func (l *fileSource) isWholeValue(seg *openSegment, start, end int64) (bool, error) {
 	if end <= start || end-start > l.recordLimit() {
 		return false, nil
@@ -104,7 +104,8 @@ func (l *fileSource) isWholeValue(seg *openSegment, start, end int64) (bool, err
 	return err == nil && n == len(tail) && jsonl.Complete(tail), err
 }
 
-// loadLines reads the lines from r.line.pos. r.block.n stays 0 if there is no whole line yet.
+// loadLines loads the block of lines that starts at r.line.pos. It reads more and more bytes until it has
+// a whole line. r.block.n stays 0 if the file has none yet.
 func (r *plainCursor) loadLines() error {
 	limit := r.files.recordLimit()
 	for want := r.firstRead(); ; want = min(2*want, limit, math.MaxInt-overlapBytes-1) + 1 {
@@ -126,7 +127,7 @@ func (r *plainCursor) loadLines() error {
 			return nil
 		case int64(len(body)) > limit:
 			err := r.checkLimit(r.lease.seg.Records, r.next, r.line.pos, int64(len(body)))
-			r.bad.end = 0 // the line may continue after the bytes that were read
+			r.bad.end = 0 // The line may continue after the bytes that were read.
 			return err
 		case atEnd:
 			return r.loadUnterminated(body)
@@ -134,7 +135,7 @@ func (r *plainCursor) loadLines() error {
 	}
 }
 
-// firstRead returns the size of the first read, which is small if few lines are needed.
+// firstRead returns how many bytes to read first for a block of lines. That is little if few lines are needed.
 func (r *plainCursor) firstRead() int64 {
 	if r.short {
 		return 4 * smallRead
@@ -148,11 +149,12 @@ func (r *plainCursor) firstRead() int64 {
 	return blockBytes
 }
 
-// readBody reads up to want bytes from r.line.pos. It rereads and checks the overlap too.
+// readBody returns up to want bytes from r.line.pos, and whether they reach the end of the read. The same
+// read covers the saved bytes before that position, and fails with ErrChanged if they differ.
 func (r *plainCursor) readBody(want int) (body []byte, atEnd bool, err error) {
-	seg, place := r.lease.seg, &r.line
-	at := place.pos - int64(len(place.overlap))
-	n := len(place.overlap) + want
+	seg, line := r.lease.seg, &r.line
+	at := line.pos - int64(len(line.overlap))
+	n := len(line.overlap) + want
 	if r.end-at < int64(n) {
 		n = int(max(0, r.end-at))
 	}
@@ -165,14 +167,15 @@ func (r *plainCursor) readBody(want int) (body []byte, atEnd bool, err error) {
 		return nil, false, err
 	}
 	r.block.buf, r.block.at = buf[:got], at
-	return buf[min(got, len(place.overlap)):got], got < n || at+int64(got) == r.end, nil
+	return buf[min(got, len(line.overlap)):got], got < n || at+int64(got) == r.end, nil
 }
 
-// checkOverlap compares the start of buf with the saved overlap. ended says that the read was short.
+// checkOverlap returns ErrChanged unless buf starts with the bytes that the cursor saved from its previous
+// read. ended reports that the file ended before buf was full.
 func (r *plainCursor) checkOverlap(buf []byte, ended bool) error {
 	overlap := r.line.overlap
 	if r.line.unterminated && len(buf) == len(overlap)-1 {
-		overlap = overlap[:len(buf)] // the line still has no newline
+		overlap = overlap[:len(buf)] // The last line still has no newline.
 	}
 	switch {
 	case len(buf) < len(overlap):
@@ -198,7 +201,8 @@ func (r *plainCursor) lineLimit() int {
 	return int(min(maxLines, r.limit-r.next))
 }
 
-// advanceLines moves r.line to the end of the block, and saves the overlap.
+// advanceLines moves r.line to the end of the block, and saves the last bytes to compare them with the next
+// read. open reports that the last line of the block has no newline.
 func (r *plainCursor) advanceLines(open bool) {
 	end := r.block.positions[r.block.n]
 	read := r.block.buf[:min(end-r.block.at, int64(len(r.block.buf)))]
@@ -210,7 +214,7 @@ func (r *plainCursor) advanceLines(open bool) {
 	r.block.unterminated = open
 }
 
-// loadUnterminated makes the bytes after the last newline the block, if they are a record.
+// loadUnterminated makes tail, the bytes after the last newline, the current block if they are a complete record.
 func (r *plainCursor) loadUnterminated(tail []byte) error {
 	if r.wholeLines() || len(tail) == 0 || r.lineLimit() == 0 {
 		return nil
@@ -254,7 +258,8 @@ func (r *plainCursor) switchToLinesBack() error {
 	if line.Offset < r.next {
 		return r.loadLastLine(line.Position)
 	}
-	r.byLine, r.line = true, lineState{pos: line.Position, overlap: r.line.overlap[:0]}
+	r.byLine = true
+	r.line = lineState{pos: line.Position, overlap: r.line.overlap[:0]}
 	return r.loadLinesBack()
 }
 
@@ -278,7 +283,7 @@ func (r *plainCursor) loadLastLine(pos int64) error {
 	return nil
 }
 
-// loadLinesBack reads lines that end before r.line.pos.
+// loadLinesBack loads the block of lines that ends at r.line.pos. It reads more and more bytes until it has a whole line.
 func (r *plainCursor) loadLinesBack() error {
 	seg, floor := r.lease.seg, int64(0)
 	if r.step == 1 {
@@ -316,7 +321,8 @@ func (r *plainCursor) loadLinesBack() error {
 	}
 }
 
-// findLinesBack makes the last lines that start at or after position from the block.
+// findLinesBack sets the lines of the block to the last whole lines in its buffer. from is the first
+// position that was asked for; if it is 0, the first line needs no newline before it.
 func (r *plainCursor) findLinesBack(from int64) {
 	b, positions := &r.block, r.positions[:0]
 	if from == 0 {

@@ -6,10 +6,10 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// pin is the file that the path of a plain file named at some time, and its size then.
+// pin holds a plain file open, so that a view keeps reading it after a rotation.
 type pin struct {
 	seg  *openSegment
-	size int64
+	size int64 // the size of the file when it was pinned
 }
 
 // Pin returns a view of a plain file that keeps reading the current file after a rotation, as

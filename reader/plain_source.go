@@ -39,8 +39,8 @@ func (l *plainSource) bounds(ctx context.Context) (start, next uint64, err error
 	return 0, line.Offset, err
 }
 
-// plainFile returns the files of a log that can be read by byte position. That includes a
-// plain file that this process writes, although it has a partitionSource.
+// plainFile returns the files of l if it is a plain file, and otherwise an error. Only a plain file can be
+// read by byte position, whether this process writes it or another one does.
 func (l *Log) plainFile() (*fileSource, error) {
 	if files := l.source.files(); files != nil && files.isPlain {
 		return files, nil
@@ -48,7 +48,8 @@ func (l *Log) plainFile() (*fileSource, error) {
 	return nil, fmt.Errorf("%s: cannot read a partition by byte range; use offsets", l.loc)
 }
 
-// openPlain is plainFile followed by openFile.
+// openPlain opens the plain file that now has the log's path, and returns its size. The caller releases
+// seg. It fails if l is not a plain file.
 func (l *Log) openPlain() (files *fileSource, seg *openSegment, size int64, err error) {
 	if files, err = l.plainFile(); err == nil {
 		seg, size, err = files.openFile()
@@ -168,7 +169,7 @@ func (l *Log) BackwardAt(s Stretch) iter.Seq2[Record, error] {
 		if skip := r.skip; skip != nil {
 			r.skip = func(d Damage) error {
 				if d.Position < s.From {
-					return io.EOF // the damage is before the range
+					return io.EOF // The damage is before the range.
 				}
 				return skip(d)
 			}
@@ -200,9 +201,11 @@ func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 		if err != nil {
 			return nil, err
 		}
-		if unterminated, err := files.isWholeValue(seg, last, end); err != nil {
+		unterminated, err := files.isWholeValue(seg, last, end)
+		if err != nil {
 			return nil, err
-		} else if unterminated && !l.opts.WholeLines {
+		}
+		if unterminated && !l.opts.WholeLines {
 			n--
 		}
 		// The newline before the first line of a part lies outside the part.

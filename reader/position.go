@@ -16,7 +16,7 @@ import (
 // ID returns the ID of the log that is at the path now. A plain file has none.
 func (l *privateLog) ID(ctx context.Context) (position.ID, error) { return l.source.id(ctx) }
 
-// PositionAt returns the position before the record at an offset, which may be the end of the log.
+// PositionAt returns a position that a caller can save, to continue later at offset. The offset may be the end of the log.
 func (l *privateLog) PositionAt(ctx context.Context, offset uint64) (at position.Position, err error) {
 	at.Log, err = l.ID(ctx)
 	if err != nil {
@@ -27,14 +27,15 @@ func (l *privateLog) PositionAt(ctx context.Context, offset uint64) (at position
 	return at, err
 }
 
-// Resume finds what has become of a saved position. An error means that the log could not be examined.
+// Resume reports whether a read can continue at a saved position, or else what has happened to the log. An
+// error means that the log could not be examined.
 func (l *privateLog) Resume(ctx context.Context, saved position.Position) (position.Result, error) {
 	log := (*Log)(l)
 	if err := log.reopenAt(math.MaxInt64); err != nil {
 		return position.Result{}, err
 	}
 	start, next, err := log.Bounds(ctx)
-	if err != nil && (!isMissingSegment(err) || saved.Offset > next) { // otherwise the read reports the segment
+	if err != nil && (!isMissingSegment(err) || saved.Offset > next) { // A missing segment after the position is left to the read.
 		return position.Result{}, err
 	}
 	now := position.State{Start: start, Next: next}
@@ -59,7 +60,7 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 	return result, nil
 }
 
-// Confirm returns a [*position.Error] if a saved position belongs to another history.
+// Confirm returns a [*position.Error] if the log was replaced, restored or edited since the position was saved.
 func (l *privateLog) Confirm(ctx context.Context, saved position.Position) error {
 	result, err := l.Resume(ctx, saved)
 	return cmp.Or(err, result.Err((*Log)(l).displayName()))
@@ -75,17 +76,17 @@ func (l *privateLog) CheckBefore(offset uint64) (string, error) {
 	return l.CheckOf(record), nil
 }
 
-// CheckOf returns the check of one of the log's records, or "" if a repair has blanked it.
+// CheckOf returns the [position.Check] of one of the log's records, or "" if a repair has blanked it.
 func (l *privateLog) CheckOf(record []byte) string {
 	check := checkOfStored(record)
-	if check == "" && l.Place().Bare { // in a plain file, a blank line is a record like any other
+	if check == "" && l.Place().Bare { // In a plain file, a blank line is a record like any other.
 		return position.Check(record)
 	}
 	return check
 }
 
-// checkOfStored returns the check of a partition's record, or "" if it is nil or blank, or has a NUL byte,
-// which no writer stores.
+// checkOfStored returns the [position.Check] of a partition's record. It returns "" if the record is nil or
+// blank, or has a NUL byte, because no writer stores such a record.
 func checkOfStored(record []byte) string {
 	if len(bytes.TrimLeft(record, " ")) == 0 || bytes.IndexByte(record, 0) >= 0 {
 		return ""
@@ -104,7 +105,7 @@ func (l *Log) recordBefore(dst []byte, offset uint64, limit int) ([]byte, error)
 	}
 	r := l.source.newReader(forLookup)
 	defer r.recycle()
-	r.onMismatch = MismatchIgnore // the rest of the block does not matter
+	r.onMismatch = MismatchIgnore // Damage to other records of the same checksum block does not matter.
 	err := r.loadOne(offset - 1)
 	_, absent := errors.AsType[*segment.RangeError](err)
 	_, damaged := errors.AsType[*segment.CorruptError](err)
@@ -128,10 +129,14 @@ func (l *Log) reopenAt(offset uint64) error {
 	if s == nil {
 		return nil
 	}
-	if gone, err := segments.unlinked(s); gone || err != nil {
-		return cmp.Or(err, segments.refresh())
+	gone, err := segments.unlinked(s)
+	if err != nil {
+		return err
 	}
-	if seg, err := segments.acquireFresh(s); err == nil { // the read repeats any error
+	if gone {
+		return segments.refresh()
+	}
+	if seg, err := segments.acquireFresh(s); err == nil { // The next read meets any error again.
 		seg.release()
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// The views that the other packages of this module reach with [private.Of].
+// These types add methods for the other packages of this module, which reach them with [private.Of].
 type (
 	privateLog     Log
 	privateOptions Options
@@ -32,10 +32,10 @@ func (o *privateOptions) SetName(name string) { o.name = name }
 // SetOrigins gives the records of a temporary copy the times of their prefixes or envelopes.
 func (o *privateOptions) SetOrigins(origins jsonl.Origins) { o.origins = origins }
 
-// Attach opens a log in the process of its writer. Records are visible as soon as live
-// publishes them. pairs lists the segments; if it is nil, Attach reads the directory.
-func (o *privateOptions) Attach(loc store.Location, place segment.Place, live *segment.Live, pairs []segment.Pair) (*Log, error) {
-	return openFileSource(loc, place, live, pairs, (*Options)(o).filled())
+// Attach opens a log in the process of its writer, whose state is live. Records are visible as soon as
+// the writer acknowledges them. pairs lists the segments; if it is nil, Attach reads the directory.
+func (o *privateOptions) Attach(loc store.Location, local segment.Place, live *segment.Live, pairs []segment.Pair) (*Log, error) {
+	return openFileSource(loc, local, live, pairs, (*Options)(o).filled())
 }
 
 // UseSmallBlocks makes a new view read less at once, because many logs are read together.
@@ -143,9 +143,9 @@ type privateReader Reader
 // Bind implements [private.Of].
 func (*privateReader) Bind(r *Reader) *privateReader { return (*privateReader)(r) }
 
-// Extend follows a successful Next, and does no I/O. It passes over up to limit records that are
-// already in memory, and returns their number. lines holds the record of Next and those records,
-// with newlines between them. It is valid until the next read.
+// Extend consumes up to limit more records that are already in memory, and returns their number. It must
+// follow a successful Next, and does no I/O. lines holds the record of that Next and these records, with
+// newlines between them. It is valid until the next read.
 func (r *privateReader) Extend(limit int) (lines []byte, n int) {
 	b := &r.block
 	n = min(limit, b.n-r.i)

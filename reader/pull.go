@@ -10,10 +10,10 @@ import (
 // and must be closed.
 type Pull struct {
 	r       *Reader
-	to      uint64
-	back    bool
-	started bool
-	err     error // the error that ended the iteration
+	to      uint64 // the offset at which a forward read ends, or before which a backward read starts
+	back    bool   // the read goes backwards
+	started bool   // Next has resolved the range
+	err     error  // the error that ended the iteration
 }
 
 // Pull returns the records of [Log.Range] one call at a time. The range is resolved
@@ -73,5 +73,6 @@ func (p *Pull) Close() {
 	if p.r != nil {
 		p.r.recycle()
 	}
-	p.r, p.err = nil, ErrClosed
+	p.r = nil
+	p.err = ErrClosed
 }

@@ -22,6 +22,7 @@ func (l *Log) Range(from, to uint64) iter.Seq2[Record, error] {
 	return l.sequence(from, to, true)
 }
 
+// sequence yields the records of [from, to). With clamp, offsets outside the log are ignored instead of being an error.
 func (l *Log) sequence(from, to uint64, clamp bool) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
 		r := l.borrowRange(from, clamp)
@@ -30,7 +31,8 @@ func (l *Log) sequence(from, to uint64, clamp bool) iter.Seq2[Record, error] {
 	}
 }
 
-// records yields the records within the bounds. err is the result of setting them.
+// records yields the records up to the limit of the read. If err, the result of setting that limit,
+// is not nil, records yields only the error, or nothing for io.EOF.
 func (r *Reader) records(err error, yield func(Record, error) bool) {
 	for err == nil {
 		if !r.yieldBlock(yield) {
@@ -75,8 +77,8 @@ func (r *Reader) startAt(from uint64) {
 	}
 }
 
-// borrowRange returns a pooled Reader for a scan. With clamp, offsets outside the
-// log are ignored instead of being an error.
+// borrowRange returns a pooled Reader for a scan from offset from, which the caller must recycle.
+// With clamp, offsets outside the log are ignored instead of being an error.
 func (l *Log) borrowRange(from uint64, clamp bool) *Reader {
 	r := l.source.newReader(forScan)
 	r.clamp = clamp
@@ -96,10 +98,12 @@ func (r *Reader) bound(to uint64) error {
 	return r.cursor.limitTo(to)
 }
 
+// limitTo ends the read at offset to or at the high watermark, whichever is lower. If the log is
+// truncated before to, the read will end with that error.
 func (r *Reader) limitTo(to uint64) error {
 	start, next, err := r.log.source.watermark()
 	if isMissingSegment(err) {
-		next = math.MaxUint64 // read up to the missing segment, then fail
+		next = math.MaxUint64 // The read continues up to the missing segment, and fails there.
 	} else if err != nil {
 		return err
 	}
@@ -112,16 +116,22 @@ func (r *Reader) limitTo(to uint64) error {
 			return cmp.Or(r.log.truncated(), err)
 		}
 	}
-	r.to, r.limit, r.bounded, r.lostEnd = to, min(to, next), true, nil
+	r.to, r.limit = to, min(to, next)
+	r.bounded = true
+	r.lostEnd = nil
 	if to > next {
 		r.lostEnd = r.log.truncated()
 	}
 	return nil
 }
 
-func (r *Reader) unlimit() { r.limit, r.bounded, r.lostEnd = math.MaxUint64, false, nil }
+func (r *Reader) unlimit() {
+	r.limit = math.MaxUint64
+	r.bounded = false
+	r.lostEnd = nil
+}
 
-// begin resolves a start that is relative to either end of the log.
+// begin finds the offset of the first record, if the caller asked for Earliest or for the last n records.
 func (r *Reader) begin() error {
 	if r.tail == nil && r.floating && !r.bounded {
 		return r.cursor.floatToStart()
@@ -138,7 +148,8 @@ func (r *Reader) floatToStart() error {
 	return nil
 }
 
-// floatTo moves a floating reader forward to the start of the log.
+// floatTo moves the Reader forward to start, the first retained offset, if it has read nothing yet
+// and its caller accepts a later start.
 func (r *Reader) floatTo(start uint64) {
 	if r.floating && r.next < start {
 		r.next = start
@@ -171,7 +182,8 @@ func (r *Reader) resolveTail() error {
 func (r *Reader) seekTail(n uint64) error {
 	start, next, err := r.log.Bounds(r.ctx)
 	if err == nil {
-		r.next, r.floating = next-min(n, next-min(start, next)), n > 0
+		r.next = next - min(n, next-min(start, next))
+		r.floating = n > 0
 	}
 	return err
 }
@@ -190,8 +202,8 @@ func (l *Log) Backward(before uint64) iter.Seq2[Record, error] {
 	}
 }
 
-// recordsBack yields the preceding records, last first. err is the result of
-// positioning the reader.
+// recordsBack yields the preceding records, last first. If err, the result of positioning the
+// Reader, is not nil, recordsBack yields only the error, or nothing for io.EOF.
 func (r *Reader) recordsBack(err error, yield func(Record, error) bool) {
 	for err == nil {
 		var rec Record
@@ -206,7 +218,7 @@ func (r *Reader) recordsBack(err error, yield func(Record, error) bool) {
 	}
 }
 
-// prev is Next for reading backwards.
+// prev returns the record before r.next and moves back to it. It returns io.EOF at the start of the log.
 func (r *Reader) prev() (Record, error) {
 	r.poisonLine(r.i)
 	if r.i == 0 {

@@ -54,7 +54,7 @@ func (r *Reader) init(l *Log, c cursor, pool *sync.Pool, p purpose) {
 	}
 }
 
-// recycle returns a borrowed Reader to its pool.
+// recycle returns a pooled Reader to its pool, unless a large record has made its buffer too big to keep.
 func (r *Reader) recycle() {
 	r.endBlock()
 	r.cursor.reset()
@@ -139,6 +139,7 @@ func (r *Reader) WriteTo(w io.Writer) (written int64, err error) {
 	return written, err
 }
 
+// writeBlock writes the rest of the block to w, and adds the newline that the last line of a plain file may lack.
 func (r *Reader) writeBlock(w io.Writer) (int64, error) {
 	lines := r.takeBlock().Data
 	n, err := w.Write(lines)
@@ -161,7 +162,9 @@ func (r *Reader) Seek(offset uint64) error {
 	}
 	r.endBlock()
 	r.startAt(offset)
-	r.step, r.tail, r.bad = 1, nil, badRange{}
+	r.step = 1
+	r.tail = nil
+	r.bad = badRange{}
 	r.cursor.seek()
 	return nil
 }
@@ -178,17 +181,19 @@ func (r *Reader) Replaced() (bool, error) {
 	return err == nil && !info.Same(seg.RecInfo), ignoreMissing(err)
 }
 
-// While an editor saves a records file, the file is missing or too short. After the
-// save of a stale buffer it stays too short until the writer restores it.
+// While an editor saves a records file, the file is missing or too short. If the editor saved an
+// outdated version, the file stays too short until the writer restores it. A follower therefore
+// repeats a failed read saveRetries times, with pauses of saveRetry.
 const (
 	saveRetry   = 20 * time.Millisecond
 	saveRetries = 150 // 3 seconds
 )
 
-// fill reads the next block. It returns io.EOF if there is nothing to read now. A
-// reader that follows a log waits for a save in progress before it reports damage.
+// fill loads the next block. It returns io.EOF if there is nothing to read now. If a trim has removed
+// the first record before it was read, fill moves on to the new start. A follower also waits for an
+// editor to finish saving the file before it reports damage.
 func (r *Reader) fill() error {
-	var damage error // what the reader is waiting out
+	var damage error // the error that a save in progress may have caused
 	var bad badRange
 	for {
 		err := r.fillOnce()
@@ -212,18 +217,19 @@ func (r *Reader) fill() error {
 			// A damaged log uses up the retries once, not at every damaged record.
 			r.retries = saveRetries
 			if r.purpose.waitsAtEnd && cap(r.buf) > 2*followBytes {
-				r.buf, r.block = nil, block{} // it was needed only to catch up
+				r.buf, r.block = nil, block{} // The large buffer was needed only to catch up.
 			}
 		}
 		if err == nil || err == io.EOF || r.retries == 0 || !r.cursor.mayBeSaving(err) {
 			return err
 		}
-		r.retries, damage, bad = r.retries-1, err, r.bad
+		r.retries--
+		damage, bad = err, r.bad
 		select {
 		case <-time.After(saveRetry):
 		case <-r.ctx.Done():
 			if errors.Is(context.Cause(r.ctx), idle.ErrTimeout) {
-				return damage // a follower that is stuck at damage is not idle
+				return damage // A follower that is stuck at damage is not idle.
 			}
 			r.bad = badRange{}
 			return context.Cause(r.ctx)
@@ -231,7 +237,7 @@ func (r *Reader) fill() error {
 	}
 }
 
-// fillOnce is fill without retries.
+// fillOnce drops the current block, and asks the cursor once for the next one.
 func (r *Reader) fillOnce() error {
 	r.endBlock()
 	if err := r.begin(); err != nil {

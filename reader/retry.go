@@ -177,8 +177,8 @@ func (r *fileCursor) loadBlockBackCarefully(n uint64) error {
 	return r.applyMismatchPolicy(c, first)
 }
 
-// increasingPrefix returns the first increasing run of positions, but at least one record. The
-// last position determines the size of the read, so it must not be garbage.
+// increasingPrefix returns the leading positions as far as they increase, but at least two. The last
+// position determines the size of a read, so it must not be garbage.
 func increasingPrefix(positions []int64) []int64 {
 	n := 2
 	for n < len(positions) && positions[n] > positions[n-1] {
@@ -187,7 +187,7 @@ func increasingPrefix(positions []int64) []int64 {
 	return positions[:n]
 }
 
-// increasingSuffix returns the last increasing run of positions, but at least one record.
+// increasingSuffix returns the trailing positions as far as they increase, but at least two.
 func increasingSuffix(positions []int64) []int64 {
 	i := len(positions) - 2
 	for i > 0 && positions[i-1] < positions[i] {
@@ -196,7 +196,8 @@ func increasingSuffix(positions []int64) []int64 {
 	return positions[i:]
 }
 
-// dropCaches makes the retry of a failed read use the files themselves.
+// dropCaches forgets the cached index entries, the mapping and the verified records of the current
+// segment, so that the retry of a failed read uses the files themselves.
 func (r *fileCursor) dropCaches() {
 	r.log.stats.retries.Add(1)
 	r.window.seg = nil
@@ -204,8 +205,8 @@ func (r *fileCursor) dropCaches() {
 	r.lease.seg.verified.Store(nil)
 }
 
-// reopen refreshes the layout and reopens the segment of offset if its files were
-// replaced. cause is the error of the read, if it failed.
+// reopen rereads the list of segments. If the files of the current segment were replaced, it makes the
+// next read of offset use the new ones. cause is the error of the failed read, or nil.
 func (r *partitionCursor) reopen(offset uint64, cause error) error {
 	r.dropCaches()
 	if _, err := r.files.reload(nil); err != nil {
@@ -217,7 +218,8 @@ func (r *partitionCursor) reopen(offset uint64, cause error) error {
 		return err
 	}
 	if cause == segment.ErrChecksum && r.lastRecord.offset == 0 {
-		// The checksums at the path may be another log's. A scan has no lastRecord that would show it.
+		// The checksums at the path may be those of another log. A cursor that keeps no previous record
+		// would not notice that, so compare the directory.
 		if dir, err := r.log.opts.FS.Stat(r.log.path); err != nil || !dir.Same(r.files.dir) {
 			return cmp.Or(err, r.log.errReplaced())
 		}
@@ -239,11 +241,11 @@ const maxAttempts = 16
 // attempts counts the retries of a read. A roll or a trim resets the count, because
 // the reader then either catches up or fails with a range error.
 type attempts struct {
-	n           int
-	start, last uint64 // of the log
+	n           int    // attempts since the last roll or trim
+	start, last uint64 // the first offset of the log and the base of its last segment, at the previous attempt
 }
 
-// another reports whether another attempt is allowed. ly is the current layout.
+// another counts an attempt, and reports whether there have been no more than most. ly is the current layout.
 func (t *attempts) another(ly *layout, most int) bool {
 	start, last := ly.start, uint64(0)
 	if s := ly.last(); s != nil {
@@ -252,11 +254,12 @@ func (t *attempts) another(ly *layout, most int) bool {
 	if t.n > 0 && (start > t.start || last > t.last) {
 		t.n = 0
 	}
-	t.n, t.start, t.last = t.n+1, start, last
+	t.n++
+	t.start, t.last = start, last
 	return t.n <= most
 }
 
-// mayBeStale reports whether err may come from files that were replaced.
+// mayBeStale reports whether err may come from reading files that have since been replaced.
 func mayBeStale(err error) bool {
 	return errors.Is(err, segment.ErrIndexMismatch) || errors.Is(err, segment.ErrChecksum) ||
 		errors.Is(err, fs.ErrClosed) || errors.Is(err, vfs.ErrGone) || segment.Undecodable(err) != nil

@@ -60,14 +60,15 @@ type SegmentStats struct {
 	Tail        Reads  `json:"tail"`
 }
 
-// counters holds the totals of Stats. The slots hold the counts of each segment.
+// counters holds the statistics of a whole log. Reads of records are counted in the slot of each segment instead.
 type counters struct {
 	blocks, bytes, gets, maps, opens, retries, restarts, scanBytes atomic.Uint64
 
+	// gone holds the read counts of the segments that were removed.
 	gone struct {
 		mu                  sync.Mutex // held while the layout changes
 		disk, mapping, tail readCount
-	} // the counts of removed segments
+	}
 }
 
 // readCount is the atomic form of Reads.
@@ -98,12 +99,13 @@ type mappedCount struct {
 		n atomic.Uint64 // reads in the upper 28 bits, bytes in the lower 36
 		_ [56]byte
 	}
-	full readCount // drained from the shards before they overflow
+	full readCount // the counts that were moved out of the shards before they could overflow
 }
 
 const (
+	// shardBits is the number of low bits in which a shard counts bytes. The other bits count reads.
 	shardBits = 36
-	// shardFull holds the top bit of both numbers. A shard is drained when either is set, which
+	// shardFull holds the top bit of both counts. A shard is emptied when either bit is set, which
 	// leaves half of its range for concurrent additions.
 	shardFull = 1<<63 | 1<<(shardBits-1)
 )
@@ -117,7 +119,7 @@ func (m *mappedCount) count(offset uint64, bytes int) {
 
 func shardReads(n uint64) Reads { return Reads{n >> shardBits, n & (1<<shardBits - 1)} }
 
-// load may miss the count of a shard that is being drained.
+// load returns the sum of all shards. It may miss the count of a shard that is being emptied.
 func (m *mappedCount) load() Reads {
 	r := m.full.load()
 	for i := range m.shards {
@@ -168,10 +170,10 @@ func (l *fileSource) addStats(s *Stats) {
 	}
 }
 
-// segmentStats sets the statistics of each segment and their sums.
+// segmentStats fills in s.Segments, and the totals of reads and mappings.
 func (l *fileSource) segmentStats(s *Stats) {
 	gone := &l.stats.gone
-	gone.mu.Lock() // otherwise a segment that is being removed could count twice or not at all
+	gone.mu.Lock() // Without the lock, a segment that is being removed could count twice or not at all.
 	defer gone.mu.Unlock()
 	s.Disk, s.Mapping, s.Tail = gone.disk.load(), gone.mapping.load(), gone.tail.load()
 	ly := l.layout.Load()
@@ -199,7 +201,7 @@ func (l *fileSource) segmentStats(s *Stats) {
 	}
 }
 
-// touched returns the number of segments that have counts.
+// touched returns the number of segments that have been read.
 func (ly *layout) touched() (n int) {
 	for _, s := range ly.slots {
 		if s.counts.Load() != nil {

@@ -91,6 +91,8 @@ func (l *Log) TrimOffset(ctx context.Context, r TimeRange) (uint64, error) {
 	return (*privateLog)(l).WithNotices(cmp.Or(l.opts.OnMismatch, MismatchFail), nil).offsetSince(ctx, r, true)
 }
 
+// offsetSince returns the offset of the first record at or after r.Since. With verify, it tests every
+// record before that offset instead of trusting their order.
 func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64, error) {
 	start, next, err := l.Bounds(ctx)
 	if err != nil {
@@ -115,7 +117,7 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 		s.Notify(notice.Newf(notice.TimeUncertain, s.Name, "%s", s.Notes.Doubt.Describe(r.Field)))
 	}
 	if l.opts.Notify == nil && !l.logger.Enabled(ctx, slog.LevelWarn) {
-		return offset, nil // nobody would hear of older records
+		return offset, nil // The search for older records is skipped, because nobody would receive its notice.
 	}
 	return offset, s.WarnOfOlder(offset)
 }

@@ -13,15 +13,16 @@ import (
 	"example.com/jlq/internal/storage/timesearch"
 )
 
-// WithTimeNotes returns a view of l whose searches by time use and update notes, and leave it to
-// the caller to report them. The searches must not run concurrently.
+// WithTimeNotes returns a view of l whose searches by time record their doubts in notes. They raise no
+// notices of those, so the caller must report them. The searches must not run concurrently.
 func (l *privateLog) WithTimeNotes(notes *timesearch.Notes) *Log {
 	v := *(*Log)(l)
 	v.isView, v.timeNotes = true, notes
 	return l.source.view(v)
 }
 
-// WithZones returns a view of l whose searches by time use zones, unless they have notes.
+// WithZones returns a view of l whose searches by time rely on zones, the known time ranges of parts of the
+// log. A view that also has notes uses the zones in those instead.
 func (l *privateLog) WithZones(zones []timesearch.Zone) *Log {
 	v := *(*Log)(l)
 	v.isView, v.timeZones = true, zones
@@ -32,10 +33,10 @@ func (l *privateLog) WithZones(zones []timesearch.Zone) *Log {
 type timeLog struct {
 	log   *Log
 	ctx   context.Context
-	files *fileSource  // nil if the log has none
-	file  *openSegment // the plain file of a search by position
+	files *fileSource  // nil if the log has no local files
+	file  *openSegment // the plain file of a search by position; nil in a search by offset
 
-	mismatches uint64 // of the log when the search began
+	mismatches uint64 // the log's count of checksum mismatches when the search began
 }
 
 // searchOffsets prepares a search of the offsets [start, next). r may be nil.
@@ -53,14 +54,18 @@ func (l *Log) searchPositions(ctx context.Context, r *TimeRange) (*timesearch.Se
 	return t.search(r, timesearch.Config{File: t, End: uint64(size)}), nil
 }
 
+// search completes c with the settings of the log, and prepares a search for r, which may be nil.
 func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	l := t.log
 	t.mismatches = l.mismatches.Load()
 	c.Log, c.Name = t, l.displayName()
-	c.Notify, c.Checked, c.Unordered, c.Origins = private.Of(l).Notify, &l.ordered, l.unordered, l.opts.origins
-	c.Surveyed, c.Notes, c.Plain = &l.surveyed, cmp.Or(l.timeNotes, &timesearch.Notes{Zones: l.timeZones}), private.Of(l).Place().Bare
+	c.Plain = private.Of(l).Place().Bare
+	c.Notify, c.Unordered = private.Of(l).Notify, l.unordered
+	c.Checked, c.Surveyed = &l.ordered, &l.surveyed
+	c.Origins = l.opts.origins
+	c.Notes = cmp.Or(l.timeNotes, &timesearch.Notes{Zones: l.timeZones})
 	if c.File != nil {
-		c.Notes.Zones = nil // their keys are offsets
+		c.Notes.Zones = nil // Zones are ranges of offsets, which a search by position cannot use.
 	}
 	return timesearch.New(t.ctx, timesearch.Range(*cmp.Or(r, &TimeRange{})), c)
 }
@@ -69,13 +74,14 @@ func (t *timeLog) Open(from, to uint64, short bool) (_ timesearch.Cursor, err er
 	var r *Reader
 	if t.file != nil {
 		c := t.files.newPlainCursor(forScan)
-		r, c.short = &c.Reader, short
+		c.short = short
+		r = &c.Reader
 		err = c.boundAt(Stretch{int64(from), int64(to)}, false)
 	} else if _, plain := t.log.source.(*plainSource); plain {
 		r = t.log.borrowRange(from, true)
 		err = r.bound(to)
 	} else {
-		// The search knows the high watermark. Loading it again costs more than a probe.
+		// The search stays below the high watermark. To load that again would cost more than this short read.
 		r = t.log.borrowRange(from, true)
 		r.to, r.limit, r.bounded = to, to, true
 	}
@@ -129,7 +135,7 @@ func (l *privateLog) DamageBefore(ctx context.Context, offset uint64, rejectNUL 
 		if isIOError(err) {
 			return 0, err
 		}
-		break // at the first record that is readable, too large or trimmed
+		break // The run ends at the first record that is readable, too large or trimmed.
 	}
 	return offset, nil
 }
@@ -139,7 +145,7 @@ func (t *timeLog) Changed() bool { return t.log.mismatches.Load() != t.mismatche
 func (t *timeLog) Small() (bool, error) { return t.log.source.isSmall() }
 
 func (t *timeLog) Files() ([]timesearch.Stamped, error) {
-	if t.files == nil { // a backend changes no record, and fails if its log was created again
+	if t.files == nil { // A backend changes no record, and its reads fail if the log was created again.
 		return nil, nil
 	}
 	slots := t.files.layout.Load().slots
@@ -156,7 +162,7 @@ func (t *timeLog) Files() ([]timesearch.Stamped, error) {
 
 // statForRead describes the records file that the next read of s uses. It reopens a segment that was replaced.
 func (l *fileSource) statForRead(s *slot) (vfs.Info, error) {
-	if l.isPlain { // it stays open through a rotation
+	if l.isPlain { // A plain file stays open through a rotation, so its path may name another file.
 		seg, err := l.acquire(s)
 		if err != nil {
 			return vfs.Info{}, err
@@ -168,14 +174,15 @@ func (l *fileSource) statForRead(s *slot) (vfs.Info, error) {
 	if open := s.seg.Load(); err == nil && open != nil && !open.RecInfo.Same(info) {
 		seg, err := l.acquireFresh(s)
 		if err != nil {
-			return open.RecInfo, nil // the read uses the old file, or reports the error
+			return open.RecInfo, nil // The read uses the old file, or reports the error.
 		}
 		seg.release()
 	}
 	return info, err
 }
 
-// ByPosition serves a plain file, in which each sample by offset would count a block of lines.
+// ByPosition returns a search by byte position if the log is a plain file, and otherwise nil. In a plain
+// file, each sample by offset would have to count a block of lines.
 func (t *timeLog) ByPosition(r timesearch.Range) (*timesearch.Search, error) {
 	if _, plain := t.log.source.(*plainSource); !plain || t.file != nil {
 		return nil, nil
