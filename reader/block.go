@@ -22,8 +22,8 @@ type block struct {
 	// The remaining fields hold the results of checks.
 	verified bool // the lines match their checksums
 	json     bool // they also passed strict JSON validation when they were written
-	changed  bool // they do not match their checksum
-	nulFree  bool // they have no NUL byte
+	changed  bool // the lines do not match their checksum
+	nulFree  bool // the lines are known to have no NUL byte
 }
 
 // data returns line i without its newline.
@@ -146,7 +146,8 @@ func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
 	return b.buf[skew:n]
 }
 
-// roomFor rounds n up, so that blocks of slowly growing size do not each allocate.
+// roomFor returns the capacity to allocate for a buffer of n bytes. It rounds up, so that blocks of slowly
+// growing size do not each allocate.
 func roomFor(n int) int {
 	if n >= blockBytes {
 		return max(n, blockBytes+overlapBytes)
@@ -191,6 +192,6 @@ func poison(p []byte) {
 	}
 }
 
-// poisonBytes is long enough that the race detector, which sees one access for
-// each copy, does not slow overwriting down.
+// poisonBytes is what overwrites expired records. It is long, because the race detector slows down each
+// copy by the same amount, whatever its size.
 var poisonBytes = bytes.Repeat([]byte{0xCC}, 4<<10)

@@ -315,7 +315,7 @@ func TestIndexTailGrows(t *testing.T) {
 	}
 }
 
-// TestBareForeignIndex reads bare files by their lines where the index beside
+// TestBareForeignIndex reads plain files by their lines where the index beside
 // them is not theirs.
 func TestBareForeignIndex(t *testing.T) {
 	testplan.From(t, testplan.CI)
@@ -343,7 +343,7 @@ func TestBareForeignIndex(t *testing.T) {
 	}
 }
 
-// TestBareCut: a bare file that is cut or written anew in place, as
+// TestBareCut: a plain file that is cut or written anew in place, as
 // copytruncate does, has the bounds and records of what it is now.
 func TestBareCut(t *testing.T) {
 	testplan.From(t, testplan.CI)

@@ -21,9 +21,9 @@ const (
 // openFiles is shared by all logs, because the system limits open files per process.
 var openFiles = fileCache{limit: cacheLimit(vfs.OpenLimit())}
 
-// cacheLimit returns the number of segments to keep open in a process that may open
-// the given number of files, or an unknown number if it is 0. At up to three files each, they
-// take under half of the limit and leave the rest to writers and locks.
+// cacheLimit returns how many segments to keep open. files is the process's limit on open files, or 0 if
+// that is unknown. At up to three files each, the segments take under half of it, and leave the rest to
+// writers and locks.
 func cacheLimit(files int) int {
 	if files == 0 {
 		return 128
@@ -196,8 +196,8 @@ func (l *fileSource) releaseIdle() {
 	}
 }
 
-// releaseStale drops the mappings of files that were replaced, converted or removed, and closes
-// such files of sealed segments. A Reader that is within one keeps it until it moves on.
+// releaseStale drops the mappings of files that were replaced, compressed, decompressed or removed, and
+// closes such files of sealed segments. A Reader in such a segment keeps it open until it moves on.
 func (l *fileSource) releaseStale() {
 	for _, s := range l.layout.Load().slots {
 		if m := s.mapping.Load(); m != nil {

@@ -258,8 +258,8 @@ func (r *fileCursor) withinLimit(offset uint64) error {
 	return nil
 }
 
-// checkLength validates the entries of a record that does not fit in a block, or whose entries do
-// not increase, before memory is allocated for it.
+// checkLength validates the index entries start and end of the record at offset, before memory is
+// allocated for it. It is needed if the record does not fit in a block, or if the entries do not increase.
 func (r *fileCursor) checkLength(seg *openSegment, offset uint64, start, end int64) error {
 	size, err := seg.size()
 	switch {

@@ -283,12 +283,14 @@ func (p *privateLog) Rolled(base uint64) {
 func (l *fileSource) orphanAfter(last segment.Pair, files []segment.Files) (*segment.SegmentAwayError, error) {
 	after, _ := segment.FindBase(files, last.Base+1)
 	for _, f := range files[after:] {
-		if n, err := l.store.OrphanRecords(f, 0); err != nil {
+		n, err := l.store.OrphanRecords(f, 0)
+		if err != nil {
 			return nil, err
-		} else if n == 0 {
+		}
+		if n == 0 {
 			continue
 		}
-		// A roll creates the records file before the first entry, but maybe after the listing.
+		// A roll may have created the records file after the listing. It does so before it writes an index entry.
 		if _, _, err := l.store.StatStored(f.Pair); !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
@@ -374,8 +376,8 @@ func (l *fileSource) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 	return s.isRecord(start, end)
 }
 
-// endsWithLeftover reports whether the empty last segment of ly starts inside the previous
-// segment.
+// endsWithLeftover reports whether the empty last segment of ly starts inside the previous segment. It is
+// then only the files of a roll that the writer gave up.
 func (l *partitionSource) endsWithLeftover(ly *layout) (bool, error) {
 	last := len(ly.slots) - 1
 	if last < 1 || ly.known && ly.slots[last].Base <= ly.synced.Base {

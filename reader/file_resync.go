@@ -105,7 +105,7 @@ func (l *fileSource) newResync(ctx context.Context, seg *openSegment, limit int6
 	return &resync{log: l, ctx: ctx, seg: seg, entries: index.NewCursor(seg.Idx), size: uint64(size), limit: limit, noNUL: noNUL}, err
 }
 
-// rawSpan returns the two unvalidated entries of record k.
+// rawSpan returns the two index entries of record k, without validating them.
 func rawSpan(entries *index.Cursor, k uint64) (start, end uint64, err error) {
 	if start, err = entries.At(k); err == nil {
 		end, err = entries.At(k + 1)
@@ -113,7 +113,7 @@ func rawSpan(entries *index.Cursor, k uint64) (start, end uint64, err error) {
 	return start, end, err
 }
 
-// findLast searches the records [first, n) backwards for one whose entries match. It
+// findLast searches the records [first, n) backwards for one whose index entries satisfy match. It
 // returns the number of the record after it, or first if there is none.
 func (s *openSegment) findLast(entries *index.Cursor, first, n uint64, match func(k, start, end uint64) (bool, error)) (uint64, error) {
 	for ; n > first; n-- {
@@ -203,7 +203,7 @@ func (s *resync) backward(k, first uint64) (damagedRun, error) {
 	return run, err
 }
 
-// lineAt returns entry i and reports whether it exists and a line starts there.
+// lineAt returns index entry i, and reports whether that entry exists and a line starts there.
 func (s *resync) lineAt(i uint64) (position uint64, ok bool, err error) {
 	if position, err = s.entries.At(i); err == nil {
 		ok, err = s.startsLine(position)

@@ -57,8 +57,8 @@ func (s *openSegment) Close() error { return errors.Join(s.Handle.Close(), s.kep
 func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 	h, err := l.store.Open(s.Pair)
 	if l.isPlain && errors.Is(err, fs.ErrPermission) {
-		// A plain file can be read without its index. If the records are forbidden too,
-		// the error recurs.
+		// A plain file can be read without its index, so try that. If it is the records that may not
+		// be read, this fails again.
 		denied := err
 		if h, err = l.store.Open(segment.Pair{Records: s.Records}); err == nil {
 			l.notify(Notice{Code: notice.IndexIgnored, Err: fmt.Errorf("%s: index cannot be read; reading the file without it: %w", s.Index, denied)})
@@ -128,9 +128,9 @@ func (s *openSegment) recount() (uint64, error) {
 	return n, nil
 }
 
-// withoutGarbage returns how many of n records remain without the garbage after the
-// last increasing entry. If that entry does not end a line, the whole index is suspect
-// and readers must get errors, so only trailing zeros are dropped.
+// withoutGarbage takes an index of n records whose last entry is invalid. It returns the number of records
+// up to the last entry that increases. If that entry does not end a line, the whole index is suspect and
+// readers must get errors, so only trailing zeros are left out.
 func (s *openSegment) withoutGarbage(n uint64) (uint64, error) {
 	entries := index.NewCursor(s.Idx)
 	m, err := s.findLast(entries, 0, n, func(_, start, end uint64) (bool, error) { return start < end && end <= math.MaxInt64, nil })

@@ -16,8 +16,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// fileSource is the part that the two sources with files have in common. A plain file is a
-// log of one segment, whose index is optional.
+// fileSource reads local files. It is the common part of partitionSource and plainSource, and treats a
+// plain file as a log of one segment whose index is optional.
 type fileSource struct {
 	Log
 	*fileSet

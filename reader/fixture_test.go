@@ -234,7 +234,7 @@ func bareFixture(name string, records []string, indexed bool) fixture {
 	}}
 }
 
-// laggingFixture is a bare file that grew after it was indexed.
+// laggingFixture is a plain file that grew after it was indexed.
 func laggingFixture(records []string) fixture {
 	return fixture{name: "bare lagging", want: records, build: func(t testing.TB, d disk) string {
 		d.write(t, "app.jsonl", text(records...))
@@ -243,7 +243,7 @@ func laggingFixture(records []string) fixture {
 	}}
 }
 
-// openFixture is a bare file whose last record has no newline.
+// openFixture is a plain file whose last record has no newline.
 func openFixture(records []string, indexed bool) fixture {
 	last := `{"last":"no newline"}`
 	name := fmt.Sprintf("bare open %d %v", len(records), indexed)
@@ -256,7 +256,7 @@ func openFixture(records []string, indexed bool) fixture {
 	}}
 }
 
-// fragmentFixture is a bare file that ends within a record.
+// fragmentFixture is a plain file that ends within a record.
 func fragmentFixture() fixture {
 	return fixture{name: "bare fragment", want: []string{`{"n":0}`}, build: func(t testing.TB, d disk) string {
 		d.write(t, "app.jsonl", []byte("{\"n\":0}\n{\"n\":"))

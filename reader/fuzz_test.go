@@ -12,7 +12,7 @@ import (
 )
 
 // FuzzLog opens arbitrary bytes as records and index, in a partition and as a
-// bare file. Nothing panics, no record has a newline in it or is not a whole
+// plain file. Nothing panics, no record has a newline in it or is not a whole
 // line of the file, and every error is of a kind that callers know.
 func FuzzLog(f *testing.F) {
 	for _, records := range [][]string{nil, {""}, {"a"}, numbered(0, 20), {"\xef\xbb\xbf{}", "", "\r"}} {

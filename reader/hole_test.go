@@ -165,7 +165,7 @@ func TestStaleEntries(t *testing.T) {
 }
 
 // TestNULStays: NUL within one line is looked for on request only, and never
-// in a bare file, where every line is a record.
+// in a plain file, where every line is a record.
 func TestNULStays(t *testing.T) {
 	d := osDisk(t)
 	records := []string{`{"n":0}`, "{\x00\x00\x00\x00\x00}", `{"n":2}`}

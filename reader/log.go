@@ -35,7 +35,7 @@ type Log struct {
 // shared is the state that a Log shares with its views.
 type shared struct {
 	loc    store.Location
-	path   string        // as passed to Open
+	path   string        // as passed // the path that was passed to Open
 	live   *segment.Live // the state of the writer in this process; nil if there is none
 	logger *slog.Logger
 	logged notice.Collector // the notices that logger has received

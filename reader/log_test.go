@@ -76,7 +76,7 @@ func TestOpenWritesNothing(t *testing.T) {
 	require.Empty(t, changes)
 }
 
-// TestIndexForbidden reads a bare file whose index may not be read.
+// TestIndexForbidden reads a plain file whose index may not be read.
 func TestIndexForbidden(t *testing.T) {
 	d := osDisk(t)
 	d.write(t, "app.jsonl", text("a", "b"))

@@ -197,7 +197,7 @@ func (c coverage) find(k uint64) int {
 	return sort.Search(len(c.sums), func(i int) bool { return c.sums[i].Next > k })
 }
 
-// only narrows c to its checksums first through last.
+// only returns the coverage of c.sums[first] through c.sums[last].
 func (c coverage) only(first, last int) coverage {
 	return coverage{from: c.sums[first].First, to: c.sums[last].Next, sums: c.sums[first : last+1]}
 }

@@ -172,14 +172,18 @@ func (r *partitionCursor) checkFiles() error {
 	if l.live != nil || time.Since(idle.checked) < time.Second {
 		return nil
 	}
-	if _, _, err := l.store.StatStored(seg.Pair); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := l.store.StatStored(seg.Pair); errors.Is(err, fs.ErrNotExist) {
+		if _, err := l.opts.FS.Stat(l.path); err != nil {
+			return err
+		}
+		if idle.missing.IsZero() {
+			idle.missing = time.Now()
+		}
+		if time.Since(idle.missing) >= missingFor {
+			return l.missingSegment(seg.Base)
+		}
+	} else {
 		idle.missing = time.Time{}
-	} else if _, err := l.opts.FS.Stat(l.path); err != nil {
-		return err
-	} else if idle.missing.IsZero() {
-		idle.missing = time.Now()
-	} else if time.Since(idle.missing) >= missingFor {
-		return l.missingSegment(seg.Base)
 	}
 	// Errors are left to the next read. The index is examined before the size of the records file,
 	// because a writer extends the index last.

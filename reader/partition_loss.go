@@ -96,8 +96,8 @@ func (l *Log) truncated() error {
 	if seg := s.seg.Load(); seg != nil && seg.count.Load() > 0 && seg.indexedTo.Load() >= synced.Position {
 		return nil
 	}
-	// A writer advances the watermark after the index, and a repair lowers it. Read both
-	// again, the watermark first.
+	// The cached values may be outdated, so read both again. The durable watermark comes first, because a
+	// writer advances it after the index. A repair may also have lowered it.
 	meta, known, err := files.readMeta()
 	if err != nil || !known || meta.Synced.Base != s.Base {
 		return err

@@ -52,7 +52,8 @@ const (
 	// mappings that Linux allows by default, and the Go runtime aborts if it gets none.
 	maxMappings = 16_000
 
-	// keepMappings is false where mappings that outlast their open files could exhaust the address space.
+	// keepMappings reports whether a mapping stays after its files are closed. On a 32-bit system, that
+	// could exhaust the address space.
 	keepMappings = bits.UintSize == 64
 )
 
@@ -107,8 +108,9 @@ func (m *mapping) trust() {
 	}
 }
 
-// get reads record k. Another program may change or truncate the mapped files, so get validates
-// the copy. One fault guard covers both files, because it costs more than a read.
+// get copies record k into dst. Another program may change or truncate the mapped files, so get validates
+// the copy. With noNUL, a record with a NUL byte is not valid. The handler for page faults is set up once
+// for both files, because that costs more than a read.
 //
 // For a valid record, no branch depends on the position of a byte, as it would in a search for
 // the newline. The processor can therefore start the next call while this one waits for memory.

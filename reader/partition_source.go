@@ -101,7 +101,7 @@ func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, er
 		}
 	}
 	if n == 0 && len(ly.slots) > 1 {
-		// A failed roll may or may not have removed its new segment.
+		// The empty last segment may belong to a failed roll, which has either removed it or left it behind.
 		if more, err := l.unlinked(s); more || err != nil {
 			return next, more, err
 		}
@@ -129,9 +129,9 @@ func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, er
 	return next, more, err
 }
 
-// metaAhead reports whether partition.json has a later segment or a later start than ly.
-// The next segment may be missing, compressed or trimmed while later ones exist, and a trim
-// may have been killed before it deleted a file. The file is read only if it has changed.
+// metaAhead reports whether partition.json has a later segment or a later start than ly. Only that file
+// shows later segments if the next one is missing, compressed or trimmed. Only it shows a trim that was
+// killed before it deleted a segment. The file is read only if it has changed.
 func (l *partitionSource) metaAhead(ly *layout) (bool, error) {
 	info, err := l.opts.FS.Stat(l.metaPath)
 	if err != nil {

@@ -49,8 +49,8 @@ func (r *partitionCursor) loadRecent() (done bool, err error) {
 	return true, nil
 }
 
-// endRecent returns io.EOF if the reader is at the high watermark next. The next call
-// then reads any newer records from the cache instead of from the files.
+// endRecent returns io.EOF if the writer is in this process and the cursor is at next, its high watermark.
+// That keeps the cursor away from the files, so that its next call finds newer records in the tail cache.
 func (r *partitionCursor) endRecent(next uint64) error {
 	if r.log.live == nil || r.next != next || r.log.alive() != nil {
 		return nil

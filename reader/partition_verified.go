@@ -18,7 +18,7 @@ import (
 // the segment into equal ranges of records, each smaller than a checksum block. For each range, one cell
 // holds one span of verified records. The set is safe for concurrent use, and a nil set is empty.
 type verifiedSet struct {
-	cells []atomic.Uint64 // the first record of a span, shifted left by spanBits, plus its length
+	cells []atomic.Uint64 // each holds the first record of a span, shifted left by spanBits, plus its length
 	shift uint            // a range has 1<<shift records
 
 	// created is when the set was made. rec and idx describe the records file and the index at that time.
@@ -35,7 +35,8 @@ const (
 	// Beyond that, ranges share cells, and point reads check more often.
 	maxCells = 4 << 20
 
-	// forgetAfter limits how long a set can miss a change that no file time shows, as on a failing disk.
+	// forgetAfter is the longest life of a set. It limits how long a Get can miss a change that leaves
+	// the file's times alone, as a failing disk does.
 	forgetAfter = time.Minute
 
 	// recheckBytes limits the cost of forgetting the set of a growing file. The set lives for one period of

@@ -140,7 +140,7 @@ func (l *partitionSource) piece(from, to uint64, gaps *gapGuard) Piece {
 	}
 }
 
-// copied pools buffers for blocks that must outlive the next read.
+// copied holds the buffers into which blocks are copied, so that a Piece stays valid after the next read.
 var copied = sync.Pool{New: func() any { return new([]byte) }}
 
 // serialPieces yields the pieces of [from, to) from one cursor, which reads in the goroutine that iterates.

@@ -18,7 +18,7 @@ import (
 
 const (
 	chunkBytes = blockBytes
-	usualLine  = 4 << 10 // a chunk is read with at least this many of the bytes before it
+	usualLine  = 4 << 10 // the least that is read before a chunk, to include the start of its first line
 )
 
 // chunkBuffer has room for a chunk and, before it, for the unfinished line of the previous one.
@@ -42,7 +42,8 @@ func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 		return true
 	}
 	c := &relay{cursor: r, seen: bytes.Clone(r.line.overlap)}
-	// A chunk that nobody has begun is read by whoever needs it, so pieces work in any order.
+	// Each chunk needs the one before it, and reads that itself if nobody has begun to. The pieces can
+	// therefore be iterated in any order.
 	last := func() {}
 	defer func() { last() }()
 	for at := r.line.pos; at+chunkBytes <= r.end && !c.stopped.Load() && r.log.alive() == nil; at += chunkBytes {

@@ -243,8 +243,8 @@ func (r *plainCursor) seekBefore(before uint64) error {
 	return err
 }
 
-// seekFileEnd moves past the last newline before position size. It notes whether an unterminated
-// record follows.
+// seekFileEnd moves past the last newline before position size. It sets r.line.unterminated if a record
+// without a newline follows.
 func (r *plainCursor) seekFileEnd(size int64) error {
 	seg := r.lease.seg
 	last, err := r.files.search(seg).LineStart(size, 0, 1)

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// maxRotated is how many old files a follower keeps open for late writers.
+	// maxRotated is how many rotated files a follower keeps open, in case a program still writes to them.
 	maxRotated = 4
 
 	// deletedFor is how long a deleted file stays open after it last grew. Its disk space
@@ -35,7 +35,7 @@ type fileFollower struct {
 	removed bool          // the file is missing, and the logger has been told
 }
 
-// generation is a file that has or had the log's name.
+// generation is one file of a rotating log, which has or once had the log's name, and the cursor that reads it.
 type generation struct {
 	r      *plainCursor
 	walker *rotation.Walker // finds the file that follows this one; nil until r has opened the file
@@ -127,7 +127,8 @@ func (f *fileFollower) adopt(g *generation) (err error) {
 	return nil
 }
 
-// next loads a block of g and returns its first record.
+// next loads a block of g and returns its first record. It returns ErrChanged if the file was rewritten,
+// and errAgain if the caller should read again.
 func (f *fileFollower) next(g *generation) (Record, error) {
 	r := g.r
 	f.reading = g

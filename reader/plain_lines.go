@@ -80,8 +80,8 @@ func (r *plainCursor) seekPosition(pos int64) error {
 	return nil
 }
 
-// hasUnterminated reports whether the bytes from pos to the end of the read are a record without
-// a newline.
+// hasUnterminated reports whether the bytes from pos to the end of the read count as a record, although
+// they have no newline.
 func (r *plainCursor) hasUnterminated(seg *openSegment, pos int64) (bool, error) {
 	if r.wholeLines() {
 		return false, nil

@@ -158,7 +158,7 @@ func TestOpenLineGoesOn(t *testing.T) {
 	}
 }
 
-// TestChangedWhileRead cuts or rewrites a bare file under a one-shot reader:
+// TestChangedWhileRead cuts or rewrites a plain file under a one-shot reader:
 // an error, and no byte of something else.
 func TestChangedWhileRead(t *testing.T) {
 	records := numbered(0, 30_000)
@@ -253,7 +253,7 @@ func TestBoundsStops(t *testing.T) {
 	require.Equal(t, why, err)
 }
 
-// TestIndexGrows uses a bare file's index that is extended, made or replaced
+// TestIndexGrows uses a plain file's index that is extended, made or replaced
 // while the log is open.
 func TestIndexGrows(t *testing.T) {
 	d := osDisk(t)

@@ -86,8 +86,8 @@ func (l *Log) borrowRange(from uint64, clamp bool) *Reader {
 	return r
 }
 
-// bound ends the read at offset to or at the current high watermark, whichever is
-// lower. It returns io.EOF for an empty clamped range.
+// bound ends the read at offset to or at the current high watermark, whichever is lower. It returns
+// io.EOF if the range is empty and the Reader ignores offsets outside the log.
 func (r *Reader) bound(to uint64) error {
 	if r.clamp && r.next >= to {
 		return io.EOF
@@ -167,7 +167,7 @@ func (l *Log) Tail(n uint64) *Reader {
 	return r
 }
 
-// resolveTail finds the start of a Reader from Tail, on its first use.
+// resolveTail moves a Reader that Tail has made to its first record. It does nothing after the first success.
 func (r *Reader) resolveTail() error {
 	if r.tail == nil {
 		return nil

@@ -186,7 +186,7 @@ func (r *Reader) Replaced() (bool, error) {
 // repeats a failed read saveRetries times, with pauses of saveRetry.
 const (
 	saveRetry   = 20 * time.Millisecond
-	saveRetries = 150 // 3 seconds
+	saveRetries = 150 // for 3 seconds in all
 )
 
 // fill loads the next block. It returns io.EOF if there is nothing to read now. If a trim has removed
@@ -204,7 +204,7 @@ func (r *Reader) fill() error {
 		if err == nil || err == io.EOF {
 			r.floating = false
 		} else if e, ok := errors.AsType[*segment.RangeError](err); ok && r.floating && e.Gone() > 0 {
-			// A trim came first. Start over as if the read had begun after it.
+			// A trim has removed the first record. Start over as if the read had begun after that trim.
 			r.floatTo(e.Start)
 			if r.bounded {
 				if err := r.bound(r.to); err != nil {
@@ -214,7 +214,7 @@ func (r *Reader) fill() error {
 			continue
 		}
 		if err == io.EOF {
-			// A damaged log uses up the retries once, not at every damaged record.
+			// The retries are renewed only at the end, so that a follower does not wait at every damaged record.
 			r.retries = saveRetries
 			if r.purpose.waitsAtEnd && cap(r.buf) > 2*followBytes {
 				r.buf, r.block = nil, block{} // The large buffer was needed only to catch up.

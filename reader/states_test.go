@@ -160,7 +160,7 @@ func requireEdited(t *testing.T, log *Log, lines []string, c edited) {
 	}
 }
 
-// TestEditedBare reads bare files that were edited, with the index of what they
+// TestEditedBare reads plain files that were edited, with the index of what they
 // were: the lines are the records, whatever the index says.
 func TestEditedBare(t *testing.T) {
 	testplan.From(t, testplan.CI)

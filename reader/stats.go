@@ -66,7 +66,7 @@ type counters struct {
 
 	// gone holds the read counts of the segments that were removed.
 	gone struct {
-		mu                  sync.Mutex // held while the layout changes
+		mu                  sync.Mutex // held while segments are removed from the log, and while their counts are added up
 		disk, mapping, tail readCount
 	}
 }
