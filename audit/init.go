@@ -78,9 +78,9 @@ func Init(ctx context.Context, path string, opts *partition.Options) error {
 
 // refuseMember rejects one partition of a topic, because all partitions share a key.
 func refuseMember(loc store.Location) error {
-	place, err := offsets.Locate(loc)
-	if err == nil && place.Topic != "" && place.Partition >= 0 {
-		return fmt.Errorf("%s is a partition of a topic; use the whole topic, %s", loc, place.Path)
+	paths, err := offsets.Locate(loc)
+	if err == nil && paths.Topic != "" && paths.Partition >= 0 {
+		return fmt.Errorf("%s is a partition of a topic; use the whole topic, %s", loc, paths.Path)
 	}
 	return err
 }

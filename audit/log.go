@@ -73,14 +73,14 @@ func isTopic(loc store.Location) (bool, error) {
 		return ok, err
 	}
 	fsys, path := loc.FS(), loc.Path()
-	switch place, err := segment.Locate(fsys, path); {
+	switch local, err := segment.Locate(fsys, path); {
 	case errors.Is(err, segment.ErrTopic):
 		return true, nil
 	case err != nil:
 		return false, err
-	case place.Bare && segment.OwnedByPartition(fsys, path):
+	case local.Plain && segment.OwnedByPartition(fsys, path):
 		return false, fmt.Errorf("%s is one file of a partition; use its directory, %s", path, filepath.Dir(path))
-	case place.Bare:
+	case local.Plain:
 		return false, fmt.Errorf("%s: %w: a plain file cannot be signed", path, ErrNotAudit)
 	}
 	return false, segment.CheckTopicLost(fsys, path)

@@ -39,7 +39,7 @@ type lineSink struct {
 
 func openSource(ctx context.Context, dir store.Location) (source, error) {
 	if dir.Can(store.Segments) {
-		return fileSource{segment.Place{Path: dir.Path()}.Segments(dir.FS())}, nil
+		return fileSource{segment.LocalLog{Path: dir.Path()}.Segments(dir.FS())}, nil
 	}
 	archive, err := dir.OpenArchive(ctx)
 	return objectSource{archive}, err
@@ -49,7 +49,7 @@ func openSource(ctx context.Context, dir store.Location) (source, error) {
 type fileSource struct{ segment.Set }
 
 func (f fileSource) start(context.Context) (*segment.Meta, uint64, error) {
-	meta, ok, err := segment.ReadMeta(f.FS, f.Place.Path)
+	meta, ok, err := segment.ReadMeta(f.FS, f.Local.Path)
 	if _, corrupt := errors.AsType[*segment.CorruptError](err); ok || err != nil && !corrupt {
 		return &meta, meta.Start, err
 	}
@@ -63,7 +63,7 @@ func (f fileSource) start(context.Context) (*segment.Meta, uint64, error) {
 func (fileSource) unreadable(context.Context) (*store.Damage, error) { return nil, nil }
 
 func (f fileSource) hashes(_ context.Context, c *merkle.Checkpoint) (merkle.HashSource, error) {
-	tree, err := merkle.OpenTree(f.FS, f.Place.Path, c)
+	tree, err := merkle.OpenTree(f.FS, f.Local.Path, c)
 	if err != nil {
 		return nil, err
 	}

@@ -104,14 +104,14 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	if ok, err := audited(dirs, m); !ok {
 		return r, cmp.Or(err, fmt.Errorf("%s: %w", path, ErrNotAudit))
 	}
-	place, err := offsets.Locate(loc)
+	paths, err := offsets.Locate(loc)
 	if err != nil {
 		return r, err
 	}
 	fail := func(kind, format string, args ...any) {
 		r.Problems = append(r.Problems, Problem{Kind: kind, Path: path, Reason: fmt.Sprintf(format, args...)})
 	}
-	numbers := []int{place.Partition}
+	numbers := []int{paths.Partition}
 	if m != nil {
 		numbers, r.Deleted = m.All(), m.Deleted
 	}
@@ -119,11 +119,11 @@ func Verify(ctx context.Context, path string, opts *VerifyOptions) (r Report, er
 	signedCount, began := 0, time.Now()
 	verifiers := make([]*verifier, len(dirs))
 	for k, dir := range dirs {
-		v := &verifier{opts: &o, loc: dir, dir: dir.Path(), member: merkle.Member{Topic: place.Topic, Partition: numbers[k]}}
+		v := &verifier{opts: &o, loc: dir, dir: dir.Path(), member: merkle.Member{Topic: paths.Topic, Partition: numbers[k]}}
 		if err := v.run(ctx); err != nil {
 			return r, err
 		}
-		if v.Key != "" && v.head.Member.Topic == place.Topic {
+		if v.Key != "" && v.head.Member.Topic == paths.Topic {
 			signedCount = max(signedCount, v.head.Member.Partitions)
 		}
 		verifiers[k] = v

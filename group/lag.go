@@ -217,7 +217,7 @@ func (g *Group) backlog(ctx context.Context, e offsets.Entry) (records uint64, o
 	if !g.src.rotates() {
 		return 0, oldest, false, nil
 	}
-	files, found, err := rotation.Remaining(g.src.fs, g.src.paths.Path, e.File.Mark)
+	files, found, err := rotation.Remaining(g.src.fs, g.src.paths.Path, e.File.Fingerprint)
 	if err != nil || len(files) == 0 {
 		return 0, oldest, false, err
 	}

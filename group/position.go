@@ -102,7 +102,7 @@ func (c *claim) recheck(p position.Position) (string, error) {
 // restorable reports whether the log is in local segments, which a backup can replace while reads
 // of the old files still succeed. On a cluster such a read fails, and a plain file is watched for
 // rotation.
-func (s *source) restorable() bool { return s.loc.Can(store.Segments) && !s.paths.Bare }
+func (s *source) restorable() bool { return s.loc.Can(store.Segments) && !s.paths.Plain }
 
 // confirm returns a [*TruncatedError] if the files at the log's path, which a restore may have
 // replaced, do not have the record before p. It reads the log's ID and bounds only if the hash of

@@ -16,7 +16,7 @@ import (
 // claims the partition again. A crash leaves one entry or the other, and both are valid.
 
 // rotates reports whether the log is a plain file that another program may rotate.
-func (s *source) rotates() bool { return s.paths.Bare && s.shared == nil }
+func (s *source) rotates() bool { return s.paths.Plain && s.shared == nil }
 
 // inCopy reports whether the claim reads a rotated file or a copy, which may lack its last records.
 // In a copytruncate rotation, a consumer can have read those between the copy and the truncation of
@@ -35,7 +35,7 @@ func (c *claim) followsHole(e offsets.Entry) bool {
 func (c *claim) identify(e *offsets.Entry) {
 	if c.file != nil {
 		e.File = c.fileState
-		e.File.Mark = c.file.State().Mark
+		e.File.Fingerprint = c.file.State().Fingerprint
 	}
 }
 
@@ -50,14 +50,14 @@ func (g *Group) atCurrent(e offsets.Entry) (offsets.Entry, error) {
 	if err != nil {
 		return e, err
 	}
-	rotated, found, err := rotation.Remaining(g.src.fs, g.src.paths.Path, e.File.Mark)
+	rotated, found, err := rotation.Remaining(g.src.fs, g.src.paths.Path, e.File.Fingerprint)
 	if len(rotated) > 0 {
 		e.Next, e.Progress = 0, offsets.Progress{}
 	}
 	if len(rotated) > 0 || !found {
 		e.File = offsets.PlainFile{Rotations: e.File.Rotations + 1}
 	}
-	e.File.Mark = w.File().State().Mark
+	e.File.Fingerprint = w.File().State().Fingerprint
 	return e, errors.Join(err, w.Close())
 }
 

@@ -136,9 +136,9 @@ func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 		return err
 	}
 	p := c.walker.Leave(next, s.tail.size)
-	nextFile := offsets.PlainFile{Mark: p.Mark, Rotations: c.fileState.Rotations + 1}
+	nextFile := offsets.PlainFile{Fingerprint: p.Fingerprint, Rotations: c.fileState.Rotations + 1}
 	if p.Left.Head != "" {
-		nextFile.Left = offsets.LeftFile{Mark: p.Left.Mark, Size: p.Left.Size, Next: s.position()}
+		nextFile.Left = offsets.LeftFile{Fingerprint: p.Left.Fingerprint, Size: p.Left.Size, Next: s.position()}
 	}
 	var unfinished error
 	var last [1]byte

@@ -21,8 +21,8 @@ func (c *claim) openFile(ctx context.Context, e offsets.Entry) error {
 	if err != nil {
 		return err
 	}
-	left := rotation.Left{Mark: c.fileState.Left.Mark, Size: c.fileState.Left.Size}
-	c.walker, err = rotation.Resume(src.fs, src.paths.Path, rotation.Position{Mark: e.File.Mark, Left: left}, rotation.Options{
+	left := rotation.Left{Fingerprint: c.fileState.Left.Fingerprint, Size: c.fileState.Left.Size}
+	c.walker, err = rotation.Resume(src.fs, src.paths.Path, rotation.Position{Fingerprint: e.File.Fingerprint, Left: left}, rotation.Options{
 		Notify: func(n *notice.Notice) { c.noteMissed(n.Err) },
 		Fit:    func(f *rotation.File) (rotation.Fit, error) { return c.g.fit(ctx, f, e) },
 	})
@@ -76,7 +76,7 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 	if e.File.Head == "" && e.Next <= 1 {
 		guess := e
 		var err error
-		guess.File.Mark, err = c.guessFile(e)
+		guess.File.Fingerprint, err = c.guessFile(e)
 		if err == nil {
 			err = c.resumeFile(ctx, guess)
 		}
@@ -149,7 +149,7 @@ func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
 // guessFile returns a file identity for an entry that has none, because an older release wrote it
 // before the second record was consumed. The identity selects the first file that is newer than the
 // offsets file, since the group cannot have finished that one.
-func (c *claim) guessFile(e offsets.Entry) (file rotation.Mark, err error) {
+func (c *claim) guessFile(e offsets.Entry) (file rotation.Fingerprint, err error) {
 	src := c.g.src
 	if set, err := rotation.Siblings(src.fs, src.paths.Path); len(set) == 0 {
 		return file, err

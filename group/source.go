@@ -19,7 +19,7 @@ import (
 type source struct {
 	loc    store.Location // the log, as the caller named it
 	fs     vfs.FS         // the file system of loc
-	paths  offsets.Place  // where the log keeps the files of its groups
+	paths  offsets.Paths  // where the log keeps the files of its groups
 	id     string         // tells the log from a later one of the same name; "" if that is not checked
 	shared *reader.Log    // the log of a partition that is open in this process, or nil
 }

@@ -61,7 +61,7 @@ func newStream(m *Member, c *claim) *stream {
 	s := &stream{
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
 		filters: m.g.opts.Where != nil || len(m.g.opts.Tags) > 0,
-		plain:   private.Of(c.log).Place().Bare,
+		plain:   private.Of(c.log).Local().Plain,
 		changed: make(chan struct{}, 1), window: newWindow(c.next), until: noEnd,
 		cursor: cursor{acked: c.progress.Acked},
 		retry:  retryState{nacks: map[uint64]int{}, crashes: c.attempts, committed: c.committed},

@@ -138,6 +138,6 @@ func (j *job) read(e endpoint, wholeLines bool) (*openLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain := private.Of(log).Place().Bare
+	plain := private.Of(log).Local().Plain
 	return &openLog{log, e, plain, !plain && e.Can(store.Segments)}, nil
 }

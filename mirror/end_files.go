@@ -112,7 +112,7 @@ func (*files) check(context.Context) error { return nil }
 // an empty log at the old or the new offset.
 func (f *files) moveStart(_ context.Context, l *link, start uint64) error {
 	fsys, dir := f.FS(), f.Path()
-	set, old := segment.Place{Path: dir}.Segments(fsys), segment.PairAt(dir, l.next)
+	set, old := segment.LocalLog{Path: dir}.Segments(fsys), segment.PairAt(dir, l.next)
 	move := func() error {
 		// Another writer may have appended between closing the log and locking it again.
 		found, err := set.List()

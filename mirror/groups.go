@@ -260,7 +260,7 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 
 // storeDead copies the dead letters of one partition, and then their redrive state. want describes
 // those of the source, and have those of the destination, whose group files are at paths.
-func (j *job) storeDead(ctx context.Context, paths offsets.Place, name string, number int, want, have deadState) (err error) {
+func (j *job) storeDead(ctx context.Context, paths offsets.Paths, name string, number int, want, have deadState) (err error) {
 	to := paths.DeadDir(name, number).Like(paths.Model())
 	if !sameLetters(want, have) {
 		dead := j.child(want.at, paths.DeadDir(name, number))

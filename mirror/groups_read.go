@@ -36,7 +36,7 @@ var holdPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompi
 
 // snapshot holds the groups, dead letters and settings of one log, as read at one time.
 type snapshot struct {
-	paths       offsets.Place // where the log keeps the files of its groups
+	paths       offsets.Paths // where the log keeps the files of its groups
 	groups      map[string]groupState
 	settings    partition.Config
 	settingsErr error // why the settings are unknown
@@ -162,7 +162,7 @@ func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err erro
 			}
 		}
 		g := groupState{entries: portable(entries)}
-		if file := entries["0"].File.Mark; s.paths.Bare && file.Head != "" {
+		if file := entries["0"].File.Fingerprint; s.paths.Plain && file.Head != "" {
 			// A copy has only the current file of a rotated set, so the group's offset must refer
 			// to it.
 			rotated, found, err := rotation.Remaining(j.fs, s.paths.Path, file)
@@ -193,10 +193,10 @@ func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err erro
 }
 
 // isPartition reports whether paths were located for a single partition of a topic.
-func isPartition(paths offsets.Place) bool { return paths.Topic != "" && paths.Partition >= 0 }
+func isPartition(paths offsets.Paths) bool { return paths.Topic != "" && paths.Partition >= 0 }
 
 // readDead describes the dead letters of a group.
-func (j *job) readDead(ctx context.Context, paths offsets.Place, group string) (map[int]deadState, error) {
+func (j *job) readDead(ctx context.Context, paths offsets.Paths, group string) (map[int]deadState, error) {
 	names, err := paths.Dead.Join(group).List()
 	if err != nil {
 		return nil, ignore(err, fs.ErrNotExist)

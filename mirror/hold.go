@@ -79,7 +79,7 @@ func (j *job) hold() (stop func()) {
 		}
 		warned = true
 	}
-	var paths offsets.Place
+	var paths offsets.Paths
 	var sameSource func() error
 	name, err := j.holdName()
 	if err == nil {
@@ -207,7 +207,7 @@ func (j *job) sourcePresent(copied map[int]progress) (bool, error) {
 // withOthers returns the offsets for the mirror's group when only one partition of a topic is
 // copied. That partition gets own, and each other one its next offset, so that the group keeps none
 // of its records. Partitions that cannot be read are omitted, so their records stay.
-func (j *job) withOthers(paths offsets.Place, own progress) map[int]progress {
+func (j *job) withOthers(paths offsets.Paths, own progress) map[int]progress {
 	at := map[int]progress{}
 	if own != (progress{}) {
 		at[paths.Partition] = own

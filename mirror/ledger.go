@@ -31,10 +31,10 @@ type ledger struct {
 
 func (l *ledger) has(item, digest string) bool { return slices.Contains(l.Copied[item], digest) }
 
-func readLedger(paths offsets.Place) (ledger, error) {
+func readLedger(paths offsets.Paths) (ledger, error) {
 	file := paths.Dir.Join(filename.Mirror)
 	l := ledger{Format: ledgerFormat}
-	if !paths.Bare {
+	if !paths.Plain {
 		data, err := file.Read(maxLedgerBytes)
 		if errors.Is(err, fs.ErrNotExist) {
 			data = []byte("{}")
@@ -53,7 +53,7 @@ func readLedger(paths offsets.Place) (ledger, error) {
 	return l, nil
 }
 
-func (l *ledger) write(paths offsets.Place) error {
+func (l *ledger) write(paths offsets.Paths) error {
 	return paths.Dir.Join(filename.Mirror).Like(paths.Model()).Update(0, func([]byte) ([]byte, error) {
 		data, err := json.Marshal(l)
 		return append(data, '\n'), err

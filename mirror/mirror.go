@@ -269,10 +269,10 @@ func (j *job) checkSource(ctx context.Context) error {
 		return nil
 	}
 	log, err := segment.Locate(j.fs, j.from.Path())
-	if err != nil || !log.Bare {
+	if err != nil || !log.Plain {
 		return err
 	}
-	return foreign.Check(ctx, j.fs, j.from.Path(), segment.BarePair(j.from.Path()).Index, foreign.ReadLines)
+	return foreign.Check(ctx, j.fs, j.from.Path(), segment.PlainPair(j.from.Path()).Index, foreign.ReadLines)
 }
 
 // job is one call of Copy or Check.

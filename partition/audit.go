@@ -324,7 +324,7 @@ func (a *auditor) hashStored(ctx context.Context, signer *merkle.Signer, pairs [
 // inserted before it, the records that appear unsigned are old ones, and must not be signed a
 // second time.
 func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
-	dir := private.Of(log).Place().Path
+	dir := private.Of(log).Local().Path
 	tree, err := merkle.OpenTree(fsys, dir, c)
 	if err != nil {
 		return err

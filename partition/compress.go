@@ -9,6 +9,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // CompressOptions control [Compress]. The zero value compresses every sealed segment.
@@ -56,7 +57,8 @@ type SkippedSegment struct {
 //
 // opts may be nil. Compress uses its Progress, Logger and AllowNetwork.
 func Compress(ctx context.Context, path string, opts *Options, how CompressOptions) (report CompressReport, err error) {
-	t, err := locate(path, opts)
+	o := opts.withDefaults()
+	t, err := locate(store.Resolve(o.FS, path), o)
 	if err != nil {
 		return report, err
 	}

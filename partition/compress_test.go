@@ -147,7 +147,7 @@ func TestCompressOnlySealed(t *testing.T) {
 	_, err = Compress(t.Context(), "p", &Options{FS: mem}, CompressOptions{})
 	require.ErrorContains(t, err, "partition.json is missing")
 
-	meta.Synced = segment.Mark{}
+	meta.Synced = segment.Boundary{}
 	require.NoError(t, segment.WriteMeta(mem, "p", meta, 0))
 	require.Zero(t, mustConvert(t, mem, false))
 	require.Equal(t, "jsonl", firstCopies(t, mem))

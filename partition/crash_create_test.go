@@ -17,7 +17,7 @@ import (
 // are there to see: what the third acknowledges survives a power loss.
 func TestNewLogKilledTwice(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	for _, log := range []crashLog{dirLog, bareLog} {
+	for _, log := range []crashLog{dirLog, plainLog} {
 		for first := 1; ; first++ {
 			made := vfstest.NewMem()
 			if openKilledAt(t, log, made, first) {

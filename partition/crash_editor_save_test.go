@@ -15,7 +15,7 @@ import (
 // afterwards is in the new file; the power fails, and the name must not denote
 // the old one again.
 func TestSavedByRename(t *testing.T) {
-	for _, log := range []crashLog{dirLog, bareLog} {
+	for _, log := range []crashLog{dirLog, plainLog} {
 		mem := vfstest.NewMem()
 		p := mustOpen(t, log.path, log.options(mem, SyncAlways))
 		_, err := p.AppendBatch([][]byte{[]byte(`{"n":0}`), []byte(`{"n":1}`)})

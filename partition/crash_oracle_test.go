@@ -132,14 +132,14 @@ type crashLog struct {
 }
 
 var (
-	dirLog  = crashLog{path: "/p"}
-	rollLog = crashLog{path: "/p", rolls: true}
-	bareLog = crashLog{path: "/p.jsonl", bare: true}
+	dirLog   = crashLog{path: "/p"}
+	rollLog  = crashLog{path: "/p", rolls: true}
+	plainLog = crashLog{path: "/p.jsonl", bare: true}
 )
 
 func (l crashLog) pair() segment.Pair {
 	if l.bare {
-		return segment.BarePair(l.path)
+		return segment.PlainPair(l.path)
 	}
 	return segment.PairAt(l.path, 0)
 }
@@ -303,7 +303,7 @@ func (l crashLog) requireRecords(t anyT, was, now disk, r RecoveryReport, what f
 	pair := l.pair()
 	recs := now[pair.Records]
 	if l.bare {
-		l.requireBareReport(t, was[pair.Records], recs, r, what)
+		l.requirePlainReport(t, was[pair.Records], recs, r, what)
 	} else {
 		l.requireTorn(t, was, now, r, what)
 	}
@@ -329,7 +329,7 @@ func (l crashLog) requireTorn(t anyT, was, now disk, r RecoveryReport, what func
 	require.NotEmpty(t, r.TornWhy, "%s", lazy(what))
 }
 
-func (l crashLog) requireBareReport(t anyT, before, after string, r RecoveryReport, what func() string) {
+func (l crashLog) requirePlainReport(t anyT, before, after string, r RecoveryReport, what func() string) {
 	open := before != "" && !strings.HasSuffix(before, "\n")
 	if open {
 		before += "\n"

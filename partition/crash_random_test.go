@@ -80,7 +80,7 @@ func crashRandomly(t *testing.T, open *opened, seed uint64) {
 
 // randomLogs are the logs that a seed chooses from: those of one segment, and
 // those that roll, by hand and by a limit.
-var randomLogs = []crashLog{dirLog, dirLog, bareLog, rollLog, limitedLog(3), limitedLog(20)}
+var randomLogs = []crashLog{dirLog, dirLog, plainLog, rollLog, limitedLog(3), limitedLog(20)}
 
 func limitedLog(records uint64) crashLog {
 	l := rollLog

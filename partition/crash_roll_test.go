@@ -78,7 +78,7 @@ func (l crashLog) requireRolled(t anyT, open *opened, after *vfstest.Mem, owed p
 // requireJoined: the files of the segments, one after the other, are the
 // lines, each has the index of its records, and only the last may be empty.
 func (l crashLog) requireJoined(t anyT, fsys vfs.FS, lines []string, what func() string) {
-	found, err := segment.Place{Path: l.path}.Segments(fsys).List()
+	found, err := segment.LocalLog{Path: l.path}.Segments(fsys).List()
 	require.NoError(t, err)
 	left := readDisk(t, fsys)
 	for i, f := range found {

@@ -467,7 +467,7 @@ func TestCrashInRecovery(t *testing.T) {
 // eachFirstOp makes the parts of a matrix that run in parallel, each on a
 // clock of its own.
 func eachFirstOp(t *testing.T, do func(t *testing.T, m *matrix, first crashOp)) {
-	for _, log := range []crashLog{dirLog, bareLog} {
+	for _, log := range []crashLog{dirLog, plainLog} {
 		for _, mode := range testplan.Sample(t, syncModes, 2, 2) {
 			shared := newSeen()
 			for _, first := range testplan.Sample(t, crashOps, 2, 2) {

@@ -27,7 +27,7 @@ func (t *target) findOrCreate() (created bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	t.path, t.plain = found.Path, found.Bare
+	t.path, t.plain = found.Path, found.Plain
 	if err := t.checkOptions(); err != nil {
 		return false, err
 	}

@@ -69,8 +69,8 @@ func FuzzOpen(f *testing.F) {
 	})
 }
 
-// FuzzOpenBare is FuzzOpen for a plain file, of which every byte stays.
-func FuzzOpenBare(f *testing.F) {
+// FuzzOpenPlain is FuzzOpen for a plain file, of which every byte stays.
+func FuzzOpenPlain(f *testing.F) {
 	const lines = "\xef\xbb\xbf{}\r\n\n[1]\n\x00\n"
 	f.Add(lines, string(newlineIndex(lines)))
 	f.Add(lines+"[2", string(newlineIndex(lines))[:17])
@@ -84,7 +84,7 @@ func FuzzOpenBare(f *testing.F) {
 		if format := detect(t, recs+"\n"); !strings.HasSuffix(recs, "\n") && !format.Plain() && format != detect(t, recs) {
 			return
 		}
-		synctest.Test(t, func(t *testing.T) { requireOpens(t, trackOpened(t), bareLog, recs, idx, "") })
+		synctest.Test(t, func(t *testing.T) { requireOpens(t, trackOpened(t), plainLog, recs, idx, "") })
 	})
 }
 
@@ -109,7 +109,7 @@ func requireOpens(t anyT, open *opened, l crashLog, recs, idx, meta string) {
 	kept := now[l.pair().Records]
 	what := func() string { return "" }
 	if l.bare {
-		l.requireBareReport(t, recs, kept, p.Recovery(), what)
+		l.requirePlainReport(t, recs, kept, p.Recovery(), what)
 	} else {
 		l.requireTorn(t, was, now, p.Recovery(), what)
 		require.GreaterOrEqual(t, int64(len(kept)), naivePromise(t, recs, idx, meta))

@@ -20,7 +20,7 @@ import (
 
 // consumed registers groups with the log at path, each with its next offset in
 // partition 0.
-func consumed(t testing.TB, fsys vfs.FS, path string, groups map[string]uint64) offsets.Place {
+func consumed(t testing.TB, fsys vfs.FS, path string, groups map[string]uint64) offsets.Paths {
 	t.Helper()
 	place, err := offsets.Locate(store.Resolve(fsys, path))
 	require.NoError(t, err)

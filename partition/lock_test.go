@@ -139,7 +139,7 @@ func TestSharedIndex(t *testing.T) {
 	writeFile(t, filepath.Join(dir, "x"), "{}\n")
 	_, err := p.Append([]byte("1"))
 	require.NoError(t, err)
-	if other := segment.BarePair(filepath.Join(dir, "x")); other.Index == filepath.Join(dir, "x.index") {
+	if other := segment.PlainPair(filepath.Join(dir, "x")); other.Index == filepath.Join(dir, "x.index") {
 		_, err = Open(filepath.Join(dir, "x"), nil)
 		require.ErrorIs(t, err, ErrLocked)
 	}

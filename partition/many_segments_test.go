@@ -27,7 +27,7 @@ func manySegments(t testing.TB, fsys vfs.FS, dir string, n int) {
 		writeNew(t, fsys, pair.Records, line)
 		writeNew(t, fsys, pair.Index, index.AppendEntry(index.AppendEntry(nil, 0), end))
 	}
-	m := segment.Meta{Sync: "always", Validate: "strict", Batch: 16<<20 + 1, Synced: segment.Mark{Base: uint64(n - 1), Position: end}}
+	m := segment.Meta{Sync: "always", Validate: "strict", Batch: 16<<20 + 1, Synced: segment.Boundary{Base: uint64(n - 1), Position: end}}
 	require.NoError(t, segment.WriteMeta(fsys, dir, m, 0o600))
 	require.NoError(t, position.WriteID(fsys, dir, position.NewID(), 0o600))
 }

@@ -26,7 +26,7 @@ type machine struct{ *session }
 func TestModel(t *testing.T) {
 	checkOnFalseClock(t, func(rt *rapid.T) {
 		open := trackOpened(rt)
-		log := rapid.SampledFrom([]crashLog{dirLog, bareLog}).Draw(rt, "log")
+		log := rapid.SampledFrom([]crashLog{dirLog, plainLog}).Draw(rt, "log")
 		if log.bare {
 			log.record = 1 << 20 // an edit makes lines of any length, and all of them stay
 		}

@@ -77,8 +77,8 @@ func OpenReader(path string, opts *Options) (*Partition, error) {
 // initWithoutLocks completes a partition that owns no local files, because it is read-only or on
 // a cluster. p.log and p.appender must be set.
 func (p *Partition) initWithoutLocks() {
-	found := private.Of(p.log).Place()
-	p.path, p.plain = found.Path, found.Bare
+	found := private.Of(p.log).Local()
+	p.path, p.plain = found.Path, found.Plain
 	p.audit = &auditor{target: &p.target}
 	p.trimmer = &trimmer{target: &p.target, audit: p.audit, stats: &p.stats, log: p.log, appender: p.appender}
 }
@@ -126,7 +126,7 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	if t.opts.Shared {
 		readerLive, segments = nil, nil
 	}
-	p.log, err = private.Of(t.opts.reader()).Attach(t.loc, segment.Place{Path: t.path, Bare: t.plain}, readerLive, segments)
+	p.log, err = private.Of(t.opts.reader()).Attach(t.loc, segment.LocalLog{Path: t.path, Plain: t.plain}, readerLive, segments)
 	if err != nil {
 		return errors.Join(err, r.active.Close())
 	}

@@ -27,7 +27,7 @@ func TestOpenAnything(t *testing.T) {
 		rt.Logf("records %q\nindex %x\n%s", recs, idx, meta)
 		open := trackOpened(rt)
 		requireOpens(rt, open, dirLog, recs, idx, meta)
-		requireOpens(rt, open, bareLog, recs, idx, "")
+		requireOpens(rt, open, plainLog, recs, idx, "")
 	})
 }
 

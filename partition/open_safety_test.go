@@ -15,10 +15,10 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// TestBareNameIsDurable: what is acknowledged in a plain file is there after a
+// TestPlainNameIsDurable: what is acknowledged in a plain file is there after a
 // power loss, whoever made the file just now, and also where an index lay there
 // already, which need not be replaced.
-func TestBareNameIsDurable(t *testing.T) {
+func TestPlainNameIsDurable(t *testing.T) {
 	for _, found := range []bool{false, true} {
 		mem := vfstest.NewMem()
 		require.NoError(t, vfs.ReplaceFile(mem, "f.jsonl.index", make([]byte, 8), 0o600))
@@ -53,9 +53,9 @@ func TestFailedOpenGivesUp(t *testing.T) {
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
 }
 
-// TestSegmentIsNoBareFile: the files of a partition are written through its
+// TestSegmentIsNoPlainFile: the files of a partition are written through its
 // directory only, where its promise and its lock are.
-func TestSegmentIsNoBareFile(t *testing.T) {
+func TestSegmentIsNoPlainFile(t *testing.T) {
 	mem := vfstest.NewMem()
 	require.NoError(t, mustOpen(t, "p", &Options{FS: mem}).Close())
 	for _, path := range []string{segment.PairAt("p", 0).Records, segment.PairAt("p", 9).Records, filepath.Join("p", filename.Partition)} {
@@ -132,7 +132,7 @@ func TestSyncedSegmentAway(t *testing.T) {
 	pair := segment.PairAt("p", 100)
 	require.NoError(t, vfs.ReplaceFile(mem, pair.Records, nil, 0o600))
 	require.NoError(t, vfs.ReplaceFile(mem, pair.Index, make([]byte, 8), 0o600))
-	meta := segment.Meta{Sync: "always", Validate: "strict", Batch: 1 << 20, Start: 50, Synced: segment.Mark{Base: 50, Position: 8}}
+	meta := segment.Meta{Sync: "always", Validate: "strict", Batch: 1 << 20, Start: 50, Synced: segment.Boundary{Base: 50, Position: 8}}
 	require.NoError(t, segment.WriteMeta(mem, "p", meta, 0o600))
 	_, err := Open("p", &Options{FS: mem})
 	away, is := errors.AsType[*SegmentAwayError](err)
@@ -163,7 +163,7 @@ func TestSaverKeeps(t *testing.T) {
 	pair := segment.PairAt("p", 7)
 	require.NoError(t, vfs.ReplaceFile(mem, pair.Records, nil, 0o600))
 	require.NoError(t, vfs.ReplaceFile(mem, pair.Index, make([]byte, 8), 0o600))
-	meta := segment.Meta{Sync: "always", Validate: "strict", Batch: 1 << 30, Start: 7, Synced: segment.Mark{Base: 7}}
+	meta := segment.Meta{Sync: "always", Validate: "strict", Batch: 1 << 30, Start: 7, Synced: segment.Boundary{Base: 7}}
 	require.NoError(t, segment.WriteMeta(mem, "p", meta, 0o600))
 
 	p := mustOpen(t, "p", &Options{FS: mem})
@@ -173,7 +173,7 @@ func TestSaverKeeps(t *testing.T) {
 	require.NoError(t, p.Close())
 	now, _, err := segment.ReadMeta(mem, "p")
 	require.NoError(t, err)
-	require.Equal(t, segment.Mark{Base: 7, Position: 2}, now.Synced)
+	require.Equal(t, segment.Boundary{Base: 7, Position: 2}, now.Synced)
 	require.Equal(t, uint64(7), now.Start)
 	require.Equal(t, int64(1<<30), now.Batch)
 }

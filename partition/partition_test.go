@@ -174,8 +174,8 @@ func readerWritesNothing(t *testing.T) {
 	}
 }
 
-// TestBareFile: every line of a plain file is a record and stays as it is.
-func TestBareFile(t *testing.T) {
+// TestPlainFile: every line of a plain file is a record and stays as it is.
+func TestPlainFile(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after string
 		records       int
@@ -203,9 +203,9 @@ func TestBareFile(t *testing.T) {
 	}
 }
 
-// TestBareFileIndex: a missing index is built, one that is behind is
+// TestPlainFileIndex: a missing index is built, one that is behind is
 // extended, one of another file is replaced under a new inode.
-func TestBareFileIndex(t *testing.T) {
+func TestPlainFileIndex(t *testing.T) {
 	const content = "{\"n\":0}\n{\"n\":1}\n{\"n\":2}\n"
 	path := writeFile(t, filepath.Join(t.TempDir(), "app.jsonl"), content)
 	reopen := func() RecoveryReport {

@@ -129,7 +129,7 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 	report.Created = report.Created && meta == nil
 	sealed, _ := segment.FindBase(found, a.Base)
 	segments := append(segment.WithRecords(found[:sealed]), a.Pair)
-	o.meta.restart(mode.Takeover(meta, segment.Mark{Base: a.Base, Position: a.End()}))
+	o.meta.restart(mode.Takeover(meta, segment.Boundary{Base: a.Base, Position: a.End()}))
 	if err := o.audit.recover(segments, next, &report); err != nil {
 		return recovered{}, errors.Join(err, a.Close())
 	}
@@ -149,7 +149,7 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 // recoverPlain locks a plain file, checks that it has the right format, and brings its index up to
 // date.
 func (o *fileOwner) recoverPlain() (recovered, error) {
-	pair := segment.BarePair(o.path)
+	pair := segment.PlainPair(o.path)
 	// Lock the records and the index. A writer whose records file was replaced still holds the lock
 	// of the index, which must not be rebuilt while that writer runs.
 	if err := o.locks.Take(o.opts.FS, pair.Records); err != nil {
@@ -167,7 +167,7 @@ func (o *fileOwner) recoverPlain() (recovered, error) {
 		return recovered{}, err
 	}
 	limit := o.lineLimit(nil)
-	a, next, report, err := segment.RecoverBare(o.opts.FS, pair, segment.BareOptions{
+	a, next, report, err := segment.RecoverPlain(o.opts.FS, pair, segment.PlainOptions{
 		Complete: func(rec []byte) bool { return jsonl.CheckStrict(rec, limit) == nil },
 		MaxLine:  limit, Perm: o.opts.Mode.Perm(), Progress: o.opts.Progress,
 	})

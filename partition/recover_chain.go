@@ -14,7 +14,7 @@ import (
 // and any later ones. Earlier segments are sealed and are not read. For a new log, it returns the
 // segment to create. meta is the content of partition.json, or nil if that is missing.
 func (o *fileOwner) chain(meta *segment.Meta, found []segment.Files) ([]segment.Files, error) {
-	if len(found) == 0 && (meta == nil || meta.Synced == segment.Mark{} && meta.Start == 0) {
+	if len(found) == 0 && (meta == nil || meta.Synced == segment.Boundary{} && meta.Start == 0) {
 		// The log is new, or its files never reached the disk.
 		if first := o.opts.mirror.first; first > 0 && meta == nil {
 			// A new mirror begins at the first offset of its source. That is impossible once

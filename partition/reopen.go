@@ -11,7 +11,8 @@ import (
 // Reopen opens an existing partition directory for maintenance, such as a roll or a trim. It keeps
 // the sync mode, validation and record limit of the last writer, and ignores the stored settings.
 func (o *privateOptions) Reopen(dir string) (*Partition, error) {
-	t, err := locate(dir, (*Options)(o))
+	given := (*Options)(o).withDefaults()
+	t, err := locate(store.Resolve(given.FS, dir), given)
 	if err != nil {
 		return nil, err
 	}

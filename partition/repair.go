@@ -8,6 +8,7 @@ import (
 
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // RepairOptions control [Repair]. The zero value is a dry run.
@@ -78,7 +79,8 @@ type RepairReport struct {
 // If no damage remains in a partition, Repair also rebuilds wrong files of its search
 // index, and moves consumer groups that are past the end of the log back to the end.
 func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) (report RepairReport, err error) {
-	t, err := locate(path, opts)
+	o := opts.withDefaults()
+	t, err := locate(store.Resolve(o.FS, path), o)
 	if err != nil {
 		return report, err
 	}

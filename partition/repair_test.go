@@ -181,7 +181,7 @@ func TestRepairPromise(t *testing.T) {
 		"partition.json promises too much":              {promising(func(m *segment.Meta) { m.Synced.Position = 200 }), "promise", 10},
 		"partition.json names no line end":              {promising(func(m *segment.Meta) { m.Synced.Position = 75 }), "promise", 10},
 		"partition.json begins where no segment does":   {promising(func(m *segment.Meta) { m.Start = 500 }), "promise", 10},
-		"partition.json names a segment that never was": {promising(func(m *segment.Meta) { m.Synced = segment.Mark{Base: 7} }), "promise", 10},
+		"partition.json names a segment that never was": {promising(func(m *segment.Meta) { m.Synced = segment.Boundary{Base: 7} }), "promise", 10},
 		"partition.json is huge": {func(t *testing.T, fsys vfs.FS) {
 			require.NoError(t, vfs.ReplaceFile(fsys, "log/partition.json", bytes.Repeat([]byte(" "), 2<<20), 0o600))
 		}, "meta", 10},
@@ -330,7 +330,7 @@ func TestRepairSegments(t *testing.T) {
 		require.NoError(t, vfs.ReplaceFile(fsys, second.Index, index.AppendEntry(index.AppendEntry(index.AppendEntry(nil, 0), 8), 16), 0o600))
 		m, _, err := segment.ReadMeta(fsys, "log")
 		require.NoError(t, err)
-		m.Synced = segment.Mark{Base: 4, Position: 16}
+		m.Synced = segment.Boundary{Base: 4, Position: 16}
 		require.NoError(t, segment.WriteMeta(fsys, "log", m, 0o600))
 		return fsys
 	}
@@ -425,9 +425,9 @@ func TestOpenSharedIndex(t *testing.T) {
 	require.Equal(t, want, slurp(t, fsys, logPair.Index))
 }
 
-// TestRepairBare: a file that is no partition keeps every line and needs no
+// TestRepairPlain: a file that is no partition keeps every line and needs no
 // index.
-func TestRepairBare(t *testing.T) {
+func TestRepairPlain(t *testing.T) {
 	dir := t.TempDir()
 	name := filepath.Join(dir, "app.jsonl")
 	text := "text\n\n{\"n\":2}\n{\"n\":"
@@ -473,7 +473,7 @@ func TestRepairHole(t *testing.T) {
 		entries = index.AppendEntry(entries, int64(i*size))
 	}
 	require.NoError(t, os.WriteFile(pair.Index, entries, 0o600))
-	meta := segment.Meta{Sync: "os", Validate: "strict", Synced: segment.Mark{Position: 500 * size}}
+	meta := segment.Meta{Sync: "os", Validate: "strict", Synced: segment.Boundary{Position: 500 * size}}
 	require.NoError(t, segment.WriteMeta(vfs.OS, dir, meta, 0o600))
 
 	r, err := partition.Repair(context.Background(), dir, nil, execute)

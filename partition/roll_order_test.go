@@ -90,7 +90,7 @@ func TestRollGroups(t *testing.T) {
 
 func segmentsOf(t testing.TB, fsys vfs.FS) []segment.Pair {
 	t.Helper()
-	pairs, err := segment.Place{Path: "p"}.Segments(fsys).Pairs()
+	pairs, err := segment.LocalLog{Path: "p"}.Segments(fsys).Pairs()
 	require.NoError(t, err)
 	return pairs
 }

@@ -87,7 +87,7 @@ func crashedRoll(t *testing.T, mem *vfstest.Mem, at int) (crashed bool) {
 		p = mustOpen(t, "p", &Options{FS: after})
 		require.Zero(t, p.Recovery(), what)
 		require.NoError(t, p.Close())
-		left, err := segment.Place{Path: "p"}.Segments(after).List()
+		left, err := segment.LocalLog{Path: "p"}.Segments(after).List()
 		require.NoError(t, err)
 		require.LessOrEqual(t, len(left), 2, what)
 	}

@@ -22,7 +22,7 @@ func line(n int) []byte { return fmt.Appendf(nil, `{"n":%d}`, n) }
 // bases are the segments of a partition.
 func bases(t testing.TB, fsys vfs.FS, dir string) (out []uint64) {
 	t.Helper()
-	pairs, err := segment.Place{Path: dir}.Segments(fsys).Pairs()
+	pairs, err := segment.LocalLog{Path: dir}.Segments(fsys).Pairs()
 	require.NoError(t, err)
 	for _, p := range pairs {
 		out = append(out, p.Base)

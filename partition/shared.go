@@ -85,7 +85,7 @@ func (o *fileOwner) refuseEmptied() error {
 	if o.plain || !o.opts.NoCreate {
 		return nil
 	}
-	if meta, err := o.readMeta(); err != nil || meta != nil && meta.Synced != (segment.Mark{}) {
+	if meta, err := o.readMeta(); err != nil || meta != nil && meta.Synced != (segment.Boundary{}) {
 		return err // recovery reports the loss of a segment that was synced
 	}
 	if found, err := o.segments().List(); err != nil || len(found) > 0 {

@@ -55,7 +55,7 @@ func hole(t *testing.T) string {
 	}
 	writeFile(t, pair.Index, string(idx))
 	require.NoError(t, segment.WriteMeta(vfs.OS, dir, segment.Meta{
-		Sync: "os", Validate: "strict", Batch: 16<<20 + 1, Synced: segment.Mark{Position: holeBefore * holeSize},
+		Sync: "os", Validate: "strict", Batch: 16<<20 + 1, Synced: segment.Boundary{Position: holeBefore * holeSize},
 	}, 0o600))
 	return dir
 }

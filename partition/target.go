@@ -19,10 +19,9 @@ type target struct {
 	plain bool   // the log is a plain file, not a partition directory
 }
 
-// locate returns the target for an existing local log. opts may be nil.
-func locate(path string, opts *Options) (*target, error) {
-	t := &target{opts: opts.withDefaults()}
-	t.loc = store.Resolve(t.opts.FS, path)
+// locate returns the target for an existing local log.
+func locate(loc store.Location, opts Options) (*target, error) {
+	t := &target{opts: opts, loc: loc}
 	if err := t.loc.Need("open", store.Segments); err != nil {
 		return nil, err
 	}
@@ -30,13 +29,13 @@ func locate(path string, opts *Options) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.path, t.plain = found.Path, found.Bare
+	t.path, t.plain = found.Path, found.Plain
 	return t, nil
 }
 
 // segments returns access to the segment files of a local log.
 func (t *target) segments() segment.Set {
-	return segment.Place{Path: t.path, Bare: t.plain}.Segments(t.opts.FS)
+	return segment.LocalLog{Path: t.path, Plain: t.plain}.Segments(t.opts.FS)
 }
 
 // warn logs a problem that does not make any call fail.

@@ -217,7 +217,7 @@ func TestFilesBelow(t *testing.T) {
 		for _, name := range names {
 			require.NoError(t, vfs.ReplaceFile(mem, "p/"+name, nil, 0o600))
 		}
-		found, err := segment.Place{Path: "p"}.Segments(mem).List()
+		found, err := segment.LocalLog{Path: "p"}.Segments(mem).List()
 		require.NoError(t, err)
 		for _, f := range segment.FilesBelow(found, start) {
 			bases = append(bases, f.Base)

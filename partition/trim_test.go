@@ -447,8 +447,8 @@ func TestTrimOfAnotherDirectory(t *testing.T) {
 	require.NoError(t, p.Close(), "it had nothing to sync")
 }
 
-// TestBareFileHasNoRetention: it is one segment.
-func TestBareFileHasNoRetention(t *testing.T) {
+// TestPlainFileHasNoRetention: it is one segment.
+func TestPlainFileHasNoRetention(t *testing.T) {
 	mem := vfstest.NewMem()
 	_, err := Open("app.jsonl", &Options{FS: mem, Retention: Retention{MaxRecords: 1}})
 	require.ErrorIs(t, err, ErrNoSegments)

@@ -183,7 +183,7 @@ func patch(t *testing.T, path string, at int64, s string) {
 	require.NoError(t, f.Close())
 }
 
-func TestVerifyBareFile(t *testing.T) {
+func TestVerifyPlainFile(t *testing.T) {
 	for name, c := range map[string]struct {
 		content string
 		want    []brief

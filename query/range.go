@@ -255,7 +255,7 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 		err := r.loadBounds()
 		return r.next, err
 	}
-	if private.Of(r.log).Place().Bare {
+	if private.Of(r.log).Local().Plain {
 		return 0, nil
 	}
 	err := r.loadBounds()

@@ -121,7 +121,7 @@ func Open(path string, opts *Options) (*Source, error) {
 // FromLog returns a source that borrows an open log, such as the one returned by
 // [partition.Partition.Log]. Query.OnBad overrides the log's Skip option.
 func FromLog(log *reader.Log) *Source {
-	s := &Source{path: log.Path(), log: Input{Log: log}, plain: private.Of(log).Place().Bare}
+	s := &Source{path: log.Path(), log: Input{Log: log}, plain: private.Of(log).Local().Plain}
 	// A partition stays readable as a log of its own if its topic.json is damaged.
 	if place, err := offsets.Locate(private.Of(log).Location()); err == nil {
 		s.log.ID = topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}

@@ -315,9 +315,9 @@ func TestIndexTailGrows(t *testing.T) {
 	}
 }
 
-// TestBareForeignIndex reads plain files by their lines where the index beside
+// TestPlainForeignIndex reads plain files by their lines where the index beside
 // them is not theirs.
-func TestBareForeignIndex(t *testing.T) {
+func TestPlainForeignIndex(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	records := numbered(0, 5000)
 	for _, c := range []struct {
@@ -343,9 +343,9 @@ func TestBareForeignIndex(t *testing.T) {
 	}
 }
 
-// TestBareCut: a plain file that is cut or written anew in place, as
+// TestPlainCut: a plain file that is cut or written anew in place, as
 // copytruncate does, has the bounds and records of what it is now.
-func TestBareCut(t *testing.T) {
+func TestPlainCut(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	records := numbered(0, 1000)
 	for _, indexed := range []bool{false, true} {

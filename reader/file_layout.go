@@ -35,8 +35,8 @@ type layout struct {
 	// missing is the error for a segment that should follow the last one, as partition.json or a
 	// leftover index shows. It is nil if nothing is missing at the end.
 	missing *segment.SegmentAwayError
-	synced  segment.Mark // the durable watermark
-	known   bool         // partition.json exists and is intact
+	synced  segment.Boundary // the durable watermark
+	known   bool             // partition.json exists and is intact
 }
 
 // last returns the slot of the active segment, or nil if the log has no segment yet.
@@ -271,7 +271,7 @@ func (p *privateLog) Rolled(base uint64) {
 		// Older layouts share the array, but none reads past its own length.
 		ly.slots = append(ly.slots, &slot{Pair: l.store.Pair(base)})
 	}
-	ly.missing, ly.synced = nil, segment.Mark{Base: base}
+	ly.missing, ly.synced = nil, segment.Boundary{Base: base}
 	l.rolled = base
 	l.layout.Store(&ly)
 	l.sweeper.start(l.root)

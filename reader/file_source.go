@@ -35,15 +35,15 @@ type fileSet struct {
 	layout   atomic.Pointer[layout]
 	open     list.List // every *openSegment of the log; guarded by openFiles.mu
 	sweeper  sweeper
-	dir      vfs.Info                     // the partition directory when the log was opened
-	metaPath string                       // the path of partition.json; "" in the writer's process, which need not watch it
-	metaSeen atomic.Pointer[vfs.Info]     // the partition.json that was last found to agree with the layout
-	synced   atomic.Pointer[segment.Mark] // the durable watermark that was read last; may be newer than the layout
+	dir      vfs.Info                         // the partition directory when the log was opened
+	metaPath string                           // the path of partition.json; "" in the writer's process, which need not watch it
+	metaSeen atomic.Pointer[vfs.Info]         // the partition.json that was last found to agree with the layout
+	synced   atomic.Pointer[segment.Boundary] // the durable watermark that was read last; may be newer than the layout
 }
 
 // openFileSource opens a local partition or plain file. live is the state of its writer in this process,
 // or nil. pairs lists the segments; if it is nil, the directory is read.
-func openFileSource(loc store.Location, local segment.Place, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
+func openFileSource(loc store.Location, local segment.LocalLog, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
 	var all struct { // These share one allocation, because a query may open thousands of logs.
 		shared   shared
 		set      fileSet
@@ -52,13 +52,13 @@ func openFileSource(loc store.Location, local segment.Place, live *segment.Live,
 	}
 	set := &all.set
 	set.store = local.Segments(opts.FS)
-	set.isPlain = local.Bare
-	set.foreign = local.Bare && live == nil
+	set.isPlain = local.Plain
+	set.foreign = local.Plain && live == nil
 	if live == nil {
 		set.store.FS = vfs.Rationed(opts.FS)
 		set.metaPath = filepath.Join(local.Path, filename.Partition)
 	}
-	if !local.Bare {
+	if !local.Plain {
 		var err error
 		set.dir, err = opts.FS.Stat(local.Path)
 		if err != nil {

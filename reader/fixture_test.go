@@ -169,17 +169,17 @@ func fixtures() []fixture {
 		segmentsFixture("segments small", numbered(0, 9), 3, 6),
 		segmentsFixture("segments of one", numbered(0, 40), upToBases(40)...),
 		trimmedFixture(),
-		bareFixture("bare", many, true),
-		bareFixture("bare plain", many, false),
-		bareFixture("bare large", large, false),
-		bareFixture("bare large indexed", large, true),
-		bareFixture("bare empty", nil, false),
-		bareFixture("bare blank", []string{"", `{"n":1}`, "", "", `{"n":4}`, ""}, false),
-		bareFixture("bare blank indexed", []string{"", `{"n":1}`, "", "", `{"n":4}`, ""}, true),
-		bareFixture("bare crlf", []string{"{\"n\":0}\r", "\r", "{\"n\":2}\r"}, false),
-		bareFixture("bare bom", []string{"\xef\xbb\xbf{\"n\":0}", `{"n":1}`}, true),
-		bareFixture("bare long line of NUL", []string{strings.Repeat("\x00", blockBytes+5), `{"n":1}`}, false),
-		bareFixture("bare shortest lines", make([]string, maxLines+77), false),
+		plainFixture("bare", many, true),
+		plainFixture("bare plain", many, false),
+		plainFixture("bare large", large, false),
+		plainFixture("bare large indexed", large, true),
+		plainFixture("bare empty", nil, false),
+		plainFixture("bare blank", []string{"", `{"n":1}`, "", "", `{"n":4}`, ""}, false),
+		plainFixture("bare blank indexed", []string{"", `{"n":1}`, "", "", `{"n":4}`, ""}, true),
+		plainFixture("bare crlf", []string{"{\"n\":0}\r", "\r", "{\"n\":2}\r"}, false),
+		plainFixture("bare bom", []string{"\xef\xbb\xbf{\"n\":0}", `{"n":1}`}, true),
+		plainFixture("bare long line of NUL", []string{strings.Repeat("\x00", blockBytes+5), `{"n":1}`}, false),
+		plainFixture("bare shortest lines", make([]string, maxLines+77), false),
 		laggingFixture(many),
 		openFixture(many[:300], true), openFixture(nil, false), openFixture(many, false),
 		fragmentFixture(),
@@ -224,7 +224,7 @@ func trimmedFixture() fixture {
 	}}
 }
 
-func bareFixture(name string, records []string, indexed bool) fixture {
+func plainFixture(name string, records []string, indexed bool) fixture {
 	return fixture{name: name, want: records, build: func(t testing.TB, d disk) string {
 		d.write(t, "app.jsonl", text(records...))
 		if indexed {

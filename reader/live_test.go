@@ -57,7 +57,7 @@ func newFakeWriter(t testing.TB, d disk, base uint64, n int) *fakeWriter {
 
 func (w *fakeWriter) attach(opts Options) *Log {
 	opts.FS = w.d.fs
-	log, err := private.Of(&opts).Attach(store.Local(opts.FS, w.d.dir), segment.Place{Path: w.d.dir}, w.live, nil)
+	log, err := private.Of(&opts).Attach(store.Local(opts.FS, w.d.dir), segment.LocalLog{Path: w.d.dir}, w.live, nil)
 	require.NoError(w.t, err)
 	w.t.Cleanup(func() { log.Close() })
 	return log

@@ -315,7 +315,7 @@ func TestRefresh(t *testing.T) {
 	hundreds(t, d, 100)
 	require.NoError(t, log.Refresh())
 	require.Len(t, log.source.files().layout.Load().slots, 2)
-	require.Equal(t, segment.Place{Path: d.dir}, private.Of(log).Place())
+	require.Equal(t, segment.LocalLog{Path: d.dir}, private.Of(log).Local())
 	_, _, err := log.Bounds(context.Background())
 	require.NoError(t, err)
 }

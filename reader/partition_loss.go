@@ -295,7 +295,7 @@ func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err er
 	wait := min(max(settleAtomic-time.Since(written.ModTime), settle), settleAtomic)
 	for inFlight := true; inFlight && wait > 0 && l.ctx.Err() == nil; wait -= settle {
 		time.Sleep(settle)
-		if inFlight, err = seg.Marked(); err != nil {
+		if inFlight, err = seg.EndsInPartialEntry(); err != nil {
 			return 0, 0, 0, err
 		}
 		if end, err = seg.indexEnd(); err != nil || end >= fileSize {

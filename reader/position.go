@@ -79,7 +79,7 @@ func (l *privateLog) CheckBefore(offset uint64) (string, error) {
 // CheckOf returns the [position.Check] of one of the log's records, or "" if a repair has blanked it.
 func (l *privateLog) CheckOf(record []byte) string {
 	check := checkOfStored(record)
-	if check == "" && l.Place().Bare { // In a plain file, a blank line is a record like any other.
+	if check == "" && l.Local().Plain { // In a plain file, a blank line is a record like any other.
 		return position.Check(record)
 	}
 	return check

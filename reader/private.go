@@ -34,7 +34,7 @@ func (o *privateOptions) SetOrigins(origins jsonl.Origins) { o.origins = origins
 
 // Attach opens a log in the process of its writer, whose state is live. Records are visible as soon as
 // the writer acknowledges them. pairs lists the segments; if it is nil, Attach reads the directory.
-func (o *privateOptions) Attach(loc store.Location, local segment.Place, live *segment.Live, pairs []segment.Pair) (*Log, error) {
+func (o *privateOptions) Attach(loc store.Location, local segment.LocalLog, live *segment.Live, pairs []segment.Pair) (*Log, error) {
 	return openFileSource(loc, local, live, pairs, (*Options)(o).filled())
 }
 
@@ -48,10 +48,10 @@ func (l *privateLog) KeepScansUnmapped() { l.opts.unmappedScans = true }
 // Location returns where the log is stored.
 func (l *privateLog) Location() store.Location { return l.loc }
 
-// Place returns the path of the log, and whether it is a plain file.
-func (l *privateLog) Place() segment.Place {
+// Local returns the path of the log, and whether it is a plain file.
+func (l *privateLog) Local() segment.LocalLog {
 	files := l.source.files()
-	return segment.Place{Path: l.path, Bare: files != nil && files.isPlain}
+	return segment.LocalLog{Path: l.path, Plain: files != nil && files.isPlain}
 }
 
 // Files returns the file names of the known segments, in order. It does no I/O.
@@ -98,13 +98,17 @@ func (l *privateLog) RecordLimit() int64 { return l.source.recordLimit() }
 //
 // Deprecated: It exists for jlq's own packages, which no longer use it. Use [Open].
 func Attach(place segment.Place, live *segment.Live, pairs []segment.Pair, opts *Options) (*Log, error) {
-	return (*privateOptions)(opts).Attach(store.Resolve(opts.filled().FS, place.Path), place, live, pairs)
+	local := segment.LocalLog{Path: place.Path, Plain: place.Bare}
+	return (*privateOptions)(opts).Attach(store.Resolve(opts.filled().FS, place.Path), local, live, pairs)
 }
 
 // Place returns the location of the log.
 //
 // Deprecated: It exists for jlq's own packages, which no longer use it. Use [Log.Path].
-func (l *Log) Place() segment.Place { return private.Of(l).Place() }
+func (l *Log) Place() segment.Place {
+	local := private.Of(l).Local()
+	return segment.Place{Path: local.Path, Bare: local.Plain}
+}
 
 // Files returns the file names of the known segments.
 //

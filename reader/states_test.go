@@ -160,9 +160,9 @@ func requireEdited(t *testing.T, log *Log, lines []string, c edited) {
 	}
 }
 
-// TestEditedBare reads plain files that were edited, with the index of what they
+// TestEditedPlain reads plain files that were edited, with the index of what they
 // were: the lines are the records, whatever the index says.
-func TestEditedBare(t *testing.T) {
+func TestEditedPlain(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	lines := numbered(0, 40)
 	for _, c := range edits() {

@@ -59,7 +59,7 @@ func (t *timeLog) search(r *TimeRange, c timesearch.Config) *timesearch.Search {
 	l := t.log
 	t.mismatches = l.mismatches.Load()
 	c.Log, c.Name = t, l.displayName()
-	c.Plain = private.Of(l).Place().Bare
+	c.Plain = private.Of(l).Local().Plain
 	c.Notify, c.Unordered = private.Of(l).Notify, l.unordered
 	c.Checked, c.Surveyed = &l.ordered, &l.surveyed
 	c.Origins = l.opts.origins

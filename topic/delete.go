@@ -171,17 +171,17 @@ func (inUse) Is(target error) bool { return target == partition.ErrLocked }
 
 // refuseMembers returns an error if a group has a live member, even one without a partition.
 func (d *deletion) refuseMembers() error {
-	groups, err := listGroups(d.place.Groups)
+	groups, err := listGroups(d.paths.Groups)
 	if err != nil {
 		return err
 	}
 	for _, group := range groups {
-		members, err := listIfExists(d.place.MembersDir(group))
+		members, err := listIfExists(d.paths.MembersDir(group))
 		if err != nil {
 			return err
 		}
 		for _, id := range members {
-			if held, err := isHeld(d.place.MembersDir(group).Join(id)); err != nil {
+			if held, err := isHeld(d.paths.MembersDir(group).Join(id)); err != nil {
 				return err
 			} else if held {
 				return d.dir.Error("delete", inUse("group "+group+" has a running consumer; stop it first"))

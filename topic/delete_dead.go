@@ -15,17 +15,17 @@ import (
 
 // findDead adds the pending dead letters of the log to plan.
 func (d *deletion) findDead(plan *DeletePlan) error {
-	groups, err := listGroups(d.place.Dead)
+	groups, err := listGroups(d.paths.Dead)
 	if err != nil {
 		return err
 	}
 	for _, group := range groups {
-		names, err := listIfExists(d.place.Dead.Join(group))
+		names, err := listIfExists(d.paths.Dead.Join(group))
 		if err != nil {
 			return err
 		}
 		for _, n := range partitionNumbers(names) {
-			switch records, err := d.countPending(d.place.DeadDir(group, n)); {
+			switch records, err := d.countPending(d.paths.DeadDir(group, n)); {
 			case damaged(err):
 				plan.Objections = append(plan.Objections, fmt.Sprintf("the dead letters of group %s from partition %d cannot be read: %v", group, n, err))
 			case err != nil:

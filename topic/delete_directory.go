@@ -95,7 +95,7 @@ func (directory) lockUsers(d *deletion, locks *segment.Locks) (release func() er
 			return release, err
 		}
 	}
-	groups, err := listGroups(d.place.Groups)
+	groups, err := listGroups(d.paths.Groups)
 	if err != nil {
 		return release, err
 	}
@@ -104,7 +104,7 @@ func (directory) lockUsers(d *deletion, locks *segment.Locks) (release func() er
 			return release, d.busy(i, "", err)
 		}
 		for _, group := range groups {
-			if err := lockIfExists(locks, fsys, d.place.ClaimDir(group, i).Path(), end); err != nil {
+			if err := lockIfExists(locks, fsys, d.paths.ClaimDir(group, i).Path(), end); err != nil {
 				return release, d.busy(i, group, err)
 			}
 		}
@@ -112,7 +112,7 @@ func (directory) lockUsers(d *deletion, locks *segment.Locks) (release func() er
 	if len(d.numbers) == 0 {
 		return release, nil
 	}
-	if _, release, err = offsets.Holds(d.place, d.numbers[0]); unusable(err) {
+	if _, release, err = offsets.Holds(d.paths, d.numbers[0]); unusable(err) {
 		err = nil // the plan reports unusable offsets
 	}
 	return release, err

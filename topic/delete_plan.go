@@ -128,7 +128,7 @@ type deletion struct {
 	// The fields below describe the log as it was found.
 	meta    Meta          // topic.json; if that is missing or damaged, only Partitions is set
 	numbers []int         // the partitions to delete, in ascending order
-	place   offsets.Place // where the offsets of the log's consumer groups are stored
+	paths   offsets.Paths // where the offsets of the log's consumer groups are stored
 	remains
 }
 
@@ -169,7 +169,7 @@ func unlisted(err error) bool {
 // load finds the partitions to delete.
 func (d *deletion) load() (err error) {
 	d.meta, err = readMeta(d.dir)
-	d.place = offsets.In(d.dir, d.meta.Name)
+	d.paths = offsets.In(d.dir, d.meta.Name)
 	if unlisted(err) && d.what.Partitions == nil {
 		found, surveyErr := d.backend.survey(err)
 		if !d.what.Log && !found.interrupted {
@@ -207,7 +207,7 @@ func (d *deletion) partition(i int) store.Location {
 
 func (d *deletion) plan() (plan DeletePlan, err error) {
 	plan = DeletePlan{Topic: d.meta.Name, Whole: d.what.Partitions == nil, Partitions: []DeletedPart{}}
-	groups, _, unreadable := offsets.Read(d.place)
+	groups, _, unreadable := offsets.Read(d.paths)
 	if unreadable != nil && !unusable(unreadable) {
 		return plan, unreadable
 	}
@@ -246,7 +246,7 @@ func (d *deletion) part(i int, groups *offsets.File, unreadable error) (DeletedP
 	if !d.what.Log && !slices.Contains(d.meta.Hidden.Consumers, i) {
 		against("is not hidden from consumers")
 	}
-	holds := groups.Holds(d.place.Key(i))
+	holds := groups.Holds(d.paths.Key(i))
 	lines, err := d.measure(&part, holds)
 	if damaged(err) {
 		against("cannot be read: %v", err)

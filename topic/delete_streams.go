@@ -119,12 +119,12 @@ func (s streams) lockUsers(d *deletion, _ *segment.Locks) (release func() error,
 
 // findClaim describes a group's claim on one of the partitions of d. busy is nil if there is none.
 func (streams) findClaim(d *deletion) (busy, err error) {
-	groups, err := listGroups(d.place.Groups)
+	groups, err := listGroups(d.paths.Groups)
 	if err != nil {
 		return nil, err
 	}
 	for _, group := range groups {
-		names, err := listIfExists(d.place.Groups.Join(group))
+		names, err := listIfExists(d.paths.Groups.Join(group))
 		if err != nil {
 			return nil, err
 		}
@@ -132,7 +132,7 @@ func (streams) findClaim(d *deletion) (busy, err error) {
 			if !slices.Contains(d.numbers, i) {
 				continue
 			}
-			if held, err := isHeld(d.place.ClaimDir(group, i).Join(filename.Holder)); err != nil {
+			if held, err := isHeld(d.paths.ClaimDir(group, i).Join(filename.Holder)); err != nil {
 				return nil, err
 			} else if held {
 				return d.busy(i, group, d.partition(i).Error("delete", inUse("stop the consumer first, or wait for its lease to end if it has died"))), nil

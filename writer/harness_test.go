@@ -49,7 +49,7 @@ func open(fsys vfs.FS, opts Options) (*Writer, *segment.Live, error) {
 	live := segment.NewLive(0, next, a.End())
 	save := func(position int64, _ time.Time) error {
 		m := ro.Mode
-		m.Synced = segment.Mark{Position: position}
+		m.Synced = segment.Boundary{Position: position}
 		return segment.WriteMeta(fsys, dir, m, 0o600)
 	}
 	return private.Of(&opts).NewWriter(a, live, hooks.Owner{Save: save}), live, nil
@@ -62,14 +62,14 @@ func mustOpen(t testing.TB, fsys vfs.FS, opts Options) (*Writer, *segment.Live) 
 	return w, live
 }
 
-// mustOpenBare makes the pair the files of a bare log, and begins to write to it.
-func mustOpenBare(t testing.TB, fsys vfs.FS, opts Options) (*Writer, *segment.Live) {
+// mustOpenPlain makes the pair the files of a bare log, and begins to write to it.
+func mustOpenPlain(t testing.TB, fsys vfs.FS, opts Options) (*Writer, *segment.Live) {
 	t.Helper()
 	if _, err := fsys.Lstat(pair.Records); err != nil {
 		require.NoError(t, fsys.Mkdir(dir, 0o700))
 		require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, nil, 0o600))
 	}
-	a, next, _, err := segment.RecoverBare(fsys, pair, segment.BareOptions{
+	a, next, _, err := segment.RecoverPlain(fsys, pair, segment.PlainOptions{
 		Complete: func(rec []byte) bool { return jsonl.CheckStrict(rec, 1<<20) == nil }, MaxLine: 1 << 20, Perm: 0o600,
 	})
 	require.NoError(t, err)

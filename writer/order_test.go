@@ -80,7 +80,7 @@ func TestOrderOfVouching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &switched{}
 		fsys := vfstest.NewFault(vfstest.NewMem(), s.hook)
-		w, _ := mustOpenBare(t, fsys, Options{Sync: SyncOS})
+		w, _ := mustOpenPlain(t, fsys, Options{Sync: SyncOS})
 		before := len(fsys.Ops())
 		_, err := w.AppendBatch(recs(0, 3))
 		require.NoError(t, err)
@@ -96,7 +96,7 @@ func TestOrderOfVouching(t *testing.T) {
 			require.NotContains(t, changes(fsys.Ops()[before:]), "label index")
 			require.Error(t, w.Close())
 			s.set(nil)
-			w, _ = mustOpenBare(t, fsys, Options{Sync: SyncOS})
+			w, _ = mustOpenPlain(t, fsys, Options{Sync: SyncOS})
 		}
 		require.NoError(t, w.Close())
 	})

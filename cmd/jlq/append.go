@@ -343,7 +343,7 @@ func (c *appendCommand) openDestination(path string) (err error) {
 	} else if err != nil || c.isTopic {
 		return err
 	}
-	if p := c.logs[0]; p.Recovery().Created && c.loc.Can(store.Segments) && !private.Of(p.Log()).Place().Bare && filepath.Ext(p.Path()) != "" {
+	if p := c.logs[0]; p.Recovery().Created && c.loc.Can(store.Segments) && !private.Of(p.Log()).Local().Plain && filepath.Ext(p.Path()) != "" {
 		c.report("%s: created as a partition directory; for a plain file, use a name that ends in .jsonl, .ndjson or .records", p.Path())
 	}
 	return nil

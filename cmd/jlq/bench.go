@@ -146,7 +146,7 @@ func (c *benchCommand) measure(ctx context.Context, path string, ranges []worklo
 			err = c.bench.Scan(ctx, name, ranges, 1)
 		case name == "parallel":
 			err = c.bench.Scan(ctx, name, ranges, c.readers)
-		case private.Of(log).Place().Bare && !log.Info().HasIndex:
+		case private.Of(log).Local().Plain && !log.Info().HasIndex:
 			c.report("%s: random reads need an index and were skipped; run 'jlq index %s' first", log.Path(), human.ShellPath(log.Path()))
 		default:
 			err = c.bench.Random(ctx, ranges)

@@ -200,7 +200,7 @@ func (c *grepCommand) search(cmd *cobra.Command, logs []string, patterns *query.
 		ctx, cancel := liveOutput(ctx, c.out, c.lineBuffered || s.hasPipe())
 		defer cancel(nil)
 		if lineNumbers {
-			segmented := slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Place().Bare })
+			segmented := slices.ContainsFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Local().Plain })
 			style.ShowPath = c.names || c.vimgrep || segmented && !c.noNames
 			lines, warn := c.locate(ctx, s, render.Shown{File: style.ShowPath, Column: c.vimgrep && q.JQ == nil && !c.options.Invert})
 			defer warn()

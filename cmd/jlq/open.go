@@ -97,7 +97,7 @@ func (a *app) openAll(paths []string, id *topic.ID, f readFlags) (_ *source, err
 		return nil, s.explain(err)
 	}
 	if kind := frame.Kind(f.input.value); kind.Envelope() || kind == frame.Array || kind == frame.Python {
-		if i := slices.IndexFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Place().Bare }); i >= 0 {
+		if i := slices.IndexFunc(s.inputs, func(in query.Input) bool { return in.Log != nil && !private.Of(in.Log).Local().Plain }); i >= 0 {
 			path := s.names[s.inputs[i].Source]
 			a.warn(notice.InputAmbiguous, path, "ignoring --input, which does not apply to partitions and topics; use: jlq cat %s | jlq ... --input %s", human.ShellPath(path), kind)
 		}

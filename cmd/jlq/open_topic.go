@@ -30,7 +30,7 @@ func within(path string, in *topic.ID) (log string, whole bool, err error) {
 	if err != nil {
 		return path, false, noLog(path, err)
 	}
-	key := groups.Place{Topic: in.Topic}.Key(in.Partition)
+	key := groups.Paths{Topic: in.Topic}.Key(in.Partition)
 	if place.Topic != in.Topic || !isTopic && place.Partition != in.Partition {
 		is := "partition " + place.Key(max(place.Partition, 0))
 		if isTopic {

@@ -134,7 +134,7 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 	var read partition.Verified
 	var problems, notes int
 	var absent, edited partition.Problem // the first problems that may deserve a hint
-	plainFile, advice := private.Of(p.Log()).Place().Bare, ""
+	plainFile, advice := private.Of(p.Log()).Local().Plain, ""
 	for found, err := range p.VerifyCount(ctx, &read) {
 		if err == nil {
 			err = c.show(found)

@@ -30,7 +30,7 @@ type recovery struct {
 }
 
 func (l *Log) repairAdvice() string {
-	return "run 'jlq repair " + human.ShellPath(l.Place.Path) + "' to preview a repair"
+	return "run 'jlq repair " + human.ShellPath(l.Local.Path) + "' to preview a repair"
 }
 
 // RebuildAdvice returns the advice for replacing the index of the edited plain file at path.
@@ -43,8 +43,8 @@ func RebuildAdvice(path string) string {
 // a sample of the entries.
 func (c *classifier) indexAdvice(recovery string) string {
 	switch {
-	case c.Place.Bare:
-		return "run 'jlq index " + human.ShellPath(c.Place.Path) + "' to update the index"
+	case c.Local.Plain:
+		return "run 'jlq index " + human.ShellPath(c.Local.Path) + "' to update the index"
 	case c.active && recovery != "":
 		return nextWriter + recovery
 	}
@@ -95,13 +95,13 @@ func (c *classifier) whyHarmless() string {
 // PartitionOf returns the partition directory that path is or belongs to, which is what
 // verify and repair take. It returns "" for a plain file.
 func PartitionOf(path string) (string, error) {
-	switch place, err := segment.Locate(vfs.OS, vfs.LocalPath(path)); {
+	switch local, err := segment.Locate(vfs.OS, vfs.LocalPath(path)); {
 	case err != nil:
 		return "", err
-	case !place.Bare:
+	case !local.Plain:
 		return path, nil
-	case segment.OwnedByPartition(vfs.OS, place.Path):
-		return filepath.Dir(place.Path), nil
+	case segment.OwnedByPartition(vfs.OS, local.Path):
+		return filepath.Dir(local.Path), nil
 	}
 	return "", nil
 }

@@ -20,12 +20,12 @@ const Unfinished = segment.Unfinished
 
 const damagedJournal = "the batch journal is damaged or incomplete"
 
-func (l *Log) journalPath() string { return filepath.Join(l.Place.Path, filename.Batches) }
+func (l *Log) journalPath() string { return filepath.Join(l.Local.Path, filename.Batches) }
 
 // checkJournal reports a journal that cannot be read whole.
 func (v *verifier) checkJournal() (err error) {
 	poll(v.ctx, v.Grace, func() bool {
-		err = batches.Check(v.FS, v.Place.Path)
+		err = batches.Check(v.FS, v.Local.Path)
 		return !errors.Is(err, batches.ErrDamaged)
 	})
 	p := Problem{Kind: kindBatches, Path: v.journalPath()}
@@ -57,7 +57,7 @@ func (c *classifier) excludeUnfinished() error {
 
 // marked reports whether an atomic append is in progress now, or was interrupted.
 func (c *classifier) marked() bool {
-	marked, err := c.h.Marked()
+	marked, err := c.h.EndsInPartialEntry()
 	c.fail(err)
 	return marked
 }

@@ -96,12 +96,12 @@ func (c *classifier) run() error {
 		return err
 	}
 	c.size = info.Size
-	if c.last && !c.Place.Bare {
+	if c.last && !c.Local.Plain {
 		if err := c.excludeUnfinished(); err != nil {
 			return err
 		}
 	}
-	if !c.Place.Bare {
+	if !c.Local.Plain {
 		c.sums, err = c.h.OpenChecker(c.FS, func(int64) error { return context.Cause(c.ctx) })
 		if err != nil {
 			return err
@@ -115,12 +115,12 @@ func (c *classifier) run() error {
 	switch {
 	case c.h.Idx == nil:
 		c.align.abandoned = true
-		if !c.Place.Bare {
+		if !c.Local.Plain {
 			reason = "the index is missing"
 		}
 	case size > 0 && size < index.EntrySize:
 		c.align.abandoned, reason = true, "the index has "+bytesText(size)+", less than one entry"
-	case !c.locked && !c.Place.Bare && c.last && segment.EndsInMark(size):
+	case !c.locked && !c.Local.Plain && c.last && segment.EndsInPartialEntry(size):
 		// An atomic append can take any time. The lines of an interrupted one are reported below.
 	case size%index.EntrySize != 0 && !c.await(c.Grace, c.resized):
 		reason = "the index ends in a partial entry of " + bytesText(size%index.EntrySize)
@@ -191,11 +191,11 @@ func (c *classifier) takeBatch(b *batch) {
 		}
 		advice := ""
 		switch a := &c.align; {
-		case !c.Place.Bare && a.remaining() > 0 && a.entry(a.next) != 0:
+		case !c.Local.Plain && a.remaining() > 0 && a.entry(a.next) != 0:
 			advice = "an indexed record is truncated; " + c.repairAdvice()
-		case !c.Place.Bare && c.recoverable(c.pos):
+		case !c.Local.Plain && c.recoverable(c.pos):
 			advice = "this torn tail is harmless: " + c.whyHarmless() + "; " + nextWriter + "quarantines it"
-		case !c.Place.Bare:
+		case !c.Local.Plain:
 			advice = "the record is truncated; " + c.repairAdvice()
 		case l.complete:
 			l.Note, advice = true, "it is complete and counts as a record"

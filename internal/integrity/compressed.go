@@ -160,7 +160,7 @@ func (r *repairer) removeStalePlain(p *plan) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(z.Sync(), z.Close(), r.FS.SyncDir(r.Place.Path)); err != nil {
+	if err := errors.Join(z.Sync(), z.Close(), r.FS.SyncDir(r.Local.Path)); err != nil {
 		return err
 	}
 	if now, err := r.FS.Stat(p.Records); err != nil {
@@ -171,7 +171,7 @@ func (r *repairer) removeStalePlain(p *plan) error {
 	if err := r.FS.Remove(p.Records); err != nil {
 		return err
 	}
-	return r.FS.SyncDir(r.Place.Path)
+	return r.FS.SyncDir(r.Local.Path)
 }
 
 // salvaged reads damaged frames as NUL bytes, which repair treats like any other hole.

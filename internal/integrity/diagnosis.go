@@ -94,8 +94,8 @@ func (c *classifier) splitOrJoin(f *finding, m *mismatch) {
 func (c *classifier) edit(m *mismatch) finding {
 	f := finding{Problem: Problem{Kind: kindShift, Path: c.h.Index, Offset: c.offset(m.line), Position: m.start},
 		index: true, renumbers: m.lines != 0 || m.to.line != m.line, deleted: uint64(max(-m.lines, 0)), advice: c.indexAdvice("")}
-	if c.Place.Bare && f.renumbers {
-		f.advice = RebuildAdvice(c.Place.Path)
+	if c.Local.Plain && f.renumbers {
+		f.advice = RebuildAdvice(c.Local.Path)
 	}
 	later := uint64(0) // records after the first that the edit changed
 	if m.explained {

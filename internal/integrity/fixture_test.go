@@ -46,7 +46,7 @@ func read(t require.TestingT, fsys vfs.FS, name string) string {
 }
 
 func newLog(fsys vfs.FS, path string, bare bool, limit int) *Log {
-	return &Log{Set: segment.Place{Path: path, Bare: bare}.Segments(fsys), MaxLine: limit, Strict: true, Perm: 0o600, Warn: func(string) {}}
+	return &Log{Set: segment.LocalLog{Path: path, Plain: bare}.Segments(fsys), MaxLine: limit, Strict: true, Perm: 0o600, Warn: func(string) {}}
 }
 
 // setting is the context in which firstPair is repaired.
@@ -67,7 +67,7 @@ func (p runnablePlan) apply() error { return p.r.apply(p.plan) }
 func (s setting) plan(fsys vfs.FS) (runnablePlan, error) {
 	r := &repairer{layout: &layout{Log: newLog(fsys, "p", s.bare, repairLimit)}, ctx: context.Background()}
 	if !s.bare {
-		r.meta = &segment.Meta{Sync: "os", Validate: "strict", Synced: segment.Mark{Position: s.synced}}
+		r.meta = &segment.Meta{Sync: "os", Validate: "strict", Synced: segment.Boundary{Position: s.synced}}
 	}
 	if s.frame {
 		r.meta.Validate = "frame"

@@ -33,11 +33,11 @@ type auditPlan struct {
 // applied reports whether the plans of the segments were applied.
 func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	leave := func(format string, args ...any) (auditPlan, error) {
-		return auditPlan{left: r.Place.Path + ": " + fmt.Sprintf(format, args...)}, nil
+		return auditPlan{left: r.Local.Path + ": " + fmt.Sprintf(format, args...)}, nil
 	}
-	head, err := merkle.ReadCheckpoint(r.FS, r.Place.Path)
+	head, err := merkle.ReadCheckpoint(r.FS, r.Local.Path)
 	if err == nil {
-		_, err = merkle.HistoryText(store.Local(r.FS, r.Place.Path), head) // checks the signature too
+		_, err = merkle.HistoryText(store.Local(r.FS, r.Local.Path), head) // checks the signature too
 	}
 	if errors.Is(err, merkle.ErrMismatch) {
 		return auditPlan{left: fmt.Sprintf("%v; %s and %s cannot be derived from the records, so restore them from a copy", err, filename.Checkpoint, filename.History)}, nil
@@ -69,7 +69,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 		return leave("the log starts at offset %d, outside the signed records; restore %s and the audit files from a copy", start, filename.Partition)
 	}
 
-	a.rebuild = merkle.Rebuild{FS: r.FS, Dir: r.Place.Path, Perm: r.Perm, Head: head, Start: start,
+	a.rebuild = merkle.Rebuild{FS: r.FS, Dir: r.Local.Path, Perm: r.Perm, Head: head, Start: start,
 		Leaves: func(yield func(tlog.Hash, error) bool) {
 			if err := r.hashRecords(start, yield); err != nil {
 				yield(tlog.Hash{}, err)
@@ -98,7 +98,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	if start > head.First {
 		cause += ", or a hash of trimmed records in " + filename.TilesPrefix + "1 or " + filename.EdgePrefix + "* is damaged"
 	}
-	return leave("%v: %s; the stored hashes are kept as evidence; restore what 'jlq verify %s' names from a copy", err, cause, human.ShellPath(r.Place.Path))
+	return leave("%v: %s; the stored hashes are kept as evidence; restore what 'jlq verify %s' names from a copy", err, cause, human.ShellPath(r.Local.Path))
 }
 
 var errRewound = errors.New("the log cannot be rewound")
@@ -107,7 +107,7 @@ var errRewound = errors.New("the log cannot be rewound")
 // end. The next writer would sign them again, so they must match every hash and checksum
 // that the copy has for them. Otherwise the error matches errRewound.
 func (r *repairer) checkRewound(a auditPlan, end uint64) error {
-	tree, err := merkle.OpenTree(r.FS, r.Place.Path, a.ahead)
+	tree, err := merkle.OpenTree(r.FS, r.Local.Path, a.ahead)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (r *repairer) checkRewound(a auditPlan, end uint64) error {
 // start and end, or nil. The candidates are the caller's and the log's spare one.
 func (r *repairer) earlierCheckpoint(head *merkle.Checkpoint, start, end uint64) (best *merkle.Checkpoint, err error) {
 	candidates := slices.Clone(r.saved)
-	if spare, err := merkle.ReadSpare(r.FS, r.Place.Path); err == nil {
+	if spare, err := merkle.ReadSpare(r.FS, r.Local.Path); err == nil {
 		candidates = append(candidates, spare)
 	} else if !errors.Is(err, merkle.ErrMismatch) {
 		return nil, err
@@ -144,7 +144,7 @@ func (r *repairer) earlierCheckpoint(head *merkle.Checkpoint, start, end uint64)
 		if c.Origin != head.Origin || c.Next() < start || c.Next() > end {
 			continue
 		}
-		if _, err := merkle.HistoryText(store.Local(r.FS, r.Place.Path), c); err == nil {
+		if _, err := merkle.HistoryText(store.Local(r.FS, r.Local.Path), c); err == nil {
 			return c, nil
 		} else if !errors.Is(err, merkle.ErrMismatch) {
 			return nil, err
@@ -234,7 +234,7 @@ func (r *repairer) applyAudit(a auditPlan) error {
 	return vfs.ReplaceFile(fsys, r.checkpointPath(), a.rebuild.Head.Note, r.Perm)
 }
 
-func (l *Log) checkpointPath() string { return filepath.Join(l.Place.Path, filename.Checkpoint) }
+func (l *Log) checkpointPath() string { return filepath.Join(l.Local.Path, filename.Checkpoint) }
 
 // aheadPath returns the path at which a rewind keeps the checkpoint c.
 func (l *Log) aheadPath(c *merkle.Checkpoint) string {

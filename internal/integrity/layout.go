@@ -31,7 +31,7 @@ type orphan struct{ base, records uint64 }
 // layout holds what was read so far.
 func (l *Log) readLayout() (*layout, error) {
 	ly := &layout{Log: l}
-	if l.Place.Bare {
+	if l.Local.Plain {
 		ly.pairs = []segment.Pair{l.Pair(0)}
 	} else if err := ly.readPartition(); err != nil {
 		return ly, err
@@ -48,7 +48,7 @@ func (l *Log) readLayout() (*layout, error) {
 
 func (ly *layout) readPartition() error {
 	var start uint64
-	meta, ok, err := segment.ReadMeta(ly.FS, ly.Place.Path)
+	meta, ok, err := segment.ReadMeta(ly.FS, ly.Local.Path)
 	if corrupt, is := errors.AsType[*segment.CorruptError](err); is {
 		ly.badMeta = corrupt.Err
 	} else if err != nil {
@@ -107,7 +107,7 @@ func (ly *layout) synced(base uint64) int64 {
 
 func (ly *layout) syncsAlways() bool { return ly.meta != nil && ly.meta.Sync == segment.SyncAlwaysName }
 
-func (l *Log) metaPath() string { return filepath.Join(l.Place.Path, filename.Partition) }
+func (l *Log) metaPath() string { return filepath.Join(l.Local.Path, filename.Partition) }
 
 func (l *Log) missingError(base uint64) error {
 	return &segment.SegmentAwayError{Path: l.Pair(base).Records, Base: base}

@@ -96,7 +96,7 @@ func (c *classifier) fillBatch(b *batch) error {
 			return err
 		}
 		data := l.Data
-		if l.Start == 0 && c.Place.Bare && bytes.HasPrefix(data, []byte(jsonl.BOM)) {
+		if l.Start == 0 && c.Local.Plain && bytes.HasPrefix(data, []byte(jsonl.BOM)) {
 			data = data[len(jsonl.BOM):]
 			b.flagged = append(b.flagged, flaggedLine{Problem: Problem{
 				Kind: kindBOM, Records: 1, Length: int64(len(jsonl.BOM)), Note: true, Reason: "the file starts with a byte order mark"}})

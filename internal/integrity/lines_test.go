@@ -63,7 +63,7 @@ func naiveVerdicts(t require.TestingT, c *classifier, recs string) (out []verdic
 	for line := range strings.Lines(recs) {
 		raw, whole := strings.CutSuffix(line, "\n")
 		data := raw
-		if start == 0 && c.Place.Bare {
+		if start == 0 && c.Local.Plain {
 			data = strings.TrimPrefix(raw, jsonl.BOM)
 		}
 		v := verdict{start + int64(len(line)), start, int64(len(line)), start, kindRecord}
@@ -146,7 +146,7 @@ func TestVerifyLikeOracle(t *testing.T) {
 		for _, log := range []string{"d", "d/f.jsonl"} {
 			l := fs.open(t, log, limit)
 			// Some of these lines make a plain file look like UTF-16 or indented JSON.
-			if !l.Place.Bare || foreign.Check(t.Context(), l.FS, l.Pair(0).Records, l.Pair(0).Index, foreign.Verify) == nil {
+			if !l.Local.Plain || foreign.Check(t.Context(), l.FS, l.Pair(0).Records, l.Pair(0).Index, foreign.Verify) == nil {
 				requireLikeOracle(t, l, block)
 			}
 		}
@@ -215,7 +215,7 @@ func FuzzVerify(f *testing.F) {
 				require.ErrorIs(t, err, segment.ErrNewerFormat)
 				continue
 			}
-			if _, _, err := verify(l, blockBytes); l.Place.Bare && errors.Is(err, foreign.ErrFormat) {
+			if _, _, err := verify(l, blockBytes); l.Local.Plain && errors.Is(err, foreign.ErrFormat) {
 				continue // a plain file of another format is refused, not classified
 			}
 			got, n := requireLikeOracle(t, l, int64(block)+1)

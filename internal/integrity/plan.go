@@ -146,7 +146,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 		h.Rec = salvaged{h.Rec}
 	}
 	use := foreign.Truncate
-	if !r.Place.Bare {
+	if !r.Local.Plain {
 		use = foreign.AppendText // in a segment, any other text is a record or damage
 	}
 	if err := foreign.CheckOpen(r.ctx, pair.Records, h.Rec, h.RecInfo.Size, h.Idx, use); err != nil {
@@ -273,8 +273,8 @@ func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
 	switch from, whole := bad.intact, end == p.pos; {
 	case !whole:
 		data := p.read(from, end)
-		complete := p.Place.Bare && jsonl.Complete(data)
-		if p.Place.Bare && !complete && from == start {
+		complete := p.Local.Plain && jsonl.Complete(data)
+		if p.Local.Plain && !complete && from == start {
 			// A value that is too large to validate, or that another program wrote, need not be torn.
 			var err error
 			complete, err = foreign.Closed(p.ctx, p.h.Rec, from, end)
@@ -373,7 +373,7 @@ func (p *planner) addDamage(d damage) {
 func (p *planner) planIndex() {
 	size := p.h.IdxInfo.Size
 	switch {
-	case p.h.Idx == nil && p.Place.Bare, p.h.Idx != nil && size == 0 && p.records == 0:
+	case p.h.Idx == nil && p.Local.Plain, p.h.Idx != nil && size == 0 && p.records == 0:
 	case p.stale, p.ordered != p.records+1, size != int64(p.ordered)*index.EntrySize,
 		slices.ContainsFunc(p.damages, func(d damage) bool { return d.evidence != byEntries }):
 		p.indexReason = cmp.Or(p.cause.Reason, "the index does not match the repaired records")
@@ -392,7 +392,7 @@ func (p *planner) planIndex() {
 
 // planChecksums decides whether the checksum file is replaced.
 func (p *planner) planChecksums(add bool) {
-	if p.Place.Bare {
+	if p.Local.Plain {
 		return
 	}
 	if add || p.sums.Damaged {

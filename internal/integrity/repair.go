@@ -62,10 +62,10 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 			return report, err
 		}
 	}
-	if err := r.locks.Take(l.FS, l.Place.Path); err != nil {
+	if err := r.locks.Take(l.FS, l.Local.Path); err != nil {
 		return report, err
 	}
-	if l.Place.Bare {
+	if l.Local.Plain {
 		if err := r.locks.Take(l.FS, l.Pair(0).Index); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return report, err
 		}
@@ -75,7 +75,7 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 		return report, err
 	}
 	// A log is audited if partition.json requires a checkpoint, or if it has one.
-	r.audited = !l.Place.Bare
+	r.audited = !l.Local.Plain
 	if r.audited && (r.meta == nil || !r.meta.Audit) {
 		if _, err := l.FS.Lstat(r.checkpointPath()); errors.Is(err, fs.ErrNotExist) {
 			r.audited = false
@@ -84,10 +84,10 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 		}
 	}
 	if opts.Rewind && !r.audited {
-		return report, fmt.Errorf("%s: %w, so it has no checkpoint to rewind", l.Place.Path, merkle.ErrNotAudit)
+		return report, fmt.Errorf("%s: %w, so it has no checkpoint to rewind", l.Local.Path, merkle.ErrNotAudit)
 	}
-	if !l.Place.Bare {
-		r.journal, err = batches.NewRepair(l.FS, l.Place.Path, l.Perm)
+	if !l.Local.Plain {
+		r.journal, err = batches.NewRepair(l.FS, l.Local.Path, l.Perm)
 		if err != nil {
 			return report, err
 		}
@@ -113,7 +113,7 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 		}
 	}
 	report = r.report(apply) // the names of the quarantine files are final only now
-	if n := len(r.plans); l.Repaired != nil && !l.Place.Bare && n > 0 && len(report.Left) == 0 {
+	if n := len(r.plans); l.Repaired != nil && !l.Local.Plain && n > 0 && len(report.Left) == 0 {
 		err = l.Repaired(r.plans[n-1].Base+r.plans[n-1].records, apply)
 	}
 	return report, err
@@ -141,7 +141,7 @@ func (r *repairer) planLog() error {
 		if len(r.pairs) > 0 && r.pairs[0].Base > m.Start {
 			r.missing = append(r.missing, m.Start)
 		}
-		if m.Synced != (segment.Mark{}) && !r.has(m.Synced.Base) {
+		if m.Synced != (segment.Boundary{}) && !r.has(m.Synced.Base) {
 			var err error
 			r.endLost, err = r.endsBeforeSynced()
 			if err != nil {
@@ -152,7 +152,7 @@ func (r *repairer) planLog() error {
 			}
 		}
 	} else if len(r.pairs) == 0 && len(r.missing) == 0 && r.badMeta == nil {
-		return &fs.PathError{Op: "repair", Path: r.Place.Path, Err: segment.ErrNotLog}
+		return &fs.PathError{Op: "repair", Path: r.Local.Path, Err: segment.ErrNotLog}
 	}
 	slices.Sort(r.missing)
 	r.missing, r.total = slices.Compact(r.missing), r.bytes
@@ -194,7 +194,7 @@ func (r *repairer) endsBeforeSynced() (bool, error) {
 	if i, _ := segment.FindBase(r.files, last.Base); last.Base > synced.Base || !r.files[i].HasPlain {
 		return false, nil
 	}
-	names, err := r.FS.List(r.Place.Path)
+	names, err := r.FS.List(r.Local.Path)
 	return !slices.ContainsFunc(names, func(name string) bool {
 		file := filename.Classify(name)
 		return file.HasBase && file.Base > last.Base
@@ -219,7 +219,7 @@ func (r *repairer) execute() error {
 		if err := context.Cause(r.ctx); err != nil {
 			return err
 		}
-		if !r.Place.Bare { // exclude a writer that opened the file under another name
+		if !r.Local.Plain { // exclude a writer that opened the file under another name
 			if err := r.locks.Take(r.FS, p.path); err != nil {
 				return err
 			}
@@ -280,7 +280,7 @@ func (r *repairer) writeMeta() (err error) {
 		}
 		r.begun = true
 	}
-	return segment.WriteMeta(r.FS, r.Place.Path, m, r.Perm)
+	return segment.WriteMeta(r.FS, r.Local.Path, m, r.Perm)
 }
 
 // newMeta returns partition.json as it is after the repair, and what was wrong with it.
@@ -303,7 +303,7 @@ func (r *repairer) newMeta() (m segment.Meta, reason string) {
 		reason = fmt.Sprintf("the synced position in partition.json (%d) is inside a line", synced.Position)
 	}
 	if reason != "" || last.needed() {
-		m.Synced = segment.Mark{Base: last.Base, Position: last.end}
+		m.Synced = segment.Boundary{Base: last.Base, Position: last.end}
 		m.Unchecked = m.Unchecked.UpTo(m.Synced)
 		if m.Unchecked.Base > last.Base {
 			m.Unchecked = m.Synced
@@ -330,7 +330,7 @@ func (r *repairer) keepBad(path, to string) (string, error) {
 	if err := r.FS.Rename(path, kept); err != nil {
 		return "", err
 	}
-	return kept, r.FS.SyncDir(r.Place.Path)
+	return kept, r.FS.SyncDir(r.Local.Path)
 }
 
 // step precedes each read of the records.

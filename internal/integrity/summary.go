@@ -55,10 +55,10 @@ type SegmentSummary struct {
 // way, its error wraps [segment.ErrIndexMismatch].
 func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint64, measure func(seg reader.SegmentInfo, n uint64) (end int64, err error)) *Summary {
 	s := new(Summary)
-	ly := &layout{Log: &Log{Set: private.Of(log).Place().Segments(vfs.OS), MaxLine: jsonl.DefaultMaxBytes}}
+	ly := &layout{Log: &Log{Set: private.Of(log).Local().Segments(vfs.OS), MaxLine: jsonl.DefaultMaxBytes}}
 	activeIndex := s.readActiveIndex(log, info, next)
 	if !info.Bare {
-		meta, ok, err := segment.ReadMeta(ly.FS, ly.Place.Path)
+		meta, ok, err := segment.ReadMeta(ly.FS, ly.Local.Path)
 		s.MetaErr = err
 		if ok {
 			s.Meta, ly.meta = &meta, &meta
@@ -191,7 +191,7 @@ func (s *Summary) mismatch(ctx context.Context, ly *layout, seg reader.SegmentIn
 		s.scans++
 		if s.scans > maxScans {
 			return &segment.CorruptError{Path: seg.Index, Offset: seg.Base, Records: index.Count(seg.IndexBytes), End: seg.Bytes,
-				Err: errors.New("the index does not match the records; run 'jlq verify " + human.ShellPath(ly.Place.Path) + "' for the cause")}
+				Err: errors.New("the index does not match the records; run 'jlq verify " + human.ShellPath(ly.Local.Path) + "' for the cause")}
 		}
 	}
 	f, err := ly.diagnose(ctx, seg.Base)

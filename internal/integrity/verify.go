@@ -42,7 +42,7 @@ type verifier struct {
 // false. It takes no lock, and a writer may append, roll and trim meanwhile.
 func (l *Log) Verify(ctx context.Context, totals *Totals, yield func(Problem) bool) error {
 	*totals = Totals{}
-	if pair := l.Pair(0); l.Place.Bare {
+	if pair := l.Pair(0); l.Local.Plain {
 		if err := foreign.Check(ctx, l.FS, pair.Records, pair.Index, foreign.Verify); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func (l *Log) Verify(ctx context.Context, totals *Totals, yield func(Problem) bo
 	if err := v.start(l); err != nil {
 		return err
 	}
-	if !l.Place.Bare {
+	if !l.Local.Plain {
 		if err := v.checkJournal(); err != nil {
 			return err
 		}
@@ -88,7 +88,7 @@ func (v *verifier) start(l *Log) (err error) {
 	for v.ctx.Err() == nil {
 		var problems []Problem
 		v.layout, err = l.readLayout()
-		if err == nil && !l.Place.Bare {
+		if err == nil && !l.Local.Plain {
 			problems, err = v.layoutProblems()
 		}
 		if m := v.meta; m != nil && (err != nil || len(problems) > 0 || v.pairs[0].Base > m.Start) {
@@ -106,7 +106,7 @@ func (v *verifier) start(l *Log) (err error) {
 
 // currentMeta reads partition.json again. If that fails, it returns the earlier version.
 func (v *verifier) currentMeta() segment.Meta {
-	if now, ok, err := segment.ReadMeta(v.FS, v.Place.Path); ok && err == nil {
+	if now, ok, err := segment.ReadMeta(v.FS, v.Local.Path); ok && err == nil {
 		return now
 	}
 	return *v.meta
@@ -126,7 +126,7 @@ func (v *verifier) layoutProblems() (problems []Problem, err error) {
 			return nil, err
 		}
 		if outside.Segments > 0 {
-			problems = []Problem{{Kind: kindSegment, Path: v.Place.Path, Offset: m.Start, Note: true, Reason: outside.Text(bytesText)}}
+			problems = []Problem{{Kind: kindSegment, Path: v.Local.Path, Offset: m.Start, Note: true, Reason: outside.Text(bytesText)}}
 		}
 		if !v.has(m.Synced.Base) {
 			p := v.missing(m.Synced.Base, 0, "partition.json refers to it")
@@ -165,7 +165,7 @@ func (v *verifier) segments() error {
 			next = v.pairs[i+1].Base
 		}
 		h, err := v.Open(pair)
-		if err != nil && (v.Place.Bare || !errors.Is(err, fs.ErrNotExist)) {
+		if err != nil && (v.Local.Plain || !errors.Is(err, fs.ErrNotExist)) {
 			return err
 		}
 		start := uint64(0)
@@ -276,7 +276,7 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	}
 	v.byLines, v.byIndex = c.offset(c.lines+1), h.Base+c.indexed
 	v.totals.Records += v.byLines - h.Base
-	if v.Place.Bare {
+	if v.Local.Plain {
 		return nil
 	}
 	v.totals.Unchecksummed += c.sums.Uncovered(c.size)
@@ -285,7 +285,7 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	}
 	for _, b := range c.changedRanges(reported) {
 		v.report(Problem{Kind: kindChecksum, Path: h.Path(), Offset: h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
-			Reason: segment.ErrChecksum.Error() + "; restore the file from a copy, or accept the change with 'jlq repair " + human.ShellPath(v.Place.Path) + "'"})
+			Reason: segment.ErrChecksum.Error() + "; restore the file from a copy, or accept the change with 'jlq repair " + human.ShellPath(v.Local.Path) + "'"})
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func (r *recordsFile) lock(ctx context.Context, file vfs.File) (vfs.Lock, vfs.In
 // removeSidecar removes the sidecar of r, if it has one. Beside a plain file, the name
 // may belong to a file of the user, which must not be lost.
 func (r *recordsFile) removeSidecar() error {
-	if r.store.Place.Bare {
+	if r.store.Local.Plain {
 		if ours, err := segment.IsSearchFile(r.store.FS, r.Search()); err != nil {
 			return unlessMissing(err)
 		} else if !ours {
@@ -70,7 +70,7 @@ func unlessMissing(err error) error {
 // Remove removes the search index of a log. A log without one is not an error.
 func Remove(log *reader.Log) error {
 	files, err := filesOf(vfs.OS, log)
-	if err == nil && private.Of(log).Place().Bare && len(files) > 0 {
+	if err == nil && private.Of(log).Local().Plain && len(files) > 0 {
 		return files[0].removeSidecar()
 	} else if err != nil {
 		return err
@@ -80,10 +80,10 @@ func Remove(log *reader.Log) error {
 
 // removeSegments removes the sidecars in a partition: all, or only those without records.
 func removeSegments(fsys vfs.FS, log *reader.Log, onlyOrphans bool) error {
-	if private.Of(log).Place().Bare {
+	if private.Of(log).Local().Plain {
 		return nil
 	}
-	store := private.Of(log).Place().Segments(fsys)
+	store := private.Of(log).Local().Segments(fsys)
 	names, err := fsys.List(log.Path())
 	for _, name := range names {
 		file := filename.Classify(name)
@@ -120,7 +120,7 @@ func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
 	pairs := private.Of(log).Files()
 	files := make([]recordsFile, len(pairs))
 	for i, pair := range pairs {
-		files[i] = recordsFile{pair, private.Of(log).Place().Segments(fsys), noNext}
+		files[i] = recordsFile{pair, private.Of(log).Local().Segments(fsys), noNext}
 		if i > 0 {
 			files[i-1].next = pair.Base
 		}
@@ -131,7 +131,7 @@ func filesOf(fsys vfs.FS, log *reader.Log) ([]recordsFile, error) {
 // published returns the position up to which h may be indexed. A writer can still roll
 // back the lines that are not in the offset index of a segment.
 func (r *recordsFile) published(h *segment.Handle) (int64, error) {
-	if r.store.Place.Bare {
+	if r.store.Local.Plain {
 		return h.RecInfo.Size, nil
 	}
 	n, err := h.Published()

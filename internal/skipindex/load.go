@@ -69,7 +69,7 @@ func Load(ctx context.Context, log *reader.Log, q Lookup) (*Index, error) {
 					b.Lacks, err = p.lacks(b, need)
 				}
 			}
-			if err == nil && r.store.Place.Bare {
+			if err == nil && r.store.Local.Plain {
 				err = private.Of(log).AssumeLines(s.records.RecInfo, func(yield func(uint64, int64) bool) {
 					for i := 0; i < len(s.blocks) && yield(s.blocks[i].To, s.blocks[i].End); i++ {
 					}
@@ -104,8 +104,8 @@ func Exists(log *reader.Log) bool {
 		_, ok := private.Of(log).Remote().(Stored)
 		return ok
 	}
-	if private.Of(log).Place().Bare {
-		_, err := vfs.OS.Stat(private.Of(log).Place().Segments(vfs.OS).Pair(0).Search())
+	if private.Of(log).Local().Plain {
+		_, err := vfs.OS.Stat(private.Of(log).Local().Segments(vfs.OS).Pair(0).Search())
 		return err == nil
 	}
 	names, err := vfs.OS.List(log.Path())

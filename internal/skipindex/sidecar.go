@@ -76,7 +76,7 @@ func (s *opened) verify(ctx context.Context, lines bool) (err error) {
 
 func (r *recordsFile) stamp(info vfs.Info) stamp {
 	s := stamp{info.Size, info.ModTime.UnixNano(), info.Ino}
-	if r.store.Place.Bare { // compression can remove the name of an open segment at any time
+	if r.store.Local.Plain { // compression can remove the name of an open segment at any time
 		s.identity ^= uint64(vfs.BirthTime(r.Records, info.Ino))
 	}
 	return s

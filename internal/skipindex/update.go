@@ -94,7 +94,7 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 		if ctx.Err() != nil {
 			return u.report, context.Cause(ctx)
 		}
-		if trimmed := errors.Is(failed, fs.ErrNotExist) && !private.Of(log).Place().Bare; !trimmed {
+		if trimmed := errors.Is(failed, fs.ErrNotExist) && !private.Of(log).Local().Plain; !trimmed {
 			err = cmp.Or(err, failed)
 		}
 		u.done += sizes[i]
@@ -275,7 +275,7 @@ func (u *updater) extend(r *recordsFile, s *opened) error {
 	}) {
 		c := *result
 		c.From, c.To = next, next+c.To
-		if c.err == nil && !r.store.Place.Bare {
+		if c.err == nil && !r.store.Local.Plain {
 			// Offsets are counted here by newlines, but queries take them from the offset index.
 			if at, err := index.Entry(s.records.Idx, c.To-r.Base); err != nil || at != c.End || c.To > r.next {
 				c.err = fmt.Errorf("the records after offset %d do not match their offset index; run 'jlq verify'", c.From)

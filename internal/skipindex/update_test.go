@@ -128,7 +128,7 @@ func TestCrash(t *testing.T) {
 				done = err == nil
 				for loss := vfstest.DataLost; loss <= vfstest.DataSubset; loss++ {
 					after := mem.Crash(vfstest.CrashConfig{Data: loss, Names: vfstest.NamesSubset, Seed: uint64(step)})
-					r := recordsFile{segment.BarePair(path), segment.Place{Path: path, Bare: true}.Segments(after), noNext}
+					r := recordsFile{segment.PlainPair(path), segment.LocalLog{Path: path, Plain: true}.Segments(after), noNext}
 					_ = r.read(func(s *opened) error { // the sidecar may be missing or rejected, but not wrong
 						require.NoError(t, s.verify(ctx, true), "step %d, loss %d", step, loss)
 						return nil

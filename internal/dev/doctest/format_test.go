@@ -24,7 +24,7 @@ import (
 func TestFormatNamesEveryJSONKey(t *testing.T) {
 	page := read(t, "docs/format.md")
 	for _, stored := range []any{
-		segment.Meta{}, segment.Mark{}, segment.Span{}, topic.Meta{}, topic.Hidden{},
+		segment.Meta{}, segment.Boundary{}, segment.Span{}, topic.Meta{}, topic.Hidden{},
 		offsets.File{}, offsets.Entry{}, offsets.Progress{}, group.Letter{}, group.MemberInfo{}, merkle.Event{},
 	} {
 		for field := range reflect.TypeOf(stored).Fields() {

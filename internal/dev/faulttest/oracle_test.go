@@ -317,7 +317,7 @@ var knownOptional = regexp.MustCompile(`^(\d{20}\.(hashes|jsonl\.zst|tmp)|0{20}\
 // file; of a partition, those of its first segment as it was made.
 func pairOf(path string) segment.Pair {
 	if filepath.Ext(path) == ".jsonl" {
-		return segment.BarePair(path)
+		return segment.PlainPair(path)
 	}
 	return segment.PairAt(path, 0)
 }
@@ -325,7 +325,7 @@ func pairOf(path string) segment.Pair {
 // pairsOf names the segments of a log, as they lie there, in their order.
 func pairsOf(path string) (pairs []segment.Pair, err error) {
 	if filepath.Ext(path) == ".jsonl" {
-		return []segment.Pair{segment.BarePair(path)}, nil
+		return []segment.Pair{segment.PlainPair(path)}, nil
 	}
 	names, err := os.ReadDir(path)
 	for _, name := range names {

@@ -125,8 +125,8 @@ func (d *Destination) CheckLog(r Routing) error {
 	if !r.sequenced() || d.opts.Topic || !d.loc.Can(store.Segments) || d.current() != nil {
 		return nil
 	}
-	place, err := segment.Locate(d.loc.FS(), d.loc.Path())
-	if err == nil && place.Bare || errors.Is(err, fs.ErrNotExist) && foreign.LinesName(d.loc.Path()) {
+	local, err := segment.Locate(d.loc.FS(), d.loc.Path())
+	if err == nil && local.Plain || errors.Is(err, fs.ErrNotExist) && foreign.LinesName(d.loc.Path()) {
 		return d.loc.Error("append", batches.ErrPlainFile)
 	}
 	return nil // opening the log reports any other error

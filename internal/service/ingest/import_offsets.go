@@ -50,32 +50,32 @@ func ImportOffsets(from string, to store.Location, name string, opts *partition.
 	if err != nil {
 		return nil, 0, fmt.Errorf("import %s: %w: %w", from, ErrNotOffsets, err)
 	}
-	place, err := offsets.Locate(to)
+	paths, err := offsets.Locate(to)
 	if err != nil {
 		return nil, 0, err
 	}
 
-	name = cmp.Or(name, place.Topic)
+	name = cmp.Or(name, paths.Topic)
 	var selected []offsets.Flat
 	choices := map[string]bool{}
 	for _, entry := range all {
 		key := entry.Topic
-		if place.Topic == "" {
-			key, entry.Partition = fmt.Sprintf("%s-%d", entry.Topic, entry.Partition), place.Partition
+		if paths.Topic == "" {
+			key, entry.Partition = fmt.Sprintf("%s-%d", entry.Topic, entry.Partition), paths.Partition
 		}
 		choices[key] = true
-		if (name == "" || strings.EqualFold(key, name)) && (place.Partition < 0 || place.Partition == entry.Partition) {
+		if (name == "" || strings.EqualFold(key, name)) && (paths.Partition < 0 || paths.Partition == entry.Partition) {
 			selected = append(selected, entry)
-			imported = append(imported, GroupOffset{strings.ToLower(entry.Group), place.Key(entry.Partition), entry.Next()})
+			imported = append(imported, GroupOffset{strings.ToLower(entry.Group), paths.Key(entry.Partition), entry.Next()})
 		}
 	}
 	if len(selected) == 0 || name == "" && len(choices) > 1 {
 		return nil, 0, fmt.Errorf("import %s: %w", from, &SelectionError{cmp.Or(name, to.String()), slices.Sorted(maps.Keys(choices))})
 	}
 
-	fallback, err := offsets.Import(place, 0, selected, func(number int, next uint64) (string, error) {
-		path := place.Path
-		if place.Topic != "" {
+	fallback, err := offsets.Import(paths, 0, selected, func(number int, next uint64) (string, error) {
+		path := paths.Path
+		if paths.Topic != "" {
 			path = topic.PartitionPath(path, number)
 		}
 		p, err := partition.OpenReader(path, nil)

@@ -53,13 +53,13 @@ func Copies(ctx context.Context, loc store.Location, start uint64) (copies []Cop
 		restored, restoredErr := restoredSegments(loc.Path(), names)
 		copies, listErr = append(copies, restored...), errors.Join(err, restoredErr)
 	}
-	place, err := offsets.Locate(loc)
+	paths, err := offsets.Locate(loc)
 	if err != nil {
 		return copies, errors.Join(listErr, err)
 	}
 	groups, err := DeadLetterGroups(loc)
 	for _, name := range groups {
-		c := Copy{Kind: CopyDeadLetters, Path: place.DeadDir(name, place.Partition).Path(), Group: name}
+		c := Copy{Kind: CopyDeadLetters, Path: paths.DeadDir(name, paths.Partition).Path(), Group: name}
 		c.Remove = "jlq trim --keep-records 0 --execute " + human.ShellPath(c.Path)
 		if err = errors.Join(err, c.countDeadLetters(ctx, start)); c.Records > 0 {
 			copies = append(copies, c)
@@ -75,7 +75,7 @@ func restoredSegments(path string, names []string) (copies []Copy, err error) {
 	if err != nil {
 		return nil, err
 	}
-	pairs, err := segment.Place{Path: path}.Segments(vfs.OS).Pairs()
+	pairs, err := segment.LocalLog{Path: path}.Segments(vfs.OS).Pairs()
 	for _, pair := range pairs[:len(pairs)-len(segment.Retained(pairs, meta.Start))] {
 		if meta.Dropping.Contains(pair.Base) {
 			continue // the next writer finishes that trim

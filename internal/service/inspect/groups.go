@@ -22,11 +22,11 @@ import (
 // DeadLetterGroups returns the sorted names of the groups that have written dead
 // letters, including groups that were deleted since.
 func DeadLetterGroups(loc store.Location) ([]string, error) {
-	place, err := offsets.Locate(loc)
+	paths, err := offsets.Locate(loc)
 	if err != nil {
 		return nil, err
 	}
-	names, err := place.Dead.List()
+	names, err := paths.Dead.List()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -36,15 +36,15 @@ func DeadLetterGroups(loc store.Location) ([]string, error) {
 // DeadLetterLogs returns the directories of the dead letters of the partition at loc. It
 // returns none for a plain file, or if a damaged topic.json hides where they are.
 func DeadLetterLogs(loc store.Location) (dirs []string, err error) {
-	place, err := offsets.Locate(loc)
+	paths, err := offsets.Locate(loc)
 	if errors.Is(err, syscall.EIO) || errors.Is(err, fs.ErrPermission) {
 		return nil, err
-	} else if err != nil || place.Bare {
+	} else if err != nil || paths.Plain {
 		return nil, nil
 	}
 	groups, err := DeadLetterGroups(loc)
 	for _, name := range groups {
-		dir := place.DeadDir(name, place.Partition)
+		dir := paths.DeadDir(name, paths.Partition)
 		if info, failed := dir.Stat(); failed == nil && info.Dir {
 			dirs = append(dirs, dir.Path())
 		} else if !errors.Is(failed, fs.ErrNotExist) && !errors.Is(failed, syscall.ENOTDIR) {
@@ -70,11 +70,11 @@ func CheckDeadLetterGroup(loc store.Location, name string, logger *slog.Logger) 
 // ExportOffsets encodes the offsets of all groups in EQueue's format. A log outside
 // a topic uses its file name as the topic name. logger may be nil.
 func ExportOffsets(loc store.Location, logger *slog.Logger) ([]byte, error) {
-	place, err := offsets.Locate(loc)
+	paths, err := offsets.Locate(loc)
 	if err != nil {
 		return nil, err
 	}
-	file, fallback, err := offsets.Read(place)
+	file, fallback, err := offsets.Read(paths)
 	if err != nil {
 		return nil, err
 	}

@@ -123,7 +123,7 @@ func FindSymlink(loc store.Location) (link string, files int, err error) {
 	path := loc.Path()
 	roots := []string{path}
 	if info, err := os.Lstat(path); err != nil || !info.IsDir() {
-		roots = append(roots, segment.BarePair(path).Index)
+		roots = append(roots, segment.PlainPair(path).Index)
 		if p, err := offsets.Locate(loc); err == nil { // otherwise the groups cannot be opened either
 			roots = append(roots, p.File, p.Prev(), p.Journal(), p.Lock, p.Groups.Path(), p.Dead.Path())
 		}

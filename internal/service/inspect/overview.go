@@ -89,7 +89,7 @@ func Describe(ctx context.Context, loc store.Location, s *query.Source, waits Wa
 		in := inputs[0]
 		o.Topic = in.ID.Topic
 		err = add(in.Log, in.ID.Partition, "")
-		if private.Of(in.Log).Place().Bare {
+		if private.Of(in.Log).Local().Plain {
 			o.Kind = KindFile
 		} else if loc.Can(store.Verification) {
 			checkpoint, auditErr := readAudit(loc)

@@ -48,7 +48,7 @@ func TestMeasure(t *testing.T) {
 		entries = index.AppendEntry(entries, position)
 		require.NoError(t, os.WriteFile(seg.Index, entries, 0o600))
 		seg.Count = uint64(n)
-		m := newMeasurer(t.Context(), segment.Place{Path: path, Bare: true}.Segments(vfs.OS), 4)
+		m := newMeasurer(t.Context(), segment.LocalLog{Path: path, Plain: true}.Segments(vfs.OS), 4)
 		if n > 0 {
 			end, err := m.addIndex(seg, seg.Count)
 			require.NoError(t, err)

@@ -288,7 +288,7 @@ func describe(ctx context.Context, loc store.Location, log *reader.Log, info rea
 		last := info.Segments[n-1]
 		start, next = info.Start, max(info.Start, last.Base+last.Count)
 	}
-	sizes := newMeasurer(ctx, private.Of(log).Place().Segments(loc.FS()), next-start)
+	sizes := newMeasurer(ctx, private.Of(log).Local().Segments(loc.FS()), next-start)
 	sum := integrity.Summarize(ctx, log, info, next, sizes.addIndex)
 	l := &Log{
 		Path: loc.String(), Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},

@@ -39,7 +39,7 @@ func writeSegments(t testing.TB, dir string, n int) {
 		require.NoError(t, os.WriteFile(pair.Index, entries, 0o600))
 	}
 	meta := segment.Meta{Format: 1, Sync: "always", Validate: "strict", Batch: 1 << 20}
-	meta.Synced = segment.Mark{Base: uint64(10 * (n - 1)), Position: end}
+	meta.Synced = segment.Boundary{Base: uint64(10 * (n - 1)), Position: end}
 	text, err := json.Marshal(meta)
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "partition.json"), text, 0o600))
@@ -150,7 +150,7 @@ func TestSizesOfASample(t *testing.T) {
 	p, err := partition.OpenReader(dir, nil)
 	require.NoError(t, err)
 	defer p.Close()
-	m := newMeasurer(t.Context(), private.Of(p.Log()).Place().Segments(vfs.OS), 3*maxMeasured)
+	m := newMeasurer(t.Context(), private.Of(p.Log()).Local().Segments(vfs.OS), 3*maxMeasured)
 	require.Equal(t, uint64(4), m.step)
 	for _, seg := range p.Log().Info().Segments {
 		end, err := m.addIndex(seg, seg.Count)

@@ -216,7 +216,7 @@ type watchedSegment struct {
 func (l *fileSampler) sample(now time.Time) (rows []Growth, replaced bool, err error) {
 	if replaced, err = l.list(now); err != nil {
 		// A rotated plain file is often missing briefly. Its successor counts as growth.
-		l.baseline, l.cached = l.baseline && l.store.Place.Bare, false
+		l.baseline, l.cached = l.baseline && l.store.Local.Plain, false
 		return nil, false, err
 	}
 	compare, previous := l.baseline && !replaced, l.last
@@ -233,7 +233,7 @@ func (l *fileSampler) sample(now time.Time) (rows []Growth, replaced bool, err e
 			old = previous
 		}
 		s, err := l.stat(pair, old)
-		if errors.Is(err, fs.ErrNotExist) && !l.store.Place.Bare {
+		if errors.Is(err, fs.ErrNotExist) && !l.store.Local.Plain {
 			l.cached = false // retention removed it
 			continue
 		}
@@ -249,7 +249,7 @@ func (l *fileSampler) sample(now time.Time) (rows []Growth, replaced bool, err e
 		count := index.Count(s.idx.Size)
 		records := count - min(count, index.Count(old.idx.Size))
 		// Other programs append to a plain file without updating its index.
-		if stale := l.store.Place.Bare && g.Bytes > 0 && records == 0; s.indexed && !stale {
+		if stale := l.store.Local.Plain && g.Bytes > 0 && records == 0; s.indexed && !stale {
 			g.Records, g.Next = &records, new(pair.Base+count)
 		}
 		if g.Bytes > 0 || records > 0 {
@@ -274,12 +274,12 @@ func (l *fileSampler) sample(now time.Time) (rows []Growth, replaced bool, err e
 // list refreshes l.pairs if necessary, and reports whether the directory was replaced.
 func (l *fileSampler) list(now time.Time) (replaced bool, err error) {
 	fsys, path := l.loc.FS(), l.loc.Path()
-	place, err := segment.Locate(fsys, path)
+	local, err := segment.Locate(fsys, path)
 	if err != nil {
 		return false, err
 	}
-	l.store = place.Segments(fsys)
-	if !place.Bare {
+	l.store = local.Segments(fsys)
+	if !local.Plain {
 		dir, err := fsys.Stat(path)
 		if err != nil {
 			return false, err
@@ -307,7 +307,7 @@ func (l *fileSampler) stat(pair segment.Pair, old watchedSegment) (s watchedSegm
 		return s, err
 	}
 	s.base, s.end = pair.Base, s.rec.Size
-	if !s.indexed || l.store.Place.Bare {
+	if !s.indexed || l.store.Local.Plain {
 		return s, nil
 	}
 	// Bytes count once they are indexed, so that an interval's bytes and records

@@ -195,9 +195,9 @@ func TestWatchCostsStats(t *testing.T) {
 	})
 }
 
-// writeBare makes the content of a bare file, and of its index where there is
+// writePlain makes the content of a bare file, and of its index where there is
 // one.
-func writeBare(t *testing.T, fsys vfs.FS, name string, lines, indexed int) {
+func writePlain(t *testing.T, fsys vfs.FS, name string, lines, indexed int) {
 	t.Helper()
 	put := func(name string, data []byte) {
 		f, err := fsys.Open(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o600)
@@ -216,20 +216,20 @@ func writeBare(t *testing.T, fsys vfs.FS, name string, lines, indexed int) {
 	}
 }
 
-// TestWatchBareFile: without an index that grows with the file, there are
+// TestWatchPlainFile: without an index that grows with the file, there are
 // only bytes.
-func TestWatchBareFile(t *testing.T) {
+func TestWatchPlainFile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
-		writeBare(t, mem, "app.jsonl", 10, -1)
+		writePlain(t, mem, "app.jsonl", 10, -1)
 		lines, events := watch(t, mem, "app.jsonl", 4, func() {
-			writeBare(t, mem, "app.jsonl", 15, -1)
+			writePlain(t, mem, "app.jsonl", 15, -1)
 			time.Sleep(1500 * time.Millisecond)
-			writeBare(t, mem, "app.jsonl", 15, 15)
+			writePlain(t, mem, "app.jsonl", 15, 15)
 			time.Sleep(time.Second)
-			writeBare(t, mem, "app.jsonl", 20, 20)
+			writePlain(t, mem, "app.jsonl", 20, 20)
 			time.Sleep(time.Second)
-			writeBare(t, mem, "app.jsonl", 30, 20)
+			writePlain(t, mem, "app.jsonl", 30, 20)
 		})
 		require.Equal(t, []row{{0, -1, 40, -1}, {0, 15, 0, 15}, {0, 5, 40, 20}, {0, -1, 80, -1}}, rows(lines))
 		require.Empty(t, events)
@@ -240,16 +240,16 @@ func TestWatchBareFile(t *testing.T) {
 func TestWatchReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
-		writeBare(t, mem, "app.jsonl", 10, -1)
+		writePlain(t, mem, "app.jsonl", 10, -1)
 		lines, events := watch(t, mem, "app.jsonl", 5, func() {
-			writeBare(t, mem, "new", 12, -1)
+			writePlain(t, mem, "new", 12, -1)
 			require.NoError(t, mem.Rename("new", "app.jsonl"))
 			time.Sleep(1500 * time.Millisecond)
-			writeBare(t, mem, "app.jsonl", 3, -1)
+			writePlain(t, mem, "app.jsonl", 3, -1)
 			time.Sleep(time.Second)
 			require.NoError(t, mem.Remove("app.jsonl"))
 			time.Sleep(time.Second)
-			writeBare(t, mem, "app.jsonl", 2, -1)
+			writePlain(t, mem, "app.jsonl", 2, -1)
 			time.Sleep(time.Second)
 		})
 		require.Equal(t, []row{{0, -1, 96, -1}, {0, -1, 24, -1}, {0, -1, 16, -1}, {0, -1, 0, -1}}, rows(lines))

@@ -56,7 +56,7 @@ func newLogFiles(ctx context.Context, in query.Input) *logFiles {
 	if f.log != nil {
 		f.files = private.Of(f.log).Files()
 	}
-	if f.log == nil || private.Of(f.log).Place().Bare {
+	if f.log == nil || private.Of(f.log).Local().Plain {
 		f.known = math.MaxUint64
 	}
 	return f
@@ -91,9 +91,9 @@ func (f *logFiles) find(offset uint64) (file string, line uint64) {
 	}
 	if pair := f.files[i-1]; pair != f.named {
 		f.named, f.name = pair, pair.Records
-		if f.log != nil && !private.Of(f.log).Place().Bare {
+		if f.log != nil && !private.Of(f.log).Local().Plain {
 			// A segment that has been trimmed keeps its plain name.
-			if _, compressed, err := private.Of(f.log).Place().Segments(vfs.OS).StatStored(pair); err == nil && compressed {
+			if _, compressed, err := private.Of(f.log).Local().Segments(vfs.OS).StatStored(pair); err == nil && compressed {
 				f.name, f.anyCompressed = pair.Compressed(), true
 			}
 		}

@@ -18,7 +18,7 @@ import (
 // MissingSegmentHint suggests how to continue without the segment at base of the
 // partition at path. It is empty if the only remedy is to restore the segment.
 func MissingSegmentHint(path string, base uint64) string {
-	store := segment.Place{Path: path}.Segments(vfs.OS)
+	store := segment.LocalLog{Path: path}.Segments(vfs.OS)
 	var hints []string
 	pair := store.Pair(base)
 	for _, name := range []string{pair.Records + ".gz", pair.Records + filename.ZstdExt, pair.Index + ".gz", pair.Index + filename.ZstdExt} {

@@ -108,7 +108,7 @@ func (r Range) extents() (extents []extent, err error) {
 		} else if pair.Base < r.From || pair.Base >= r.To {
 			continue
 		}
-		info, err := private.Of(r.Log).Place().Segments(vfs.OS).Stat(pair)
+		info, err := private.Of(r.Log).Local().Segments(vfs.OS).Stat(pair)
 		if err != nil {
 			return nil, err
 		}

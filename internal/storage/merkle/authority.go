@@ -25,9 +25,9 @@ func (p *Policy) period() time.Duration {
 	return max(p.MaxAge/periodsPerAge, time.Second).Truncate(time.Second)
 }
 
-// Mark is an age mark: it states that the records below offset Next existed at Time. That may be after the
+// AgeMark states that the records below offset Next existed at Time. That may be after the
 // time of the checkpoint. Age marks are the only evidence of the age of trimmed records.
-type Mark struct {
+type AgeMark struct {
 	Next uint64
 	Time time.Time
 }
@@ -35,7 +35,7 @@ type Mark struct {
 // ageMarks returns the age marks for c, which is about to be signed. Each one states that the records below an
 // offset existed at a time. The result allows every trim that c.Marks allow under p. To keep that so, a new
 // mark gets the end of its period as its time: later records can then join it without making it newer.
-func (p *Policy) ageMarks(c *Checkpoint) []Mark {
+func (p *Policy) ageMarks(c *Checkpoint) []AgeMark {
 	marks := slices.Clone(c.Marks)
 	if p == nil || p.MaxAge == 0 {
 		return marks
@@ -49,7 +49,7 @@ func (p *Policy) ageMarks(c *Checkpoint) []Mark {
 	case last >= 0 && marks[last].Time.After(c.Time):
 		marks[last].Next = c.Next()
 	default:
-		marks = append(marks, Mark{c.Next(), end})
+		marks = append(marks, AgeMark{c.Next(), end})
 	}
 	return marks
 }

@@ -40,8 +40,8 @@ type Checkpoint struct {
 	HistoryBytes int       // signed length of the history
 	HistoryHash  tlog.Hash // SHA-256 of those bytes
 	Adopted      Adopted
-	Marks        []Mark // the evidence of the records' ages, oldest first
-	Closed       bool   // the writer closed the log cleanly, so no unsigned record should follow
+	Marks        []AgeMark // the evidence of the records' ages, oldest first
+	Closed       bool      // the writer closed the log cleanly, so no unsigned record should follow
 }
 
 // Member identifies a partition of a topic. It is zero outside a topic.
@@ -152,7 +152,7 @@ func ParseCheckpoint(data []byte) (*Checkpoint, error) {
 	return c, nil
 }
 
-func parseAgeMarks(text string) (marks []Mark, err error) {
+func parseAgeMarks(text string) (marks []AgeMark, err error) {
 	for field := range strings.SplitSeq(text, " ") {
 		offset, seconds, _ := strings.Cut(field, "@")
 		next, nextErr := strconv.ParseUint(offset, 10, 63)
@@ -160,7 +160,7 @@ func parseAgeMarks(text string) (marks []Mark, err error) {
 		if err := errors.Join(nextErr, unixErr); err != nil {
 			return nil, err
 		}
-		marks = append(marks, Mark{next, time.Unix(unix, 0).UTC()})
+		marks = append(marks, AgeMark{next, time.Unix(unix, 0).UTC()})
 	}
 	return marks, nil
 }

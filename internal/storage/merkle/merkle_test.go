@@ -98,7 +98,7 @@ func TestCheckpointRoundTrip(t *testing.T) {
 			Origin: "time 1", Size: TileWidth + r.Int64N(1<<50), Root: hash(), Time: time.Unix(r.Int64N(1<<33), 0).UTC(),
 			First: r.Uint64N(3), TileRoot: hash(), HistoryBytes: r.IntN(1000), HistoryHash: hash(),
 			Member: Member{"orders", r.IntN(5), 5}, Adopted: Adopted{1 + r.Uint64N(9), r.Uint64(), r.Uint64()},
-			Marks: []Mark{{r.Uint64N(1 << 63), time.Unix(r.Int64N(1<<33), 0).UTC()}, {1, time.Unix(2, 0).UTC()}}, Closed: r.IntN(2) == 0,
+			Marks: []AgeMark{{r.Uint64N(1 << 63), time.Unix(r.Int64N(1<<33), 0).UTC()}, {1, time.Unix(2, 0).UTC()}}, Closed: r.IntN(2) == 0,
 		}
 		c.Note = signText(t, key, c.text()+"unknown extension\n")
 		got, err := ParseCheckpoint(c.Note)

@@ -33,7 +33,7 @@ type Entries interface {
 // Committer stores the commits of one member of a consumer group, for the partitions that it has claimed. It
 // is safe for concurrent use, and must be closed.
 type Committer struct {
-	paths   Place
+	paths   Paths
 	group   string
 	perm    fs.FileMode
 	logger  *slog.Logger
@@ -54,7 +54,7 @@ type Committer struct {
 //
 // confirm must return an error unless an entry is valid in the log as it is now. The Committer calls it if
 // another program has replaced offsets.json. It runs on any goroutine, under the lock of that file.
-func NewCommitter(p Place, group string, perm fs.FileMode, logger *slog.Logger, confirm func(key string, e Entry) error) *Committer {
+func NewCommitter(p Paths, group string, perm fs.FileMode, logger *slog.Logger, confirm func(key string, e Entry) error) *Committer {
 	return &Committer{
 		paths: p, group: group, perm: perm, logger: logger, confirm: confirm,
 		turn: make(chan struct{}, 1), pending: map[string]Entry{},
@@ -273,7 +273,7 @@ type openJournal struct {
 // current returns the size of the journal, and reports whether both paths still name the open files, with
 // offsets.json unchanged. It reports false if the journal is a link, because an append would then change
 // another file.
-func (o *openJournal) current(fsys vfs.FS, p Place) (size int64, ok bool) {
+func (o *openJournal) current(fsys vfs.FS, p Paths) (size int64, ok bool) {
 	if o == nil {
 		return 0, false
 	}

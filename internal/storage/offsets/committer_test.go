@@ -22,7 +22,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-func committer(fsys vfs.FS, p Place, group string) *Committer {
+func committer(fsys vfs.FS, p Paths, group string) *Committer {
 	return NewCommitter(on(fsys, p), group, 0, slog.New(slog.DiscardHandler), alwaysValid)
 }
 
@@ -41,7 +41,7 @@ func advance(c *Committer, next uint64) error {
 }
 
 // journaled runs a test on a fake clock. offsets.json has offset 2, and the journal 3.
-func journaled(t *testing.T, test func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer)) {
+func journaled(t *testing.T, test func(t *testing.T, mem *vfstest.Mem, p Paths, c *Committer)) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		p := lone(t, mem)
@@ -54,7 +54,7 @@ func journaled(t *testing.T, test func(t *testing.T, mem *vfstest.Mem, p Place, 
 }
 
 // visible returns the offset that readers find, and checks that retention finds the same.
-func visible(t *testing.T, fsys vfs.FS, p Place) uint64 {
+func visible(t *testing.T, fsys vfs.FS, p Paths) uint64 {
 	t.Helper()
 	next, _ := committed(t, fsys, p)
 	holds, err := Peek(on(fsys, p), 0)
@@ -64,7 +64,7 @@ func visible(t *testing.T, fsys vfs.FS, p Place) uint64 {
 }
 
 // alone reads offsets.json without the journal, like a person or release 0.2.0.
-func alone(t *testing.T, fsys vfs.FS, p Place) File {
+func alone(t *testing.T, fsys vfs.FS, p Paths) File {
 	t.Helper()
 	f, _, bad, err := readVersion(fsys, p.File)
 	require.NoError(t, err)
@@ -73,7 +73,7 @@ func alone(t *testing.T, fsys vfs.FS, p Place) File {
 }
 
 // rewrite changes offsets.json without regard to the journal.
-func rewrite(t *testing.T, fsys vfs.FS, p Place, edit func(*File)) {
+func rewrite(t *testing.T, fsys vfs.FS, p Paths, edit func(*File)) {
 	t.Helper()
 	f := alone(t, fsys, p)
 	edit(&f)
@@ -82,7 +82,7 @@ func rewrite(t *testing.T, fsys vfs.FS, p Place, edit func(*File)) {
 	require.NoError(t, vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, 0))
 }
 
-func requireFolded(t *testing.T, fsys vfs.FS, p Place, next uint64) {
+func requireFolded(t *testing.T, fsys vfs.FS, p Paths, next uint64) {
 	t.Helper()
 	require.Equal(t, next, alone(t, fsys, p).Groups["g"]["0"].Next)
 	_, err := fsys.Lstat(p.Journal())
@@ -90,7 +90,7 @@ func requireFolded(t *testing.T, fsys vfs.FS, p Place, next uint64) {
 }
 
 func TestJournalIsFolded(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, c *Committer) {
 		require.EqualValues(t, 3, visible(t, mem, p))
 		require.EqualValues(t, 2, alone(t, mem, p).Groups["g"]["0"].Next)
 		for next := range uint64(19) { // a busy member does not postpone it
@@ -184,7 +184,7 @@ func TestJournalFails(t *testing.T) {
 }
 
 func TestFailedJournalSyncIsNotRepeated(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, _ *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, _ *Committer) {
 		broken, syncs := true, 0
 		c := committer(vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpSync && op.Path == p.Journal() {
@@ -205,7 +205,7 @@ func TestFailedJournalSyncIsNotRepeated(t *testing.T) {
 
 // While the disk is too full for a new offsets.json, the journal keeps the commits.
 func TestFoldWaitsForSpace(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, first *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, first *Committer) {
 		require.NoError(t, first.Close())
 		var log bytes.Buffer
 		space := time.Now().Add(5 * time.Second)
@@ -229,21 +229,21 @@ func TestFoldWaitsForSpace(t *testing.T) {
 // What a person does to offsets.json after a crash counts, whatever the journal says.
 func TestStaleJournal(t *testing.T) {
 	for name, c := range map[string]struct {
-		do   func(*testing.T, vfs.FS, Place)
+		do   func(*testing.T, vfs.FS, Paths)
 		want uint64
 	}{
-		"untouched": {func(*testing.T, vfs.FS, Place) {}, 3},
-		"edited": {func(t *testing.T, fsys vfs.FS, p Place) {
+		"untouched": {func(*testing.T, vfs.FS, Paths) {}, 3},
+		"edited": {func(t *testing.T, fsys vfs.FS, p Paths) {
 			rewrite(t, fsys, p, func(f *File) { f.Set("g", "0", Entry{Next: 0}) })
 		}, 0},
-		"restored with the same bytes": {func(t *testing.T, fsys vfs.FS, p Place) {
+		"restored with the same bytes": {func(t *testing.T, fsys vfs.FS, p Paths) {
 			time.Sleep(time.Second)
 			rewrite(t, fsys, p, func(*File) {})
 		}, 2},
-		"deleted": {func(t *testing.T, fsys vfs.FS, p Place) { require.NoError(t, fsys.Remove(p.File)) }, 1},
+		"deleted": {func(t *testing.T, fsys vfs.FS, p Paths) { require.NoError(t, fsys.Remove(p.File)) }, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, _ *Committer) {
+			journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, _ *Committer) {
 				mem = mem.Kill()
 				c.do(t, mem, p)
 				require.Equal(t, c.want, visible(t, mem, p))
@@ -259,7 +259,7 @@ func TestStaleJournal(t *testing.T) {
 // A backup that is restored with its times over a crashed log meets the journal of later commits.
 func TestJournalDoesNotExtendABackup(t *testing.T) {
 	var lines []byte
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, c *Committer) {
 		time.Sleep(time.Minute)
 		require.NoError(t, advance(c, 4))
 		require.NoError(t, advance(c, 5))
@@ -269,7 +269,7 @@ func TestJournalDoesNotExtendABackup(t *testing.T) {
 		lines, err = vfs.ReadFile(crashed, p.Journal(), maxJournalBytes)
 		require.NoError(t, err)
 	})
-	journaled(t, func(t *testing.T, backup *vfstest.Mem, p Place, _ *Committer) { // the same bytes and times
+	journaled(t, func(t *testing.T, backup *vfstest.Mem, p Paths, _ *Committer) { // the same bytes and times
 		time.Sleep(time.Minute)
 		require.NoError(t, vfs.ReplaceFile(backup, p.Journal(), lines, 0o600))
 		require.EqualValues(t, 3, visible(t, backup, p))
@@ -278,7 +278,7 @@ func TestJournalDoesNotExtendABackup(t *testing.T) {
 
 // An update that leads back to the bytes of offsets.json must end the journal too.
 func TestUpdateUndoesTheJournal(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, _ *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, _ *Committer) {
 		_, err := Update(p, 0, func(f *File) error { f.Set("g", "0", Entry{Next: 2}); return nil })
 		require.NoError(t, err)
 		require.EqualValues(t, 2, visible(t, mem.Crash(vfstest.CrashConfig{}), p))
@@ -286,7 +286,7 @@ func TestUpdateUndoesTheJournal(t *testing.T) {
 }
 
 func TestJournalIsFenced(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, c *Committer) {
 		rewrite(t, mem, p, func(f *File) { f.Set("g", "0", Entry{Next: 2, Gen: 1}) }) // the same size and time
 		require.ErrorIs(t, advance(c, 4), ErrFenced)
 		require.NoError(t, c.Close())
@@ -295,7 +295,7 @@ func TestJournalIsFenced(t *testing.T) {
 }
 
 func TestCommitsThatAnOlderReleaseDropsAreStoredAgain(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, c *Committer) {
 		rewrite(t, mem, p, func(f *File) { f.Set("old", "0", Entry{Next: 7}) })
 		time.Sleep(time.Second)
 		requireFolded(t, mem, p, 3)
@@ -304,7 +304,7 @@ func TestCommitsThatAnOlderReleaseDropsAreStoredAgain(t *testing.T) {
 }
 
 func TestGroupsShareTheJournal(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, g *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, g *Committer) {
 		_, err := Update(p, 0, func(f *File) error { f.Set("h", "0", Entry{}); return nil })
 		require.NoError(t, err)
 		h := committer(mem, p, "h")
@@ -323,7 +323,7 @@ func TestGroupsShareTheJournal(t *testing.T) {
 // A reader has no lock. Whenever the journal is folded, it finds the commit in one of the files.
 func TestReadBesideFold(t *testing.T) {
 	for n, reached := 1, true; reached; n++ {
-		journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+		journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, c *Committer) {
 			reached = false
 			next, _ := committed(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
 				if op.N != n {
@@ -339,7 +339,7 @@ func TestReadBesideFold(t *testing.T) {
 
 func TestHoldsAreDurable(t *testing.T) {
 	for _, diskFull := range []bool{false, true} {
-		journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, _ *Committer) {
+		journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, _ *Committer) {
 			require.Error(t, advance(committer(vfstest.NewFault(mem, func(op vfstest.Op) error {
 				if op.Kind == vfstest.OpSync {
 					return vfstest.ErrCrashed
@@ -363,7 +363,7 @@ func TestHoldsAreDurable(t *testing.T) {
 }
 
 func TestJournalIsBounded(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, c *Committer) {
 		cut(t, mem, p.Journal(), maxJournalBytes-10)
 		require.NoError(t, advance(c, 4))
 		requireFolded(t, mem, p, 4)
@@ -471,7 +471,7 @@ func FuzzJournal(f *testing.F) {
 
 // A file system may persist the removal of the journal without the rename that came before it.
 func TestRetriedFoldSyncsBeforeItRemoves(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, c *Committer) {
 		failing := vfstest.NewFault(mem, func(op vfstest.Op) error {
 			if op.Kind == vfstest.OpSyncDir {
 				return syscall.EIO
@@ -491,7 +491,7 @@ func TestRetriedFoldSyncsBeforeItRemoves(t *testing.T) {
 
 // The directory may be about to become a topic, which refuses any other file.
 func TestFoldCreatesNoFileInANewDirectory(t *testing.T) {
-	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Place, c *Committer) {
+	journaled(t, func(t *testing.T, mem *vfstest.Mem, p Paths, c *Committer) {
 		for _, name := range []string{p.File, p.Prev(), p.Journal()} {
 			require.NoError(t, mem.Remove(name))
 		}

@@ -30,7 +30,7 @@ func crashes(m *vfstest.Mem) map[string]*vfstest.Mem {
 
 // eachCrash makes a state, commits next in it and lets the power fail before
 // each operation of that, and after the last.
-func eachCrash(t *testing.T, next uint64, prepare func(t *testing.T, m *vfstest.Mem, p Place), check func(t *testing.T, m *vfstest.Mem, p Place, done bool)) {
+func eachCrash(t *testing.T, next uint64, prepare func(t *testing.T, m *vfstest.Mem, p Paths), check func(t *testing.T, m *vfstest.Mem, p Paths, done bool)) {
 	for n, last := 1, false; !last; n++ {
 		mem := vfstest.NewMem()
 		p := lone(t, mem)
@@ -47,7 +47,7 @@ func eachCrash(t *testing.T, next uint64, prepare func(t *testing.T, m *vfstest.
 	}
 }
 
-func temps(t *testing.T, fsys vfs.FS, p Place) (n int) {
+func temps(t *testing.T, fsys vfs.FS, p Paths) (n int) {
 	t.Helper()
 	names, err := fsys.List(p.Dir.Path())
 	require.NoError(t, err)
@@ -64,10 +64,10 @@ func temps(t *testing.T, fsys vfs.FS, p Place) (n int) {
 // from there, leaves no temporary file of its own and keeps a version before.
 func TestUpdateCrash(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	eachCrash(t, 4, func(t *testing.T, m *vfstest.Mem, p Place) {
+	eachCrash(t, 4, func(t *testing.T, m *vfstest.Mem, p Paths) {
 		mustCommit(t, m, p, 2)
 		mustCommit(t, m, p, 3)
-	}, func(t *testing.T, m *vfstest.Mem, p Place, done bool) {
+	}, func(t *testing.T, m *vfstest.Mem, p Paths, done bool) {
 		next, fallback := committed(t, m, p)
 		require.Nil(t, fallback)
 		require.True(t, next == 4 || next == 3 && !done, "%d", next)
@@ -84,7 +84,7 @@ func TestUpdateCrash(t *testing.T) {
 // TestFirstUpdateCrash: the first version is there or was never.
 func TestFirstUpdateCrash(t *testing.T) {
 	testplan.From(t, testplan.CI)
-	eachCrash(t, 4, func(*testing.T, *vfstest.Mem, Place) {}, func(t *testing.T, m *vfstest.Mem, p Place, done bool) {
+	eachCrash(t, 4, func(*testing.T, *vfstest.Mem, Paths) {}, func(t *testing.T, m *vfstest.Mem, p Paths, done bool) {
 		next, fallback := committed(t, m, p)
 		require.True(t, next == 4 || next == 0 && !done, "%d", next)
 		require.False(t, done && fallback != nil)
@@ -102,7 +102,7 @@ func TestFallbackCrash(t *testing.T) {
 	for _, name := range testplan.Sample(t, slices.Sorted(maps.Keys(damages)), 2, testplan.All) {
 		damage := damages[name]
 		t.Run(name, func(t *testing.T) {
-			eachCrash(t, 4, func(t *testing.T, m *vfstest.Mem, p Place) {
+			eachCrash(t, 4, func(t *testing.T, m *vfstest.Mem, p Paths) {
 				mustCommit(t, m, p, 2)
 				mustCommit(t, m, p, 3)
 				damage(t, m, p.File)
@@ -111,7 +111,7 @@ func TestFallbackCrash(t *testing.T) {
 					require.NoError(t, f.Close())
 				}
 				require.NoError(t, m.SyncDir(p.Dir.Path()))
-			}, func(t *testing.T, m *vfstest.Mem, p Place, done bool) {
+			}, func(t *testing.T, m *vfstest.Mem, p Paths, done bool) {
 				next, _ := committed(t, m, p)
 				require.True(t, next == 4 || next == 2 && !done, "%d", next)
 				_, err := commit(m, p, 9)

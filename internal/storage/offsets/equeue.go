@@ -121,7 +121,7 @@ func EncodeFlat(f *File, topic string) ([]byte, error) {
 //
 // Import is idempotent. If an existing entry has a different offset, nothing is
 // imported and the error matches [ErrRegistered].
-func Import(p Place, perm fs.FileMode, all []Flat, check func(partition int, next uint64) (string, error)) (*Fallback, error) {
+func Import(p Paths, perm fs.FileMode, all []Flat, check func(partition int, next uint64) (string, error)) (*Fallback, error) {
 	entries, original := map[string]map[string]Entry{}, map[string]string{}
 	for _, one := range all {
 		group := strings.ToLower(one.Group)

@@ -16,10 +16,10 @@ const MaxNext = math.MaxInt64
 // File is the content of offsets.json.
 type File struct {
 	Format int `json:"format"`
-	// Groups holds the entries by group name and [Place.Key].
+	// Groups holds the entries by group name and [Paths.Key].
 	Groups map[string]map[string]Entry `json:"groups"`
 	// Trims holds the offset to which the latest trim was about to advance each partition's start, by
-	// [Place.Key]. Only backends without file locks use it.
+	// [Paths.Key]. Only backends without file locks use it.
 	Trims map[string]uint64 `json:"trims,omitempty"`
 }
 

@@ -39,7 +39,7 @@ func (h Hold) From(resume func(context.Context, position.Position) (position.Res
 // about to trim it. It blocks commits and resets until release is called. If no
 // group was ever registered, it takes no lock. release is never nil. The log must have
 // [store.Segments].
-func Holds(p Place, partition int) (holds []Hold, release func() error, err error) {
+func Holds(p Paths, partition int) (holds []Hold, release func() error, err error) {
 	release = func() error { return nil }
 	for _, path := range []string{p.File, p.Prev(), p.Groups.Path()} {
 		if _, err = p.Dir.FS().Lstat(path); !errors.Is(err, fs.ErrNotExist) {
@@ -67,7 +67,7 @@ func Holds(p Place, partition int) (holds []Hold, release func() error, err erro
 // settleJournal moves the journal's commits into offsets.json before a trim relies on them. Otherwise a power
 // loss, or a reader that ignores the journal, could move a group back to trimmed records. The caller holds the
 // lock of offsets.json.
-func settleJournal(p Place) error {
+func settleJournal(p Paths) error {
 	fsys := p.inherit()
 	if _, err := fsys.Lstat(p.Journal()); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -90,7 +90,7 @@ var lastPeek atomic.Pointer[state]
 
 // Peek returns the offset from which each group needs the records of a partition. It takes no lock, so the
 // result may be stale.
-func Peek(p Place, partition int) (_ []Hold, err error) {
+func Peek(p Paths, partition int) (_ []Hold, err error) {
 	var journal journalFile
 	if _, local := p.protocol.(lockAndRename); local {
 		if journal, err = readJournal(p.Dir.FS(), p); err != nil {
@@ -138,7 +138,7 @@ var ErrNewHold = errors.New("a consumer group needs records that the trim would 
 //
 // Every later change of the file sees the announcement in [File.Trims], so it can avoid the
 // offsets below start. An announcement does not prove that the records are gone.
-func Announce(p Place, start, next uint64, known map[string]uint64) error {
+func Announce(p Paths, start, next uint64, known map[string]uint64) error {
 	key := p.Key(p.Partition)
 	check := func(f *File) error {
 		for _, h := range f.Holds(key) {

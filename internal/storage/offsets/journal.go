@@ -61,7 +61,7 @@ type journalFile struct {
 // readJournal reads the journal. Call it before reading offsets.json, so that an update in between leaves an
 // offsets.json that includes the journal's commits. In the other order, a reader without the lock could miss
 // them in both files.
-func readJournal(fsys vfs.FS, p Place) (journalFile, error) {
+func readJournal(fsys vfs.FS, p Paths) (journalFile, error) {
 	lines, err := vfs.ReadFile(fsys, p.Journal(), maxJournalBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -105,7 +105,7 @@ func (j journalFile) replay(data []byte, f *File) {
 
 // ignored returns a warning if the journal has a commit beyond the entry in f, or nil. The journal must have
 // been replayed into f already, so such a commit was written for another version of offsets.json.
-func (j journalFile) ignored(p Place, f *File) *Fallback {
+func (j journalFile) ignored(p Paths, f *File) *Fallback {
 	seen, groups := map[string]bool{}, map[string]bool{}
 	for _, line := range slices.Backward(slices.Collect(bytes.Lines(j.lines))) {
 		name, _, _ := bytes.Cut(line, []byte(entryField))
@@ -146,7 +146,7 @@ func decodeLine(line []byte) (group, key string, e Entry, err error) {
 }
 
 // remove removes the journal. Its valid lines must be durable in offsets.json.
-func (j journalFile) remove(fsys vfs.FS, p Place) error {
+func (j journalFile) remove(fsys vfs.FS, p Paths) error {
 	if !j.exists {
 		return nil
 	}
@@ -154,7 +154,7 @@ func (j journalFile) remove(fsys vfs.FS, p Place) error {
 }
 
 // syncJournal syncs the journal, which may have lines that their writers have not synced yet.
-func syncJournal(fsys vfs.FS, p Place) error {
+func syncJournal(fsys vfs.FS, p Paths) error {
 	f, err := fsys.Open(p.Journal(), os.O_WRONLY, 0) // Windows can sync only a file that is open for writing.
 	if errors.Is(err, fs.ErrPermission) {
 		f, err = fsys.Open(p.Journal(), os.O_RDONLY, 0)

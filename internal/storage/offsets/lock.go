@@ -14,7 +14,7 @@ import (
 const lockWait = 10 * time.Second
 
 // takeLock locks the offsets file, and waits for up to lockWait.
-func takeLock(fsys vfs.FS, p Place, perm fs.FileMode) (vfs.Lock, error) {
+func takeLock(fsys vfs.FS, p Paths, perm fs.FileMode) (vfs.Lock, error) {
 	end := time.Now().Add(lockWait)
 	for pause := time.Millisecond; ; pause = min(2*pause, 16*time.Millisecond) {
 		l, err := TryLock(fsys, p.Lock, perm)

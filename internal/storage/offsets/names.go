@@ -34,7 +34,7 @@ func ParsePartition(name string) (number int, ok bool) {
 	return int(n), true
 }
 
-// ParseKey is the inverse of [Place.Key]. topic is "" for a key that is only a
+// ParseKey is the inverse of [Paths.Key]. topic is "" for a key that is only a
 // number.
 func ParseKey(key string) (topic string, partition int, err error) {
 	number := key

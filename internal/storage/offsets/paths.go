@@ -20,8 +20,8 @@ const (
 	topicFormat   = 1
 )
 
-// Place locates the consumer group files of a log.
-type Place struct {
+// Paths locates the consumer group files of a log.
+type Paths struct {
 	Dir    store.Location // the directory that contains File
 	Groups store.Location // parent of each group's lock directory
 	Dead   store.Location // directory of the dead letters
@@ -34,13 +34,13 @@ type Place struct {
 	Partitions int    // the count in topic.json; 0 outside a topic
 	Deleted    []int  // the partitions that topic.json lists as deleted
 	Audit      bool   // topic.json requires a signing key
-	Bare       bool   // the log is a plain file
+	Plain      bool   // the log is a plain file
 
 	protocol protocol
 }
 
 // Key returns the key of a partition in the offsets file.
-func (p Place) Key(partition int) string {
+func (p Paths) Key(partition int) string {
 	if p.Topic == "" {
 		return strconv.Itoa(partition)
 	}
@@ -48,17 +48,17 @@ func (p Place) Key(partition int) string {
 }
 
 // Prev returns the path of the previous version of the offsets file.
-func (p Place) Prev() string { return p.File + filename.PrevExt }
+func (p Paths) Prev() string { return p.File + filename.PrevExt }
 
 // Journal returns the path of the journal of the offsets file.
-func (p Place) Journal() string { return p.File + filename.JournalExt }
+func (p Paths) Journal() string { return p.File + filename.JournalExt }
 
 // Model returns the file of the log from which the files of its consumer groups inherit their owner, group and
 // mode. The directory's mode would not do: it often admits users who must not read the records in dead
 // letters.
-func (p Place) Model() string {
+func (p Paths) Model() string {
 	switch {
-	case p.Bare:
+	case p.Plain:
 		return p.Path
 	case p.Topic != "":
 		return filepath.Join(p.Path, filename.Topic)
@@ -67,28 +67,28 @@ func (p Place) Model() string {
 }
 
 // inherit returns the file system that creates the offsets file and its lock.
-func (p Place) inherit() vfs.FS { return vfs.Like(p.Dir.FS(), p.File, p.Model(), p.Path) }
+func (p Paths) inherit() vfs.FS { return vfs.Like(p.Dir.FS(), p.File, p.Model(), p.Path) }
 
 // MembersDir returns the directory of a group's membership files.
-func (p Place) MembersDir(group string) store.Location { return p.Groups.Join(group, filename.Members) }
+func (p Paths) MembersDir(group string) store.Location { return p.Groups.Join(group, filename.Members) }
 
 // ClaimDir returns the directory whose lock is the claim on a partition.
-func (p Place) ClaimDir(group string, partition int) store.Location {
+func (p Paths) ClaimDir(group string, partition int) store.Location {
 	return p.Groups.Join(group, strconv.Itoa(partition))
 }
 
 // DeadDir returns the partition directory of a group's dead letters.
-func (p Place) DeadDir(group string, partition int) store.Location {
+func (p Paths) DeadDir(group string, partition int) store.Location {
 	return p.Dead.Join(group, strconv.Itoa(partition))
 }
 
 // Locate returns the group paths of an existing log. It follows symbolic links,
 // so all names of a log share the same groups. Two hard links to one file are
 // separate logs.
-func Locate(log store.Location) (Place, error) {
+func Locate(log store.Location) (Paths, error) {
 	if !log.Can(store.Segments) { // Such a backend has no plain files and no links.
 		if _, err := log.Stat(); err != nil {
-			return Place{}, err
+			return Paths{}, err
 		}
 		paths, err := locateDir(log, partitionOf)
 		paths.protocol = compareAndSwap{}
@@ -104,23 +104,23 @@ func Locate(log store.Location) (Place, error) {
 				return paths, nil
 			}
 		} else if errors.Is(err, syscall.EIO) {
-			return Place{}, err
+			return Paths{}, err
 		}
 	}
 	switch {
 	case err != nil:
-		return Place{}, err
+		return Paths{}, err
 	case info.Mode.IsRegular():
 		return locatePlain(fsys, path)
 	case !info.Mode.IsDir():
-		return Place{}, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
+		return Paths{}, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
 	}
 	return locateDir(log, partitionByAnyName)
 }
 
 // In returns the paths for dir, which is a topic with the given name, or a standalone partition if topic is
 // "". Unlike [Locate] it reads nothing, so the log may be damaged or missing.
-func In(dir store.Location, topic string) Place {
+func In(dir store.Location, topic string) Paths {
 	paths := dirAt(dir, topicMeta{Name: topic}, 0)
 	if !dir.Can(store.Segments) {
 		paths.protocol = compareAndSwap{}
@@ -130,10 +130,10 @@ func In(dir store.Location, topic string) Place {
 
 // locateDir returns the paths for a topic or a partition. inTopic returns them if dir is a partition of a
 // topic.
-func locateDir(dir store.Location, inTopic func(store.Location) (Place, bool, error)) (Place, error) {
+func locateDir(dir store.Location, inTopic func(store.Location) (Paths, bool, error)) (Paths, error) {
 	topic, ok, err := readTopic(dir)
 	if err != nil {
-		return Place{}, err
+		return Paths{}, err
 	}
 	if ok {
 		return dirAt(dir, topic, -1), nil
@@ -148,10 +148,10 @@ func locateDir(dir store.Location, inTopic func(store.Location) (Place, bool, er
 // locatePlain returns the paths for a plain file. If path is a symbolic link, they are beside its target. It
 // fails if a user or an older release has left a separate offsets file beside the link. Either file could be
 // current, and ignoring one could silently restart a group.
-func locatePlain(fsys vfs.FS, path string) (Place, error) {
+func locatePlain(fsys vfs.FS, path string) (Paths, error) {
 	target, err := followLink(fsys, path)
 	if err != nil {
-		return Place{}, err
+		return Paths{}, err
 	}
 	paths := plainAt(fsys, target)
 	if target == path {
@@ -163,34 +163,34 @@ func locatePlain(fsys vfs.FS, path string) (Place, error) {
 		return paths, nil
 	}
 	if err != nil {
-		return Place{}, err
+		return Paths{}, err
 	}
 	if kept, err := fsys.Stat(paths.File); err == nil && kept.Same(beside) {
 		return paths, nil
 	}
-	return Place{}, &fs.PathError{Op: "read", Path: left, Err: fmt.Errorf("%w: this log's offsets belong in %s; move the file there or remove it", ErrLeft, paths.File)}
+	return Paths{}, &fs.PathError{Op: "read", Path: left, Err: fmt.Errorf("%w: this log's offsets belong in %s; move the file there or remove it", ErrLeft, paths.File)}
 }
 
-func dirAt(dir store.Location, topic topicMeta, partition int) Place {
+func dirAt(dir store.Location, topic topicMeta, partition int) Paths {
 	file := dir.Join(filename.Offsets).String()
-	return Place{
+	return Paths{
 		Dir: dir, Groups: dir.Join(filename.Groups), Dead: dir.Join(filename.Dead),
 		Path: dir.Path(), File: file, Lock: file + filename.LockExt, protocol: lockAndRename{},
 		Topic: topic.Name, Partition: partition, Partitions: topic.Partitions, Deleted: topic.Deleted, Audit: topic.Audit,
 	}
 }
 
-func plainAt(fsys vfs.FS, path string) Place {
+func plainAt(fsys vfs.FS, path string) Paths {
 	file := path + "." + filename.Offsets
-	return Place{
+	return Paths{
 		Dir: store.Local(fsys, path).Dir(), Groups: store.Local(fsys, path+"."+filename.Groups), Dead: store.Local(fsys, path+"."+filename.Dead),
-		Path: path, File: file, Lock: file + filename.LockExt, protocol: lockAndRename{}, Bare: true,
+		Path: path, File: file, Lock: file + filename.LockExt, protocol: lockAndRename{}, Plain: true,
 	}
 }
 
 // partitionByAnyName returns the paths for dir if it is a partition of a topic. It resolves "." and a symbolic
 // link, so that a trim through such a name sees the topic's consumer groups.
-func partitionByAnyName(dir store.Location) (Place, bool, error) {
+func partitionByAnyName(dir store.Location) (Paths, bool, error) {
 	fsys, path := dir.FS(), dir.Path()
 	paths, ok, err := partitionOf(dir)
 	if err != nil || ok {
@@ -199,7 +199,7 @@ func partitionByAnyName(dir store.Location) (Place, bool, error) {
 	full := filepath.Clean(path) // A trailing slash would hide a symbolic link.
 	if base := filepath.Base(full); base == "." || base == ".." {
 		if full, err = filepath.Abs(path); err != nil {
-			return Place{}, false, err
+			return Paths{}, false, err
 		}
 		if paths, ok, err = partitionOf(store.Local(fsys, full)); err != nil || ok {
 			return paths, ok, err
@@ -207,7 +207,7 @@ func partitionByAnyName(dir store.Location) (Place, bool, error) {
 	}
 	target, err := followLink(fsys, full)
 	if err != nil || target == full {
-		return Place{}, false, err
+		return Paths{}, false, err
 	}
 	return partitionOf(store.Local(fsys, target))
 }
@@ -224,21 +224,21 @@ func followLink(fsys vfs.FS, path string) (string, error) {
 }
 
 // partitionOf returns the paths for log, and true, if its name has the form DIR/NUMBER and DIR is a topic.
-func partitionOf(log store.Location) (Place, bool, error) {
+func partitionOf(log store.Location) (Paths, bool, error) {
 	log = log.Join() // Join cleans the name.
 	number, ok := ParsePartition(filepath.Base(log.Name()))
 	if !ok {
-		return Place{}, false, nil
+		return Paths{}, false, nil
 	}
 	dir := log.Dir()
 	topic, ok, err := readTopic(dir)
 	if err != nil || !ok {
-		return Place{}, false, err
+		return Paths{}, false, err
 	}
 	return dirAt(dir, topic, number), true, nil
 }
 
-// topicMeta is the part of topic.json that a Place needs.
+// topicMeta is the part of topic.json that Paths needs.
 type topicMeta struct {
 	Name       string `json:"name"`
 	Partitions int    `json:"partitions"`

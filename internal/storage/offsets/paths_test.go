@@ -28,14 +28,14 @@ func TestLocate(t *testing.T) {
 	topicOf(t, at("t"), ordersTopic)
 	require.NoError(t, os.WriteFile(at("app.jsonl"), nil, 0o600))
 
-	for name, want := range map[string]Place{
+	for name, want := range map[string]Paths{
 		"t":         {Path: at("t"), Dir: store.Local(nil, at("t")), File: at("t", "offsets.json"), Groups: store.Local(nil, at("t", "groups")), Dead: store.Local(nil, at("t", "dead")), Topic: "orders", Partitions: 4, Partition: -1},
 		"t/0":       {Path: at("t"), Dir: store.Local(nil, at("t")), File: at("t", "offsets.json"), Groups: store.Local(nil, at("t", "groups")), Dead: store.Local(nil, at("t", "dead")), Topic: "orders", Partitions: 4, Partition: 0},
 		"t/x":       {Path: at("t/x"), Dir: store.Local(nil, at("t/x")), File: at("t/x", "offsets.json"), Groups: store.Local(nil, at("t/x", "groups")), Dead: store.Local(nil, at("t/x", "dead"))},
 		"t/00":      {Path: at("t/00"), Dir: store.Local(nil, at("t/00")), File: at("t/00", "offsets.json"), Groups: store.Local(nil, at("t/00", "groups")), Dead: store.Local(nil, at("t/00", "dead"))},
 		"lone":      {Path: at("lone"), Dir: store.Local(nil, at("lone")), File: at("lone", "offsets.json"), Groups: store.Local(nil, at("lone", "groups")), Dead: store.Local(nil, at("lone", "dead"))},
 		"3":         {Path: at("3"), Dir: store.Local(nil, at("3")), File: at("3", "offsets.json"), Groups: store.Local(nil, at("3", "groups")), Dead: store.Local(nil, at("3", "dead"))},
-		"app.jsonl": {Path: at("app.jsonl"), Dir: store.Local(nil, dir), File: at("app.jsonl.offsets.json"), Groups: store.Local(nil, at("app.jsonl.groups")), Dead: store.Local(nil, at("app.jsonl.dead")), Bare: true},
+		"app.jsonl": {Path: at("app.jsonl"), Dir: store.Local(nil, dir), File: at("app.jsonl.offsets.json"), Groups: store.Local(nil, at("app.jsonl.groups")), Dead: store.Local(nil, at("app.jsonl.dead")), Plain: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			want.Lock, want.protocol = want.File+".lock", lockAndRename{}
@@ -83,9 +83,9 @@ func TestLocateByOtherNames(t *testing.T) {
 	require.Equal(t, "orders", p.Topic)
 }
 
-// TestLocateBareByOtherNames: the groups of a bare file are in one place under
+// TestLocatePlainByOtherNames: the groups of a bare file are in one place under
 // every name that leads to it.
-func TestLocateBareByOtherNames(t *testing.T) {
+func TestLocatePlainByOtherNames(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	t.Chdir(dir)
@@ -106,7 +106,7 @@ func TestLocateBareByOtherNames(t *testing.T) {
 	for _, name := range names {
 		p, err := Locate(store.Local(vfs.OS, name))
 		require.NoError(t, err, name)
-		require.True(t, p.Bare)
+		require.True(t, p.Plain)
 		full, err := filepath.Abs(p.Dir.Path())
 		require.NoError(t, err)
 		full, err = filepath.EvalSymlinks(full)

@@ -10,14 +10,14 @@ import (
 // PlainFile identifies the file of a rotated log to which a group's offset refers. If it is zero, only
 // [Entry.Check] identifies that file.
 type PlainFile struct {
-	rotation.Mark
+	rotation.Fingerprint
 	Rotations uint64   `json:"rotations,omitempty"` // the number of files that the group has finished
 	Left      LeftFile `json:"left,omitzero"`
 }
 
 // LeftFile is the file that a group finished last, to which a program may still write.
 type LeftFile struct {
-	rotation.Mark
+	rotation.Fingerprint
 	Size int64  `json:"size"` // bytes that were consumed or reported as missed
 	Next uint64 `json:"next"` // offset of the first record that was not consumed
 }
@@ -30,7 +30,7 @@ func (d decoder) plainFile() (f PlainFile, err error) {
 	if err := json.Unmarshal(raw, &f); err != nil {
 		return f, err
 	}
-	for _, m := range []rotation.Mark{f.Mark, f.Left.Mark} {
+	for _, m := range []rotation.Fingerprint{f.Fingerprint, f.Left.Fingerprint} {
 		if m.HeadBytes < 0 || m.HeadBytes > rotation.MaxHeadBytes {
 			return f, errors.New("head_bytes is out of range")
 		}

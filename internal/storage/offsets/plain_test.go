@@ -25,9 +25,9 @@ func TestPlainFileGolden(t *testing.T) {
 	f, err := decode(golden)
 	require.NoError(t, err)
 	require.Equal(t, PlainFile{
-		Mark:      rotation.Mark{Inode: 12, Head: "4355a46b19d348dc", HeadBytes: 2, Modified: 1772438400000000000, Empty: true},
-		Rotations: 3,
-		Left:      LeftFile{Mark: rotation.Mark{Inode: 11, Head: "4355a46b19d348dc", HeadBytes: 2, Modified: 1772438300000000000}, Size: 2, Next: 1},
+		Fingerprint: rotation.Fingerprint{Inode: 12, Head: "4355a46b19d348dc", HeadBytes: 2, Modified: 1772438400000000000, Empty: true},
+		Rotations:   3,
+		Left:        LeftFile{Fingerprint: rotation.Fingerprint{Inode: 11, Head: "4355a46b19d348dc", HeadBytes: 2, Modified: 1772438300000000000}, Size: 2, Next: 1},
 	}, f.Groups["g"]["0"].File)
 	again, err := encode(&f)
 	require.NoError(t, err)

@@ -11,16 +11,16 @@ import (
 // protocol reads and replaces the offsets file in a way that is safe against concurrent updates. There is one
 // for local files, and one for backends with compare-and-swap.
 type protocol interface {
-	read(p Place) (File, *Fallback, error)
-	update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, error)
-	settle(p Place) error
+	read(p Paths) (File, *Fallback, error)
+	update(p Paths, perm fs.FileMode, change func(*File) error) (*Fallback, error)
+	settle(p Paths) error
 }
 
 // Read reads the offsets file without locking or writing. If the file never
 // existed, the result has no groups. The [Fallback] is non-nil if the previous
 // version was used. Errors name the file, and match [ErrDamaged] if both
 // versions are unusable.
-func Read(p Place) (File, *Fallback, error) { return p.protocol.read(p) }
+func Read(p Paths) (File, *Fallback, error) { return p.protocol.read(p) }
 
 // Update applies change to the offsets file, durably and under its lock. If
 // change returns an error, Update returns it and writes nothing. An unchanged
@@ -31,14 +31,14 @@ func Read(p Place) (File, *Fallback, error) { return p.protocol.read(p) }
 // the directory sync failed, it holds the new version, which a power loss may
 // revert. With compare-and-swap, change may be called again, even on its own result, and
 // after an error the file may hold either version.
-func Update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
+func Update(p Paths, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
 	return p.protocol.update(p, perm, change)
 }
 
 // Settle copies the current version over the previous one. A member calls it
 // after its last commit, so that later damage to the file does not lose that
 // commit. It changes nothing if the current version is unusable.
-func Settle(p Place) error { return p.protocol.settle(p) }
+func Settle(p Paths) error { return p.protocol.settle(p) }
 
 // lockAndRename is the protocol for local files. An update takes a file lock, renames a new version over
 // offsets.json, and keeps the previous version as a fallback.
@@ -48,9 +48,9 @@ type lockAndRename struct{}
 // has no lock and no previous version.
 type compareAndSwap struct{}
 
-func (compareAndSwap) settle(Place) error { return nil }
+func (compareAndSwap) settle(Paths) error { return nil }
 
-func (compareAndSwap) read(p Place) (File, *Fallback, error) {
+func (compareAndSwap) read(p Paths) (File, *Fallback, error) {
 	file := p.Dir.Join(filename.Offsets)
 	data, err := file.Read(maxFileBytes)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -60,7 +60,7 @@ func (compareAndSwap) read(p Place) (File, *Fallback, error) {
 	return f, nil, file.Error("read", err)
 }
 
-func (compareAndSwap) update(p Place, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
+func (compareAndSwap) update(p Paths, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
 	file := p.Dir.Join(filename.Offsets)
 	limit := file.MaxBytes()
 	errEmpty := errors.New("nothing to store")

@@ -26,7 +26,7 @@ func (f *Fallback) String() string {
 	return fmt.Sprintf("%s: %v%s; using the previous version, %s", f.File, f.Err, moved, f.Prev)
 }
 
-func (lockAndRename) read(p Place) (File, *Fallback, error) {
+func (lockAndRename) read(p Paths) (File, *Fallback, error) {
 	s, err := load(p.Dir.FS(), p)
 	return s.file, s.fallback, err
 }
@@ -41,7 +41,7 @@ type state struct {
 
 // load reads offsets.json and its journal, or the previous version if that file is unusable. If the file seems
 // lost, load reads again: another process may have been creating it for the first time.
-func load(fsys vfs.FS, p Place) (state, error) {
+func load(fsys vfs.FS, p Paths) (state, error) {
 	s, err := loadOnce(fsys, p)
 	if s.fallback != nil && errors.Is(s.fallback.Err, errNoFile) || errors.Is(err, errNoFile) {
 		return loadOnce(fsys, p)
@@ -49,7 +49,7 @@ func load(fsys vfs.FS, p Place) (state, error) {
 	return s, err
 }
 
-func loadOnce(fsys vfs.FS, p Place) (state, error) {
+func loadOnce(fsys vfs.FS, p Paths) (state, error) {
 	journal, err := readJournal(fsys, p)
 	if err != nil {
 		return state{}, err

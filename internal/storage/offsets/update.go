@@ -13,7 +13,7 @@ import (
 // maxBad limits the search for a free name for a quarantined file.
 const maxBad = 10_000
 
-func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error) (fallback *Fallback, err error) {
+func (lockAndRename) update(p Paths, perm fs.FileMode, change func(*File) error) (fallback *Fallback, err error) {
 	fsys := p.inherit()
 	lock, err := takeLock(fsys, p, perm)
 	if err != nil {
@@ -35,7 +35,7 @@ func (lockAndRename) update(p Place, perm fs.FileMode, change func(*File) error)
 }
 
 // save stores s.file as offsets.json, and removes the journal. It first quarantines an unusable offsets.json.
-func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
+func save(fsys vfs.FS, p Paths, s *state, perm fs.FileMode) error {
 	data, err := encode(&s.file)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.File, err)
@@ -71,7 +71,7 @@ func save(fsys vfs.FS, p Place, s *state, perm fs.FileMode) error {
 
 // quarantine moves the unusable file to a free name. After a crash before the new version is
 // stored, the file is missing, so readers still fall back to the previous version.
-func quarantine(fsys vfs.FS, p Place, f *Fallback) error {
+func quarantine(fsys vfs.FS, p Paths, f *Fallback) error {
 	if errors.Is(f.Err, errNoFile) {
 		return nil
 	}
@@ -93,7 +93,7 @@ func quarantine(fsys vfs.FS, p Place, f *Fallback) error {
 	return &fs.PathError{Op: "rename", Path: base, Err: fs.ErrExist}
 }
 
-func (lockAndRename) settle(p Place) (err error) {
+func (lockAndRename) settle(p Paths) (err error) {
 	fsys := p.inherit()
 	lock, err := takeLock(fsys, p, 0)
 	if err != nil {

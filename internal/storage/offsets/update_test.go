@@ -14,7 +14,7 @@ import (
 )
 
 // lone makes a partition directory of its own.
-func lone(t *testing.T, fsys vfs.FS) Place {
+func lone(t *testing.T, fsys vfs.FS) Paths {
 	t.Helper()
 	require.NoError(t, fsys.Mkdir("/log", 0o750))
 	require.NoError(t, fsys.SyncDir("/"))
@@ -24,13 +24,13 @@ func lone(t *testing.T, fsys vfs.FS) Place {
 }
 
 // on returns p in another file system.
-func on(fsys vfs.FS, p Place) Place {
+func on(fsys vfs.FS, p Paths) Paths {
 	p.Dir = store.Local(fsys, p.Dir.Path())
 	return p
 }
 
 // commit stores a next offset as a member does.
-func commit(fsys vfs.FS, p Place, next uint64) (*Fallback, error) {
+func commit(fsys vfs.FS, p Paths, next uint64) (*Fallback, error) {
 	return Update(on(fsys, p), 0, func(f *File) error {
 		e, _ := f.Lookup("g", "0")
 		if err := e.Commit(0, next, ""); err != nil {
@@ -41,14 +41,14 @@ func commit(fsys vfs.FS, p Place, next uint64) (*Fallback, error) {
 	})
 }
 
-func mustCommit(t *testing.T, fsys vfs.FS, p Place, next uint64) {
+func mustCommit(t *testing.T, fsys vfs.FS, p Paths, next uint64) {
 	t.Helper()
 	fallback, err := commit(fsys, p, next)
 	require.NoError(t, err)
 	require.Nil(t, fallback)
 }
 
-func committed(t *testing.T, fsys vfs.FS, p Place) (uint64, *Fallback) {
+func committed(t *testing.T, fsys vfs.FS, p Paths) (uint64, *Fallback) {
 	t.Helper()
 	f, fallback, err := Read(on(fsys, p))
 	require.NoError(t, err)

@@ -57,7 +57,7 @@ func Open(fsys vfs.FS, path string, s Sibling) (*File, error) {
 
 // openFile opens s, a listed file of the log at path, for reading from position floor on. If its content no
 // longer matches fingerprint, the first read detects that.
-func openFile(fsys vfs.FS, path string, s *Sibling, fingerprint Mark, floor int64) (*File, error) {
+func openFile(fsys vfs.FS, path string, s *Sibling, fingerprint Fingerprint, floor int64) (*File, error) {
 	blob, hole, err := s.openContent(fsys, floor)
 	if err != nil {
 		return nil, err
@@ -70,9 +70,9 @@ func openFile(fsys vfs.FS, path string, s *Sibling, fingerprint Mark, floor int6
 	return f, nil
 }
 
-func newFile(fsys vfs.FS, path string, s *Sibling, fingerprint Mark, blob segment.Blob, hole int64) *File {
+func newFile(fsys vfs.FS, path string, s *Sibling, fingerprint Fingerprint, blob segment.Blob, hole int64) *File {
 	f := &File{fsys: fsys, path: path, opened: s.Info, blob: blob, size: s.Info.Size, verified: time.Now()}
-	f.state = State{Mark: fingerprint, Name: s.Path, Hole: hole, Copied: s.Compressed}
+	f.state = State{Fingerprint: fingerprint, Name: s.Path, Hole: hole, Copied: s.Compressed}
 	f.opened.Size = max(0, s.Info.Size-hole)
 	return f
 }
@@ -91,7 +91,7 @@ var scratch = sync.Pool{New: func() any { return new([MaxHeadBytes + checkBytes]
 // verify checks that f.blob still has the content of its fingerprint, and switches to a rotated copy if it
 // does not. shifted reports that the caller must repeat its last read or stat. The caller holds f.mu.
 func (f *File) verify() (shifted bool, err error) {
-	fingerprint := &f.state.Mark
+	fingerprint := &f.state.Fingerprint
 	if f.state.Copied || f.state.Rewritten {
 		return false, nil
 	}
@@ -177,7 +177,7 @@ func (f *File) endsWithinLine(end int64) bool {
 // has lost its content.
 func (f *File) useCopy(replaced bool) error {
 	return examine(f.fsys, f.path, func(l *listing) error {
-		r := l.route(readPoint{f.state.Mark, func(s *Sibling) Fit {
+		r := l.route(readPoint{f.state.Fingerprint, func(s *Sibling) Fit {
 			if replaced && s == l.current {
 				return Differs
 			}
@@ -190,7 +190,7 @@ func (f *File) useCopy(replaced bool) error {
 			f.state.Rewritten = replaced
 			if !replaced && r.at != nil && r.at.Info.Same(f.opened) && cmp.Or(r.lost, r.doubt) != nil {
 				f.notices = append(f.notices, r.lost, r.doubt)
-				f.state.Mark.Before = l.fingerprint(r.at).Before // Remember these files, so that they cause no second notice.
+				f.state.Fingerprint.Before = l.fingerprint(r.at).Before // Remember these files, so that they cause no second notice.
 			}
 			return nil
 		}
@@ -200,7 +200,7 @@ func (f *File) useCopy(replaced bool) error {
 			return err
 		}
 		old := f.blob
-		f.blob, f.state = blob, State{Mark: fingerprint, Name: r.at.Path, Hole: hole, Copied: true}
+		f.blob, f.state = blob, State{Fingerprint: fingerprint, Name: r.at.Path, Hole: hole, Copied: true}
 		f.notices = append(f.notices, r.lost, r.doubt)
 		return old.Close()
 	})
@@ -261,11 +261,11 @@ func (f *File) Opened() vfs.Info { return f.opened }
 
 // State is the state of a [File] at its last read or Stat.
 type State struct {
-	Mark      Mark
-	Name      string // the last known path
-	Hole      int64  // the leading NULs that reads omit
-	Copied    bool   // reads use a copy, which does not grow
-	Rewritten bool   // the content was replaced, and there is no copy
+	Fingerprint Fingerprint
+	Name        string // the last known path
+	Hole        int64  // the leading NULs that reads omit
+	Copied      bool   // reads use a copy, which does not grow
+	Rewritten   bool   // the content was replaced, and there is no copy
 }
 
 // State returns the state of f. It does no I/O.

@@ -12,9 +12,9 @@ import (
 // MaxHeadBytes is the maximum length of a file's head: the leading bytes that identify it.
 const MaxHeadBytes = 1024
 
-// Mark identifies a log file by its inode, first bytes and time, even after it was renamed, copied or
+// Fingerprint identifies a log file by its inode, first bytes and time, even after it was renamed, copied or
 // compressed.
-type Mark struct {
+type Fingerprint struct {
 	Inode     uint64 `json:"inode"`
 	Head      string `json:"head"` // the position.Check of the first HeadBytes bytes
 	HeadBytes int    `json:"head_bytes"`
@@ -47,18 +47,18 @@ type priorFiles struct {
 // includes reports whether s is one of the rotated files that b summarizes.
 func (b priorFiles) includes(s *Sibling) bool {
 	sameInode := s.Info.Ino == b.Inode && !s.Compressed && s.created <= b.Modified
-	return s.modified() <= b.Modified || sameInode && Mark{Head: b.Head, HeadBytes: b.HeadBytes}.matches(s)
+	return s.modified() <= b.Modified || sameInode && Fingerprint{Head: b.Head, HeadBytes: b.HeadBytes}.matches(s)
 }
 
 // previousHead returns a fingerprint of only the first bytes of the rotated file that preceded m's file.
-func (m Mark) previousHead() Mark {
+func (m Fingerprint) previousHead() Fingerprint {
 	if m.Empty { // An older release may not have stored Before.
-		return Mark{Head: m.Head, HeadBytes: m.HeadBytes}
+		return Fingerprint{Head: m.Head, HeadBytes: m.HeadBytes}
 	}
-	return Mark{Head: m.Before.Head, HeadBytes: m.Before.HeadBytes}
+	return Fingerprint{Head: m.Before.Head, HeadBytes: m.Before.HeadBytes}
 }
 
-func (m *Mark) setHead(head []byte) {
+func (m *Fingerprint) setHead(head []byte) {
 	m.Head, m.HeadBytes, m.First, m.Empty = position.Check(head), len(head), position.Check(firstLine(head)), false
 }
 
@@ -74,13 +74,13 @@ func wholeLines(head []byte) []byte {
 }
 
 // matchesHead reports whether head starts with the bytes that m has hashed.
-func (m Mark) matchesHead(head []byte) bool {
+func (m Fingerprint) matchesHead(head []byte) bool {
 	return m.HeadBytes > 0 && len(head) >= m.HeadBytes && position.Check(head[:m.HeadBytes]) == m.Head
 }
 
 // matches reports whether s starts with the bytes that m has hashed. It also tries them with the file's
 // leading NULs, which an older release included in the hash.
-func (m Mark) matches(s *Sibling) bool {
+func (m Fingerprint) matches(s *Sibling) bool {
 	if m.Empty || m.HeadBytes == 0 {
 		return false
 	}
@@ -89,35 +89,35 @@ func (m Mark) matches(s *Sibling) bool {
 
 // beginsWith reports whether s could be a truncated copy of m's file: it is shorter than the hashed bytes, and
 // has the same first line.
-func (m Mark) beginsWith(s *Sibling) bool {
+func (m Fingerprint) beginsWith(s *Sibling) bool {
 	line := firstLine(s.head())
 	return len(s.head()) < m.HeadBytes && len(line) > 0 && position.Check(line) == m.First
 }
 
 // mayBeHeader reports whether m has hashed only the first line of s, which could be a header that all files
 // share.
-func (m Mark) mayBeHeader(s *Sibling) bool { return len(firstLine(s.head())) == m.HeadBytes }
+func (m Fingerprint) mayBeHeader(s *Sibling) bool { return len(firstLine(s.head())) == m.HeadBytes }
 
 // sameInode reports whether s is m's file, and not a later one that reuses its inode number.
-func (m Mark) sameInode(s *Sibling) bool {
+func (m Fingerprint) sameInode(s *Sibling) bool {
 	return s.Info.Ino == m.Inode && (s.modified() == m.Modified || !s.Compressed && s.created <= m.Modified)
 }
 
 // sameFile reports whether the metadata of s show that it is m's file: it has the same inode, or it is
 // compressed and has the same modification time, which compression usually keeps. Content alone cannot show
 // that, because a backup or a file with the same header begins alike.
-func (m Mark) sameFile(s *Sibling) bool {
+func (m Fingerprint) sameFile(s *Sibling) bool {
 	return m.sameInode(s) || s.Compressed && s.modified() == m.Modified
 }
 
 // EmptyAt returns the fingerprint of a log that was empty at time t. A reader that resumes from it starts at
 // the first file that was written after t. current is the file at the log's path.
-func EmptyAt(current vfs.Info, t time.Time) Mark {
-	return Mark{Inode: current.Ino, Head: position.Check(nil), Modified: t.UnixNano(), Empty: true}
+func EmptyAt(current vfs.Info, t time.Time) Fingerprint {
+	return Fingerprint{Inode: current.Ino, Head: position.Check(nil), Modified: t.UnixNano(), Empty: true}
 }
 
 // fingerprint returns what identifies s, a file of the listing, and the rotated files before it.
-func (l *listing) fingerprint(s *Sibling) Mark {
+func (l *listing) fingerprint(s *Sibling) Fingerprint {
 	m := EmptyAt(s.Info, s.Info.ModTime)
 	head, older := wholeLines(s.head()), l.files
 	if s != l.current {

@@ -8,7 +8,7 @@ import (
 
 // Left is the file that a walker finished last, to which a program may still write.
 type Left struct {
-	Mark
+	Fingerprint
 	Size int64 `json:"size"` // bytes that were read or reported as missed
 }
 
@@ -67,7 +67,7 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 // openLeft opens the previous file, unless it is gone or cannot have grown.
 func (w *Walker) openLeft(l *listing) (err error) {
 	left := &w.left
-	r := l.route(readPoint{left.Mark, anyFits})
+	r := l.route(readPoint{left.Fingerprint, anyFits})
 	s := r.at
 	if err := cmp.Or(l.moved(), r.err); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (w *Walker) openLeft(l *listing) (err error) {
 	case s.Compressed && s.modified() <= left.Modified: // The previous file has not grown.
 	case left.sameInode(s) || !left.Empty && !left.mayBeHeader(s):
 		left.file, err = openFile(w.fsys, w.path, s, l.fingerprint(s), left.Size)
-	case !w.file.State().Mark.matches(s) && len(s.read(left.Size, 1)) > 0:
+	case !w.file.State().Fingerprint.matches(s) && len(s.read(left.Size, 1)) > 0:
 		w.notify(doubtf("%s: %s begins like the previous file, and is longer; if they are the same file, its other lines were missed", w.path, s.name()))
 	}
 	return err

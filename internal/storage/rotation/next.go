@@ -94,7 +94,7 @@ func (w *Walker) Next(at int64) (Step, error) {
 	}
 	old := *w
 	*w = *moved
-	if w.left.Mark == state.Mark {
+	if w.left.Fingerprint == state.Fingerprint {
 		w.left.file = old.file
 		return Moved, old.left.forget()
 	}
@@ -104,7 +104,7 @@ func (w *Walker) Next(at int64) (Step, error) {
 // Successor is the file that follows that of a [Walker].
 type Successor struct {
 	*Sibling
-	fingerprint Mark
+	fingerprint Fingerprint
 	noSeries    bool // the old file is not among the rotated files, so files may be missing in between
 
 	// Rotated reports that the old file was kept, so that the successor continues the log.
@@ -129,9 +129,9 @@ func (w *Walker) Open(next *Successor) (*Walker, error) {
 
 // Leave returns the position at the start of next, for a reader that has finished size bytes of File.
 func (w *Walker) Leave(next *Successor, size int64) Position {
-	p := Position{Mark: next.fingerprint}
+	p := Position{Fingerprint: next.fingerprint}
 	if state := w.file.State(); !state.Copied && !state.Rewritten {
-		p.Left = Left{state.Mark, size}
+		p.Left = Left{state.Fingerprint, size}
 	}
 	return p
 }
@@ -218,14 +218,14 @@ func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 // descriptor of f, which shows what the listing cannot, such as whether f was deleted or moved away.
 func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error) {
 	state := &f.state
-	r := l.route(readPoint{state.Mark, func(s *Sibling) Fit {
+	r := l.route(readPoint{state.Fingerprint, func(s *Sibling) Fit {
 		if state.Rewritten || s != l.current && len(s.read(info.Size-state.Hole, 1)) > 0 {
 			return Differs // A copy cannot be longer than its original.
 		}
 		return f.fit(s)
 	}})
 	if r.at != nil && r.at != l.current {
-		if state.Mark.Empty && !r.at.Info.Same(info) {
+		if state.Fingerprint.Empty && !r.at.Info.Same(info) {
 			r.later, r.gap = []*Sibling{r.at}, nil
 		} else {
 			state.Name = r.at.Path
@@ -241,7 +241,7 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 		return nil, nil
 	}
 	next.fingerprint = l.fingerprint(next.Sibling)
-	next.Rotated = !state.Rewritten && (r.rotated || state.Mark.Empty || state.Name != f.path || r.at == nil && f.movedAway(info))
+	next.Rotated = !state.Rewritten && (r.rotated || state.Fingerprint.Empty || state.Name != f.path || r.at == nil && f.movedAway(info))
 	unwatched := w.mayHaveMissed || w.other != nil && l.current != nil && !w.other.Same(l.current.Info)
 	switch {
 	case state.Rewritten:

@@ -22,7 +22,7 @@ const (
 // and is stored as JSON. The zero value is the start of the file at the log's path. Check and Left are
 // optional, because an older release did not store them.
 type Position struct {
-	Mark
+	Fingerprint
 	Byte  int64  `json:"byte,omitempty"`
 	Check string `json:"check,omitempty"` // a hash of the bytes before Byte
 	Left  Left   `json:"left,omitzero"`
@@ -77,7 +77,7 @@ func StartOf(fsys vfs.FS, name string) (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
-	return Position{Mark: (&listing{current: s}).fingerprint(s)}, nil
+	return Position{Fingerprint: (&listing{current: s}).fingerprint(s)}, nil
 }
 
 // EndOf is like [StartOf] for the end of the file.
@@ -86,7 +86,7 @@ func EndOf(fsys vfs.FS, name string) (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
-	p := Position{Mark: (&listing{current: s}).fingerprint(s)}
+	p := Position{Fingerprint: (&listing{current: s}).fingerprint(s)}
 	blob, hole, err := s.openContent(fsys, math.MaxInt64)
 	if err != nil {
 		return p, err
@@ -102,7 +102,7 @@ func (w *Walker) Position(at int64) (Position, error) {
 	before := make([]byte, min(at, checkBytes))
 	n, err := w.file.ReadAt(before, at-int64(len(before)))
 	state := w.file.State()
-	p := Position{Mark: state.Mark, Byte: at, Left: w.left.Left}
+	p := Position{Fingerprint: state.Fingerprint, Byte: at, Left: w.left.Left}
 	switch {
 	case err != nil && err != io.EOF:
 		return p, err

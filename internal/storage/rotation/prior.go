@@ -84,7 +84,7 @@ func only(files []*Sibling) *Sibling {
 }
 
 // predecessor returns the file that was the newest rotated one when m was taken, or nil.
-func (l *listing) predecessor(m Mark) *Sibling {
+func (l *listing) predecessor(m Fingerprint) *Sibling {
 	head := m.previousHead()
 	var alike []*Sibling
 	for _, s := range slices.Backward(l.files) {
@@ -110,7 +110,7 @@ func (l *listing) predecessor(m Mark) *Sibling {
 // editedPredecessor finds the file that was the newest rotated one when m was taken, if an edit has changed
 // its first bytes. That file cannot have been deleted before an older one, so it has the number that follows
 // the newest unchanged file. The result is nil if there is no such file.
-func (l *listing) editedPredecessor(m Mark) *Sibling {
+func (l *listing) editedPredecessor(m Fingerprint) *Sibling {
 	for _, older := range slices.Backward(filter(l.files, (*Sibling).counted)) {
 		if older.modified() > m.Before.Modified {
 			continue
@@ -137,7 +137,7 @@ func (l *listing) upTo(last, s *Sibling) bool {
 
 // withoutBystanders returns l without the files that have appeared since m was taken but do not continue the
 // log. Those are backups of older files, and other logs with names like app.2.log.
-func (l *listing) withoutBystanders(m Mark) *listing {
+func (l *listing) withoutBystanders(m Fingerprint) *listing {
 	view := *l
 	view.files = filter(l.files, func(s *Sibling) bool {
 		if s.modified() <= max(m.Modified, m.Before.Modified) || m.sameInode(s) {
@@ -159,7 +159,7 @@ func (l *listing) withoutBystanders(m Mark) *listing {
 
 // wentBack reports whether the current file is the one that preceded m's file, as after an older copy of the
 // directory was restored.
-func (l *listing) wentBack(m Mark) bool {
+func (l *listing) wentBack(m Fingerprint) bool {
 	head := m.previousHead()
 	return l.current != nil && head.matches(l.current) && m.First != "" && position.Check(firstLine(l.current.head())) != m.First &&
 		!slices.ContainsFunc(l.files, head.matches)

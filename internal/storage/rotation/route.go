@@ -18,7 +18,7 @@ const copySlack = time.Minute
 // readPoint is the evidence of where a reader stopped: the fingerprint of its file, and a test of the bytes
 // that it read last.
 type readPoint struct {
-	Mark
+	Fingerprint
 	fit func(*Sibling) Fit // compares a file with what the reader read last
 }
 
@@ -57,14 +57,14 @@ type route struct {
 //     log has no other rotated file, only an edit or a next file without further lines causes the warning.
 func (l *listing) route(p readPoint) (r route) {
 	descending, doubt := l.orient(p)
-	l = l.withoutBystanders(p.Mark)
+	l = l.withoutBystanders(p.Fingerprint)
 	var versions []*Sibling
 	if i := slices.IndexFunc(l.files, func(s *Sibling) bool { return p.sameInode(s) && p.matches(s) }); i >= 0 {
 		r.at = l.files[i]
 	} else if p.Head == "" {
 		r.at = l.newestFit(p)
 	} else if p.Empty {
-		r = l.firstWritten(p.Mark)
+		r = l.firstWritten(p.Fingerprint)
 	} else {
 		r, versions = l.findCopy(p)
 	}
@@ -97,7 +97,7 @@ func (l *listing) newestFit(p readPoint) *Sibling {
 
 // firstWritten finds the oldest file that was written after m was taken. m describes a file that was empty
 // then.
-func (l *listing) firstWritten(m Mark) (r route) {
+func (l *listing) firstWritten(m Fingerprint) (r route) {
 	// If the file is still empty and unmodified, it has no copy, whatever times a later compression gave the
 	// older files.
 	if i := slices.IndexFunc(l.files, func(s *Sibling) bool { return m.sameInode(s) && s.modified() == m.Modified && s.isEmpty() }); i >= 0 {
@@ -132,7 +132,7 @@ func (l *listing) findCopy(p readPoint) (r route, versions []*Sibling) {
 	inPlace := l.current != nil && p.sameInode(l.current)
 	sameHead := l.current != nil && p.matches(l.current)
 	stays := sync.OnceValue(func() bool { return sameHead && p.fit(l.current) == Fits })
-	previous := sync.OnceValue(func() *Sibling { return l.predecessor(p.Mark) })
+	previous := sync.OnceValue(func() *Sibling { return l.predecessor(p.Fingerprint) })
 	prior := func(s *Sibling) bool { return p.Before.includes(s) || l.upTo(previous(), s) }
 	predatesEdit := func(s *Sibling) bool {
 		if l.current == nil {
@@ -198,7 +198,7 @@ func (l *listing) findCopy(p readPoint) (r route, versions []*Sibling) {
 		}
 		return s.modified() < p.Before.Modified && inPlace && p.previousHead().matches(r.at)
 	}
-	if weak := len(whole) != 1 || p.mayBeHeader(r.at) || stays(); weak && l.mayHaveExpired(p.Mark) {
+	if weak := len(whole) != 1 || p.mayBeHeader(r.at) || stays(); weak && l.mayHaveExpired(p.Fingerprint) {
 		r.lost = fmt.Errorf("%s: %s begins like the file that was last read; if that was rotated and deleted, its other records were missed", l.path, r.at.name())
 	} else if weak && changed() || len(whole) > 1 && whole[0].modified() > whole[1].modified() {
 		r.doubt = l.mayBeOlder(r.at)
@@ -211,7 +211,7 @@ func (l *listing) findCopy(p readPoint) (r route, versions []*Sibling) {
 // outsideSeries returns the route for a reader whose file is not among the rotated ones. That file is the
 // current one, has an unknown name, or is gone. versions are backups, which the route omits.
 func (l *listing) outsideSeries(p readPoint, versions []*Sibling) route {
-	m := p.Mark
+	m := p.Fingerprint
 	previous := l.predecessor(m)
 	newer := filter(l.since(max(m.Modified, m.Before.Modified)), func(s *Sibling) bool {
 		return !slices.Contains(versions, s) && !m.Before.includes(s) && !l.upTo(previous, s) && (s.isEmpty() || !l.isBackup(s))
@@ -245,7 +245,7 @@ func (l *listing) outsideSeries(p readPoint, versions []*Sibling) route {
 
 // mayHaveExpired reports whether files that were rotated after m was taken may have been deleted. The oldest
 // are deleted first, so none is missing while m's file or its predecessor exists.
-func (l *listing) mayHaveExpired(m Mark) bool {
+func (l *listing) mayHaveExpired(m Fingerprint) bool {
 	newer := filter(l.files, func(s *Sibling) bool { return s.modified() > m.Modified && !s.stray })
 	if len(newer) == 0 || m.Before == (priorFiles{}) && m.previousHead().HeadBytes == 0 || slices.ContainsFunc(l.files, m.sameFile) {
 		return false

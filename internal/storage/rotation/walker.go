@@ -116,7 +116,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 			return result
 		}
 	}
-	r := l.route(readPoint{p.Mark, fit})
+	r := l.route(readPoint{p.Fingerprint, fit})
 	if s := r.at; s != nil && !s.Compressed && p.Byte > 0 {
 		// A file that kept its inode may have been edited, so compare the bytes before the position. Only a
 		// rotated copy may end before them.
@@ -189,7 +189,7 @@ func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker
 
 // Remaining returns the rotated files that a walker would read, starting with m's file. It keeps none of them
 // open. found is false if m's file had lines and is gone.
-func Remaining(fsys vfs.FS, path string, m Mark) (files []*Sibling, found bool, err error) {
+func Remaining(fsys vfs.FS, path string, m Fingerprint) (files []*Sibling, found bool, err error) {
 	if s, err := describe(fsys, path, false); m.Head == "" || err == nil && s.modified() == m.Modified && m.sameInode(s) && m.matches(s) {
 		return nil, true, nil
 	}

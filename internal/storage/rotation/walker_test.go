@@ -125,7 +125,7 @@ func TestLargeHole(t *testing.T) {
 	require.NoError(t, err)
 	end, err := EndOf(vfs.OS, path)
 	require.NoError(t, err)
-	released := Position{Mark: Mark{Inode: start.Inode, Modified: start.Modified, Head: position.Check(make([]byte, MaxHeadBytes)), HeadBytes: MaxHeadBytes}, Byte: hole + 3}
+	released := Position{Fingerprint: Fingerprint{Inode: start.Inode, Modified: start.Modified, Head: position.Check(make([]byte, MaxHeadBytes)), HeadBytes: MaxHeadBytes}, Byte: hole + 3}
 	for p, want := range map[Position][]string{start: {"r0", "r1"}, released: {"r1"}, end: nil} {
 		c := &client{t: t, fsys: vfs.OS, path: path, saved: p}
 		c.read(-1)

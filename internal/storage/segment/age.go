@@ -19,7 +19,7 @@ import (
 // clock that was set back for one of them would expire all the segments before it.
 func (s Set) LastAppend(p Pair, records, idx vfs.Info) (time.Time, error) {
 	n := index.Count(idx.Size)
-	if s.Place.Bare || n == 0 || !idx.ModTime.Before(records.ModTime) {
+	if s.Local.Plain || n == 0 || !idx.ModTime.Before(records.ModTime) {
 		return records.ModTime, nil
 	}
 	sums, err := s.FS.Stat(p.Checksums())

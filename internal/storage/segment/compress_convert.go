@@ -219,7 +219,7 @@ func (c Conversion) unchanged(name string, before vfs.Info) error {
 
 // RemoveInterrupted removes the temporary files of conversions that crashed.
 func (s Set) RemoveInterrupted() error {
-	names, err := s.FS.List(s.Place.Path)
+	names, err := s.FS.List(s.Local.Path)
 	if err != nil {
 		return err
 	}

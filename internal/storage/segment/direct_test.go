@@ -182,27 +182,27 @@ func TestSettleTorn(t *testing.T) {
 	}
 }
 
-// TestSettleBare: of a bare file all is looked at that no writer vouched for,
+// TestSettlePlain: of a bare file all is looked at that no writer vouched for,
 // whatever its index says: entries are published before their records are
 // synced.
-func TestSettleBare(t *testing.T) {
+func TestSettlePlain(t *testing.T) {
 	for name, known := range map[string]int{"index at the end": 2000, "index behind": 1000, "no index": 0} {
 		t.Run(name, func(t *testing.T) {
 			fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{}}
-			pair := putBare(t, fsys, known)
-			fsys.disk[pair.Records] = longBare[:8] + strings.Repeat("\x00", len(longBare)-8)
-			a := recoverBare(t, fsys, pair)
+			pair := putPlain(t, fsys, known)
+			fsys.disk[pair.Records] = longPlain[:8] + strings.Repeat("\x00", len(longPlain)-8)
+			a := recoverPlain(t, fsys, pair)
 			require.NoError(t, a.Close())
 			require.NotContains(t, fsys.disk, pair.Records)
-			require.Equal(t, longBare, read(t, fsys, pair.Records))
+			require.Equal(t, longPlain, read(t, fsys, pair.Records))
 		})
 	}
 }
 
 // After a failed fsync, ext4 fails direct reads of a file until it is written again.
-func TestSettleBareUnreadable(t *testing.T) {
+func TestSettlePlainUnreadable(t *testing.T) {
 	disk := &broken{Mem: vfstest.NewMem()}
-	pair := putBare(t, disk, 1000)
+	pair := putPlain(t, disk, 1000)
 	fsys := struct {
 		vfs.FS
 		vfs.Director
@@ -214,8 +214,8 @@ func TestSettleBareUnreadable(t *testing.T) {
 	}), disk}
 	for _, name := range []string{pair.Records, pair.Index} {
 		disk.unreadable = name
-		require.NoError(t, recoverBare(t, fsys, pair).Close())
+		require.NoError(t, recoverPlain(t, fsys, pair).Close())
 		require.Empty(t, disk.unreadable)
-		require.Equal(t, longBare, read(t, fsys, pair.Records))
+		require.Equal(t, longPlain, read(t, fsys, pair.Records))
 	}
 }

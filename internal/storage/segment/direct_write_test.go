@@ -73,16 +73,16 @@ func TestBringSparesOthers(t *testing.T) {
 	require.Equal(t, saved, read(t, fsys, records))
 }
 
-// TestBareIndexIsSettled: entries of a bare file's index that the cache alone
+// TestPlainIndexIsSettled: entries of a bare file's index that the cache alone
 // holds come into a new one.
-func TestBareIndexIsSettled(t *testing.T) {
-	pair := BarePair("f.jsonl")
+func TestPlainIndexIsSettled(t *testing.T) {
+	pair := PlainPair("f.jsonl")
 	fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{pair.Index: string(entriesOf(0, 8, 0, 0))}}
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(three), 0o600))
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Index, entriesOf(0, 8, 16, 24), 0o600))
 	before, err := fsys.Stat(pair.Index)
 	require.NoError(t, err)
-	require.NoError(t, recoverBare(t, fsys, pair).Close())
+	require.NoError(t, recoverPlain(t, fsys, pair).Close())
 	after, err := fsys.Stat(pair.Index)
 	require.NoError(t, err)
 	require.False(t, before.Same(after))

@@ -75,18 +75,20 @@ func (a *Active) Withdraw() error {
 	return nil
 }
 
-// EndsInMark reports whether an index of this size ends in the one-byte partial entry that marks an atomic
+// EndsInPartialEntry reports whether an index of this size ends in the one-byte partial entry that marks an atomic
 // append in flight.
-func EndsInMark(size int64) bool { return size > index.EntrySize && size%index.EntrySize == markBytes }
+func EndsInPartialEntry(size int64) bool {
+	return size > index.EntrySize && size%index.EntrySize == markBytes
+}
 
-// Marked reports whether the index now ends in the one-byte partial entry that marks an atomic append in
+// EndsInPartialEntry reports whether the index now ends in the one-byte partial entry that marks an atomic append in
 // flight.
-func (h *Handle) Marked() (bool, error) {
+func (h *Handle) EndsInPartialEntry() (bool, error) {
 	if h.Idx == nil {
 		return false, nil
 	}
 	info, err := h.Idx.Stat()
-	return EndsInMark(info.Size), err
+	return EndsInPartialEntry(info.Size), err
 }
 
 // Outcome is what recovery does about an atomic append that was in flight. It is zero if there was none, or if

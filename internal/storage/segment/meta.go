@@ -49,12 +49,12 @@ const maxMetaBytes = 1 << 20
 // After a roll it also has "created":"2026-01-02T03:04:05.678Z", and during a trim
 // "dropping":{"from":0,"to":5}. It is replaced atomically under the writer's lock.
 type Meta struct {
-	Format   int    `json:"format"`
-	Sync     string `json:"sync"`     // durability mode: always, interval, os, buffered
-	Validate string `json:"validate"` // strict or frame
-	Batch    int64  `json:"batch"`    // the size limit of a batch in the sync mode always, in bytes
-	Start    uint64 `json:"start"`    // first retained offset
-	Synced   Mark   `json:"synced"`   // the durable watermark
+	Format   int      `json:"format"`
+	Sync     string   `json:"sync"`     // durability mode: always, interval, os, buffered
+	Validate string   `json:"validate"` // strict or frame
+	Batch    int64    `json:"batch"`    // the size limit of a batch in the sync mode always, in bytes
+	Start    uint64   `json:"start"`    // first retained offset
+	Synced   Boundary `json:"synced"`   // the durable watermark
 
 	// Created is when the active segment was started or got its first record. It is set if
 	// the log rolls by age or has rolled.
@@ -62,7 +62,7 @@ type Meta struct {
 
 	// Unchecked is the end of the lines that were written with weaker validation than
 	// Validate, or by an unknown writer.
-	Unchecked Mark `json:"unchecked,omitzero"`
+	Unchecked Boundary `json:"unchecked,omitzero"`
 
 	// Dropping covers the first offsets of the segments that a running or interrupted trim is removing. It is
 	// saved with Start before the first removal, and cleared after the last. A segment before Start that it
@@ -93,8 +93,8 @@ func (m Meta) WithTrim(from, start uint64) Meta {
 	return m
 }
 
-// Mark is a point between two lines of a partition: a byte position in the segment whose first offset is Base.
-type Mark struct {
+// Boundary is a point between two lines of a partition: a byte position in the segment whose first offset is Base.
+type Boundary struct {
 	Base     uint64 `json:"base"`
 	Position int64  `json:"position"`
 }
@@ -111,8 +111,8 @@ func (m *Meta) Strict(base uint64, position int64) bool {
 // Takeover returns the metadata of a writer that has the modes of m and continues a log whose
 // records are durable up to end. old is the previous metadata. If it is nil, the log starts
 // at m.Start.
-func (m Meta) Takeover(old *Meta, end Mark) Meta {
-	m.Format, m.Synced, m.Unchecked, m.Created = Format, end, Mark{}, time.Time{}
+func (m Meta) Takeover(old *Meta, end Boundary) Meta {
+	m.Format, m.Synced, m.Unchecked, m.Created = Format, end, Boundary{}, time.Time{}
 	if m.Validate == ValidateStrictName {
 		m.Unchecked = end
 	}
@@ -134,7 +134,7 @@ func (m Meta) Takeover(old *Meta, end Mark) Meta {
 
 // Rolled returns m for a new segment at base. All earlier records must be durable.
 func (m Meta) Rolled(base uint64, now time.Time) Meta {
-	m.Synced, m.Created = Mark{Base: base}, Timestamp(now)
+	m.Synced, m.Created = Boundary{Base: base}, Timestamp(now)
 	return m
 }
 
@@ -142,7 +142,7 @@ func (m Meta) Rolled(base uint64, now time.Time) Meta {
 func Timestamp(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }
 
 // UpTo returns end if that is earlier in the same segment, and otherwise m.
-func (m Mark) UpTo(end Mark) Mark {
+func (m Boundary) UpTo(end Boundary) Boundary {
 	if m.Base == end.Base {
 		m.Position = min(m.Position, end.Position)
 	}

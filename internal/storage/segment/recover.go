@@ -335,7 +335,7 @@ func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 
 // saveMeta writes the new modes and durable watermark to partition.json, if they changed.
 func (r *recovery) saveMeta() error {
-	m := r.opts.Mode.Takeover(r.opts.Meta, Mark{Base: r.pair.Base, Position: r.found.end.pos})
+	m := r.opts.Mode.Takeover(r.opts.Meta, Boundary{Base: r.pair.Base, Position: r.found.end.pos})
 	if old := r.opts.Meta; old == nil || m != *old {
 		if err := r.syncTruncation(); err != nil {
 			return err

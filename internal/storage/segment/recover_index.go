@@ -37,7 +37,7 @@ func (r *recovery) repairIndex() error {
 // the watermark was already at the end of the records.
 func (r *recovery) syncIndex() (wasDurable bool, err error) {
 	m := r.opts.Meta
-	wasDurable = m != nil && m.Synced == (Mark{r.pair.Base, r.found.end.pos})
+	wasDurable = m != nil && m.Synced == (Boundary{r.pair.Base, r.found.end.pos})
 	// Only with the sync mode always does that prove the index durable. In the other modes the
 	// index can be ahead of the records, and a killed recovery may have truncated it without a
 	// sync.

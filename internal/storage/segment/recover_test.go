@@ -25,7 +25,7 @@ type state struct {
 }
 
 func always(synced int64) *Meta {
-	return &Meta{Format: 1, Sync: "always", Validate: "strict", Batch: 64, Synced: Mark{Position: synced}}
+	return &Meta{Format: 1, Sync: "always", Validate: "strict", Batch: 64, Synced: Boundary{Position: synced}}
 }
 
 func weak(synced int64) *Meta {
@@ -258,7 +258,7 @@ func (w want) requireFiles(t *testing.T, fsys vfs.FS, report Report) {
 	meta, ok, err := ReadMeta(fsys, "p")
 	require.NoError(t, err)
 	require.True(t, ok)
-	require.Equal(t, Mark{Position: int64(len(w.recs))}, meta.Synced)
+	require.Equal(t, Boundary{Position: int64(len(w.recs))}, meta.Synced)
 }
 
 func requireNothingLeft(t *testing.T, fsys vfs.FS) {
@@ -449,7 +449,7 @@ func requireSetAside(t *testing.T, fsys vfs.FS, bytes string) {
 // to more is told once, when the writer changes.
 func TestRecoverChecked(t *testing.T) {
 	fsys := vfstest.NewMem()
-	frame := &Meta{Format: 1, Sync: "always", Validate: "frame", Batch: 64, Synced: Mark{Position: 24}}
+	frame := &Meta{Format: 1, Sync: "always", Validate: "frame", Batch: 64, Synced: Boundary{Position: 24}}
 	state{recs: three, idx: []uint64{0, 8, 16, 24}, meta: frame}.put(t, fsys)
 	a, _, report, err := recoverState(fsys, frame)
 	require.NoError(t, err)

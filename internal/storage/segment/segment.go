@@ -48,8 +48,8 @@ func PairAt(dir string, base uint64) Pair {
 	return pairOf(stemOf(dir), base)
 }
 
-// BarePair returns the paths of a plain file and its index.
-func BarePair(records string) Pair {
+// PlainPair returns the paths of a plain file and its index.
+func PlainPair(records string) Pair {
 	return Pair{Records: records, Index: index.Path(records)}
 }
 

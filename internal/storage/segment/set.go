@@ -12,39 +12,39 @@ import (
 // Set lists, opens, stats and removes the segments of one log. Only code that
 // writes segment files (append, roll, recovery and repair) bypasses it, so no
 // other code depends on how records are stored. Sizes and positions always count
-// the bytes of the JSON lines. If a segment is both plain and compressed, the plain
-// file is used.
+// the bytes of the JSON lines. If a segment has both an uncompressed and a compressed
+// file, the uncompressed one is used.
 //
 // A Set holds no resources and is safe for concurrent use. Methods that are
 // given a segment need only FS. Errors about missing files match [fs.ErrNotExist].
 type Set struct {
 	FS    vfs.FS
-	Place Place
+	Local LocalLog
 }
 
-// Segments returns the segments of the log at p.
-func (p Place) Segments(fsys vfs.FS) Set { return Set{fsys, p} }
+// Segments returns the segments of the log.
+func (l LocalLog) Segments(fsys vfs.FS) Set { return Set{fsys, l} }
 
 // Pair returns the file names of the segment with the given base offset.
 func (s Set) Pair(base uint64) Pair {
-	if s.Place.Bare {
-		return BarePair(s.Place.Path)
+	if s.Local.Plain {
+		return PlainPair(s.Local.Path)
 	}
-	return PairAt(s.Place.Path, base)
+	return PairAt(s.Local.Path, base)
 }
 
 // List returns the segments of a partition in order, including those that lack
 // one of their two files. It reads the directory once and ignores other files.
 // Every reader and writer starts here, so it also refuses a download with [ErrDownload].
 func (s Set) List() ([]Files, error) {
-	names, err := s.FS.List(s.Place.Path)
+	names, err := s.FS.List(s.Local.Path)
 	if err != nil {
 		return nil, err
 	}
 	if isDownload(names) {
-		return nil, &fs.PathError{Op: "open", Path: s.Place.Path, Err: ErrDownload}
+		return nil, &fs.PathError{Op: "open", Path: s.Local.Path, Err: ErrDownload}
 	}
-	stem := stemOf(s.Place.Path)
+	stem := stemOf(s.Local.Path)
 	// The names are sorted, so the files of a segment are adjacent.
 	found := make([]Files, 0, len(names)/2)
 	for _, name := range names {
@@ -100,7 +100,7 @@ func isDownload(names []string) bool {
 func (s Set) eitherForm(try func(compressed bool) error) error {
 	const tries = 5
 	for i := 1; ; i++ {
-		if err := try(i%2 == 0); !errors.Is(err, fs.ErrNotExist) || s.Place.Bare || i == tries {
+		if err := try(i%2 == 0); !errors.Is(err, fs.ErrNotExist) || s.Local.Plain || i == tries {
 			return err
 		}
 	}
@@ -122,7 +122,7 @@ func (s Set) statEither(p Pair, stat func(string) (vfs.Info, error)) (info vfs.I
 // Pairs returns the segments that have a records file, in order. A plain file is
 // one segment.
 func (s Set) Pairs() ([]Pair, error) {
-	if s.Place.Bare {
+	if s.Local.Plain {
 		return []Pair{s.Pair(0)}, nil
 	}
 	found, err := s.List()
@@ -273,7 +273,7 @@ func (s Set) RemoveOptional(p Pair) error {
 
 // RemoveHashes removes the hash files of the segments that begin within dropped.
 func (s Set) RemoveHashes(dropped Span) error {
-	names, err := s.FS.List(s.Place.Path)
+	names, err := s.FS.List(s.Local.Path)
 	for _, name := range names {
 		if file := filename.Classify(name); file.Kind == filename.Hashes && dropped.Contains(file.Base) {
 			err = errors.Join(err, ignoreMissing(s.FS.Remove(s.Pair(file.Base).Hashes())))

@@ -34,7 +34,7 @@ func TestRemoveFollowsTheTableOfNames(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, errors.Join(seekable.Compress(f, strings.NewReader("{}\n")), f.Close()))
 
-	set := Place{Path: dir}.Segments(fsys)
+	set := LocalLog{Path: dir}.Segments(fsys)
 	found, err := set.List()
 	require.NoError(t, err)
 	require.Len(t, found, 1)

@@ -13,15 +13,15 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-// longBare are the records of a bare file of several pages.
-var longBare = strings.Repeat(`{"n":0}`+"\n", 2000)
+// longPlain are the records of a bare file of several pages.
+var longPlain = strings.Repeat(`{"n":0}`+"\n", 2000)
 
-// putBare makes a bare file of longBare with an index of its first known
+// putPlain makes a bare file of longPlain with an index of its first known
 // records, and none where that is 0.
-func putBare(t *testing.T, fsys vfs.FS, known int) Pair {
+func putPlain(t *testing.T, fsys vfs.FS, known int) Pair {
 	t.Helper()
-	pair := BarePair("f.jsonl")
-	require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(longBare), 0o600))
+	pair := PlainPair("f.jsonl")
+	require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(longPlain), 0o600))
 	if known > 0 {
 		var entries []uint64
 		for i := range known + 1 {
@@ -32,9 +32,9 @@ func putBare(t *testing.T, fsys vfs.FS, known int) Pair {
 	return pair
 }
 
-func recoverBare(t *testing.T, fsys vfs.FS, pair Pair) *Active {
+func recoverPlain(t *testing.T, fsys vfs.FS, pair Pair) *Active {
 	t.Helper()
-	a, _, _, err := RecoverBare(fsys, pair, BareOptions{Complete: func([]byte) bool { return true }, MaxLine: 1 << 10, Perm: 0o600})
+	a, _, _, err := RecoverPlain(fsys, pair, PlainOptions{Complete: func([]byte) bool { return true }, MaxLine: 1 << 10, Perm: 0o600})
 	require.NoError(t, err)
 	return a
 }
@@ -58,10 +58,10 @@ func TestUnvouched(t *testing.T) {
 // costs the same whatever the size of the file.
 func TestVouched(t *testing.T) {
 	fsys := &broken{Mem: vfstest.NewMem(), disk: map[string]string{}}
-	pair := putBare(t, fsys, 2000)
+	pair := putPlain(t, fsys, 2000)
 	for want := range 2 {
 		fsys.looked = nil
-		require.NoError(t, recoverBare(t, fsys, pair).Close())
+		require.NoError(t, recoverPlain(t, fsys, pair).Close())
 		require.Equal(t, []int64{0, 12288}[want], fsys.looked[0])
 	}
 }
@@ -72,10 +72,10 @@ func TestVouchedForAnother(t *testing.T) {
 	for name, change := range map[string]func(t *testing.T, fsys *broken, pair Pair){
 		"the same": func(*testing.T, *broken, Pair) {},
 		"another file, saved in its place": func(t *testing.T, fsys *broken, pair Pair) {
-			require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(longBare), 0o600))
+			require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(longPlain), 0o600))
 		},
 		"cut": func(t *testing.T, fsys *broken, pair Pair) {
-			regrow(t, fsys, pair, longBare[:8000])
+			regrow(t, fsys, pair, longPlain[:8000])
 		},
 		"cut and grown again": func(t *testing.T, fsys *broken, pair Pair) {
 			regrow(t, fsys, pair, strings.Repeat(`{"n":1}`+"\n", 2000))
@@ -95,8 +95,8 @@ func TestVouchedForAnother(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fsys := &broken{Mem: vfstest.NewMem()}
-			pair := putBare(t, fsys, 0)
-			a := recoverBare(t, fsys, pair)
+			pair := putPlain(t, fsys, 0)
+			a := recoverPlain(t, fsys, pair)
 			require.NoError(t, a.Close())
 			change(t, fsys, pair)
 			rec, err := fsys.Open(pair.Records, os.O_RDONLY, 0)
@@ -104,7 +104,7 @@ func TestVouchedForAnother(t *testing.T) {
 			defer rec.Close()
 			want := int64(0)
 			if name == "the same" {
-				want = int64(len(longBare))
+				want = int64(len(longPlain))
 			}
 			got, _ := syncedPosition(fsys, rec, pair.Index) // some cases make the marker unreadable
 			require.Equal(t, want, got)
@@ -130,13 +130,13 @@ func setLabel(t *testing.T, fsys vfs.FS, pair Pair, text string) {
 	require.NoError(t, f.Close())
 }
 
-// TestBareIndexHole: a power loss can leave a hole further back in an index than
+// TestPlainIndexHole: a power loss can leave a hole further back in an index than
 // package index looks of its own accord: one batch of a weak mode may have any
 // number of entries, none of them synced.
-func TestBareIndexHole(t *testing.T) {
+func TestPlainIndexHole(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	n := 600_000
-	fsys, pair := vfstest.NewMem(), BarePair("f.jsonl")
+	fsys, pair := vfstest.NewMem(), PlainPair("f.jsonl")
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Records, []byte(strings.Repeat("1\n", n)), 0o600))
 	var entries []uint64
 	for i := range n + 1 {
@@ -145,7 +145,7 @@ func TestBareIndexHole(t *testing.T) {
 	good := entriesOf(entries...)
 	clear(entries[10_001:10_400])
 	require.NoError(t, vfs.ReplaceFile(fsys, pair.Index, entriesOf(entries...), 0o600))
-	require.NoError(t, recoverBare(t, fsys, pair).Close())
+	require.NoError(t, recoverPlain(t, fsys, pair).Close())
 	got, err := vfs.ReadFile(fsys, pair.Index, 1<<30)
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(good, got))

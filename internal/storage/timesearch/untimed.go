@@ -20,13 +20,13 @@ type Kind uint8
 // These are the kinds of line. A line whose kind is greater than Number has no time, and takes that of the
 // line before it.
 const (
-	Dated   Kind = iota // a timestamp
-	Day                 // only a date, and a bound of the query falls within that day
-	Rivaled             // a timestamp that disagrees with another one in the same record
-	Number              // only an implausible number, such as a duration, or an unset time
-	Unused              // a time that is unreadable or ambiguous
-	Bare                // an object that states no time
-	Text                // not an object
+	Dated    Kind = iota // a timestamp
+	Day                  // only a date, and a bound of the query falls within that day
+	Rivaled              // a timestamp that disagrees with another one in the same record
+	Number               // only an implausible number, such as a duration, or an unset time
+	Unused               // a time that is unreadable or ambiguous
+	Timeless             // an object that states no time
+	Text                 // not an object
 	blank
 )
 
@@ -55,7 +55,7 @@ func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
 	case jsonl.HasUnusedTime(line, field):
 		return Unused
 	}
-	return Bare
+	return Timeless
 }
 
 // group counts the lines of one kind, and keeps the first as an example.
@@ -158,12 +158,12 @@ func (t *Tally) Doubt() (d Doubt) {
 	// A few objects without a time can take that of their neighbors. If there are more, they are probably the
 	// records of another program, and all of them matter.
 	const handful = 5
-	timeless := float64(all[Bare].n) * float64(t.mixed+1) / float64(t.mixed-t.unread+1)
+	timeless := float64(all[Timeless].n) * float64(t.mixed+1) / float64(t.mixed-t.unread+1)
 	if timeless <= float64(min(timed, max(handful, (d.Of+t.unread)/100))) {
-		all[Bare] = t.open[Bare]
+		all[Timeless] = t.open[Timeless]
 	}
 	all[Text] = t.open[Text]
-	for _, kind := range [...]Kind{Rivaled, Unused, Number, Bare, Text, Day} {
+	for _, kind := range [...]Kind{Rivaled, Unused, Number, Timeless, Text, Day} {
 		if g := all[kind]; g.n > 0 && timed > 0 {
 			d.Matters, d.Kind, d.Example, d.key = true, kind, g.line, g.key
 			break

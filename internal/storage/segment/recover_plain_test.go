@@ -10,11 +10,11 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-// TestRecoverBareGrown: lines that come between the sync of the file and the
+// TestRecoverPlainGrown: lines that come between the sync of the file and the
 // building of its index are not on the disk.
-func TestRecoverBareGrown(t *testing.T) {
+func TestRecoverPlainGrown(t *testing.T) {
 	mem := vfstest.NewMem()
-	pair := BarePair("f.jsonl")
+	pair := PlainPair("f.jsonl")
 	require.NoError(t, vfs.ReplaceFile(mem, pair.Records, []byte(three), 0o600))
 	synced, grown := false, false
 	fault := vfstest.NewFault(mem, func(op vfstest.Op) error {
@@ -29,7 +29,7 @@ func TestRecoverBareGrown(t *testing.T) {
 		synced = synced || op.Kind == vfstest.OpSync && op.Path == pair.Records
 		return nil
 	})
-	_, _, _, err := RecoverBare(fault, pair, BareOptions{Complete: func([]byte) bool { return true }, MaxLine: 1 << 10, Perm: 0o600})
+	_, _, _, err := RecoverPlain(fault, pair, PlainOptions{Complete: func([]byte) bool { return true }, MaxLine: 1 << 10, Perm: 0o600})
 	require.True(t, grown)
 	require.ErrorIs(t, err, ErrForeignWrite)
 	require.Equal(t, three+"{}\n", read(t, mem, pair.Records))

@@ -10,18 +10,28 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Place is the path of a local log, and whether that is a plain file or a partition.
-type Place struct {
-	Path string // as the caller gave it
-	Bare bool   // a plain file, not a partition directory
+// LocalLog is the path of a local log, and whether that is a plain file or a partition.
+type LocalLog struct {
+	Path  string // as the caller gave it
+	Plain bool   // a plain file, not a partition directory
 }
+
+// Place is the form of [LocalLog] in two deprecated functions of package reader. Programs that
+// were written against a release can use its field names, so they must not change.
+type Place struct {
+	Path string
+	Bare bool // the log is a plain file
+}
+
+// Segments returns the segments of the log at p.
+func (p Place) Segments(fsys vfs.FS) Set { return LocalLog{Path: p.Path, Plain: p.Bare}.Segments(fsys) }
 
 // Locate identifies the log at path. It rejects a topic with [ErrTopic]. If path does not
 // exist, the error matches [fs.ErrNotExist].
-func Locate(fsys vfs.FS, path string) (Place, error) {
+func Locate(fsys vfs.FS, path string) (LocalLog, error) {
 	info, err := fsys.Stat(path)
 	if err != nil {
-		return Place{}, err
+		return LocalLog{}, err
 	}
 	switch {
 	case info.Mode.IsDir():
@@ -31,16 +41,16 @@ func Locate(fsys vfs.FS, path string) (Place, error) {
 		case errors.Is(err, fs.ErrPermission):
 			err = fs.ErrPermission // Name the directory in the error, because it is what cannot be searched.
 		default:
-			return Place{Path: path}, ignoreMissing(err)
+			return LocalLog{Path: path}, ignoreMissing(err)
 		}
 	case !info.Mode.IsRegular():
-		return Place{}, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
+		return LocalLog{}, &fs.PathError{Op: "open", Path: path, Err: vfs.ErrNotRegular}
 	case filepath.Ext(path) == filename.IndexExt:
 		err = fmt.Errorf("%w: it is an index; specify its records file instead", ErrNotLog)
 	default:
-		return Place{Path: path, Bare: true}, nil
+		return LocalLog{Path: path, Plain: true}, nil
 	}
-	return Place{Path: path, Bare: !info.Mode.IsDir()}, &fs.PathError{Op: "open", Path: path, Err: err}
+	return LocalLog{Path: path, Plain: !info.Mode.IsDir()}, &fs.PathError{Op: "open", Path: path, Err: err}
 }
 
 // CheckTopicLost returns an error that wraps [ErrTopicLost] if path is a topic without its

@@ -14,20 +14,20 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// BareOptions configure [RecoverBare].
-type BareOptions struct {
+// PlainOptions configure [RecoverPlain].
+type PlainOptions struct {
 	Complete func([]byte) bool       // reports whether a line is complete JSON
 	MaxLine  int                     // the length in bytes of the longest line to check
 	Perm     fs.FileMode             // the permission of a new index; 0 means that of the records file
 	Progress func(done, total int64) // reports the building of the index; may be nil
 }
 
-// RecoverBare prepares a plain file for appending. Such a file has no durable watermark, so
+// RecoverPlain prepares a plain file for appending. Such a file has no durable watermark, so
 // nothing is truncated. An unterminated last line gets a newline, so that it cannot merge
 // with the next record. The index is built, rebuilt or extended as needed.
 //
 // The caller holds the lock of the records file.
-func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Report, error) {
+func RecoverPlain(fsys vfs.FS, pair Pair, opts PlainOptions) (*Active, uint64, Report, error) {
 	var report Report
 	end, from, err := terminateLastLine(fsys, pair, opts, &report)
 	if err != nil {
@@ -65,7 +65,7 @@ func RecoverBare(fsys vfs.FS, pair Pair, opts BareOptions) (*Active, uint64, Rep
 
 // terminateLastLine adds a missing final newline and syncs the file. It returns the file's
 // size, and the position from which it verified the content on disk.
-func terminateLastLine(fsys vfs.FS, pair Pair, opts BareOptions, report *Report) (end, from int64, err error) {
+func terminateLastLine(fsys vfs.FS, pair Pair, opts PlainOptions, report *Report) (end, from int64, err error) {
 	f, info, err := openAppend(fsys, pair.Records)
 	if err != nil {
 		return 0, 0, err
@@ -140,7 +140,7 @@ func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 
 // buildIndex creates or extends the index of a plain file. unsynced is the number of bytes at the end of the
 // file whose index entries may not be durable, and must be checked.
-func buildIndex(fsys vfs.FS, pair Pair, unsynced int64, opts BareOptions, report *Report) (index.Report, error) {
+func buildIndex(fsys vfs.FS, pair Pair, unsynced int64, opts PlainOptions, report *Report) (index.Report, error) {
 	existed, err := exists(fsys, pair.Index)
 	if existed {
 		err = RequireRegular(fsys, pair.Index)
