@@ -75,7 +75,7 @@ func (b *badRecords) skipInvalid(rec *Record, err error) error {
 		return b.source.recordError(rec, fmt.Errorf("not valid JSON: %w", err))
 	}
 	kind := Invalid
-	switch b.filler(rec.Data) {
+	switch b.blankOrNULError(rec.Data) {
 	case errBlank:
 		kind = Blank
 	case jsonl.ErrNUL:
@@ -85,9 +85,9 @@ func (b *badRecords) skipInvalid(rec *Record, err error) error {
 	return nil
 }
 
-// filler returns an error if the policy skips line because it is blank or has a NUL byte.
+// blankOrNULError returns an error if the policy skips line because it is blank or has a NUL byte.
 // It looks for NUL bytes only in plain files, because the reader of a partition reports them as damage.
-func (b *badRecords) filler(line []byte) error {
+func (b *badRecords) blankOrNULError(line []byte) error {
 	switch {
 	case !b.skipsFiller:
 	case jsonl.IsBlank(line):

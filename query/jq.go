@@ -58,7 +58,7 @@ type jqStage struct {
 	topic   string // the topic in the IDs of all records; empty for a union
 	workers int
 
-	prompt        bool // records are live or move a cursor, so none may wait for a batch to fill
+	unbatched     bool // records are live or move a cursor, so none may wait for a batch to fill
 	countsResults bool // First and Last ignore the records for which the program has no result
 
 	notices *notifier
@@ -66,14 +66,15 @@ type jqStage struct {
 	results *results
 }
 
-// newJQStage returns the stage for a run whose inputs are open, or nil if the run has no program.
+// newJQStage returns the stage for a run, or nil if the run has no program. It copies parts of the
+// query, so the earlier passes must have finished changing that.
 func newJQStage(r *run) *jqStage {
 	if r.JQ == nil {
 		return nil
 	}
 	j := &jqStage{
 		JQ: r.JQ, ctx: r.ctx, cancel: r.cancel, source: r.source, workers: r.Workers,
-		prompt:        r.Follow || r.Cursor != nil || slices.ContainsFunc(r.inputs, (*input).pipe),
+		unbatched:     r.Follow || r.Cursor != nil || slices.ContainsFunc(r.inputs, (*input).pipe),
 		countsResults: r.countsResults(),
 		notices:       r.notices, bad: &r.bad, results: &r.results,
 	}
@@ -136,7 +137,7 @@ func (j *jqStage) handleError(rec *Record, err error) error {
 func (j *jqStage) project(rows stream, first uint64) stream {
 	return func(deliver func(*row) error) error {
 		// Batching would run past a limit, and reorder the messages of debug and stderr.
-		if !j.prompt && first == unlimited && !j.program.Speaks() {
+		if !j.unbatched && first == unlimited && !j.program.Speaks() {
 			return j.projectBatches(rows, deliver)
 		}
 		var b jqBatch

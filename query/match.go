@@ -108,7 +108,7 @@ func (g *Grep) selects(line []byte) bool {
 // warnings to notes. An error means that the line is a bad record, to which the caller must apply
 // Query.OnBad.
 func (r *run) classify(line []byte, source string, valid bool, notes *filter.Notes) (rowKind, error) {
-	if err := r.bad.filler(line); err != nil || r.omits(line) {
+	if err := r.bad.blankOrNULError(line); err != nil || r.omits(line) {
 		return excluded, err
 	}
 	var err error

@@ -27,6 +27,7 @@ type notifier struct {
 	// logger, and checks that could only produce a warning are left out.
 	unheard bool
 
+	// The run sets afterPass and mergeDoubts without a lock, before the goroutines that read them start.
 	rereads   bool        // the query reads its logs in several passes, which can meet the same damage
 	afterPass bool        // an earlier pass has already reported every invalid, blank or oversized line
 	quiet     atomic.Bool // skipped records are not reported, because another read of them does that

@@ -75,6 +75,21 @@ func TestRelatedValues(t *testing.T) {
 	require.ErrorIs(t, err, ErrMemoryLimit)
 }
 
+// The earlier pass takes over the grep, so First and Last count the records that have a jq result.
+func TestRelatedGrepWithJQAndLimit(t *testing.T) {
+	s := open(t, writeFile(t, `{"id":"a","x":1}
+{"id":"a","x":2,"msg":"boom"}
+{"id":"a","x":3}
+{"id":"a"}
+`))
+	for want, take := range map[string]Take{"1\n2\n": First(2), "2\n3\n": Last(2)} {
+		q := Query{Grep: must(CompileGrep([]string{"boom"}, nil)), Related: "id", JQ: must(CompileJQ(".x // empty", nil)), Take: take}
+		var out bytes.Buffer
+		must(s.Copy(t.Context(), &q, &out))
+		require.Equal(t, want, out.String())
+	}
+}
+
 func TestRelatedPassesShareTheEnd(t *testing.T) {
 	line := []byte(`{"ts":"2030-01-01T00:00:00Z","n":1}`)
 	dir, file := filepath.Join(t.TempDir(), "log"), writeFile(t, string(line)+"\n")

@@ -60,8 +60,8 @@ var errDone = errors.New("query is done")
 // unlimited is the limit of a query without First, and the end of an open range.
 const unlimited = math.MaxUint64
 
-// run is one execution of a query. It has its own copy of the Query, which it adjusts while it
-// opens the inputs.
+// run is one execution of a query. It has its own copy of the Query, which it adjusts until it
+// plans. An earlier pass, for example, takes over Filter and Grep.
 type run struct {
 	Query
 	plan
@@ -121,6 +121,7 @@ func (r *run) execute(ctx context.Context, s *Source, each func(*row) error) (st
 	r.watchFilter()
 
 	// Step 2: plan the order of the inputs, the access path and the stages.
+	r.jq = newJQStage(r)
 	r.sortOldestFirst()
 	r.plan = r.newPlan()
 
@@ -134,7 +135,8 @@ func (r *run) execute(ctx context.Context, s *Source, each func(*row) error) (st
 
 	// Step 4: run the plan, unless the query is First(0).
 	if r.first > 0 {
-		r.results = results{each: each, countedByJQ: r.JQ != nil}
+		r.results.each = each
+		r.results.countedByJQ = r.JQ != nil
 		err = r.results.deliver(r.plan.rows(), func() { reportTrimmed(r.inputs) })
 		err = r.conclude(err)
 	}
@@ -207,7 +209,6 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	if err := r.openInputs(); err != nil {
 		return err
 	}
-	r.jq = newJQStage(r)
 	r.Take.each = r.Take.each && s.members != nil
 	r.OptionalOffsets = r.OptionalOffsets && (r.JQ == nil || !r.JQ.program.Numbered())
 	return nil

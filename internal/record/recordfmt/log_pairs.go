@@ -24,7 +24,7 @@ func (v *logView) appendPairs(dst, text []byte) []byte {
 	}
 	for i := range s.Len() {
 		start, end := s.Value(text, i)
-		if v.isPlaced(&text[start]) {
+		if v.isShown(&text[start]) {
 			continue
 		}
 		// Most values are scalars that can be copied after a cached label.
@@ -62,8 +62,8 @@ func (v *logView) labels(text []byte) [][]byte {
 	return labels
 }
 
-// isPlaced reports whether the value that starts at a byte of the record is shown separately.
-func (v *logView) isPlaced(at *byte) bool {
+// isShown reports whether the value that starts at a byte of the record is shown separately.
+func (v *logView) isShown(at *byte) bool {
 	p := &v.shown
 	return at == p[0] || at == p[1] || at == p[2] || at == p[3] || at == p[4]
 }
@@ -91,7 +91,7 @@ func (v *logView) appendObject(dst, text []byte, i int) ([]byte, int) {
 		if i = jsonl.SkipSpace(text, colon+1); i+1 >= len(text) {
 			return dst, i
 		}
-		if v.isPlaced(&text[i]) {
+		if v.isShown(&text[i]) {
 			i = jsonl.SkipValue(text, i)
 		} else {
 			dst, i = v.appendPair(dst, text, key, i)
