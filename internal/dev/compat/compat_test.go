@@ -42,7 +42,8 @@ const (
 	root   = "../../.."
 	latest = "55e54f91" // the newest release, 0.4.0
 
-	beforeClusters = "9dfcf1d" // the only release that has no clusters
+	beforeJournal  = "a05cdbe9" // the last release that has no batch journal
+	beforeClusters = "9dfcf1d"  // the only release that has no clusters
 )
 
 // difference is one incompatibility. Release files refer to it by name.
@@ -66,12 +67,14 @@ func TestReleases(t *testing.T) {
 			if release != beforeClusters {
 				t.Run("cluster", func(t *testing.T) { shareCluster(t, old, current, old, current) })
 			}
+			if release == latest || release == beforeJournal {
+				t.Run("journal", func(t *testing.T) { shareJournal(t, old, release != beforeJournal) })
+			}
 
 			// Each release passed the full comparison with its predecessor, so only
 			// the latest needs it. The others still have files and flags of their own.
 			found, selected := compareFlags(t, old, current), commands(basicOptions)
 			if release == latest {
-				t.Run("journal", func(t *testing.T) { shareJournal(t, old) })
 				found, selected = append(found, compareAPI(t, tree, root, api)...), fullComparison
 			}
 			output, neverSucceeded := compareOutput(t, old, current, selected, release == latest)
@@ -96,7 +99,6 @@ func TestBinary(t *testing.T) {
 	require.NoError(t, err)
 	selected := slices.DeleteFunc(slices.Clone(fullComparison), func(c string) bool { return !pattern.MatchString(c) })
 	require.NotEmpty(t, selected)
-	t.Run("journal", func(t *testing.T) { shareJournal(t, *baseline) })
 	found, _ := compareOutput(t, *baseline, jlqtest.Binary(t), selected, true)
 	for _, d := range found {
 		t.Errorf("%s\n%s", d.name, d.detail)

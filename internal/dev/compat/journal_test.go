@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,15 +18,22 @@ import (
 
 // shareJournal lets an old binary use a log in which an atomic append was killed. The working tree
 // must then keep what that binary acknowledged, and remember only the key of the complete batch.
-func shareJournal(t *testing.T, old string) {
+// A release without the journal keeps the whole lines of the interrupted batch.
+func shareJournal(t *testing.T, old string, hasJournal bool) {
 	complete, interrupted := [][]byte{[]byte("10"), []byte("11")}, [][]byte{[]byte("20"), []byte("21"), []byte("22")}
 	for _, c := range []struct {
-		written     int // bytes of the interrupted batch
-		input, want string
+		written int    // bytes of the interrupted batch
+		lines   string // the whole lines among them
+		input   string
 	}{
-		{0, "20\n21\n", "10\n11\n20\n21\n"},
-		{4, "30\n", "10\n11\n20\n30\n"},
+		{0, "", "20\n21\n"},
+		{4, "20\n", "30\n"},
 	} {
+		want := "10\n11\n" + c.lines + c.input
+		if hasJournal {
+			want = "10\n11\n" + c.input
+		}
+		next := uint64(strings.Count(want, "\n"))
 		dir := t.TempDir()
 		log := filepath.Join(dir, "log")
 		jlq := func(command string) string {
@@ -65,15 +73,15 @@ func shareJournal(t *testing.T, old string) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, "input"), []byte(c.input), 0o600))
 		jlq("append log input")
 		jlq("verify log")
-		send(interrupted, 4)
-		require.Equal(t, c.want+"20\n21\n22\n", jlq("cat log"))
+		send(interrupted, next)
+		require.Equal(t, want+"20\n21\n22\n", jlq("cat log"))
 
 		jlq("roll log")
-		send([][]byte{[]byte("40")}, 7) // it shows that the journal belongs to the trimmed log
-		jlq("trim --before 7 --execute log")
+		send([][]byte{[]byte("40")}, next+3) // it shows that the journal belongs to the trimmed log
+		jlq(fmt.Sprintf("trim --before %d --execute log", next+3))
 		jlq("append log input")
 		send(complete, 0)
-		send(interrupted, 4)
+		send(interrupted, next)
 		require.Equal(t, "40\n"+c.input, jlq("cat log"))
 		jlq("verify log")
 	}
