@@ -122,16 +122,27 @@ func (r *backendCursor) Alive() error { return r.log.alive() }
 // Buffer implements [remote.Caller].
 func (r *backendCursor) Buffer(n int) []byte { return r.bytes(n, 0, r.log.opts.Retain) }
 
+// TooLargeError implements [remote.Caller].
+func (r *backendCursor) TooLargeError(offset uint64) error {
+	return tooLarge(r.log.loc.String(), offset, noPosition, r.source.recordLimit())
+}
+
 func (r *backendCursor) forward() error {
 	end, err := r.end()
 	if err != nil {
 		r.blocks.Stop()
 		return err
 	}
-	return r.setBlock(r.blocks.Forward(r.ctx, r.next, end, r.purpose.waitsAtEnd))
+	size := remote.RequestBytes
+	if r.purpose.waitsAtEnd {
+		size = 4 * followBytes // A follower keeps its buffer while it waits.
+	}
+	return r.setBlock(r.blocks.Forward(r.ctx, r.next, end, size))
 }
 
-func (r *backendCursor) backward() error { return r.setBlock(r.blocks.Backward(r.ctx, r.next)) }
+func (r *backendCursor) backward() error {
+	return r.setBlock(r.blocks.Backward(r.ctx, r.next, blockBytes, blockEntries))
+}
 
 // end returns the offset at which a forward read from r.next ends, or io.EOF if there is nothing to
 // read. It asks the backend only when the cursor has reached the last known end.
@@ -161,9 +172,9 @@ func (r *backendCursor) end() (uint64, error) {
 // which callers recognize by a negative value.
 const noPosition = math.MinInt64 / 2
 
-// setBlock takes the results of a read from the backend. It makes lines the current block, or notes
+// setBlock takes the results of a read from the backend. It makes b the current block, or notes
 // which records Skip would pass.
-func (r *backendCursor) setBlock(lines []byte, err error) error {
+func (r *backendCursor) setBlock(b remote.Block, err error) error {
 	if u, ok := errors.AsType[*remote.Unreadable](err); ok {
 		r.bad = badRange{set: true, records: u.Records, end: u.Bytes}
 		return u.Err
@@ -171,8 +182,17 @@ func (r *backendCursor) setBlock(lines []byte, err error) error {
 	if err != nil {
 		return err
 	}
-	positions := r.positionBuffer(bytes.Count(lines, newline) + 1)
-	positions = linesearch.AppendLineEnds(append(positions[:0], noPosition), lines, noPosition, math.MaxInt)
-	r.block = block{n: len(positions) - 1, positions: positions, buf: lines, at: noPosition}
+	var positions []int64
+	if b.Messages != nil {
+		positions = r.positionBuffer(len(b.Messages) + 1)
+		positions[0] = noPosition
+		for i, data := range b.Messages {
+			positions[i+1] = positions[i] + int64(len(data)) + 1
+		}
+	} else {
+		positions = r.positionBuffer(bytes.Count(b.Lines, newline) + 1)
+		positions = linesearch.AppendLineEnds(append(positions[:0], noPosition), b.Lines, noPosition, math.MaxInt)
+	}
+	r.block = block{n: len(positions) - 1, positions: positions, buf: b.Lines, at: noPosition}
 	return nil
 }

@@ -99,7 +99,7 @@ func tooLarge(path string, offset uint64, start, limit int64) error {
 	if offset == UnknownOffset {
 		return fmt.Errorf("%s: record at position %d: %w: more than %d bytes", path, start, jsonl.ErrTooLarge, limit)
 	}
-	if start < 0 { // A damaged index entry can be negative.
+	if start < 0 { // A backend's record has no position, and a damaged index entry can be negative.
 		return fmt.Errorf("%s: record at offset %d: %w: more than %d bytes", path, offset, jsonl.ErrTooLarge, limit)
 	}
 	return fmt.Errorf("%s: record at offset %d, position %d: %w: more than %d bytes", path, offset, start, jsonl.ErrTooLarge, limit)

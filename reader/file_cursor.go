@@ -82,7 +82,10 @@ func (r *fileCursor) mayBeSaving(err error) bool {
 }
 
 // entriesAhead returns the positions of up to n records from record k of the current segment, and
-// the end of the last one. It stops at the limit of the read, and returns nil with an error.
+// the end of the last one. It stops at the limit of the read. If it fails, the positions are nil.
+//
+// The caller must have brought r.indexed up to date, and the n records must all be on one side of it.
+// Records beyond r.indexed are allowed only if r.log.live, the writer in this process, has written them.
 func (r *fileCursor) entriesAhead(k, n uint64) ([]int64, error) {
 	n = min(n, r.limit-r.next)
 	if k >= r.indexed {
@@ -96,7 +99,10 @@ func (r *fileCursor) entriesAhead(k, n uint64) ([]int64, error) {
 }
 
 // entriesBehind returns the positions of up to n records before record k of the current segment, and
-// the end of the last one. It returns nil with an error.
+// the end of the last one. If it fails, the positions are nil.
+//
+// The caller must have brought r.indexed up to date, and the n records must all be on one side of it.
+// Records beyond r.indexed are allowed only if r.log.live, the writer in this process, has written them.
 func (r *fileCursor) entriesBehind(k, n uint64) ([]int64, error) {
 	if k > r.indexed {
 		return r.unpublishedEntries(r.next-n, n), nil
@@ -136,7 +142,9 @@ func (r *fileCursor) indexError(seg *openSegment, offset uint64, err error) erro
 
 // readLines reads the lines between positions into the block. The first is the record at r.next. If
 // the positions span more than blockBytes or do not increase, it reads only that record.
-func (r *fileCursor) readLines(positions []int64) error {
+// If the lines are exactly the checksum blocks of c, it compares them at once. A match saves the
+// later search for newlines and NUL bytes.
+func (r *fileCursor) readLines(positions []int64, c coverage) error {
 	seg, offset := r.lease.seg, r.next
 	r.block = block{positions: positions, noNUL: r.log.opts.rejectsNUL()}
 	if offset == seg.Base && positions[0] != 0 {
@@ -153,12 +161,15 @@ func (r *fileCursor) readLines(positions []int64) error {
 		return err
 	}
 	r.block.n = n
+	r.block.verifyWhole(c, offset-seg.Base)
 	return nil
 }
 
 // readLinesBack reads the lines between positions into the block. The last is the record before
 // r.next. If the positions span more than blockBytes or do not increase, it reads only that record.
-func (r *fileCursor) readLinesBack(positions []int64) error {
+// If the lines are exactly the checksum blocks of c, it compares them at once. A match saves the
+// later search for newlines and NUL bytes.
+func (r *fileCursor) readLinesBack(positions []int64, c coverage) error {
 	seg, n := r.lease.seg, len(positions)-1
 	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
 		positions = positions[n-1:]
@@ -172,6 +183,7 @@ func (r *fileCursor) readLinesBack(positions []int64) error {
 		return err
 	}
 	r.block.n = n
+	r.block.verifyWhole(c, r.next-seg.Base-uint64(n))
 	return nil
 }
 

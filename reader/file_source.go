@@ -45,10 +45,10 @@ type fileSet struct {
 // or nil. pairs lists the segments; if it is nil, the directory is read.
 func openFileSource(loc store.Location, local segment.LocalLog, live *segment.Live, pairs []segment.Pair, opts Options) (*Log, error) {
 	var all struct { // These share one allocation, because a query may open thousands of logs.
-		shared   shared
-		set      fileSet
-		segments partitionSource
-		plain    plainSource
+		shared    shared
+		set       fileSet
+		partition partitionSource
+		plain     plainSource
 	}
 	set := &all.set
 	set.store = local.Segments(opts.FS)
@@ -65,7 +65,7 @@ func openFileSource(loc store.Location, local segment.LocalLog, live *segment.Li
 			return nil, err
 		}
 	}
-	var src source = &all.segments
+	var src source = &all.partition
 	if set.foreign {
 		src = &all.plain
 	}

@@ -73,7 +73,18 @@ func (r *partitionCursor) loadRecord() error {
 		return err
 	}
 	k := r.next - r.lease.seg.Base
-	verified := r.verifiedRecords() // taken before the read, so that it cannot be newer than the bytes
+
+	// Look up the checksum now, unless an earlier Get has verified the record. A trim during the read
+	// would delete it. The set of verified records also comes first, so that it is no newer than the bytes.
+	verified := r.verifiedRecords()
+	c := unchecked
+	if !verified.has(k) {
+		around, err := r.coverageAt(k)
+		if err != nil {
+			return err
+		}
+		c = around.ahead(k, k+1)
+	}
 
 	// 2. Read two index entries, which are the start and the end of the line.
 	positions, err := r.entriesAhead(k, 1)
@@ -82,7 +93,7 @@ func (r *partitionCursor) loadRecord() error {
 	}
 
 	// 3. Read the line, together with the byte before it.
-	if err := r.readLines(positions); err != nil {
+	if err := r.readLines(positions, c); err != nil {
 		return err
 	}
 
@@ -91,15 +102,7 @@ func (r *partitionCursor) loadRecord() error {
 		return err
 	}
 
-	// 5. Compare the checksum, unless an earlier Get has. This reads the rest of the checksum block.
-	if verified.has(k) {
-		return nil
-	}
-	c, err := r.coverageAt(k)
-	if err != nil {
-		return err
-	}
-	c = c.ahead(k, k+1)
+	// 5. Compare the checksum, if that remains to be done. This reads the rest of the checksum block.
 	if err := r.compareChecksum(c, r.next); err != nil {
 		return err
 	}
@@ -122,27 +125,16 @@ func (l *Log) getWithReader(dst []byte, offset uint64, p purpose) ([]byte, error
 	return dst, nil
 }
 
-// loadOne loads a block of only the record at offset. It tries again if the record was appended
-// after the read had missed it, because the error would then contradict the bounds that it states.
+// loadOne loads a block of only the record at offset. r must be made for a point read, so that the
+// cursor of a partition uses loadRecord. loadOne tries again if the record was appended after the read
+// had missed it, because the error would then contradict the bounds that it states.
 func (r *Reader) loadOne(offset uint64) error {
 	for range maxAttempts {
 		r.next, r.limit = offset, offset+1
-		r.endBlock()
-		r.bad = badRange{}
-		var err error
-		switch partition, ok := r.cursor.(*partitionCursor); {
-		case offset == UnknownOffset:
-			err = io.EOF
-		case ok:
-			err = partition.retry((*partitionCursor).loadRecord)
-		default:
-			err = r.cursor.forward()
+		err := io.EOF
+		if offset != UnknownOffset {
+			err = r.fill()
 		}
-		if err == nil {
-			r.noteBlock(offset)
-			return nil
-		}
-
 		if err == io.EOF {
 			err = r.log.rangeError(offset)
 		}

@@ -48,8 +48,8 @@ func (l *privateLog) WithNotices(policy MismatchPolicy, notify func(*Notice)) *L
 		v.opts.Notify = notify
 	}
 	view := l.source.view(v)
-	if segments, ok := view.source.(*partitionSource); ok {
-		segments.hasRead.Store(true) // A caller that makes a view for each Get must still benefit from earlier checks.
+	if partition, ok := view.source.(*partitionSource); ok {
+		partition.hasRead.Store(true) // A caller that makes a view for each Get must still benefit from earlier checks.
 	}
 	return view
 }

@@ -16,7 +16,7 @@ func (l *privateLog) HasBatch(ctx context.Context, e batches.Entry) (found, trim
 	if err := log.reopenAt(e.First); err != nil {
 		return false, false, err
 	}
-	r := log.View(ctx, ViewOptions{}).source.newReader(forPass)
+	r := log.View(ctx, ViewOptions{}).source.newReader(forBackwardOrBrief)
 	defer r.recycle()
 	r.onMismatch = MismatchIgnore // Damage to other records of the same checksum blocks does not matter.
 	sum := batches.NewSummer()

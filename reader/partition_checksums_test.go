@@ -17,6 +17,7 @@ import (
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/jsonl"
@@ -397,4 +398,49 @@ func FuzzOverwrite(f *testing.F) {
 			}
 		}
 	})
+}
+
+// afterRead is a file system that calls a function after each read of the first records file.
+type afterRead struct {
+	vfs.FS
+	call func()
+}
+
+func (a *afterRead) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	f, err := a.FS.Open(name, flag, perm)
+	if err != nil || !strings.HasSuffix(name, firstPair.Records) {
+		return f, err
+	}
+	return afterReadFile{f, a}, nil
+}
+
+type afterReadFile struct {
+	vfs.File
+	fsys *afterRead
+}
+
+func (f afterReadFile) ReadAt(p []byte, at int64) (int, error) {
+	defer f.fsys.call()
+	return f.File.ReadAt(p, at)
+}
+
+// A segment that is deleted during a Get takes its checksums with it. The record must still be compared.
+func TestGetChecksSegmentDeletedDuringRead(t *testing.T) {
+	fsys := &afterRead{FS: vfs.OS, call: func() {}}
+	d, records := disk{fsys, t.TempDir()}, numbered(0, 3)
+	d.checkedPair(t, 0, text(records...))
+	d.checkedPair(t, 3, text("4"))
+	d.write(t, firstPair.Records, text(flipped(records, 1)...))
+	log := d.open(t, "", Options{OnMismatch: MismatchFail})
+	_, _, _, err := log.Locate(0) // This opens the segment, and reads no checksum.
+	require.NoError(t, err)
+
+	fsys.call = sync.OnceFunc(func() {
+		for _, name := range []string{firstPair.Records, firstPair.Index, firstPair.Checksums()} {
+			require.NoError(t, os.Remove(d.path(name)))
+		}
+	})
+	_, err = log.Get(1)
+	require.NoFileExists(t, d.path(firstPair.Checksums()))
+	require.ErrorIs(t, err, segment.ErrChecksum)
 }

@@ -33,6 +33,9 @@ type lastRecord struct {
 // another history of the log than the previous block. That check follows the read, so it also covers a
 // change during the read.
 func (r *partitionCursor) forward() (err error) {
+	if r.purpose.pointRead {
+		return r.retry((*partitionCursor).loadRecord)
+	}
 	if !r.purpose.checksHistory || r.log.live != nil {
 		return r.retry((*partitionCursor).nextBlock)
 	}

@@ -58,7 +58,7 @@ func (l *Log) checkEnd() error {
 	}
 	if next < listed {
 		// Read the first lost record, so that the error is the one that a scan gets.
-		r := l.View(l.ctx, ViewOptions{RejectNUL: l.opts.RejectNUL}).source.newReader(forPass)
+		r := l.View(l.ctx, ViewOptions{RejectNUL: l.opts.RejectNUL}).source.newReader(forBackwardOrBrief)
 		defer r.recycle()
 		r.next, r.limit = next, listed
 		err := r.fill()

@@ -88,23 +88,23 @@ func (l *privateLog) Complete(ctx context.Context, from, to uint64) bool {
 		d, err := archive.Missing(ctx, from)
 		return d == nil && err == nil
 	}
-	segments, ok := l.source.(*partitionSource)
+	partition, ok := l.source.(*partitionSource)
 	if !ok {
 		return true
 	}
-	for ly := segments.layout.Load(); from < to; {
+	for ly := partition.layout.Load(); from < to; {
 		s, end := ly.find(from)
 		if s == nil || end == math.MaxUint64 {
 			return s != nil
 		}
 		// The cache of open files would hide a deletion, and thousands of segments would flush it.
-		h, err := segments.store.Open(s.Pair)
+		h, err := partition.store.Open(s.Pair)
 		if err != nil {
 			return false
 		}
 		n, fits, err := (&openSegment{Handle: h, useIndex: h.Idx != nil, counts: new(segmentCounts)}).measure(h.RecInfo.Size)
-		whole := err == nil && (fits && n == end-s.Base || n < end-s.Base && segments.endsWithChecksum(h, end-s.Base))
-		if h.Close() != nil || !whole || segments.alive() != nil {
+		whole := err == nil && (fits && n == end-s.Base || n < end-s.Base && partition.endsWithChecksum(h, end-s.Base))
+		if h.Close() != nil || !whole || partition.alive() != nil {
 			return false
 		}
 		from = end

@@ -30,8 +30,8 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 	if from == Earliest {
 		from = 0
 	}
-	segments, ok := l.source.(*partitionSource)
-	if !ok || segments.isPlain || l.opts.Skip != nil {
+	partition, ok := l.source.(*partitionSource)
+	if !ok || partition.isPlain || l.opts.Skip != nil {
 		return l.serialPieces(from, to)
 	}
 	return func(yield func(Piece) bool) {
@@ -43,8 +43,8 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 		from, last := max(from, start), min(to, next)
 		gaps := &gapGuard{firstRead: UnknownOffset}
 		for at := from; at < last; {
-			end := segments.pieceEnd(at, last)
-			if !yield(segments.piece(at, end, gaps)) {
+			end := partition.pieceEnd(at, last)
+			if !yield(partition.piece(at, end, gaps)) {
 				return
 			}
 			at = end

@@ -36,6 +36,10 @@ func (p *privateLog) OffsetOf(ctx context.Context, position int64) (uint64, erro
 	}
 	defer seg.release()
 	if unindexed := seg.lines.First(); position < unindexed.Position {
+		// The index does not depend on the counted lines, but later reads do, so drop them if the file was rewritten.
+		if err := seg.lines.Confirm(seg); err != nil {
+			return 0, err
+		}
 		offset, found, err := index.Search(seg.Idx, unindexed.Offset, position)
 		if found || isIOError(err) {
 			return offset, err

@@ -130,7 +130,7 @@ func (l *Log) PiecesAt(s Stretch) iter.Seq[Piece] {
 func (l *Log) borrowAt(s Stretch, backward bool) (*Reader, error) {
 	p := forScan
 	if backward {
-		p = forPass
+		p = forBackwardOrBrief
 	}
 	if s.From >= s.To {
 		return l.source.newReader(p), io.EOF

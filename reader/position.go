@@ -121,22 +121,22 @@ func (l *Log) recordBefore(dst []byte, offset uint64, limit int) ([]byte, error)
 
 // reopenAt makes the next read of an offset use the files that are at the path now.
 func (l *Log) reopenAt(offset uint64) error {
-	segments, ok := l.externalPartition()
+	partition, ok := l.externalPartition()
 	if !ok {
 		return nil
 	}
-	s, _ := segments.layout.Load().find(offset)
+	s, _ := partition.layout.Load().find(offset)
 	if s == nil {
 		return nil
 	}
-	gone, err := segments.unlinked(s)
+	gone, err := partition.unlinked(s)
 	if err != nil {
 		return err
 	}
 	if gone {
-		return segments.refresh()
+		return partition.refresh()
 	}
-	if seg, err := segments.acquireFresh(s); err == nil { // The next read meets any error again.
+	if seg, err := partition.acquireFresh(s); err == nil { // The next read meets any error again.
 		seg.release()
 	}
 	return nil

@@ -22,7 +22,7 @@ func (l *Log) Pull(from, to uint64) *Pull { return &Pull{r: l.borrowRange(from, 
 
 // PullBackward returns the records of [Log.Backward] one call at a time.
 func (l *Log) PullBackward(before uint64) *Pull {
-	return &Pull{r: l.source.newReader(forPass), to: before, back: true}
+	return &Pull{r: l.source.newReader(forBackwardOrBrief), to: before, back: true}
 }
 
 // Next returns the next record, or [io.EOF] after the last. Data is valid until the

@@ -3,8 +3,8 @@ package reader
 // purpose holds the settings that depend on what a [Reader] is made for. It is fixed when the
 // Reader is made, and is one of the values below.
 type purpose struct {
-	// pointRead keeps the segment open after the read, because the caller asks which file held the
-	// record. It does not keep the checksum file open, as other reads do.
+	// pointRead loads a single record. It keeps the segment open after the read, because the caller asks
+	// which file held the record. Unlike other reads, it does not keep the checksum file open.
 	pointRead bool
 
 	// reusesChecks skips the checksum of a record that an earlier Get has compared, and saves the
@@ -27,10 +27,10 @@ type purpose struct {
 }
 
 var (
-	forGet    = purpose{pointRead: true, reusesChecks: true}   // Get
-	forLookup = purpose{pointRead: true}                       // one record, without relying on earlier checks
-	forScan   = purpose{expectsMore: true}                     // Records, Range, Blocks, Pieces and Pull
-	forPass   = purpose{}                                      // backward reads, and short internal ones
-	forCursor = purpose{checksHistory: true, unpooled: true}   // Log.Reader and Log.Tail
-	forFollow = purpose{checksHistory: true, waitsAtEnd: true} // Follow
+	forGet             = purpose{pointRead: true, reusesChecks: true}   // Get
+	forLookup          = purpose{pointRead: true}                       // one record, without relying on earlier checks
+	forScan            = purpose{expectsMore: true}                     // Records, Range, Blocks, Pieces and Pull
+	forBackwardOrBrief = purpose{}                                      // backward reads, and brief internal ones
+	forCursor          = purpose{checksHistory: true, unpooled: true}   // Log.Reader and Log.Tail
+	forFollow          = purpose{checksHistory: true, waitsAtEnd: true} // Follow
 )

@@ -196,7 +196,7 @@ func (r *Reader) seekTail(n uint64) error {
 // counted and the records have UnknownOffset.
 func (l *Log) Backward(before uint64) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		r := l.source.newReader(forPass)
+		r := l.source.newReader(forBackwardOrBrief)
 		defer r.recycle()
 		r.recordsBack(r.cursor.startBack(before), yield)
 	}

@@ -13,7 +13,8 @@ import (
 // This file is the layer around a load from files. A first failure proves no damage, because a
 // repair, a restore or an editor may have replaced the files. The cursor therefore drops what it has
 // cached and makes a careful load. That salvages the valid lines next to the damage, and applies the
-// MismatchPolicy. Only its errors reach the caller.
+// MismatchPolicy. A mismatch therefore reaches the caller only from a careful load. Errors that
+// replaced files cannot explain, such as an I/O error or an oversized record, are returned at once.
 
 // retry calls load until it has loaded a block at offset r.next. Each attempt looks in the writer's
 // tail cache first. After a failure that replaced files could explain, retry reopens them and
@@ -120,10 +121,9 @@ func (r *fileCursor) loadBlockCarefully(n uint64) error {
 	}
 	positions, c = cutAhead(seg.firstFrame(increasingPrefix(positions)), c, k, size)
 	r.decodeAhead(positions)
-	if err := r.readLines(positions); err != nil {
+	if err := r.readLines(positions, c); err != nil {
 		return err
 	}
-	r.block.verifyWhole(c, k)
 	if !r.block.valid() {
 		end := r.block.validPrefix()
 		if end == 0 {
@@ -156,10 +156,9 @@ func (r *fileCursor) loadBlockBackCarefully(n uint64) error {
 		return err
 	}
 	positions, c = cutBehind(seg.lastFrame(increasingSuffix(positions)), c, k, size)
-	if err := r.readLinesBack(positions); err != nil {
+	if err := r.readLinesBack(positions, c); err != nil {
 		return err
 	}
-	r.block.verifyWhole(c, k-uint64(r.block.n))
 	if !r.block.valid() {
 		first := r.block.validSuffix()
 		if first == r.block.n {

@@ -28,21 +28,18 @@ func (r *fileCursor) loadBlock(n uint64) error {
 	}
 	positions, c = cutAhead(positions, c, k, size)
 
-	// 3. Read the lines, together with the byte before them.
+	// 3. Read the lines, together with the byte before them. This also compares whole checksum blocks.
 	r.decodeAhead(positions)
-	if err := r.readLines(positions); err != nil {
+	if err := r.readLines(positions, c); err != nil {
 		return err
 	}
 
-	// 4. Compare the checksums of whole checksum blocks, while the bytes are in the processor's cache.
-	r.block.verifyWhole(c, k)
-
-	// 5. Check the newlines. After a match in step 4, only the ends of the lines need a look.
+	// 4. Check the newlines. After a match in step 3, only the ends of the lines need a look.
 	if err := r.checkLines(); err != nil {
 		return err
 	}
 
-	// 6. If step 4 found no match, compare the one checksum that the lines are a part of.
+	// 5. If step 3 found no match, compare the one checksum that the lines are a part of.
 	return r.compareChecksum(c, r.next)
 }
 
@@ -60,10 +57,9 @@ func (r *fileCursor) loadBlockBack(n uint64) error {
 		return err
 	}
 	positions, c = cutBehind(positions, c, k, size)
-	if err := r.readLinesBack(positions); err != nil {
+	if err := r.readLinesBack(positions, c); err != nil {
 		return err
 	}
-	r.block.verifyWhole(c, k-uint64(r.block.n))
 	if !r.block.valid() {
 		return r.mismatchAt(r.next-1, r.block.n-1)
 	}

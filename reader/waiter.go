@@ -187,7 +187,7 @@ func (l *fileSource) watch(w *Waiter, t target) (subscription, error) {
 	return w.watchPath(t)
 }
 
-// watchPath subscribes to the files of t. It returns nil with an error.
+// watchPath subscribes to the files of t. If it fails, the subscription is nil.
 func (w *Waiter) watchPath(t target) (subscription, error) {
 	if !w.acquired {
 		if err := filewatch.Acquire(); err != nil {

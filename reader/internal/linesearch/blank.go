@@ -21,7 +21,7 @@ type blankSurvey struct {
 // returns zeros if the file's index covers more than 1 MiB.
 func (f File) SurveyBlank(ctx context.Context, size int64) (lines, blank uint64, err error) {
 	t := f.Table
-	if err := t.confirm(f.Data); err != nil || t.First().Position > maxSurveyed {
+	if err := t.Confirm(f.Data); err != nil || t.First().Position > maxSurveyed {
 		return 0, 0, err
 	}
 	t.mu.Lock()

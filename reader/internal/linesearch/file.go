@@ -43,7 +43,7 @@ type File struct {
 // Seek returns the line at offset, counting from the nearest known line. If the file has too few
 // lines before position end, it returns the one after the last newline.
 func (f File) Seek(ctx context.Context, offset uint64, end int64) (Line, error) {
-	if err := f.Table.confirm(f.Data); err != nil {
+	if err := f.Table.Confirm(f.Data); err != nil {
 		return Line{}, err
 	}
 	found := f.Table.before(offset)
@@ -69,7 +69,7 @@ func (f File) Seek(ctx context.Context, offset uint64, end int64) (Line, error) 
 
 // OffsetOf returns the number of lines that start before position, counting from the nearest known line.
 func (f File) OffsetOf(ctx context.Context, position int64) (uint64, error) {
-	if err := f.Table.confirm(f.Data); err != nil {
+	if err := f.Table.Confirm(f.Data); err != nil {
 		return 0, err
 	}
 	known := f.Table.beforePosition(position)
@@ -88,7 +88,7 @@ func (f File) OffsetOf(ctx context.Context, position int64) (uint64, error) {
 // Assume adds lines to the table without counting. starts yields their offsets and positions in
 // ascending order, and is iterated twice.
 func (f File) Assume(starts iter.Seq2[uint64, int64]) error {
-	if err := f.Table.confirm(f.Data); err != nil {
+	if err := f.Table.Confirm(f.Data); err != nil {
 		return err
 	}
 	var last Line

@@ -127,8 +127,8 @@ func (t *Table) beforePosition(pos int64) Line {
 	return Line{}
 }
 
-// confirm empties the table if the bytes before its last line have changed in data.
-func (t *Table) confirm(data Data) error {
+// Confirm empties the table if the bytes before its last line have changed in data.
+func (t *Table) Confirm(data Data) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.check) == 0 {

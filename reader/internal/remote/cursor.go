@@ -3,7 +3,6 @@ package remote
 import (
 	"bytes"
 	"context"
-	"fmt"
 
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
@@ -16,10 +15,17 @@ type Caller interface {
 	Alive() error
 	// Buffer returns n bytes to hold the next block.
 	Buffer(n int) []byte
+	// TooLargeError returns the error for the record at offset, which exceeds the limit of the log.
+	TooLargeError(offset uint64) error
 }
 
-// Cursor reads blocks of a [Log] for one goroutine. A block is one or more lines with their newlines,
-// in a buffer from the Caller.
+// Block is one or more consecutive records.
+type Block struct {
+	Lines    []byte   // the records with their newlines, in a buffer from the Caller
+	Messages [][]byte // the same records if the log stores each separately, which gives their lengths; otherwise nil
+}
+
+// Cursor reads blocks of a [Log] for one goroutine.
 type Cursor struct {
 	log       *Log
 	caller    Caller
@@ -39,23 +45,23 @@ func (l *Log) Cursor(caller Caller, rejectNUL bool) Cursor {
 }
 
 // Forward returns a block that starts at offset from, and ends at offset to or earlier. The range must
-// not be empty. small asks for a smaller block, if the backend allows a choice.
-func (c *Cursor) Forward(ctx context.Context, from, to uint64, small bool) ([]byte, error) {
-	switch {
-	case c.archive != nil:
-		return c.archiveForward(ctx, from, to)
-	case small:
-		return c.messagesForward(ctx, from, to, smallRequestBytes)
+// not be empty. If the log stores messages, the block has about size bytes or fewer.
+func (c *Cursor) Forward(ctx context.Context, from, to uint64, size int) (Block, error) {
+	if c.archive != nil {
+		lines, err := c.archiveForward(ctx, from, to)
+		return Block{Lines: lines}, err
 	}
-	return c.messagesForward(ctx, from, to, requestBytes)
+	return c.messagesForward(ctx, from, to, size)
 }
 
-// Backward returns a block that ends before offset to, or io.EOF if the log starts there.
-func (c *Cursor) Backward(ctx context.Context, to uint64) ([]byte, error) {
+// Backward returns a block that ends before offset to, or io.EOF if the log starts there. If the log
+// stores messages, successive blocks approach size bytes, and have at most maxRecords.
+func (c *Cursor) Backward(ctx context.Context, to, size, maxRecords uint64) (Block, error) {
 	if c.archive != nil {
-		return c.archiveBackward(ctx, to)
+		lines, err := c.archiveBackward(ctx, to)
+		return Block{Lines: lines}, err
 	}
-	return c.messagesBackward(ctx, to)
+	return c.messagesBackward(ctx, to, size, maxRecords)
 }
 
 // Stop ends any reading ahead. The cursor can be used again.
@@ -83,9 +89,8 @@ func (c *Cursor) readable(data []byte) bool {
 
 // rejected returns the error for the record at offset, whose data cannot be returned as a line.
 func (c *Cursor) rejected(offset uint64, data []byte) error {
-	if limit := c.log.Limit; int64(len(data)) > limit {
-		err := fmt.Errorf("%s: record at offset %d: %w: more than %d bytes", c.log.loc, offset, jsonl.ErrTooLarge, limit)
-		return &Unreadable{Err: err, Records: 1, Bytes: int64(len(data)) + 1}
+	if int64(len(data)) > c.log.Limit {
+		return &Unreadable{Err: c.caller.TooLargeError(offset), Records: 1, Bytes: int64(len(data)) + 1}
 	}
 	if bytes.IndexByte(data, '\n') >= 0 {
 		return damaged(c.log.loc.String(), offset, 1, jsonl.ErrNewline)

@@ -12,49 +12,41 @@ import (
 
 // This file reads a log that stores each record as a message, as a cluster does.
 
-const (
-	// requestBytes is how much one request asks for. It is large enough to amortize the round trip.
-	requestBytes = 768 << 10
-
-	// smallRequestBytes replaces requestBytes for a follower, which keeps its buffer while it waits.
-	smallRequestBytes = 124 << 10
-
-	// A backward read aims at blocks of backBytes, and asks for at most maxBackRecords.
-	backBytes      = 256 << 10
-	maxBackRecords = 4 << 10
-)
+// RequestBytes is the usual size of a request for messages. It is large enough to amortize the round trip.
+const RequestBytes = 768 << 10
 
 // messagesForward returns about size bytes of the records [from, to), up to the first unreadable one.
-func (c *Cursor) messagesForward(ctx context.Context, from, to uint64, size int) ([]byte, error) {
+func (c *Cursor) messagesForward(ctx context.Context, from, to uint64, size int) (Block, error) {
 	records, err := c.request(ctx, from, to, size)
 	if err != nil {
-		return nil, err
+		return Block{}, err
 	}
 	n := 0
 	for n < len(records) && c.readable(records[n]) {
 		n++
 	}
 	if n == 0 {
-		return nil, c.rejected(from, records[0])
+		return Block{}, c.rejected(from, records[0])
 	}
 	return c.join(records[:n]), nil
 }
 
 // messagesBackward returns records that end before offset to. Messages can only be read forwards, so
-// it starts a number of records earlier, and adapts that number to their size.
-func (c *Cursor) messagesBackward(ctx context.Context, to uint64) ([]byte, error) {
+// it starts a number of records earlier, and adapts that number, up to maxRecords, so that the next
+// block has about size bytes.
+func (c *Cursor) messagesBackward(ctx context.Context, to, size, maxRecords uint64) (Block, error) {
 	for {
 		start := c.log.KnownStart()
 		if to <= start {
-			return nil, io.EOF
+			return Block{}, io.EOF
 		}
 		count := min(max(c.backStep, 1), to-start)
-		records, err := c.request(ctx, to-count, to, requestBytes)
+		records, err := c.request(ctx, to-count, to, RequestBytes)
 		if outside, ok := errors.AsType[*segment.RangeError](err); ok && outside.Start > start {
 			continue // A trim has moved the start.
 		}
 		if _, missing := errors.AsType[*Unreadable](err); err != nil && (count == 1 || !missing) {
-			return nil, err
+			return Block{}, err
 		}
 		if uint64(len(records)) < count {
 			c.backStep = count / 4 // The request stopped early, at its size limit or at a missing record.
@@ -65,11 +57,11 @@ func (c *Cursor) messagesBackward(ctx context.Context, to uint64) ([]byte, error
 			first--
 		}
 		if first == len(records) {
-			return nil, c.rejected(to-1, records[first-1])
+			return Block{}, c.rejected(to-1, records[first-1])
 		}
-		lines := c.join(records[first:])
-		c.backStep = min(max(count, 8)*8, maxBackRecords, count*backBytes/uint64(len(lines)))
-		return lines, nil
+		b := c.join(records[first:])
+		c.backStep = min(max(count, 8)*8, maxRecords, count*size/uint64(len(b.Lines)))
+		return b, nil
 	}
 }
 
@@ -98,7 +90,7 @@ func (c *Cursor) request(ctx context.Context, from, to uint64, size int) ([][]by
 }
 
 // join copies records into a buffer from the caller, with a newline after each.
-func (c *Cursor) join(records [][]byte) []byte {
+func (c *Cursor) join(records [][]byte) Block {
 	size := len(records)
 	for _, data := range records {
 		size += len(data)
@@ -107,5 +99,5 @@ func (c *Cursor) join(records [][]byte) []byte {
 	for _, data := range records {
 		lines = append(append(lines, data...), '\n')
 	}
-	return lines
+	return Block{Lines: lines, Messages: records}
 }
