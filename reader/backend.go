@@ -135,7 +135,7 @@ func (r *backendCursor) forward() error {
 	}
 	size := remote.RequestBytes
 	if r.purpose.waitsAtEnd {
-		size = 4 * followBytes // A follower keeps its buffer while it waits.
+		size = 4 * followBytes // A follower asks for less, because it keeps its buffer while it waits.
 	}
 	return r.setBlock(r.blocks.Forward(r.ctx, r.next, end, size))
 }
@@ -168,8 +168,8 @@ func (r *backendCursor) end() (uint64, error) {
 	return min(end, r.limit), r.log.alive()
 }
 
-// noPosition is the position of the first line of a backend's block. Its records have no positions,
-// which callers recognize by a negative value.
+// noPosition is the position of the first line of a backend's block. Records from a backend have no byte positions.
+// The value is so low that those of all later lines stay negative too, which tells callers that they are not real.
 const noPosition = math.MinInt64 / 2
 
 // setBlock takes the results of a read from the backend. It makes b the current block, or notes

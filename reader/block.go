@@ -57,7 +57,8 @@ func (b *block) valid() bool {
 		prev = end
 	}
 	body := b.buf[b.positions[0]-b.at : prev]
-	// Matching checksums state the number of lines, and valid JSON has no NUL, so b.json makes the search unnecessary.
+	// The count finds stray newlines and NUL bytes. Lines with b.json have neither: they match their checksums, which
+	// also fix the number of lines, and they were valid JSON when written.
 	b.nulFree = b.json || rare.CountEither(body, '\n', 0) == b.n
 	return b.nulFree || !b.noNUL && bytes.Count(body, newline) == b.n
 }
@@ -112,8 +113,8 @@ func (b *block) validSuffix() int {
 	return 0
 }
 
-// salvage narrows an invalid block to its lines [from, to). It withdraws a match of the checksums,
-// because a faulty index may put intact lines at the wrong offsets.
+// salvage narrows an invalid block to its lines [from, to). The lines no longer count as verified, even if their
+// checksums matched, because a faulty index may put intact lines at the wrong offsets.
 func (b *block) salvage(from, to int) {
 	b.positions = b.positions[from:]
 	b.n = to - from
@@ -153,7 +154,7 @@ func roomFor(n int) int {
 		return max(n, blockBytes+overlapBytes)
 	}
 	if n >= checksum.BlockBytes && n < checksum.BlockBytes*9/8 {
-		return checksum.BlockBytes * 9 / 8 // This stays tight, because a merge holds one checksum block of each of many logs.
+		return checksum.BlockBytes * 9 / 8 // Little is added here, because a merge of many logs holds one such buffer for each.
 	}
 	return 1 << bits.Len(uint(n))
 }

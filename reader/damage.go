@@ -37,8 +37,8 @@ func (r *Reader) skippable(err error) error {
 	return err
 }
 
-// warnOfNUL raises a notice if the block, which starts at offset, has records with a NUL byte that
-// the options allow to be returned.
+// warnOfNUL raises a notice if the block, which starts at offset, has records with a NUL byte. It stays silent if the
+// options ignore or reject such records, or if a checksum mismatch was reported for the block.
 func (r *Reader) warnOfNUL(offset uint64) {
 	b := &r.block
 	if b.nulFree || b.changed || r.onMismatch == MismatchIgnore || r.log.opts.RejectNUL {

@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// ErrDiverged is matched by the error of a reader or a cursor whose position belongs to another history.
+// ErrDiverged is matched by the error of a read that cannot continue, because the log no longer has what was read before.
 // The log was deleted and created again, restored from an older backup, truncated or edited.
 var ErrDiverged = position.ErrDiverged
 

@@ -90,8 +90,8 @@ func (c *fileCache) evict(clock *list.List, limit, steps int) {
 	}
 }
 
-// evictIdle closes every segment that no reader holds. That takes two passes, because the first only
-// clears the used flags.
+// evictIdle closes every segment that no reader holds. That takes two passes, because evict spares a recently used
+// segment once, and only clears its used flag.
 func (c *fileCache) evictIdle() { c.evict(&c.all, 0, 2*int(c.count.Load())) }
 
 // close closes seg unless it is closed already, even if it is in use.
@@ -162,7 +162,7 @@ type sweeper struct {
 // start starts the sweeps unless they are running.
 func (s *sweeper) start(l *fileSource) {
 	if !s.mu.TryLock() {
-		return // Whoever holds the lock is starting the sweeps, sweeping, or closing the log.
+		return // Whoever holds the lock is starting the sweeps, sweeping, or closing the log, so no start is needed.
 	}
 	defer s.mu.Unlock()
 	if s.timer != nil || l.ended.Load() {

@@ -13,7 +13,7 @@ import (
 )
 
 // fileCursor reads blocks through the index of one segment at a time. It is the common part
-// of partitionCursor and plainCursor. Its methods are the steps that all loads share.
+// of partitionCursor and plainCursor. Its methods are the steps that both take to load a block.
 type fileCursor struct {
 	Reader
 	files   *fileSource
@@ -76,7 +76,9 @@ func (r *fileCursor) seek() {
 
 func (r *fileCursor) mayBeSaving(err error) bool {
 	if e, ok := errors.AsType[*segment.RangeError](err); ok {
-		return e.Gone() == 0 && r.files.layout.Load().last() == nil // The log looks empty while its only records file is missing.
+		// While an editor saves the only records file, the log has no segment, so a valid offset seems to be past its
+		// end.
+		return e.Gone() == 0 && r.files.layout.Load().last() == nil
 	}
 	return errors.Is(err, segment.ErrIndexMismatch) || isMissingSegment(err)
 }
@@ -115,7 +117,7 @@ func (r *fileCursor) entriesBehind(k, n uint64) ([]int64, error) {
 }
 
 // unpublishedEntries asks the writer in this process for the positions of n records that are not yet
-// in the index. It returns nil if the writer has just put them there, where the next attempt finds them.
+// in the index. It returns nil if the writer has just added them to the index; the caller's next attempt finds them there.
 func (r *fileCursor) unpublishedEntries(offset, n uint64) []int64 {
 	positions := r.positionBuffer(int(n) + 1)
 	got, ok := r.log.live.Positions(offset, positions)

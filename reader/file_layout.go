@@ -20,7 +20,7 @@ import (
 type slot struct {
 	segment.Pair
 	mapping atomic.Pointer[mapping]       // nil if the files are not mapped
-	misses  atomic.Int64                  // point reads that used the files since they were last mapped
+	misses  atomic.Int64                  // single-record reads that no mapping served, since the last mapping
 	opening sync.Mutex                    // held while the files are being opened or mapped
 	seg     atomic.Pointer[openSegment]   // nil if the files are not open
 	counts  atomic.Pointer[segmentCounts] // the read statistics; nil before the first read
@@ -28,7 +28,7 @@ type slot struct {
 
 // layout is an immutable snapshot of the segments of a log.
 type layout struct {
-	start uint64 // first // the first retained offset
+	start uint64 // the first retained offset
 	slots []*slot
 	limit int64 // the size in bytes of the largest record that may be read
 
@@ -181,8 +181,8 @@ func (l *fileSource) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, 
 	return ly, pairs, nil
 }
 
-// metaChanged reports whether partition.json has changed since ly was read. A segment that it
-// mentioned then may have been trimmed before the directory was listed.
+// metaChanged reports whether partition.json has changed since ly was read. If so, a segment that seems to be missing
+// from ly may only have been trimmed between the reads of that file and of the directory.
 func (l *fileSource) metaChanged(ly *layout) bool {
 	now, known, err := l.readMeta()
 	return err == nil && known && (now.Start != ly.start || now.Synced.Base != ly.synced.Base)
@@ -268,7 +268,7 @@ func (p *privateLog) Rolled(base uint64) {
 	defer l.layoutMu.Unlock()
 	ly := *l.layout.Load()
 	if s := ly.last(); s == nil || s.Base < base {
-		// Older layouts share the array, but none reads past its own length.
+		// Appending in place is safe: older layouts share the array, but none reads past its own length.
 		ly.slots = append(ly.slots, &slot{Pair: l.store.Pair(base)})
 	}
 	ly.missing, ly.synced = nil, segment.Boundary{Base: base}
@@ -290,12 +290,14 @@ func (l *fileSource) orphanAfter(last segment.Pair, files []segment.Files) (*seg
 		if n == 0 {
 			continue
 		}
-		// A roll may have created the records file after the listing. It does so before it writes an index entry.
+		// Look for the records file again. A roll creates it before it writes an index entry, but may have done both
+		// after the listing.
 		if _, _, err := l.store.StatStored(f.Pair); !errors.Is(err, fs.ErrNotExist) {
 			return nil, err
 		}
 		info, err := l.store.StatIndex(last)
-		if err != nil || f.Base >= last.Base+index.Count(info.Size) { // An index whose offsets last has reused shows no loss.
+		// If f starts among the offsets of last, its index is only a leftover, and no records are lost.
+		if err != nil || f.Base >= last.Base+index.Count(info.Size) {
 			return l.missingSegment(f.Base), ignoreMissing(err)
 		}
 	}
@@ -337,7 +339,8 @@ func (l *fileSource) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, k
 }
 
 // overlaps reports whether the base of pair lies within the segment before it, so that pair is not a
-// real segment. If pair has data, the index of before is believed only if the record at that base is valid.
+// real segment. If pair has data, the size of the earlier index is not proof enough: that segment must also have a
+// valid record at pair.Base.
 func (l *fileSource) overlaps(before, pair segment.Pair) (bool, error) {
 	info, err := l.store.Stat(pair)
 	if err != nil {

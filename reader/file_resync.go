@@ -44,14 +44,14 @@ func (r *fileCursor) widenDamage(err error, backward bool) error {
 	}
 	wide.Path, wide.Position, wide.End = seg.Path(), run.start, run.end
 	if run.end == 0 && wide.Records == 1 && e.Path == wide.Path {
-		wide.End = e.End // This end comes from the index, and is not confirmed.
+		wide.End = e.End // The search found no end, so use the unconfirmed one from the index.
 	}
 	hole, err := s.contains(run.start, run.start+min(max(run.end-run.start, smallRead), ly.limit), 0)
 	if err != nil {
 		return err
 	}
 	if hole && !seg.isPlain {
-		wide.Err = jsonl.ErrNUL // The records are damaged, not the index.
+		wide.Err = jsonl.ErrNUL // A NUL byte shows that the records are damaged, not the index.
 	}
 	return &wide
 }
@@ -80,7 +80,7 @@ func (r *fileCursor) lostUnit(e segment.CorruptError, backward bool) error {
 // byte range.
 type damagedRun struct {
 	from, to   uint64
-	start, end int64 // end is 0 // the byte range; end is 0 if unknown
+	start, end int64 // the byte range; end is 0 if unknown
 	located    bool  // start is known
 }
 
@@ -91,12 +91,12 @@ type resync struct {
 	ctx     context.Context
 	seg     *openSegment
 	entries *index.Cursor
-	size    uint64 // of the records // the size of the records file
-	limit   int64  // largest // the size of the largest valid record
+	size    uint64 // the size of the records file
+	limit   int64  // the size of the largest valid record
 	noNUL   bool   // a record with a NUL byte is not valid
 
 	buf []byte // cached bytes of the records file
-	at  int64  // position of buf // the position of buf[0]
+	at  int64  // the position of buf[0]
 }
 
 // newResync prepares a search in seg, which must have an index.
@@ -144,7 +144,7 @@ func (s *resync) forward(k, limit uint64) (damagedRun, error) {
 	}
 	run.located = true
 	if k > lookBack && claimed <= s.size {
-		run.start = int64(claimed) // This start is used only if no nearby entry can be confirmed.
+		run.start = int64(claimed) // This is a fallback, in case the loop below finds no line start.
 	}
 	// The run starts at the nearest entry up to k that is the start of a line.
 	var anchor, anchorAt uint64
@@ -163,7 +163,7 @@ func (s *resync) forward(k, limit uint64) (damagedRun, error) {
 			return run, ignoreEOF(err)
 		}
 		if start < anchorAt+(i-anchor) {
-			continue // The entry is too low, because each record in between takes at least one byte.
+			continue // The entry is garbage: it leaves less than one byte for each record from anchor up to i.
 		}
 		if ok, err := s.isRecord(start, end); ok || err != nil {
 			run.to, run.end = i, int64(start)
@@ -192,7 +192,7 @@ func (s *resync) backward(k, first uint64) (damagedRun, error) {
 	}
 	run.from, err = s.seg.findLast(s.entries, first, k-1, func(i, start, end uint64) (bool, error) {
 		if exact && (end > high || high-end < k-i-1) {
-			return false, nil // The entry is too high, because each record in between takes at least one byte.
+			return false, nil // The entry is garbage: it leaves less than one byte for each record between i and k.
 		}
 		ok, err := s.isRecord(start, end)
 		if ok {

@@ -32,7 +32,7 @@ type openSegment struct {
 	// Only a partition uses these fields.
 	checksums atomic.Pointer[checksum.Blocks] // the page of checksums that was read last
 	kept      keptChecksums
-	verified  atomic.Pointer[verifiedSet] // the records that Get need not check; used only without a mapping
+	verified  atomic.Pointer[verifiedSet] // records known to match their checksum; a mapping has its own set
 	scanned   atomic.Int64                // the bytes that scans have read since the segment was last mapped
 
 	// Only a plain file uses these fields.
@@ -41,7 +41,7 @@ type openSegment struct {
 	dropping    sync.Mutex       // held while deciding whether to read on without the index
 	dropped     atomic.Bool      // the index was found to be wrong, and is no longer used
 	miscounts   bool             // the index has the wrong number of lines; guarded by dropping
-	stale       atomic.Bool      // an edit explains that miscount, because the file has no NUL byte
+	stale       atomic.Bool      // miscounts is blamed on an edit, as no NUL byte points to a crash or disk fault
 
 	// The cache of open files uses these fields.
 	used           atomic.Bool   // the segment was read since the last eviction pass
@@ -110,7 +110,7 @@ func (s *openSegment) recount() (uint64, error) {
 	}
 	n, err := s.Published()
 	if err == nil && n > 0 && !s.isPlain && n != s.checkedCount.Load() {
-		// The size has changed, so check the last entry, once.
+		// The index has changed in size, so validate its new last entry. checkedCount avoids repeating that.
 		var end int64
 		if _, end, err = index.Span(s.Idx, n-1); err == nil {
 			s.indexedTo.Store(end)

@@ -37,7 +37,7 @@ type fileSet struct {
 	sweeper  sweeper
 	dir      vfs.Info                         // the partition directory when the log was opened
 	metaPath string                           // the path of partition.json; "" in the writer's process, which need not watch it
-	metaSeen atomic.Pointer[vfs.Info]         // the partition.json that was last found to agree with the layout
+	metaSeen atomic.Pointer[vfs.Info]         // the version of partition.json that layout is known to reflect
 	synced   atomic.Pointer[segment.Boundary] // the durable watermark that was read last; may be newer than the layout
 }
 
@@ -82,7 +82,8 @@ func openFileSource(loc store.Location, local segment.LocalLog, live *segment.Li
 	return l, nil
 }
 
-// init sets up l as the part of src that reads the files in set. It returns the Log that l embeds, a copy of base.
+// init sets up l to read the files in set, with the settings of base. src is the partitionSource or plainSource that
+// embeds l. init returns l's own copy of base, which reads from src.
 func (l *fileSource) init(base Log, set *fileSet, src source) *Log {
 	l.Log, l.fileSet, l.source = base, set, src
 	if set.isPlain {
@@ -137,8 +138,8 @@ func (l *fileSource) probe(pairs []segment.Pair) error {
 		if dangling, err := l.danglingLink(s); dangling || err != nil {
 			return err
 		}
-		// The segment was moved, or trimmed since it was listed. The latter is common with
-		// fast appends and short retention.
+		// The segment was moved or trimmed after the directory was listed, so list it again. Such a trim is common
+		// with fast appends and short retention.
 		if ly, err = l.reload(nil); err == nil && ly.last() == s {
 			return failed
 		}

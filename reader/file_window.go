@@ -24,7 +24,8 @@ func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
 	if err := w.read(seg, k, n); err != nil && len(w.positions) < 2 {
 		return nil, err
 	}
-	return w.positions, nil // A damaged entry is reported once the records before it have been read.
+	// Any error is dropped: a later call reports the damaged entry, once the records before it are read.
+	return w.positions, nil
 }
 
 // behind returns the positions of up to n records before record k of seg, and the end of the last. It
@@ -42,7 +43,7 @@ func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
 	}
 	err := w.read(seg, k-n, n)
 	for ; err != nil && n > 1; err = w.read(seg, k-n, n) {
-		n /= 2 // A damaged entry is reported once the records after it have been read.
+		n /= 2 // Try fewer entries, so that the records after a damaged entry are returned before its error.
 	}
 	if err != nil {
 		return nil, err

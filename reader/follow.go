@@ -14,7 +14,7 @@ import (
 )
 
 // Follow yields the records from offset from and then waits for new ones. from may
-// be [Earliest] or the high watermark. Each complete line is yielded once.
+// be [Earliest] or the offset of the next append. Each complete line is yielded once.
 //
 // The sequence ends with the cause of ctx, or with an error that matches [ErrClosed]
 // when the log or its writer in this process is closed. It continues across rolls
@@ -174,8 +174,8 @@ func (f *follower) indexWithdrawn(err error) bool {
 		return beyond // The record was out of range, but is available again.
 	}
 	if !l.hasUnindexed() {
-		// The records are gone too, and new ones would reuse their offsets. One more read
-		// shows whether the index was rebuilt just now instead.
+		// No lines follow the end of the index. Either the records are lost too, and waiting is wrong because new ones
+		// would reuse their offsets, or the index was rebuilt just now. Allow one more read to tell which.
 		f.retried = !f.retried
 		return f.retried
 	}

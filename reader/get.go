@@ -15,8 +15,8 @@ import (
 // its segment, the old record may still be returned while that segment is open, or for a second.
 //
 // Get compares the record's block with its checksum. After about 16 calls for one segment, it
-// remembers the result, and can miss a later edit for a second. In a segment that is being
-// appended to, that grows by a second for each 64 MiB, up to a minute.
+// remembers the result, and can miss a later edit for a second. In a segment that is being appended to, that time
+// grows by a second for each 64 MiB, up to a minute.
 func (l *Log) Get(offset uint64) ([]byte, error) {
 	scratch := scratches.Get().(*[]byte)
 	defer scratches.Put(scratch)
@@ -49,7 +49,7 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 		return l.getWithReader(dst[:0], offset, forLookup)
 	}
 
-	// Two shortcuts need no system call: a mapped segment, and the tail cache of the writer.
+	// Try two sources that need no system call: a memory-mapped segment, and the recent records that the writer caches.
 	if s, _ := partition.layout.Load().find(offset); s != nil {
 		if data, ok := partition.getMapped(s, dst[:0], offset-s.Base); ok {
 			return data, l.alive()
@@ -74,8 +74,9 @@ func (r *partitionCursor) loadRecord() error {
 	}
 	k := r.next - r.lease.seg.Base
 
-	// Look up the checksum now, unless an earlier Get has verified the record. A trim during the read
-	// would delete it. The set of verified records also comes first, so that it is no newer than the bytes.
+	// Look up the checksum now, unless an earlier Get has verified the record. A trim during the read could delete the
+	// checksum file. The set of verified records is fetched before the read too, so that a check of old bytes is never
+	// added to a set that was made for changed files.
 	verified := r.verifiedRecords()
 	c := unchecked
 	if !verified.has(k) {

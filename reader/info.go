@@ -28,7 +28,7 @@ type SegmentInfo struct {
 	Bytes      int64     // size of the records, before any compression
 	IndexBytes int64     // size of the index, or 0 if it is missing
 	ModTime    time.Time // modification time of the records file
-	LastAppend time.Time // from which its age counts; unlike ModTime, not changed by saving the file
+	LastAppend time.Time // time from which its age counts; unlike ModTime, not changed by an editor's save
 	Count      uint64    // indexed records up to the last readable one; 0 if the index is unused
 
 	Compressed  bool  // Records is a .jsonl.zst file
@@ -107,7 +107,7 @@ func (l *fileSource) inspect(s *slot, info *Info) {
 	defer seg.release()
 	info.HasIndex = seg.useIndex
 	last := &info.Segments[len(info.Segments)-1]
-	if l.pin != nil { // The path may name another file by now.
+	if l.pin != nil { // The view stays with its open file, and the path may name another by now.
 		last.Bytes, err = seg.size()
 		info.note(err)
 	}

@@ -22,20 +22,20 @@ type Log struct {
 	opts   Options
 	ctx    context.Context // ends when the log is closed; in a view, it is the view's context
 	isView bool
-	pin    *pin // the plain file that a view stays with; nil to read whichever file has the path
+	pin    *pin // the open plain file that a view reads even after a rotation; nil to follow the path
 
 	unordered  func(reason error) error // is told that a large log is not in time order; nil raises a notice
 	onMissed   func(reason error)       // is told that a follower may have missed records; nil raises a notice
 	lostEnd    func(Damage) error       // decides about records that are lost at the end; nil fails the read
 	missingEnd func(error)              // is told of a missing last segment; nil fails the read
-	timeNotes  *timesearch.Notes        // collects the doubts of searches by time; nil raises notices
+	timeNotes  *timesearch.Notes        // collects reasons why a search by time may be inexact; nil raises notices
 	timeZones  []timesearch.Zone        // known time ranges of parts of the log, which a search need not read
 }
 
 // shared is the state that a Log shares with its views.
 type shared struct {
 	loc    store.Location
-	path   string        // as passed // the path that was passed to Open
+	path   string        // the path that was passed to Open
 	live   *segment.Live // the state of the writer in this process; nil if there is none
 	logger *slog.Logger
 	logged notice.Collector // the notices that logger has received
@@ -95,7 +95,7 @@ func (l *Log) Close() error {
 }
 
 // alive returns an error once the log is closed or the view's context is done. It
-// is small enough to be inlined into point reads.
+// is small enough to be inlined into reads of single records.
 func (l *Log) alive() error {
 	if l.isView || l.ended.Load() {
 		return l.cause()

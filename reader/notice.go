@@ -49,13 +49,15 @@ func (l *privateLog) WithNotices(policy MismatchPolicy, notify func(*Notice)) *L
 	}
 	view := l.source.view(v)
 	if partition, ok := view.source.(*partitionSource); ok {
-		partition.hasRead.Store(true) // A caller that makes a view for each Get must still benefit from earlier checks.
+		// A view's first Get normally compares the checksum afresh. Skip that, because some callers make a view for
+		// each Get.
+		partition.hasRead.Store(true)
 	}
 	return view
 }
 
 // RecheckMeta raises the notice of a damaged partition.json again, unless the file was repaired.
-// An open log seldom reads that file, but each of its queries relies on it.
+// An open log seldom rereads that file, so later queries would otherwise get no warning.
 func (l *privateLog) RecheckMeta() error {
 	if !l.metaDamaged.Load() {
 		return nil

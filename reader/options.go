@@ -50,7 +50,8 @@ const (
 	// MismatchIgnore compares no checksums.
 	MismatchIgnore
 	// MismatchSalvage is MismatchFail, except in a block that has NUL bytes or is cut off within
-	// a line. That explains the mismatch, so its other records are returned after a Notice.
+	// a line. Such damage comes from a crash or a disk and moves no line, so the block's other records are returned
+	// after a Notice.
 	MismatchSalvage
 )
 
@@ -127,7 +128,7 @@ type Options struct {
 	name          string        // replaces the path of a temporary copy in messages; takes precedence over Name
 	unmappedScans bool          // scans never map a segment into memory
 	smallBlocks   bool          // every read uses the small blocks of a follower
-	origins       jsonl.Origins // the times from the prefixes or envelopes of a decoded stream; otherwise nil
+	origins       jsonl.Origins // for a decoded stream, the times that its log format put around each record
 }
 
 // filled returns a copy of o with its defaults; o may be nil.

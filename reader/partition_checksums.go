@@ -39,7 +39,8 @@ func (b *block) verifyWhole(c coverage, k uint64) {
 func (r *fileCursor) compareChecksum(c coverage, offset uint64) error {
 	b, seg := &r.block, r.lease.seg
 	if len(c.sums) == 0 && r.wrongSize && r.onMismatch == MismatchFail {
-		// Nothing shows that these lines are still at their offsets, unless the file was restored.
+		// The segment had the wrong size, so its lines may have moved, and no checksum can rule that out. Fail unless
+		// the size is right again, as after a restore.
 		size, err := seg.size()
 		if err != nil {
 			return err
@@ -57,7 +58,9 @@ func (r *fileCursor) compareChecksum(c coverage, offset uint64) error {
 	if k+uint64(b.n) <= sum.Next {
 		matches, err := seg.matchesPart(sum, k, b)
 		if segment.Undecodable(err) != nil {
-			return nil // Another frame is damaged. These lines have passed the checksum of their own frame.
+			// The rest of the checksum block is in a damaged compressed frame. Accept these lines, which passed the
+			// checksum of their own frame.
+			return nil
 		}
 		if err == errMisplaced {
 			r.bad = badRange{set: true, records: uint64(b.n)}
@@ -113,7 +116,8 @@ func (s *openSegment) matchesPart(sum checksum.Block, k uint64, b *block) (bool,
 	if matches, err := s.matchesAt(sum, sum.Start, k, b); matches || err != nil || s.Idx == nil {
 		return matches, err
 	}
-	// An edit of an earlier block moves this one. If the index was rebuilt since, it has the new position.
+	// An edit earlier in the file may have moved the checksum block. An index that was rebuilt after the edit has its
+	// new position, so try there.
 	moved, err := index.Entry(s.Idx, sum.First)
 	if err != nil || moved == sum.Start {
 		return false, onlyIOError(err)

@@ -6,7 +6,8 @@ import "slices"
 // only avoids needless decoding, and confines damage to the records of its frame.
 
 // readFrames fills p from position at of a compressed segment, for a block that starts at position start.
-// If the block starts a frame, the byte before it must be a newline, so the previous frame is not decoded for it.
+// Frames hold whole lines. If the block starts one, readFrames therefore supplies the newline before it without
+// decoding the previous frame.
 func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
 	if at == start || !s.Frames.StartsFrame(start) {
 		return s.ReadUpTo(p, at)
@@ -24,7 +25,7 @@ func (r *fileCursor) decodeAhead(positions []int64) {
 		return
 	}
 	if r.scannedTo == positions[0] && positions[0] > 0 {
-		// Estimate where the read ends, so that the pieces of a parallel scan do not overlap much.
+		// Decode only up to the estimated end of this read, because in a parallel scan another goroutine reads what follows.
 		records := min(r.limit-r.next-uint64(n), pieceBytes)
 		frames.ReadAhead(positions[n], positions[n]+int64(records)*(positions[n]-positions[0])/int64(n))
 	}

@@ -36,7 +36,8 @@ func (r *fileCursor) coverageAt(k uint64) (coverage, error) {
 	if r.onMismatch == MismatchIgnore {
 		return unchecked, nil
 	}
-	// An outdated checksum is harmless. A mismatch counts only after the file has been read again.
+	// A cached checksum may be outdated. That is harmless, because a mismatch is reported only after the checksum file
+	// has been read again.
 	if c := r.lease.seg.cachedCoverage(k); len(c.sums) > 0 {
 		return c, nil
 	}
@@ -63,7 +64,7 @@ func (r *fileCursor) rereadCoverage(k uint64) (coverage, error) {
 	}
 	unavailable := err != nil && !vfs.Exhausted(err) || err == nil && len(page) == 0 && r.trimmed()
 	if unavailable && len(cached.sums) > 0 {
-		page, err = cached.sums, nil // Nothing shows that the cached checksum is outdated.
+		page, err = cached.sums, nil // The file is unreadable or trimmed, so the cached checksum is the best there is.
 	}
 	c, err := r.cachePage(k, page, err)
 	if len(c.sums) > 0 {
@@ -95,7 +96,7 @@ func (r *fileCursor) cachePage(k uint64, page checksum.Blocks, err error) (cover
 	seg.checksums.Store(&page)
 	c := coverageIn(page, k)
 	if len(c.sums) == 0 {
-		// The gap ends with the index, because records that are appended later may have a checksum.
+		// Remember that these records have no checksum, but only up to the end of the index: later appends may have one.
 		r.uncovered = gap{coverage{from: c.from, to: min(c.to, r.indexed)}, time.Now()}
 	}
 	return c, nil
@@ -130,8 +131,8 @@ func (r *fileCursor) readPage(k uint64, many bool) (page checksum.Blocks, absent
 	return page, absent && err == nil, err
 }
 
-// keptChecksums is the checksum file that a scan of a segment read last. A scan can finish an open
-// segment after a trim has deleted its files, so it needs this one open too.
+// keptChecksums is the checksum file that a scan of a segment read last. It stays open so that the scan can still
+// compare checksums after a trim has deleted the segment's files.
 type keptChecksums struct {
 	mu     sync.Mutex
 	file   *checksum.File // nil if there is none

@@ -41,7 +41,7 @@ func (r *partitionCursor) skipped(bool) error {
 }
 
 // mayRead returns io.EOF if the cursor has reached the limit of its read, and an error if the log is
-// closed. If the log was truncated before that limit, the loss replaces io.EOF.
+// closed. If the log has lost records before that limit, the error for them replaces io.EOF.
 func (r *partitionCursor) mayRead() error {
 	if r.next < r.limit {
 		return r.log.alive()
@@ -71,11 +71,13 @@ func (r *partitionCursor) findSegment() (n uint64, err error) {
 		return r.indexed - k, nil
 	}
 	if w := r.log.live; w != nil && w.Base() == seg.Base {
-		// The writer in this process knows of records that the index does not list yet. Only those in
-		// the file count here. Written advances just before the high watermark, which a reader must not pass.
+		// The writer in this process knows of records that the index does not list yet. Count those that it has both
+		// written to the file and acknowledged. Written can be briefly ahead of Next, the end of the acknowledged
+		// records.
 		written := min(w.Written(), w.Next()) - seg.Base
 		published := w.Published() - seg.Base
-		// After a roll, these numbers belong to another segment, and this one is fully indexed.
+		// Check the base again. If the writer has just rolled, the two numbers may describe its new segment, and the
+		// index of seg is complete.
 		if w.Base() == seg.Base {
 			r.indexed = published
 			if k < r.indexed {
@@ -145,8 +147,8 @@ func (r *partitionCursor) enterAt(offset uint64) error {
 }
 
 // openFailed handles the error of opening the segment s, which holds offset. If its file does not exist,
-// openFailed rereads the list of segments, and returns nil if the caller should try again. A segment
-// that is still listed may be a dangling link into cold storage, or may have reappeared only briefly.
+// openFailed rereads the list of segments, and returns nil if the caller should try again. A segment that is still
+// listed but has no file, such as a dangling link into cold storage, is reported as missing.
 func (r *partitionCursor) openFailed(s *slot, offset uint64, err error) error {
 	if !errors.Is(err, fs.ErrNotExist) || r.files.isPlain {
 		return err

@@ -42,7 +42,8 @@ func (r *partitionCursor) leaveSealed(seg *openSegment) error {
 		return err
 	}
 	if n > r.segEnd-seg.Base {
-		// The next segment may be only the empty files of a roll that the writer gave up.
+		// The next segment may be only the empty files of an abandoned roll. A new listing omits those, and seg then
+		// ends later.
 		if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 			return err
 		}
@@ -54,11 +55,11 @@ func (r *partitionCursor) leaveSealed(seg *openSegment) error {
 	return nil
 }
 
-// gap handles an index that ends too early: before the next segment, or before a high watermark that
-// was seen earlier. It returns nil if the records have appeared meanwhile, and otherwise the loss.
+// gap handles an index that ends too early: before the next segment, or before an end of the log that was seen
+// earlier. It returns nil if the records have appeared meanwhile, and otherwise the error for their loss.
 func (r *partitionCursor) gap(seg *openSegment) error {
 	if left, err := r.releaseIfMoved(seg, r.next); left || err != nil {
-		return err // Unless the check failed, the missing records were restored.
+		return err // If err is nil, the segments have changed, as after a restore, and the caller tries again.
 	}
 	if fresh, err := r.files.store.Fresh(seg.Handle); err != nil || !fresh {
 		return errors.Join(err, r.reopen(r.next, nil))
@@ -185,11 +186,11 @@ func (r *partitionCursor) checkFiles() error {
 	} else {
 		idle.missing = time.Time{}
 	}
-	// Errors are left to the next read. The index is examined before the size of the records file,
-	// because a writer extends the index last.
+	// Check whether the records file is shorter than its index says; I/O errors are left to the next read. The index
+	// is read first, because a writer extends it last, so a concurrent append cannot look like a truncation.
 	end, indexErr := seg.indexEnd()
 	if size, err := seg.size(); err == nil && indexErr == nil && size < end {
-		defer r.releaseSegment() // A repair or an editor may replace the file.
+		defer r.releaseSegment() // The next read looks the file up again, in case a repair or an editor replaces it.
 		return seg.corrupt(r.next, size, end, mismatch("the file was truncated to %d bytes, but its index ends at %d", size, end))
 	}
 	idle.checked = time.Now()

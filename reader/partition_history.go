@@ -10,14 +10,14 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// This file is the layer that keeps a long-lived cursor within one history of a partition. Between
+// This file makes a long-lived cursor notice when a partition no longer has the records that it has read. Between
 // two blocks, another process may replace the partition or restore an older version of it.
 
 // lastRecordBytes limits the part of a record that a cursor keeps, so that large records cost no more.
 const lastRecordBytes = 4 << 10
 
 // lastRecord is the last record that a cursor has loaded. If the log no longer has that record at that
-// offset, it has another history. The bytes are kept instead of a hash, so that most blocks need no hashing.
+// offset, it was replaced, restored or edited. The bytes are kept instead of a hash, so that most blocks need no hashing.
 type lastRecord struct {
 	identified bool        // the log's ID has been read
 	log        position.ID // that ID
@@ -29,9 +29,8 @@ type lastRecord struct {
 	scratch []byte       // a buffer for reading the record again
 }
 
-// forward loads the next block. For a cursor that can pause, it also fails if the block may belong to
-// another history of the log than the previous block. That check follows the read, so it also covers a
-// change during the read.
+// forward loads the next block. For a long-lived cursor, it also fails if the log was replaced, restored or edited
+// after the previous block was loaded. That check follows the read, so it also covers a change during the read.
 func (r *partitionCursor) forward() (err error) {
 	if r.purpose.pointRead {
 		return r.retry((*partitionCursor).loadRecord)
@@ -61,7 +60,7 @@ func (r *partitionCursor) forward() (err error) {
 			return cmp.Or(result.Err(r.log.displayName()), err, failed)
 		}
 		if err == io.EOF {
-			r.releaseSegment() // The segment was replaced by a copy with the same history.
+			r.releaseSegment() // The files were replaced by a copy that still has the last record, so continue in the copy.
 		}
 	}
 	if b := &r.block; err == nil {
@@ -80,8 +79,9 @@ func (r *partitionCursor) forward() (err error) {
 	return err
 }
 
-// disturbed reports whether the history of the log may have changed, after a load that returned err. It
-// has not while the file of the cursor's last record is unchanged, or is open and still has that record.
+// disturbed reports whether the log may have been replaced, restored or edited. err is the result of the load just
+// made. The log counts as undisturbed if the file of the previously loaded record is unchanged, or is open and still
+// has that record.
 func (r *partitionCursor) disturbed(err error) bool {
 	m, seg := &r.lastRecord, r.lease.seg
 	switch {

@@ -33,8 +33,8 @@ func (l *Log) CheckEnd() error {
 	return l.reportEnd(l.checkEnd())
 }
 
-// WithMissingEnd returns a view that ends before a missing last segment, and passes the error
-// to report instead of returning it. So do the views of that view.
+// WithMissingEnd returns a view that treats a missing last segment as the end of the log. Its reads pass the error for
+// that segment to report instead of failing. Views made from it do the same.
 func (l *privateLog) WithMissingEnd(report func(error)) *Log {
 	v := *(*Log)(l)
 	v.isView, v.missingEnd = true, report
@@ -96,8 +96,9 @@ func (l *Log) truncated() error {
 	if seg := s.seg.Load(); seg != nil && seg.count.Load() > 0 && seg.indexedTo.Load() >= synced.Position {
 		return nil
 	}
-	// The cached values may be outdated, so read both again. The durable watermark comes first, because a
-	// writer advances it after the index. A repair may also have lowered it.
+	// The cached values may be outdated, so read both again. The durable watermark is read before the index, because a
+	// writer advances it last, so a concurrent append cannot look like a loss. A repair may also have lowered the
+	// watermark.
 	meta, known, err := files.readMeta()
 	if err != nil || !known || meta.Synced.Base != s.Base {
 		return err
@@ -152,7 +153,7 @@ func (l *fileSource) countValid(seg *openSegment, n uint64) (uint64, error) {
 		return 0, nil
 	}
 	if n == seg.validCount.Load() {
-		// The records may have been truncated since then.
+		// An earlier call found these n entries valid. That still holds unless the records file was truncated.
 		if size, err := seg.size(); err != nil || size >= seg.indexedTo.Load() {
 			return n, err
 		}
@@ -177,7 +178,7 @@ func (l *fileSource) countValid(seg *openSegment, n uint64) (uint64, error) {
 	return valid, err
 }
 
-// validEnd lowers the high watermark next, to exclude invalid entries at the end of the last index.
+// validEnd returns next, the offset at which the log ends, lowered to exclude invalid entries at the end of the last index.
 func (l *partitionSource) validEnd(next uint64) (uint64, error) {
 	s := l.layout.Load().last()
 	if s == nil || l.live != nil || next <= s.Base {
@@ -220,7 +221,7 @@ func (l *Log) Ahead() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	// Entries that a writer publishes from now on must not count as invalid.
+	// The valid entries are counted after claimed, so that those which a writer adds in between do not count as invalid.
 	n, err := files.validRecords(seg)
 	if err != nil {
 		return 0, err

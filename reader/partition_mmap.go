@@ -38,14 +38,14 @@ type mapping struct {
 }
 
 const (
-	// A miss is a point read that uses the files. A segment is mapped after missesBeforeMap of them.
+	// A miss is a read of one record that no mapping could serve. A segment is mapped after missesBeforeMap of them.
 	// Opening it counts as missesPerOpen, because that costs as much as several reads. To replace a
 	// mapping takes one more miss for each bytesPerMiss of its size.
 	missesBeforeMap = 16
 	missesPerOpen   = 4
 	bytesPerMiss    = 1 << 20
 
-	// recheckAfter is how long point reads may miss that a mapped file was changed, replaced or removed.
+	// recheckAfter is how long reads of single records may fail to notice that a mapped file was changed, replaced or removed.
 	recheckAfter = time.Second
 
 	// maxMappings limits the mapped segments of the process. Each takes two of the 65,530
@@ -83,7 +83,7 @@ func (l *fileSource) getMapped(s *slot, dst []byte, k uint64) (data []byte, ok b
 	return data, ok
 }
 
-// recheck reports whether the files of m are still at their paths, and then trusts m for another period.
+// recheck reports whether the files of m are still at their paths, and then lets reads use m for another recheckAfter.
 // Otherwise it drops m from s.
 func (l *fileSource) recheck(s *slot, m *mapping) bool {
 	rec, _, recErr := l.store.StatStored(s.Pair)
@@ -100,7 +100,8 @@ func (l *fileSource) recheck(s *slot, m *mapping) bool {
 	return false
 }
 
-// trust lets point reads use m for the time of recheckAfter. A timer ends that, so that a read need not ask for the time.
+// trust lets reads use m for the next recheckAfter without examining its files. A timer clears the flag, so that a
+// read need not consult the clock.
 func (m *mapping) trust() {
 	m.used.Store(true)
 	if !m.trusted.Swap(true) {
@@ -156,7 +157,7 @@ func (l *fileSource) countMiss(seg *openSegment, k uint64) {
 	due := int64(missesBeforeMap)
 	if m := seg.slot.mapping.Load(); m != nil {
 		if k < m.count {
-			return // The record was mapped, but its checksum had to be compared.
+			return // A new mapping would not help: m has the record, and the files were read only to check it.
 		}
 		due += m.bytes() / bytesPerMiss
 	}
@@ -234,7 +235,7 @@ func (r *fileCursor) readRecords(seg *openSegment, p []byte, at int64) (int, err
 	}
 	n, err := seg.ReadUpTo(p, at)
 	if r.purpose.expectsMore && err == nil && !r.files.opts.unmappedScans {
-		r.files.mapScanned(seg, n-1) // The byte before the block was counted with the previous one.
+		r.files.mapScanned(seg, n-1) // The first byte of p belongs to the previous block, and is not counted twice.
 	}
 	return n, err
 }

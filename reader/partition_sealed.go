@@ -26,7 +26,7 @@ func (s *openSegment) measure(size int64) (records uint64, fits bool, err error)
 	if err != nil {
 		return records, true, onlyIOError(err) // The read that needs a damaged entry reports it.
 	}
-	// Without its seek table, the size of a compressed file comes from the index.
+	// A compressed file without its table of frames never fits: its size was taken from the index, so a match proves nothing.
 	return records, end == size && (!s.IsCompressed || s.Frames != nil), nil
 }
 
@@ -44,7 +44,8 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	if err != nil {
 		return err
 	}
-	// An editor saves under a new inode, and the cache of open files would go on serving the old one.
+	// The open file has no name any more, as after an editor saved a new one in its place. Open that one, or the cache
+	// would go on serving the old file.
 	if info.Links == 0 {
 		if err := r.files.replace(seg); err != nil || seg.slot.seg.Load() != seg {
 			r.releaseSegment()
@@ -56,7 +57,7 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	if err != nil || n == want && fits {
 		return err
 	}
-	// The next segment may be only the empty files of a roll that the writer gave up.
+	// The next segment may be only the empty files of an abandoned roll. A new listing omits those, and seg then ends later.
 	if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 		return err
 	}
@@ -97,7 +98,7 @@ func (l *privateLog) Complete(ctx context.Context, from, to uint64) bool {
 		if s == nil || end == math.MaxUint64 {
 			return s != nil
 		}
-		// The cache of open files would hide a deletion, and thousands of segments would flush it.
+		// Bypass the cache of open files. It would hide a deletion, and thousands of segments would evict everything else.
 		h, err := partition.store.Open(s.Pair)
 		if err != nil {
 			return false

@@ -94,7 +94,7 @@ func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, er
 	}
 	next = s.Base + n
 	if seg.Idx == nil {
-		// A sealed segment whose index is missing also appears empty.
+		// Without an index, s looks empty even if it is sealed, so search the directory for a later segment.
 		pairs, err := l.store.Pairs()
 		if err != nil || len(pairs) > 0 && pairs[len(pairs)-1].Base > s.Base {
 			return next, err == nil, err
@@ -109,16 +109,16 @@ func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, er
 			return next, more, err
 		}
 	}
-	// Check for a trim. A sole segment is not checked: an editor may be saving it, and
-	// a trim would have left a later one.
+	// If the first segment is gone, a trim has outdated ly. A sole segment is not checked, because it may be absent
+	// only while an editor saves it. If it was trimmed, the checks below find its successor.
 	if len(ly.slots) > 1 {
 		if more, err := l.unlinked(ly.slots[0]); more || err != nil {
 			return next, more, err
 		}
 	}
 	if n > 0 {
-		// The writer publishes all of a segment before it creates the next, so that one
-		// starts at next.
+		// Check for a roll. The writer indexes all of a segment before it rolls, so a new segment would be named after
+		// offset next.
 		if _, err := l.store.StatActive(l.store.Pair(next)); !errors.Is(err, fs.ErrNotExist) {
 			return next, err == nil, err
 		}

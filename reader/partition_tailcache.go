@@ -9,14 +9,14 @@ import (
 // This file is the shortcut for reads in the writer's process. They take recent lines from the writer's
 // tail cache. Those need no validation: the writer checked them, and they cannot change while they are held.
 
-// pinRecent holds the part of the tail cache that has offset, until the caller releases h. It also returns
-// the high watermark. ok is false if offset is not cached, or is trimmed in ly. The caller must keep using
-// ly for these lines, because a newer layout may start after them.
+// pinRecent holds the part of the tail cache, the writer's recent lines in memory, that has offset. The caller
+// releases h. next is the offset of the next append. ok is false if offset is not cached, or is trimmed in ly. The
+// caller must keep using ly for these lines, because a newer layout may start after them.
 func (l *partitionSource) pinRecent(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
 	if l.live == nil {
 		return h, 0, false
 	}
-	// The watermark advances only after the lines are cached.
+	// The writer caches lines before it advances Next, so a recent offset below next is already in the cache.
 	next = l.live.Next()
 	if offset >= next || offset < ly.start || l.alive() != nil {
 		return h, next, false
@@ -49,7 +49,7 @@ func (r *partitionCursor) loadRecent() (done bool, err error) {
 	return true, nil
 }
 
-// endRecent returns io.EOF if the writer is in this process and the cursor is at next, its high watermark.
+// endRecent returns io.EOF if the writer is in this process and the cursor is at next, the end of the log.
 // That keeps the cursor away from the files, so that its next call finds newer records in the tail cache.
 func (r *partitionCursor) endRecent(next uint64) error {
 	if r.log.live == nil || r.next != next || r.log.alive() != nil {

@@ -32,7 +32,7 @@ const (
 	spanBits = 17 // the bits for the length of a span, which is at most checksum.BlockBytes
 
 	// maxCells limits the cells of the process to 32 MiB, which is enough for 64 GiB of records.
-	// Beyond that, ranges share cells, and point reads check more often.
+	// Beyond that, sets get fewer cells than they need and forget more, so checksums are compared more often.
 	maxCells = 4 << 20
 
 	// forgetAfter is the longest life of a set. It limits how long a Get can miss a change that leaves
@@ -102,7 +102,7 @@ func (v *verifiedSet) renewed(rec, idx vfs.Info) *verifiedSet {
 	case recChange == vfs.Unchanged && idxChange == vfs.Unchanged:
 		lifetime = forgetAfter
 	case recChange == vfs.Grown && idxChange == vfs.Grown:
-		// Appends hide an edit from the file's times.
+		// Appends change the file's times anyway, so an edit would not show. The set therefore expires sooner.
 		lifetime = min(forgetAfter, recheckAfter*time.Duration(rec.Size/recheckBytes))
 	}
 	if age := time.Since(v.created); age < lifetime {
@@ -150,8 +150,8 @@ func (r *fileCursor) addVerified(v *verifiedSet, c coverage) {
 		v.add(c.from, min(c.to, r.indexed))
 		return
 	}
-	// The check has confirmed the index entries of only one record. If one of the others were
-	// missing or repeated, later entries would describe whole lines, but the wrong ones.
+	// The Get has confirmed the index entries of only one record, so check those of the whole checksum block. If one
+	// were missing or repeated, later entries would describe whole lines, but the wrong ones.
 	if !r.block.verified || r.blockEntries.read(r.lease.seg, c.from, c.to-c.from) != nil {
 		return
 	}

@@ -50,7 +50,8 @@ func (l *Log) Pieces(ctx context.Context, from, to uint64) iter.Seq[Piece] {
 			at = end
 		}
 		if to > next && l.checkEnd() != nil {
-			l.serialPieces(max(from, next), to)(yield) // Records are lost at the end, and this read reports that.
+			// The log has lost records at its end. Reading past next yields the error for them.
+			l.serialPieces(max(from, next), to)(yield)
 		}
 	}
 }
@@ -78,13 +79,13 @@ func (l *partitionSource) pieceEnd(from, to uint64) uint64 {
 		if err != nil {
 			break
 		}
-		// The writer in this process may not have published the last entry yet.
+		// An error also halves the piece: the writer in this process may not have written entry k+n yet.
 		if end, err := index.Entry(seg.Idx, k+n); err == nil && end-start <= pieceBytes {
 			break
 		}
 	}
 	if from+n < to {
-		// Two pieces that share a checksum block would each read all of it.
+		// End the piece where a checksum block starts. Two pieces that shared one would each read all of it.
 		c, err := r.coverageAt(k + n)
 		c = c.ahead(k+n, k+n)
 		if err == nil && len(c.sums) > 0 && c.from > k {
@@ -94,15 +95,17 @@ func (l *partitionSource) pieceEnd(from, to uint64) uint64 {
 	return from + n
 }
 
-// gapGuard keeps a trim from silently leaving a gap in a parallel scan. Trimmed pieces may be omitted only
-// if they precede every piece that yields records, in whatever order the pieces are read.
+// gapGuard keeps a trim from silently leaving a gap in a parallel scan, whose pieces (ranges of offsets) are read
+// concurrently. Trimmed pieces may be omitted only if they precede every piece that yields records, in whatever order
+// the pieces are read.
 type gapGuard struct {
 	mu          sync.Mutex
 	firstRead   uint64 // the first offset of the lowest piece that has yielded records
 	lastOmitted uint64 // the first offset of the highest piece that was omitted
 }
 
-// read reports whether the piece at from may yield its records.
+// read reports whether the [Piece] that starts at offset from may yield its records, and if so notes that it does. It
+// may not if a later piece was omitted as trimmed, because the scan would then have a gap.
 func (g *gapGuard) read(from uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -113,7 +116,8 @@ func (g *gapGuard) read(from uint64) bool {
 	return true
 }
 
-// omit reports whether the trimmed piece at from may be omitted without an error.
+// omit reports whether the [Piece] that starts at offset from, whose records were trimmed, may be left out without an
+// error. It may unless an earlier piece has yielded records, because the scan would then have a gap.
 func (g *gapGuard) omit(from uint64) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -143,7 +147,8 @@ func (l *partitionSource) piece(from, to uint64, gaps *gapGuard) Piece {
 // copied holds the buffers into which blocks are copied, so that a Piece stays valid after the next read.
 var copied = sync.Pool{New: func() any { return new([]byte) }}
 
-// serialPieces yields the pieces of [from, to) from one cursor, which reads in the goroutine that iterates.
+// serialPieces yields the offsets [from, to) as a series of [Piece] values. They come from one cursor, which reads in
+// the goroutine that iterates.
 func (l *Log) serialPieces(from, to uint64) iter.Seq[Piece] {
 	return func(yield func(Piece) bool) {
 		r := l.borrowRange(from, true)

@@ -18,7 +18,7 @@ import (
 
 const (
 	chunkBytes = blockBytes
-	usualLine  = 4 << 10 // the least that is read before a chunk, to include the start of its first line
+	usualLine  = 4 << 10 // how many extra bytes to read before a chunk, to include the start of its first line
 )
 
 // chunkBuffer has room for a chunk and, before it, for the unfinished line of the previous one.
@@ -26,7 +26,8 @@ type chunkBuffer [overlapBytes + 2*chunkBytes + cacheLine]byte
 
 var chunkBuffers = sync.Pool{New: func() any { return new(chunkBuffer) }}
 
-// relay passes a cursor from each chunk of a parallel scan to the next, so that only one chunk moves it at a time.
+// relay passes a cursor from each chunk (a fixed-size byte range) of a parallel scan to the next, so that only one
+// chunk moves it at a time.
 type relay struct {
 	cursor  *plainCursor
 	seen    []byte       // the end of the last whole line, and the unfinished line after it
@@ -35,15 +36,16 @@ type relay struct {
 }
 
 // yieldChunks yields pieces that each read one chunk of the file after the current block. It leaves the
-// cursor after their last line, and returns false if yield did. It yields nothing unless the block had ordinary lines.
+// cursor after their last line, and returns false if yield did. It yields nothing unless the block was found without
+// the index, is used up, and had neither very long nor very short lines.
 func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 	ordinary := r.byLine && r.i == r.block.n && r.block.n > 1 && r.block.n < r.lineLimit() && len(r.line.overlap) == overlapBytes
 	if !ordinary || r.log.opts.smallBlocks || r.files.recordLimit() < 2*chunkBytes {
 		return true
 	}
 	c := &relay{cursor: r, seen: bytes.Clone(r.line.overlap)}
-	// Each chunk needs the one before it, and reads that itself if nobody has begun to. The pieces can
-	// therefore be iterated in any order.
+	// A chunk needs the result of the previous chunk, and reads that chunk itself if no goroutine has begun to. The
+	// pieces can therefore be iterated in any order.
 	last := func() {}
 	defer func() { last() }()
 	for at := r.line.pos; at+chunkBytes <= r.end && !c.stopped.Load() && r.log.alive() == nil; at += chunkBytes {

@@ -169,7 +169,7 @@ func (r *plainCursor) load(throughIndex indexedLoad) (err error) {
 	}
 	err = throughIndex(&r.fileCursor, r.indexed-r.next)
 	if err == nil && r.block.n > 0 {
-		r.advanceLines(false) // If the index ends with this block, the search for newlines continues here.
+		r.advanceLines(false) // Save the end of the block. If the index ends there, the search for newlines starts from it.
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func (r *plainCursor) loadBack(throughIndex indexedLoad) error {
 const maxCounted = 64 << 20
 
 func (r *plainCursor) seekTail(n uint64) error {
-	r.step = 1 // A failed attempt may have given up offsets.
+	r.step = 1 // An earlier, failed call may have set step to 0, which means that offsets are unknown.
 	if err := r.seekBefore(UnknownOffset); err != nil {
 		return err
 	}

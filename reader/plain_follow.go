@@ -95,9 +95,11 @@ func (f *fileFollower) read() (Record, error) {
 	return Record{}, f.advance()
 }
 
-// adopt prepares g, the first file of the follower, for rotations. It gives g a walker for the file that its cursor has open.
+// adopt prepares g, the first file of the follower, for rotations. It gives g a walker, which finds the successor of
+// the file that g's cursor has open.
 func (f *fileFollower) adopt(g *generation) (err error) {
-	if err := g.r.resolveTail(); err != nil { // This comes first, because it opens the file again.
+	// resolveTail may reopen the file, so it must run before the file is given to the walker.
+	if err := g.r.resolveTail(); err != nil {
 		return err
 	}
 	if err := g.r.ready(); err != nil {
@@ -115,8 +117,8 @@ func (f *fileFollower) adopt(g *generation) (err error) {
 		return err
 	}
 	g.file = g.walker.File()
-	// A file that was truncated under its writer starts with NUL bytes. The cursor's position includes
-	// them, but g.file hides them.
+	// A file that was truncated under its writer starts with NUL bytes. The cursor's position counts them, but
+	// positions in g.file do not, so subtract them.
 	if r, hole := g.r, g.file.State().Hole; hole > 0 {
 		next, pos := r.next, r.line.pos
 		g.detach()
@@ -137,7 +139,8 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 			return Record{}, err
 		}
 	} else if r.lease.seg.Rec != g.file {
-		// The cursor still reads through the index, which would not reveal new content that happens to fit it.
+		// The cursor still reads through the index, so it would miss a rewrite whose lines happen to fit that index.
+		// Ask g.file whether there was one.
 		if _, err := g.file.Stat(); err != nil {
 			return Record{}, err
 		}
@@ -269,7 +272,7 @@ func (f *fileFollower) moveTo(next *rotation.Successor) error {
 	}
 	if info, err := old.file.Stat(); err == nil && (state.Copied || !inPlace) && !state.Rewritten && info.Size > old.r.line.pos {
 		attrs = append(attrs, "unfinished", info.Size-old.r.line.pos) // These bytes follow the last newline of the old file.
-		// In a renamed file, the line may yet be finished.
+		// Only a copied file needs a notice. In a renamed one, the writer may yet finish the line.
 		if state.Copied {
 			l.notify(*notice.Newf(notice.LineUnfinished, l.path, "the last line of %s was not read, because it has no newline", filepath.Base(state.Name)))
 		}

@@ -40,7 +40,7 @@ func (l *fileSource) checkIndex(seg *openSegment) error {
 // validateIndex returns n, the number of records in the index, if a sample of its entries matches the
 // file. Otherwise it disables the index and returns 0.
 func (l *fileSource) validateIndex(seg *openSegment, n uint64) (uint64, error) {
-	// Get the size after the count, because a writer may be appending.
+	// The size is read after n was counted, so that a concurrent append cannot make the index seem longer than the file.
 	size, err := seg.size()
 	if err != nil {
 		return 0, err

@@ -290,7 +290,8 @@ func (r *plainCursor) loadLinesBack() error {
 		floor = seg.lines.First().Position
 	}
 	limit := r.files.recordLimit()
-	// The longest record needs room for a newline on each side. limit+2 could overflow.
+	// want doubles up to limit+2, which fits the longest record with a newline on each side. The 2 is added after min,
+	// because limit+2 could overflow.
 	for _, want := r.blockSize(); ; want = min(2*want-2, limit) + 2 {
 		from := max(floor, r.line.pos-want)
 		if err := r.readBytes(seg, from, r.line.pos); err != nil {

@@ -36,7 +36,7 @@ func (p *privateLog) OffsetOf(ctx context.Context, position int64) (uint64, erro
 	}
 	defer seg.release()
 	if unindexed := seg.lines.First(); position < unindexed.Position {
-		// The index does not depend on the counted lines, but later reads do, so drop them if the file was rewritten.
+		// Drop the cached line positions if the file was rewritten. This search does not use them, but later reads do.
 		if err := seg.lines.Confirm(seg); err != nil {
 			return 0, err
 		}
@@ -44,7 +44,7 @@ func (p *privateLog) OffsetOf(ctx context.Context, position int64) (uint64, erro
 		if found || isIOError(err) {
 			return offset, err
 		}
-		// The index is outdated, but a count is always right.
+		// The index is outdated, so count the lines instead.
 	}
 	return files.search(seg).OffsetOf(ctx, position)
 }

@@ -208,7 +208,8 @@ func (l *Log) LastAt(parts []Stretch, n uint64) ([]Stretch, error) {
 		if unterminated && !l.opts.WholeLines {
 			n--
 		}
-		// The newline before the first line of a part lies outside the part.
+		// Going back n lines takes n+1 newlines. One may be missing, because the newline before the part's first line
+		// lies outside the part.
 		start, missing, err := files.search(seg).CountBack(last, part.From, n+1)
 		if err != nil {
 			return nil, err

@@ -35,7 +35,8 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 		return position.Result{}, err
 	}
 	start, next, err := log.Bounds(ctx)
-	if err != nil && (!isMissingSegment(err) || saved.Offset > next) { // A missing segment after the position is left to the read.
+	// A missing segment after the saved position is no error here; the read that reaches it reports it.
+	if err != nil && (!isMissingSegment(err) || saved.Offset > next) {
 		return position.Result{}, err
 	}
 	now := position.State{Start: start, Next: next}
@@ -51,7 +52,8 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 	}
 	result := saved.Resume(now)
 	if result.Verdict == position.Truncated && saved.Offset > next {
-		// A power loss can leave the index shorter than the durable records.
+		// The records may still exist, because a power loss can leave durable lines without index entries. If those
+		// lines may reach the saved offset, ask for a repair instead of reporting a truncation.
 		if lines, size, err := log.Behind(); err != nil || next+lines >= saved.Offset || size == BehindLimit {
 			return position.Result{}, cmp.Or(err, fmt.Errorf("%s: %w", l.loc,
 				mismatch("a crash left the records from offset %d on without index entries; run 'jlq repair' on the log, or start its writer", next)))
@@ -136,7 +138,7 @@ func (l *Log) reopenAt(offset uint64) error {
 	if gone {
 		return partition.refresh()
 	}
-	if seg, err := partition.acquireFresh(s); err == nil { // The next read meets any error again.
+	if seg, err := partition.acquireFresh(s); err == nil { // An error is ignored, because the next read reports it.
 		seg.release()
 	}
 	return nil

@@ -29,10 +29,11 @@ func (*privateWaiter) Bind(w *Waiter) *privateWaiter    { return (*privateWaiter
 // SetName replaces the path of a temporary copy in the messages of searches by time.
 func (o *privateOptions) SetName(name string) { o.name = name }
 
-// SetOrigins gives the records of a temporary copy the times of their prefixes or envelopes.
+// SetOrigins supplies times for a temporary copy of a decoded stream. They come from the prefix or wrapper that the
+// stream's log format had put around each record.
 func (o *privateOptions) SetOrigins(origins jsonl.Origins) { o.origins = origins }
 
-// Attach opens a log in the process of its writer, whose state is live. Records are visible as soon as
+// Attach opens a log in the process of its writer. live is that writer's state. Records are visible as soon as
 // the writer acknowledges them. pairs lists the segments; if it is nil, Attach reads the directory.
 func (o *privateOptions) Attach(loc store.Location, local segment.LocalLog, live *segment.Live, pairs []segment.Pair) (*Log, error) {
 	return openFileSource(loc, local, live, pairs, (*Options)(o).filled())
@@ -84,7 +85,7 @@ func (l *privateLog) Remote() store.Log {
 	return nil
 }
 
-// ReleaseStale drops the cached files of sealed segments that were converted or removed.
+// ReleaseStale drops the cached files of sealed segments that were compressed, decompressed, replaced or removed.
 func (l *privateLog) ReleaseStale() {
 	if files := l.source.files(); files != nil {
 		files.releaseStale()
@@ -120,7 +121,7 @@ func (l *Log) Files() []segment.Pair { return private.Of(l).Files() }
 // Deprecated: It exists for jlq's own packages, which no longer use it.
 func (l *Log) Rolled(base uint64) { private.Of(l).Rolled(base) }
 
-// ReleaseStale drops the cached files of segments that were converted or removed.
+// ReleaseStale drops the cached files of segments that were compressed, decompressed, replaced or removed.
 //
 // Deprecated: It exists for jlq's own packages, which no longer use it.
 func (l *Log) ReleaseStale() { private.Of(l).ReleaseStale() }

@@ -7,7 +7,7 @@ import (
 	"math"
 )
 
-// Records yields the records from offset from up to the high watermark at the start
+// Records yields the records from offset from up to the high watermark (the offset of the next append) at the start
 // of the iteration. from may be [Earliest] or the high watermark. Any other offset
 // that the log does not hold yields a partition.RangeError. The sequence can be
 // reused.
@@ -86,7 +86,7 @@ func (l *Log) borrowRange(from uint64, clamp bool) *Reader {
 	return r
 }
 
-// bound ends the read at offset to or at the current high watermark, whichever is lower. It returns
+// bound ends the read at offset to or at the current end of the log, whichever is lower. It returns
 // io.EOF if the range is empty and the Reader ignores offsets outside the log.
 func (r *Reader) bound(to uint64) error {
 	if r.clamp && r.next >= to {
@@ -98,7 +98,7 @@ func (r *Reader) bound(to uint64) error {
 	return r.cursor.limitTo(to)
 }
 
-// limitTo ends the read at offset to or at the high watermark, whichever is lower. If the log is
+// limitTo ends the read at offset to or at the current end of the log, whichever is lower. If the log is
 // truncated before to, the read will end with that error.
 func (r *Reader) limitTo(to uint64) error {
 	start, next, err := r.log.source.watermark()
@@ -188,8 +188,8 @@ func (r *Reader) seekTail(n uint64) error {
 	return err
 }
 
-// Backward yields the records before offset before, last first. An offset past the
-// high watermark, such as [UnknownOffset], starts at the end of the log.
+// Backward yields the records before offset before, last first. An offset past the end of the log, such as
+// [UnknownOffset], starts at that end.
 //
 // In a plain file, lines that the index does not cover are counted to find their
 // offsets. If that means more than 64 MiB and before is UnknownOffset, nothing is

@@ -79,9 +79,9 @@ func (r *Reader) Offset() uint64 {
 	return r.next
 }
 
-// Next returns the next record. At the high watermark it returns [io.EOF]; later
+// Next returns the next record. At the end of the log it returns [io.EOF]; later
 // calls return any records appended since. If another process has replaced a partition, or
-// restored it to another history, the error matches [ErrDiverged].
+// restored a version that lacks the last record read, the error matches [ErrDiverged].
 func (r *Reader) Next() (Record, error) {
 	r.poisonLine(r.i - 1)
 	if r.i >= r.block.n {
@@ -95,7 +95,7 @@ func (r *Reader) Next() (Record, error) {
 	return Record{offset, b.positions[i], b.data(i)}, nil
 }
 
-// Records yields the records up to the high watermark at the start of the iteration.
+// Records yields the records up to where the log ends at the start of the iteration.
 // It advances the Reader, which is left after the last record yielded.
 func (r *Reader) Records() iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
@@ -115,7 +115,7 @@ func (r *Reader) Records() iter.Seq2[Record, error] {
 	}
 }
 
-// WriteTo writes the lines up to the current high watermark to w, in blocks and with
+// WriteTo writes the lines up to the current end of the log to w, in blocks and with
 // their newlines. An error of w is returned unchanged, and the Reader is then past
 // the block that failed.
 func (r *Reader) WriteTo(w io.Writer) (written int64, err error) {
@@ -214,7 +214,7 @@ func (r *Reader) fill() error {
 			continue
 		}
 		if err == io.EOF {
-			// The retries are renewed only at the end, so that a follower does not wait at every damaged record.
+			// The retries are renewed only at the end of the log, so that a follower does not wait at every damaged record.
 			r.retries = saveRetries
 			if r.purpose.waitsAtEnd && cap(r.buf) > 2*followBytes {
 				r.buf, r.block = nil, block{} // The large buffer was needed only to catch up.
@@ -229,7 +229,7 @@ func (r *Reader) fill() error {
 		case <-time.After(saveRetry):
 		case <-r.ctx.Done():
 			if errors.Is(context.Cause(r.ctx), idle.ErrTimeout) {
-				return damage // A follower that is stuck at damage is not idle.
+				return damage // Report the damage, because an idle timeout would suggest that no records had arrived.
 			}
 			r.bad = badRange{}
 			return context.Cause(r.ctx)

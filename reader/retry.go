@@ -18,7 +18,7 @@ import (
 
 // retry calls load until it has loaded a block at offset r.next. Each attempt looks in the writer's
 // tail cache first. After a failure that replaced files could explain, retry reopens them and
-// changes to careful loads. It returns io.EOF at the end of the read.
+// changes to careful loads, which keep the valid lines next to any damage. It returns io.EOF at the end of the read.
 func (r *partitionCursor) retry(load func(*partitionCursor) error) error {
 	careful := false
 	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
@@ -56,8 +56,8 @@ func (r *partitionCursor) retry(load func(*partitionCursor) error) error {
 }
 
 // backward loads the block that ends before offset r.next. Each attempt looks in the writer's tail
-// cache first. After a failure that replaced files could explain, backward reopens them and changes
-// to careful loads.
+// cache first. After a failure that replaced files could explain, backward reopens them and changes to careful loads,
+// which keep the valid lines next to any damage.
 func (r *partitionCursor) backward() error {
 	careful, load := false, r.loadBlockBack
 	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
@@ -95,7 +95,8 @@ func (r *partitionCursor) backward() error {
 	return r.log.errFilesChanging()
 }
 
-// nextBlockCarefully finds the segment that holds offset r.next, and makes a careful load from there.
+// nextBlockCarefully finds the segment that holds offset r.next, and loads a block from there that ends before the
+// first invalid line.
 func (r *partitionCursor) nextBlockCarefully() error {
 	n, err := r.findSegment()
 	if n == 0 || err != nil {
@@ -217,8 +218,8 @@ func (r *partitionCursor) reopen(offset uint64, cause error) error {
 		return err
 	}
 	if cause == segment.ErrChecksum && r.lastRecord.offset == 0 {
-		// The checksums at the path may be those of another log. A cursor that keeps no previous record
-		// would not notice that, so compare the directory.
+		// The mismatch may mean that another log, with other checksums, is now at the path. This cursor has saved no
+		// earlier record that would reveal that, so check that the directory is still the same.
 		if dir, err := r.log.opts.FS.Stat(r.log.path); err != nil || !dir.Same(r.files.dir) {
 			return cmp.Or(err, r.log.errReplaced())
 		}
@@ -237,8 +238,8 @@ func (r *partitionCursor) reopen(offset uint64, cause error) error {
 // maxAttempts bounds the retries of a read whose files keep changing.
 const maxAttempts = 16
 
-// attempts counts the retries of a read. A roll or a trim resets the count, because
-// the reader then either catches up or fails with a range error.
+// attempts counts the retries of a read. A roll or a trim resets the count. Those cannot keep a read retrying forever,
+// because it either catches up or fails with a range error.
 type attempts struct {
 	n           int    // attempts since the last roll or trim
 	start, last uint64 // the first offset of the log and the base of its last segment, at the previous attempt

@@ -43,8 +43,8 @@ func (r *fileCursor) loadBlock(n uint64) error {
 	return r.compareChecksum(c, r.next)
 }
 
-// loadBlockBack loads up to n records of the current segment that end before offset r.next. Its
-// steps are those of a forward load.
+// loadBlockBack loads up to n records of the current segment that end before offset r.next. It reads their checksums,
+// index entries and lines, and checks the lines against the other two.
 func (r *fileCursor) loadBlockBack(n uint64) error {
 	k := r.next - r.lease.seg.Base
 	c, err := r.coverageAt(k - 1)

@@ -33,7 +33,7 @@ type source interface {
 
 	// bounds returns the first retained offset, and the offset after the last readable record.
 	bounds(ctx context.Context) (start, next uint64, err error)
-	// watermark is like bounds, but next is the high watermark, which may include unreadable records.
+	// watermark is like bounds, but next also counts any unreadable records at the end of the log.
 	watermark() (start, next uint64, err error)
 	// id returns the ID of the log that is at the path now, or "" for a plain file.
 	id(ctx context.Context) (position.ID, error)
@@ -79,7 +79,7 @@ type cursor interface {
 	// reset drops the references to the log before the cursor returns to its pool.
 	reset()
 
-	// Reader implements the remaining methods with the high watermark of the source. plainCursor
+	// Reader implements the remaining methods by asking the source for the offset at which the log ends. plainCursor
 	// overrides them, because it would have to count the lines of its file to learn that offset.
 
 	// limitTo ends the read at offset to or at the current end of the log, whichever is lower.

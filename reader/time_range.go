@@ -62,8 +62,8 @@ func (r *TimeRange) Holds(t time.Time) bool { return (*timesearch.Range)(r).Hold
 // Span is a half-open range of offsets.
 type Span struct{ From, To uint64 }
 
-// OffsetAt returns the offset of the first record whose timestamp is t or later, or
-// the high watermark if there is none. field is interpreted as in [TimeRange].
+// OffsetAt returns the offset of the first record whose timestamp is t or later, or the end of the log if there is
+// none. field is interpreted as in [TimeRange].
 //
 // The search is that of a TimeRange with the default slack. If older records follow the
 // result, OffsetAt raises a [Notice]; [Log.Between] excludes such records. It also raises
@@ -72,7 +72,7 @@ type Span struct{ From, To uint64 }
 // OffsetAt ignores records without a timestamp and, if Options.Skip is set, unreadable
 // records. It returns [ErrNoTime] if the check for order finds no timestamp. A missing
 // segment is an error only if the result could be in it or within the slack after it.
-// So are damaged records. If every record is older than t, OffsetAt calls [Log.CheckEnd].
+// The same holds for damaged records. If every record is older than t, OffsetAt calls [Log.CheckEnd].
 func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, error) {
 	return l.OffsetSince(ctx, TimeRange{Since: t, Field: field})
 }

@@ -13,8 +13,8 @@ import (
 	"example.com/jlq/internal/storage/timesearch"
 )
 
-// WithTimeNotes returns a view of l whose searches by time record their doubts in notes. They raise no
-// notices of those, so the caller must report them. The searches must not run concurrently.
+// WithTimeNotes returns a view of l whose searches by time record in notes why their results may be inexact. They
+// raise no notices of that, so the caller must report it. The searches must not run concurrently.
 func (l *privateLog) WithTimeNotes(notes *timesearch.Notes) *Log {
 	v := *(*Log)(l)
 	v.isView, v.timeNotes = true, notes
@@ -22,7 +22,7 @@ func (l *privateLog) WithTimeNotes(notes *timesearch.Notes) *Log {
 }
 
 // WithZones returns a view of l whose searches by time rely on zones, the known time ranges of parts of the
-// log. A view that also has notes uses the zones in those instead.
+// log. A view made by WithTimeNotes ignores them, and uses the zones in its notes.
 func (l *privateLog) WithZones(zones []timesearch.Zone) *Log {
 	v := *(*Log)(l)
 	v.isView, v.timeZones = true, zones
@@ -81,7 +81,8 @@ func (t *timeLog) Open(from, to uint64, short bool) (_ timesearch.Cursor, err er
 		r = t.log.borrowRange(from, true)
 		err = r.bound(to)
 	} else {
-		// The search stays below the high watermark. To load that again would cost more than this short read.
+		// Set the limit directly. The search stays within the log, and looking up its end again would cost more than
+		// this short read.
 		r = t.log.borrowRange(from, true)
 		r.to, r.limit, r.bounded = to, to, true
 	}
@@ -145,7 +146,9 @@ func (t *timeLog) Changed() bool { return t.log.mismatches.Load() != t.mismatche
 func (t *timeLog) Small() (bool, error) { return t.log.source.isSmall() }
 
 func (t *timeLog) Files() ([]timesearch.Stamped, error) {
-	if t.files == nil { // A backend changes no record, and its reads fail if the log was created again.
+	// A remote log needs no file stamps to reveal changes: its records never change, and its reads fail if it was
+	// created again.
+	if t.files == nil {
 		return nil, nil
 	}
 	slots := t.files.layout.Load().slots

@@ -66,7 +66,7 @@ func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Dura
 		if p.Log.live != nil {
 			running.Go(func() {
 				if p.Log.live.Wait(live, p.Next) == nil || live.Err() == nil {
-					filewatch.Signal(w.changed) // If the log was closed, the next read reports it.
+					filewatch.Signal(w.changed) // A closed log wakes the caller too, whose next read reports the error.
 				}
 			})
 		}
@@ -87,7 +87,7 @@ func (p *privateWaiter) WaitFile(ctx context.Context, path string, limit time.Du
 		if err != nil {
 			w.retry = time.Now().Add(watchedPoll)
 		}
-		return nil // The file may have grown before the watch began.
+		return nil // Do not sleep: the file may have grown before the watch began.
 	}
 	return w.sleep(ctx, nil, limit)
 }
@@ -154,7 +154,7 @@ func (w *Waiter) subscribe(l *Log, t target) subscription {
 		w.retry = time.Now().Add(watchedPoll)
 	}
 	if s != nil {
-		filewatch.Signal(w.changed) // The log may have grown before the watch began.
+		filewatch.Signal(w.changed) // End the first wait at once: the log may have grown before the watch began.
 	}
 	return s
 }

@@ -108,7 +108,7 @@ func Release() error {
 // Subscribe signals changed, which must have a buffer, whenever t changes. The caller must have called Acquire.
 func Subscribe(t Target, changed chan<- struct{}) (*Subscription, error) {
 	n := &shared
-	// The kernel keeps one watch per file, however it is named.
+	// Resolve the path, because all names of a file share one watch in the kernel and must share one entry in n.subs.
 	path, err := filepath.Abs(t.path)
 	if err == nil {
 		path, err = filepath.EvalSymlinks(path)
@@ -141,7 +141,7 @@ func (s *Subscription) Cancel() {
 	}
 	n.mu.Unlock()
 	if len(rest) == 0 {
-		_ = n.watcher.Remove(path) // This fails if the watch ended with its file.
+		_ = n.watcher.Remove(path) // An error is expected if the file was removed, which has ended the watch already.
 	}
 }
 

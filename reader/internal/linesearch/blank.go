@@ -50,9 +50,9 @@ func (f File) CountBlank(ctx context.Context, from, to uint64, size int64) (uint
 	return found.blank, err
 }
 
-// extend continues the survey found up to position end.
+// extend counts lines and blank lines from found.next up to position end, and returns found with those added.
 func (f File) extend(ctx context.Context, found blankSurvey, end int64) (blankSurvey, error) {
-	blankSoFar := true // The line that continues in the next block has only white space yet.
+	blankSoFar := true // The current line, which may span blocks, has had only white space so far.
 	err := f.scanWithProgress(ctx, found.next.Position, end, func(at int64, block []byte) bool {
 		first, rest, ended := bytes.Cut(block, newline)
 		blankSoFar = blankSoFar && jsonl.IsBlank(first)

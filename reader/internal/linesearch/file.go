@@ -24,7 +24,7 @@ type Data interface {
 	ShrunkError(position int64) error
 }
 
-// Caller is the log that a [File] searches for.
+// Caller is the log on whose behalf a [File] searches.
 type Caller interface {
 	// Alive returns an error once the log is closed or the read is canceled.
 	Alive() error

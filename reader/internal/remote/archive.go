@@ -16,7 +16,8 @@ import (
 
 var newline = []byte{'\n'}
 
-// archiveForward returns the records [from, to) as far as one stored block has them, up to the first unreadable one.
+// archiveForward returns the first records of [from, to). It stops at the end of a stored block, or before an
+// unreadable record.
 func (c *Cursor) archiveForward(ctx context.Context, from, to uint64) ([]byte, error) {
 	defer idle.Busy(ctx, 0)()
 	first, lines, err := c.archive.Forward(ctx, from, to)
@@ -37,7 +38,8 @@ func (c *Cursor) archiveForward(ctx context.Context, from, to uint64) ([]byte, e
 	return append(c.caller.Buffer(len(lines))[:0], lines...), nil
 }
 
-// archiveBackward returns the records before offset to that one stored block has, after its last unreadable one.
+// archiveBackward returns the records just before offset to. They reach back to the start of a stored block, or to
+// just after an unreadable record.
 func (c *Cursor) archiveBackward(ctx context.Context, to uint64) ([]byte, error) {
 	if err := c.caller.Alive(); err != nil {
 		return nil, err
