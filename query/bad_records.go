@@ -24,8 +24,8 @@ type badRecords struct {
 
 var errBlank = errors.New("blank line")
 
-// oversized carries a record that is too large to read through a block scan, so
-// that it is reported in order.
+// oversized is the error of a row whose record is too large to read. A scan passes it along with the other rows,
+// so that it is reported in the order of the log.
 type oversized struct{ reader.Damage }
 
 func (e oversized) Error() string { return e.Err.Error() }
@@ -98,8 +98,8 @@ func (b *badRecords) blankOrNULError(line []byte) error {
 	return nil
 }
 
-// screen applies the policy to the rows that carry an error, and drops the excluded rows. It runs
-// after any merge, so a query reports exactly the invalid lines that precede its last result.
+// screen applies the policy to the rows that carry an error, and drops the excluded rows. It runs after any merge,
+// not in the workers that read ahead, so that a query reports only the invalid lines that precede its last result.
 func (b *badRecords) screen(rows stream) stream {
 	return func(emit func(*row) error) error {
 		return rows(func(row *row) error {

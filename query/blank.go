@@ -64,7 +64,7 @@ func (in *input) trimBlankLines() error {
 			return err
 		}
 		if uncounted && in.run.paging.interactive {
-			return nil // A page must not wait until the lines are counted. It skips the blank ones when it reaches them.
+			return nil // A viewer must not wait for the whole file to be counted. It skips the blank lines when it reaches them.
 		}
 		if err := in.loadBounds(); err != nil {
 			return err
@@ -81,8 +81,9 @@ func (in *input) trimBlankLines() error {
 	return nil
 }
 
-// sparse reports whether a span may have fewer records than offsets, because the query omits the blank
-// lines of a plain file. Blank lines are too rare in a partition to give up counting by offsets there.
+// sparse reports whether a span may have fewer records than offsets, because the query omits the blank lines of a
+// plain file. It ignores partitions, where blank lines are so rare that the query still counts records by
+// subtracting offsets.
 func (r *run) sparse() bool { return r.blank == omitEveryBlank && r.source.hasPlainFile() }
 
 // linesOfLast returns how many lines at the end of the range hold its last n records. That is more
@@ -109,8 +110,8 @@ func (in *input) linesOfLast(n uint64) uint64 {
 	return n + min(blank, unlimited-n)
 }
 
-// countBlankLines returns the number of blank lines in spans of a plain file, for a warning that a
-// count includes them. It returns 0 unless the query is an unfiltered count whose caller takes events.
+// countBlankLines returns the number of blank lines in spans of a plain file, for a warning that a count includes
+// them. It returns 0 unless the query is an unfiltered count whose caller has set Query.Notify.
 func (in *input) countBlankLines(spans ...reader.Span) (uint64, error) {
 	r := in.run
 	countsLines := r.form.countOnly && r.bulk && r.everyRecord() && r.blank == keepBlank
@@ -126,7 +127,7 @@ func (in *input) settleBlankLines() error {
 	if in.run.blank != keepBlank {
 		return in.trimBlankLines()
 	}
-	if in.sequential() { // The blank lines of a sequential input are counted as it is read.
+	if in.sequential() { // This input is tested record by record, and its blank lines are counted during that read.
 		return nil
 	}
 	n, err := in.countBlankLines(in.spans...)

@@ -155,8 +155,8 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 		warn(notice.FieldAbsent, "no counted record has the field %s%s", field, advice)
 	}
 	if g.Distinct != "" && scan.Notify != nil && !slices.Contains(table.Missing(), g.Distinct) {
-		// Records that lack a field of By show up as the group null, but nothing shows those that lack
-		// Distinct.
+		// Warn if some records use another name for the Distinct field, because the result would not show that. A field of
+		// By needs no such check, since records without it form the group null.
 		s.reportOtherNames(ctx, g.Distinct, scan.Notify)
 	}
 	if table.Whole && table.Empty > 0 {
@@ -180,7 +180,7 @@ func (s *Source) CountBy(ctx context.Context, q *Query, g *Grouping) (*Counts, e
 	if types := table.DistinctTypes; types.Respelled() || types.Wrapped() {
 		warn(notice.TypesMixed, mixed, g.Distinct, types)
 	}
-	if g.Top > 0 { // Without Top, the result itself shows the value in each of its types.
+	if g.Top > 0 { // Top can drop the group that shows a value in its second type, such as "1" beside 1.
 		for i, types := range table.GroupTypes() {
 			if types.Respelled() {
 				warn(notice.TypesMixed, mixed, g.By[i], types)

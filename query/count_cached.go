@@ -21,9 +21,9 @@ import (
 	"example.com/jlq/reader"
 )
 
-// This file reuses counts by time and level for each block of the search index. Cached counts stand
-// for a block only if its files have not changed since it was read, or if it is read again and has the
-// same checksum. Every block that could cause an event is left to the ordinary scan.
+// This file reuses counts by time and level for each block of the search index. The cached counts of a block are
+// used only if its files have not changed since it was read, or if it is read again and has the same checksum.
+// Every block that could cause an event is left to the ordinary scan.
 //
 // Only a count by level and time uses the cache, and only if it has no statistics, distinct count,
 // share, Latest, Related or sample, and no time in its filter. A block is counted again if it has an
@@ -33,7 +33,7 @@ import (
 // histogram describes a count by time and level whose results can be cached for each block.
 type histogram struct {
 	opts      *tally.Options
-	selection tally.Digest // a hash of the settings that decide which records count, and at what times
+	selection tally.Digest // a hash of the filter, patterns and time field, on which the cached counts depend
 }
 
 // newHistogram returns the histogram for a count of q with opts. It returns nil if q has no cache, or
@@ -51,7 +51,8 @@ func newHistogram(q *Query, opts *tally.Options) *histogram {
 		}
 		patterns = *q.Grep.source
 	}
-	watched := q.Notify != nil // Without Notify, the cached entry lacks the data for the filter's warnings.
+	// A query without Notify caches no data for the filter's warnings, so it must not share a cache key with one that warns.
+	watched := q.Notify != nil
 	return &histogram{opts, digest(q.Filter.compiled.String(), patterns, q.Times.Field, watched)}
 }
 
@@ -74,7 +75,7 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	}
 	index := in.index
 	if index == nil {
-		// The result does not depend on the index, so its problems need no warning.
+		// Ignore an error: without the search index, the ordinary scan gives the same counts.
 		within := reader.Span{From: spans[0].From, To: spans[len(spans)-1].To}
 		index, _ = skipindex.Load(in.ctx, in.log, skipindex.Lookup{Within: within, Times: r.Times})
 	}
@@ -83,7 +84,9 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	if index == nil || index.OtherTimeField || len(files) == 0 || err != nil {
 		return nil // The ordinary scan reports any error.
 	}
-	log.ReleaseStale() // A stamp describes the file that is now at a path, so a replaced file must not be read.
+	// Close files that were replaced. stampOf examines the file that is now at a path, so counts from an older file
+	// would be cached under the wrong stamp.
+	log.ReleaseStale()
 	selection := digest(r.parent.histogram.selection, in.path, in.name)
 	var stamped segment.Pair
 	var stamp tally.Digest
@@ -155,8 +158,8 @@ func (in *input) cachedTasks(yield func(*task) bool) {
 			return
 		}
 		block, rest = cutSpans(rest, c.span.To)
-		// The warnings about envelopes and the filter need to see the first records, so scan the block
-		// until they have.
+		// The checks that warn of wrapped records or of a mistaken filter need sample records, which the cache lacks.
+		// While they want more, scan the block instead of using its cached counts.
 		if r.envelopes[in.member].examining() || r.Filter.watch != nil && r.Filter.watch.WantsSamples() {
 			if !scan(block) {
 				return
@@ -218,7 +221,7 @@ func (in *input) countBlock(ctx context.Context, b cacheable, out *cachedTask) {
 // readBlock passes the lines of b to visit. It reports whether they are undamaged and have the
 // checksum that the search index recorded.
 func (in *input) readBlock(ctx context.Context, b cacheable, visit func(reader.Lines)) bool {
-	// A block with a notice is not cached, so that the scan of every query reports it.
+	// If the reader reports a problem, the block must not be cached, or later queries would not report that problem.
 	var noticed atomic.Bool
 	opts := reader.ViewOptions{RejectNUL: true, OnMismatch: reader.MismatchFail, Notify: func(*reader.Notice) { noticed.Store(true) }}
 	var sum uint32

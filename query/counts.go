@@ -9,7 +9,7 @@ import (
 	"example.com/jlq/internal/record/tally"
 )
 
-// Counts is the result of [Source.CountBy]. It does not refer to the source.
+// Counts is the result of [Source.CountBy]. It remains valid after the source is closed.
 type Counts struct {
 	countsKey //lint:ignore U1000 private.Of uses it
 

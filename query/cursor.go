@@ -97,7 +97,8 @@ func (r *run) resumeCursor() (err error) {
 		return fmt.Errorf("%s: %w: only one of the two is a plain file", s.path, position.ErrDiverged)
 	}
 	if saved.text != "" {
-		r.Times.Since = time.Time{} // A time such as "an hour ago" would skip records that the last query did not reach.
+		// The cursor alone decides the start. A Since such as "an hour ago" could lie after it, and would skip unread records.
+		r.Times.Since = time.Time{}
 	} else if r.timed() {
 		r.Range.From = Bound{Kind: AtTime, Time: r.Times.Since}
 	}
@@ -126,8 +127,8 @@ func (r *run) resumeCursor() (err error) {
 	return nil
 }
 
-// firstOffsets returns the offset of the first result of q in each partition that has one. It is
-// silent, because the query itself reads those records again.
+// firstOffsets returns the offset of the first result of q in each partition that has one. It discards all events,
+// because the main query reads those records again and reports their problems.
 func (r *run) firstOffsets(q Query) (map[int]uint64, error) {
 	q.Cursor, q.Follow, q.OptionalOffsets = nil, false, false
 	q.Notify = func(Event) {}

@@ -84,8 +84,8 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	if err := p.open(from.File, rotation.Options{Whole: true}); err != nil {
 		return nil, err
 	}
-	// A cursor that was saved for another file name is accepted only if its own file is found. Any
-	// other file would be mistaken for that file's successor.
+	// If the cursor was saved under another log name, accept it only if the very file that it identifies is found
+	// among this log's files. Otherwise an unrelated log would be read as if a rotation had created it.
 	if name := p.walker.File().State().Name; saved.text != "" && from.Log != filepath.Base(p.path) &&
 		(p.walker.Skipped() || name != p.path && !rotation.Holds(filepath.Base(name), filepath.Base(p.path))) {
 		p.close()
@@ -93,16 +93,16 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	}
 	if start := p.walker.Start(); start > 0 && from.Check == "" {
 		p.at = lineEnd{byte: start, offset: from.Offset}
-		// The cursor's position cannot be used, so the file is read from its start and skipped up to the
-		// offset. That is so for a decoded file, and for a cursor that has only an offset.
 	} else if start > 0 || from.File.Byte == 0 && from.Offset > 0 && !p.walker.Skipped() {
+		// A file that must be decoded cannot be resumed at a byte position, and some cursors have only an offset.
+		// In both cases, read the file from its start and skip the records before the offset.
 		p.skip, p.known = position.Position{Offset: from.Offset, Check: from.Check}, saved
 	}
 	return p, nil
 }
 
-// startInFile returns the offset in a plain file at which a query starts if its cursor has no saved
-// progress yet. Query.Range or Last then decides.
+// startInFile returns the offset in a plain file at which a query with the zero Cursor starts. Query.Range or Last
+// determines that offset.
 func (r *run) startInFile() (uint64, error) {
 	q, from := r.Query, r.Range.From
 	if q.Take.kind != takeLast {
@@ -120,7 +120,7 @@ func (r *run) startInFile() (uint64, error) {
 	}
 	first, err := r.firstOffsets(q)
 	if r.Follow && errors.Is(err, reader.ErrNoTime) {
-		err = nil // Records that arrive later may have timestamps.
+		err = nil // A file without timestamps is no error when it is followed, because later records may have them.
 	}
 	if offset, found := first[r.source.log.ID.Partition]; found {
 		return offset, err
@@ -239,12 +239,12 @@ func (p *fileProgress) beginFile() (*Source, error) {
 		p.at, p.skip = lineEnd{}, position.Position{}
 		p.known, p.left = Cursor{}, false
 	} else if p.decoded && p.at.offset > 0 {
-		// The cursor was saved before the file showed that it needs decoding, so its position is
-		// useless. Skip to its offset instead.
+		// The cursor was saved while the file looked like plain lines, but the file now needs decoding. Decoding cannot
+		// start at a byte position, so start over and skip to the cursor's offset.
 		p.at, p.skip = lineEnd{}, position.Position{Offset: p.at.offset}
 	}
 	p.read = p.at.byte
-	if !p.run.Follow { // A writer that is faster than the query must not keep it from ending.
+	if !p.run.Follow { // Stop at the current size, or a fast writer could keep the query from ever ending.
 		p.limit = info.Size
 	}
 	return s, nil
@@ -311,7 +311,8 @@ func (p *fileProgress) nextWithCursor() (rotation.Step, error) {
 	}
 	step, err := p.next()
 	if err == nil && !p.left && p.skip.Offset == 0 {
-		p.known = Cursor{} // Encode the cursor again, because it also records which notices the walker has sent.
+		// Drop the cached cursor. A cursor also records which notices the walker has sent, and p.next may have sent one.
+		p.known = Cursor{}
 	}
 	p.tracker.moved = true
 	return step, err

@@ -20,11 +20,11 @@ import (
 // logProgress is the progress of a cursor in a partition or a topic.
 type logProgress struct {
 	run        *run
-	at         position.Set // where each partition continues; includes hidden ones, which may become visible again
+	at         position.Set // where each partition continues; includes those hidden by topic.Hide, which may be unhidden later
 	start, end position.Set // where the query started, and where each partition ended at that time
 
-	// last is the record that was delivered last. If pending is set, at does not include it yet,
-	// because hashing every record would be wasteful.
+	// last is the record that was delivered last. If pending is set, the field at has not been advanced past that
+	// record yet. Advancing hashes the record, so it is put off until a cursor is needed or the partition changes.
 	last    Record
 	pending bool
 }
@@ -82,15 +82,16 @@ func (r *run) resumeLog(saved Cursor) (_ progress, err error) {
 	return p, nil
 }
 
-// startPositions returns the offset in each partition at which a query starts if its cursor has no
-// saved progress yet. Query.Range or Last then decides.
+// startPositions returns the offset in each partition at which a query with the zero Cursor starts. Query.Range or
+// Last determines those offsets.
 func (r *run) startPositions() (position.Set, error) {
 	q, start := r.Query, position.Set{}
 	if r.Take.kind == takeLast {
 		q.Range.From = Bound{Kind: AtEnd}
 	}
 	spans, err := r.source.Spans(r.ctx, &q)
-	if err != nil && !(r.Follow && errors.Is(err, reader.ErrNoTime)) { // Records that arrive later may have timestamps.
+	// A log without timestamps is no error when it is followed, because later records may have them.
+	if err != nil && !(r.Follow && errors.Is(err, reader.ErrNoTime)) {
 		return nil, err
 	}
 	for n, span := range spans {
@@ -187,7 +188,8 @@ func (p *logProgress) scan(emit func(*row) error) error {
 	for _, in := range r.inputs {
 		changed := confirm(in)
 		if errors.Is(changed, position.ErrDiverged) {
-			p.at, p.pending = p.start, false // The last records may have come from the replacement, so undo all progress.
+			// The log was replaced during the scan, so some delivered records may be from the new log. Undo all progress.
+			p.at, p.pending = p.start, false
 			return changed
 		}
 		if changed != nil && ignoreDone(err) == nil {
@@ -197,12 +199,13 @@ func (p *logProgress) scan(emit func(*row) error) error {
 	if err != nil {
 		return err
 	}
-	// The records after the last match need not be read again.
+	// Apply any pending record to p.at. The loop below then advances p.at to the end of the scan, so that the next
+	// query does not read the records after the last match again.
 	if _, err := p.cursor(nil); err != nil {
 		return err
 	}
 	for _, in := range r.inputs {
-		// If the last record was delivered, keep its hash, which the log may no longer supply.
+		// If p.at is already at the end, keep it. It has the hash of the last record, which p.end may lack.
 		if n := in.id.Partition; p.end[n].Offset > p.at[n].Offset {
 			p.at[n] = p.end[n]
 		}

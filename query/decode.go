@@ -105,11 +105,11 @@ func (d *decoder) decode(raw io.Reader) error {
 	opts := frame.Options{Kind: frame.Kind(s.opts.Framing), KeepPrefixes: s.opts.KeepPrefixes, Stored: !s.pipe(), Origins: true, MaxBytes: s.opts.MaxRecordBytes}
 	opts.Batches = new(otlp.Reader)
 	if d.follow {
-		// Use the framing that is already known, because detection could hold back records until the
-		// file grows.
+		// Use the framing that was detected earlier. Detecting it again could wait for more data, and so delay the records
+		// that are already in the file.
 		opts.Kind, opts.Detected, opts.Growing = s.format.Kind, s.opts.Framing == "", true
 	} else if s.file != nil {
-		// A regular file ends at its current size, even if the results are appended to it.
+		// Read only up to the current size. Otherwise a query whose output is appended to this file would never end.
 		info, err := s.file.Stat()
 		if err != nil {
 			return err
@@ -172,7 +172,7 @@ func (d *decoder) split(r *frame.Reader) error {
 
 		end := complete
 		if d.trimBlank && !discarding {
-			// Hold back a bounded run of blank lines until a record follows it.
+			// Blank lines at the end of the stream must be dropped, so hold back up to chunkBytes of them until a record follows.
 			if text := len(bytes.TrimRight(buf[:end], blankBytes)); end-text <= chunkBytes {
 				end = 0
 				if text > 0 {
@@ -210,7 +210,7 @@ func (d *decoder) sendLines(data []byte) {
 			c.Large = &reader.Damage{Offset: c.First, Records: 1, Position: c.position, Err: err}
 		}
 		c.origins = d.next.origins
-		// Drop the origins of the lines in this chunk.
+		// Called for its side effect: at drops the origins before the position, which belong to this chunk.
 		d.next.origins.at(c.position + int64(n))
 		d.send(c)
 		d.next.First += uint64(max(c.Count, 1))
@@ -236,7 +236,7 @@ func (in *input) decoded(yield func(chunk, error) bool) {
 	r, s := in.run, in.source
 	if in.decoder == nil {
 		ctx := r.ctx
-		if !r.Follow { // A stream that is left early must not hold its buffers while others are read.
+		if !r.Follow { // Stop the decoder on return, so that an unfinished stream frees its buffers while other inputs are read.
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithCancel(ctx)
 			defer cancel()

@@ -38,9 +38,9 @@ type envelopeWatch struct {
 
 	patience atomic.Int32 // the number of lines still to examine before the source counts as having no envelope
 	found    atomic.Bool  // some line was an envelope
-	journal  atomic.Bool  // that envelope was a journal entry
+	journal  atomic.Bool  // the first envelope that was found is a journal entry
 	warned   atomic.Bool
-	list     string // the warning to send if no second block follows, because the only record may be a list of records
+	list     string // a warning that the only record may be a list of records; dropped if a second block follows
 }
 
 // watchEnvelopes prepares r.envelopes, and examines the start of each log. The query examines
@@ -52,8 +52,8 @@ func (r *run) watchEnvelopes() {
 			uses[kind] = use
 		}
 	}
-	// If only the text of journal messages matters, the records that the query reads anyway are enough
-	// to examine.
+	// onlyText is set if the only possible warning is about the text of journal messages. A query that uses that text
+	// reads the records anyway, so it needs no probe in advance.
 	onlyText := len(uses) == 1 && uses[frame.Journald] == frame.UseText
 	r.envelopes = make([]*envelopeWatch, len(r.source.sources()))
 	for _, in := range r.inputs {
@@ -86,19 +86,20 @@ func (q *Query) firstKeys() (keys []string) {
 		keys = append(keys, q.JQ.program.Keys()...)
 	}
 	for _, pattern := range cmp.Or(q.Grep, &Grep{source: new(grepSource)}).source.patterns {
-		// A pattern such as "n":1 cannot match the escaped text in an envelope.
+		// An envelope stores its record as a string with escaped quotes, which a pattern such as "n":1 cannot match. Treat
+		// the pattern's first word as a key that the query names.
 		if strings.Contains(pattern, `"`) && !strings.Contains(pattern, `\"`) {
 			keys = append(keys, regexp.MustCompile(`\w+`).FindString(pattern))
 		} else if strings.ContainsFunc(pattern, func(c rune) bool { return c >= utf8.RuneSelf }) {
-			keys = append(keys, pattern) // In an envelope, such text may be escaped twice.
+			keys = append(keys, pattern) // An envelope may escape non-ASCII text twice, so this pattern could miss it too.
 		}
 	}
 	return append(keys, filter.FirstKey(q.Related), filter.FirstKey(q.Latest))
 }
 
-// envelopeUse returns what the query would take from the records inside an envelope of the given kind.
-// keys are the keys that the query names. If one belongs to the envelope itself, a count is taken to
-// be about the envelopes.
+// envelopeUse returns what the query would take from the records inside an envelope of the given kind. keys are
+// the keys that the query names. If one of them is a key of the envelope itself, the user presumably means to
+// count envelopes, so the result omits UseCount.
 func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 	timed := r.timed() || r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || slices.Contains(keys, timeKey)
 	if timed && (r.Times.Field == "" || !kind.Owns(r.Times.Field)) {
@@ -141,8 +142,8 @@ func (w *envelopeWatch) probe(in *input) {
 		}
 		return
 	}
-	// An unfiltered count of an unindexed file examines no record itself. It has to read the whole file
-	// anyway, so the probe may do so too.
+	// all lets the probe continue past the first block. An unfiltered count examines no record itself, and without an
+	// index it reads the whole file anyway, so a full probe adds little.
 	r := in.run
 	all := r.form.countOnly && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
 	first := true
@@ -156,7 +157,8 @@ func (w *envelopeWatch) probe(in *input) {
 		}
 		first = false
 	}
-	if !in.indexed() { // A file with an index is known to have one record on each line.
+	// w.end warns of a single record that may be a list. An indexed file is known to have one record on each line.
+	if !in.indexed() {
 		w.end(in.source.format)
 	}
 }
@@ -185,8 +187,8 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 	}
 }
 
-// end is called after the last block. It warns if the only record may be a list of records, unless
-// detection has already questioned the format f. w may be nil.
+// end is called after the last block. It warns if the only record may be a list of records, unless format
+// detection has already suggested another framing in f.Maybe. w may be nil.
 func (w *envelopeWatch) end(f frame.Format) {
 	if w != nil && w.list != "" && f.Maybe == frame.Auto {
 		w.warn(frame.Array, w.list)

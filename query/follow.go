@@ -64,21 +64,22 @@ func (r *run) followStart(in *input) (records, error) {
 		// The end is fixed first, so that a record appended during the search is not lost.
 		err := in.resolveToPresentEnd()
 		if errors.Is(err, reader.ErrNoTime) {
-			err = nil // Records that arrive later may have timestamps.
+			err = nil // A log without timestamps is no error here, because records that arrive later may have them.
 		}
 		return in.log.Follow(r.ctx, in.floating(in.firstOffset())), err
 	case !search && (from.Kind != BeforeEnd || !r.OptionalOffsets):
 		offset, err := in.offset(from)
 		if r.source.plain {
-			// Count the lines before the offset now, so that this is not idle time. Follow repeats any
-			// error.
+			// Locate counts the lines before the offset. Do that now, before the timer of Query.IdleTimeout starts. Its error
+			// is ignored, because Follow meets it again.
 			_, _, _, _ = in.log.Locate(offset)
 		}
 		return in.log.Follow(r.ctx, in.floating(offset)), err
 	}
 
-	// Start a number of records before the end. After a search, start before the earliest of the last
-	// matches instead, so that their context continues into the new records.
+	// The start is "before" records ahead of the end of the log. If the last matches must be searched for, it is
+	// instead the context ahead of the earliest of them. The follower then reads those matches again, so that their
+	// context continues into the new records.
 	before := from.N
 	if err := in.selectAll(); err != nil {
 		return nil, err
@@ -132,7 +133,7 @@ func (in *input) floating(offset uint64) uint64 {
 // followTopic follows all partitions of a topic, including those added later.
 func (r *run) followTopic(emit func(*row) error) error {
 	from := map[int]uint64{}
-	for i, span := range r.Spans { // This includes partitions that are hidden now.
+	for i, span := range r.Spans { // Spans may list partitions that topic.Hide has hidden, which are missing from r.inputs.
 		from[i] = span.From
 	}
 	caughtUp := false
@@ -141,7 +142,8 @@ func (r *run) followTopic(emit func(*row) error) error {
 			from[row.ID.Partition] = row.ID.Offset + 1
 			return emit(row)
 		})
-		// After a trim, following reports the loss and delivers the remaining records.
+		// If a trim interrupted r.last after it delivered records, carry on. Following continues after those records, and
+		// reports the trimmed ones.
 		caughtUp = err == nil
 		if !caughtUp && (trimmed(err) == nil || len(from) == 0) {
 			return err
@@ -225,7 +227,8 @@ func (r *run) follow(live arrivals) stream {
 					r.notices.warnOfUnusedTime(rec.member, timesearch.Unused, rec.Data)
 				}
 			}
-			// Every new line is the last of its file when it arrives, so a blank one counts as trailing.
+			// The query omits blank lines at the end of a file. Every new line is at the end when it arrives, so any blank one
+			// is omitted.
 			trailing := r.blank == omitTrailing && r.OnBad != Skip && r.source.plain && jsonl.IsBlank(rec.Data)
 			out.Origin = originOf(rec.lineOrigin, r.names[rec.member])
 			out.Source = rec.member
@@ -266,7 +269,7 @@ func (r *run) followSources(emit func(*row) error) error {
 			if r.frontEnd.feed != nil {
 				continue
 			}
-			// The follower starts now, so that it holds the file if that is rotated soon.
+			// Start following before the stored records are read, so that the file is already open if it is rotated meanwhile.
 			follower := &input{run: r, source: in.source, member: in.member, path: in.path, id: in.id}
 			follower.openViews(in.log)
 			live.add(follower.arrivals(follower.log.Follow(r.ctx, in.next)))

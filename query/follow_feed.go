@@ -49,7 +49,8 @@ func identifyFiles(inputs []*input) error {
 			continue
 		}
 		start, err := rotation.StartOf(vfs.OS, in.path)
-		if err == nil && start.Empty { // An empty file has no content to identify it, so its rotated predecessors must.
+		// An empty file has no content to identify it, so identify it by the rotated files before it.
+		if err == nil && start.Empty {
 			var w *rotation.Walker
 			if w, err = rotation.Resume(vfs.OS, in.path, rotation.Position{}, rotation.Options{}); err == nil {
 				start, err = w.Position(0)

@@ -13,8 +13,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// pollPeriod is how often a followed file is checked if no notification arrives. Writes to a file that
-// was rotated away cause none.
+// pollPeriod is how often a followed file is checked if no notification arrives. Polling is needed because a write
+// to a file that was rotated away causes no notification.
 const pollPeriod = 100 * time.Millisecond
 
 // growingFile is an io.Reader for a file that another program is still writing, and may rotate. Read
@@ -23,7 +23,7 @@ type growingFile struct {
 	run    *run
 	path   string
 	walker *rotation.Walker              // holds the current file, and finds its successor
-	atEnd  func() (rotation.Step, error) // called at the end of the current file; normally ends by calling next
+	atEnd  func() (rotation.Step, error) // called at the end of the current file; normally calls growingFile.next
 	read   int64                         // the position of the next Read
 	limit  int64                         // the position at which reading stops, unless the file has a successor
 	left   bool                          // the walker has moved to another file; clear it to read that file
@@ -100,7 +100,8 @@ func (g *growingFile) pause(rotated bool) error {
 	if rotated {
 		g.run.busy.Add(1)
 		defer g.run.busy.Add(-1)
-		defer idle.Busy(g.run.ctx, 0)() // Nor is the wait idle time for a parent query that takes its records from this one.
+		// A parent query that takes its records from this one must not count the wait as idle time either.
+		defer idle.Busy(g.run.ctx, 0)()
 	}
 	return private.Of(&g.waiter).WaitFile(g.run.ctx, g.path, pollPeriod)
 }

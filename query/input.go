@@ -41,7 +41,7 @@ type input struct {
 	timedByIndex bool             // the search index has applied Query.Times
 
 	live       records  // the new records of a single log that is followed
-	window     *window  // tests each record against the range; nil if the log can be searched instead
+	window     *window  // tests each record against the range; nil if a search finds the range instead
 	decoder    *decoder // set once a stream is being read
 	readBytes  int      // the size of the decoder's reads in a merge of many inputs; 0 means the default
 	disordered bool     // the log was found not to be in time order
@@ -51,7 +51,7 @@ type input struct {
 
 	lost     atomic.Pointer[reader.Damage] // records of the range that are lost at the end of the log
 	endCheck string                        // a hash of the last record of a plain file, to detect a change between passes; may be empty
-	stopped  bool                          // a forward read has not reached the end of the range
+	stopped  bool                          // set when a forward read begins, and cleared once it reaches the end of the range
 }
 
 // logKey identifies one log of a source by its index in a union and its partition.
@@ -59,7 +59,7 @@ type logKey struct{ member, partition int }
 
 // openInputs gives the query its own view of each log.
 func (r *run) openInputs() error {
-	// The origins of the records in a spooled stream are looked up by position.
+	// A temporary copy of a stream finds each record's Origin by its position, so it needs Query.Positions.
 	r.Positions = r.Positions || slices.ContainsFunc(r.source.sources(), func(s *Source) bool { return !s.origins.empty() })
 	r.names = r.source.names()
 	logs, err := r.source.Inputs()
@@ -176,9 +176,9 @@ func reportLost(inputs []*input) error {
 // indexed reports whether the log has an index, so that reading by offset is cheap.
 func (in *input) indexed() bool { return !in.source.plain || in.log.Info().HasIndex }
 
-// checkRetained fails if a trim has removed the start of s, the i-th span that the query reads. The
-// reader would otherwise skip to the first retained record and leave a hole in the results. For the
-// first span, that is a hole only if the query continues from a cursor.
+// checkRetained fails if a trim has removed the start of s, the i-th span that the query reads. The reader would
+// otherwise skip to the first retained record and leave a hole in the results. The first span is exempt, because a
+// query may start at the first retained record, unless it continues from a cursor.
 func (in *input) checkRetained(i int, s reader.Span) error {
 	if in.source.plain || i == 0 && in.run.Cursor == nil {
 		return nil
@@ -198,8 +198,9 @@ var maxSeeks = 500
 // to seek to each span.
 func (in *input) scattered() bool { return len(in.spans) > maxSeeks }
 
-// readSpans returns the spans to read. A merge also reads the records between the
-// spans, so that a time range keeps the order that its records have in the whole topic.
+// readSpans returns the spans to read, without those that the search index rules out. It includes the gaps between
+// in.spans if there are too many to seek over, or if the input is merged. The timestamps in the gaps affect a
+// merge, whose order must not depend on the time range.
 func (in *input) readSpans() []reader.Span {
 	spans := in.spans
 	if n := len(spans); n > 1 && in.run.merged || in.scattered() {

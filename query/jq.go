@@ -58,7 +58,7 @@ type jqStage struct {
 	topic   string // the topic in the IDs of all records; empty for a union
 	workers int
 
-	unbatched     bool // records are live or move a cursor, so none may wait for a batch to fill
+	unbatched     bool // the query follows, reads a pipe or has a cursor, so no record may wait for a batch to fill
 	countsResults bool // First and Last ignore the records for which the program has no result
 
 	notices *notifier
@@ -66,8 +66,8 @@ type jqStage struct {
 	results *results
 }
 
-// newJQStage returns the stage for a run, or nil if the run has no program. It copies parts of the
-// query, so the earlier passes must have finished changing that.
+// newJQStage returns the stage for a run, or nil if the run has no program. It copies parts of the query, so it
+// must be called after the passes for Latest and Related, which change the query.
 func newJQStage(r *run) *jqStage {
 	if r.JQ == nil {
 		return nil
@@ -94,8 +94,8 @@ func (j *jqStage) newRunner() *jq.Runner {
 	return runner
 }
 
-// limitError returns the error for a program that exceeded its memory limit. It names the record that
-// used the memory, which another worker may have been processing.
+// limitError returns the error for a program that exceeded its memory limit. It takes the record's ID from e,
+// because the record that used the memory may be that of another worker.
 func (j *jqStage) limitError(e *jq.LimitError) *RecordError {
 	id := topic.ID{Topic: j.topic, Partition: e.Record.Partition, Offset: e.Record.Offset}
 	return &RecordError{Path: j.source.pathOf(id), ID: id, Err: fmt.Errorf("jq: %w", e)}
@@ -132,11 +132,12 @@ func (j *jqStage) handleError(rec *Record, err error) error {
 	return j.source.recordError(rec, fmt.Errorf("jq: %w", err))
 }
 
-// project replaces rows by the results of the program. If First counts only records with results,
-// project also stops after first such records.
+// project replaces rows by the results of the program. If First counts only records with results, project also
+// applies that limit, which is given in first.
 func (j *jqStage) project(rows stream, first uint64) stream {
 	return func(deliver func(*row) error) error {
-		// Batching would run past a limit, and reorder the messages of debug and stderr.
+		// Use batches only without a limit, which a batch would overrun, and if the program calls neither debug nor
+		// stderr, whose messages parallel workers would reorder.
 		if !j.unbatched && first == unlimited && !j.program.Speaks() {
 			return j.projectBatches(rows, deliver)
 		}
@@ -201,13 +202,14 @@ func (j *jqStage) projectBatches(rows stream, deliver func(*row) error) error {
 	batches := func(yield func(*copies) bool) {
 		c := new(copies)
 		size := 4 << 10 // This limit in bytes starts small, so that the first results come soon.
-		var bulk uint64 // the number of records in the bulk rows of this batch
+		var bulk uint64 // the number of records that the batch's bulk rows (rows for many matches at once) stand for
 		for row := range rows.all(&readErr) {
 			rec, start := row.Record, len(c.data)
 			c.data = append(append(c.data, rec.Data...), '\n')
 			rec.Data = c.data[start : len(c.data)-1]
 			c.records = append(c.records, jqRecord{rec, row.count, row.jq})
-			// Records without results also fill a batch, so that a rare result does not wait.
+			// A bulk row without results adds almost no bytes. Limit the number of records too, or a rare result would wait
+			// long for its batch to fill.
 			const maxBulk = 1000
 			bulk += row.count
 			if len(c.data) < size && bulk < maxBulk {
@@ -250,8 +252,8 @@ type jqBatch struct {
 	out     row
 }
 
-// jqRecord is a record on which to run the program, or a bulk row whose results a scan has already
-// formatted. A bulk row passes through a batch only to stay in order.
+// jqRecord is a record on which to run the program, or a bulk row, which stands for many matches whose results a
+// scan has already formatted. A bulk row passes through a batch only to stay in order.
 type jqRecord struct {
 	Record
 	count uint64 // the number of matches in a bulk row, or 0 for a single record

@@ -23,20 +23,21 @@ func (j *JQ) maxScanWorkers() int {
 
 // jqOutcome is what the jq program produced for a row when a scan's worker ran it.
 type jqOutcome struct {
-	results uint64 // how many results a bulk row has
-	err     error  // the program's error on a single record, which then need not be run again
+	results uint64 // the number of results, if the row stands for many matches
+	err     error  // the program's error on a single record; if set, the program need not run on it again
 }
 
 // maxScanResults is the most results of one record that a scan formats.
 const maxScanResults = 16 << 10
 
-// addResults runs the jq program on t.rec, and adds the formatted results to a bulk row. It returns
-// false if the record must instead go to the jq stage as a row of its own. If it also returns an
-// error, the program failed before any result, and that stage only has to report it.
+// addResults runs the jq program on t.rec, and adds the formatted results to a bulk row, which stands for many
+// matches. It returns false if the record must instead go to the jq stage as a row of its own. If it also returns
+// an error, the program failed before any result, and that stage only has to report it.
 func (t *task) addResults() (added bool, err error) {
 	r := t.run
-	// A program that cannot run directly on the stored bytes is interpreted by gojq. That is too slow
-	// to risk running it twice, or to run it on the one goroutine that scans a sequential input.
+	// A program that is not Direct is interpreted by gojq, which is slow. Leave it to the parallel jq stage if this
+	// task cannot format the results, since the program would then run twice, or if only one goroutine scans this
+	// input.
 	cannotPrint := t.format == nil || len(t.data) > maxTaskText
 	if t.jqEnded || !r.JQ.program.Direct() && (cannotPrint || t.in.sequential()) {
 		return false, nil
@@ -61,7 +62,7 @@ func (t *task) addResults() (added bool, err error) {
 		t.jqEnded = true
 	}
 	if len(text) > maxTaskText || results == maxScanResults {
-		// The results may have no end. Running the program on later records would only delay them.
+		// The program may produce results forever. Running it on later records here would only delay the output of this one.
 		t.jqEnded = true
 	}
 	switch {

@@ -49,7 +49,8 @@ func (r *run) last(emit func(*row) error) error {
 	rows := func(emit func(*row) error) error {
 		return r.backward(func(row *row) error {
 			if row.kind == candidate {
-				extend(row) // Even a record that is not a result determines which records are adjacent.
+				// Include non-matching records in the part to read again, because they decide which records are context.
+				extend(row)
 			}
 			return emit(row)
 		})
@@ -133,7 +134,7 @@ func (r *run) lastInOnePass(emit func(*row) error) error {
 		}
 		return nil
 	})
-	// The last readable records of a truncated stream are still worth having.
+	// ErrMalformed means that a stream is cut short or damaged. Its last readable records are emitted before the error.
 	if matches == 0 || err != nil && !errors.Is(err, ErrMalformed) {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 // value. Later passes omit the other records, mostly without parsing them.
 type latest struct {
 	field   string
-	order   Order // the order of the first pass; it is saved here because a count changes Query.Order
+	order   Order // the order in which the first pass reads the logs; saved because Source.Count overwrites Query.Order
 	logs    []survivors
 	numbers map[logKey]uint32 // the index of each log in logs
 	values  int               // the number of distinct values
@@ -39,7 +39,8 @@ func newLatest(q *Query) *latest {
 		return nil
 	}
 	l := &latest{field: q.Latest, order: q.Order, numbers: map[logKey]uint32{}}
-	if l.order == ByPartition { // The number of a partition says nothing about the age of its records.
+	// Partition numbers do not show which record is the latest, so merge each topic's partitions by time.
+	if l.order == ByPartition {
 		l.order = BySource
 	}
 	return l
@@ -86,7 +87,7 @@ func (l *latest) name() string {
 }
 
 // appendEntryOf appends to dst a keyEntry with the value that v reads from rec, for the first pass of
-// Query.Latest. It fails if rec is not valid JSON, which the search for the field checks anyway.
+// Query.Latest. It fails if rec is not valid JSON.
 func (r *run) appendEntryOf(dst []byte, rec *Record, v *valueReader) ([]byte, error) {
 	if _, err := v.read(rec, false); err != nil {
 		return dst, err

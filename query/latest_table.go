@@ -7,9 +7,9 @@ import (
 	"iter"
 )
 
-// keyEntry packs the value of a record's field, encoded as a key, with the record's offset, time and
-// log. The key is empty if the record has no value. Workers write entries into the Data of a bulk row,
-// and a latestTable stores them in the same form.
+// keyEntry packs the value of a record's field, encoded as a key, with the record's offset, time and log. The key
+// is empty if the record has no value. The workers of a scan concatenate entries in the Data of one row, and a
+// latestTable stores them in the same form.
 type keyEntry []byte
 
 // These are the byte positions of the parts of a keyEntry.
@@ -86,7 +86,8 @@ func (t *latestTable) prefetch(data []byte) {
 // put stores the entry s, which comes from the log with the given number. It returns the log and the
 // time of the entry that s replaces, or log and 0 if the key is new.
 func (t *latestTable) put(s keyEntry, log uint32) (oldLog uint32, oldTime int64) {
-	const chunkSize, slotOverhead = 64 << 10, 72 // Both are in bytes. While the table grows, it has six slots for each key.
+	// Both are in bytes. slotOverhead is six 12-byte slots, the number per key while the table is being doubled.
+	const chunkSize, slotOverhead = 64 << 10, 72
 	if 2*t.keys >= len(t.slots) {
 		t.double()
 	}

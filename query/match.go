@@ -54,7 +54,7 @@ func (f *Filter) Match(record []byte) (bool, error) { return f.compiled.Match(re
 // Grep is a compiled set of text patterns. It is safe for concurrent use.
 type Grep struct {
 	matcher *grep.Matcher
-	source  *grepSource // the arguments of CompileGrep; a pointer keeps the type comparable
+	source  *grepSource // the arguments of CompileGrep; a pointer, so that Grep stays comparable
 	and     *Grep       // further patterns that a record must also match, or nil
 }
 
@@ -128,7 +128,8 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 // hidesMatch reports whether Grep would treat one of the lines differently if their JSON escapes were
 // decoded. Once the query has warned of that, hidesMatch no longer looks.
 func (r *run) hidesMatch(lines []byte, source string) bool {
-	// A count with a cache keeps looking, because it must not cache a block that has such a line.
+	// A count that caches its results keeps looking after the warning. If it cached a block with such a line, later
+	// queries would not warn.
 	if r.Grep == nil || r.notices.unheard || r.notices.escapesReported.Load() && r.parent.histogram == nil {
 		return false
 	}
@@ -185,7 +186,9 @@ func (r *run) finishFilterWatch(err error) {
 	switch r.Take.kind {
 	case takeFirst:
 		complete = complete && (r.results.matched < r.Take.n || r.sorter != nil)
-	case takeLast: // Step drops matches after Last has counted them.
+	case takeLast:
+		// The whole range was read only if Last found fewer than n matches. Multiply by Step, because only one in Step of
+		// them was delivered.
 		complete = complete && r.results.matched*max(r.Step, 1) < r.Take.n
 	case takeFraction:
 		complete = complete && r.Take.fraction == 1
@@ -208,8 +211,8 @@ func (f *Filter) from(name string) *Filter {
 	return &Filter{compiled: f.compiled.From(name)}
 }
 
-// observe hands the filter's notes on some records of one member to the watch that warns about the
-// filter.
+// observe passes notes, which the filter collected on some records of one member of the source, to the
+// filter.Watch that turns them into warnings.
 func (r *run) observe(member int, notes *filter.Notes) {
 	if f := r.Filter; f != nil && f.watch != nil {
 		notes.Log = member

@@ -106,7 +106,9 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 		case !c.row.key.IsZero():
 			*at = c.row.key
 		case reverse && !r.paging.interactive && at.IsZero() && jsonl.IsBlank(c.row.Data):
-			*at = timesearch.Never // A trailing blank line has no time, and would hold back its whole log.
+			// A blank line at the end of a log has no time. In a reverse merge it would count as the oldest and delay its
+			// whole log, so treat it as the newest.
+			*at = timesearch.Never
 		default:
 			t, ok := r.timeOf(&c.row.Record)
 			// In a viewer, a record without a time takes that of the record before it in the log. The

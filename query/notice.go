@@ -70,9 +70,9 @@ func (n *notifier) repeats(e Event) bool {
 	switch e.Kind {
 	case Warning:
 		return !n.seen.Add(e.Notice())
-	case TooLarge, Blank, Invalid: // The first of several passes meets every such line.
+	case TooLarge, Blank, Invalid: // The first pass has reported every such line, so any in a later pass is a repeat.
 		return n.afterPass
-	case Damaged, Missing: // The search index can hide these from the first pass.
+	case Damaged, Missing: // The first pass may have skipped these records by the search index, so check each one.
 		return n.rereads && !n.seen.Add(e.Notice())
 	}
 	return false
@@ -186,7 +186,8 @@ func (q *Query) mismatchPolicy() reader.MismatchPolicy {
 	case Fail:
 		return cmp.Or(q.frontEnd.onMismatch, reader.MismatchFail)
 	case Skip:
-		return cmp.Or(q.frontEnd.onMismatch, reader.MismatchSalvage) // One damaged record must not cost its whole block.
+		// Salvage keeps the intact records of a block that fails its checksum.
+		return cmp.Or(q.frontEnd.onMismatch, reader.MismatchSalvage)
 	}
 	return q.frontEnd.onMismatch
 }

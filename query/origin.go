@@ -78,8 +78,8 @@ func originOf(lineOrigin *jsonl.Origin, logName string) Origin {
 	return Origin{cmp.Or(lineOrigin.Name, logName), lineOrigin.Time}
 }
 
-// setOrigin tells an aggregator that the next records have the origin and the member of rec. Only
-// aggregators of this module have the method for that.
+// setOrigin tells an aggregator that the next records have the origin and the member of rec. It does nothing for
+// an aggregator without a SetOrigin method, which only those of this module have.
 func setOrigin(to partial, rec *Record) {
 	if to, ok := to.(interface{ SetOrigin(jsonl.Origin, int) }); ok {
 		to.SetOrigin(jsonl.Origin(rec.Origin), rec.Source)

@@ -14,7 +14,7 @@ import (
 
 // pagingOptions holds the settings of a query that is read one page at a time.
 type pagingOptions struct {
-	page  pageLimits // gives the part of each log to read; nil if Query.Range or Query.Spans does
+	page  pageLimits // gives the part of each log to read; if nil, Query.Range or Query.Spans applies
 	onGap gapFunc    // receives the records that are skipped as unreadable; may be nil
 
 	// interactive is set if the query serves a viewer, which reads a log many times and shows
@@ -47,7 +47,8 @@ func (in *input) reportGap(d reader.Damage) (err error) {
 	if in.run.paging.onGap == nil || d.Records == 0 {
 		return nil
 	}
-	if d.Offset == reader.UnknownOffset && d.End == 0 { // The reader has seen only the start of an oversized line.
+	// The reader stopped within an oversized line, so find where that line ends.
+	if d.Offset == reader.UnknownOffset && d.End == 0 {
 		d.End, err = private.Of(in.log).LineEnd(in.ctx, d.Position)
 		if err != nil {
 			return err

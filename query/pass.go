@@ -20,10 +20,10 @@ func (r *run) rereads() bool { return r.latest != nil || r.relation != nil }
 // are set, and stores the findings in r. It fixes the end of each log first, so that all passes see
 // the same records.
 func (r *run) runEarlierPasses() error {
-	if !r.rereads() || r.ends != nil { // A run that already has the ends is itself an earlier pass.
+	if !r.rereads() || r.ends != nil { // r.ends is already set only if r is itself one of the earlier passes.
 		return nil
 	}
-	// Ends are offsets, so no pass may read by byte ranges.
+	// The end of each log is fixed as an offset, so every pass must know the offsets of its records.
 	r.OptionalOffsets = false
 	r.ends = map[logKey]reader.Span{}
 	if r.paging.keptPasses != nil {
@@ -141,7 +141,8 @@ func (r *run) resolveToEnds(n need) error {
 		return r.resolve(n)
 	}
 	for _, in := range r.inputs {
-		end := r.ends[logKey{in.member, in.id.Partition}] // The span is empty for a partition that was added since.
+		// The span is empty for a partition that was added after the first pass began.
+		end := r.ends[logKey{in.member, in.id.Partition}]
 		in.start, in.next, in.known = end.From, end.To, true
 	}
 	if err := r.resolve(max(n, needEnd)); err != nil {
@@ -150,7 +151,8 @@ func (r *run) resolveToEnds(n need) error {
 	for _, in := range r.inputs {
 		in.clip(reader.Span{To: r.ends[logKey{in.member, in.id.Partition}].To})
 		if in.sequential() {
-			if err := in.log.CheckEnd(); err != nil { // The read now stops before the end of the log, so it would not notice lost records there.
+			// The clipped read never reaches the end of the log, so check here for records that are lost there.
+			if err := in.log.CheckEnd(); err != nil {
 				return err
 			}
 		}

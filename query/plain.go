@@ -39,11 +39,12 @@ func (s *Source) pin() (_ *Source, release func(), err error) {
 	return Union(members...), release, nil
 }
 
-// reportUnread warns of each plain file that ends with an unfinished line within the range. That is
-// never an error, because the outcome for a live log would then depend on when its writer flushes.
+// reportUnread warns of each plain file that ends with an unfinished line within the range. Such a line is not an
+// error, because a query on a live log would then fail or succeed depending on when the writer flushes.
 func reportUnread(inputs []*input) error {
 	for _, in := range inputs {
-		spooled := in.source.origins != nil // The last line of a temporary copy is unfinished only while it is being written.
+		// A temporary copy of a stream needs no warning, because an unfinished line there is still being copied.
+		spooled := in.source.origins != nil
 		if !in.source.plain || in.source.streamed || spooled || in.stopped {
 			continue
 		}

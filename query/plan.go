@@ -19,7 +19,7 @@ type plan struct {
 	stages []stage // applied in this order to the rows of access
 
 	byTime bool // some inputs are interleaved by timestamp
-	merged bool // the inputs are merged, either by time or to apply FirstOfEach
+	merged bool // the inputs go through a merge, either to interleave them by time or to apply FirstOfEach
 
 	first uint64 // the most matches to deliver, or unlimited
 	bulk  bool   // one row may stand for many matches, because neither the caller nor a stage needs single records
@@ -71,7 +71,9 @@ func (r *run) newPlan() plan {
 		p.first = r.Take.n
 	}
 	simpleTail := r.Take.kind == takeLast && r.source.seekable() && !r.matches() && !r.sparse()
-	simpleHead := r.Take.kind == takeFirst && r.form.format == nil && r.form.newPartial == nil // Only unformatted lines can be cut off at the limit.
+	// With First, a row of many matches must be cut at the limit. That works only for plain lines, not for formatted
+	// text or a summary.
+	simpleHead := r.Take.kind == takeFirst && r.form.format == nil && r.form.newPartial == nil
 	p.bulk = r.form.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.sorter == nil
 	p.bulk = p.bulk && (r.JQ == nil || r.projectsInScan())
 	p.access = r.chooseAccess(p.bulk)
@@ -127,8 +129,8 @@ const anyValidRecord = "true"
 
 var validRecords, _ = CompileFilter(anyValidRecord, time.Time{}) // This expression always compiles.
 
-// prepareKeys creates the state for Sort and Related. Those and Latest read fields of the records, so
-// it also gives a query without a filter one that rejects invalid JSON.
+// prepareKeys creates the state for Sort and Related. Sort, Related and Latest need valid JSON, so if such a query
+// has no filter, it gets one that only rejects invalid records.
 func (r *run) prepareKeys() {
 	if len(r.Sort) > 0 && !r.form.countOnly {
 		r.sorter = r.newSorter()
@@ -186,19 +188,20 @@ const maxReadAhead = 16
 func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	const byRecord = "one record at a time"
 	r := in.run
-	// A query with so few results does not gain from reading ahead. Keep the limit equal to
-	// paging.MaxSerial + 1, because that package relies on such a read being serial.
+	// short is set if the query has too few results to gain from reading ahead. The 1000 must equal paging.MaxSerial +
+	// 1, because package paging relies on smaller pages being read serially.
 	short := r.first < 1000 && r.sorter == nil || r.Take.kind == takeLast && !r.matches()
 	switch {
 	case in.sequential() && r.Positions:
 		return byRecord, in.rows(in.sequentialRecords)
 	case in.sequential():
 		return "one block at a time", in.scan(in.sequentialTasks)
-	case in.pageBytes() != nil: // A page of bytes needs positions, which a block scan does not find.
+	case in.pageBytes() != nil:
+		// A page that is given as a byte range needs each record's position, which a block scan does not find.
 	case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 		return "blocks, ahead of the merge", in.scan(in.readAhead(slots))
 	case r.Positions || r.merged || in.scattered():
-	// A parallel scan would hold copies of several large records.
+	// A viewer with one worker avoids the parallel scan, which would hold copies of several large records at once.
 	case r.paging.interactive && r.Workers == 1 && (r.matches() || r.bulk):
 		return "blocks on one goroutine", in.scan(in.readAhead(slots))
 	case r.parent.histogram != nil && r.bulk:
@@ -292,7 +295,7 @@ func (in *input) describeIndex() string {
 	}
 	read, skipped, invalid, total := in.readSpans(), 0, 0, 0
 	for i := range in.index.Blocks {
-		// A block outside the range counts only if the index has determined the range.
+		// Count a block outside the range only if the search index excluded it by time.
 		if b := &in.index.Blocks[i]; in.timedByIndex || overlaps(in.spans, b) {
 			total++
 			if !overlaps(read, b) {

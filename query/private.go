@@ -57,7 +57,7 @@ func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
 // even a plain count reads the records.
 func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.frontEnd.onMismatch = policy }
 
-// PassOverBlankLines makes a query that omits the blank lines at the end of a file also omit those
-// between records. It is for a caller that parses the results itself, or that uses [Fail] only as a
-// default.
+// PassOverBlankLines makes a query that omits the blank lines at the end of a file also omit those between
+// records. It is for a caller that parses the results itself, or that uses [Fail] although the user did not ask
+// for it.
 func (q *privateQuery) PassOverBlankLines() { q.frontEnd.passBlank = true }

@@ -68,12 +68,12 @@ type Query struct {
 	// With Follow, only their starts apply.
 	Spans map[int]reader.Span
 
-	// Cursor, if not nil, starts the query where an earlier one stopped, and makes [Record.Cursor] and
-	// Stats.Cursor available. Range.From, Times.Since or [Last] selects the start only if it is the
-	// zero Cursor. If the log was replaced or restored since, the error matches [reader.ErrDiverged].
-	// Records that were trimmed or rotated away since give a [Trimmed] or [Warning] event. The source
-	// must be a partition, a topic, or an uncompressed file, whose rotated files are then read too. The
-	// range must have no end, and the results must keep their order.
+	// Cursor, if not nil, starts the query where an earlier one stopped, and makes [Record.Cursor] and Stats.Cursor
+	// available. Range.From, Times.Since or [Last] selects the start only if Cursor points to the zero Cursor. If the
+	// log was replaced or restored after the cursor was saved, the error matches [reader.ErrDiverged]. Unread records
+	// that were trimmed or rotated away give a [Trimmed] or [Warning] event. The source must be a partition, a topic,
+	// or an uncompressed file, whose rotated files are then read too. The range must have no end, and the results must
+	// keep their order.
 	Cursor *Cursor
 
 	// Times selects records by their timestamps, if Since or Until is set. Its
@@ -104,24 +104,22 @@ type Query struct {
 	// matching or not, arrives for that long. Time spent on results does not count.
 	IdleTimeout time.Duration
 
-	// Latest, if not empty, names a field as in Grouping.By, and keeps only the last record of each
-	// of its values within Range and Times. Values compare as for Related. Records in which the
-	// field is missing, null or "" are all kept. The partitions of a topic count as merged by time,
-	// and so do the members of a union if Order is [ByTime]. Reverse and Spans do not affect which
-	// record is the last. The query reads the log twice, up to the same end, and so spools a stream.
-	// Latest cannot be combined with Follow, Cursor or Context.
+	// Latest, if not empty, names a field as in Grouping.By, and keeps only the last record of each of its values
+	// within Range and Times. Values compare as for Related. Records in which the field is missing, null or "" are all
+	// kept. The partitions of a topic count as merged by time, and so do the members of a union if Order is [ByTime].
+	// Reverse and Spans do not affect which record is the last. The query reads the log twice, up to the same end, so
+	// it first copies a stream to a temporary file. Latest cannot be combined with Follow, Cursor or Context.
 	Latest string
 
 	// Filter and Grep select the records that match both. Nil matches every record.
 	Filter *Filter
 	Grep   *Grep
 
-	// Related, if not empty, names a field as in Grouping.By. The matches are then replaced by
-	// all records in which that field has the value of some match. A positive integer equals the
-	// string of its digits. A missing field, null and "" relate to nothing, and a [Warning]
-	// event counts the matches that are left out for that reason.
-	// The query reads the log twice, up to the same end, and so spools a stream. Range and Times
-	// limit both passes. Spans and Take limit only the second, so pages share their values.
+	// Related, if not empty, names a field as in Grouping.By. The matches are then replaced by all records in which
+	// that field has the value of some match. A positive integer equals the string of its digits. A missing field,
+	// null and "" relate to nothing, and a [Warning] event counts the matches that are left out for that reason. The
+	// query reads the log twice, up to the same end, so it first copies a stream to a temporary file. Range and Times
+	// limit both passes. Spans and Take limit only the second, so every page of results uses the same set of values.
 	// Related requires Filter or Grep, and cannot be combined with Follow or Context.
 	Related string
 
@@ -197,7 +195,7 @@ type Query struct {
 // parentOptions holds the settings that this package chooses when it runs a query as a part of
 // another query or of [Source.CountBy], which is then its parent.
 type parentOptions struct {
-	parsedLater bool       // the parent parses the results, so oversized records are skipped as if this query did
+	parsedLater bool       // the parent parses the results, so this query skips oversized records, as a parsing query does
 	forFeed     bool       // the query follows one of the logs that a parent follows in a directory
 	unheard     bool       // Query.Notify only forwards to a parent whose caller takes no events
 	histogram   *histogram // set if the parent is a CountBy that can use cached counts
@@ -272,11 +270,10 @@ func FirstOfEach(n uint64) Take { return Take{kind: takeFirst, n: n, each: true}
 // a log that is not in time order, the query holds the results in memory.
 func Last(n uint64) Take { return Take{kind: takeLast, n: n} }
 
-// Sample takes n matches, chosen uniformly at random. The same seed chooses the
-// same records of the same range. With Filter, Grep or a stream, the query reads the
-// whole range and holds n records in memory. Otherwise it chooses offsets first, using up
-// to 8 bytes for each, and does not replace records that [Skip] omits. If it has chosen a
-// blank line of a file that it omits, it reads the whole range instead.
+// Sample takes n matches, chosen uniformly at random. The same seed chooses the same records of the same range.
+// With Filter, Grep or a stream, the query reads the whole range and holds n records in memory. Otherwise it
+// chooses offsets first, using up to 8 bytes for each, and does not replace records that [Skip] omits. If a chosen
+// line of a file is blank and must be omitted, the query reads the whole range instead.
 func Sample(n, seed uint64) Take { return Take{kind: takeSample, n: n, seed: seed} }
 
 // Fraction takes each record with probability p, from 0 to 1, before matching. The

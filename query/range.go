@@ -26,8 +26,8 @@ var ErrNoPartition = errors.New("an offset in a topic requires a partition")
 type Range struct {
 	From, To Bound
 
-	// Partition, if not nil, restricts the range to one partition of a topic, even a
-	// hidden one. Its Offset is ignored.
+	// Partition, if not nil, restricts the range to one partition of a topic, even one that [topic.Hide] has hidden
+	// from consumers, which a query otherwise leaves out. The Offset of the ID is ignored.
 	Partition *topic.ID
 
 	// Single reports that the text given to ParseRange was one bound, without a colon. Queries ignore
@@ -169,7 +169,9 @@ func parseBound(text string) (Bound, error) {
 	case negative:
 		return Bound{Kind: BeforeEnd, N: n}, nil
 	case n == reader.Earliest:
-		n++ // A typed number must not mean Earliest. The adjusted number is also beyond any log.
+		// reader.Earliest is a huge number that stands for the start. The next number is just an offset beyond any log, as
+		// the user meant.
+		n++
 	}
 	return Bound{Kind: AtOffset, N: n}, nil
 }
@@ -220,7 +222,7 @@ type resolver struct {
 	start, next uint64 // the first retained offset, and the offset after the last record
 
 	noSearchIndex bool
-	zonesVary     bool             // notes.Zones is valid only for the times for which it was loaded
+	zonesVary     bool             // notes.Zones fits only one time range, so each search must load it again
 	notes         timesearch.Notes // the settings for searches by time in log, and what they had to assume
 }
 
@@ -260,7 +262,7 @@ func (r *resolver) offset(b Bound) (uint64, error) {
 	}
 	err := r.loadBounds()
 	if _, missing := errors.AsType[*partition.SegmentAwayError](err); missing {
-		return r.log.Info().Start, nil // The read fails when it reaches the missing segment.
+		return r.log.Info().Start, nil // Start anyway. The read reports the missing segment when it reaches it.
 	}
 	return r.start, err
 }
@@ -314,7 +316,8 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 		} else {
 			timed = timed || span.To > 0
 		}
-		if err == nil && r.paging.interactive { // Pages stop at the last readable record, so they would not notice lost ones after it.
+		// A viewer's pages stop at the last readable record, so check here for records that are lost after it.
+		if err == nil && r.paging.interactive {
 			err = bounds.log.CheckEnd()
 		}
 		spans[in.ID.Partition] = span

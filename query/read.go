@@ -131,7 +131,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	return emit(out)
 }
 
-// copyBlocks emits the stored blocks of an input as bulk rows.
+// copyBlocks emits each stored block of an input as one row that stands for all its lines.
 func (in *input) copyBlocks(emit func(*row) error) error {
 	var out row
 	for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {

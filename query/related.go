@@ -26,7 +26,7 @@ type relation struct {
 	serial *valueReader        // reads the field of records that are read one at a time
 
 	types   filter.Types // the JSON types among the values
-	doubted atomic.Bool  // the warning about arrays or objects among other types was sent
+	doubted atomic.Bool  // a warning was sent that only some of the values are arrays or objects
 }
 
 // valueReader reads the field of Query.Related or Query.Latest. It is not safe for concurrent use.
@@ -151,8 +151,8 @@ func (r *run) relate() (err error) {
 		advice := "; to see them, run the query without --related"
 		if path := "." + strings.TrimPrefix(r.Related, "."); left == stats.Matched {
 			advice = cmp.Or(similarField(r.Related, lacking.records), advice)
-			// A name such as a.b can also be a single key, which this filter would not test.
 		} else if _, err := filter.ParsePath(path); err == nil && (path == r.Related || !strings.Contains(r.Related, ".")) {
+			// This advice is not given for a name such as a.b, which may be a single key that the path .a.b would miss.
 			advice = "; to see them, replace --related by --where " + human.ShellQuote(path+` in [null, ""]`)
 		}
 		r.notices.warn(notice.ValuesOmitted, r.source.path, fmt.Sprintf("left out %d of %d selected records, which have no %s (the first is at %s)%s", left, stats.Matched, r.Related, example, advice))

@@ -39,13 +39,14 @@ func (r *run) resolve(n need) (err error) {
 		}
 		err := in.loadIndex()
 		if err == nil {
-			_, err = in.countBlankLines() // This read also counts all lines, which speeds up the steps below.
+			// With no spans, this call only counts and caches the lines of a plain file, which speeds up the steps below.
+			_, err = in.countBlankLines()
 		}
 		switch {
 		case err != nil:
 		case r.Times.Scan && r.canTestEachRecord() && (r.form.newPartial == nil || in.zonesOf(in.index) == nil || in.index.Uncovered > maxUncovered):
-			// Test each record while reading. An aggregate with a search index searches first instead,
-			// which is as exact and lets it run in parallel.
+			// errSequential makes the query test each record's time while reading. An aggregate with a usable search index
+			// skips this case, because a search is just as exact and lets it run in parallel.
 			err = errSequential
 		case in.source.topic != nil || r.Follow:
 			// Fix the end of every partition before reading the first.
@@ -77,7 +78,7 @@ func (r *run) resolve(n need) (err error) {
 		r.notices.reportTimes(&r.Query, r.inputs)
 	}
 	if r.sequential {
-		return nil // Only reading shows whether a sequential input has timestamps.
+		return nil // An input that is tested record by record shows only during the read whether it has timestamps.
 	}
 	return reportUntimed(r.inputs)
 }
@@ -203,7 +204,8 @@ func (in *input) resolve(n need) (err error) {
 			if len(in.byteRanges) <= maxSeeks {
 				return err
 			}
-			in.byteRanges = nil // So many parts are read in one sweep, which needs offsets.
+			// There are too many ranges to seek to each. Reading through the gaps needs offsets, which are resolved below.
+			in.byteRanges = nil
 		case r.timed(), r.form.countOnly && !r.matches():
 		case from.Kind == BeforeEnd:
 			if err := in.selectAll(); err != nil {
@@ -223,7 +225,8 @@ func (in *input) resolve(n need) (err error) {
 		}
 	}
 	if from.Kind == AtTime && r.OnBad == Skip {
-		// The search ignored damaged records. Those just before its result may be in the range.
+		// The search by time could not read damaged records, so those just before its result may be in the range. Start at
+		// them, so that they are reported as skipped.
 		span.From, err = private.Of(in.log).DamageBefore(in.ctx, span.From, true)
 		if err != nil {
 			return err
@@ -239,9 +242,10 @@ func (in *input) resolve(n need) (err error) {
 	case r.timed():
 		in.spans, err = in.between()
 	case r.paging.interactive && r.paging.page != nil && in.source.plain:
-		in.spans = []reader.Span{span} // Clamping the page would mean counting the lines after it.
+		// Do not clamp the page to the end of the file, because finding that end means counting all lines.
+		in.spans = []reader.Span{span}
 	case n == needStart && (in.source.plain || !r.paged() && from.Kind != BeforeEnd && from.Kind != AtTime):
-		// The range is not clamped, so the read reports a loss at the end.
+		// Leave the range unclamped. The read then reaches the end of the log, and reports any records that are lost there.
 		in.spans = []reader.Span{span}
 	default:
 		err = in.loadBounds()
@@ -249,7 +253,7 @@ func (in *input) resolve(n need) (err error) {
 		// pastEnd is set if the range includes an offset after the last readable record, which may be
 		// lost.
 		pastEnd := span.To > max(span.From, in.next)
-		// Source.Spans clamps its spans to the log, so only the original range shows this.
+		// A span from Source.Spans is already clamped to the log, so only Query.Range shows whether the caller asked for more.
 		if _, paged := in.pageSpan(); paged && span.To == in.next {
 			pastEnd = r.Range.To.Kind == AtEnd || r.Range.To.Kind == AtOffset && r.Range.To.N > in.next
 		}

@@ -150,10 +150,9 @@ func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() F
 	})
 }
 
-// Count returns the number of records that q selects. It ignores JQ and Context, and
-// uses Order only for Latest. Counting a range of an indexed log reads no records and so finds only segments
-// that are missing or cut short, unless the policy is [Skip].
-// With [ErrSkipped], the count covers all other records.
+// Count returns the number of records that q selects. It ignores JQ and Context, and uses Order only for Latest.
+// Unless the policy is [Skip], counting a range of an indexed log reads no records, so the only damage that it
+// finds is a segment that is missing or cut short. With [ErrSkipped], the count covers all other records.
 func (s *Source) Count(ctx context.Context, q *Query) (uint64, error) {
 	r := newRun(q)
 	r.JQ, r.Context = nil, nil

@@ -60,8 +60,8 @@ var errDone = errors.New("query is done")
 // unlimited is the limit of a query without First, and the end of an open range.
 const unlimited = math.MaxUint64
 
-// run is one execution of a query. It has its own copy of the Query, which it adjusts until it
-// plans. An earlier pass, for example, takes over Filter and Grep.
+// run is one execution of a query. It has its own copy of the Query, which it adjusts until it plans. For example,
+// the first pass of Query.Related applies Filter and Grep, and then removes them from the copy.
 type run struct {
 	Query
 	plan
@@ -87,11 +87,11 @@ type run struct {
 
 	sequential bool // at least one input cannot be searched, so each of its records is tested against the range
 
-	busy       atomic.Int32   // the number of readers whose wait, as for a backend, does not count toward IdleTimeout
+	busy       atomic.Int32   // the number of readers in a wait that does not count toward IdleTimeout, such as for a remote log
 	background sync.WaitGroup // the goroutines that exit when ctx ends
 	cleanup    closers        // releases the pinned files and the temporary copies
 
-	// results changes with every result, so it lies far from the fields that workers read for every record.
+	// results is written for every result. It is last so that it shares no cache line with the fields that workers read.
 	results results
 }
 
@@ -176,7 +176,8 @@ func (r *run) open(ctx context.Context, s *Source) error {
 		r.cleanup = append(r.cleanup, func() error { release(); return nil })
 	}
 	if from := r.Range.From; s.streamed && r.Follow && from.Kind == BeforeEnd && r.Cursor == nil {
-		// The end of a stream is not known in advance, but Last can keep its newest records while it reads.
+		// A stream's end is not known in advance, so turn "N records before the end" into Last(N), which keeps the newest
+		// records while it reads.
 		if r.searchesLast() || r.timed() || r.Take.kind != takeAll {
 			return fmt.Errorf("%s: a filtered stream cannot be followed from a negative offset; ask for a number of matches instead", path)
 		}
@@ -186,7 +187,7 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	r.prepareKeys()
 	r.blank = chooseBlankRule(&r.Query, s)
 
-	// One forward pass in bounded memory cannot answer these queries, so they read a copy of a stream.
+	// A stream can only be read forward, once. A query that needs random access or several passes reads a temporary copy.
 	randomAccess := r.Reverse || r.Range.From.Kind == BeforeEnd || r.Range.To.Kind == BeforeEnd || r.Shuffle && r.Take.kind == takeFraction
 	if s.streamed && (randomAccess || r.rereads()) && r.Cursor == nil {
 		s, err = s.spool(ctx, r.Notify, r.OnBad)
@@ -250,10 +251,11 @@ func (r *run) conclude(err error) error {
 	if errors.Is(err, idle.ErrTimeout) {
 		err = nil
 	}
-	if err == nil && !r.Follow { // A following query meets lost records as it reads on.
+	if err == nil && !r.Follow { // A following query needs no such report, because it meets lost records as it reads on.
 		err = reportLost(r.inputs)
 	}
-	if err == nil && r.sequential { // The timestamps of such an input are known only now.
+	// For an input that was tested record by record, problems with timestamps are known only after the read.
+	if err == nil && r.sequential {
 		err = reportUntimed(r.inputs)
 		if !r.Follow {
 			r.notices.reportTimes(&r.Query, r.inputs)
@@ -279,13 +281,14 @@ func (r *run) close(err error) (Cursor, error) {
 	}
 	var next Cursor
 	if r.tracker != nil {
-		r.background.Wait() // No checkpoint may run from here on.
+		r.background.Wait() // Wait for the goroutine that saves checkpoints, which also uses the progress.
 		var failed error
 		next, failed = r.tracker.progress.cursor(nil)
 		err = cmp.Or(err, failed)
 		r.tracker.progress.close()
 	}
-	if r.Cursor != nil { // A query that fails early must not make the next one start over.
+	// If the query failed before it had a cursor, return the caller's, so that the next query does not start over.
+	if r.Cursor != nil {
 		next = cmp.Or(next, *r.Cursor)
 	}
 	err = cmp.Or(err, r.cleanup.Close())
@@ -316,8 +319,8 @@ func (r *run) backward(emit func(*row) error) error {
 	return r.combine(func(in *input) stream { return in.rows(in.backward) }, true, emit)
 }
 
-// countAll emits the number of records in the range as bulk rows. It subtracts offsets where it can,
-// and reads only the inputs whose offsets are unknown or whose files are incomplete.
+// countAll emits the number of records in the range as rows that each stand for many records. It subtracts offsets
+// where it can, and reads only the inputs whose offsets are unknown or whose files are incomplete.
 func (r *run) countAll(emit func(*row) error) error {
 	var n uint64
 	for _, in := range r.inputs {
@@ -334,7 +337,8 @@ func (r *run) countAll(emit func(*row) error) error {
 				}
 			}
 			in.reportBlankLines(blank)
-		// Reading counts the lines of a byte range, and reports any records that are missing.
+		// These inputs must be read: a byte range has no offsets to subtract, and only a read reports the records that a
+		// short file lacks.
 		case in.byteRanges != nil || !in.complete():
 			if err := in.copyBlocks(emit); err != nil {
 				return err

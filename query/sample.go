@@ -47,9 +47,9 @@ func (r *run) reservoir(emit func(*row) error) error {
 	return replay(r.ctx, kept, emit)
 }
 
-// draw samples by choosing offsets and reading those records. If it has chosen a blank line that the
-// query omits, the sample would be short, so it samples in one pass instead. Both methods are uniform,
-// and so is their mixture.
+// draw samples by choosing offsets and reading those records. If it has chosen a blank line that the query omits,
+// the sample would be short, so it samples in one pass instead. Both methods choose uniformly, so the sample is
+// uniform either way.
 func (r *run) draw(emit func(*row) error) error {
 	if r.Take.kind == takeSample && r.sparse() && r.Take.n < totalSize(r.inputs) {
 		r.notices.quiet.Store(true)
@@ -60,7 +60,8 @@ func (r *run) draw(emit func(*row) error) error {
 			return nil
 		})
 		r.notices.quiet.Store(false)
-		if err == errBlank { // Any other error recurs in the read below, after the records before it.
+		// Any other error is ignored here. The final read meets it again, after it has emitted the records before it.
+		if err == errBlank {
 			return r.reservoir(emit)
 		}
 	}
@@ -117,7 +118,7 @@ func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
 	chosen := map[*input]iter.Seq[uint64]{}
 	if r.Take.kind == takeFraction {
 		for _, in := range r.inputs {
-			// With one seed, every partition would choose the same offsets.
+			// Mix the partition and the member into the seed, or every log would choose the same offsets.
 			share := sample.NewShare(r.Take.fraction, r.Take.seed+uint64(in.id.Partition)<<32+uint64(in.member)<<48)
 			if in.sequential() {
 				in.window.sampled = share.Takes
@@ -199,7 +200,7 @@ func (in *input) scanFor(offsets iter.Seq[uint64]) records {
 			for err == nil && rec.Offset < offset {
 				rec, err = cursor.Next()
 			}
-			// A higher offset means that the record was skipped as damaged.
+			// If rec.Offset is beyond offset, the wanted record was skipped as damaged, and nothing is yielded for it.
 			if err == io.EOF || (err != nil || rec.Offset == offset) && !yield(rec, err) {
 				return
 			}

@@ -46,7 +46,7 @@ type task struct {
 	counted int
 	rec     Record
 	valid   bool // the matches in block are valid JSON
-	first   bool // block starts the file, although its offset is unknown
+	first   bool // block is at position 0 of the file; set only when reading by byte ranges, where offsets are unknown
 
 	unchecked bool // the matches are not validated yet; reading their sort key or field does that
 
@@ -77,7 +77,9 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 		for t := range tasks {
 			in.run.notices.notify(Event{Kind: Scanned, Bytes: t.scanned})
 			in.run.observe(in.member, &t.notes)
-			if t.hidden && !(in.run.form.countOnly && t.full()) { // A count that has reached its limit is right even if it missed records.
+			// Warn that JSON escapes kept a record from matching. A count that has reached its limit needs no warning, because
+			// more matches would not change it.
+			if t.hidden && !(in.run.form.countOnly && t.full()) {
 				in.run.notices.reportHiddenMatch(in.member)
 			}
 			out.partial = t.partial
@@ -102,7 +104,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 				}
 				start = e.end
 				if e.count > 0 {
-					out.partial = nil // The first bulk row of a task carries its whole summary.
+					out.partial = nil // The summary covers the whole task, so only the first row with a count may carry it.
 				}
 			}
 			if t.err != nil {
@@ -145,7 +147,7 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	}
 	workers := r.Workers
 	if r.JQ != nil && !r.bulk && !r.matches() {
-		// The workers only copy records, and what they hold counts against the jq program's memory limit.
+		// Use few workers. They only copy records here, and their buffers count against the jq program's memory limit.
 		workers = min(workers, 2)
 	} else if r.JQ != nil && r.bulk {
 		workers = min(workers, r.JQ.maxScanWorkers())
@@ -188,7 +190,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 				// proceed while this one has no matches.
 				t.push(entry{kind: excluded})
 				select {
-				case ready <- t: // Taking t shows that the consumer has finished with spare.
+				case ready <- t: // The consumer takes t only after it has finished with spare, so spare can be reused.
 					t, spare = spare, t
 					t.reset(in)
 					return true
@@ -268,8 +270,8 @@ func (t *task) add(lines reader.Lines) {
 	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
 	t.valid, t.unchecked = lines.Valid || r.Filter != nil, false
 	t.scanned += int64(len(block))
-	// Complete notes mean that the block is counted for the cache. Such a block is read again if it may
-	// show an envelope.
+	// Look for envelopes, such as Docker's, unless the block is being counted for the cache (notes.Complete). While
+	// that check needs more lines, such a block is scanned a second time in the ordinary way.
 	if !t.notes.Complete {
 		r.envelopes[t.rec.Source].stored(block)
 	}
@@ -427,8 +429,9 @@ func (t *task) omitsAny(lines []byte) bool {
 // a task holds this many bytes, it leaves the formatting of further records to the query's goroutine.
 const maxTaskText = 4 << 20
 
-// addLine adds the line block[start:end], which excludes its newline, as a row of the given kind. err
-// is why the line is invalid, or nil. A match joins a bulk row if the query allows that.
+// addLine adds the line block[start:end], which excludes its newline, as a row of the given kind. err is why the
+// line is invalid, or nil. If the query allows it, a match is instead added to a bulk row, which stands for many
+// matches.
 func (t *task) addLine(start, end int, kind rowKind, err error) {
 	r := t.run
 	if r.omits(t.block[start:end]) {
@@ -446,7 +449,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	t.rec.Data = t.block[start:end:end]
 	t.seekOrigin(start)
 	if r.form.prints && r.bulk && len(t.data) > maxTaskText/16 && cap(t.data) < maxTaskText {
-		// Growing step by step would leave garbage of several times the final size.
+		// Allocate the full buffer at once. Growing it step by step would leave garbage of several times its final size.
 		t.data = append(make([]byte, 0, maxTaskText*5/4), t.data...)
 	}
 	valid, first := t.valid && kind == match, t.first && start == 0 && bytes.HasPrefix(t.rec.Data, []byte(jsonl.BOM))
@@ -509,8 +512,8 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 	}
 }
 
-// addBulk adds n matches to the last bulk row, or starts one. Any text for them must already be in
-// t.data.
+// addBulk adds n matches to the last entry if that is a bulk row, which stands for many matches. Otherwise it
+// starts one. Any text for them must already be in t.data.
 func (t *task) addBulk(n int) {
 	t.matches += uint64(n)
 	if last := len(t.entries) - 1; last >= 0 && t.entries[last].count > 0 {

@@ -38,8 +38,7 @@ func newWindow(in *input) *window {
 	return w
 }
 
-// side returns a number that is the same for two times only if no time bound of the query lies between
-// them.
+// side returns a number for the interval that holds t, when time is divided at each time bound of the query.
 func (w *window) side(t time.Time) int {
 	side := (*timesearch.Range)(&w.times).Side(t)
 	if w.from.Kind == AtTime && !t.Before(w.from.Time) {
@@ -128,7 +127,7 @@ func (w *window) appendSelected(parts []chunk, c chunk) []chunk {
 	return parts
 }
 
-// selectedParts yields the selected parts of each chunk of a sequential input.
+// selectedParts yields, for each chunk of an input that is tested record by record, the runs of lines within the range.
 func (in *input) selectedParts(yield func([]chunk, error) bool) {
 	chunks, w := in.decoded, in.window
 	if !in.source.streamed {
@@ -162,8 +161,8 @@ func (in *input) selectedParts(yield func([]chunk, error) bool) {
 	}
 }
 
-// sequentialTasks scans a sequential input, one chunk at a time, so that no result
-// waits for more input.
+// sequentialTasks scans an input that is tested record by record. It yields a task for each chunk, so that no
+// result waits for more input.
 func (in *input) sequentialTasks(yield func(*task) bool) {
 	var t task
 	for parts, err := range in.selectedParts {
@@ -175,14 +174,14 @@ func (in *input) sequentialTasks(yield func(*task) bool) {
 		if in.run.merged {
 			t.push(entry{kind: excluded}) // This entry tells the merge what time the input has reached.
 		}
-		t.scanned, t.err = 0, err
-		if !yield(&t) { // The bytes are not counted here, because they were reported when they were read.
+		t.scanned, t.err = 0, err // scanned is 0 because selectedParts has already reported these bytes.
+		if !yield(&t) {
 			return
 		}
 	}
 }
 
-// sequentialRecords yields the selected records of a sequential input.
+// sequentialRecords yields the records within the range, for an input that is tested record by record.
 func (in *input) sequentialRecords(yield func(reader.Record, error) bool) {
 	for parts, err := range in.selectedParts {
 		for i := 0; i < len(parts) && err == nil; i++ {

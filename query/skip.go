@@ -202,8 +202,8 @@ func (in *input) skipBlocks() {
 	}
 	parts := in.parts(whole)
 	if in.wordsUnusable() == "" {
-		// The search index has the decoded words of valid lines only, so some queries must read every
-		// block that has an invalid line.
+		// For an invalid line, the search index lacks the words with their escapes decoded. A query that decodes escapes,
+		// or that reports invalid lines, must therefore read every block that has one.
 		readsInvalid := r.reportsInvalid() || r.Grep != nil && r.Grep.source.opts.Decoded
 		for i, p := range parts {
 			parts[i].skip = p.block != nil && p.block.Lacks && !(readsInvalid && p.block.Flags&skipindex.Invalid != 0)
@@ -227,8 +227,8 @@ func (in *input) skipBlocks() {
 		}
 	}
 	if c := r.Context; c != nil && !byTime {
-		// Read a margin at each end of a skipped span, for the context of nearby matches. One more
-		// record shows that there is a gap.
+		// Read a margin at each end of a skipped span, for the context of nearby matches. The margin has one record more
+		// than the context, so that the query notices the omitted records and sets Record.Gap.
 		margin := min(max(c.Before, c.After), unlimited/4) + 1
 		for i, s := range in.skipped {
 			in.skipped[i] = reader.Span{From: s.From + margin, To: s.To - min(margin, s.To)}

@@ -29,8 +29,8 @@ func (r *resolver) hasTimes(index *skipindex.Index) bool {
 	return index != nil && !index.OtherTimeField && slices.ContainsFunc(index.Blocks, timed)
 }
 
-// holds reports whether all or none of the records of b are in times. inherited says whether the
-// record before b is, which decides for any records without a timestamp at the start of b.
+// holds reports whether all or none of the records of b lie within times. inherited says whether the record before
+// b does. Records without a timestamp at the start of b take that record's time.
 func holds(times *reader.TimeRange, b *skipindex.Block, inherited bool) (all, none bool) {
 	all, none = true, true
 	if b.Flags&skipindex.Timed != 0 {
@@ -75,8 +75,8 @@ func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
 	return zones
 }
 
-// loadZones loads the time bounds in the search index, if there is one, for a search for times. It
-// does nothing if suitable ones are already loaded.
+// loadZones loads the time bounds in the search index, if there is one, to search for the range that is given in
+// times. It does nothing if bounds that fit any range are already loaded.
 func (r *resolver) loadZones(times reader.TimeRange) error {
 	if r.notes.Zones != nil && !r.zonesVary || r.noSearchIndex || !skipindex.Exists(r.log) {
 		return nil
@@ -105,9 +105,9 @@ func (in *input) between() ([]reader.Span, error) {
 				}
 			}
 		}
-		// If too many bytes would be read twice, test each record in a single pass instead. That is
-		// ruled out if the log has bad records, because the pass would also meet those outside the range
-		// or before the Last matches.
+		// If too many bytes would be read twice, test each record in a single pass instead. in.notes.Scattered is set only
+		// if the query allows that. The log must also have no damaged or oversized records, because such a pass would meet
+		// those outside the range too.
 		if mixed > maxMixed && in.notes.Scattered != nil && !slices.ContainsFunc(in.index.Blocks, in.mustRead) {
 			return nil, errSequential
 		}
@@ -117,11 +117,11 @@ func (in *input) between() ([]reader.Span, error) {
 	return spans, err
 }
 
-// skipByTime sets skip in the parts of a sequential input that have no record in Query.Times.
+// skipByTime sets skip in the parts that have no record in Query.Times, for an input that is tested record by record.
 func (in *input) skipByTime(parts []part) {
 	times := &in.run.Times
 	if times.Scan && slices.ContainsFunc(parts, func(p part) bool { return p.block != nil && p.block.Flags&skipindex.Dated == 0 }) {
-		return // With Scan, the warning must count every record without a time, so all are read.
+		return // Skip nothing. With Times.Scan, the warning about records without a time must count every one of them.
 	}
 	inTime := times.Since.IsZero() // inTime is set while the previous record may be in the range.
 	undecided := false
@@ -134,7 +134,8 @@ func (in *input) skipByTime(parts []part) {
 		if none {
 			parts[i].skip = true
 		} else if undecided {
-			// The previous block may end with records without a time, which the warning must count.
+			// Read the previous block too. It may end with records without a time, which the warning about such records must
+			// count.
 			parts[i-1].skip = false
 		}
 		undecided = none && p.block.Flags&skipindex.Dated == 0

@@ -30,9 +30,9 @@ type sorter struct {
 	reversed bool      // of two records with equal keys, the later one comes first
 	keep     uint64    // the most records that later stages use, or unlimited
 
-	// bound is the key of the last record that can still be a result, or nil until enough records are
-	// held. Workers drop the records that rank after it. It comes from records that precede, in reading
-	// order, all those that workers are scanning.
+	// bound is the key of the last record that can still be a result, or nil until enough records are held. Workers
+	// drop the records that rank after it. The bound's own record was read before any that a worker is scanning, so a
+	// worker can also decide ties.
 	bound atomic.Pointer[[]byte]
 
 	mu       sync.Mutex
@@ -46,7 +46,8 @@ func (r *run) newSorter() *sorter {
 	for i := range s.keys {
 		s.keys[i].Descending = s.keys[i].Descending != r.Reverse
 	}
-	// Step precedes JQ, so with both, any number of records may be needed for n results.
+	// With First(n), n*Step records are enough. The exception is Step together with a JQ whose results First counts:
+	// Step applies before JQ, so any number of records may be needed.
 	if step := max(r.Step, 1); r.Take.kind == takeFirst && r.Take.n < unlimited/step && (step == 1 || !r.countsResults()) {
 		s.keep = r.Take.n * step
 	}
@@ -141,7 +142,7 @@ func (s *sorter) sort(rows stream) stream {
 			}
 			return nil
 		})
-		// The readable records of a truncated stream are still worth having.
+		// ErrMalformed means that a stream is cut short or damaged. Its readable records are sorted and emitted before the error.
 		if err != nil && !errors.Is(err, ErrMalformed) {
 			return err
 		}
@@ -162,8 +163,8 @@ func (s *sorter) sort(rows stream) stream {
 	}
 }
 
-// dropOutranked excludes all but the best s.keep matches of a scanned task, and their ties. s.bound
-// does not help if later records rank higher, as in a search for the newest.
+// dropOutranked excludes all but the best s.keep matches of a scanned task, and their ties. It is needed because
+// s.bound drops nothing when later records always rank higher, as in a sort for the newest records of a log.
 func (s *sorter) dropOutranked(t *task) {
 	if s.keep > 256 || s.keep == 0 || t.matches <= s.keep || s.run.countsResults() {
 		return

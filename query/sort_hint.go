@@ -17,8 +17,8 @@ import (
 type keyProfile struct {
 	values, numbers uint64                     // how many records have a value, and how many of those are JSON numbers
 	types           filter.Types               // the JSON types of the values that are sorted without a function
-	units           uint8                      // one bit for each unit, such as ms, in which one of them could be a Unix time
-	blanks          uint64                     // the number of strings that loggers write in place of a value
+	units           uint8                      // one bit for each unit, such as ms, in which such a value could be a Unix time
+	blanks          uint64                     // the number of strings that only stand for a missing value, such as "-"
 	unread          stringProfile              // values or records that the key's function cannot read
 	rivaled         stringProfile              // records with two fields that give different times or levels
 	strings         [asLevel + 1]stringProfile // the strings, by the kind of value that they hold; asStored is any other text
@@ -62,8 +62,8 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 	if filter.IsPlaceholder(raw) {
 		p.blanks++
 	}
-	// Parsing every string would take longer than the sort. One that differs from the
-	// previous one only in digits is of the same kind.
+	// Classifying every string would take longer than the sort. Skip it for a long string, or if most values are
+	// ordinary text. A string that differs from the previous one only in digits keeps that one's kind.
 	text := p.strings[asStored].count - p.blanks
 	if len(raw) > maxLength || text >= enoughText && text >= p.values/2 {
 		p.how, p.previous = asStored, p.previous[:0]

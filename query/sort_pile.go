@@ -84,7 +84,8 @@ func (p *pile) add(rec *Record, key []byte, number uint64) {
 	p.blocks[last] = append(append(b, key...), rec.Data...)
 
 	if len(p.ranks) == cap(p.ranks) {
-		p.ranks = slices.Grow(p.ranks, len(p.ranks)) // Double the capacity, because append would copy the slice far more often.
+		// Double the capacity. append grows a large slice in smaller steps, and would copy it far more often.
+		p.ranks = slices.Grow(p.ranks, len(p.ranks))
 	}
 	p.ranks = append(p.ranks, rank{headOf(key, number, 0), uint32(last), uint32(at)})
 }
@@ -93,7 +94,8 @@ func (p *pile) add(rec *Record, key []byte, number uint64) {
 // a prefix of another, so the number matters only among equal keys.
 func headOf(key []byte, number uint64, depth int) (head [headSize]byte) {
 	var tie [8]byte
-	binary.BigEndian.PutUint64(tie[:], number<<24) // Forty bits are enough for the records of any scan.
+	// The shift keeps the low 40 bits, which are enough to number the records of any scan.
+	binary.BigEndian.PutUint64(tie[:], number<<24)
 	n := copy(head[:], key[min(depth, len(key)):])
 	copy(head[n:], tie[min(max(depth-len(key), 0), len(tie)):])
 	return head
@@ -211,8 +213,8 @@ func (p *pile) sort(workers int) {
 // prefetchBatch is the number of records whose cache misses can overlap.
 const prefetchBatch = 32
 
-// prefetch loads the first n bytes of each record into the processor's cache. Sorted records are
-// scattered in memory, and the cache misses of this loop overlap.
+// prefetch loads the first n bytes of each record into the processor's cache. Sorted records are scattered in
+// memory. This tight loop lets the processor wait for many cache misses at once, instead of one per record later.
 func (p *pile) prefetch(ranks []rank, n int) {
 	const cacheLine = 64
 	var sum byte

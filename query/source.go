@@ -62,7 +62,7 @@ type Source struct {
 	plain   bool         // the log, or any member, is a plain file or a stream
 	format  frame.Format // the compression and framing of a regular file
 
-	origins *originFile // the origins of the records of a spooled stream; nil for any other source
+	origins *originFile // the origins of the records in a temporary copy of a stream; nil for any other source
 
 	streamed bool         // the source, or any member, can only be read from its start
 	file     vfs.File     // the file of a stream, if it is a regular file
@@ -122,7 +122,8 @@ func Open(path string, opts *Options) (*Source, error) {
 // [partition.Partition.Log]. Query.OnBad overrides the log's Skip option.
 func FromLog(log *reader.Log) *Source {
 	s := &Source{path: log.Path(), log: Input{Log: log}, plain: private.Of(log).Local().Plain}
-	// A partition stays readable as a log of its own if its topic.json is damaged.
+	// Find the topic and partition for record IDs. An error is ignored, so that a partition stays readable even if its
+	// topic.json is damaged.
 	if place, err := offsets.Locate(private.Of(log).Location()); err == nil {
 		s.log.ID = topic.ID{Topic: place.Topic, Partition: max(place.Partition, 0)}
 	}
@@ -144,8 +145,8 @@ func (s *Source) Close() error {
 // Topic returns the topic that s reads, or nil if s is anything else.
 func (s *Source) Topic() *topic.Topic { return s.topic }
 
-// Inputs returns the logs of s. For a topic, these are the partitions that are
-// currently visible to consumers, in ascending order.
+// Inputs returns the logs of s. For a topic, these are its partitions in ascending order, except those that
+// [topic.Hide] has hidden from consumers.
 func (s *Source) Inputs() (inputs []Input, err error) {
 	for n, s := range s.sources() {
 		if s.topic == nil {
@@ -210,9 +211,9 @@ func (s *Source) pathOfRecord(rec *Record) string { return s.sources()[rec.Sourc
 // order that Query.Order selects. A source that is itself a union contributes its
 // members. Each log keeps its own offsets, so a Range on several logs can only use times.
 //
-// The limit on open files does not limit the number of sources, except with Query.Follow.
-// Beyond half of that limit, files are opened again for reading, and a query fails if one was
-// removed or rewritten.
+// The limit on open files does not limit the number of sources, except with Query.Follow. Once half of that limit
+// is in use, further files are closed and reopened on demand. A query then fails if such a file was removed or
+// rewritten.
 func Union(sources ...*Source) *Source {
 	var members []*Source
 	u := &Source{members: &members}

@@ -62,7 +62,7 @@ func (s *Source) spool(ctx context.Context, notify func(Event), policy BadPolicy
 // It can be queried while it is filled.
 type spoolFile struct {
 	from    *Source
-	file    *os.File // the copy; open only while it is filled, because a union can have more copies than descriptors
+	file    *os.File // the copy; open only while it is filled, because a union can have more copies than the limit on open files
 	origins *originFile
 	log     *reader.Log
 	closers
@@ -157,7 +157,8 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
 			f.lines = append(f.lines, '\n') // A blank line replaces each skipped record, so that later ones keep their offsets.
 		}
 		if rec.Origin.Name == name {
-			rec.Origin.Name = "" // Store no default name, because a union may call the log by its path.
+			// Do not store the log's default name, because a union may later name the log by its path instead.
+			rec.Origin.Name = ""
 		}
 		if rec.Origin != (Origin{}) {
 			if err := f.origins.add(f.position+int64(len(f.lines)), rec.Origin); err != nil {
@@ -172,7 +173,7 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
 	})
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// The caller may continue after ErrMalformed, so a failed write takes precedence.
+	// A failed write takes precedence over err. The caller may ignore an ErrMalformed, and would then use an incomplete copy.
 	return cmp.Or(f.flush(), f.file.Close(), err)
 }
 

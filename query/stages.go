@@ -5,8 +5,8 @@ import "bytes"
 // selected applies Query.OnBad to rows, and keeps only the matches and their context.
 func (r *run) selected(rows stream) stream { return r.addContext(r.bad.screen(rows)) }
 
-// addContext applies Query.Context, if it is set. It then also applies First, because context follows
-// the last match.
+// addContext applies Query.Context, if it is set. In that case it also applies First, because a separate limit
+// would cut off the context after the last match.
 func (r *run) addContext(rows stream) stream {
 	if r.Context == nil {
 		return rows

@@ -90,7 +90,8 @@ func (s *Source) formatOf(file io.ReaderAt, size int64) (frame.Format, error) {
 	case f.Plain() && f.Maybe == frame.Auto:
 	case s.opts.KeepPrefixes && (f.Kind == frame.Prefixed || f.Kind == frame.CRI):
 		f.Kind = frame.Lines
-	case s.log.Log.Info().HasIndex: // The index refers to the stored lines, so they are the records.
+	case s.log.Log.Info().HasIndex:
+		// The file has an index of its stored lines, so read those as the records, whatever was detected.
 		f.Kind, f.Maybe, f.Binary = frame.Lines, frame.Auto, ""
 	}
 	return f, err

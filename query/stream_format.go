@@ -13,8 +13,8 @@ import (
 	"example.com/jlq/internal/record/otlp"
 )
 
-// headBytes is how much of a pipe is kept to detect its format. Detection looks at 1 MiB of text,
-// which fits in any encoding.
+// headBytes is how much of a pipe is kept to detect its format. Detection looks at 1 MiB of decoded text, which
+// takes no more than this in any supported encoding.
 const headBytes = 4 << 20
 
 // WatchFormat returns a function that finds the format of one member, including that of the text
@@ -30,8 +30,8 @@ func (p *privateSource) WatchFormat(member int) func() (frame.Format, error) {
 			return s.decodedFormat(io.NewSectionReader(s.file, 0, math.MaxInt64))
 		}
 	}
-	// Do not wrap a file that can seek. The decoder must still recognize a regular file, to stop at its
-	// current size.
+	// A file that can seek is simply read again later. Wrapping it in a TeeReader would keep the decoder from
+	// recognizing a regular file, and from stopping at its current size.
 	if file, ok := s.reader.(*os.File); ok {
 		if start, err := file.Seek(0, io.SeekCurrent); err == nil {
 			return func() (frame.Format, error) {

@@ -22,7 +22,7 @@ func (n *notifier) reportTimes(q *Query, inputs []*input) {
 	for _, in := range inputs {
 		if in.notes.Assumed && !in.sequential() && (assumed == nil || assumed[len(assumed)-1] != in.source) {
 			assumed = append(assumed, in.source)
-			// The log must be one that the user can index, not a temporary copy.
+			// The warning suggests a search index only if the user can build one: for a local log, not for a temporary copy.
 			indexable = indexable || private.Of(in.log).Location().Can(store.Segments) && (in.source.topic != nil || in.source.path == in.log.Path())
 		}
 		d, sum := in.notes.Doubt, &doubts[in.member]
