@@ -33,7 +33,9 @@ type call struct {
 		cleanups [8]func()
 	}
 
-	turnedAway bool // the request is a refused fetch, so it must not keep the server in the consumer group
+	// turnedAway means that the request is a fetch that was refused, so it does not extend the server's membership of the
+	// consumer group.
+	turnedAway bool
 
 	shipper  bool  // the client has an append token, or uses the route of a log shipper
 	reserved int64 // the bytes of memory that the request has asked the server's quotas for

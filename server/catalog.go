@@ -53,13 +53,13 @@ type openLog struct {
 	source      *query.Source
 	destination *ingest.Destination
 	pin         pin      // detects that the name now refers to another log
-	set         *fileSet // the log's files when it was opened; empty unless it was discovered or must be decoded
+	set         *fileSet // the log's files when it was opened; empty unless Options.Discover found it or its file must be decoded
 	copy        string   // the path of the temporary file that joins those files, or ""
 	readOnly    error    // why the log cannot be changed, or nil
 
-	weight    int          // how many partitions it counts as in the limit on idle open partitions
+	weight    int          // how many partitions the log counts for in the limit on partitions that stay open while unused
 	used      time.Time    // when a request last used the log; guarded by catalog.mu
-	consumers atomic.Int32 // the consumer groups that the server reads it for; they keep it open
+	consumers atomic.Int32 // the number of consumer groups for which the server reads the log; they keep it open
 
 	dropped context.Context // ends when the name no longer refers to this log
 	drop    context.CancelFunc

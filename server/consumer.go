@@ -31,8 +31,8 @@ type consumers struct {
 // consumerKey identifies one consumer group of one log.
 type consumerKey struct {
 	path string
-	// log distinguishes a log from one that later replaces it, because a group member keeps reading the old files.
-	// It is nil for a plain file, whose member follows rotations.
+	// log tells the log at path from one that later replaces it. They need separate group members, because a member keeps
+	// reading the files that it opened. log is nil for a plain file, whose member does move on to a new file.
 	log   *openLog
 	group string
 }
@@ -40,7 +40,7 @@ type consumerKey struct {
 // consumer is the state of one consumer group that the server reads for its HTTP clients.
 type consumer struct {
 	users int       // the number of active requests for the group; guarded by consumers.mu
-	used  time.Time // when the last request ended that was not refused; guarded by consumers.mu
+	used  time.Time // when the last accepted request for the group ended; guarded by consumers.mu
 
 	mu         sync.RWMutex // guards membership; held for writing to join, leave or seek
 	membership *membership  // nil if the server is not a member

@@ -27,7 +27,7 @@ type fileSet struct {
 	files   []*discover.File // oldest first
 	last    *discover.File   // the newest of files
 	copied  bool             // queries read a temporary copy, because the log is not one file of plain JSON lines
-	version uint32           // a checksum that changes if the warnings do, or any file that is not expected to grow
+	version uint32           // a checksum of warnings and of the state of the files; appends to the last file do not change it
 	// partition is the partition number in the log's cursors and record IDs. A rotation shifts the offsets, so it
 	// also changes this number, which makes earlier cursors invalid.
 	partition         int

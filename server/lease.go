@@ -19,7 +19,7 @@ import (
 type lease struct {
 	receipt string
 	message *group.Message
-	length  time.Duration // the duration that the fetch requested
+	length  time.Duration // how long the lease lasts, as the fetch requested
 	until   time.Time     // when the message is nacked unless the client renews the lease
 }
 

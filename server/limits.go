@@ -20,7 +20,7 @@ type quota struct {
 	spare int64 // an allowance beyond limit for small requests, so that large ones cannot block them
 	used  atomic.Int64
 
-	garbage    atomic.Int64 // bytes of finished large requests, which may still be on the heap
+	garbage    atomic.Int64 // the bytes that finished large requests had reserved, which may not be garbage collected yet
 	collecting sync.Mutex
 }
 

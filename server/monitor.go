@@ -29,7 +29,7 @@ type groupKey struct{ log, group string }
 // growth is how fast one log grew between the last two measurements.
 type growth struct {
 	next      map[int]uint64 // the next offset of each partition at the last measurement
-	perSecond float64        // records
+	perSecond float64        // the records appended per second
 }
 
 type lagSample struct {

@@ -150,7 +150,7 @@ type filePin struct {
 
 	mu       sync.Mutex
 	info     fs.FileInfo
-	small    bool      // the log has so few files that a request can afford to search them for symbolic links
+	small    bool      // the log has so few files that every request can afford to check that none is a symbolic link
 	searched time.Time // the modification time of the directory at the last such search
 }
 

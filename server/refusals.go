@@ -16,8 +16,9 @@ import (
 type refusals struct {
 	logger *slog.Logger
 
-	mu      sync.Mutex
-	records map[string]uint64               // the number of refused records by route; log names would be unbounded keys, as clients choose them
+	mu sync.Mutex
+	// records counts the refused records by route. It is not keyed by log, as clients can invent any number of log names.
+	records map[string]uint64
 	since   time.Time                       // when logged was last cleared
 	logged  map[warningKind]map[string]bool // the names of the logs for which each kind of warning has been logged
 }

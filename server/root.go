@@ -15,12 +15,13 @@ import (
 type root struct {
 	dir  store.Location
 	only string // the name in dir of the single log; "" if all logs in dir are served
-	// label is the name under which the single log is served, or the first path element of the names of a
-	// directory's logs. If it is "", the logs are served under their names in dir.
+	// label is the name that clients use for the single log. For a directory, clients use label/NAME for each log in it. If
+	// label is "", the logs are served under their names in dir.
 	label string
 	opts  *Options
 	space namespace
-	fence store.Fence                   // the local logs that have been served, whose file operations refuse symbolic links
+	// fence holds the paths of the local logs served so far, in which file operations refuse to follow symbolic links.
+	fence store.Fence
 	tree  *tree                         // the logs found beneath dir; nil without Options.Discover
 	file  atomic.Pointer[discover.File] // the last examination of the single log's file, reused while that is unchanged
 }

@@ -184,7 +184,7 @@ type hit struct {
 type newest struct {
 	limit     int // the most hits to keep
 	truncate  int // the most bytes of each record to send
-	added     int // the bytes of the hits that were added since the surplus was last dropped
+	added     int // the bytes of the hits added since hits was last cut down to what fits
 	timeField string
 	hits      []*hit
 }

@@ -59,13 +59,13 @@ type Options struct {
 	// shippers may use any name, unless they come from a browser.
 	Hosts []string
 
-	// MorePaths lists further paths, like that of [New]. The first directory among all paths gets
-	// new logs, and its logs keep their names. Any other log is named by the last element of its
-	// path, followed for a directory by a slash and the name in it. New fails if two names conflict.
+	// MorePaths lists further directories or logs to serve, besides the path given to [New]. The first directory among all
+	// paths receives new logs, and its logs keep their names. Any other path is served under its last element: /var/a.log as
+	// "a.log", and the log b in the directory /var/dir as "dir/b". New fails if two names conflict.
 	MorePaths []string
 
-	// Discover also serves the files in each directory and beneath it that have the content of a
-	// log, whether compressed or framed, and serves a rotated set as one log. Those logs are
+	// Discover also serves the files in each directory and beneath it that have the content of a log, even if they are
+	// compressed or in a format such as Docker's. A file and its rotated predecessors are served as one log. Those logs are
 	// read-only. Queries decode some of them into [os.TempDir], up to 4 GiB in total.
 	Discover bool
 
@@ -80,8 +80,8 @@ type Options struct {
 	NewKeepBytes int64
 	NewMaxAge    time.Duration
 
-	// MaxLogs is the number of logs at which the server creates no more. The default is 1,000
-	// for shippers and AppendTokens, and no limit for Token on the other routes.
+	// MaxLogs is the number of logs at which the server creates no more. By default it is 1,000 for requests that use one of
+	// AppendTokens or a log shipper's route, and other requests have no limit.
 	MaxLogs int
 
 	// MaxAttempts is how often a fetched message is tried before it becomes a dead letter, and RetryDelay is the
@@ -142,7 +142,7 @@ type Server struct {
 
 	life       context.Context // ends with errShutdown when Close begins
 	end        context.CancelCauseFunc
-	admit      sync.RWMutex // held for writing to end life, so that no request joins requests afterward
+	admit      sync.RWMutex // held for writing while life is canceled, so that nothing is added to requests afterward
 	requests   sync.WaitGroup
 	background sync.WaitGroup
 	close      func() error

@@ -24,9 +24,10 @@ type logStatus struct {
 	Error            string  `json:"error,omitempty"`
 	Files            int     `json:"files,omitempty"` // the number of files, if the log is read through a temporary copy
 
-	uncounted   bool // the number of records is not known yet
-	measured    time.Time
-	stamp       uint64              // a checksum of the metadata of the log's files; the status is reused while that is unchanged, unless it is 0
+	uncounted bool // the number of records is not known yet
+	measured  time.Time
+	// stamp is a checksum of the metadata of the log's files; the status is reused until it changes, but never if it is 0.
+	stamp       uint64
 	destination *ingest.Destination // appends to the log; nil if the log cannot be opened
 }
 

@@ -30,8 +30,9 @@ type tail struct {
 	mu      sync.Mutex // guards the fields below, and writing to the response
 	pending []byte     // events that are not yet written to the client
 	at      tailPosition
-	delayed bool        // the overdue timer is running
-	overdue *time.Timer // fires when an event with the current position is due
+	delayed bool // the overdue timer is running
+	// overdue fires when the client must be sent the current cursor, which was put off because it is costly to compute.
+	overdue *time.Timer
 	wake    chan struct{}
 }
 

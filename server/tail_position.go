@@ -20,7 +20,7 @@ type tailPart struct {
 	number int
 	position.Position
 	last     []byte // a copy of the record before Offset; valid only if unhashed is set
-	unhashed bool   // Check has yet to be computed from last
+	unhashed bool   // Position.Check has yet to be computed from last
 }
 
 func newTailPosition(at position.Set) tailPosition {

@@ -14,9 +14,9 @@ import (
 type follower struct {
 	number int
 	log    *partition.Partition
-	// To test being overtaken by retention, the follower pauses at offset stallAt until the log starts stallBy
-	// records later. That distance must exceed a segment, because a reader can finish a dropped segment that it
-	// has open. If stallAt is 0, the follower never pauses.
+	// To test retention dropping unread records, the follower pauses at offset stallAt until the log starts stallBy records
+	// later. That distance must exceed a segment, because a reader can finish a dropped segment that it has open. If stallAt
+	// is 0, the follower never pauses.
 	stallAt uint64
 	stallBy uint64
 

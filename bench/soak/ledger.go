@@ -20,8 +20,8 @@ type ledger struct {
 	lives []uint64 // the first offset of each run of the writer process, which is killed and restarted
 	at    [followers]position
 
-	// spawned is a copy of at from when the current writer process was started. A follower in another process can
-	// report that writer's records before the writer's report of opening the log arrives.
+	// spawned is a copy of at, made when the current writer process was started. The end offset that this writer finds on
+	// opening the log is checked against the copy, because at may already include the writer's new records.
 	spawned *[followers]position
 }
 

@@ -10,10 +10,10 @@ import (
 
 // tally holds the statistics of a soak test, in which the writer process is killed and restarted.
 type tally struct {
-	took      time.Duration // until all processes had exited
-	read      time.Duration // until every follower had read the last record
+	took      time.Duration // the time from the start until all processes had exited
+	read      time.Duration // the time from the start until every follower had read the last record
 	busy      time.Duration // the time that earlier writer processes spent in appends
-	life      time.Duration // the time that the current one has spent in appends
+	life      time.Duration // the time that the current writer process has spent in appends
 	kills     int
 	recovered int             // how many times opening the log required recovery
 	opens     []time.Duration // how long each restarted writer took to open the log

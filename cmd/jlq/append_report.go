@@ -57,7 +57,7 @@ func (c *appendCommand) printAcks(ids []topic.ID) (err error) {
 // writer logs its failure immediately, and the next append returns it again, so it would be printed twice.
 type poisonWarnings struct {
 	slog.Handler
-	printed sync.Map // the lines of those reports that have been printed, as keys
+	printed sync.Map // the set of such reports that have been printed, keyed by their text
 }
 
 func (h *poisonWarnings) Handle(ctx context.Context, r slog.Record) error {

@@ -98,7 +98,7 @@ type consumeCommand struct {
 
 	command *shell.Runner   // runs --exec; nil without that flag
 	printer *render.Printer // prints the records; nil with --exec
-	events  *render.Events  // shows the progress of --where; nil with -f
+	events  *render.Events  // shows how much --where has scanned; nil without a filter, or with --follow
 	runner  *jq.Runner      // runs --jq; nil without that flag
 	watch   *filter.Watch   // applies --where and --level; nil without those flags
 	member  *group.Member

@@ -107,8 +107,8 @@ type app struct {
 	buckets  bucketFlags
 
 	fromEnv []string // the environment variables that set flags
-	// variablesApply has a test for each flag that only some invocations accept. The flag's environment variables
-	// are ignored unless the test returns true for the arguments.
+	// variablesApply has a function for each flag that is valid only with certain arguments. An environment variable sets
+	// such a flag only if the function returns true for the command's arguments.
 	variablesApply map[*pflag.Flag]func(args []string) bool
 }
 

@@ -82,7 +82,7 @@ type trimCommand struct {
 	before  beforeFlags
 	key     signingKeyFlag
 	stored  bool // no flag sets a limit, so the limits come from jlq-config.json
-	expired bool // no flag sets a limit for a log in object storage, so the objects that have expired are dropped
+	expired bool // the log is in object storage and no flag sets a limit, so trim drops only the objects that have expired
 	execute bool
 	force   bool
 	json    bool

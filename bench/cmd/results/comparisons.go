@@ -52,7 +52,7 @@ var roundSteps = []step{
 // table and a bar of the chart.
 type comparison struct {
 	work, against string
-	bench         string // the name of the parent benchmark; a "*" is replaced by each shape of record
+	bench         string // the name of the parent benchmark; a "*" in it stands for the name of a kind of test record
 	own, peer     string // the names of the sub-benchmarks for jlq and for the other program
 	unit          string
 	target        float64 // the highest acceptable ratio of jlq's time to the other's; 0 if there is no target

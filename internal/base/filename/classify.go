@@ -59,8 +59,8 @@ type Name struct {
 	Kind  Kind
 	Owner Owner
 	Role  Role
-	// Order ranks the files of a segment, and those of a topic, for removal. Removing the
-	// lowest first is safe to interrupt.
+	// Order ranks the files of a segment, and those of a topic, for removal. A removal that deletes them in ascending Order
+	// is safe to interrupt.
 	Order uint8
 	rules rules
 

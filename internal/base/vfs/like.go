@@ -99,7 +99,7 @@ func DirPerm(perm fs.FileMode) fs.FileMode { return perm | perm&0o444>>2 }
 type ownership struct {
 	model        *Info // the file whose owner and group are copied; may be nil
 	fromParent   bool  // without a model, copy them from the parent directory even if the user is not root
-	inheritsMode bool  // the mode is the model's, so its group permissions are meant for the model's group
+	inheritsMode bool  // the mode is copied from model, so its group permissions are dropped if the model's group cannot be set
 }
 
 // on returns fsys with this ownership. Only [OS] has owners.

@@ -38,11 +38,12 @@ type ration struct {
 	urlFS
 	most  int64         // the limit on files with a descriptor of their own
 	kept  atomic.Int64  // the number of such files now
-	turn  atomic.Uint32 // counts the files that were given a seat, to spread them evenly
+	turn  atomic.Uint32 // counts the files that were assigned a shared descriptor, to spread them evenly
 	seats []seat        // the shared descriptors
 
-	mu      sync.Mutex           // guards renamed
-	renamed map[[2]uint64]string // the paths in the directory last searched for a renamed file, by device and inode
+	mu sync.Mutex // guards renamed
+	// renamed caches the paths, by device and inode, in the directory that was last searched for a renamed file.
+	renamed map[[2]uint64]string
 }
 
 // seat is a descriptor that several files use in turn.

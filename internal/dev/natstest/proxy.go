@@ -52,7 +52,7 @@ type Proxy struct {
 	conns int
 	rate  int
 	ways  [2]struct {
-		released chan struct{} // closed when a hold on this direction ends; nil if there is no hold
+		released chan struct{} // closed when the paused traffic in this direction may continue; nil if it is not paused
 		busy     time.Time     // when the data sent so far will have crossed the link at the limited rate
 	}
 }

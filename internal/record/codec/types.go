@@ -10,8 +10,10 @@ import (
 // traits are the properties of a Go type that need special handling by the codec.
 type traits struct {
 	needsAddress bool // the type has marshalers with pointer receivers, which run only on an addressable value
-	inspect      bool // the type contains interfaces or unusual maps, so each value must be checked before it is encoded
-	parsedKeys   bool // the type contains a map whose keys are not strings
+	// inspect means that the type contains interfaces or unusual maps, so only a check of each value shows whether it can be
+	// encoded.
+	inspect    bool
+	parsedKeys bool // the type contains a map whose keys are not strings
 }
 
 var (

@@ -27,7 +27,7 @@ type Profile struct {
 	most     int    // the limit on the number of paths
 	used     int    // the number of paths seen since Reset
 	kept     int    // the number of allocated nodes, including unused ones from before Reset
-	unpathed uint64 // values that were skipped because of a limit on paths
+	unpathed uint64 // the number of values skipped because there were too many paths, or theirs was too long
 	root     *node
 	escapes  bool   // the current record has a backslash
 	key      []byte // a buffer for an unescaped key

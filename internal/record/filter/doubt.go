@@ -73,7 +73,7 @@ type field struct {
 	bit      fieldSet // the set that contains only this field
 	word     anchored // the last key of path that is an ASCII word, in quotes, for a quick search; may be empty
 	uses     []use    // the field's occurrences in the expression
-	optional bool     // its absence needs no warning, because the expression tests it with exists() or it is level()
+	optional bool     // the expression tests the field with exists(), or it is level(), so no warning is given if records lack it
 	parent   bool     // the path of another field starts with this one
 }
 

@@ -13,15 +13,17 @@ import (
 type Elements struct {
 	Fields
 
-	// Depths holds, for each field, the number of [] in its name. It is 0 if the latest record has the
-	// whole name, with its brackets, as a key.
+	// Depths holds, for each field, the number of [] in its name. The number is 0 if the latest record has a key that is
+	// spelled like the whole name, such as "tags[]".
 	Depths []int
 
-	// NotArray is the first value in the latest record that precedes a [] but is neither an array nor
-	// null. It is nil if there is none.
+	// NotArray is the first value in the latest record to which a [] was applied although it is neither an array nor null.
+	// It is nil if there is none.
 	NotArray []byte
 
-	arrays [][]step // the path to each nested array, from the record for the first and from an element of the previous array for the others
+	// arrays holds the path to each nested array, outermost first. The first path starts at the record, and each later one
+	// at an element of the previous array.
+	arrays [][]step
 	inner  []innerField
 }
 

@@ -43,7 +43,8 @@ type expr struct {
 	indirect    bool           // an operand has [] or is level()
 	numeric     bool           // left is compared only with number literals
 	readings    []reading      // what right may stand for, such as a level, a number or a time, likeliest first
-	plainKinds  uint8          // a bit for each kind of value that can fail the condition without a warning about its type
+	// plainKinds has a bit for each JSON kind that needs no warning about its type when it fails an equality or a search.
+	plainKinds uint8
 
 	forLevel [jsonl.LevelFatal + 1]bool // if left is level(), the result of the condition for each level
 }
@@ -59,8 +60,10 @@ type operand struct {
 	convert    conversion // the function, such as number(), that is applied to the value
 	start, end int        // the operand's byte range in the filter's text
 
-	field    fieldSet // identifies the path in warnings; empty if the filter has too many paths
-	belowAll bool     // null sorts below all values, so a null here makes the comparison true, probably by accident
+	field fieldSet // identifies the path in warnings; empty if the filter has too many paths
+	// belowAll is set on the lesser side of a comparison, such as .n in .n < 5, if a null there deserves a warning. Null
+	// sorts below all values, so it makes the comparison true, probably by accident.
+	belowAll bool
 
 	// The remaining fields describe a literal.
 	raw    []byte // the literal as compact JSON

@@ -36,7 +36,7 @@ func (e *expr) startsWithLevel() bool {
 
 // levelResult is the result of a condition for all records of one level.
 type levelResult struct {
-	known   bool // evaluation reads nothing but the level
+	known   bool // the level alone decides the condition, so matches is valid
 	matches bool
 }
 

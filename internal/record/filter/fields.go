@@ -22,7 +22,7 @@ type Fields struct {
 	paths [][]step
 	tree  node // paths, merged by their common prefixes
 	doc   doc
-	takes []take   // where the value of each field comes from
+	takes []take   // for each field, the key, path or function that supplies its value
 	found [][]byte // the value of each field in the latest record
 	texts []string // the name of each field, as given to Add
 	met   []bool   // for each field, whether any record had it

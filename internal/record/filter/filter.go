@@ -20,7 +20,7 @@ type Filter struct {
 	calls          []call       // the functions, such as source(), whose values the filter needs
 	origin         jsonl.Origin // supplies the value of source()
 	timed          bool         // the expression contains a time, such as @-3h
-	expectsNoLevel bool         // a condition tests whether there is a level, so a missing one needs no warning
+	expectsNoLevel bool         // a condition tests whether the record has a level, so records without one cause no warning
 
 	levelFirst bool                              // the first condition is on level(), so the level alone may decide the result
 	byLevel    [jsonl.LevelFatal + 1]levelResult // the result for each level, where the level alone decides it

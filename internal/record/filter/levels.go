@@ -36,7 +36,8 @@ var levelProblems = [...]string{
 type levelTally struct {
 	counts [len(levelProblems)]uint64 // the number of records with each kind of problem
 	first  []byte                     // the first record that was counted; set only in a worker's tally
-	advice string                     // the part of the warning that shows that record; set only in the total for a log
+	// advice is the part of the warning that shows the first counted record; set only in the total for a log.
+	advice string
 	warned bool
 }
 

@@ -11,7 +11,7 @@ import (
 type lineScanner struct {
 	structure jsonl.Structure
 	sequences jsonl.Sequences
-	roles     *jsonl.Roles // which members hold the level, message and so on; nil if that cannot be cached
+	roles     *jsonl.Roles // which members hold the line's level, message, logger and caller; nil if the cache cannot tell
 
 	scanned  bool // structure describes the current line
 	hasRoles bool // roles describes the current line

@@ -77,8 +77,8 @@ type node struct {
 	indexes []indexNode
 	negates bool // one of indexes is negative, and so needs the length of the array
 
-	// expected counts the keys without a dot. A key with one is usually absent, because
-	// Fields adds it only as an alternative to a path.
+	// expected is the number of keys without a dot. A walk that has found this many may stop early. A key such as "a.b" is
+	// not counted, because records seldom have it: it is only the alternative reading of the path .a.b.
 	expected int
 }
 

@@ -22,7 +22,7 @@ type absence struct {
 type AbsentError struct {
 	error
 	Fields  []string
-	Matched error // replaces this warning if other logs of the query have the fields; may be nil
+	Matched error // the warning to give instead if other logs of the query have the fields; may be nil
 }
 
 // excused returns the absent fields that are only tested with exists and resemble no

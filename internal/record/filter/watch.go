@@ -25,8 +25,8 @@ type Watch struct {
 // findings is what a query has learned about how its filter fits the records, and which warnings it
 // has given. All inputs of the query share it.
 type findings struct {
-	// Selects, if not nil, reports whether a record passes the rest of the query. Only such
-	// records count in the warnings about levels. It is called from several goroutines at once.
+	// Selects, if not nil, reports whether a record meets the query's conditions other than the filter. Only such records
+	// count in the warnings about levels. It is called from several goroutines at once.
 	Selects func(line []byte) bool
 	// WarnLog, if not nil, receives the warnings that concern a single log, instead of warn. Set
 	// Selects and WarnLog before the first record.
@@ -34,7 +34,7 @@ type findings struct {
 
 	probes []*Filter // for each field of the filter, a filter that tests whether it exists
 	all    fieldSet  // the set of all fields of the filter
-	given  facts     // the initial value of known, in which optional fields count as present
+	given  facts     // the initial value of known; it lists as present the fields whose absence needs no warning
 	live   bool      // the input may never end, so warnings are given as soon as possible
 	warn   func(error)
 
@@ -45,7 +45,7 @@ type findings struct {
 	mu           sync.Mutex // guards the fields below
 	samples      [][]byte   // the first records, from which a replacement for an absent field is suggested
 	budget       sampleBudget
-	examples     [factCount]string   // for each kind of doubtful comparison, the first value that caused one
+	examples     [factCount]string   // for each kind of warning about a value's type, the first value that caused it
 	levels       map[int]*levelTally // the records with an uncertain level, by the number of their log
 	warned       [factCount]bool
 	warnedAbsent fieldSet // the fields that have been reported as absent
@@ -61,8 +61,8 @@ func (b *sampleBudget) spent() bool     { return b.records >= 1024 || b.bytes >=
 type Notes struct {
 	Log int // identifies the log of the records, if the query has several
 
-	// Complete makes the worker also note what the watch already knows, so that the notes can be saved
-	// with [Notes.Detach] and used in another query. They then have no sample records.
+	// Complete makes the worker note every finding, even those that the query has already made. The notes can then be saved
+	// with [Notes.Detach] and used in another query. Complete notes hold no sample records.
 	Complete bool
 
 	watch    *Watch

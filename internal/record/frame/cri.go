@@ -45,12 +45,12 @@ type criLines struct {
 	header  criHeader // the header of the current line
 	midLine bool      // the current line is being converted in pieces, and its header has been read
 	held    [3][]byte // the content that has not been written yet
-	split   [3]bool   // the stream's last line was partial, and did not end an object
+	split   [3]bool   // the stream's last line was partial and did not end in "}", so its record is unfinished
 	writing *[]byte   // the element of held whose record is partly written, or nil
 
-	found  *Format   // its Unfinished counts the records that the input cuts short
+	found  *Format   // found.Unfinished is incremented for each record that the input cuts short
 	mark   marker    // reports the origin of each line that is written
-	starts [3][]Mark // the position in held, and the time, of each record that begins there
+	starts [3][]Mark // for each record that begins in held, its position there and its time
 }
 
 func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {

@@ -46,7 +46,7 @@ type detector struct {
 
 	pos       int  // the position in the input of the next line or value
 	midLine   bool // a value precedes pos on the same line
-	text      int  // the end of the leading lines that are not JSON, which every kind would copy unchanged
+	text      int  // the position after the leading lines that are not JSON; every Kind copies those unchanged
 	candidate Kind // the first kind other than Lines to get a vote
 	votes     int  // votes for kinds other than Lines
 	lines     int  // votes for Lines

@@ -27,7 +27,7 @@ type envelopes struct {
 	mark    marker  // reports the origin of each line that is written
 	addTime bool    // add the envelope's time to a record that has none
 	limit   int     // the most bytes in one line, and in all unfinished messages together
-	found   *Format // receives the counts Opaque and Unfinished
+	found   *Format // its fields Opaque and Unfinished count the envelopes kept whole and the messages cut short
 
 	line       []byte     // the part of the current line that has arrived
 	text       []byte     // scratch space

@@ -62,9 +62,13 @@ type Format struct {
 	Binary      string // a format that cannot be read, such as "zip"
 
 	// Only a Reader sets these, because they are found during conversion.
-	Opaque     uint64 // objects or envelopes that were kept whole, because no record was found inside
-	Unfinished uint64 // split messages whose last part was missing at the end
-	Omitted    string // the first few keys of non-empty arrays that were skipped beside the array of records, each as ` "key"`
+	// Opaque is the number of objects or wrappers, such as Docker's, that were kept whole because no record was found
+	// inside.
+	Opaque     uint64
+	Unfinished uint64 // the number of messages, split over several lines, whose last part never arrived
+	// Omitted lists the first few non-empty arrays that were skipped because another array of the same object holds the
+	// records. Each is written as a space and its quoted key.
+	Omitted string
 }
 
 // Warnings explains Opaque, Unfinished and Omitted.

@@ -42,7 +42,7 @@ type prefixedLines struct {
 	mark    marker // reports the name and time in each prefix
 	anyText bool   // remove any text before an object, not only the prefixes of Docker and kubectl
 	midLine bool   // the current line is too long to buffer, and its start has been converted
-	last    []byte // the latest recognized prefix followed by {", which spares similar lines the regular expression
+	last    []byte // the latest recognized prefix followed by {"; a line that starts the same way skips the regular expression
 	name    string // the name in the latest prefix, reused to avoid an allocation
 }
 

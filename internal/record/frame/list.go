@@ -22,7 +22,7 @@ type list struct {
 	at    int    // the position of the opening bracket
 	depth int    // the number of objects around the array
 	rank  int    // how likely the array is to hold the records; the highest rank wins, and 0 never does
-	weak  bool   // the array is never chosen, but a tie with it makes the choice ambiguous
+	weak  bool   // the array is never chosen, but another array of equal rank is then an ambiguous choice
 }
 
 const (

@@ -21,8 +21,10 @@ type message struct {
 	origin  jsonl.Origin
 	stream  string // identifies the output stream, whose consecutive parts are joined
 	partial bool   // the stream's next entry continues text
-	short   bool   // the latest part is smaller than those that Docker splits off, so it may be a container's last output
-	omitted bool   // journalctl printed null for the text
+	// short is set if the latest part is smaller than the size at which Docker splits long lines. The part may then be a
+	// container's last output, which lacks a newline but has no continuation.
+	short   bool
+	omitted bool // journalctl printed null for the text
 }
 
 // split reports whether m is a part of a longer message, and not just a line without its newline.

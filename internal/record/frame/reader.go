@@ -20,17 +20,17 @@ const grace = 100 * time.Millisecond
 // Options configure a [Reader].
 type Options struct {
 	Kind         Kind // how records are delimited; the encoding is always detected
-	KeepPrefixes bool // with Auto, read Prefixed and CRI input as Lines
-	Detected     bool // Kind came from Detect, so Prefixed strips only the known prefixes, as with Auto
-	Stored       bool // the input never pauses, so a slow read must not cut detection short
-	Growing      bool // the input is a followed file, so Python input is read as Lines without waiting for detection
-	Text         bool // lines may hold any bytes, so UTF-16 and UTF-32 need stronger evidence
+	KeepPrefixes bool // if Kind is Auto, the prefixes of Prefixed and CRI input stay in the lines
+	Detected     bool // Kind came from Detect, not the user, so Prefixed strips only recognized prefixes, not any text
+	Stored       bool // the input never pauses, unlike a pipe, so detection waits for slow reads instead of timing out
+	Growing      bool // the input is a followed file; Kind Python then assumes one record per line instead of detecting that
+	Text         bool // the lines may hold any bytes, such as NUL, so UTF-16 and UTF-32 are detected only on stronger evidence
 	Origins      bool // collect the origin of each line; the caller must call [Reader.Marks] after each Read
-	AddTime      bool // add the envelope's time, as a member, to a record that has no time
-	MaxBytes     int  // the limit on an envelope, but at least jsonl.DefaultMaxBytes; negative means no limit
+	AddTime      bool // give a record without a time the time of its envelope, which is a wrapper such as Docker's
+	MaxBytes     int  // the size limit of an envelope; it is raised to jsonl.DefaultMaxBytes, and negative means no limit
 
-	// MayBeCut makes a conversion fail with ErrCut instead of completing the last record, unless that
-	// is a whole object or array. Lines and CR complete nothing, so their caller checks the last line.
+	// MayBeCut says that the input may end within a record. A last record without its delimiter then fails with ErrCut,
+	// unless it is a whole object or array. The kinds Lines and CR do not check this, so their caller must.
 	MayBeCut bool
 
 	Batches Batches // required if Kind is OTLP; one Reader owns it
@@ -53,8 +53,9 @@ type Reader struct {
 	opts     Options
 	encoding string
 	detector detector
-	found    Format           // receives Opaque, Unfinished and Omitted during conversion
-	deadline <-chan time.Time // fires when detection must stop holding back a complete record; nil if none is held
+	found    Format // holds the counts Opaque and Unfinished and the list Omitted, which conversion fills in
+	// deadline fires when the Kind must be chosen, so that a complete record is delayed no longer; nil if none is waiting.
+	deadline <-chan time.Time
 
 	started      bool // Read has been called
 	decided      bool // the kind of the input has been chosen

@@ -14,9 +14,9 @@ import (
 type values struct {
 	unwrap     bool     // the elements of top-level arrays are the records
 	inArray    bool     // the input is inside such an array
-	around     listTail // skips the objects around such an array
-	unenclosed bool     // an array had no object around it, so later objects are records and are not searched for one
-	found      *Format  // its Opaque counts the objects that had no array of records; required with unwrap
+	around     listTail // skips the other members of the objects that enclose such an array
+	unenclosed bool     // an array of records stood alone, so later objects are records, not wrappers of such an array
+	found      *Format  // found.Opaque counts the objects that had no array of records; must be set if unwrap is
 
 	midLine bool // the indentation of the current line has been passed
 	indent  int  // the indentation of the current line, in bytes

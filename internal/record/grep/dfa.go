@@ -24,7 +24,7 @@ type dfa struct {
 	bytes  int              // memory used by the states
 	stateBuilder
 
-	read     int  // bytes searched since the last reset
+	read     int  // the bytes searched since the states were last discarded
 	disabled bool // the states filled their memory too quickly, so the caller must search another way
 }
 

@@ -11,7 +11,7 @@ import (
 // distinguishes share a class.
 type nfa struct {
 	prog      *syntax.Prog
-	ascii     [256]uint8 // the class of each ASCII byte, and multibyte for all others
+	ascii     [256]uint8 // the class of each byte; a byte that is not ASCII has the class in the field multibyte
 	bounds    []rune     // the first rune of each range of runes that share a class, ascending from 0
 	class     []uint8    // the class of the range that starts at bounds[i]
 	isWord    []bool     // whether each class holds word characters, as defined by \b

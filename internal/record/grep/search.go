@@ -12,7 +12,7 @@ import (
 type search struct {
 	m         *Matcher
 	dfa       *dfa      // nil if the patterns are all literals or are too large for a DFA
-	literals  []literal // the required literals that the prefilter searches for; none disables it
+	literals  []literal // strings that a match must contain, used to skip other lines quickly; if empty, no line is skipped
 	chosen    bool      // literals have been chosen from a sample of the input
 	counting  bool      // matching lines are only counted, so their starts need not be found
 	since     int       // bytes searched since the literals were chosen

@@ -16,7 +16,7 @@ import (
 // patterns. At worst, in repetitive text, every position costs a binary search.
 type literalSet struct {
 	members []member      // sorted by text, without duplicates
-	filters []*gramFilter // one for each range of member lengths; nil if every position is a candidate
+	filters []*gramFilter // the filters that propose positions, one for each range of member lengths; nil tries every position
 	folder  folder        // nil unless case is ignored
 	longest int           // bytes in the longest member
 	word    bool          // a match must be whole words

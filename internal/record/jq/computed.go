@@ -25,7 +25,7 @@ const ringSize = 16
 type computedRing struct {
 	entries [ringSize]computed
 	added   uint // counts all numbers, including those that were overwritten
-	lost    bool // an entry was overwritten whose text alone gives another value
+	lost    bool // an overwritten entry held a number that its text does not describe exactly
 }
 
 func (r *computedRing) used() []computed { return r.entries[:min(r.added, ringSize)] }

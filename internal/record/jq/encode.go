@@ -18,7 +18,7 @@ import (
 type encoder struct {
 	doc       *document // the decoded input, whose unchanged values are copied as stored
 	order     *order
-	evaluator *evaluator // learns of computed numbers and invalid UTF-8, which the JSON text cannot convey
+	evaluator *evaluator // is told of each computed number and invalid UTF-8 string, whose JSON text loses information
 	meter     *meter     // limits memory, because a small value with shared parts can have a huge text
 
 	dst     []byte

@@ -14,9 +14,8 @@ type projection struct {
 	all   bool // the program may read any field
 	names []string
 
-	// ranksAll makes the keys of all fields, not only of those in names, determine the order of the
-	// keys in results, and so of CSV columns. Expressions such as try and reduce set it, so that their
-	// output stays as in release 0.3.0, which decoded every field for them.
+	// ranksAll makes the order of keys in results, and so of CSV columns, follow all keys of the record, not only those in
+	// names. It is set for expressions such as try and reduce, to keep the order that release 0.3.0 gives them.
 	ranksAll bool
 }
 

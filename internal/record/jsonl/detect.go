@@ -156,14 +156,14 @@ type detector struct {
 	n       int              // the value of number
 	implied scale            // the scale that another field, such as facility, implies for a number below 10
 	python  bool             // a field suggests Python's scale
-	batch   bool             // an array held several log entries, whose highest level counts
+	batch   bool             // the record has an array of several log entries, and takes the highest of their levels
 
 	unknown   []byte // the first value of a level field that is not a known level
 	rival     Level  // a different level that the record may mean instead, or 0
-	rivalRaw  []byte // the value that states rival; nil if rival is Python's meaning of number
+	rivalRaw  []byte // the raw value from which rival comes; nil if rival is the field number read on Python's scale
 	names     uint8  // a bit for each level that a field names
 	numbered  Level  // the level that number stands for
-	verbosity Level  // the level that Kubernetes means by the field v; 0 if a level field precedes v
+	verbosity Level  // the level that Kubernetes' verbosity key "v" implies; 0 if a level field precedes that key
 
 	levels, messages int        // the number of level fields and of message fields
 	seen             keySet     // the record's keys that help to identify a logger

@@ -104,7 +104,7 @@ type fieldRow struct {
 	role  role
 	under string // a prefix of every name
 	names string // the field names, separated by white space
-	scale scale  // for a level field, what its numbers mean; for any other, the numbering that its presence implies
+	scale scale  // for a level field, how its levels are numbered; for another field, the numbering that its presence implies
 }
 
 // knownField is a node in a tree of the field names that loggers write.

@@ -183,7 +183,7 @@ type timeDetector struct {
 	number     timeCandidate // any other number in ts, time, timestamp or @timestamp
 	visited    int           // the number of keys read so far
 	read       int           // a lower bound on the bytes of record read so far
-	guesses    int           // the number of fields that qualified as guess
+	guesses    int           // the number of fields that could have been stored in guess
 	unreadable []byte        // a value in a logger's time field that has a time of day but cannot be parsed
 	rival      []byte        // the value of another field that could be the time, and disagrees with known
 	contested  bool          // a field other than known may hold the time that the logger wrote

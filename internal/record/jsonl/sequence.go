@@ -23,7 +23,7 @@ type Sequences struct {
 	byHash map[uint64]*Sequence
 	words  int // the total size of the cached keys, in words of eight bytes
 	misses int // the searches that found the cache full
-	streak int // such misses since the last hit in byHash
+	streak int // how many of those searches came after the last hit in byHash
 }
 
 // Sequence stands for the records that have the same top-level keys, in the same order and spelling.

@@ -19,15 +19,16 @@ type Roles struct {
 	Rival                             Level // a different level that the record may mean instead, or 0
 	RawLevel, Message, Logger, Caller int8
 	HasRaw                            bool // the record has a level field, even if its value is unknown
-	HasOther                          bool // Rival comes from a second field, not from a second meaning of a number
+	// HasOther means that Rival comes from a second level field, not from another logger's meaning of a numeric level.
+	HasOther bool
 }
 
 // rolePlan caches which members hold the level, message, logger and caller, for records with the same
 // keys. It lists, by index, the members whose values can change the answer.
 type rolePlan struct {
 	levels   []uint8              // members whose whole value matters
-	texts    []uint8              // members of which it matters only whether they are strings
-	parents  []uint8              // members that may contain nested fields, which prevents caching
+	texts    []uint8              // members for which only the type matters: string or not
+	parents  []uint8              // members that may contain nested fields; the cache is not used for a record in which one does
 	outcomes []outcome            // the answer for each combination of values seen so far
 	slots    [1 << slotBits]uint8 // a hash table of indexes in outcomes, plus 1; 0 is a free slot
 }

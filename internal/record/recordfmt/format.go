@@ -52,7 +52,7 @@ type Options struct {
 	TimeField string         // the field that holds a record's time; "" detects it
 	Zone      *time.Location // the zone in which the log format and %t show times; nil means UTC
 	Visible   bool           // escape terminal control characters
-	Human     bool           // without a Format, use log if the records look like a service's log
+	Human     bool           // if Format is "", use the format "log" for records that look like a service's log
 	Palette   Palette
 	RawCells  bool // csv and tsv cells are not made safe for spreadsheets
 	NoNewline bool // omit the newline after each record
@@ -70,7 +70,7 @@ type Layout struct {
 	form  form
 	table *table // the same value as form if the format is csv or tsv; otherwise nil
 	end   string // the text after each record
-	began bool   // a record has been written, so no heading is due
+	began bool   // a record has been written, and so has any heading row
 }
 
 // New returns a layout. An invalid template or field is a [*SpotError].

@@ -23,7 +23,7 @@ type logView struct {
 	clock     clock
 
 	// These describe the current record.
-	keys    *jsonl.Sequence // the cache entry for the record's keys; may be nil
+	keys    *jsonl.Sequence // what is cached about records with the same keys; may be nil
 	entry   jsonl.Entry
 	rawTime []byte // nil if no field holds the time
 	timed   bool

@@ -19,8 +19,8 @@ type batch struct {
 	ends    []int    // the end of each row's key in keys
 	matches []uint32 // the rows that match the filter Options.Share
 
-	// These are the numbers to summarize and the values to count as distinct. Until Flush, their field
-	// group holds a row number.
+	// numbers are the numbers to summarize, and values are the values to count as distinct. Each element has a field named
+	// group, which holds a row number until Flush.
 	numbers []pendingNumber
 	values  []pendingValue
 

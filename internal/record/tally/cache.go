@@ -99,7 +99,7 @@ type Key struct {
 type Counted struct {
 	Ticks *Ticks
 	Notes filter.Notes // the filter's findings, from which a later query repeats its warnings
-	Stamp Digest       // a hash of the state of the block's files; zero if that state might not reveal a change
+	Stamp Digest       // a hash of the metadata of the block's files, to detect changes; zero if the metadata might not show one
 
 	size int // estimated memory in bytes
 }

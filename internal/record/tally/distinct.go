@@ -30,8 +30,8 @@ const (
 // fingerprint identifies a value by 96 bits. The chance that any two of four million are
 // equal is 1 in 10^16. The zero value marks a free slot.
 type fingerprint struct {
-	rank      uint32 // a hash that decides sampling; the same in every process, so that estimates are reproducible
-	high, low uint32 // a randomly seeded hash, so that no input can crowd a table; high is odd, so never 0
+	rank      uint32 // a hash that decides whether the value is sampled; it is unseeded, so that estimates are reproducible
+	high, low uint32 // a randomly seeded hash, so that no input can force collisions; high is odd, so it is never 0
 }
 
 func fingerprintOf(value []byte) fingerprint {

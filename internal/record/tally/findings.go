@@ -10,23 +10,29 @@ import (
 
 // Findings counts the records of a table, and describes those that did not fit its [Options].
 type Findings struct {
-	Records       uint64
-	Empty         uint64       // records that are in no group, because the array to count has no elements
-	Untimed       uint64       // records that are in a group but have no time
-	Ignored       Misfits      // values of the field Options.Stats that are neither null nor a usable number
-	RivalLevels   Misfits      // records whose level() is ambiguous
-	NotArrays     Misfits      // for each record, the first value before a [] that is neither null nor an array
+	Records     uint64
+	Empty       uint64  // records that are in no group, because the array to count has no elements
+	Untimed     uint64  // records that are in a group but have no time
+	Ignored     Misfits // values of the field Options.Stats that are neither null nor a usable number
+	RivalLevels Misfits // records whose level() is ambiguous
+	// NotArrays counts values to which a [] was applied although they are neither null nor an array; at most one for each
+	// record.
+	NotArrays     Misfits
 	DistinctTypes filter.Types // the types of the values of the field Options.Distinct
 	Expanded      bool         // the elements of an array were counted instead of records
-	Whole         bool         // some record was counted as a whole; if Expanded is also set, it has a key with literal brackets
-	Nested        bool         // Options.Distinct is in a deeper array than what is counted, so it can have more values than the count
-	Rivaled       uint64       // records with two time fields that disagree
-	Rival         []byte       // the first such record
-	Timeless      []byte       // the first record without a time
-	Samples       [][]byte     // the first records, kept while some field has not been seen, to suggest another name
-	sampled       int          // bytes in Samples
-	seenField     []bool       // for each field, whether any record had it
-	seenAll       bool         // every element of seenField is true
+	// Whole is set if some record was counted once, not by the elements of an array. Together with Expanded, it means that
+	// the record has a key that is spelled with brackets, such as "tags[]".
+	Whole bool
+	// Nested is set if Options.Distinct names a field in an array inside the counted record or element. A group can then
+	// have more distinct values than its count.
+	Nested    bool
+	Rivaled   uint64   // records with two time fields that disagree
+	Rival     []byte   // the first such record
+	Timeless  []byte   // the first record without a time
+	Samples   [][]byte // the first records, from which a similar name is suggested if no record has a requested field
+	sampled   int      // bytes in Samples
+	seenField []bool   // for each field, whether any record had it
+	seenAll   bool     // every element of seenField is true
 }
 
 // Misfits counts values of the wrong type.

@@ -58,12 +58,12 @@ type Table struct {
 	pending []pendingNumber
 	spare   [][]float64 // buffers for Stats.values, kept by Reset for reuse
 
-	// The values of the field opts.Distinct wait too, so that a worker does not build sets only to
-	// merge them.
+	// pendingValues holds the values of the field opts.Distinct that are not yet in a group's set, so that a worker does not
+	// build sets only to merge them.
 	pendingValues []pendingValue
 	budget, quota int // the most distinct values to keep in the whole table, and in one group
 	claimed       int // the sum of the groups' distinct values, counting at most quota for each
-	charged       int // the peak of claimed, up to budget, whose memory bytes includes
+	charged       int // the peak of claimed, but at most budget; bytes includes the memory of this many values
 
 	// Scratch space.
 	bucket, value []byte

@@ -91,8 +91,8 @@ func Unquote(raw []byte) []byte {
 // Budget reserves memory for the buffers in which a decoder builds one line after another.
 type Budget struct {
 	Reserve func(n int) error // called before n bytes are allocated; may be nil
-	Err     error             // the error of Reserve or of the decoder; once it is set, no line fits
-	longest int               // the length of line for which memory has been reserved
+	Err     error             // the error of Reserve or of the decoder; once it is set, no more lines can be built
+	longest int               // memory has been reserved for lines of up to this many bytes
 }
 
 // Fits reports whether a line may grow to n bytes.

@@ -12,8 +12,8 @@ import (
 // follower is the state of following a log, in which new records appear as they are appended.
 type follower struct {
 	on      bool // the user has turned following on
-	atEnd   bool // the last record stays selected; otherwise following is paused
-	watched int  // the number of logs that the background task watches for changes
+	atEnd   bool // the selection stays on the newest record; false while following is paused
+	watched int  // the number of logs that are being watched for changes in the background
 
 	pausedAt  paging.Place // the end of the logs when following was paused
 	countedTo paging.Place // how far the records after pausedAt have been counted

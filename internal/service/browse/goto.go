@@ -17,7 +17,7 @@ import (
 // that it covers the newest records.
 type goal struct {
 	start     func() // begins the work; it must set Model.goal to nil, at once or when its task ends
-	needs     need   // how much of any streamed input must have arrived first
+	needs     need   // how much of a stream, such as a pipe, must have been read before start is called
 	relative  bool   // the goal starts from the selected row
 	refreshed bool   // a snapshot has been taken since the goal was set
 }

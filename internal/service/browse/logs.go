@@ -44,7 +44,7 @@ type member struct {
 	frozen  bool                  // the file can grow, but the copy does not follow it
 	stamp   vfs.Stamp             // the state of the file before it was copied, to detect later changes
 	stop    func(cause error)     // ends the copy early
-	outcome atomic.Pointer[error] // the error, or nil error, with which the copy ended; a nil pointer until then
+	outcome atomic.Pointer[error] // nil until the copy ends; it then points to the copy's error, which is nil on success
 }
 
 func newLogSet(ctx context.Context, c *Config, notices *noticeLog, changed, onPanic func()) *logSet {

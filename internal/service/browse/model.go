@@ -30,12 +30,13 @@ type Config struct {
 	// Edit shows a record in the user's editor. Its offset may be unknown.
 	Edit func(ctx context.Context, in query.Input, offset uint64, position int64) error
 
-	Query      query.Query // only its Range, Times, Order, Latest, Related and NoSearchIndex are used
-	Where      string      // the initial filter expression; changing the filter also discards Query.Related
-	Range      string      // Query.Range as the user wrote it, or ""
-	Flags      []string    // the arguments that give 'jlq cat' the same input and Query, apart from Range and Related
-	Start      string      // the record to show first: an offset, record ID, @TIME or percentage; "" is the end
-	Columns    []string    // the fields to show as columns
+	Query query.Query // only its Range, Times, Order, Latest, Related and NoSearchIndex are used
+	Where string      // the initial filter expression; Query.Related applies only until the user changes it
+	Range string      // Query.Range as the user wrote it, or ""
+	// Flags holds the arguments with which 'jlq cat' reads the same logs with the same Query, except for Range and Related.
+	Flags      []string
+	Start      string   // the record to show first: an offset, record ID, @TIME or percentage; "" is the end
+	Columns    []string // the fields to show as columns
 	Follow     bool
 	Zone       *time.Location
 	SpoolLimit int64 // the limit on the total size of the temporary copies of streams, in bytes
@@ -75,11 +76,11 @@ type Model struct {
 	stale      atomic.Bool // the logs may have changed since snap was taken
 	refreshed  time.Time
 	unreadable bool // the last attempt to take a snapshot failed
-	reread     bool // the next snapshot must decode files again that have changed or were copied only in part
+	reread     bool // the next snapshot must make a new temporary copy of each file that has changed or was copied only in part
 	counted    bool // the lines of all files have been counted, so offsets are known
 
 	selection *selection
-	earlier   []*selection // the previous filters, to which Esc returns, the latest last
+	earlier   []*selection // the previous filters, oldest first; Esc returns to the last one
 	window    window
 	goal      *goal
 	search    *search

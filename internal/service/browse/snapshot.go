@@ -17,7 +17,7 @@ import (
 
 // snapshot is the state of the logs at one time. It does not change.
 type snapshot struct {
-	*paging.Snapshot // nil while the range counts from the end of a stream that is still being read
+	*paging.Snapshot // nil if bounds counts from the end of a stream, and that end has not been read yet
 
 	bounds     query.Range
 	boundsText string // bounds as an argument of the -o flag
@@ -30,9 +30,10 @@ type snapshot struct {
 	copying  bool                             // the temporary copy of some stream may still grow
 	decoding bool                             // one of the growing copies is of a finite file, so it will end
 	cut      bool                             // records are missing, because a temporary copy ended early or a log was deleted
-	outdated bool                             // some path has newer content than is shown; the key G opens it
-	remote   bool                             // a log is read over the network
-	bytes    func() int64                     // returns the total size of the local logs; its first call does I/O
+	// outdated means that a file has changed since it was opened, and the old content is shown until the user presses G.
+	outdated bool
+	remote   bool         // a log is read over the network
+	bytes    func() int64 // returns the total size of the local logs; its first call does I/O
 }
 
 // refreshOptions control how the next snapshot of the logs is taken.

@@ -23,17 +23,18 @@ func (s side) job() job       { return jobAfter + job(s) }
 type window struct {
 	rows  []*row
 	edges [2]paging.Place // where loading continues on each side; nil until a start has been chosen
-	// exhausted is nil for a side that may have more rows. Otherwise it is the end that the logs had when that
-	// side was found to have none, because new records can change that.
+	// exhausted is nil for a side that may have more rows. Otherwise it holds where the logs ended when that side ran out of
+	// rows. If the logs have grown since then, the side may have rows again.
 	exhausted [2]paging.Place
 
 	// cursor is the index of the selected row. It is len(rows) while the next row is awaited,
 	// and the last row then counts as selected.
-	cursor   int
-	pending  int          // how many rows the selection must still move once they are loaded; negative is up
-	above    int          // the number of screen lines to put above the selected row
-	anchor   *row         // the row that was selected before the filter changed; used while rows is empty
-	previous paging.Place // the view before the filter changed, restored if the user cancels the jump
+	cursor  int
+	pending int  // how many rows the selection must still move once they are loaded; negative is up
+	above   int  // the number of screen lines to put above the selected row
+	anchor  *row // the row that was selected before the filter changed; used while rows is empty
+	// previous is where the rows started before the filter changed; the view returns there if the user cancels the reload.
+	previous paging.Place
 }
 
 // selected returns the selected row and its index, or nil.

@@ -29,8 +29,9 @@ type File struct {
 	Err          error
 	IsLog, Empty bool
 	Format       frame.Format
-	Head         uint32                 // the checksum of the first line
-	Counted      *atomic.Pointer[Count] // a cache for the caller's count of the records; it is kept while the file only grows
+	Head         uint32 // the checksum of the first line
+	// Counted is a cache for the caller's count of the records; later Files for the same growing file share it.
+	Counted *atomic.Pointer[Count]
 
 	stamp      store.Stamp
 	began      time.Time // the first timestamp in the file; zero if there is none

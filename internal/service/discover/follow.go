@@ -30,7 +30,7 @@ const (
 type follower struct {
 	*Search
 	opts *query.Options
-	all  query.Query // the query for a log that is new, and so is read from its start
+	all  query.Query // the query that reads a log from its start, used for logs that appear later
 	emit func(string, *query.Source, *query.Record) error
 	fail context.CancelCauseFunc
 

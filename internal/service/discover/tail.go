@@ -31,17 +31,19 @@ type tail struct {
 	name string
 	seen time.Time   // when the log was last listed
 	next query.Query // the query that continues with the unread records
-	read []*File     // the log's files as they were before the last read; a change calls for another
+	read []*File     // the state of the log's files before the last read; the log is read again when that changes
 
-	vanished             bool  // the log disappeared after some records were read, so next starts from the beginning
+	// vanished means that the log disappeared after some records were read; if it returns, it is read from the start with a
+	// warning.
+	vanished             bool
 	whole                bool  // the log is opened by its path alone, and not as a set of rotated files
 	hadFiles             bool  // the log existed on the local disk, so a missing path means that it was deleted
 	moved                *File // the log's file as found after a rename; a later file with that name is another log
 	former               *File // the file that had the log's path before the last rotation
 	warnedOfRotatedWrite bool
 
-	// mayJoinTopic is set while the log could be a partition of a topic that is still being created. That is
-	// checked when its first record arrives, so that the record is not read a second time through the topic.
+	// mayJoinTopic is set while the log could be a partition of a topic that is still being created. The tail looks for that
+	// topic when the first record arrives, so that the record is not read both here and through the topic.
 	mayJoinTopic bool
 
 	cancel context.CancelFunc

@@ -34,9 +34,9 @@ var ErrShifted = errors.New("the log is being rotated or replaced")
 type Options struct {
 	Secrets []string // the paths of files that are never logs
 
-	// ManagedApart makes a file that has an index or consumer groups a log of its own, and never part of a rotated
-	// log. A caller needs it if it numbers records across the files of a rotated log, because the stored offsets
-	// refer to that one file.
+	// ManagedApart lists a file that has an index or consumer groups as a separate log, never as part of a rotated log. Set
+	// it if records are numbered across the files of a rotated log: the offsets that the index and the groups store count
+	// from the start of their own file, and would not match.
 	ManagedApart bool
 
 	// The remaining fields accept more files as logs. Commands set them. The server does not, because it shows the

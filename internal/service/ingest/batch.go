@@ -15,9 +15,9 @@ type Batch struct {
 	// Keys is nil, or has an element for each record. An element that is not nil selects the record's partition in
 	// a topic, in place of the field that Routing.Key names.
 	Keys [][]byte
-	// Sources is nil, or has an element for each record. It is for records with a part that differs between
-	// attempts, such as the current time. When an append with an idempotency key is repeated, an element that is
-	// not nil is compared in place of its record. The field that Routing.Key names is then also read from it.
+	// Sources is nil, or has an element for each record. An element that is not nil is the input from which its record was
+	// built, without additions that differ between attempts, such as the current time. It stands in for the record when an
+	// append with an idempotency key is compared with an earlier one, and when the field Routing.Key is read.
 	Sources [][]byte
 	Routing
 	NoIDs bool // the caller does not need IDs, so Append may omit them
@@ -29,8 +29,8 @@ type Batch struct {
 	keyed []topic.Keyed
 	valid bool // Records have passed the validation of the log
 
-	// An [Appender] passes an atomic or idempotent input in several batches, and sequence carries the state
-	// between them. It can hold records back, so IDs may then belong to records of earlier batches.
+	// sequence carries the state between the batches in which an [Appender] passes one atomic or idempotent input. It can
+	// delay records until a later batch, so IDs may then belong to records of earlier batches.
 	sequence  *sequence
 	more      bool // the input continues after Records
 	noOffsets bool // IDs only has to show which records are stored, so their offsets may be unknown
@@ -102,8 +102,8 @@ var (
 type Result struct {
 	Stored   uint64
 	Repeated uint64 // how many of Stored an earlier append with the same idempotency key had stored
-	Again    uint64 // how many of Stored replace records of such an append that the log lost; readers may get them twice
-	Unknown  bool   // a failed append may have stored more records; that is known once the log is reopened
+	Again    uint64 // how many of Stored the earlier append had stored but the log had lost; readers may get them twice
+	Unknown  bool   // a failed append may have stored more records than Stored; only reopening the log can tell
 
 	// First and Next are set by appends to one partition. The newly stored records have offsets in [First, Next),
 	// possibly among those of other writers. Repeated records may lie outside.

@@ -30,8 +30,8 @@ type Options struct {
 	Log   partition.Options // for the log, or for each partition of the topic
 	Topic bool              // the destination is a topic, which must already exist
 
-	// Resident is for a long-running process, such as the server, while others may change the log. Each append
-	// then uses the current stored settings and partitions, and reopens a failed writer. Only [Destination.Create]
+	// Resident suits a long-running process, such as the server, during which other processes may change the log. Each
+	// append then uses the current stored settings and partitions, and reopens a failed writer. Only [Destination.Create]
 	// creates the log, and Log.SigningKey is ignored for an existing log that is not an audit log.
 	Resident bool
 
@@ -53,7 +53,7 @@ type Destination struct {
 	keys   sync.Map // the idempotency keys in use, each with a channel that is closed when its append ends
 	counts counts
 	recent atomic.Pointer[recentConfig] // caches the log's stored settings, so that an append need not read them
-	expiry atomic.Int64                 // when to apply the age limit to the log while it is closed, in Unix nanoseconds; 0 is never
+	expiry atomic.Int64                 // when to trim old records if the log is still closed, in Unix nanoseconds; 0 is never
 }
 
 // session is a log or topic from when it is opened for appending until it is closed.

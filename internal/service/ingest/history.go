@@ -39,7 +39,7 @@ type share struct {
 	spans    []span        // the entries that the input has not reached yet, ordered by From
 	open     []span        // the entries that cover the partition's next record, newest first
 	intact   uint64        // the highest To among the entries whose records the log still has
-	refilled uint64        // the highest To among the entries that stored lost records again
+	refilled uint64        // the highest To among the entries of retries that rewrote records which the log had lost
 	last     batches.Entry // the key's newest entry; the next write fails if another process has added a newer one
 
 	skipped bool // the partition's previous record was stored already, and so was skipped

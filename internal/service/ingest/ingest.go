@@ -39,8 +39,8 @@ type Appender struct {
 	To      *Destination // where the records go; the caller closes it
 	Routing              // its Expect applies only to the first record
 
-	// Input is how the stream delimits records. frame.Auto detects that from the content, but only if an invalid
-	// line would stop Append. With Compact, WrapText, Skip or frame validation, frame.Auto means frame.Lines.
+	// Input is how the stream delimits records. frame.Auto detects that from the content, but only if an invalid line would
+	// stop Append. With Compact, WrapText or Skip, or if the log does not validate JSON, it means frame.Lines.
 	Input frame.Kind
 	// Compact reads JSON values instead of lines, and removes their whitespace.
 	Compact bool
@@ -69,7 +69,7 @@ type Appender struct {
 
 	reframed  bool // the input's records are not lines, so messages count records instead of lines
 	wrapped   []item
-	suggested []string      // the framings that a notice has already suggested for lines stored as text
+	suggested []string      // the input formats that a notice has already suggested because lines were stored as text
 	unwrapped []byte        // the text of an overlong line that is not yet in a record, because more of the line follows
 	waiting   []pendingItem // the input records whose outcome is not reported yet; used only with Ack or WrapText
 	acks      []topic.ID

@@ -22,10 +22,11 @@ var errLayout = fmt.Errorf("%w, or with other routing: to repeat the first appen
 // with its idempotency key. What earlier appends stored depends on its formulas, so they are part of the
 // format.
 type layout struct {
-	id      topic.ID // the fields that the IDs of all records share
-	code    uint64   // identifies the assignment; it is stored with each batch, so that a repeat detects other routing
-	targets []int    // the partitions that receive records; nil if all go to one log
-	start   uint64   // record n without a key goes to targets[(start+n) % len(targets)]
+	id topic.ID // the fields that the IDs of all records share
+	// code identifies this assignment; each batch stores it, so that a retry that routes records differently is detected.
+	code    uint64
+	targets []int  // the partitions that receive records; nil if all go to one log
+	start   uint64 // record n without a key goes to targets[(start+n) % len(targets)]
 	byKey   func(key []byte) int
 }
 

@@ -62,7 +62,7 @@ type slotState struct {
 	stored    bool
 	repeated  bool // an earlier attempt stored the record, and the log still has it
 	again     bool // the log lost the record after an earlier attempt stored it, so readers may get it twice
-	afterGap  bool // the previous record for this partition is repeated, so this one starts a new batch
+	afterGap  bool // the partition's previous record was already stored and is skipped, so this one starts a new batch
 	keyless   bool // the record has no key, and was assigned a partition round-robin
 }
 

@@ -75,7 +75,7 @@ func (l *logTarget) append(ctx context.Context, b *Batch, total *Result) (stored
 // topicTarget appends to an open topic.
 type topicTarget struct {
 	*topic.Topic
-	refresh bool // reload the partitions before each append; otherwise a new or hidden one is noticed only within a second
+	refresh bool // reload the topic's list of partitions before each append; otherwise a change may go unnoticed for a second
 }
 
 func (t *topicTarget) route(r Routing) (target, error) {

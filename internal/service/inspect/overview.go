@@ -24,7 +24,7 @@ type Overview struct {
 	Audit      bool      `json:"audit,omitempty"`
 	Cluster    bool      `json:"cluster,omitempty"`
 	Archive    bool      `json:"archive,omitempty"` // the log is in object storage
-	Partitions []Extent  `json:"partitions"`        // all partitions, including hidden ones
+	Partitions []Extent  `json:"partitions"`        // all partitions, even those that producers or consumers must not use
 	Groups     []Backlog `json:"groups"`
 	Waits      Waits     `json:"-"` // when the unconsumed records were first seen; pass it to the next call of Describe
 }
@@ -35,7 +35,9 @@ type Extent struct {
 	Start     uint64 `json:"start"`
 	Next      uint64 `json:"next"`
 	Bytes     int64  `json:"bytes"`
-	Hidden    string `json:"hidden,omitempty"` // "from producers", "from consumers", "from all" or ""
+	// Hidden says which of the topic's clients do not use the partition: "from producers", "from consumers", "from all" or
+	// "".
+	Hidden string `json:"hidden,omitempty"`
 
 	Log position.ID `json:"-"` // the partition's random ID; set only for a local partition
 }

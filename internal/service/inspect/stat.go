@@ -79,8 +79,10 @@ func (s *Status) MarshalJSON() ([]byte, error) {
 
 // Partition is one partition of a Status.
 type Partition struct {
-	Number int    `json:"partition"`
-	Hidden string `json:"hidden,omitempty"` // "from producers", "from consumers" or "from all"
+	Number int `json:"partition"`
+	// Hidden says which of the topic's clients do not use the partition: "from producers", "from consumers", "from all" or
+	// "".
+	Hidden string `json:"hidden,omitempty"`
 	*Log
 }
 
@@ -111,8 +113,9 @@ type Log struct {
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression
 
-	LastAppend time.Time       `json:"-"` // zero if the log is empty
-	Unfinished int64           `json:"-"` // the bytes of an interrupted atomic batch, whose lines Behind excludes
+	LastAppend time.Time `json:"-"` // zero if the log is empty
+	// Unfinished counts bytes that an interrupted atomic append left at the end; Behind does not count their lines.
+	Unfinished int64           `json:"-"`
 	Diagnosis  string          `json:"-"` // why the index of the last segment does not match its records, if that is known
 	MetaErr    error           `json:"-"` // why partition.json is unusable
 	Outside    segment.Outside `json:"-"` // trimmed segments below Start that are in the directory again, as after a restore
@@ -145,7 +148,7 @@ type Segment struct {
 	Bytes      int64     `json:"bytes"`
 	IndexBytes int64     `json:"index_bytes"`
 	LastAppend time.Time `json:"last_append,omitzero"` // modification time of File, in UTC
-	State      string    `json:"state"`                // sealed, active, or away if the records file is missing
+	State      string    `json:"state"`                // "sealed", "active", or "away" if the records file is missing
 	Index      string    `json:"index"`                // the index's state: ok, missing, behind, damaged or unknown
 	File       string    `json:"file"`                 // the records file
 

@@ -18,14 +18,14 @@ type Item struct {
 
 // Request describes a page.
 type Request struct {
-	Query query.Query // selects the records; its Take is ignored
+	Query query.Query // selects the records; Limit replaces its field Take
 	At    Place       // where the page starts
 	Limit uint64      // the most records in the page
 
-	// Gaps makes the page include an item for each run of damaged, missing or oversized records that the query
-	// skips. Such items keep their order only if the query does not read ahead, so it must select every record,
-	// and Limit must be at most MaxSerial. When logs are merged, a gap directly follows the preceding item of its
-	// own log. A loss at the end of a log is reported by an event instead.
+	// Gaps adds an item to the page for each run of damaged, missing or oversized records that the query skips. Query must
+	// then select every record and Limit must be at most MaxSerial, because a query otherwise reads ahead and reports gaps
+	// out of order. When logs are merged, a gap directly follows the preceding item of its own log. Records lost at the end
+	// of a log are reported by a query.Event, not an item.
 	Gaps bool
 }
 

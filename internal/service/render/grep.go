@@ -19,7 +19,7 @@ type Grep struct {
 	// The remaining fields select the prefix of each line.
 	Paths       []string // the path of each log, indexed by Record.Source
 	ShowPath    bool
-	Lines       Lines // if not nil, show line numbers, and the file instead of the path
+	Lines       Lines // if not nil, show each record's line number, and the name of its file instead of the log's path
 	Column      bool
 	Offsets, ID bool
 }

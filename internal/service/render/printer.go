@@ -41,8 +41,9 @@ type Printer struct {
 	buf      []byte
 	rejected int
 	printed  bool
-	named    int                 // how many of the keys that Layout omits have been named in a warning
-	fields   *fieldstats.Profile // the fields of the first records, to suggest one if a requested field is absent; otherwise nil
+	named    int // how many of the keys that have no CSV or TSV column have been named in a warning
+	// fields holds the fields of the first records, from which a name is suggested if a requested field is absent; may be nil.
+	fields *fieldstats.Profile
 
 	settled atomic.Bool         // later records affect neither Layout nor fields, so workers may format them in parallel
 	mu      sync.Mutex          // guards forks

@@ -25,8 +25,8 @@ type Console struct {
 	// Notices has every notice of the command, including those that only a summary shows.
 	Notices notice.Collector
 
-	// CanAdd, if not nil, reports whether adding a flag, followed by word, would change what the running command
-	// does. It keeps hints from suggesting flags that would not help.
+	// CanAdd, if not nil, reports whether the running command would behave differently with the given flag. word is the word
+	// after the flag in a hint, which may be its value. Hints whose flags would not help are left out.
 	CanAdd func(flag, word string) bool
 
 	bar      atomic.Pointer[Progress]             // the active bar, or nil

@@ -16,7 +16,7 @@ type Counting struct {
 	path    string
 
 	mu    sync.Mutex
-	bar   *Progress // nil while nothing is counted, or another bar is shown
+	bar   *Progress // nil while no count is in progress, or while another progress bar is shown
 	last  int64
 	bytes int64 // the bytes scanned so far, in all passes over the file
 }

@@ -67,7 +67,7 @@ type watch struct {
 	notify   func(query.Event) // receives the events of the queries that the rule runs
 	alerts   map[groupID]entry
 	measured time.Time // when the rule last measured all logs; zero for a new rule
-	live     bool      // measured is the time of this Manager's previous update, so none was missed
+	live     bool      // the rule measured all logs in this Manager's previous update, with no restart or failure since
 	warned   bool      // the warning that the rule matches no log or group has been logged
 }
 

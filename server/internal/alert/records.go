@@ -27,12 +27,13 @@ var stepBytes, readBudget = 2 << 20, time.Second
 // progress is how far an alert rule has read one log, and what it has counted there. It is stored in the state
 // file. Changing a copy does not affect the original.
 type progress struct {
-	Seen    time.Time         `json:"seen,omitzero"`    // when the log was last measured completely
-	Arrived time.Time         `json:"arrived,omitzero"` // when the last record arrived
-	Version logVersion        `json:"version"`
-	Behind  bool              `json:"behind,omitempty"`  // new records remain to be read
-	Cursor  string            `json:"cursor,omitempty"`  // where reading continues in each partition, as the text of a position.Set
-	Offsets map[int]uint64    `json:"offsets,omitempty"` // the offsets in Cursor by partition, which release 0.3.0 reads instead
+	Seen    time.Time  `json:"seen,omitzero"`    // when the log was last measured completely
+	Arrived time.Time  `json:"arrived,omitzero"` // when the last record arrived
+	Version logVersion `json:"version"`
+	Behind  bool       `json:"behind,omitempty"` // new records remain to be read
+	Cursor  string     `json:"cursor,omitempty"` // where reading continues in each partition, as the text of a position.Set
+	// Offsets holds the offsets in Cursor, by partition. They are stored for release 0.3.0, which does not read Cursor.
+	Offsets map[int]uint64    `json:"offsets,omitempty"`
 	File    rotation.Position `json:"file,omitzero"`
 	Byte    int64             `json:"position,omitempty"` // the position in File at which reading continues
 	Counts  []bucket          `json:"counts,omitempty"`

@@ -38,7 +38,9 @@ type node struct {
 	mode    fs.FileMode
 	modTime time.Time
 	links   uint64
-	label   string // the file's extended attribute; it survives every crash, the worst case for code that trusts it
+	// label is the file's extended attribute. It survives every crash, which is the worst case for code that trusts the
+	// attribute.
+	label string
 
 	data    []byte   // the visible content
 	synced  []byte   // the durable content

@@ -29,7 +29,8 @@ type scanner struct {
 	stringState
 
 	labels int
-	rare   []func() // generates the code for unusual cases, which goes at the end so that the usual path takes no jump
+	// rare holds functions that generate the code for unusual cases, which is placed last so that the usual path takes no jump.
+	rare []func()
 }
 
 func scan() {
