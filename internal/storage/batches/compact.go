@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxEarlier is the number of entries that a compaction keeps besides the last one of each key.
-	// They have their own limit, so that a long input does not displace other keys.
+	// maxEarlier is the number of entries that a compaction keeps besides the last one of each idempotency key. These
+	// entries have their own limit, so that one key with many batches does not displace other keys.
 	maxEarlier = 50_000
 	// maxEntries is the most entries that a journal can hold.
 	maxEntries = 200_000
@@ -25,8 +25,8 @@ func (j *Journal) compact() error {
 	// keys maps each key that is kept to the lowest From among its kept entries.
 	keys := make(map[Key]uint64, min(len(entries), Window))
 	earlier, start := 0, len(entries)
-	// A key whose Lost entry does not fit is forgotten entirely. Otherwise its later entries would suggest
-	// that the lost records are stored.
+	// incomplete holds the keys that are dropped entirely, because maxEarlier left no room for one of their Lost
+	// entries. Without that entry, the key's later entries would suggest that the lost records are stored.
 	incomplete := map[Key]bool{}
 	for _, e := range slices.Backward(entries) {
 		from, kept := keys[e.Key]

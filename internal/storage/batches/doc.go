@@ -1,13 +1,14 @@
 // Package batches answers whether a batch was stored. It defines the atomic append that every
 // writable backend implements, and the journal with which a local partition does so.
 //
-// A backend stores a [Request] whole or not at all. If the request has a key, the backend keeps an
-// [Entry] for it, on the condition that the key's last entry is the one that the caller expects.
-// Callers decide what a repeat is, so that rule is the same for all backends.
+// A backend stores a [Request] whole or not at all. If the request has a key, the backend keeps an [Entry] for it, on
+// the condition that the key's last entry is the one that the caller expects. Callers decide whether a request repeats
+// an earlier one, so all backends share that rule.
 //
 // # Crash table
 //
-// A local writer stores the requests of concurrent callers with one write to one segment:
+// A local writer stores the requests of concurrent callers with one write to one segment. In this table, the mark is
+// one byte appended to the index, and the intent is the journal's description of the write:
 //
 //	a crash before this step       leaves                          recovery
 //	1 mark the index               nothing                         does nothing
@@ -16,10 +17,10 @@
 //	4 publish the records          an intent and all of the bytes  publishes them, commits the entries
 //	5 commit the entries           the same, published             commits the entries
 //
-// Step 5 is not synced, because the records prove the outcome. A trim syncs it before it
-// removes that proof. [segment.Intent] explains the mark, and what recovery does if an older release
-// has opened the log first.
+// Step 5 is not synced, because recovery can tell from the records whether they were stored. A trim syncs the journal
+// before it deletes those records. [segment.Intent] explains the mark, and what recovery does if an older release has
+// opened the log first.
 //
-// The records can be lost later, in a repair or a restore. An entry therefore has a hash of its
-// records, and a repeat counts only if the log still has them or had them until a trim.
+// The records can be lost later, in a repair or a restore. An entry therefore has a hash of its records, and a repeated
+// request counts as stored only if the log still has those records, or had them until a trim.
 package batches

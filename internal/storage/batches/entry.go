@@ -30,7 +30,8 @@ var (
 
 	// ErrTooLarge reports a request above MaxBytes.
 	ErrTooLarge = fmt.Errorf("%w: they exceed the limit of %d MiB", ErrNotAtomic, MaxBytes>>20)
-	// ErrPlainFile reports a request to a plain file, whose readers do not wait for the index.
+	// ErrPlainFile reports an atomic append to a plain file. Its readers see lines before they are indexed, so they
+	// could see a part of the batch.
 	ErrPlainFile = fmt.Errorf("%w or with an idempotency key in a plain file; use a partition directory", ErrNotAtomic)
 )
 
@@ -87,8 +88,7 @@ type Entry struct {
 	Cut   uint32 // the number of its last records that were truncated, whose offsets may be reused; implies Lost
 }
 
-// Truncate records that the log was cut at offset next. If the batch reached past that offset, it sets Lost
-// and Cut.
+// Truncate notes in e that the log was cut at offset next. If the batch reached past that offset, it sets Lost and Cut.
 func (e *Entry) Truncate(next uint64) {
 	if next < e.Next() {
 		e.Lost, e.Cut = true, max(e.Cut, uint32(e.Next()-max(next, e.First)))
@@ -140,8 +140,8 @@ type Request struct {
 	After   Entry    // the last entry that the key must have; zero if it must have none
 }
 
-// These are the flags of an encoded entry. They share a disk sector with the entry's CRC, so overwriting them
-// is atomic.
+// These are the flags of an encoded entry. They share a disk sector with the entry's CRC, so a power loss cannot
+// separate changed flags from their new CRC.
 const (
 	flagFinal = 1 << iota
 	flagLost

@@ -20,7 +20,7 @@ type header struct {
 	committed uint32         // the number of entries whose append has completed
 	pending   uint32         // the number of further entries, which belong to the write that intent describes
 	next      uint64         // an offset at or before which every entry ends, except those that are Lost
-	released  uint64         // entries below this offset were checked before their records were trimmed
+	released  uint64         // entries below this offset were compared with their records before a trim
 	intent    segment.Intent // zero unless a write is in progress
 }
 

@@ -27,9 +27,6 @@ var ErrDamaged = errors.New("the batch journal is damaged, so a repeated append 
 //
 // The caller holds the writer's locks from Open to Close. Other processes may change the file before the next
 // Open, so the first lookup after that checks the cached table of keys.
-//
-// The caller holds the writer's locks from Open to Close. Other processes may change the file
-// before the next Open, which keeps what is still valid of the table of keys.
 type Journal struct {
 	fsys vfs.FS
 	path string
@@ -54,7 +51,7 @@ func (j *Journal) Open() error {
 	if err := j.open(os.O_RDWR); err != nil || j.file == nil || j.regular {
 		return err
 	}
-	// If the journal were a link, two logs could share their keys. It is checked only once, to keep appends
+	// Reject a link, through which two logs could share one journal. Only the first Open checks this, to keep appends
 	// cheap.
 	if err := segment.RequireRegular(j.fsys, j.path); err != nil {
 		j.header = header{}
@@ -98,8 +95,8 @@ func (j *Journal) Close() error {
 // Intent returns the write that was begun and neither committed nor aborted, or the zero value.
 func (j *Journal) Intent() segment.Intent { return j.header.intent }
 
-// Begin durably stores the intent to write the records that end at offset next, with the entries of
-// their keys. After an error the journal has neither, unless the error matches [segment.ErrUncertain].
+// Begin durably stores intent, which describes an append that will end at offset next, and the entries of that append's
+// idempotency keys. After an error the journal has neither, unless the error matches [segment.ErrUncertain].
 func (j *Journal) Begin(intent segment.Intent, next uint64, entries []Entry) error {
 	if j.file == nil || int(j.header.committed)+len(entries) > maxEntries {
 		if err := j.compact(); err != nil {
@@ -124,9 +121,8 @@ func (j *Journal) Begin(intent segment.Intent, next uint64, entries []Entry) err
 	return j.Sync()
 }
 
-// Commit makes the entries of the last Begin visible to lookups. Their records must be durable. Commit does
-// not sync, because after an error or a power loss, [Journal.Settle] finds the records and commits the
-// entries.
+// Commit makes the entries of the last Begin visible to lookups. Their records must be durable. Commit does not sync:
+// if an error or a power loss undoes it, [Journal.Settle] finds the records and commits the entries again.
 func (j *Journal) Commit() error {
 	committed := header{committed: j.header.committed + j.header.pending, next: j.header.next, released: j.header.released}
 	if _, err := j.file.WriteAt(committed.encode(), 0); err != nil {

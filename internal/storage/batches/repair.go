@@ -11,12 +11,12 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Repair makes a journal agree with the records that a repair of the log will leave. A lookup of a key also
-// compares entries with records, but cannot do so once a trim has dropped them. The caller holds the writer's
-// lock, and calls Compare for each segment, then Finish, and then Apply.
+// Repair makes a journal agree with the records that a repair of the log will leave. A later lookup of a key could not
+// notice the changes if a trim had deleted the records by then. The caller holds the writer's lock, and calls Compare
+// for each segment, then Finish, and then Apply.
 //
-// An intent and its pending entries stay as they are, because [Journal.Settle] decides them.
-// The zero value is the repair of a log without a journal.
+// A Repair keeps the entries of an interrupted append, because [Journal.Settle] later commits or removes them. The zero
+// value is the repair of a log without a journal.
 type Repair struct {
 	Damaged   bool // the file is damaged, so an unknown number of keys is forgotten
 	Forgotten int  // the number of intact entries whose records are lost or changed
@@ -102,8 +102,9 @@ func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
 	}
 }
 
-// Finish removes the entries that start at or after offset next, where the repaired log ends. If the header
-// was damaged, it also removes the entries after the last confirmed one, which may never have been committed.
+// Finish removes the entries that start at or after offset next, where the repaired log ends. If the header was
+// damaged, it also removes the entries after the last one whose records were found, because they may never have been
+// committed.
 func (r *Repair) Finish(next uint64) {
 	if r.headerLost {
 		r.entries = r.entries[:r.confirmed]
@@ -126,9 +127,9 @@ func (r *Repair) Apply() error {
 	return vfs.ReplaceFile(j.fsys, j.path, r.header.file(append(r.entries, r.pending...)), j.perm)
 }
 
-// Void durably clears the journal's intent if dropped is set, which means that the repair discards the
-// intent's records. It also syncs a journal that has no intent, because a killed process may have cleared one
-// without a sync.
+// Void durably clears the journal's intent, its note of an interrupted atomic append, if dropped is set. dropped means
+// that the repair discards that append's records. Void also syncs a journal that has no intent, because a killed
+// process may have cleared one without a sync.
 func (r *Repair) Void(dropped bool) error {
 	if r.journal == nil || !dropped && r.header.intent != (segment.Intent{}) {
 		return nil

@@ -11,9 +11,9 @@ import (
 // Finder reports whether a log has the records of an entry now.
 type Finder func(Entry) (bool, error)
 
-// Settle makes the journal agree with a recovered log that ends at offset next. If a crash has left pending
-// entries, it commits those whose records are found. It removes the entries that start at or after next, and
-// flags as lost any others that it checks and does not find. Usually Settle does no I/O.
+// Settle makes the journal agree with a recovered log that ends at offset next. If a crash has left entries that were
+// written but not committed, it commits those whose records are found. It removes the entries that start at or after
+// next, and flags as lost any others that it checks and does not find. Usually Settle does no I/O.
 func (j *Journal) Settle(next uint64, found Finder) error {
 	h := j.header
 	if h.intent == (segment.Intent{}) && max(h.next, h.released) <= next {
@@ -52,16 +52,17 @@ func (j *Journal) Settle(next uint64, found Finder) error {
 	return j.Sync()
 }
 
-// Release compares entries with the records that a trim is about to drop, because no lookup can do so
-// afterwards. The log starts at offset start, and ends holds the end offset of each segment that will be
-// dropped. Call Settle first. If ends is empty, Release usually does no I/O.
+// Release sets Lost in the entries whose records are missing or changed in the segments that a trim is about to delete.
+// After the trim, that comparison would be impossible. The log starts at offset start, and ends holds the end offset of
+// each of those segments. Call Settle first. If ends is empty, Release usually does no I/O.
 func (j *Journal) Release(start uint64, ends []uint64, found Finder) error {
 	if j.file == nil || len(ends) == 0 && start <= j.header.released {
 		return nil
 	}
 	if start > j.header.released {
-		// Records were trimmed without this check: an older release did that, or the journal is left from
-		// another log. Only the first entry whose records should remain can tell those cases apart.
+		// The records before start are gone, but Release never compared them with their entries. Either an older
+		// version of jlq trimmed them, or the journal is left from another log. To tell which, also check the first
+		// entry from start on: its records are found only if the journal belongs to this log.
 		if err := j.check(j.header.released, start, 1, found); err != nil {
 			return err
 		}
@@ -76,10 +77,9 @@ func (j *Journal) Release(start uint64, ends []uint64, found Finder) error {
 	return j.Sync()
 }
 
-// check durably sets Lost in the entries whose records are not found. It examines the entries that begin at
-// the offsets [from, to), and the extra entries after those. If the records of the last one are found, it
-// skips the others: a truncation or a replacement of the log would have removed those records too, and a
-// repair sets Lost itself.
+// check durably sets Lost in the entries whose records are not found. It examines the entries that begin at the offsets
+// [from, to), and up to extra more. If the records of the last entry are found, it skips the earlier entries: a
+// truncation or a replacement of the log would have affected the last one too, and a repair sets Lost itself.
 func (j *Journal) check(from, to uint64, extra uint32, found Finder) (err error) {
 	search := func(offset uint64) uint32 {
 		return uint32(sort.Search(int(j.header.committed), func(i int) bool {

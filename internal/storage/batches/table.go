@@ -33,8 +33,8 @@ func (j *Journal) load() error {
 	if t.current {
 		return nil
 	}
-	// Removing an entry from the file moves all later ones. The table is therefore still valid if its last
-	// entry has not moved.
+	// Another process may have removed entries from the file, which moves all later ones. If the table's last entry is
+	// still in its slot, none of the table's entries was removed, and only the newer ones must be read.
 	valid := t.len() > 0 && t.len() <= j.header.committed
 	if valid {
 		e, err := j.entry(t.len() - 1)

@@ -92,9 +92,9 @@ func (c *Checker) Advance(position int64) (err error) {
 	}
 }
 
-// Resized looks for edits that explain why earlier records have moved by from bytes and later ones by to
-// bytes. It returns the range that contains those edits. It reports false if c is nil, or if the blocks
-// checked so far show no such edits before position.
+// Resized looks for edits that changed the length of blocks, such that the records before the edits have moved by from
+// bytes and those after them by to bytes. It returns the range that contains the edits. It reports false if c is nil,
+// or if the blocks checked so far show no such edits before position.
 func (c *Checker) Resized(from, to, position int64) (span Block, ok bool) {
 	if c == nil || from == to {
 		return span, false
@@ -137,8 +137,9 @@ func (c *Checker) changedRange(i int) Block {
 	return b
 }
 
-// find reports whether the records file contains the block. A block that followed a matching block
-// must still follow it, or an insertion between them would go undetected.
+// find reports whether the records file contains the block, at its original position or a shifted one. If b was written
+// directly after a block that matched, find looks only directly after that block. Otherwise text that was inserted
+// between the two would go undetected.
 func (c *Checker) find(b Block) (bool, error) {
 	starts := []int64{b.Start + c.shift}
 	if c.search || b.Start != c.end {

@@ -88,8 +88,8 @@ func (bs *Blocks) Add(first uint64, lines []byte, ends []int64, json bool) {
 	}
 }
 
-// merge appends next, or joins it to the last block if neither is full. It does
-// not read the records, so a change to the last block remains detectable.
+// merge appends next, or joins it to the last block if neither is full. It combines the two CRCs instead of reading the
+// records again, which would hide any edit made to the last block.
 func (bs *Blocks) merge(next Block) {
 	if len(*bs) == 0 || !(*bs)[len(*bs)-1].accepts(next) || next.Len() >= BlockBytes {
 		*bs = append(*bs, next)

@@ -93,8 +93,8 @@ func (f *File) Last() (Block, error) {
 	return Block{}, nil
 }
 
-// Append stores blocks after last, the result of [File.Last]. Their records must
-// be durable.
+// Append adds blocks to the file. last must be the result of [File.Last], and is extended if it has room. The records
+// of the blocks must be durable.
 func (f *File) Append(last Block, blocks Blocks) error {
 	if len(blocks) == 0 {
 		return nil
@@ -115,7 +115,7 @@ func (f *File) Append(last Block, blocks Blocks) error {
 // Len returns the number of entries, valid or not.
 func (f *File) Len() int64 { return f.entries }
 
-// Refresh includes the entries that were appended since the file, which must exist, was opened.
+// Refresh makes f see the entries that were appended after it was opened. The file must exist.
 func (f *File) Refresh() error {
 	info, err := f.f.Stat()
 	f.entries = info.Size / entrySize
@@ -131,10 +131,10 @@ func (f *File) Page(n uint64, long bool) (page Blocks, err error) {
 		size *= 8
 	}
 	i, err := f.search(n)
-	// A damaged entry makes the search stop too early, so more than one read may be needed.
+	// If search met a damaged entry, i can be far before record n. Read on until a block ends after n.
 	for ; err == nil && i < f.entries && (len(page) == 0 || page[len(page)-1].Next <= n); i += size {
 		var blocks Blocks
-		// A read that overlaps a write can return a mix of the old and the new entry.
+		// Retry if an entry is invalid, because a read during a write can return a mix of the old and the new entry.
 		for range 3 {
 			if blocks, err = f.read(i, size); err != nil || int64(len(blocks)) == min(size, f.entries-i) {
 				break
@@ -149,8 +149,9 @@ func (f *File) Page(n uint64, long bool) (page Blocks, err error) {
 // finds none.
 func (f *File) search(n uint64) (int64, error) {
 	low, high := int64(0), f.entries
-	// Followers look for the end of the file, so the first probe is there. That probe also gives the average
-	// number of records in a block, from which the next two probes can usually enclose the entry.
+	// This binary search tries guesses before midpoints. The first guess is near the end of the file, where readers
+	// that follow the log are. That entry gives the average number of records in a block, from which two more guesses
+	// can usually enclose the wanted entry.
 	last := high - 2
 	guesses := []int64{last}
 	for high-low > pageEntries/2 {

@@ -16,10 +16,9 @@ type Owner struct {
 	// partition.json.
 	Save func(position int64, created time.Time) error
 
-	// Next durably creates the segment that starts at offset next. It then closes old,
-	// which is fully synced and published. After a failure old is unchanged, unless
-	// the error matches [segment.ErrUncertain]. Next is nil if the log cannot be
-	// rolled.
+	// Next durably creates the segment that starts at offset next. It then closes old, whose records must all be synced
+	// and indexed. After a failure old is unchanged, unless the error matches [segment.ErrUncertain]. Next is nil if
+	// the log cannot be rolled.
 	Next func(old *segment.Active, next uint64) (*segment.Active, error)
 
 	// PutOff is called with the cause when a roll fails and the writer continues in the old segment.
@@ -33,8 +32,8 @@ type Owner struct {
 	// the other functions.
 	Admit func() error
 
-	// Storing is called after Admit for a batch that has records, under the locks of a
-	// shared log. Its error fails the append. It may be nil.
+	// Storing is called after Admit, just before a batch that has records is written. If several writers share the log,
+	// this one holds the locks during the call. Its error fails the append. It may be nil.
 	Storing func() error
 
 	// Stored receives the lines that a SyncAlways writer has added to the segment at
@@ -58,9 +57,8 @@ type Owner struct {
 	// unknown.
 	Created time.Time
 
-	// Enter waits for the locks of a shared log and returns its current state. It is
-	// called before every write. A failed Enter changes nothing and may be retried.
-	// Enter is nil if the log is not shared.
+	// Enter waits for the locks of a log that several writers share, and returns the log's current state. It is called
+	// before every write. A failed Enter changes nothing and may be retried. Enter is nil if the log is not shared.
 	Enter func(active *segment.Active) (Taken, error)
 	// Leave releases the locks taken by Enter.
 	Leave func()
@@ -69,7 +67,7 @@ type Owner struct {
 	Retire func(old *segment.Active)
 }
 
-// Taken is the state of a shared log after its locks were acquired.
+// Taken is the state of a log that several writers share, as one of them finds it after acquiring the locks.
 type Taken struct {
 	Active    *segment.Active // the segment passed to Enter, or its replacement
 	Next      uint64          // offset of the next record

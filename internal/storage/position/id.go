@@ -15,7 +15,8 @@ import (
 // ID identifies a log and its copies. It has 16 hex digits, or is "" for a log without one.
 type ID string
 
-// firstFinal is the lowest ID that is not provisional. The hex form of a provisional ID starts with 0.
+// firstFinal is the lowest ID that a log gets when it is created. Lower IDs, whose hex form starts with 0, are
+// provisional: they are for existing logs that had no ID.
 const firstFinal = 1 << 60
 
 // NewID returns a random ID for a new log.
@@ -24,11 +25,12 @@ func NewID() ID { return ID(fmt.Sprintf("%016x", firstFinal+rand.Uint64N(15*firs
 // NewProvisionalID returns a random ID for an existing log that was created without one.
 func NewProvisionalID() ID { return ProvisionalID(string(NewID())) }
 
-// ProvisionalID derives an ID from a backend's own identifier, such as the creation time of a stream.
+// ProvisionalID returns the ID of a log that has none stored. It is derived from native, the backend's own identifier
+// of the log, such as the creation time of a NATS stream.
 func ProvisionalID(native string) ID { return ID("0" + Check([]byte(native))[1:]) }
 
-// Provisional reports whether the ID was assigned after the log's history began. An earlier copy
-// of the log gets another ID, so a provisional ID alone never shows that a log was replaced.
+// Provisional reports whether the ID was assigned to an existing log, rather than at its creation. A copy that was made
+// before then gets a different ID, so a differing provisional ID does not prove that the log was replaced.
 func (id ID) Provisional() bool { return strings.HasPrefix(string(id), "0") }
 
 // Valid reports whether id has the form of an ID.
@@ -51,8 +53,8 @@ func ReadID(fsys vfs.FS, dir string) (ID, error) {
 	return "", err
 }
 
-// VisibleID is like [ReadID], but also returns "" if the user may not open the ID file. A reader's access may
-// have been granted file by file, before the log had an ID.
+// VisibleID is like [ReadID], but also returns "" if the user may not open the ID file. A user who was given access to
+// each file before the ID file existed can thus still read the log.
 func VisibleID(fsys vfs.FS, dir string) (ID, error) {
 	id, err := ReadID(fsys, dir)
 	if errors.Is(err, fs.ErrPermission) {

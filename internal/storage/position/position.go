@@ -5,7 +5,7 @@
 // are needed. A restored copy has the same ID but can get other records, and the hashed record may
 // be trimmed, or equal by chance.
 //
-// Every holder of a position asks [Position.Resume], usually through the Resume method of a reader.
+// Code that has saved a position checks it with [Position.Resume], usually through the Resume method of a reader.
 package position
 
 import (
@@ -92,11 +92,12 @@ func (p Position) Resume(now State) Result {
 	return r
 }
 
-// Diverged reports whether the position belongs to another history, so that reading must not continue.
+// Diverged reports whether the log was truncated, changed or replaced after the position was saved, so that reading
+// must not continue there.
 func (r Result) Diverged() bool { return r.Verdict == Truncated || r.Verdict == Replaced }
 
-// At returns the position at which reading continues, with the log's current ID. After a trim or
-// in another history, that is the start of the log.
+// At returns the position at which reading continues, with the log's current ID. That is the start of the log if the
+// saved offset was trimmed, or if the log was truncated, changed or replaced.
 func (r Result) At() Position {
 	if r.Verdict == Trimmed || r.Diverged() {
 		return Position{Log: r.Now.Log, Offset: r.Now.Start}
@@ -127,7 +128,7 @@ func (r Result) Doubt(log string) *notice.Notice {
 	return nil
 }
 
-// ErrDiverged is matched by the errors that report a position in another history.
+// ErrDiverged is matched by the error for a position that was saved before the log was truncated, changed or replaced.
 var ErrDiverged = errors.New("the position belongs to another history of the log")
 
 // Error states why a reader cannot continue from a position. Callers add the remedy to the message.

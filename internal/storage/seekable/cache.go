@@ -15,8 +15,8 @@ const (
 	framesPerProc = 4
 	maxCacheBytes = 64 << 20
 
-	// maxAhead limits the frames that were decoded ahead and not read yet. Without it, a
-	// merge of many partitions would evict such frames before their use.
+	// maxAhead limits the frames that were decoded in advance and are not read yet. Without a limit, a reader of many
+	// partitions would decode so many that the cache evicted them before their use.
 	maxAhead = 8
 )
 
@@ -90,7 +90,7 @@ func (c *frameCache) loadAhead(r *Reader, e format.FrameOffsetEntry) {
 	})
 }
 
-// release ends the use of a loaded frame. An error is not cached, because it may be temporary.
+// release ends the use of a loaded frame. A frame that failed to load is evicted, because the error may be temporary.
 func (c *frameCache) release(f *frame) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -111,7 +111,7 @@ func NewReader(file io.ReaderAt, size int64) (*Reader, error) {
 	var stored int64
 	for id := range frames {
 		e, _ := table.EntryByID(id)
-		// No read would visit an empty frame, so it could hide content.
+		// Reject a frame that is listed as empty: no read would decode it, so any content in it would go unnoticed.
 		if e.DecompressedSize == 0 || e.DecompressedSize > maxFrameBytes || e.CompressedSize > maxStoredBytes {
 			return nil, badTable("frame %d has an invalid size", id)
 		}
@@ -143,9 +143,8 @@ func (r *Reader) StartsFrame(position int64) bool {
 	return ok && e.DecompressedOffset == uint64(position)
 }
 
-// CheckSizes compares the seek table with the header of every frame. The table has no
-// checksum, and one wrong size in it moves all later content. Call CheckSizes if nothing
-// else confirms Size.
+// CheckSizes compares the seek table with the header of every frame. The table has no checksum, and one wrong size in
+// it moves all later content. Call CheckSizes unless another source, such as the index, agrees with [Reader.Size].
 func (r *Reader) CheckSizes() error {
 	buf := make([]byte, zstd.HeaderMaxSize)
 	for id := range r.table.NumFrames() {
@@ -204,7 +203,7 @@ func (r *Reader) Close() {
 	r.ahead.Wait()
 }
 
-// decoders holds idle decoders. A decoder that only runs DecodeAll has no goroutines.
+// decoders holds idle decoders. They need no Close, because a decoder that only runs DecodeAll starts no goroutines.
 var decoders sync.Pool
 
 // Decode returns the content of whole frames, which must have size bytes. It reuses the memory of dst.
@@ -216,9 +215,9 @@ func Decode(dst, stored []byte, size int) (content []byte, err error) {
 			return dst, err
 		}
 	}
-	// A decoder contains a channel, so one that was made in a testing/synctest bubble would crash the next
-	// test that used it. A new decoder is therefore pooled only if the clock has a monotonic reading, which a
-	// bubble's lacks.
+	// Do not pool a decoder that was created in a testing/synctest bubble: it contains a channel, whose use outside the
+	// bubble would crash a later test. A bubble is recognized by its clock, which has no monotonic reading for Round(0)
+	// to strip.
 	if now := time.Now(); ok || now != now.Round(0) {
 		defer decoders.Put(decoder)
 	}
@@ -245,7 +244,7 @@ func (r *Reader) decode(e format.FrameOffsetEntry, b *buffers) (err error) {
 	case h.Decode(b.stored) != nil || !h.HasCheckSum:
 		err = errors.New("it has no checksum")
 	case r.table.HasChecksums() && binary.LittleEndian.Uint32(b.stored[len(b.stored)-4:]) != e.Checksum:
-		// The decoder has verified the checksum that ends the frame.
+		// The frame's last four bytes are its checksum, which Decode has already verified against the content.
 		err = errors.New("its checksum differs from the one in the seek table")
 	default:
 		return nil

@@ -38,7 +38,8 @@ func NewStream(file io.ReaderAt, size int64) (_ *Stream, err error) {
 	if size < headerBytes {
 		return nil, errNoTable
 	}
-	// An editor that takes the file for text adds a final newline, which is not zstd data and is left out.
+	// An editor that takes the file for text adds a newline after the seek table. Skip that byte, which is not zstd
+	// data.
 	end := make([]byte, 5)
 	if err := readFull(file, end, size-int64(len(end))); err != nil {
 		return nil, err

@@ -33,8 +33,8 @@ func Encode(c Values) []byte {
 	return append(data, "\n}\n"...)
 }
 
-// Parse parses jlq-config.json. People edit this file and it deletes records, so
-// unknown and repeated keys are errors, unlike in the other metadata files.
+// Parse parses jlq-config.json. Unknown and repeated keys are errors, unlike in the other metadata files: people edit
+// this file, and a mistake in its retention settings could delete records.
 func Parse(data []byte) (Values, error) {
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
 	var values map[string]json.RawMessage

@@ -13,7 +13,7 @@ import (
 // [*Damage]. Its Trim takes an offset at which an [Extent] ends, and deletes no object.
 type Archive interface {
 	Log
-	// Cursor returns a cursor, which the caller should close.
+	// Cursor returns a new reader of the archive's records. The caller should close it.
 	Cursor() Cursor
 	// Hashes fills dst with consecutive hashes from one stored level of an audit log's Merkle tree, starting
 	// with hash number index. dst may have any length.
@@ -38,8 +38,8 @@ type Archive interface {
 	Unreadable(ctx context.Context) (*Damage, error)
 }
 
-// Extent is the unit in which an [Archive] is trimmed. It is one object of records, or all the objects that an
-// unreadable page of the catalog lists.
+// Extent is the unit in which an [Archive] is trimmed. It is one object of records, or all the objects that one page of
+// the archive's catalog lists, if that page cannot be read.
 type Extent struct {
 	From, To      uint64
 	Bytes, Stored int64     // the sizes of the lines and of the objects
@@ -62,7 +62,7 @@ func (l Location) OpenArchive(ctx context.Context) (Archive, error) {
 	return archive, nil
 }
 
-// Cursor reads the blocks of an [Archive]. It belongs to one goroutine.
+// Cursor reads an [Archive] in blocks, which are runs of consecutive records. It belongs to one goroutine.
 //
 // Its methods return whole lines, which are valid until the next call, and the offset of the first.
 // The caller intends to read all of [from, to), so more blocks are fetched in the background.
@@ -76,7 +76,8 @@ type Cursor interface {
 	Close()
 }
 
-// Damage describes an object of an [Archive] that is not as it was stored. An outage or a denial is never Damage.
+// Damage describes an object of an [Archive] that is not as it was stored. A network failure or a denied request is
+// never Damage.
 type Damage struct {
 	Path            string // the URL of the object
 	Offset, Records uint64 // the records that it affects, if any

@@ -13,8 +13,8 @@ import (
 type Identity struct {
 	// Log is the ID that a log shares with its copies. It is "" for a topic and for a plain file.
 	Log position.ID
-	// Instance names the directory, file, stream or catalog. An open handle is valid for only one.
-	// A file system can reuse the value after a deletion.
+	// Instance names the directory, file, stream or catalog. A handle that was opened on one instance is not valid for
+	// another. A file system can reuse the value after a deletion.
 	Instance string
 }
 

@@ -26,9 +26,9 @@ func (b local) Read(name string, limit int64) ([]byte, error) { return vfs.ReadF
 
 func (b local) List(dir string) ([]string, error) { return b.fs.List(dir) }
 
-// Update atomically replaces a local file with the result of change, which it calls once. It takes no lock:
-// the caller must hold the one that guards the file, because that lock covers other files too. The new version
-// keeps the owner, group and mode of the old one.
+// Update atomically replaces a local file with the result of change, which it calls once. It takes no lock: the caller
+// must already hold the lock that guards the file, which also guards other files. The new version keeps the owner,
+// group and mode of the old one.
 func (b local) Update(name string, perm fs.FileMode, change func(old []byte) ([]byte, error)) error {
 	old, err := vfs.ReadFile(b.fs, name, math.MaxInt32)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -95,8 +95,8 @@ func (l *fileLock) takeExisting() (err error) {
 	return nil
 }
 
-// takeFile creates a locked file. The file gets its final name only after it is locked, so
-// an unlocked file with that name means a dead holder.
+// takeFile creates and locks the file l.name. It locks the file under a temporary name and then renames it, so that
+// other processes find l.name unlocked only if its holder has died.
 func (l *fileLock) takeFile() (err error) {
 	temp := l.name + filename.NewExt
 	f, err := l.create(temp)
@@ -143,7 +143,7 @@ func (l *fileLock) Publish() error {
 		return nil
 	}
 	l.published = true
-	if err := l.remove(); err != nil { // A holder that crashed has left its file.
+	if err := l.remove(); err != nil { // An earlier holder that crashed may have left its file.
 		return err
 	}
 	f, err := l.create(l.name)
@@ -154,8 +154,9 @@ func (l *fileLock) Publish() error {
 	return errors.Join(err, f.Close())
 }
 
-// Close removes the file that describes the holder before it unlocks, so that no stale file is ever visible.
-// If the locked directory was replaced, Close leaves the file, which then belongs to the next holder.
+// Close removes the file that describes the holder before it unlocks, so that the file never describes a process that
+// has released the lock. If the locked directory was replaced, Close leaves the file, which then belongs to the next
+// holder.
 func (l *fileLock) Close() (err error) {
 	if l.published && (l.locked == l.name || l.Intact()) {
 		err = l.remove()

@@ -67,8 +67,8 @@ func (l Location) Path() string {
 	return strings.TrimSuffix(l.address+"/"+l.name, "/")
 }
 
-// String returns the path or URL for messages. It never contains credentials. The user in a
-// mounted address stays, because it tells two accounts of one host apart.
+// String returns the path or URL for messages. It never contains credentials. It keeps the user name in the URL of a
+// connected backend, because it tells two accounts of one host apart.
 func (l Location) String() string {
 	if _, ok := l.backend.(unmounted); ok {
 		return vfs.Redact(l.Path())
@@ -101,9 +101,9 @@ func (l Location) Dir() Location {
 // Can reports whether the backend has all of the capabilities c.
 func (l Location) Can(c Capability) bool { return l.backend.Capabilities()&c == c }
 
-// Need returns nil if the backend has the capabilities c, and otherwise an error for the operation op. The
-// error is [ErrNoPositions] if c is Positions. For other capabilities it matches [ErrReadOnly] in object
-// storage, where only those of writers are lacking, and [ErrNeedsFiles] elsewhere.
+// Need returns nil if the backend has the capabilities c, and otherwise an error for the operation op. The error is
+// [ErrNoPositions] if c is Positions. For other capabilities it matches [ErrNeedsFiles], or [ErrReadOnly] in object
+// storage, which lacks only the capabilities that writing needs.
 func (l Location) Need(op string, c Capability) error {
 	switch {
 	case l.Can(c):
@@ -114,7 +114,8 @@ func (l Location) Need(op string, c Capability) error {
 	return cmp.Or(l.Writable(op), l.Error(op, ErrNeedsFiles))
 }
 
-// Writable returns an error that matches [ErrReadOnly] if only a mirror can write to l. It does no I/O.
+// Writable returns an error that matches [ErrReadOnly] if l is in object storage, where only 'jlq mirror' writes. It
+// does no I/O.
 func (l Location) Writable(op string) error {
 	if l.Can(Archival) {
 		return l.Error(op, ErrReadOnly)
@@ -157,13 +158,13 @@ func (l Location) Error(op string, err error) error {
 		return nil
 	}
 	if (errors.Is(err, ErrUnavailable) || l.Can(Archival) && !errors.Is(err, fs.ErrNotExist)) && l.isFile() {
-		l = l.Dir() // Name the log, as the user did, because it may not even have this file.
+		l = l.Dir() // Report the log that the user named, and not a metadata file in it that may not even exist.
 	}
 	return &fs.PathError{Op: op, Path: l.String(), Err: err}
 }
 
-// isFile reports whether l names a small file, as opposed to a log. In object storage a log's name can have
-// dots too, so there only jlq's own file names count.
+// isFile reports whether l names a small file, such as topic.json, as opposed to a log. A dot in the last element
+// normally marks a file. In object storage a log's name can have dots too, so there only jlq's own file names count.
 func (l Location) isFile() bool {
 	return IsFile(l.name) && (!l.Can(Archival) || filename.Classify(path.Base(l.name)).Owner != filename.Foreign)
 }
@@ -222,15 +223,15 @@ func (l Location) Lock(kind LockKind, perm fs.FileMode, data []byte) (Lock, erro
 	return lock, l.wrap("lock", err)
 }
 
-// Present reports whether the [Presence] lock at l has a live holder. With reap, it removes what a dead holder
-// left.
+// Present reports whether the [Presence] lock at l has a live holder. If reap is set and the holder has died, it
+// removes the lock.
 func (l Location) Present(reap bool) (bool, error) {
 	present, err := l.backend.Present(l.name, reap)
 	return present, l.wrap("lock", err)
 }
 
-// MetaReplicas returns how many copies of the small files are configured, and how many are up to date. It
-// returns zeros unless the backend is [Replicated].
+// MetaReplicas returns how many copies of the metadata files, such as topic.json, are configured, and how many are up
+// to date. It returns zeros unless the backend is [Replicated].
 func (l Location) MetaReplicas(ctx context.Context) (configured, current int, err error) {
 	if r, ok := l.backend.(Replicated); ok {
 		configured, current, err = r.MetaReplicas(ctx)
@@ -248,13 +249,13 @@ func (l Location) OpenLog(ctx context.Context) (Log, error) {
 	return log, l.Error("open", err)
 }
 
-// OpenOrCreateLog is like [Location.OpenLog], but creates a missing log with the first offset first.
+// OpenOrCreateLog is like [Location.OpenLog], but creates the log if it is missing. A new log starts at offset first.
 func (l Location) OpenOrCreateLog(ctx context.Context, first uint64) (Log, error) {
 	return l.OpenOrCreateCopy(ctx, first, position.NewID())
 }
 
-// OpenOrCreateCopy is like [Location.OpenOrCreateLog], but gives a new log the ID id, which is that of the
-// original. If id is "", the log gets a provisional ID.
+// OpenOrCreateCopy is like [Location.OpenOrCreateLog], but gives a new log the ID id, which is that of the original. If
+// id is "", the backend derives one; see [position.ID.Provisional].
 func (l Location) OpenOrCreateCopy(ctx context.Context, first uint64, id position.ID) (Log, error) {
 	logs, ok := l.backend.(Logs)
 	if !ok {

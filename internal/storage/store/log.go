@@ -27,11 +27,11 @@ type Logs interface {
 
 // Replicated is implemented by a backend with [Replication].
 type Replicated interface {
-	// MetaReplicas returns how many copies of the small files are configured, and how many are
+	// MetaReplicas returns how many copies of the metadata files, such as topic.json, are configured, and how many are
 	// online and up to date. Both are 0 if no such file was ever stored.
 	MetaReplicas(ctx context.Context) (configured, current int, err error)
-	// RootID identifies the log or topic that is or contains name. A new one of the same name
-	// has another ID, even if it is restored from a mirror: its leases and small files are gone.
+	// RootID identifies the log or topic that is or contains name. One that is created again under the same name has
+	// another ID. That holds even after a restore from a mirror, which does not bring back locks and metadata files.
 	RootID(name string) (string, error)
 }
 
@@ -46,11 +46,10 @@ type Log interface {
 	// the log. It reads at least one record, and stops before offset to or after about
 	// maxBytes. If the record at from was trimmed or deleted, the error matches ErrMissing.
 	Read(ctx context.Context, from, to uint64, maxBytes int) ([][]byte, error)
-	// Append stores 1 to MaxBatch records at consecutive offsets and at most once. It returns
-	// the first offset and the number of leading records that are stored, also with an error.
-	// Unless the error matches ErrUnknown, the others are not stored. The error matches
-	// ErrConflict if expect is not nil and is not the end of the log, or if another writer
-	// appended after some of the records.
+	// Append stores 1 to MaxBatch records at consecutive offsets and at most once. Even with an error, it returns the
+	// first offset and the number of leading records that are stored. Unless the error matches ErrUnknown, the others
+	// are not stored. The error matches ErrConflict if expect is not nil and is not the end of the log, or if another
+	// writer appended after some of the records.
 	Append(expect *uint64, records [][]byte) (first uint64, stored int, err error)
 	// Now returns the time by the backend's clock.
 	Now(ctx context.Context) (time.Time, error)
@@ -63,9 +62,9 @@ type Log interface {
 	// Trim drops the records below offset before, which must not exceed the end of the log.
 	// It does not consult consumer groups.
 	Trim(ctx context.Context, before uint64) error
-	// Skip moves the next offset of an empty log forward, where from is its current value and to is the new
-	// one. The error matches ErrConflict if the log has records or another next offset. That check is not
-	// atomic, so the log must have no other writer.
+	// Skip advances the next offset of an empty log. from is its current value, and to the new one. The error matches
+	// ErrConflict if the log has records or another next offset. That check is not atomic, so the log must have no
+	// other writer.
 	Skip(ctx context.Context, from, to uint64) error
 	// SetID replaces the LogID of a log that becomes the copy of another.
 	SetID(ctx context.Context, id position.ID) error
@@ -78,16 +77,17 @@ type Log interface {
 	// ErrUnknown. The error is [batches.ErrStale] if r.After does not hold, and ErrConflict if r.Expect does
 	// not.
 	AppendAtomic(r batches.Request) (batches.Entry, error)
-	// Entries returns the most recent entries of a key, oldest first.
+	// Entries describes the most recent batches that were stored under an idempotency key, oldest first.
 	Entries(ctx context.Context, key batches.Key) ([]batches.Entry, error)
-	// SettleKeys durably records whether each interrupted append with a key was stored. Only its records show
-	// that, so call SettleKeys before a trim, and after reading the State on which the trim is based.
+	// SettleKeys durably notes whether each interrupted append with an idempotency key was stored. Only the append's
+	// records show that, and a trim may delete them. Call SettleKeys before a trim, and after reading the State on
+	// which the trim is based.
 	SettleKeys(ctx context.Context) error
 }
 
 // State describes a log.
 type State struct {
-	LogID       position.ID // shared with the copies of the log; provisional if none is stored
+	LogID       position.ID // shared with the copies of the log; derived by the backend if none is stored
 	ID          string      // identifies this copy of the log; on a cluster, the same through every address and user
 	Start, Next uint64      // the log holds the offsets [Start, Next)
 	Bytes       int64       // what one replica stores, including the overhead of each record

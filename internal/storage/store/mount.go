@@ -9,12 +9,13 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// mounts holds the Backend of each address. It is global because public functions take paths.
+// mounts holds the Backend of each address. It is global because public functions receive only a path or URL, from
+// which they must find the backend.
 var mounts sync.Map
 
-// Mount makes b serve the URLs that start with address, until unmount is called. It reports
-// false if the address is taken. A user in address can tell the backends of one host apart.
-// Messages show address, so it must not contain a password or token.
+// Mount makes b serve the URLs that start with address, until unmount is called. It reports false if the address is
+// taken. The address may include a user name, to distinguish two accounts on one host. Messages show address, so it
+// must not contain a password or token.
 func Mount(address string, b Backend) (unmount func(), ok bool) {
 	if _, taken := mounts.LoadOrStore(address, b); taken {
 		return nil, false

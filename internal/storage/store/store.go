@@ -65,26 +65,27 @@ type Locker interface {
 	// read under that name; see [Lock.Publish]. The lock ends when it is closed, or some time
 	// after this process stops. If it has another holder, the error matches fs.ErrExist.
 	Lock(name string, kind LockKind, perm fs.FileMode, data []byte) (Lock, error)
-	// Present reports whether a [Presence] that List has just returned has a holder. With
-	// reap, it removes what a dead holder left.
+	// Present reports whether a [Presence] that List has just returned has a holder. If reap is set and the holder has
+	// died, it removes the lock.
 	Present(name string, reap bool) (bool, error)
 }
 
-// LockKind describes how a name is used. A backend with leases can ignore it.
+// LockKind describes how a name is used. A backend whose locks are leases, which expire unless they are renewed, can
+// ignore it.
 type LockKind int
 
 const (
 	// Claim is for a name that processes compete for. It is the only lock in its directory.
 	Claim LockKind = iota
-	// Presence is for a new, unique name, which shows that its holder is alive. Its data is
-	// one line without a newline, and is published at once. If another process reaps the
-	// name too early, Lock fails with fs.ErrExist or fs.ErrNotExist: try another name.
+	// Presence is for a new, unique name, which shows that its holder is alive. Its data is one line without a newline,
+	// and is published at once. If another process takes the half-created lock for a dead one and removes it, Lock
+	// fails with fs.ErrExist or fs.ErrNotExist: try another name.
 	Presence
 )
 
 // Lock is the exclusive ownership of a name. Only Held is safe for concurrent use.
 type Lock interface {
-	// Expires reports whether the lock is a lease. If not, Held is always true.
+	// Expires reports whether the lock is a lease, which ends unless it is renewed. If not, Held is always true.
 	Expires() bool
 	// Held reports whether the lock was renewed recently enough that no other process can
 	// have it. It does no I/O.
@@ -92,8 +93,8 @@ type Lock interface {
 	// Intact reports whether the lock still excludes others. It does not if a user has
 	// removed or replaced its file or directory.
 	Intact() bool
-	// Publish makes the data readable, unless the backend has done so already. The lock
-	// stays valid after an error.
+	// Publish lets other processes read the data that describes the holder, unless the backend has done so already. The
+	// lock stays valid after an error.
 	Publish() error
 	// Close removes the data and releases the lock.
 	Close() error
