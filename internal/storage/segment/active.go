@@ -40,8 +40,8 @@ type Active struct {
 	scratch []byte       // buffer for encoding entries
 	sums    *unsavedSums // the checksums that are not saved yet; nil for a plain file
 
-	// openedTail holds the last bytes of the records file when it was opened, and openedAt is its size then.
-	// They let the writer check a file that an editor has saved.
+	// openedTail holds the last bytes of the records file when it was opened, and openedAt is its size then. If an
+	// editor overwrites the file, the writer compares the result with these bytes.
 	openedTail []byte
 	openedAt   int64
 }
@@ -102,13 +102,13 @@ func RequireRegular(fsys vfs.FS, name string) error {
 	return nil
 }
 
-// End returns the position after the accepted records.
+// End returns the position after the accepted records, which are those that can no longer be rolled back.
 func (a *Active) End() int64 { return a.end }
 
-// Write appends the whole lines p with one write, but does not accept them. On failure (full
-// disk, quota, file size limit) it truncates the file, so that a partial line cannot merge
-// with the next record. The error matches [ErrUncertain] if the truncation fails, or if it is
-// skipped because another program also wrote to the file.
+// Write appends the whole lines p with one write. They can be rolled back until [Active.Accept] is called. On failure
+// (full disk, quota, file size limit) it truncates the file, so that a partial line cannot merge with the next record.
+// The error matches [ErrUncertain] if the truncation fails, or if it is skipped because another program also wrote to
+// the file.
 func (a *Active) Write(p []byte) error {
 	n, err := a.rec.Write(p)
 	if err == nil {
@@ -139,8 +139,8 @@ func cut(f vfs.File, size, to int64) error {
 // Accept makes the next n written bytes a part of the log, so that they are no longer rolled back.
 func (a *Active) Accept(n int64) { a.end += n }
 
-// CutTo truncates the records file, which has n bytes after the accepted records, so that keep of those bytes
-// remain. An error matches [ErrUncertain].
+// CutTo rolls back written bytes that were not passed to [Active.Accept]. The records file ends in n such bytes, and
+// the first keep of them remain. An error matches [ErrUncertain].
 func (a *Active) CutTo(n, keep int64) error {
 	if err := cut(a.rec, a.end+n, a.end+keep); err != nil {
 		return uncertain{err}
@@ -148,9 +148,9 @@ func (a *Active) CutTo(n, keep int64) error {
 	return nil
 }
 
-// Check verifies that both paths still refer to the open files, and that these have the
-// expected sizes. ahead is the number of written but unaccepted bytes. Without this check, an
-// append could be acknowledged after another program saved or appended to the file.
+// Check verifies that both paths still refer to the open files, and that these have the expected sizes. ahead is the
+// number of bytes that were written but not yet passed to [Active.Accept]. Without this check, an append could be
+// acknowledged after another program saved or appended to the file.
 func (a *Active) Check(ahead int64) error {
 	if err := a.CheckRecords(ahead); err != nil {
 		return err
@@ -158,8 +158,8 @@ func (a *Active) Check(ahead int64) error {
 	return a.check(a.Index, a.idxInfo, a.idxEnd+int64(a.partial))
 }
 
-// CheckRecords verifies that the path of the records file still names the open file, and that exactly ahead
-// bytes follow the accepted records.
+// CheckRecords verifies that the path of the records file still names the open file, and that the file has the expected
+// size. ahead is the number of bytes that were written but not yet passed to [Active.Accept].
 func (a *Active) CheckRecords(ahead int64) error {
 	return a.check(a.Records, a.recInfo, a.end+ahead)
 }
@@ -175,8 +175,8 @@ func (a *Active) CheckNames() error {
 	return a.CheckIndexName()
 }
 
-// CheckIndexName verifies that the path of the index still names the open file. That is enough to show that
-// the directory is still the log's.
+// CheckIndexName verifies that the path of the index still names the open file. If it does, the log's directory has not
+// been renamed or replaced either.
 func (a *Active) CheckIndexName() error { return a.checkName(a.Index, a.idxInfo) }
 
 func (a *Active) checkName(name string, opened vfs.Info) error {

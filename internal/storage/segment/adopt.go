@@ -9,15 +9,15 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Adopt accepts the records that other writers published while a did not hold the locks, and
-// returns their number. The caller holds the writer's locks.
+// Adopt advances a past the records that other writers appended and indexed while a's writer did not hold the locks,
+// and returns their number. The caller holds the writer's locks.
 //
 // If the files were replaced, or the records do not end at the last index entry, ok is
 // false and a is unchanged. A writer then crashed, failed or wrote without the lock,
 // and the segment needs recovery.
 //
-// No lines are scanned. Entries are written after their records, so if the last entry
-// matches the end of the file, all entries were published.
+// Adopt scans no lines. Index entries are written in order and after their records, so if the last entry matches the
+// end of the file, every record is indexed.
 func (a *Active) Adopt() (records uint64, ok bool, err error) {
 	rec, same, err := a.sameFile(a.Records, a.recInfo)
 	if err != nil || !same {
@@ -51,8 +51,8 @@ func (a *Active) sameFile(name string, opened vfs.Info) (now vfs.Info, same bool
 	return now, err == nil && now.Same(opened), err
 }
 
-// joins reports whether other writers have only appended whole, indexed lines to files that now have these
-// sizes. The entry that a wrote last must be unchanged, and the new last entry must be the end of the records.
+// joins reports whether other writers have only appended whole, indexed lines to files that now have these sizes. The
+// last index entry that this writer knows must be unchanged, and the new last entry must be the end of the records.
 func (a *Active) joins(recSize, idxSize int64) (bool, error) {
 	for _, e := range []struct{ idxEnd, position int64 }{{a.idxEnd, a.end}, {idxSize, recSize}} {
 		var entry [index.EntrySize]byte

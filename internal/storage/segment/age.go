@@ -12,11 +12,11 @@ import (
 // LastAppend returns the time from which the age of a segment counts. records is the result of
 // [Set.Stat], and idx that of [Set.StatIndex], or zero if the index is missing.
 //
-// That time is the modification time of the records, unless the index and the checksums are
-// both older. A writer changes those two after each append, so the records file has then been
-// saved, touched or copied since. One older file is not enough, because it may have been
-// rebuilt while the clock was wrong. For the same reason, later segments are not evidence: a
-// clock that was set back for one of them would expire all the segments before it.
+// That time is the modification time of the records file, unless the index and the checksum file are both older. A
+// writer changes those two after each append, so in that case something other than an append has touched the records
+// file, and the newer of the two counts. One older file is not enough, because it may have been rebuilt while the clock
+// was wrong. The times of later segments are not used either: a clock that was set back for one of them would expire
+// all the segments before it.
 func (s Set) LastAppend(p Pair, records, idx vfs.Info) (time.Time, error) {
 	n := index.Count(idx.Size)
 	if s.Local.Plain || n == 0 || !idx.ModTime.Before(records.ModTime) {
@@ -26,8 +26,8 @@ func (s Set) LastAppend(p Pair, records, idx vfs.Info) (time.Time, error) {
 	if err != nil || !sums.ModTime.Before(records.ModTime) {
 		return records.ModTime, ignoreMissing(err)
 	}
-	// If the index does not cover all records, its time is not that of the last append. A copy of a live log
-	// can be like that.
+	// If the index does not cover all records, its time is not that of the last append. That happens if the log was
+	// copied while it was being written.
 	if covers, err := s.IndexCovers(p, n, records.Size); !covers {
 		return records.ModTime, err
 	}

@@ -14,8 +14,9 @@ import (
 	"example.com/jlq/internal/storage/checksum"
 )
 
-// maxUnsavedBlocks limits the checksums that are held in memory. Only a shared writer that often alternates
-// with others reaches it. Further checksums are computed from the file when they are saved.
+// maxUnsavedBlocks limits the checksums that are held in memory. Only a writer that often alternates with other writers
+// of the log reaches it, because each of its batches then starts a new block. Further checksums are computed from the
+// file when they are saved.
 const maxUnsavedBlocks = 2 * MaxUnsynced / checksum.BlockBytes
 
 // Checksums returns the path of the checksum file of a partition's segment.
@@ -34,17 +35,16 @@ type unsavedSums struct {
 	unsynced bool
 }
 
-// AddChecksums checksums accepted lines. first is the offset of the first line,
-// ends holds the position after each, and json reports whether they passed strict
-// validation. A plain file has no checksums.
+// AddChecksums computes the checksums of appended lines, and keeps them in memory. first is the offset of the first
+// line, ends holds the position after each, and json reports whether they passed strict validation. A plain file has no
+// checksums.
 func (a *Active) AddChecksums(first uint64, lines []byte, ends []int64, json bool) {
 	if s := a.sums; s != nil && len(s.open) < maxUnsavedBlocks {
 		s.open.Add(first-a.Base, lines, ends, json)
 	}
 }
 
-// StageChecksums selects all accepted records, which end at offset next, for the
-// next [Active.SaveChecksums].
+// StageChecksums makes the next [Active.SaveChecksums] cover all records so far, which end at offset next.
 func (a *Active) StageChecksums(next uint64) {
 	s := a.sums
 	if s == nil {
@@ -57,9 +57,9 @@ func (a *Active) StageChecksums(next uint64) {
 	s.to = lineEnd{next - a.Base, a.end}
 }
 
-// SaveChecksums writes the checksums of the staged records, which must be durable,
-// and optionally syncs the checksum file. It may run concurrently with Write. After
-// an error those records have no checksum, and appending can continue.
+// SaveChecksums writes the checksums of the records that [Active.StageChecksums] selected, which must be durable. If
+// sync is set, it syncs the checksum file. It may run concurrently with Write. After an error those records have no
+// checksum, and appending can continue.
 //
 // A checksum is saved only after its records are durable, so a crash cannot cause a mismatch. If a
 // writer dies before it saves, the next writer computes the missing checksums from the records file,
@@ -83,7 +83,7 @@ func (a *Active) SaveChecksums(sync bool) (err error) {
 		}
 	}()
 
-	// After a rename of the directory, the path could belong to another log.
+	// The checksum file is opened by path. If the log's directory was renamed, that path could belong to another log.
 	if err := a.CheckIndexName(); err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (a *Active) SaveChecksums(sync bool) (err error) {
 			at = lineEnd{last.Next, last.End}
 		}
 	}
-	// Records between the staged blocks were appended by other writers.
+	// Gaps between the staged blocks hold records of other writers. Compute their checksums from the records file.
 	a.recMu.RLock()
 	defer a.recMu.RUnlock()
 	var blocks checksum.Blocks
@@ -180,8 +180,8 @@ func (h *Handle) OpenChecker(fsys vfs.FS, step func(position int64) error) (*che
 	return checksum.OpenChecker(fsys, h.Checksums(), &stepped{h.Rec, step}, h.RecInfo.Size, locate)
 }
 
-// removeChecksums removes the checksum file of a segment, if there is one. Before a
-// segment is created, it discards the checksums of a lost one with the same base.
+// removeChecksums removes the checksum file of a segment, if there is one. Call it before creating a segment, which
+// would otherwise inherit the checksums of a lost segment with the same base.
 func removeChecksums(fsys vfs.FS, pair Pair) error { return removeIfExists(fsys, pair.Checksums()) }
 
 func removeIfExists(fsys vfs.FS, name string) error {

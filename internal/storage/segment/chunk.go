@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// chunk holds consecutive lines of one segment in the tail cache. The writer only appends to
-// it, so readers need no lock. After eviction its memory is reused unless it is pinned.
+// chunk holds consecutive lines of one segment in the tail cache. The writer only appends to it, so readers need no
+// lock. After eviction its memory is reused unless a reader still uses (pins) it.
 type chunk struct {
 	number atomic.Uint64 // the sequence number in the cache; 0 before the chunk is published and after it is evicted
 	pins   atomic.Int64  // number of readers
@@ -36,13 +36,13 @@ func (c *chunk) joins(base, first uint64, position int64) bool {
 	return n == 0 || c.base == base && c.first+uint64(n) == first && c.at+int64(c.used) == position
 }
 
-// encoded reports whether lines is the chunk's own memory after the used bytes, and so needs no copy.
+// encoded reports whether lines was built directly in the chunk's free space, so that it need not be copied there.
 func (c *chunk) encoded(lines []byte) bool {
 	return c.used < len(c.bytes) && &lines[0] == &c.bytes[c.used]
 }
 
-// add publishes the lines after the used bytes. It stores their ends before the count, which
-// readers load first.
+// add makes readable the lines that were just placed in the chunk's free space. ends holds the position after each. It
+// stores those before the new line count, so a reader that sees the count also sees the ends.
 func (c *chunk) add(ends []int64) {
 	n := c.lines.Load()
 	for i, end := range ends {
@@ -52,8 +52,9 @@ func (c *chunk) add(ends []int64) {
 	c.lines.Store(n + int64(len(ends)))
 }
 
-// pin prevents reuse of the chunk if it still has the given number. pin increments pins and
-// then loads number, while evict does the reverse, so at least one sees the other.
+// pin keeps the chunk's memory from being reused. It reports false if the chunk no longer has the given number, because
+// it was evicted. pin increments pins and then loads number, while eviction clears number and then loads pins, so at
+// least one of them notices the other.
 func (c *chunk) pin(number uint64) bool {
 	c.pins.Add(1)
 	if c.number.Load() == number {

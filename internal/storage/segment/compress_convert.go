@@ -32,10 +32,10 @@ var errReadBack = errors.New("the new file does not read back as it was written;
 //	remove the original       both copies remain until the next conversion
 //	sync the directory        the original may reappear
 //
-// A conversion locks the files of its segment, which excludes repair and other
-// conversions. It does not exclude a trim. A trim saves the start offset and then
-// removes BASE.tmp before the records. So if the segment is still retained once
-// BASE.tmp exists, either the rename fails or the trim removes the renamed file.
+// A conversion locks the files of its segment, which excludes repair and other conversions. It does not exclude a trim.
+// A trim saves the start offset and then removes BASE.tmp before the records. A conversion checks that its segment is
+// not trimmed after it has created BASE.tmp. If a trim starts later, either the rename fails or the trim removes the
+// renamed file.
 type Conversion struct {
 	FS   vfs.FS
 	Pair Pair
@@ -78,8 +78,8 @@ func (c Conversion) Run() (compressedSize int64, err error) {
 	}
 	defer src.Close() // The file was only read, so the error does not matter.
 	if _, both := found[to]; both {
-		// Both forms exist. Even an equal one is written again, because a user may have made it without a
-		// sync.
+		// Both forms exist, and must have the same content. The target is then written again anyway, because a user may
+		// have created it without a sync.
 		if err := c.compare(src, to, ErrCopiesDiffer); err != nil {
 			return 0, err
 		}
@@ -89,8 +89,8 @@ func (c Conversion) Run() (compressedSize int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	// The lock follows the file to its new name. It keeps a conversion in the other
-	// direction from removing the new copy while this one removes the original.
+	// Lock the temporary file. The lock stays on it after the rename, and keeps a conversion in the other direction
+	// from removing the new copy while this one removes the original.
 	if err = locks.Take(c.FS, temp.Name()); err == nil {
 		compressedSize, err = c.write(temp, src, original)
 	}
@@ -147,7 +147,7 @@ func lockCopies(fsys vfs.FS, p Pair, locks *Locks) (map[string]vfs.Info, error) 
 	return found, nil
 }
 
-// write fills temp with the other form of src and syncs it.
+// write fills temp with the compressed content of src, or the uncompressed content if c.Undo is set, and syncs it.
 func (c Conversion) write(temp vfs.File, src *Handle, original vfs.Info) (compressedSize int64, err error) {
 	if err := c.Check(src.RecInfo.Size); err != nil {
 		return 0, err
@@ -167,7 +167,7 @@ func (c Conversion) write(temp vfs.File, src *Handle, original vfs.Info) (compre
 
 const convertBuffer = 1 << 20
 
-// compare fails with mismatch unless the named file holds the other form of src.
+// compare fails with mismatch unless the named file has the same records as src. One of the two is compressed.
 func (c Conversion) compare(src *Handle, name string, mismatch error) error {
 	mismatch = &fs.PathError{Op: "convert", Path: name, Err: mismatch}
 	other, err := c.openCopy(name, !c.Undo)
@@ -235,6 +235,6 @@ func (s Set) RemoveInterrupted() error {
 	return nil
 }
 
-// temp returns the path of the file that a conversion writes. The pattern *.jsonl*
-// does not match it.
+// temp returns the path of the file that a conversion writes. Its name lacks ".jsonl", so that a user's shell pattern
+// *.jsonl* does not match it.
 func (p Pair) temp() string { return p.stem() + filename.TempExt }

@@ -40,8 +40,8 @@ func ensureOnDisk(fsys vfs.FS, f vfs.File, from, to int64) error {
 	return err
 }
 
-// isOnDisk reports whether the disk matches the cached bytes [from, to) of f. It can fail
-// with EIO after a failed fsync; the caller then writes a new file.
+// isOnDisk reports whether the disk matches the cached bytes [from, to) of f. After a failed fsync it can fail with
+// EIO, and the caller should then write the bytes to a new file.
 func isOnDisk(fsys vfs.FS, f vfs.File, from, to int64) (bool, error) {
 	d, err := openDirect(fsys, f)
 	if d == nil || err != nil {
@@ -110,9 +110,9 @@ func matchesCache(d, cache io.ReaderAt, from, to int64) (bool, error) {
 	return true, nil
 }
 
-// writeDirect writes the cached bytes [from, to) to the disk. It reads all of them first,
-// because a direct write evicts the pages around it. The file ends in NULs until it is
-// truncated. After a crash in between, recovery quarantines them.
+// writeDirect writes the cached bytes [from, to) to the disk. It reads all of them first, because a direct write evicts
+// the pages around it. A direct write covers whole blocks, so it pads the file with NULs, which are then truncated. If
+// a crash leaves the NULs, recovery quarantines them.
 func writeDirect(d, cache vfs.File, from, to int64) error {
 	start, end := alignDown(from), alignUp(to)
 	all := vfs.AlignedBytes(int(end - start))

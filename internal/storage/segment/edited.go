@@ -59,9 +59,9 @@ func (a *Active) Edited(end int64) (vfs.Info, bool) {
 	return now, err == nil && edited && a.CheckIndexName() == nil
 }
 
-// Reconcile restores the records file after an editor has saved it unchanged, or saved an earlier state of it.
-// cause is the [ErrReplaced] or [ErrForeignWrite] that revealed the save. unaccepted holds the lines that were
-// written after the accepted ones. live must have no unwritten lines.
+// Reconcile restores the records file after an editor has saved it unchanged, or saved an earlier state of it. cause is
+// the [ErrReplaced] or [ErrForeignWrite] that revealed the save. unaccepted holds the lines that were written but not
+// yet passed to [Active.Accept]. live must have no lines that are still waiting to be written.
 //
 // On success the records file holds the whole log again, report describes what was done,
 // and the caller must lock the new file. Otherwise the error wraps cause.
@@ -94,9 +94,9 @@ func (a *Active) Reconcile(cause error, live *Live, unaccepted []byte) (report s
 	return report, nil
 }
 
-// ReconcileShared restores the records file if an editor replaced it with an earlier state while this shared
-// writer did not hold the lock. report describes what was done. It does not modify a, because the caller
-// recovers the log next.
+// ReconcileShared restores the records file if an editor replaced it with an earlier state while this writer, one of
+// several that share the log, did not hold the lock. report describes what was done. It does not modify a, because the
+// caller recovers the log next.
 func (a *Active) ReconcileShared() (report string, err error) {
 	idx, same, err := a.sameFile(a.Index, a.idxInfo)
 	if err != nil || !same {
@@ -107,7 +107,7 @@ func (a *Active) ReconcileShared() (report string, err error) {
 	if err != nil || end <= 0 {
 		return "", err
 	}
-	// If the editor overwrites the file itself, the old content is gone. Wait for it to finish, so that
+	// An editor that overwrites the file in place leaves nothing to restore from. Wait for it to finish, so that
 	// recovery does not see a half-written file.
 	var old vfs.Info
 	for changed := time.Now(); ; time.Sleep(savePoll) {
@@ -122,7 +122,8 @@ func (a *Active) ReconcileShared() (report string, err error) {
 			break
 		}
 	}
-	// If the sizes differ, another writer has already continued in the new file.
+	// Restore only if the file was replaced, and the old one ends at the last index entry. If it ends elsewhere,
+	// another writer has already appended to the new file.
 	if _, same, err := a.sameFile(a.Records, a.recInfo); same || err != nil || old.Size != end {
 		return "", err
 	}
@@ -211,7 +212,8 @@ func (e *edit) compare(saved vfs.Info) (stale bool, err error) {
 		}
 		defer f.Close() // The file was only read, so the error does not matter.
 		e.common, err = firstDifference(f, e.log, 0, min(saved.Size, e.size))
-		// An empty file is the result of log rotation, which a restore would undo.
+		// The saved file is stale if it is a prefix of the log. An empty one is excepted: it comes from log rotation,
+		// which restoring the records would undo.
 		return err == nil && e.common == saved.Size && (saved.Size > 0 || e.end == 0), err
 	}
 
@@ -221,8 +223,8 @@ func (e *edit) compare(saved vfs.Info) (stale bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	// Lines written since the last check have landed after the editor's text. If they
-	// are all there is, the file was emptied on purpose, as by logrotate.
+	// The file was overwritten in place. Lines that the writer appended after it last checked the file may follow the
+	// editor's text. If the file holds only such lines, it was emptied on purpose, as by logrotate.
 	unchecked := e.memory[max(e.checked-from, 0):]
 	rest := saved.Size - e.common
 	emptied := e.checked > 0 && saved.Size <= int64(len(unchecked)) && e.common < int64(bytes.IndexByte(e.memory, '\n'))
@@ -265,7 +267,8 @@ func (e *edit) restore(saved vfs.Info) (report string, err error) {
 		return err
 	})
 	if err == nil && saved.Same(old) {
-		// Readers that hold the old file must not find lines at the wrong positions.
+		// Readers may still have the overwritten file open. Cut it where it starts to differ from the log, so that they
+		// do not find lines at the wrong positions.
 		err = a.rec.Truncate(e.common)
 	}
 	if first < e.next {
@@ -274,8 +277,8 @@ func (e *edit) restore(saved vfs.Info) (report string, err error) {
 	return report, err
 }
 
-// firstMissing returns the position and offset of the first acknowledged record that
-// the writer knows and the saved file does not have unchanged.
+// firstMissing returns the position and offset of the first acknowledged record that is missing or changed in the
+// editor's file. It considers only the records from e.known on, whose original content is available.
 func (e *edit) firstMissing() (position int64, offset uint64, err error) {
 	position = e.known
 	if common := min(e.common, e.end); common > position {

@@ -65,7 +65,8 @@ func (e *CorruptError) Error() string {
 	if errors.Is(e.Err, ErrStaleIndex) {
 		return fmt.Sprintf("%s: offset %d: %v", e.Path, e.Offset, e.Err)
 	}
-	if name := filepath.Base(e.Path); name == filename.Partition || name == filename.Catalog { // These files have no records to point to.
+	// These are metadata files, so the error has no offset.
+	if name := filepath.Base(e.Path); name == filename.Partition || name == filename.Catalog {
 		return fmt.Sprintf("%s: corrupt: %v", e.Path, e.Err)
 	}
 	if e.Position < 0 && e.Records > 1 { // Only local files have positions.

@@ -43,8 +43,8 @@ func stemOf(dir string) string {
 	return name[:len(name)-len(filename.RecordsExt)]
 }
 
-// pairOf returns the paths of a segment. Both share one string, because a log may have
-// tens of thousands of segments.
+// pairOf returns the paths of a segment. The two paths share one allocation to save memory, because a log may have tens
+// of thousands of segments.
 func pairOf(stem string, base uint64) Pair {
 	records := len(stem) + filename.BaseDigits + len(filename.RecordsExt)
 	both := make([]byte, 0, 2*records+len(filename.IndexExt)-len(filename.RecordsExt))

@@ -53,9 +53,10 @@ func (f *indexMatch) line(n uint64, l *Line) error {
 	return nil
 }
 
-// checkCount compares the line l with the index, and at the entry s.countAt checks the number of lines so far.
-// If that differs although the index mostly matches, newlines were lost or added below the durable watermark.
-// That is corruption, and only the index still shows which record has which offset.
+// checkCount compares the end of the line l with the index. When the scan reaches the index entry s.countAt, the file
+// must have as many lines up to there as the index lists. If it does not, although at least half of the entries are
+// line ends, the index belongs to this file, and newlines were lost or added in durable records. checkCount reports
+// that as corruption, because a rebuilt index would give the records other offsets.
 func (s *surveyor) checkCount(l *Line) error {
 	if l.End > s.countAt.pos {
 		return nil
@@ -67,7 +68,7 @@ func (s *surveyor) checkCount(l *Line) error {
 	if err := f.line(s.end.n, l); err != nil {
 		return err
 	}
-	// The entry at countAt is always a line end, so it does not count as a match.
+	// Subtract 1 to leave out the entry at countAt. It was chosen for being a line end, so its match proves nothing.
 	if l.End < s.countAt.pos || s.end.n == s.countAt.n || f.unordered || 2*(f.matched-1) < f.seen-1 {
 		return nil
 	}

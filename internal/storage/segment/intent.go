@@ -13,14 +13,14 @@ import (
 // Intent describes an atomic append in flight, which recovery must keep whole or drop whole. It is stored in
 // the batch journal before the records are written.
 //
-// Older releases ignore it. After a crash, one of them can acknowledge other records in its place,
-// or even some of the same ones, and a power loss can then unpublish those. An intent therefore
-// applies only until the next recovery by any release. A complete recovery leaves two durable traces:
-// it moves the watermark to the end of the records, and it removes a partial entry from the index.
+// Older releases ignore the intent. After a crash, one of them can recover the log and acknowledge records at the same
+// positions, and a power loss can then remove their index entries. Those records must not be dropped, so an intent
+// applies only until the next recovery by any release. A complete recovery leaves two durable traces: it moves the
+// durable watermark to the end of the records, and it removes a partial entry from the index.
 //
-// So the writer first marks the index with one byte of the next entry, which is always 0. It syncs
-// that mark if the watermark is already at the end. The mark also makes the next shared writer run
-// recovery, even if no record was written.
+// To make a recovery detectable, the writer first appends a partial entry to the index: the first byte of the next
+// entry, which is always 0. It syncs that byte if the watermark is already at the end, and so would not move. The byte
+// also makes the next writer of a shared log run recovery, even if no record was written.
 type Intent struct {
 	Base       uint64 // the first offset of the segment
 	First      uint64 // the offset of the first record
@@ -49,8 +49,8 @@ func (a *Active) Announce(first uint64, lines []byte, count int, durable bool) (
 	if err != nil {
 		return Intent{}, err
 	}
-	// Reserve space for the entries. If the disk filled up among them, a part of the batch would be published,
-	// and could not be withdrawn.
+	// Reserve disk space for the index entries. If the disk filled up while they were written, readers would see a part
+	// of the batch, which could then no longer be rolled back.
 	size := int64(count) * index.EntrySize
 	if idx, ok := a.idx.(vfs.Reserver); ok && a.idxEnd%minBlockBytes+size > minBlockBytes {
 		if err := idx.Reserve(a.idxEnd, size); err != nil {
@@ -150,7 +150,8 @@ func (s *surveyor) checkIntent(published int64) error {
 	unrecovered := marked && s.synced() <= in.Start || s.meta != nil && s.synced() < in.Start
 	if unrecovered && startsLine && published <= in.Start && s.recSize <= in.End {
 		s.unfinished = !whole
-		// An atomic append can be larger than an ordinary batch, so the estimated watermark may lie within it.
+		// s.durable was estimated on the assumption that at most one ordinary batch is unacknowledged. An atomic append
+		// can be larger, so lower the estimate to its start.
 		s.durable = min(s.durable, in.Start)
 	} else if !whole && s.recSize > in.Start {
 		s.keptPart = fmt.Sprintf("%s at offset %d, and the records from there on may include a part of it", Unfinished, in.First)
@@ -164,7 +165,9 @@ func (s *surveyor) checkIntent(published int64) error {
 func (r *recovery) voidIntent() error {
 	f := &r.found
 	if r.opts.Void != nil && r.opts.Intent == (Intent{}) && f.unclean {
-		return r.opts.Void() // A killed process may have cleared an intent without a sync.
+		// The journal shows no intent, but a killed process may have cleared one without a sync. Void syncs the
+		// journal.
+		return r.opts.Void()
 	}
 	if !f.unfinished {
 		return nil

@@ -6,12 +6,12 @@ import (
 	"sync/atomic"
 )
 
-// Live is the state that a writer shares with readers in its process: the high watermark, the
-// tail cache, the positions that are not in the index yet, and the waiting followers. It is
-// safe for concurrent use, but only the writer may call the methods that change it.
+// Live is the state that a writer shares with readers in its process: the high watermark (the offset after the last
+// readable record), a cache of the latest lines, the positions that are not in the index yet, and the readers that wait
+// for new records. It is safe for concurrent use, but only the writer may call the methods that change it.
 //
-// Cached and published records are read without a lock. Only the positions of records that
-// are neither, and so at most 2 ms old, are read under the tail's mutex.
+// Records that are cached or in the index file are read without a lock. Only the positions of the others, which are at
+// most 2 ms old, are read under tail.mu.
 type Live struct {
 	base      atomic.Uint64 // the first offset of the active segment; only grows, and is written under tail.mu
 	next      atomic.Uint64
@@ -22,15 +22,15 @@ type Live struct {
 	wake      waitList
 }
 
-// tail holds the positions of the unpublished records.
+// tail holds the positions of the records that are not in the index file yet.
 type tail struct {
 	mu        sync.Mutex
 	first     uint64  // offset of the record at positions[0]
 	positions []int64 // one more than there are records in the tail
 }
 
-// NewLive returns a Live in which all records before next are published. The active segment
-// has the given base, and its records end at position end.
+// NewLive returns a Live in which all records before next are in the index file. The active segment has the given base,
+// and its records end at position end.
 func NewLive(base, next uint64, end int64) *Live {
 	l := &Live{}
 	l.base.Store(base)
@@ -50,15 +50,15 @@ func (l *Live) Base() uint64 { return l.base.Load() }
 // SetCacheSize sets the tail cache's memory limit. Call it before the first append.
 func (l *Live) SetCacheSize(bytes int) { l.tailCache.init(int64(bytes)) }
 
-// Next returns the high watermark. Every record before it is readable.
+// Next returns the offset after the last record that readers in this process may read.
 func (l *Live) Next() uint64 { return l.next.Load() }
 
 // Published returns the offset after the last record in the index file.
 func (l *Live) Published() uint64 { return l.published.Load() }
 
-// Positions copies the boundaries of unpublished records: dst[0] is the start of record from,
-// and dst[n-1] the end of record from+n-2. n is 1 if from is the high watermark. ok is false
-// if the record has been published, so the caller must read the index.
+// Positions copies the boundaries of records that are not in the index file yet: dst[0] is the start of record from,
+// and dst[n-1] the end of record from+n-2. n is 1 if from equals [Live.Next]. ok is false if record from is already in
+// the index file, which the caller must then read.
 func (l *Live) Positions(from uint64, dst []int64) (n int, ok bool) {
 	l.tail.mu.Lock()
 	defer l.tail.mu.Unlock()
@@ -72,8 +72,8 @@ func (l *Live) Positions(from uint64, dst []int64) (n int, ok bool) {
 // only in the tail cache.
 func (l *Live) Written() uint64 { return l.written.Load() }
 
-// Hold pins the cached lines around offset. ok is false if that record is not cached. The
-// lines may briefly extend past the high watermark.
+// Hold pins the cached lines around offset. ok is false if that record is not cached. The lines may briefly extend past
+// [Live.Next].
 func (l *Live) Hold(offset uint64) (h Held, ok bool) {
 	c := l.tailCache.hold(offset)
 	if c == nil {
@@ -101,9 +101,9 @@ func (l *Live) recent() []byte {
 // Tail returns the memory use of the tail cache and its limit.
 func (l *Live) Tail() (bytes, most int64) { return l.tailCache.memory.Load(), l.tailCache.bound }
 
-// Room returns an empty slice of the tail cache with capacity for size bytes in that many
-// lines. Lines that are encoded there are cached without a copy. It returns nil if they are
-// too large, or would evict unwritten lines.
+// Room returns an empty slice of the tail cache with capacity for size bytes in that many lines. Lines that are encoded
+// there are cached without a copy. It returns nil if they are too large, or would evict lines that are not in the
+// records file yet.
 func (l *Live) Room(size int64, lines int) []byte {
 	l.tailCache.follow(l.base.Load(), l.next.Load(), l.end())
 	c := l.tailCache.room(size, lines)
@@ -132,8 +132,8 @@ func (l *Live) Buffer(ends []int64, lines []byte) {
 	l.advance(l.next.Load() + uint64(len(ends)))
 }
 
-// extend stores the positions of new lines, and then adds the lines to the tail cache. The caller moves the
-// high watermark afterwards, so a reader that sees a step also sees the earlier ones.
+// extend stores the positions of new lines, and then adds the lines to the tail cache. The caller advances l.next
+// afterwards. Because of this order, a reader that sees a new line can also find its position.
 func (l *Live) extend(ends []int64, lines []byte) {
 	l.tail.mu.Lock()
 	l.tail.positions = append(l.tail.positions, ends...)
@@ -164,7 +164,7 @@ func (l *Live) Unwritten() int { return l.tailCache.waiting }
 // Flushed records that the lines from Buffered were written.
 func (l *Live) Flushed() { l.written.Store(l.tailCache.flushed()) }
 
-// Pending returns the index entries of the unpublished records. They are valid until the next
+// Pending returns the index entries of the records that are not in the index file yet. They are valid until the next
 // call that changes l.
 func (l *Live) Pending() []int64 { return l.tail.positions[1:] }
 
@@ -178,8 +178,8 @@ func (l *Live) SetPublished(n int) {
 	l.tail.positions = l.tail.positions[:kept]
 }
 
-// Roll switches to the segment that begins at the high watermark. All records must be
-// published. Those of the old segment stay cached.
+// Roll switches to a new segment that begins at [Live.Next]. All records must be in the index file. Those of the old
+// segment stay cached.
 func (l *Live) Roll() {
 	l.tail.mu.Lock()
 	defer l.tail.mu.Unlock()

@@ -39,7 +39,7 @@ func Locate(fsys vfs.FS, path string) (LocalLog, error) {
 		case err == nil:
 			err = ErrTopic
 		case errors.Is(err, fs.ErrPermission):
-			err = fs.ErrPermission // Name the directory in the error, because it is what cannot be searched.
+			err = fs.ErrPermission // Drop topic.json from the error, because it is the directory that denies access.
 		default:
 			return LocalLog{Path: path}, ignoreMissing(err)
 		}

@@ -123,8 +123,8 @@ func (m Meta) Takeover(old *Meta, end Boundary) Meta {
 	if old.Synced.Base == end.Base {
 		m.Created = old.Created
 	}
-	// The previous writer's largest records must stay readable. A larger limit is safe,
-	// because recovery then assumes that less was acknowledged.
+	// Batch also limits the size of a record, so it must not shrink, or earlier records could become unreadable. A
+	// larger value is safe: recovery then only treats more bytes at the end of the file as possibly unacknowledged.
 	m.Batch = max(m.Batch, old.Batch)
 	if m.Validate == ValidateStrictName && old.Validate == ValidateStrictName {
 		m.Unchecked = old.Unchecked.UpTo(end)
@@ -223,12 +223,13 @@ func parseMeta(data []byte) (Meta, error) {
 	if err := json.Unmarshal(data, &m); err != nil {
 		return m, err
 	}
-	// An unknown mode would be treated as a weaker one.
+	// Reject an unknown mode, which other code would take for one with weaker guarantees.
 	if !slices.Contains(SyncNames[:], m.Sync) || !slices.Contains(ValidateNames[:], m.Validate) {
 		return m, fmt.Errorf("unknown sync mode %q or validation mode %q", m.Sync, m.Validate)
 	}
 	if m.Batch == 0 {
-		// With a limit of 0, every torn tail would count as acknowledged data.
+		// Recovery assumes that all but the last Batch bytes were acknowledged. With 0, it would take every interrupted
+		// write for damage to acknowledged records.
 		m.Batch = defaultBatch
 	}
 	if m.Batch < 0 || m.Synced.Position < 0 || m.Unchecked.Position < 0 {

@@ -46,17 +46,16 @@ func (s *surveyor) lastNonZero(i uint64) (uint64, error) {
 	return 0, nil
 }
 
-// highestValid returns the highest entry that is within the file and follows a newline. It
-// returns zero in the modes below SyncAlways, whose entries do not imply durability and may
-// be garbage after a power loss.
+// highestValid returns the highest entry that is within the file and follows a newline. It returns zero in sync modes
+// other than SyncAlways, whose entries do not imply durability and may be garbage after a power loss.
 //
 // It also returns zero after maxBadEntries invalid entries, to bound its cost.
 func (s *surveyor) highestValid() (lineEnd, error) {
 	if s.meta != nil && s.meta.Sync != SyncAlwaysName || s.idxSize < index.EntrySize {
 		return lineEnd{}, nil
 	}
-	// Usually the last entry is valid, and a bad one in the middle must not hide it from the
-	// search.
+	// Try the last entry first. It is usually valid, and a bad entry in the middle could mislead the binary search
+	// below.
 	last, ok, err := s.validEntry(s.indexed)
 	if ok || err != nil {
 		return last, err
@@ -159,8 +158,8 @@ func (s *surveyor) search(above func(entry uint64) bool) (uint64, error) {
 	return searchEntries(s.entry, 1, s.indexed+1, above)
 }
 
-// firstAbove returns the number of the first entry above a synced position. Zero counts as
-// above, because a power loss leaves holes only among unsynced entries.
+// firstAbove returns the number of the first index entry that exceeds position, which must be in the synced part of the
+// file. An entry of zero also counts: a power loss zeroes only unsynced entries, and those follow the synced ones.
 func (s *surveyor) firstAbove(position int64) (uint64, error) {
 	return s.search(func(entry uint64) bool { return entry > uint64(position) || entry == 0 })
 }

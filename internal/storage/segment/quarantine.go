@@ -70,7 +70,7 @@ func saveAs(fsys vfs.FS, model, name string, src *io.SectionReader, perm fs.File
 		return false, err
 	}
 	if err := copySparse(f, src); err != nil {
-		// A partial copy would occupy the name on the next attempt.
+		// Remove the partial copy, so that the next attempt can use the same name.
 		return false, errors.Join(err, f.Close(), fsys.Remove(name))
 	}
 	return true, f.Close()
@@ -100,10 +100,10 @@ func reuse(fsys vfs.FS, name string, src *io.SectionReader) (bool, error) {
 	if err := f.Sync(); err != nil {
 		return false, err
 	}
-	// An earlier sync of the copy may have failed, which a later successful one does not repair.
+	// Read the copy back from the disk. If an earlier sync of it failed, the sync above can succeed without writing it.
 	ok, err := isOnDisk(fsys, f, 0, info.Size)
 	if errors.Is(err, syscall.EIO) {
-		return false, nil // That failure was reported when it happened. The caller makes a new copy.
+		return false, nil // The process whose sync failed has reported the error. The caller makes a new copy.
 	}
 	return ok, err
 }

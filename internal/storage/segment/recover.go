@@ -35,11 +35,10 @@ type RecoverOptions struct {
 // without that file, the last that is not empty. Any others were left by interrupted rolls, or are
 // newer than partition.json.
 //
-// Recover indexes complete lines after the last index entry, quarantines and truncates a torn
-// tail, repairs or rebuilds the index, and completes an interrupted roll. Damage below the durable
-// watermark gives a [*CorruptError]. Recover reads all segments before it changes any, so damage
-// or a read error leaves the files as they were. Only the missing files of a new first segment
-// are created earlier.
+// Recover indexes complete lines after the last index entry, quarantines and truncates a torn tail (the remains of an
+// interrupted write), repairs or rebuilds the index, and completes an interrupted roll. Damage below the durable
+// watermark gives a [*CorruptError]. Recover reads all segments before it changes any, so damage or a read error leaves
+// the files as they were. Only the missing files of a new first segment are created earlier.
 //
 // A power loss during a roll leaves one of these states:
 //
@@ -78,9 +77,9 @@ func Recover(fsys vfs.FS, dir string, found []Files, opts RecoverOptions) (*Acti
 	if err != nil {
 		return nil, 0, Report{}, err
 	}
-	// The previous writer may have stored its last records without saving their checksums, so the
-	// next save of checksums covers them. It does not if the index had to be rebuilt: that suggests
-	// an edit, which only a repair may accept.
+	// The previous writer may have stored its last records without saving their checksums, so make the next save of
+	// checksums include them. Leave them out if the index had to be rebuilt: the records may then have been edited, and
+	// only a repair may give edited records new checksums.
 	f := &last.found
 	a.sums = &unsavedSums{maxLine: opts.MaxLine, from: f.end, to: f.end}
 	if opts.Meta != nil && f.rebuild == "" && f.anchor.pos == f.checkFrom {
@@ -182,9 +181,8 @@ func (r *recovery) survey() error {
 	return err
 }
 
-// openRecords reopens the records file, and fails unless it is the surveyed file with the
-// given size. Data that another program saved or appended since was not checked, and must not
-// be truncated.
+// openRecords reopens the records file, and fails unless it is the surveyed file with the given size. Data that another
+// program saved or appended after the survey was not checked, and must not be truncated.
 func (r *recovery) openRecords(flag int, size int64) (vfs.File, error) {
 	f, err := r.fsys.Open(r.pair.Records, flag, 0)
 	if err != nil {
@@ -254,7 +252,7 @@ func (r *recovery) fillReport() {
 	}
 }
 
-// truncateTail quarantines the torn tail and then truncates it.
+// truncateTail copies the bytes after the last valid record to a quarantine file, and then truncates them.
 func (r *recovery) truncateTail() error {
 	f := &r.found
 	if f.recSize == f.end.pos {
@@ -322,10 +320,10 @@ func unsyncedFrom(end int64, maxLine int) int64 {
 	return max(0, end-MaxUnsynced-max(defaultBatch, int64(maxLine)+1))
 }
 
-// rewriteFrom returns the position from which the records must be written again, because a sync
-// alone may not make them durable. With partition.json, that is the watermark durable. Without it,
-// it is as far back as a writer's failed sync can reach. Earlier bytes, such as those of a copied
-// file, need only a sync.
+// rewriteFrom returns the position from which the records must be written again, because a sync alone may not make them
+// durable. If partition.json exists (meta is not nil), that is durable, the position of the durable watermark.
+// Otherwise it is as far back as a writer's failed sync can reach. Earlier bytes, such as those of a copied file, need
+// only a sync.
 func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 	if meta == nil {
 		return unsyncedFrom(end, maxLine)
@@ -344,9 +342,8 @@ func (r *recovery) saveMeta() error {
 		if old == nil || !vfs.IsDiskFull(err) || m.Synced.Position < old.Synced.Position {
 			return err
 		}
-		// The disk is full. A trim must still be able to open the log, and the saved watermark may
-		// lag, as it does while a writer runs. The failure is therefore only a warning, provided
-		// that nothing but the watermark has changed.
+		// The disk is full. A trim must still be able to open the log to free space. An old watermark in partition.json
+		// is harmless, so the failure is only a warning if nothing but the watermark has changed.
 		m.Synced.Position = old.Synced.Position
 		if m != *old {
 			return err
@@ -358,9 +355,9 @@ func (r *recovery) saveMeta() error {
 	return r.fsys.SyncDir(r.dir)
 }
 
-// syncTruncation syncs the records unless this recovery already has. An earlier recovery may
-// have been killed between its truncation and its sync. A power loss would then restore the
-// torn tail, and the new watermark could point into it.
+// syncTruncation syncs the records unless this recovery already has. An earlier recovery may have been killed between
+// its truncation and its sync. A power loss would then bring back the truncated bytes, and the new durable watermark
+// could point into them.
 func (r *recovery) syncTruncation() error {
 	if r.synced {
 		return nil

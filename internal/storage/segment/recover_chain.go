@@ -65,9 +65,9 @@ func (c *chain) survey() error {
 			return err
 		}
 	}
-	// A failed roll may leave empty files while the old segment grows past their base. That base
-	// was a synced offset, so it cannot be past the end of the log. If it is, records are
-	// missing, and recovery fails so that their offsets are not reused.
+	// A failed roll may leave an empty segment while the old one grows past its base. A roll first syncs all records
+	// before that base, so a base past the end of the log means that durable records are missing. Recovery then fails,
+	// so that their offsets are not reused.
 	end := c.last().next()
 	for i, f := range c.empty {
 		switch {
@@ -82,7 +82,7 @@ func (c *chain) survey() error {
 	return nil
 }
 
-// checkEndsAt fails unless the segment ends, without a torn tail, at the base of next.
+// checkEndsAt fails unless the segment's valid records end at the base of next, and no other bytes follow them.
 // Otherwise offsets would be reused or skipped.
 func (r *recovery) checkEndsAt(next Pair) error {
 	if r.next() != next.Base {
@@ -101,7 +101,7 @@ func BaseMismatch(pair Pair, want uint64) error {
 		Err: fmt.Errorf("the segment starts at offset %d, expected %d", pair.Base, want)}
 }
 
-// repair removes the stale segments, repairs the others in order, and completes an interrupted
+// repair removes the empty segments that failed rolls left, repairs the others in order, and completes an interrupted
 // roll. The repair of the last segment saves the durable watermark.
 func (c *chain) repair() (report Report, err error) {
 	for _, f := range c.stale {

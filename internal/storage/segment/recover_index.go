@@ -38,9 +38,8 @@ func (r *recovery) repairIndex() error {
 func (r *recovery) syncIndex() (wasDurable bool, err error) {
 	m := r.opts.Meta
 	wasDurable = m != nil && m.Synced == (Boundary{r.pair.Base, r.found.end.pos})
-	// Only with the sync mode always does that prove the index durable. In the other modes the
-	// index can be ahead of the records, and a killed recovery may have truncated it without a
-	// sync.
+	// A watermark at the end proves that the index is durable only in the sync mode "always". In the other modes the
+	// index can be ahead of the records, and a killed recovery may have truncated it without a sync.
 	if wasDurable && m.Sync == SyncAlwaysName {
 		return true, nil
 	}
@@ -70,7 +69,8 @@ func (r *recovery) extendIndex() error {
 		}
 	}
 	if err := r.writeEntries(idx, keep == 0); err != nil {
-		// The entries written so far are correct. The next recovery drops a partial one.
+		// No cleanup is needed: the whole entries that were written are correct, and the next recovery drops a partial
+		// one.
 		return err
 	}
 	return idx.Sync()

@@ -22,9 +22,9 @@ type PlainOptions struct {
 	Progress func(done, total int64) // reports the building of the index; may be nil
 }
 
-// RecoverPlain prepares a plain file for appending. Such a file has no durable watermark, so
-// nothing is truncated. An unterminated last line gets a newline, so that it cannot merge
-// with the next record. The index is built, rebuilt or extended as needed.
+// RecoverPlain prepares a plain file for appending. It truncates nothing, because such a file has no durable watermark
+// to show which bytes were never acknowledged. An unterminated last line gets a newline, so that it cannot merge with
+// the next record. The index is built, rebuilt or extended as needed.
 //
 // The caller holds the lock of the records file.
 func RecoverPlain(fsys vfs.FS, pair Pair, opts PlainOptions) (*Active, uint64, Report, error) {
@@ -48,8 +48,8 @@ func RecoverPlain(fsys vfs.FS, pair Pair, opts PlainOptions) (*Active, uint64, R
 	if err := ensureIndexOnDisk(fsys, pair.Index, int64(first)*index.EntrySize, opts.Perm, &report); err != nil {
 		return nil, 0, report, err
 	}
-	// An editor may have replaced the file. If the new name is not durable, a power loss
-	// would lose all later appends with it.
+	// An editor may have renamed a new file over the records file. Unless that rename is durable, a power loss would
+	// undo it, and lose all later appends.
 	if err := fsys.SyncDir(filepath.Dir(pair.Records)); err != nil {
 		return nil, 0, report, err
 	}

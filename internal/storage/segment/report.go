@@ -14,9 +14,9 @@ type Report struct {
 	Adopted     uint64 // whole lines after the last index entry that became records
 	AdoptedFrom uint64 // offset of the first of them
 
-	TornBytes int64  // size of the quarantined torn tail
-	TornPath  string // its quarantine file
-	TornWhy   string // what was wrong with its first line
+	TornBytes int64  // size of the remains of an interrupted write, which were quarantined
+	TornPath  string // the quarantine file that holds those bytes
+	TornWhy   string // what was wrong with their first line
 
 	IndexRebuilt bool   // the index was rebuilt from the records
 	IndexReason  string // why the index was rebuilt
@@ -34,8 +34,8 @@ type Report struct {
 	Leftovers int  // removed empty segments that interrupted rolls had left
 	Trimmed   int  // removed segments that an interrupted trim had left
 
-	// UnsignedFrom to UnsignedTo (half-open) are the offsets of an audit log that had
-	// no signature, and were signed as adopted.
+	// [UnsignedFrom, UnsignedTo) are the offsets of the records that were found unsigned in an audit log. They were
+	// then signed, with a note in the signed history that they were found so.
 	UnsignedFrom, UnsignedTo uint64
 
 	WasChecked string // the previous validation mode, if the new one is stricter

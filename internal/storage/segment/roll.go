@@ -73,8 +73,7 @@ func (a *Active) create(old *Active) (err error) {
 	return err
 }
 
-// makeIndex creates an index that holds entry 0. It reuses an empty orphan index that an
-// earlier roll left.
+// makeIndex creates an index that holds entry 0. It reuses an index without records that an interrupted roll left.
 func makeIndex(fsys vfs.FS, pair Pair) (vfs.File, error) {
 	f, err := fsys.Open(pair.Index, os.O_RDWR|os.O_APPEND|os.O_CREATE|os.O_EXCL, 0)
 	missing := int64(index.EntrySize)
@@ -90,7 +89,7 @@ func makeIndex(fsys vfs.FS, pair Pair) (vfs.File, error) {
 	return f, nil
 }
 
-// openEmptyIndex opens an orphan index that describes no record. missing is the number of
+// openEmptyIndex opens an existing index that lists no record and has no records file. missing is the number of
 // unwritten bytes of entry 0.
 func openEmptyIndex(fsys vfs.FS, pair Pair) (f vfs.File, missing int64, err error) {
 	if recs, err := exists(fsys, pair.Records); recs || err != nil {
@@ -136,7 +135,8 @@ func (a *Active) Discard(locks *Locks) error {
 
 func (a *Active) discard(f vfs.File, name string, opened vfs.Info) error {
 	now, err := a.fsys.Lstat(name)
-	// If opened is zero, its Stat failed, but the file was just created and is still ours.
+	// Remove the file only if it is the one that this roll created. opened is zero if Stat failed right after the
+	// creation, and the file is then assumed to be the same.
 	if err == nil && (now.Same(opened) || opened == vfs.Info{}) {
 		err = a.fsys.Remove(name)
 	}

@@ -119,7 +119,7 @@ func (s *Scanner) Scan(l *Line) error {
 		if done {
 			return nil
 		}
-		// Past the range only the rest of this line is needed, so reads start small.
+		// Beyond s.stop, only the rest of this line is needed, so reads there start small and grow with the line.
 		if err := s.read(min(scanBlock, max(s.stop-l.End, l.End-l.Start, overhang))); err != nil {
 			return err
 		}

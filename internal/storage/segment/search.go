@@ -16,8 +16,8 @@ const SearchMagic = "JLQSRCH\n"
 // Search returns the path of the segment's search index.
 func (p Pair) Search() string { return p.stem() + filename.SearchExt }
 
-// IsSearchFile reports whether a file begins like a search index. Beside a plain file, the
-// name of the index may belong to a file of the user.
+// IsSearchFile reports whether a file begins like a search index. The name alone does not tell, because beside a plain
+// file, one of the user's own files may have that name.
 func IsSearchFile(fsys vfs.FS, name string) (bool, error) {
 	if info, err := fsys.Lstat(name); err != nil || !info.Mode.IsRegular() {
 		return false, err

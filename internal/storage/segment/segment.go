@@ -53,8 +53,8 @@ func PlainPair(records string) Pair {
 	return Pair{Records: records, Index: index.Path(records)}
 }
 
-// OwnedByPartition reports whether the file at path belongs to a partition. A plain log
-// may have the name of an audit file, so those names count only beside partition.json.
+// OwnedByPartition reports whether the file at path belongs to a partition. A user's plain file may be named like one
+// of an audit log's files, so those names count only beside partition.json.
 func OwnedByPartition(fsys vfs.FS, path string) bool {
 	if name := filename.Classify(filepath.Base(path)); name.Owner != filename.OfAudit || !name.Reserved() {
 		return name.Reserved()

@@ -33,9 +33,9 @@ func (s Set) Pair(base uint64) Pair {
 	return PairAt(s.Local.Path, base)
 }
 
-// List returns the segments of a partition in order, including those that lack
-// one of their two files. It reads the directory once and ignores other files.
-// Every reader and writer starts here, so it also refuses a download with [ErrDownload].
+// List returns the segments of a partition in order, including those that lack one of their two files. It reads the
+// directory once and ignores other files. It fails with [ErrDownload] if the directory holds objects that were
+// downloaded from a bucket. That check is here because every reader and writer calls List.
 func (s Set) List() ([]Files, error) {
 	names, err := s.FS.List(s.Local.Path)
 	if err != nil {
@@ -67,7 +67,8 @@ func (s Set) List() ([]Files, error) {
 	for i := range found {
 		f := &found[i]
 		if !f.HasPlain && !f.HasCompressed {
-			// A listing is not atomic, so it can miss both names during a conversion.
+			// A listing is not atomic, so during a compression or decompression it can miss both forms of the records
+			// file.
 			_, compressed, err := s.statEither(f.Pair, s.FS.Lstat)
 			if ignoreMissing(err) != nil {
 				return nil, err
@@ -79,8 +80,8 @@ func (s Set) List() ([]Files, error) {
 	return found, nil
 }
 
-// isDownload reports whether a directory has the objects of a log in a bucket, and none of the files
-// that only a local log has. Such objects look like segments, but no index publishes their records.
+// isDownload reports whether a directory has the objects of a log in a bucket, and none of the files that only a local
+// log has. Such objects look like segments, but have no index, so readers would see no records.
 func isDownload(names []string) bool {
 	objects := false
 	for _, name := range names {
@@ -94,9 +95,10 @@ func isDownload(names []string) bool {
 	return objects
 }
 
-// eitherForm calls try for the uncompressed and the compressed records file in turn, until one exists. A
-// conversion creates one name before it removes the other, so a few tries suffice: each further miss would
-// take another whole conversion. The error for a missing segment names the uncompressed file.
+// eitherForm calls try for the uncompressed and the compressed records file in turn, until one exists. A concurrent
+// compression or decompression can make a try miss. It creates one file before it removes the other, so each further
+// miss takes another whole conversion, and a few tries suffice. The error for a missing segment names the uncompressed
+// file.
 func (s Set) eitherForm(try func(compressed bool) error) error {
 	const tries = 5
 	for i := 1; ; i++ {
@@ -235,9 +237,9 @@ func (s Set) Map(h *Handle) (idx, rec vfs.Mapping, ok bool) {
 	return idx, rec, err == nil && rec.Info().Same(h.RecInfo)
 }
 
-// Remove removes the files of a segment, in an order that is safe to interrupt: no
-// listing would find a checksum or search file alone, and readers ignore an index without
-// records. It leaves the hashes of an audit log. Missing files are not an error.
+// Remove removes the files of a segment, in an order that is safe to interrupt. The checksums and the search index go
+// first, because [Set.List] would not find them alone. The index goes last, because readers ignore an index without
+// records. Remove leaves the hashes of an audit log. Missing files are not an error.
 func (s Set) Remove(f Files) error {
 	// Remove the temporary file first, so that a running [Conversion] cannot bring the records back.
 	if f.HasTemp {
@@ -250,7 +252,7 @@ func (s Set) Remove(f Files) error {
 		return err
 	}
 	if f.HasRecords {
-		// A missing plain file may have been compressed since f was listed.
+		// If the uncompressed file is missing, it may have been compressed after f was listed.
 		err := s.FS.Remove(f.Records)
 		if err == nil && f.HasCompressed || errors.Is(err, fs.ErrNotExist) {
 			err = s.removeCompressed(f.Pair)

@@ -28,7 +28,7 @@ func copySparse(f vfs.File, src *io.SectionReader) error {
 			return err
 		}
 	}
-	// The last block may be a hole.
+	// Set the size, because the file is too short if the last block was skipped.
 	if err := f.Truncate(src.Size()); err != nil {
 		return err
 	}

@@ -29,7 +29,7 @@ type survey struct {
 	zeros   uint64 // the number of zero entries after those
 
 	durable   int64   // records before this position must not be truncated
-	anchor    lineEnd // the last index entry that is trusted without a scan, which starts there
+	anchor    lineEnd // the last index entry that is trusted unchecked; the scan of the records starts there
 	countAt   lineEnd // the entry at which the number of scanned lines is compared with the index
 	checkFrom int64   // lines that begin here or later are validated
 
@@ -117,8 +117,8 @@ func (s *surveyor) setDurable(highest int64) {
 	}
 	s.durable = s.synced()
 	if s.meta.Sync == SyncAlwaysName {
-		// At most one batch was in flight, so everything before it was acknowledged. Entries
-		// are written only after their records are synced.
+		// In this mode at most one batch was in flight, so all but the last Batch bytes were acknowledged. The records
+		// up to highest are durable too, because index entries are written only after their records are synced.
 		s.durable = max(s.durable, highest, s.recSize-s.meta.Batch)
 	}
 }
@@ -180,7 +180,7 @@ func (s *surveyor) findAnchor() error {
 	if synced == 0 {
 		return nil
 	}
-	// Find the first entry of the synced position, because a damaged index can repeat one value.
+	// Find the entry whose value is synced. Take the first one, because a damaged index can repeat a value.
 	i, err := s.firstAbove(synced - 1)
 	if err != nil || i > s.indexed {
 		return err
@@ -203,8 +203,8 @@ func (s *surveyor) findAnchor() error {
 	return nil
 }
 
-// scan validates the lines after the anchor and compares their ends with the index. It stops
-// at the first invalid line.
+// scan validates the lines after s.anchor, the last trusted index entry, and compares their ends with the index. It
+// stops at the first invalid line.
 func (s *surveyor) scan() error {
 	lines := NewScanner(s.rec, s.anchor.pos, s.recSize, s.limit)
 	entries := index.NewCursor(s.idx)
@@ -249,8 +249,8 @@ func (s *surveyor) checkLine(l Line) error {
 	return nil
 }
 
-// stop ends the scan at an invalid line. Below the durable watermark that is corruption, and
-// above it a torn tail.
+// stop ends the scan at an invalid line. Below the durable watermark that is corruption, and above it the remains of an
+// interrupted write, which recovery will quarantine.
 func (s *surveyor) stop(l Line, bad error) error {
 	if l.Start < s.durable {
 		return &CorruptError{Path: s.pair.Records, Offset: s.pair.Base + s.end.n, Position: l.Start, End: l.End, Err: bad}
@@ -276,9 +276,9 @@ func (s *surveyor) compare(entries *index.Cursor) error {
 	return nil
 }
 
-// checkAcknowledged refuses a file that has fewer records than a SyncAlways writer
-// published. That writer syncs a record before it writes the entry, so a crash
-// cannot cause this, and appending would reuse acknowledged offsets.
+// checkAcknowledged refuses a file that has fewer records than a SyncAlways writer listed in the index. That writer
+// syncs a record before it writes the entry, so a crash cannot cause this, and appending would reuse acknowledged
+// offsets.
 func (s *surveyor) checkAcknowledged() error {
 	foreignIndex := s.anchor.pos != s.synced()
 	if s.meta == nil || s.meta.Sync != SyncAlwaysName || s.indexed <= s.end.n || foreignIndex {
@@ -292,15 +292,16 @@ func (s *surveyor) checkAcknowledged() error {
 	if err != nil {
 		return err
 	}
-	// A power loss can leave zeros or garbage in unsynced entries.
+	// Report no loss if the first extra entry cannot describe a record: a power loss can leave zeros or garbage in
+	// unsynced entries.
 	if (start == 0) != (s.end.n == 0) || end <= start || end-start > uint64(s.meta.Batch) {
 		return nil
 	}
 	return &CorruptError{Path: s.pair.Records, Offset: s.pair.Base + s.end.n, Records: s.indexed - s.end.n, Position: s.end.pos, Err: errLost}
 }
 
-// checkExcessEntries requests a rebuild if the index has more entries than there are records,
-// but its last one does not point past them. Such entries do not describe lost records.
+// checkExcessEntries requests a rebuild if the index has more entries than there are records, but its last one does not
+// point past them. Entries of lost records would point past the remaining ones, so these entries are simply wrong.
 func (s *surveyor) checkExcessEntries() error {
 	if s.rebuild != "" || s.indexed <= s.end.n {
 		return nil

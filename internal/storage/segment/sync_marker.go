@@ -9,16 +9,15 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// A plain file has no partition.json to record how far it is synced. Its index does
-// not show that either, because entries are published before a sync and may reach
-// the disk without their records. So after each sync the writer sets a marker on the
-// index ([vfs.Labeler]): the inode of the records file, a position, and a checksum
-// of the bytes before it. A lost or invalid marker only costs time: recovery then
-// checks as much as a writer can have left unsynced. Many file systems have no such
-// attributes, so recovery reports only EIO.
+// A plain file has no partition.json to record how far it is synced. Its index does not show that either, because
+// entries are published before a sync and may reach the disk without their records. So after each sync the writer sets
+// a marker on the index ([vfs.Labeler]): the inode of the records file, a position, and a checksum of the bytes before
+// it. A lost or invalid marker only costs time: recovery then checks as much as a writer can have left unsynced. The
+// marker is an extended attribute, which many file systems lack, so recovery ignores its errors, except that it warns
+// of EIO.
 
-// markerTail is the number of bytes before the position that the checksum covers. The
-// checksum detects a file that was truncated and has grown again.
+// markerTail is the number of bytes before a plain file's synced position whose checksum is saved with that position.
+// The checksum detects a file that was truncated and has grown again.
 const markerTail = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -25,12 +25,11 @@ const (
 	lineBytes = 16
 )
 
-// tailCache is a ring of chunks that holds the most recent lines, so that followers in
-// this process read no files. It holds only accepted lines, which are never rolled
-// back. A line larger than its memory limit is not cached.
+// tailCache is a ring of chunks that holds the most recent lines, so that followers in this process read no files. It
+// holds only lines that can no longer be rolled back. A line larger than its memory limit is not cached.
 //
-// The writer encodes a batch directly into a chunk (room) and publishes it once it is
-// accepted (add), so caching needs no copy.
+// The writer gets a chunk from the room method, encodes a batch directly into it, and then calls add to make the lines
+// visible. Caching therefore needs no copy.
 type tailCache struct {
 	bound  int64         // memory limit in bytes
 	newest atomic.Uint64 // number of the newest chunk, or 0 if there is none
@@ -51,8 +50,8 @@ func (r *tailCache) init(bound int64) {
 	r.oldest.Store(math.MaxUint64)
 }
 
-// room returns a chunk with free space for the given bytes and lines. It returns nil if
-// that would exceed the memory limit or evict unwritten lines.
+// room returns a chunk with free space for the given bytes and lines. It returns nil if that would exceed the memory
+// limit or evict lines that are not in the records file yet.
 func (r *tailCache) room(size int64, lines int) *chunk {
 	if r.open != nil && r.open.fits(size, lines) {
 		return r.open
@@ -136,8 +135,8 @@ func (r *tailCache) add(base, first uint64, ends []int64, lines []byte) {
 	r.publish(c)
 }
 
-// follow seals the open chunk unless the next lines directly follow its own. They do
-// not after a roll, or after lines that were not cached.
+// follow prepares for lines that start at this offset and position. Unless they directly follow the lines of the open
+// chunk, it closes that chunk. That happens after a roll, and after lines that were not cached.
 func (r *tailCache) follow(base, first uint64, position int64) {
 	if r.open != nil && !r.open.joins(base, first, position) {
 		r.seal()

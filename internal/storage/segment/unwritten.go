@@ -1,7 +1,7 @@
 package segment
 
-// Under SyncBuffered, unwritten lines exist only in the tail cache, so their chunks cannot be
-// evicted.
+// Under SyncBuffered, lines exist only in the tail cache until they are written to the records file, so their chunks
+// cannot be evicted until then.
 
 // run is a range of bytes in one chunk of the tail cache that is not in the records file yet.
 type run struct {

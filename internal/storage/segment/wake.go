@@ -7,9 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// waitList lets followers sleep until the high watermark moves. An append detaches the list
-// and wakes its first waiter, which wakes the next, and so on. The cost to the append
-// therefore does not depend on the number of followers.
+// waitList lets followers sleep until a record is appended. An append detaches the list and wakes its first waiter,
+// which wakes the next, and so on. The cost to the append therefore does not depend on the number of followers.
 type waitList struct {
 	waiting     atomic.Int64 // length of the list
 	mu          sync.Mutex
@@ -27,13 +26,13 @@ type waiter struct {
 	generation uint64
 }
 
-// Wait returns nil once the high watermark exceeds after. It returns the cause of ctx if that
-// ends first, and [fs.ErrClosed] if the writer closes.
+// Wait returns nil once [Live.Next] exceeds after. It returns the cause of ctx if that ends first, and [fs.ErrClosed]
+// if the writer closes.
 func (l *Live) Wait(ctx context.Context, after uint64) error {
 	for {
 		x := l.wake.enter()
-		// Check after entering the list: an earlier advance is seen here, and a later one
-		// wakes x.
+		// Check l.next only after x has joined the wait list, so that no append is missed: an earlier one is seen here,
+		// and a later one wakes x.
 		if l.next.Load() > after {
 			l.wake.leave(x)
 			return nil
@@ -75,8 +74,8 @@ func (w *waitList) enter() *waiter {
 	return x
 }
 
-// leave removes x from the list. If the list was detached, x is about to be woken and must
-// wake its successor.
+// leave removes x from the list. If an append has already taken the list to wake its waiters, which wake each other in
+// order, leave waits until x is woken and then wakes the next waiter.
 func (w *waitList) leave(x *waiter) {
 	if x != nil && !w.unlink(x) {
 		<-x.woken
@@ -121,7 +120,8 @@ func (w *waitList) recycle(x *waiter) {
 	w.free = x
 }
 
-// wakeAll detaches the list and wakes its first waiter.
+// wakeAll empties the list and wakes its first waiter, which wakes the next, and so on. If closed is set, no waiter can
+// join the list afterwards.
 func (w *waitList) wakeAll(closed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

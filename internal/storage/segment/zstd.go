@@ -16,8 +16,7 @@ import (
 // are compressed.
 func (p Pair) Compressed() string { return p.Records + filename.ZstdExt }
 
-// OpenCompressed is like [Set.Open], but opens the compressed file even if the plain one
-// exists.
+// OpenCompressed is like [Set.Open], but opens the compressed file even if the uncompressed one exists.
 //
 // Damage does not make it fail, so that the segment can be listed, skipped and trimmed.
 // Reads of the damaged part return a [*CorruptError] that wraps a [*seekable.DamageError].
@@ -68,7 +67,7 @@ func (z *zstdBlob) readTable() (err error) {
 	h := z.h
 	var indexed int64
 	if n := index.Count(h.IdxInfo.Size); n > 0 {
-		// An invalid entry is reported by the read that needs it.
+		// Only an I/O error fails here. An invalid index entry is reported later, by the read that needs it.
 		if indexed, err = index.Entry(h.Idx, n); errors.As(err, new(*fs.PathError)) {
 			return err
 		}
@@ -78,7 +77,7 @@ func (z *zstdBlob) readTable() (err error) {
 		err = frames.CheckSizes()
 	}
 	if errors.As(err, new(*seekable.DamageError)) {
-		// The size must not be 0, or no read would meet the damage.
+		// Give the segment a size of at least 1. With 0 it would look empty, and no read would report the damage.
 		z.badTable, h.RecInfo.Size = err, max(indexed, 1)
 		return nil
 	}

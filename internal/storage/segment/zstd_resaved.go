@@ -61,7 +61,8 @@ func (r Resaved) Preview() (_ *Handle, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: cannot create a temporary copy: %w", r.Pair.Compressed(), err)
 	}
-	// Without a name, the copy cannot outlive a killed process. Windows keeps the name until Close.
+	// Unlink the copy at once, so that a killed process does not leave it behind. Windows refuses that, so there Close
+	// removes it.
 	h.Rec = &previewBlob{Blob: h.Rec, copy: file, named: os.Remove(file.Name()) != nil}
 	if err := r.decode(func(content io.Reader) error { return seekable.Compress(file, content) }); err != nil {
 		return nil, err
@@ -118,7 +119,8 @@ func (r Resaved) Restore(saved vfs.Info, locks *Locks) error {
 	if err != nil {
 		return err
 	}
-	// The lock follows the file to its new name, and excludes conversions for the rest of the repair.
+	// Lock the temporary file. The lock stays on it after the rename, and keeps other processes from compressing or
+	// decompressing the segment for the rest of the repair.
 	if err = locks.Take(r.FS, out.Name()); err == nil {
 		err = r.write(out, saved)
 	}
