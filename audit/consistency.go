@@ -25,7 +25,8 @@ const oldPrefix = "old "
 
 // ConsistencyOptions configures [ProveConsistency].
 type ConsistencyOptions struct {
-	// Plain ends the proof with the result of [PlainCheckpoint], which a witness needs.
+	// Plain ends the proof with the result of [PlainCheckpoint]. A witness, a service that cosigns checkpoints, needs
+	// that form.
 	Plain bool
 }
 

@@ -21,8 +21,8 @@ const turnWait = 5 * time.Second
 // limit releases them, and the zero Policy releases none. There are no limits of bytes or
 // segments, because a checkpoint cannot prove them.
 type Policy struct {
-	// MaxAge releases records this long after they were signed, plus up to 1/32 of it. Records
-	// from before the first policy with a MaxAge count as signed with that policy. 0 means no limit.
+	// MaxAge releases records this long after they were signed, plus up to 1/32 of MaxAge. Records from before the
+	// first policy with a MaxAge count as signed with that policy. 0 means no limit.
 	MaxAge time.Duration `json:"max_age_ns"`
 	// MaxRecords releases all but this number of the newest signed records. 0 means no limit.
 	MaxRecords uint64 `json:"keep_records"`

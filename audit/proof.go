@@ -104,8 +104,8 @@ type Inclusion struct {
 	ID   topic.ID  // the record's ID; outside a topic, only Offset is set
 	Time time.Time // when the checkpoint was signed, by the signer's clock
 
-	// MaybeAdopted reports that the record lies between the first and the last
-	// record that a writer found unsigned. [Verify] lists the exact ranges.
+	// MaybeAdopted reports that the record lies between the first and the last record that a writer adopted, which
+	// means that it found the record unsigned and signed it later. [Verify] lists the exact ranges.
 	MaybeAdopted bool
 }
 

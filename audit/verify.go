@@ -50,8 +50,8 @@ type VerifyOptions struct {
 	// partition may have. Ages are in whole seconds. It needs PublicKeys.
 	SignedWithin time.Duration
 
-	// RetainedFrom, if not nil, is an offset from which each partition must have its records,
-	// whatever was signed. It is for a copy that keeps more than the policy of its source.
+	// RetainedFrom, if not nil, is an offset from which each partition must have its records, even if the signed policy
+	// allows them to be trimmed. It is for a copy that must keep records longer than its source.
 	RetainedFrom *uint64
 
 	// MaxRecordBytes is the size limit of a record, which should be that of the log's writers. 0 means

@@ -35,7 +35,7 @@ type verifier struct {
 	keys     []*PublicKey       // the keys that are accepted for a checkpoint that the auditor saved earlier
 	trusted  *merkle.Trusted    // the stored hashes, authenticated by head; nil until the records have been compared
 	intact   bool               // all signed records are present or trimmed, and hash to the root of head
-	ordinary int                // the index in Problems at which the audit's findings end and those of an ordinary verification begin
+	ordinary int                // the index in Problems at which audit findings end and those of the checks for any log begin
 	saved    comparer
 	stray    bool // bytes that are not a record follow the signed records, although the writer closed the log cleanly
 }

@@ -42,8 +42,8 @@ type Report struct {
 	Deleted    []int             // partitions that topic.json, which is not signed, lists as deleted
 	Problems   []Problem         // findings that belong to no entry of Partitions
 
-	// Unauthorized lists the changes to a topic that the key holder did not authorize, such as deleted
-	// or hidden partitions.
+	// Unauthorized lists the changes to a topic that the key holder did not authorize, such as deleting a partition or
+	// hiding it from producers or consumers.
 	Unauthorized []Problem
 }
 
@@ -65,7 +65,7 @@ type PartitionReport struct {
 	// Unauthorized lists the changes that the key holder did not authorize. With
 	// [VerifyOptions.Strict], they are in Problems too.
 	Unauthorized []Problem      `json:"unauthorized,omitempty"`
-	accepted     []merkle.Event // the events in which the key holder accepted deleted or hidden partitions
+	accepted     []merkle.Event // the history's events in which the key holder approved deleting or hiding a partition
 
 	// EndsEarly means that the log ends before its checkpoint, and that no record is known
 	// to differ. The log was truncated, or copied while it was being written.
@@ -76,12 +76,12 @@ type PartitionReport struct {
 	Saved        []Comparison `json:"saved"`
 	SavedOmitted int          `json:"saved_omitted,omitzero"`
 
-	// Problems starts with the findings of the audit checks. After the first change, it holds
-	// at most 1,000 later ones, 10 findings of each kind about saved checkpoints, and 1,000
-	// findings of the ordinary checks. Omitted counts the rest, except for notes.
+	// Problems starts with the findings of the audit checks. It holds the first change to the records and at most 1,000
+	// later ones, at most 10 findings of each kind about saved checkpoints, and at most 1,000 findings of the checks
+	// that any log gets. Omitted counts the findings beyond these limits, except for notes.
 	Problems []Problem          `json:"-"`
 	Omitted  int                `json:"omitted"`
-	Totals   partition.Verified `json:"-"` // how much the ordinary verification has read
+	Totals   partition.Verified `json:"-"` // how much was read for the checks that any log gets
 }
 
 // Comparison describes a successful comparison with a checkpoint that the auditor saved earlier.

@@ -137,8 +137,8 @@ type comparer struct {
 	agreed  int64  // the number of leading leaves whose stored hashes all equal those computed from the records
 	matched uint64 // the records below this offset match the log's own checkpoint
 
-	// If the first difference could only be located within a range, a saved checkpoint may narrow that
-	// range.
+	// These fields describe the finding about the first record that is not as signed, if that record could only be
+	// located within a range. A saved checkpoint may narrow the range.
 	vague       int    // the index of that finding among the partition's problems
 	vagueFormat string // the finding's reason, with %s for the range; empty if there is no such finding
 

@@ -31,7 +31,7 @@ var chunks = sync.Pool{New: func() any { return &chunk{make([]byte, 0, chunkByte
 type scanner struct {
 	v    *verifier
 	want Range // the signed records that were not trimmed
-	rest chunk // leaf hashes that do not fill a chunk yet
+	rest chunk // leaf hashes that are collected until there are enough to pass on
 
 	done     bool // the scan has run
 	err      error
@@ -41,7 +41,7 @@ type scanner struct {
 	segments []Range // offsets of the hashed lines of each segment
 	indexed  uint64  // offset after the last entry of the current segment's index
 	active   bool    // the current segment is the last
-	durable  int64   // the durable watermark of the active segment; a crash can damage the bytes from here on
+	durable  int64   // the position up to which the active segment is known to be synced; a crash can damage later bytes
 }
 
 // run passes each full chunk to yield, up to the first gap.

@@ -26,7 +26,7 @@ func (c *client) listPrefix(ctx context.Context, prefix string, each func(rest s
 	query := url.Values{"list-type": {"2"}, "prefix": {prefix}, "delimiter": {"/"}, "max-keys": {strconv.Itoa(c.pageSize)}}
 	for {
 		var page struct {
-			XMLName               xml.Name `xml:"ListBucketResult"` // another document must not pass as an empty page
+			XMLName               xml.Name `xml:"ListBucketResult"` // makes any other XML reply an error, not an empty page
 			Keys                  []string `xml:"Contents>Key"`
 			Prefixes              []string `xml:"CommonPrefixes>Prefix"`
 			IsTruncated           bool
@@ -58,7 +58,7 @@ func (c *client) Versions(ctx context.Context, key string) (ids []string, _ erro
 	query := url.Values{"versions": {""}, "prefix": {key}, "max-keys": {strconv.Itoa(c.pageSize)}}
 	for {
 		var page struct {
-			Version []struct { // delete markers are other elements
+			Version []struct { // excludes delete markers, which have another element name
 				Key, VersionId string
 				IsLatest       bool
 			}

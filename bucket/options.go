@@ -30,9 +30,9 @@ type Options struct {
 	// service is contacted.
 	InstanceRole bool
 
-	// Timeout is how long a failing request is retried. An attempt fails if no data moves for half
-	// of it, so a slow transfer can take longer. An upload gets another half for each 256 KiB, up to
-	// 4 MiB, because the kernel hides its progress. Zero means [DefaultTimeout].
+	// Timeout is how long a failing request is retried. An attempt fails if no data moves for half of Timeout, so a
+	// slow transfer can take longer. An upload may seem idle while the kernel sends buffered data, so it gets another
+	// half of Timeout for each 256 KiB, up to 4 MiB. Zero means [DefaultTimeout].
 	Timeout time.Duration
 
 	// ObjectLock, unless it is zero, retains each object for this long after it is written, in compliance

@@ -63,7 +63,7 @@ type batch struct {
 	records  [][]byte
 	stored   int            // the number of leading records that are known to be stored; they end at lane.last
 	attempts map[string]int // for the NATS batch ID of each attempt, the index of the first record that it sent
-	sent     bool           // records were sent under the current condition, and their outcome is not settled
+	sent     bool           // records were sent under the current condition, and it is not yet known whether they were stored
 	floor    uint64         // if the records that were sent are stored, their sequence numbers are above this
 	unknown  bool           // the server may have stored more records, or may still store them
 	verbose  bool           // ask for a reply to each record, to learn which one the server refuses

@@ -21,7 +21,7 @@ type keyedBatch struct {
 	want      batches.Request
 	entry     keyEntry  // what the key will remember if this write is stored
 	key       *keyState // the key's state after the latest attempt
-	announced bool      // the key's intent may list this write
+	announced bool      // this write may already be in the key's intent, its list of appends that are about to be sent
 	conflicts int       // the number of attempts whose condition failed
 	refused   error     // the server's refusal, which is returned unless the log shows that records were stored
 }

@@ -57,7 +57,7 @@ type backend struct {
 
 	timedOut   atomic.Pointer[time.Time] // when an operation last timed out
 	failedOver atomic.Pointer[time.Time] // when the connection was last moved to another server because no leader answered
-	cutOff     sync.Map                  // maps a leadership to the time.Time at which it was last seen without a majority
+	cutOff     sync.Map                  // maps a stream and its leader to the time.Time when that leader last lacked a majority
 	denied     sync.Map                  // maps a subject to the error with which the server refused permission for it
 }
 

@@ -34,7 +34,7 @@ type bucket struct {
 // majority.
 type bucketState struct {
 	replicas  int
-	contested bool      // a deposed leader may still answer too
+	contested bool      // a former leader may not have stepped down yet, and may still answer with stale data
 	socket    *socket   // the description holds only for this connection, because another server may reach another leader
 	until     time.Time // no other leader can be elected before this time
 }

@@ -43,7 +43,7 @@ type socket struct {
 	// These are monotonic times in nanoseconds. Zero means none.
 	moved     atomic.Int64 // when data last arrived, or when a write that had to wait completed
 	pinged    atomic.Int64 // when the unanswered ping was sent
-	uploading atomic.Int64 // until when the upload of a large message excuses silence
+	uploading atomic.Int64 // until when a large message may still be uploading, so that no reply is expected
 }
 
 var epoch = time.Now()

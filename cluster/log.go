@@ -28,19 +28,23 @@ const (
 type log struct {
 	*backend
 	name, stream string
-	subject      string    // the subject on which appends are announced; the records are on subjects one level below it
+	subject      string    // the subject on which readers are told of appends; the records are on subjects one level below it
 	home         string    // the JetStream domain of the stream
 	inlet        string    // the prefix under which records are published: subject, or a form of it that names the domain
 	created      time.Time // the stream's time of creation, which tells it from a later one with the same name
 	replicas     int       // the number of replicas when the log was opened
-	appends      chan lane // the idle lanes; each append takes one, which limits concurrent appends
+	appends      chan lane // the idle lanes (subjects for records); each append takes one, which limits concurrent appends
 
 	seen     atomic.Uint64 // the highest end offset seen so far
 	seenTime atomic.Uint64 // the latest message time seen in this stream, in Unix nanoseconds; no later stream has older ones
-	settled  atomic.Uint64 // the idempotency keys are known to need no settling up to this sequence number of their stream
+	// settled is a sequence number in the separate stream of idempotency keys. SettleKeys, which finds out whether
+	// interrupted appends were stored, has handled the messages up to it.
+	settled atomic.Uint64
 
-	probed      atomic.Bool // the server has been asked for its limit on atomic batches
-	probeFailed atomic.Bool // the server did not answer about that limit, so the next append with a key need not wait out the outage again
+	probed atomic.Bool // the server has been asked for its limit on atomic batches
+	// probeFailed means that the request for the limit on atomic batches failed, perhaps after a full timeout. The next
+	// append with an idempotency key then uses a shorter timeout if the server is still unreachable.
+	probeFailed atomic.Bool
 }
 
 // raise sets v to n, unless it is higher.

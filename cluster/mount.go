@@ -14,7 +14,7 @@ import (
 type mounted struct {
 	address string
 	backend *backend
-	prefix  string // the start of the URLs that it serves: address, with a label if another connection has that
+	prefix  string // the start of the URLs that it serves: address, plus a label if another connection serves the same address
 	unmount func()
 	users   int // the number of open Clusters that share the connection
 }

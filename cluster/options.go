@@ -49,13 +49,11 @@ type Options struct {
 	// connection. It is rounded up to whole seconds. The default is 15 seconds. If an
 	// election outlasts the lease, records since the last commit are delivered again.
 	Lease time.Duration
-	// Replicas is the number of copies of a new log, from 1 to 5. The default is 3 on a
-	// cluster and 1 on a single server. Further partitions and dead letters default to the
-	// number of their log.
+	// Replicas is the number of copies of a new log, from 1 to 5. The default is 3 on a cluster and 1 on a single
+	// server. Added partitions and dead letters default to the number of replicas that their log has.
 	Replicas int
-	// MaxStreamBytes limits the size of each new partition, in bytes. A full partition refuses
-	// appends. The default is no limit, unless the account requires one. Then it is a sixteenth
-	// of the account's unreserved storage.
+	// MaxStreamBytes limits the size of each new partition, in bytes. A full partition refuses appends. The default is
+	// no limit, unless the account requires one. The default is then a sixteenth of the account's unreserved storage.
 	MaxStreamBytes int64
 
 	// Logger receives warnings, such as that the connection is lost. Nil disables logging.

@@ -26,7 +26,7 @@ type Builder struct {
 	position int64  // the position of the next byte of the stream
 	end      int64  // the position after the last newline
 	records  uint64
-	short    bool // the last chunk had short lines, so the next probably has too
+	short    bool // the last input had short lines on average, so the next is scanned with the method for short lines
 	err      error
 }
 

@@ -49,9 +49,8 @@ var ErrUncertain = errors.New("lines may or may not be stored")
 
 // Options configure a [Writer]. A nil *Options selects the defaults.
 type Options struct {
-	// Log configures the log. By default each write waits for an fsync.
-	// Log.Logger must not write to this Writer. If it is nil, warnings such as a
-	// restore after an editor's save go to standard error.
+	// Log configures the log. By default each write waits for an fsync. Log.Logger must not write to this Writer. If it
+	// is nil, warnings go to standard error, such as that the log was restored after an editor saved over it.
 	Log partition.Options
 
 	// OnError receives every failure. lines holds the lines that were not stored,
@@ -72,7 +71,7 @@ type Writer struct {
 	mu       sync.Mutex
 	closed   bool
 	partial  []byte // the start of a line whose newline has not arrived
-	overlong bool   // the current line was reported as too large, so the rest of it is reported too
+	overlong bool   // the current line is too large to store, so its remaining bytes also go to OnError
 	failure  error  // the first failure since the last Sync
 
 	log        *partition.Partition // nil while the log cannot be opened

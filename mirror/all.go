@@ -85,8 +85,8 @@ func (j *job) copyEntry(ctx context.Context, e entry, c *job) error {
 	return err
 }
 
-// outage returns an error if err shows that a whole cluster or bucket is unavailable. Each further log
-// would then wait for the timeout.
+// outage returns an error if err came from the failure of a whole cluster or bucket, which it tests by listing both
+// sides. The caller should then stop, because each further log would wait for the timeout.
 func (j *job) outage(err error) error {
 	if !errors.Is(err, store.ErrUnavailable) {
 		return nil
@@ -130,8 +130,8 @@ func (j *job) eachLog(parent context.Context, logs []entry, do func(context.Cont
 	return cmp.Or(context.Cause(parent), errors.Join(errs...))
 }
 
-// errNoLogs returns the error for a source without logs. That is no success, because the source may
-// be a disk that is not mounted.
+// errNoLogs returns the error for a source without logs. An empty source counts as a failure, because it may be a disk
+// that is not mounted.
 func (j *job) errNoLogs() error { return fmt.Errorf("%s: no logs were found", j.from) }
 
 // copyAll copies every log of the source.
@@ -187,11 +187,12 @@ func (j *job) followAll(ctx context.Context) error {
 	followers := map[string]*follower{}
 	free := cmp.Or(j.following, min(maxFollowing, max(1, cmp.Or(vfs.OpenLimit(), maxFollowing*filesPerPartition)/filesPerPartition-maxCopying)))
 	limit := free
-	// finish ends a turn that returned err.
+	// finish ends a turn, a period of copying one log, that returned err. Logs take turns if not all can stay open.
 	finish := func(f *follower, err error) {
 		f.stop()
 		r := f.job.result
-		f.job.Progress(Result{Records: r.Records, Bytes: r.Bytes}) // Behind is reset, because the next turn counts it again
+		// Remove this log's share from the job's count of uncopied records, because its next turn counts them again.
+		f.job.Progress(Result{Records: r.Records, Bytes: r.Bytes})
 		r.Records += f.result.Records
 		r.Bytes += f.result.Bytes
 		r.DeadLetters += f.result.DeadLetters
@@ -248,7 +249,7 @@ func (j *job) followAll(ctx context.Context) error {
 				if crowded {
 					f.stop()
 					finish(f, <-f.ended)
-					if j.to.Can(store.Archival) { // each turn creates objects in the bucket, so turns must be rare
+					if j.to.Can(store.Archival) { // delay the log's next turn, because each one creates objects in the bucket
 						f.due = f.due.Add(cmp.Or(j.MaxLag, DefaultMaxLag) / 2)
 					}
 				}
@@ -297,7 +298,7 @@ func (j *job) followAll(ctx context.Context) error {
 	}
 }
 
-// caughtUp reports whether a follower has copied all that it has seen.
+// caughtUp reports whether a job with Options.Follow has copied every record that it has seen in the source.
 func (j *job) caughtUp() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()

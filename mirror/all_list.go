@@ -54,7 +54,7 @@ func (j *job) list() (logs []entry, err error) {
 			others = append(others, name)
 			continue
 		}
-		// A copy is not a plain file, so it must not have the name of one.
+		// A local copy is a directory, and a name such as app.jsonl would denote a plain file. So drop the extension.
 		if plain || j.to.Can(store.Segments) && foreign.LinesName(name) {
 			e.copy = cmp.Or(strings.TrimSuffix(name, filepath.Ext(name)), "_")
 		}
@@ -106,7 +106,8 @@ func checkNotPlain(to store.Location) error {
 	return nil
 }
 
-// isCompanion reports whether jlq keeps a file with this name beside one of the logs.
+// isCompanion reports whether name is a file that jlq keeps beside one of the logs, such as its index or its groups'
+// offsets.
 func isCompanion(name string, logs map[string]bool) bool {
 	for i := range len(name) {
 		// The index of app.jsonl is app.index or app.jsonl.index.
@@ -123,8 +124,8 @@ func isCompanion(name string, logs map[string]bool) bool {
 	return false
 }
 
-// isLog reports whether a local path is a log by the rules of 'jlq serve', and whether it is
-// a plain file. Unlike the server, it follows a symbolic link, and includes damaged topics.
+// isLog reports whether a local path is a log, and whether it is a plain file. It recognizes the same logs as 'jlq
+// serve', except that it follows a symbolic link and includes damaged topics.
 func isLog(at store.Location) (log, plain bool, err error) {
 	info, err := at.FS().Stat(at.Path())
 	switch {
@@ -192,7 +193,8 @@ func sameDir(a, b store.Location) bool {
 	return errA == nil && errB == nil && x.Same(y)
 }
 
-// setDirs sets the source and the destination of a job for all logs, and checks them.
+// setDirs sets the source and the destination of a job with Options.All. It fails if either is a single log, or if they
+// are the same.
 func (j *job) setDirs(from, to store.Location) (err error) {
 	if err := j.checkGroupsOption(from, to); err != nil {
 		return err

@@ -19,10 +19,10 @@ import (
 	"example.com/jlq/topic"
 )
 
-// Check compares the log at to with the log at from. It reads every record of both, with
-// their checksums, and also compares topic.json and the audit files. It changes nothing and
-// takes no lock, so writers and a mirror may be running. It gives that mirror three seconds
-// to catch up. opts may be nil, and must not set Follow.
+// Check compares the log at to with the log at from. It reads every record of both, with their checksums, and also
+// compares topic.json and the audit files. It changes nothing and takes no lock, so writers and a mirror may be
+// running. If the destination is behind, Check gives a running mirror three seconds to catch up. opts may be nil, and
+// must not set Follow.
 //
 // Differences and damage are in the report. An error means that the check is incomplete,
 // for example because a log does not exist or cannot be read. The report then has no verdict.
@@ -67,7 +67,7 @@ type goal struct {
 	signed *merkle.Checkpoint // the checkpoint of the source; nil unless it is an audit log
 }
 
-// covered reports whether c is at least as recent as the checkpoint of the goal.
+// covered reports whether c is at least as recent as g.signed, the checkpoint that the source had when the check began.
 func (g goal) covered(c *merkle.Checkpoint) bool {
 	return g.signed == nil || c != nil && c.Size >= g.signed.Size && c.HistoryBytes >= g.signed.HistoryBytes &&
 		c.Member.Partitions >= g.signed.Member.Partitions
@@ -103,7 +103,8 @@ func (c *checker) run(ctx context.Context) error {
 	case err != nil:
 		return err
 	case from && to:
-		// The destination is read first, so that a running mirror cannot make it the later one.
+		// Read the destination's topic.json first. Otherwise a running mirror could update it between the two reads,
+		// and it would seem newer than that of the source.
 		if old, err = c.to.topicMeta(); err == nil {
 			m, err = c.from.topicMeta()
 		}
@@ -153,7 +154,7 @@ func (c *checker) run(ctx context.Context) error {
 	}
 	for i, l := range links {
 		if l.partitions > 0 && !old.Has(l.number) {
-			continue // the finding about topic.json already covers this partition
+			continue // the destination's topic.json lacks this partition, which was reported above
 		}
 		if err := c.notePartition(l, l.close(c.partition(ctx, l, goals[i]))); err != nil {
 			return err
@@ -201,7 +202,7 @@ func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
 	if err != nil {
 		return g, err
 	}
-	// A crash can leave acknowledged records without index entries.
+	// Count the lines without index entries too, because a crash can leave acknowledged records in that state.
 	unpublished, _, err := l.source.Behind()
 	g.next += unpublished
 	if err == nil {
@@ -210,8 +211,8 @@ func (c *checker) readGoal(ctx context.Context, l *link) (g goal, err error) {
 	return g, err
 }
 
-// partition compares the source and the destination of l, and records the findings. The destination
-// may catch up with g until the deadline. The caller closes l.
+// partition compares the source and the destination of l, and records the findings. It waits until c.deadline for the
+// destination to reach g, the state of the source when the check began. The caller closes l.
 func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	if err := l.openSource(ctx); err != nil {
 		return err
@@ -248,7 +249,8 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 		return err
 	}
 	c.addRange(Identical, l.to.String(), l.start, min(start, l.next), trimmedSource)
-	// A running mirror may have copied the records after the goal, and let them be trimmed.
+	// Report the records that the source trimmed before they were copied, but only below g.next, the source's end when
+	// the check began. A running mirror may have copied later ones after l.next was read, so their trim proves no loss.
 	if lost := min(start, g.next); l.empty() {
 		c.addRange(Identical, l.to.String(), l.next, lost, trimmedSource)
 	} else {
@@ -266,7 +268,9 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	if l.next >= g.next && !g.covered(l.signed) {
 		c.add(Finding{Verdict: Behind, Path: l.to.String(), Reason: "the latest checkpoint is not copied yet"})
 	}
-	if g.signed != nil && l.readable == 0 { // verification would fail if the source has expired records
+	// Verify the source's signatures, unless it begins with expired or archived records, which would fail the
+	// verification.
+	if g.signed != nil && l.readable == 0 {
 		if err := l.from.verifySigned(ctx, c, l.source); err != nil {
 			return err
 		}
@@ -277,8 +281,8 @@ func (c *checker) partition(ctx context.Context, l *link, g goal) error {
 	return nil
 }
 
-// noteState records the damage that errs report. It also looks for damage that reading the records
-// of log would not find: an unreadable partition.json, or a lost end. It returns any other error.
+// noteState records the damage that errs report. It also looks for damage that reading the records of log would not
+// find: an unreadable partition.json, or records that are missing from the end. It returns any other error.
 func (c *checker) noteState(log *openLog, errs ...error) error {
 	if log.segmented {
 		_, _, err := segment.ReadMeta(c.fs, log.Path())
@@ -298,9 +302,9 @@ const (
 	trimmedCopy   = "not compared: trimmed from the copy, but still in the source"
 )
 
-// noteTrimmedCopy reports the records [first, next), which the copy has dropped, as a difference
-// unless the source has dropped them too. It waits briefly for that, because two streams of a
-// cluster with the same max_age drop records at slightly different times.
+// noteTrimmedCopy reports the records [first, next), which the copy has dropped, as a difference unless the source has
+// dropped them too. It waits briefly for the source to drop them, because two streams of a cluster with the same
+// max_age drop records at slightly different times.
 func (c *checker) noteTrimmedCopy(ctx context.Context, l *link, first, next uint64) error {
 	for began := time.Now(); first < next; {
 		start, _, err := l.source.Bounds(ctx)
@@ -329,7 +333,7 @@ func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, en
 	first := max(start, kept)
 	next := max(first, min(end, l.next))
 	progress := c.meter(end - start + l.next - l.start)
-	// inspect records the damage of a chunk. A trim during the check is not damage.
+	// inspect adds a finding if the records of k are damaged or missing. A trim during the check is not damage.
 	inspect := func(log *openLog, k chunk) error {
 		progress(k.next-k.first, len(k.lines))
 		if e, ok := errors.AsType[*partition.CorruptError](k.err); ok {

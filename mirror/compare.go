@@ -58,7 +58,7 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 			common, err = l.commonRecords(ctx, dest, start, end)
 		}
 		if gone, ok := errors.AsType[*partition.RangeError](err); ok && gone.Start > max(start, l.start) {
-			continue // retention trimmed one of the logs
+			continue // retention trimmed one of the logs during the comparison, so start again
 		}
 		if e, ok := errors.AsType[*DivergedError](err); ok && replaced(l.destID, l.identity.Log) {
 			e.Reason += "; " + l.otherID()
@@ -79,8 +79,8 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 		before, again := l.at[l.number]
 		l.mu.Unlock()
 		var doubt string
-		// The copy of a topic opens each partition several times. Judge the ID again only if
-		// something has changed.
+		// A partition of a topic is opened and compared several times. Decide again whether the destination may take
+		// the source's ID only if that ID or the destination's end has changed since the last time.
 		if !again || before.log != l.identity.Log || before.next != l.next {
 			doubt, err = l.judgeID(common, !again && l.copiedBefore(l.earlierHold))
 		}
@@ -99,7 +99,9 @@ func (l *link) commonRecords(ctx context.Context, dest *openLog, start, end uint
 	first := max(start, l.start, l.next-min(l.next, overlap))
 	until := max(first, min(end, l.next))
 	objects := overlapObjects
-	if replaced(l.destID, l.identity.Log) { // the IDs differ, so only the records can show that it is a copy
+	// If the logs have different IDs, equal records are the only evidence that the destination is a copy. So allow
+	// enough objects for a full comparison, even if each holds only one record.
+	if replaced(l.destID, l.identity.Log) {
 		objects = overlap
 	}
 	for _, e := range []store.Location{l.from.Location, l.to.Location} {
@@ -127,7 +129,7 @@ func (l *link) commonRecords(ctx context.Context, dest *openLog, start, end uint
 	return got, err
 }
 
-// checks returns the [position.Check] of each record in [from, to).
+// checks returns a short hash, the [position.Check], of each record in [from, to).
 func checks(ctx context.Context, log *openLog, from, to uint64) (sums []string, err error) {
 	if from == to {
 		return nil, nil
@@ -150,8 +152,8 @@ func changed(log *openLog, offset uint64) error {
 	return fmt.Errorf("%s: the records from offset %d on changed while they were read; run the mirror again", log.at, offset)
 }
 
-// differs returns the error for a record that is not the same in both logs. If one of them
-// fails its checksum there, it is damaged, and restoring it is enough.
+// differs returns the error for a record that is not the same in both logs. If the record fails its checksum in one
+// log, the error reports damage to that log instead of a divergence.
 func (l *link) differs(ctx context.Context, offset uint64) error {
 	for _, e := range []endpoint{l.from, l.to} {
 		log, err := l.read(e, false)
@@ -180,7 +182,7 @@ func (l *link) resume(ctx context.Context) (start, end uint64, err error) {
 		return 0, 0, err
 	}
 	now := position.State{Start: start, Next: end}
-	if l.lastCheck != "" && start < l.next && l.next < end { // an idle follower reads no record
+	if l.lastCheck != "" && start < l.next && l.next < end { // the record is read only if there are new ones to copy
 		now.Check, err = private.Of(l.source.Log).CheckBefore(l.next)
 		if err != nil {
 			return 0, 0, err
@@ -205,7 +207,8 @@ func (l *link) explainShortSource(ctx context.Context, end uint64) error {
 		return l.source.damaged(err)
 	}
 	if l.source.plain {
-		// A copy that did not follow may have taken a last line that still lacks its newline.
+		// A follower does not count a last line that lacks its newline, but an earlier run without Options.Follow may
+		// have copied that line. So count the records again, including such a line.
 		all, err := l.read(l.from, false)
 		if err != nil {
 			return err

@@ -11,17 +11,19 @@
 //
 // # Checksums
 //
-// The destination computes its own checksums, which would hide damage that it was given. So
-// [Copy] reads each checksum block of the source whole, and stores records from the buffer
-// that it checked. Records without a checksum are copied unchecked. Those are the records of
-// a plain file or a cluster, and the latest ones of a running writer.
+// The destination computes its own checksums, so a record that was already damaged in the source
+// would look intact there. To prevent that, [Copy] reads each checksum block of the source whole,
+// and stores records from the buffer that it checked. Records without a checksum are copied
+// unchecked. Those are the records of a plain file or a cluster, and the latest ones of a running
+// writer.
 //
 // # Divergence
 //
-// The end of the destination is a position in the source, and the only record of progress.
-// Copy checks that position before each update. At the start, it also compares the last 1,000
-// records that both logs hold; in object storage, those of at most four objects, unless the IDs differ.
-// Every append is conditional on the next offset, so a second writer causes an error instead of a duplicate.
+// Copy continues at the destination's next offset, and needs no other record of progress. Before
+// each update, it checks that the source has the same record before that offset. At the start, it
+// also compares the last 1,000 records that both logs hold. In object storage it reads at most four
+// objects for this, unless the IDs of the logs differ. Every append is conditional on the next
+// offset, so a second writer causes an error instead of a duplicate.
 //
 // # Identity
 //
@@ -44,9 +46,9 @@
 // batch. The second pass stores the batches that still have their digests. The source's hashes
 // are needed only for records that were trimmed before the first copy.
 //
-// A local destination computes its hash files from its own records. A cluster can drop its
-// oldest records at any time, so it gets the hashes of each batch before the batch. It stores
-// these files with the log:
+// A local destination computes its hash files from its own records. A cluster can drop its oldest
+// records at any time, before they could be hashed, so Copy stores the hashes of each batch first.
+// The cluster keeps these files with the log:
 //
 //	audit.tilesN.K     the hashes of audit.tilesN from number 2,048*K on
 //	audit.edge-OFFSET  the hashes of up to 256 records from OFFSET on
@@ -54,20 +56,20 @@
 //	audit.checkpoint   as in a partition
 //	audit.frontier     the right edge of the checkpoint's tree; a cache that the root confirms
 //
-// # Groups and settings
-//
-// With Options.Groups, Copy reads the offsets, the redrive states and the settings of the
-// source before its records, and stores them afterward. It locks no partition. Instead it leaves
-// a group alone that has members in the destination, and raises the generation of each entry
-// that it stores.
-//
-// Offsets and settings can change in any direction, so a comparison cannot tell a stale copy
-// from one that is in use. The destination's jlq-mirror.json therefore has a digest of each
-// version that Copy stored. Copy replaces only a version that this file lists, in the
-// destination or in the source. The latter lets a migration be reversed.
-//
 // If the stored hashes do not lead to the destination's root, as in a copy by release 0.2.0,
 // Copy first derives them from its records. The source supplies those of dropped records.
+//
+// # Groups and settings
+//
+// With Options.Groups, Copy reads the offsets, the redrive states and the settings of the source
+// before its records, and stores them afterward. It locks no partition. Instead it leaves a group
+// alone that has members in the destination, and raises the generation of each offset that it
+// stores, so that a consumer that has just joined cannot commit over it.
+//
+// Offsets and settings can change in any direction, so a comparison cannot tell a stale copy from
+// one that is in use. The destination's jlq-mirror.json therefore has a digest of each version that
+// Copy stored. Copy replaces only a version that this file lists, in the destination or in the
+// source. Accepting the source's list lets a log that was migrated be copied back.
 //
 // # Retention
 //
@@ -77,9 +79,10 @@
 //
 // # Object storage
 //
-// Each batch becomes an immutable object, so a follower copies in rounds; see [Options].MaxLag.
-// Signed records become visible only with their checkpoint, and the source holds them until then.
-// Mirrors of the same source may overlap. Package internal/archive has the crash table.
+// Each batch becomes an immutable object, so a follower copies at intervals instead of at once; see
+// [Options].MaxLag. Signed records become visible only with their checkpoint, and the mirror's
+// consumer group keeps them in the source until then. Mirrors of the same source may overlap.
+// Package internal/archive has the crash table.
 //
 // # Crashes
 //

@@ -49,16 +49,17 @@ type backend interface {
 	// append stores leading records at l.next, at least one unless it fails. lines holds the same
 	// records. c is the checkpoint that will sign them, or nil. stored is also valid after an error.
 	append(ctx context.Context, l *link, lines []byte, records [][]byte, c *merkle.Checkpoint) (stored int, err error)
-	// published returns the offset below which readers of the destination see every record. The
-	// source need not keep those records for it.
+	// published returns the offset below which readers of the destination see every record. The source may trim the
+	// records below that offset.
 	published(l *link) uint64
 	// signedTree returns the Merkle tree of the records that the destination's own checkpoint,
 	// l.signed, covers. It returns nil if those records must be hashed again. c is the checkpoint
 	// of the source.
 	signedTree(l *link, c *merkle.Checkpoint) (*merkle.Frontier, error)
-	// storeHashes stores one level of the hashes of trimmed records, from number first on.
+	// storeHashes stores the hashes that stand in for trimmed records at one level of the Merkle tree. first is the
+	// index of the first one within that level.
 	storeHashes(c *merkle.Checkpoint, level int, first int64, parts hashParts) error
-	// storeCheckpoint stores c, after the records that it covers. tree is their tree.
+	// storeCheckpoint stores c, after the records that it covers. tree is the Merkle tree of those records.
 	storeCheckpoint(ctx context.Context, l *link, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) error
 	close() error
 

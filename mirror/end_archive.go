@@ -36,7 +36,8 @@ func (o *objects) published(*link) uint64          { return o.writer.Published()
 
 func (o *objects) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 	ctx := context.Background()
-	if o.writer != nil { // the log may have no checkpoint yet
+	// A log that is being written may have no checkpoint yet, so only its writer can find the hashes.
+	if o.writer != nil {
 		return o.writer.StoredHashes(ctx, c.First), nil
 	}
 	log, err := o.OpenArchive(ctx)

@@ -46,12 +46,14 @@ func (c *checker) verify(ctx context.Context, path string) error {
 	report, err := audit.Verify(ctx, path, &audit.VerifyOptions{
 		UseLogKey: true, FS: c.fs, Progress: func(_ string, done, total int64) { progress(done, total) },
 	})
-	cold := false // records in archival storage fail a verification, but are no difference
+	// cold is set if some records are in an archival storage class. They cannot be read, which fails the verification
+	// but does not show that the logs differ.
+	cold := false
 	for _, part := range report.Partitions {
 		for _, p := range part.Problems {
 			if p.Kind == audit.KindCold {
 				cold = true
-			} else if !p.Note && p.Kind != partition.KindChecksum { // checksums were compared with the records
+			} else if !p.Note && p.Kind != partition.KindChecksum { // the comparison of records reports bad checksums
 				c.add(Finding{Different, p.Path, p.Offset, p.Records, p.Reason})
 			}
 		}
@@ -64,8 +66,8 @@ func (c *checker) verify(ctx context.Context, path string) error {
 }
 
 func (f *files) open(ctx context.Context, l *link, start uint64) error {
-	// Opening a writer changes partition.json, so a wrong destination is refused before
-	// that. Other errors may be the result of a crash, which the writer repairs.
+	// Compare the logs first, because opening a writer changes partition.json even in a destination that has diverged.
+	// Other errors of the comparison are ignored: they may result from a crash, which opening the writer repairs.
 	if err, ok := errors.AsType[*DivergedError](l.compare(ctx, false)); ok {
 		return err
 	}
@@ -75,7 +77,8 @@ func (f *files) open(ctx context.Context, l *link, start uint64) error {
 // openWriter opens the log for writing, or creates it at the offset start. It raises the record
 // size limit to size bytes if that exceeds the default.
 func (f *files) openWriter(l *link, start uint64, size int) error {
-	// In a plain file a torn record looks like a whole one, so a copy could not resume.
+	// Refuse a plain file as the destination. A record that a crash has cut short looks like a whole one there, so the
+	// copy could not resume safely.
 	if info, err := f.Stat(); err == nil && !info.Dir || err != nil && foreign.LinesName(f.Path()) {
 		return fmt.Errorf("%s: %w: the destination cannot be a plain file; specify a directory, without an extension such as .jsonl", l.to, fs.ErrInvalid)
 	}
@@ -169,8 +172,8 @@ func (f *files) append(_ context.Context, l *link, _ []byte, records [][]byte, _
 	for _, record := range records {
 		longest = max(longest, len(record))
 	}
-	// partition.json stores the limit, and a higher one slows recovery. So it is raised only
-	// for a record that needs it.
+	// Reopen the writer with a higher record size limit only when a record needs it, because the limit stays in
+	// partition.json and a higher one slows crash recovery.
 	if longest > f.limit {
 		if err = f.close(); err == nil {
 			err = f.openWriter(l, l.start, longest)
@@ -237,7 +240,7 @@ func (f *files) claimTopic(notTopic error) error {
 	}
 	names, err := f.List()
 	for _, name := range names {
-		// An interrupted call leaves partitions, the lock file and temporary files.
+		// Accept only what an interrupted copy of a topic leaves: partitions, the lock file and temporary files.
 		if _, numbered := offsets.ParsePartition(name); !numbered && filename.Classify(name).Owner != filename.OfTopic && name != filename.LostAndFound {
 			return fmt.Errorf("%w (it contains %s)", notTopic, name)
 		}
@@ -245,14 +248,15 @@ func (f *files) claimTopic(notTopic error) error {
 	return err
 }
 
-// addPartition creates the directory, which package partition does not do in an audit topic.
+// addPartition creates the partition's directory, because package partition does not create one inside an audit topic.
 func (f *files) addPartition() error {
 	return ignore(vfs.Like(f.FS(), f.Dir().Path()).Mkdir(f.Path(), 0), fs.ErrExist)
 }
 
 func (f *files) addDead(_ context.Context, _ deadState, model string) (fs.FileMode, error) {
 	for _, dir := range []store.Location{f.Dir().Dir(), f.Dir(), f.Location} {
-		// A directory that exists is synced too, because an earlier call may have been killed.
+		// A directory that exists is synced too, because an earlier run may have been killed between creating and
+		// syncing it.
 		if err := ignore(f.FS().Mkdir(dir.Path(), 0), fs.ErrExist); err != nil {
 			return 0, err
 		}
@@ -265,7 +269,8 @@ func (f *files) addDead(_ context.Context, _ deadState, model string) (fs.FileMo
 
 func (f *files) storeTopic(_ context.Context, data []byte) error {
 	fsys, dir := f.FS(), f.Path()
-	if data == nil { // an earlier call may have been killed before these syncs
+	// topic.json is up to date, but the run that wrote it may have been killed before it synced the directories.
+	if data == nil {
 		if err := fsys.SyncDir(dir); err != nil {
 			return err
 		}

@@ -35,8 +35,8 @@ func (s *stream) hashes(c *merkle.Checkpoint) (merkle.HashSource, error) {
 
 func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) error {
 	path := s.String()
-	// Read the start, the checkpoint and the end in this order. A checkpoint is stored after its
-	// records and before a trim drops them, so it then lies within those bounds.
+	// Read the log's start, then its checkpoint, then its end. A checkpoint is stored after its records and before a
+	// trim drops them. In this order, the signed records of an intact log therefore end between the two offsets.
 	start, _, err := log.Bounds(ctx)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) err
 
 func (s *stream) open(_ context.Context, l *link, start uint64) (err error) {
 	if l.partitions == 0 && strings.Contains(s.Name(), "/") {
-		s.log, err = s.OpenLog(context.Background()) // only its topic creates a partition
+		s.log, err = s.OpenLog(context.Background()) // the name is that of a topic's partition, which must exist already
 	} else {
 		s.log, err = s.OpenOrCreateCopy(context.Background(), start, l.identity.Log)
 	}
@@ -139,7 +139,7 @@ func (s *stream) claimTopic(notTopic error) error {
 	if err == nil {
 		return notTopic
 	}
-	return ignore(ignore(err, fs.ErrNotExist), segment.ErrTopic) // an interrupted call leaves partitions
+	return ignore(ignore(err, fs.ErrNotExist), segment.ErrTopic) // an interrupted copy may have left partitions, which is allowed
 }
 
 func (s *stream) addDead(ctx context.Context, source deadState, _ string) (fs.FileMode, error) {
@@ -151,7 +151,8 @@ func (s *stream) storeTopic(_ context.Context, data []byte) error {
 	if data == nil {
 		return nil
 	}
-	// A cluster finds a topic by its partition 0, even if that is deleted.
+	// A cluster finds a topic by the stream of its partition 0, so create that stream even if the partition was
+	// deleted.
 	if _, err := s.Join("0").OpenOrCreateLog(context.Background(), 0); ignore(err, fs.ErrNotExist) != nil {
 		return err
 	}

@@ -19,10 +19,9 @@ import (
 	"example.com/jlq/partition"
 )
 
-// withGroups reads the groups and settings of the source, calls copyRecords, and then stores them
-// in the destination. In that order, no copied offset lies beyond the copied records. A follower
-// instead copies the groups repeatedly while copyRecords runs. A group that cannot be copied stops
-// neither the records nor the other groups.
+// withGroups reads the groups and settings of the source, calls copyRecords, and then stores the groups and settings in
+// the destination. In that order, no copied offset lies beyond the copied records. A follower instead copies the groups
+// repeatedly while copyRecords runs. A group that cannot be copied stops neither the records nor the other groups.
 func (j *job) withGroups(ctx context.Context, copyRecords func(context.Context) error) error {
 	if !j.Follow {
 		source, readErr := j.snapshot(ctx, j.from)
@@ -77,9 +76,9 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		return err
 	}
 
-	// The ledger records which versions of the offsets and settings a mirror stored, and only those
-	// may be replaced. It first lists both the old and the new versions, so that the next call may
-	// replace either after a crash.
+	// The ledger records which versions of the offsets and settings a mirror stored, and only those may be replaced.
+	// Before anything is stored, list both the old and the new versions in it, so that the next call may replace either
+	// after a crash.
 	saved := dest.ledger
 	ledger := ledger{Format: ledgerFormat, Copied: maps.Clone(saved.Copied), Unused: saved.Unused}
 	save := func() error {
@@ -124,7 +123,8 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	if err != nil {
 		return err
 	}
-	// Retention in the destination must find the groups, so the settings come last.
+	// Store the settings last. They may turn on retention, which must see the groups' offsets to keep their unread
+	// records.
 	errs := []error{j.storeSettings(settings, dest, &ledger)}
 
 	copied := 0
@@ -135,7 +135,9 @@ func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 		}
 		j.warnErased(source, dest, name)
 		digests := source.groups[name].digests(name)
-		if slices.Contains(changed, name) { // a full offsets file omits some acks, so use what was stored
+		// Record the digest of the offsets as they were stored. They can differ from those of the source, because an
+		// offsets file that reaches its size limit omits some acknowledgments.
+		if slices.Contains(changed, name) {
 			digests[offsetsItem(name)] = offsetsDigest(storedOffsets.Groups[name])
 		}
 		for item, digest := range digests {
@@ -185,7 +187,7 @@ func (j *job) awaitRecords(ctx context.Context, entries map[string]offsets.Entry
 					}
 					from = from.partition(number)
 					if m.Name != topicName || !m.Has(number) {
-						break // no consumer reads this entry
+						break // the entry is for another topic or a deleted partition, so no records will come
 					}
 				}
 				log, err := j.read(from, false)
@@ -208,8 +210,8 @@ func (j *job) awaitRecords(ctx context.Context, entries map[string]offsets.Entry
 	return nil
 }
 
-// planGroup reports whether a group of the destination is to be updated. It fails with a
-// [*DivergedError] if that would undo or disturb the work of others.
+// planGroup reports whether a group of the destination is to be updated. It fails with a [*DivergedError] if the update
+// would overwrite changes made in the destination, or if the group has a consumer there.
 func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err error) {
 	want, have := source.groups[name], dest.groups[name]
 	if _, ok := source.groups[name]; !ok && have.entries == nil {
@@ -228,8 +230,9 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 		return false, have.err
 	}
 	advice := fmt.Sprintf("if the log has moved, stop this mirror; to discard that work, run 'jlq group delete %s %s' and mirror again", human.ShellPath(j.to.String()), name)
-	// Deleting a group keeps its redrive state. That state may then be replaced too, or following
-	// the advice above would not help.
+	// recopied means that only the source has the group. Deleting a group, as the advice above suggests, leaves the
+	// redrive state of its dead letters. That state must then be overwritten even if it was changed, or the advice
+	// would not help.
 	recopied := want.entries != nil && have.entries == nil
 	old := have.digests(name)
 	for item, digest := range want.digests(name) {
@@ -289,7 +292,8 @@ func (j *job) storeDead(ctx context.Context, paths offsets.Paths, name string, n
 	} else if redriveDigest(want.redrive) == redriveDigest(have.redrive) {
 		return nil
 	}
-	// A cluster lists dead letters only if they have this file.
+	// Write redrive.json even if there are no redrives, because a cluster lists only the dead letters that have this
+	// file.
 	data := want.redrive
 	if data == nil {
 		data = noRedrives

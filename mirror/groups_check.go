@@ -43,8 +43,8 @@ func (c *checker) groups(ctx context.Context) error {
 				switch digest := old[item]; {
 				case digest == digests[item], digest == firstSource.groups[name].digests(name)[item]:
 				case digest == "" || replaceable(source, dest, item, digest):
-					// A busy group is never equal in both logs. Its copy counts as current if it
-					// was updated during the check.
+					// A group that commits constantly is never equal in both logs. So report the copy as behind only if
+					// it has not been updated since the check began.
 					if digest == firstDest.groups[name].digests(name)[item] {
 						add(Behind, "%s lack a change of the source", what)
 					}
@@ -92,7 +92,9 @@ func (c *checker) groups(ctx context.Context) error {
 			}
 		}
 	}
-	if c.Verdict != Different { // otherwise the copy may have dead letters of its own
+	// Warn of dead letters that only the copy still has. If the logs differ, skip this, because a consumer of the copy
+	// may have written them.
+	if c.Verdict != Different {
 		for _, name := range groupNames(source, dest) {
 			c.warnErased(source, dest, name)
 		}

@@ -64,9 +64,9 @@ type deadState struct {
 	redrive     []byte // content of redrive.json; nil without redrives
 }
 
-// portable returns a group's entries without the fields that are meaningless in a copy: the
-// generation, the Held flag and the identity of a plain file. The count of rotations stays, because
-// dead letters refer to it. The result is nil if entries is nil.
+// portable returns a group's entries without the fields that apply only to the source's own consumers and files: Gen,
+// Held and the identity of a plain file. The count of that file's rotations stays, because dead letters refer to it.
+// The result is nil if entries is nil.
 func portable(entries map[string]offsets.Entry) map[string]offsets.Entry {
 	entries = maps.Clone(entries)
 	for key, e := range entries {
@@ -115,10 +115,9 @@ func (g groupState) digests(name string) map[string]string {
 	return digests
 }
 
-// replaceable reports whether the destination's version of an item, such as the offsets of a group,
-// can be overwritten without losing anyone's work. digest identifies the version. That is so if a
-// mirror stored the version there, or copied it from there to the source in a migration that is now
-// being reversed.
+// replaceable reports whether the destination's version of an item, such as the offsets of a group, can be overwritten
+// without losing anyone's work. digest identifies the version. It can be overwritten if a mirror stored it in the
+// destination, or copied it from the destination to the source in a migration that is now being reversed.
 func replaceable(source, dest *snapshot, item, digest string) bool {
 	return dest.ledger.has(item, digest) || source.ledger.has(item, digest)
 }
@@ -208,8 +207,8 @@ func (j *job) readDead(ctx context.Context, paths offsets.Paths, group string) (
 			continue
 		}
 		d := deadState{at: paths.DeadDir(group, number)}
-		// Read the redrive state before the dead letters. A failed redrive stores a new dead letter
-		// and then settles the old one, so the other order could miss both.
+		// Read the redrive state before the dead letters. A failed redrive stores a new dead letter and then marks the
+		// old one as settled. The other order could miss the new one and yet see the old one as settled.
 		file := d.at.Join(filename.Redrive)
 		d.redrive, err = file.Read(maxRedriveBytes)
 		if ignore(err, fs.ErrNotExist) != nil {
@@ -235,7 +234,8 @@ func (j *job) readDead(ctx context.Context, paths offsets.Paths, group string) (
 		}
 		d.last = position.Check(last)
 		if err == nil {
-			// A power loss can remove the index entry of a dead letter that an offset has passed.
+			// Count the lines without index entries too. A power loss can remove the entry of a dead letter after the
+			// group has committed past the failed record.
 			unpublished, _, err = log.Behind()
 			d.next += unpublished
 		}

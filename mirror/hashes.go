@@ -15,9 +15,9 @@ import (
 // a time. index is the position in that level of the first hash of the call.
 type hashParts func(put func(index int64, hashes []byte) error) error
 
-// parts returns the files in which the mirror must store the hashes of copied records. It returns
-// nil unless the destination is on a cluster, because the other kinds compute their own, and also
-// if earlier hashes are lost.
+// parts returns the files in which the mirror must store the hashes of copied records. It returns nil unless the
+// destination is on a cluster, because other destinations compute their own hashes. It also returns nil if the
+// destination has lost earlier hashes.
 func (l *link) parts(c *merkle.Checkpoint) *merkle.Parts {
 	if l.to.Can(store.Segments) || l.to.Can(store.Archival) || l.hashless {
 		return nil
@@ -25,12 +25,13 @@ func (l *link) parts(c *merkle.Checkpoint) *merkle.Parts {
 	return &merkle.Parts{Dir: l.to.Location, First: c.First}
 }
 
-// destinationTree returns the Merkle tree of the destination's records, as far as c, the checkpoint
-// of the source, covers them. An empty destination is first moved to start at offset. The records
-// from first on were read and hashed, and stored hashes stand in for the earlier ones.
+// destinationTree returns the Merkle tree of the destination's records, as far as c, the checkpoint of the source,
+// covers them. An empty destination is first moved to start at offset. The result first is the offset from which
+// records were read and hashed. Stored hashes stand in for the earlier ones.
 func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint, offset uint64) (tree *merkle.Frontier, first uint64, err error) {
 	if old := l.signed; old != nil && offset > max(l.next, old.Next()) && old.Size >= merkle.TileWidth {
-		// The source's hashes will replace those of the destination, so they must continue them.
+		// The destination skips ahead, so the source's hashes will replace its own. Check that they yield the root that
+		// its checkpoint has for the full tiles, which are the complete groups of 256 records.
 		tiles := merkle.Checkpoint{First: old.First, Size: old.Size - old.Size%merkle.TileWidth, Root: old.TileRoot}
 		if tree, err := trimmedTree(l.from, c, tiles.Next()); err != nil {
 			return nil, 0, err
@@ -61,14 +62,15 @@ func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint, offset
 	return tree, first, err
 }
 
-// fillHashes stores the hashes of the signed records on a cluster, where earlier releases kept
-// only those of trimmed records. If some are lost, the copy continues without hashes.
+// fillHashes computes and stores any missing hashes of the signed records in a destination on a cluster. Earlier
+// releases stored only the hashes of trimmed records there. If some cannot be recomputed, the copy continues without
+// hashes.
 func (l *link) fillHashes(ctx context.Context) error {
 	signed := l.signed
 	if signed == nil || l.parts(signed) == nil || l.next < signed.Next() {
 		return nil
 	}
-	// The hashes are stored in order, so the last ones show that none is missing.
+	// Hashes are stored in order, so none is missing if the last ones yield the signed root.
 	if err := merkle.CheckRoot(l.parts(signed).Read, l.to.String(), signed); !isDamage(err) {
 		return err
 	}
@@ -84,11 +86,12 @@ func (l *link) fillHashes(ctx context.Context) error {
 		if tree, err := trimmedTree(l.to, signed, offset); !isDamage(err) {
 			return tree, err
 		}
-		// The destination has dropped records. It may hold the only intact hashes of earlier ones.
+		// The destination lacks valid hashes for the records that it has dropped. Check those of the source before
+		// copying them, because they overwrite what may be the only intact hashes of earlier records.
 		err := merkle.CheckTrim(source, l.from.String(), c, c.First, offset)
 		if rest := -(offset - c.First) % merkle.TileWidth; isDamage(err) && rest > 0 && offset+rest <= signed.Next() {
-			// The source has dropped those records too, but it keeps one hash for each full tile of
-			// records. Start at the next tile.
+			// The source has dropped those records too, but it keeps one hash for each full tile, a group of 256
+			// records. So start at the next tile.
 			offset += rest
 			if err = merkle.CheckTrim(source, l.from.String(), c, c.First, offset); err == nil {
 				l.Logger.Warn("the hashes of some dropped records are lost, so the copy cannot be restored until it is trimmed to this offset", "log", l.to.String(), "offset", offset)
@@ -130,13 +133,14 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint, start uint
 	for level := 0; size>>(level*merkle.TileHeight) > 0; level++ {
 		first, end := int64(0), size>>(level*merkle.TileHeight)
 		if level == 0 {
-			first = end - end%merkle.TileWidth // for full tiles of records, the hashes of the next level suffice
+			first = end - end%merkle.TileWidth // each full group of 256 records needs only its one hash at level 1
 		}
 		if first == end {
 			continue
 		}
-		// Files are stored whole and in order, so the last hash shows that a level is complete.
-		// Until a checkpoint confirms them, they are copied again if the source still has them.
+		// Skip a level that the destination already has. Hashes are stored in order, so it is enough to look for the
+		// last one. But if no checkpoint of the destination confirms the level yet, copy it again as long as the source
+		// has it.
 		last := buf[:tlog.HashSize]
 		err := stored(level, end-1, last)
 		complete := err == nil

@@ -64,8 +64,8 @@ func (j *job) storedHold() map[string]offsets.Entry {
 // called, so that retention keeps the records that are not copied yet. Only a follower, or a copy
 // to object storage, registers the group. Any copy advances an existing one.
 //
-// It writes offsets.json directly, because package group cannot commit in a partition that
-// is hidden from consumers.
+// It writes offsets.json directly, because package group cannot commit in a partition that topic.json hides from
+// consumers, and the mirror copies such partitions too.
 func (j *job) hold() (stop func()) {
 	stop = func() {}
 	if j.from.Can(store.Archival) { // object storage has no consumer groups
@@ -100,26 +100,32 @@ func (j *job) hold() (stop func()) {
 	if !existed && !registers {
 		return stop
 	}
-	existed = existed || failed != nil // a group that may have existed must not be deleted
+	// If the offsets could not be read, assume that the group existed. Only a group that this call created may be
+	// deleted.
+	existed = existed || failed != nil
 
 	var saved map[int]progress // nil until an update succeeds
 	update := func(last bool) error {
 		copied := j.positions()
 		at := copied
 		if paths.Topic != "" && paths.Partition >= 0 {
-			// A group holds every partition of its topic, so it skips those that are not copied.
+			// Only one partition is copied, but the group would keep the records of the whole topic. So move its
+			// offsets in the other partitions to their ends.
 			at = j.withOthers(paths, at[0])
 		}
-		// A mirror that could not start must not block retention.
+		// At the last update, delete a group that this call created if the copy never started. It would only block
+		// retention.
 		release := last && !existed && !j.started.Load()
 		if saved != nil && maps.Equal(at, saved) && !release {
 			return nil
 		}
-		if err := sameSource(); err != nil { // the offsets mean nothing in another log
+		// Stop if the source was deleted and created again, because the offsets belong to the old log.
+		if err := sameSource(); err != nil {
 			return err
 		}
 		_, err := offsets.Update(paths, 0, func(f *offsets.File) error {
-			if f.Groups[name] == nil && len(copied) > 0 { // the group may have been deleted with the source
+			// If the group is missing because the whole source was deleted, do not register it again.
+			if f.Groups[name] == nil && len(copied) > 0 {
 				present, err := j.sourcePresent(copied)
 				if err != nil {
 					return err
@@ -196,7 +202,8 @@ func (j *job) sourcePresent(copied map[int]progress) (bool, error) {
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
-		// A directory without an ID may be a log that is being created, so the IDs must be equal.
+		// Only an equal ID shows that it is the copied log. A directory without an ID may be a new log that is being
+		// created.
 		if err != nil || now.Log == p.log {
 			return err == nil, err
 		}
@@ -226,7 +233,7 @@ func (j *job) withOthers(paths offsets.Paths, own progress) map[int]progress {
 			_ = log.Close() // it was only read
 		}
 		if errors.Is(err, store.ErrUnavailable) {
-			break // each of the others would wait as long
+			break // reading each remaining partition would also wait for the timeout
 		}
 	}
 	return at

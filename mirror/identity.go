@@ -26,11 +26,11 @@ import (
 //	the logs share two different records, or every record of the destination       accepted with a warning
 //	any other case                                                                 refused
 //
-// The second row also gives a warning if the source has dropped every record of the destination
-// and lacks the mirror's group.
+// The second row also gives a warning if the source has dropped every record of the destination and lacks the mirror's
+// group. A provisional ID is one that a log got after its creation, so its earlier copies have other IDs.
 func (l *link) judgeID(common []string, held bool) (doubt string, err error) {
 	if l.destID != "" && l.destID == l.identity.Log || l.next == 0 || l.signed != nil {
-		return "", nil // the origins of audit logs were compared with their checkpoints
+		return "", nil // for an audit log, the checkpoints have already shown that it is the same log
 	}
 	// Unrelated logs can share a header or a heartbeat, so one repeated record proves nothing.
 	varied := slices.ContainsFunc(common, func(check string) bool { return check != common[0] })
@@ -61,7 +61,8 @@ func (l *link) copiedBefore(hold map[string]offsets.Entry) bool {
 	return false
 }
 
-// replaced reports whether two IDs alone show that one log has taken the place of another.
+// replaced reports whether the IDs was and now prove that two logs are different. They prove nothing if either is
+// empty, or if now is provisional, which means that the log got it after its creation.
 func replaced(was, now position.ID) bool {
 	return position.Position{Log: was}.Resume(position.State{Log: now}).Diverged()
 }
@@ -97,9 +98,8 @@ func (l *link) adoptID(ctx context.Context) error {
 	return nil
 }
 
-// detachGroups removes the old ID of the destination from the offsets of its groups, which would
-// otherwise take the new ID for another log. Each group still verifies the last record that it
-// consumed.
+// detachGroups removes the old ID of the destination from the offsets of its groups, which would otherwise conclude
+// from the new ID that the log was replaced. Each group still verifies the last record that it consumed.
 func (l *link) detachGroups() error {
 	// If the IDs conflict and the destination has dropped all its records, nothing shows that its
 	// groups consumed this log. They then keep the old ID.
@@ -157,7 +157,7 @@ func (c *checker) noteID(ctx context.Context, l *link, dest *openLog, start, end
 	case errors.As(err, new(*DivergedError)):
 		err = diverged(l.from, l.to, "%s", l.otherID())
 	case isDamage(err), errors.As(err, new(*partition.RangeError)):
-		return nil // the comparison of all records reports it
+		return nil // the later comparison of all records reports this damage or trim
 	case err == nil:
 		doubt, err = l.judgeID(common, l.copiedBefore(c.storedHold()))
 	}

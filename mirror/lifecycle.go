@@ -49,9 +49,9 @@ func (o original) Hashes(level int, index int64, dst []byte) error {
 	return nil
 }
 
-// update copies the records that the source has now. In object storage, it also renews the catalog,
-// so that a lifecycle rule does not delete a log without new records, and warns if records have
-// expired.
+// update copies the records that the source has now. In object storage, it also rewrites the catalog, the object that
+// lists the log's contents, so that the bucket's lifecycle rule does not delete an idle log. It then warns if records
+// have expired.
 func (l *link) update(ctx context.Context) error {
 	if err := l.copyPresent(ctx); err != nil {
 		return l.explainUnreadable(ctx, err)
@@ -81,7 +81,7 @@ func (l *link) compareExpired(start, end uint64) error {
 		return nil
 	}
 	want := dest.writer.CheckBefore(l.next)
-	if want == "" { // release 0.3.0 stores none
+	if want == "" { // a catalog written by release 0.3.0 lacks this hash
 		if !l.empty() && l.signed == nil && l.next < end {
 			l.warnOnce("the last records of the copy have expired or are cold, so they were not compared with the source", "log", l.to.String())
 		}
@@ -95,8 +95,8 @@ func (l *link) compareExpired(start, end uint64) error {
 	return err
 }
 
-// warnOfDeleted warns if a destination that does not exist was copied before. In a bucket without
-// versions, only the mirror's consumer group in the source shows that.
+// warnOfDeleted warns if a destination that does not exist was copied before. In a bucket without versions, the only
+// trace of the earlier copy is the mirror's consumer group in the source.
 func (l *link) warnOfDeleted() {
 	for key, e := range l.earlierHold {
 		if _, number, err := offsets.ParseKey(key); err == nil && e.Next > 0 && (l.partitions == 0 || number == l.number) {
@@ -138,7 +138,7 @@ func (j *job) renewTopic(ctx context.Context, before map[int]progress) error {
 	}
 	err = j.each(ctx, &m, quiet, func(l *link, ctx context.Context) error {
 		if _, linked := now[l.number]; linked && !copied {
-			return nil // the copy of that partition renews its catalog every day
+			return nil // a partition that is being copied renews its own catalog every day
 		}
 		return j.limited(ctx, func() error { return archive.Renew(ctx, l.to.Location, copied) })
 	})
@@ -157,7 +157,8 @@ func (j *job) keepRenewing(ctx context.Context, before map[int]progress) {
 	}
 }
 
-// skipUnreadable applies Options.SkipExpired to an empty destination.
+// skipUnreadable lets an empty destination start after the source's expired or archived records, if Options.SkipExpired
+// is set.
 func (l *link) skipUnreadable(ctx context.Context) error {
 	if !l.SkipExpired || !l.from.Can(store.Archival) || !l.empty() {
 		return nil

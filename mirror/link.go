@@ -54,7 +54,8 @@ func (l *link) run(ctx context.Context) error {
 			err = l.warnOfUnindexed(ctx)
 		}
 		if err != nil || !l.Follow {
-			// Close before giving up the slot, because a topic can have thousands of partitions.
+			// Close the logs before limited lets the next partition start, or a topic could have thousands of them open
+			// at once.
 			return l.close(err)
 		}
 		return nil
@@ -92,8 +93,8 @@ func (l *link) openAndCopy(ctx context.Context) error {
 	})
 }
 
-// warnOfUnindexed warns of lines that a crash has left without index entries. A running writer has
-// such lines too, but publishes them soon.
+// warnOfUnindexed warns of lines that a crash has left without index entries. A running writer has such lines too, but
+// indexes them soon, so the warning comes only if the source has not grown after a short wait.
 func (l *link) warnOfUnindexed(ctx context.Context) error {
 	lines, _, err := l.source.Behind()
 	if lines == 0 || err != nil {
@@ -109,8 +110,8 @@ func (l *link) warnOfUnindexed(ctx context.Context) error {
 	return err
 }
 
-// copyPresent copies the records that the source has now. In an audit log, it waits for the last
-// ones to be signed, unless a follower's next update will copy them in time.
+// copyPresent copies the records that the source has now. In an audit log, it waits for the last ones to be signed,
+// except in a follower whose destination is not object storage, which updates again soon anyway.
 func (l *link) copyPresent(ctx context.Context) error {
 	err := l.catchUp(ctx)
 	if l.Follow && !l.to.Can(store.Archival) {
@@ -122,7 +123,9 @@ func (l *link) copyPresent(ctx context.Context) error {
 		}
 		// An error in reading the checkpoint is left for catchUp to report.
 		if c, _, _ := l.sourceCheckpoint(); l.Follow && c != nil && c.Next() >= end {
-			break // they arrived just before this update, so the next one is soon enough
+			// The remaining records are signed now. They were unsigned when this update began, so they are recent
+			// enough to wait for the next update.
+			break
 		}
 		err = l.catchUp(ctx)
 	}
@@ -222,9 +225,8 @@ func (l *link) open(ctx context.Context) error {
 
 // catchUp copies the records and the checkpoint that the source has now.
 //
-// A trim of the source does no harm while the destination is empty, because the copy can start
-// later. But it can remove hashes or records that the check of an audit log is reading, so catchUp
-// then begins again.
+// A trim of the source does no harm while the destination is empty, because the copy can start later. But the trim can
+// remove hashes or records that are being read, which fails the attempt. catchUp then begins again.
 func (l *link) catchUp(ctx context.Context) error {
 	const attempts = 10
 	for attempt, start := 1, l.next; ; attempt++ {
@@ -257,7 +259,8 @@ func (l *link) copyNew(ctx context.Context) error {
 	}
 	start, end, err := l.resume(ctx)
 	if err == nil && l.lastCheck == "" && !l.empty() && start < l.next && l.next < end {
-		// The last record was never compared, because the source was too short at that time.
+		// The destination's last record is not compared yet, because the source did not reach that offset when it was
+		// opened.
 		err = l.compare(ctx, true)
 	}
 	if err != nil {
@@ -287,22 +290,22 @@ func (l *link) copyNew(ctx context.Context) error {
 	return l.source.damaged(l.source.CheckEnd())
 }
 
-// syncSource makes the records of the source below end durable, so that a power loss cannot take
-// copied records from it. Waiting for its writer would not do, because with SyncOS that syncs only
-// every 64 MiB.
+// syncSource makes the records of the source below end durable, so that a power loss cannot take copied records from
+// it. It cannot leave this to the source's writer, which with SyncOS syncs only every 64 MiB.
 func (l *link) syncSource(end uint64) error {
 	if !l.source.plain && !l.source.segmented {
 		return nil // other backends publish only durable records
 	}
 	path := l.from.Path()
 	if l.source.segmented {
-		// The mode is read after the bounds. A writer syncs the records of its predecessor
-		// before it changes the mode.
+		// With the sync mode SyncAlways, the records are durable already. This holds even if an earlier writer used
+		// another mode: the mode is read after end was, and a writer syncs the existing records before it changes the
+		// mode.
 		meta, ok, err := segment.ReadMeta(l.fs, path)
 		if err != nil || ok && meta.Sync == segment.SyncAlwaysName {
 			return err
 		}
-		// A roll has synced every earlier segment.
+		// Only the segment of the last record needs a sync, because each earlier one was synced when it was sealed.
 		if path, _, _, err = l.source.Locate(end - 1); err != nil {
 			return err
 		}
@@ -316,7 +319,7 @@ func (l *link) syncSource(end uint64) error {
 		err = errors.Join(f.Sync(), f.Close())
 	}
 	switch {
-	case errors.Is(err, fs.ErrNotExist): // the segment was sealed, and then compressed
+	case errors.Is(err, fs.ErrNotExist): // the segment was compressed meanwhile, so it was sealed and synced
 	case errors.Is(err, syscall.EROFS), errors.Is(err, syscall.EINVAL): // a read-only medium has nothing to sync
 	case errors.Is(err, fs.ErrPermission):
 		l.Logger.Warn("cannot sync the source, so the copy may include records that are not durable", "log", l.from.String(), "error", err)

@@ -19,7 +19,9 @@ const DefaultMaxLag = 10 * time.Minute
 // update started.
 func (l *link) followInRounds(ctx context.Context, began time.Time) error {
 	maxLag := cmp.Or(l.MaxLag, DefaultMaxLag)
-	for first := true; ; first = false { // the first copy can take any time
+	// Each iteration is one round of copying. The first gives no warning about lag, because the initial copy can take
+	// any time.
+	for first := true; ; first = false {
 		// A record that arrives just after a round has begun is published only when the next round
 		// ends. That round may be slower than the last one, so leave a margin.
 		took := time.Since(began)
@@ -58,8 +60,8 @@ func (l *link) awaitRound(ctx context.Context, d time.Duration) error {
 	if now, err := l.from.Identify(ctx); err == nil && now == l.identity {
 		return nil
 	}
-	// Check the destination first, because a conflict reopens the source by name, and that name no
-	// longer leads to the old file.
+	// The file was rotated. Check the destination before copying the last lines: a conflict with another mirror makes
+	// the caller reopen the source by name, and that name no longer leads to the old file.
 	if err := l.to.check(ctx); err != nil {
 		return err
 	}

@@ -69,9 +69,9 @@ type Options struct {
 	// tried again every ten seconds. A source without logs is an error, except with Follow.
 	All bool
 
-	// LogDone, if not nil, receives the outcome for each log that [Copy] handles with All. With
-	// Follow, it receives each new error, and the other logs when Copy ends. Calls overlap
-	// neither each other nor those of Progress.
+	// LogDone, if not nil, receives the outcome for each log that [Copy] handles with All. With Follow, it is called
+	// whenever a log fails with a new error, and for each log without an error when Copy ends. Calls overlap neither
+	// each other nor those of Progress.
 	LogDone func(from, to string, r Result, err error)
 
 	// AllowNetwork permits a destination on a network file system, where locks and fsync
@@ -157,8 +157,8 @@ func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 
 // copyLog copies one log or topic.
 func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) {
-	// An outage of object storage must not skip the registration of the mirror's group, because
-	// retention must keep the records for a later run.
+	// If the destination is in object storage and unreachable, still register the mirror's consumer group in the
+	// source, so that retention keeps the records for a later run.
 	outage := func(err error) bool { return to.Can(store.Archival) && errors.Is(err, store.ErrUnavailable) }
 	if err = j.setLogs(from, to); err == nil {
 		err = j.prepareWriter()
@@ -171,7 +171,9 @@ func (j *job) copyLog(ctx context.Context, from, to store.Location) (err error) 
 		if outage(err) {
 			j.started.Store(true)
 		} else if to.Can(store.Archival) && j.result.Records == 0 && errors.As(err, new(*DivergedError)) {
-			j.started.Store(false) // a copy of another log got there first, so keep no records for this one
+			// The destination holds a copy of another log. Count the copy as never started, so that stop deletes the
+			// consumer group if this call created it.
+			j.started.Store(false)
 		}
 		stop()
 	}()
@@ -205,7 +207,7 @@ func (j *job) setLogs(from, to store.Location) error {
 		return err
 	}
 	if j.Groups {
-		// Opening the destination reports any error.
+		// An error of Locate is ignored here, because opening the destination reports it.
 		if paths, err := offsets.Locate(to); err == nil && isPartition(paths) {
 			return fmt.Errorf("%s: %w: the partitions of a topic share their groups and settings; mirror the whole topic, or omit --groups", to, fs.ErrInvalid)
 		}
@@ -240,7 +242,7 @@ func (j *job) child(from, to store.Location) *job {
 	return c
 }
 
-// warnOnce logs a condition that a follower meets again and again.
+// warnOnce logs a warning, unless the same one was logged before. A follower can meet a condition at every update.
 func (j *job) warnOnce(message string, args ...any) {
 	if _, repeated := j.warned.LoadOrStore(fmt.Sprint(message, args), true); !repeated {
 		j.Logger.Warn(message, args...)

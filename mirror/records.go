@@ -16,7 +16,7 @@ import (
 	"example.com/jlq/partition"
 )
 
-// A batch ends at batchBytes or batchRecords. Each one costs a local destination an fsync.
+// A batch ends at batchBytes or batchRecords. Each batch costs a local destination one fsync.
 const (
 	batchBytes   = 4 << 20
 	batchRecords = 32 << 10
@@ -193,8 +193,8 @@ func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error 
 			return context.Cause(ctx)
 		case errors.As(err, new(*DivergedError)):
 			return err
-		// In object storage, a conflict is no divergence: the caller continues after the other
-		// mirror's records.
+		// Another writer appended first, which is a divergence. The exception is store.ErrConflict in object storage,
+		// where mirrors may overlap and the caller continues after the other's records.
 		case conflict, errors.Is(err, store.ErrConflict) && !l.to.Can(store.Archival):
 			return cmp.Or(l.to.check(ctx), diverged(l.from, l.to, "another writer appended to it at offset %d", l.next))
 		case errors.Is(err, partition.ErrReplaced), errors.Is(err, fs.ErrNotExist):

@@ -27,8 +27,8 @@ type Report struct {
 	Omitted  int       // further findings
 }
 
-// Finding is a difference, damage, or a range that could not be compared. The last has the
-// verdict [Identical] if only the source was trimmed.
+// Finding is a difference, damage, or a range that could not be compared. Such a range has the verdict [Identical] if
+// the reason is that only the source was trimmed.
 type Finding struct {
 	Verdict         Verdict
 	Path            string // the log, partition or file

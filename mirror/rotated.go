@@ -13,9 +13,9 @@ import (
 	"example.com/jlq/internal/storage/rotation"
 )
 
-// headerLines is the most header lines that the files of a rotated set are expected to share. Once
-// the copy has more records, its last one reveals a rotation, so a follower stops listing the
-// directory.
+// headerLines is the most lines that a plain file and its rotated files are expected to have in common at their start.
+// Once a copy has more records, comparing its last record with the source reveals a rotation. A follower then stops
+// searching the directory for rotated files.
 const headerLines = 32
 
 // rotatedVersion identifies a rotated file by its size and modification time, which a rename keeps.

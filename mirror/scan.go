@@ -62,7 +62,8 @@ func (log *openLog) damaged(err error) error {
 // The lines are valid until the next iteration. end must not exceed the result of an earlier log.Bounds.
 func (log *openLog) scan(ctx context.Context, from, end uint64) iter.Seq[chunk] {
 	return func(yield func(chunk) bool) {
-		// A comparison needs the lines of a changed block too, so they come with their error.
+		// A block that fails its checksum is still yielded, because a comparison needs its lines. untrusted holds its
+		// error.
 		var untrusted error
 		view := log.View(ctx, reader.ViewOptions{OnMismatch: reader.MismatchWarn, Notify: func(n *reader.Notice) {
 			if n.Code == notice.ChecksumMismatch || n.Code == notice.ChecksumsUnreadable && errors.As(n, new(*fs.PathError)) {

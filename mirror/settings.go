@@ -15,7 +15,7 @@ import (
 
 // settingsPlan says what becomes of the settings of a source.
 type settingsPlan struct {
-	all            partition.Config // all settings of the source, even those that have no effect there
+	all            partition.Config // all settings of the source, even those that it only keeps for a later copy
 	usable, unused partition.Config // those that do and do not have an effect in the destination
 	own            bool             // the destination has other settings that no mirror stored
 	stale          bool             // the destination's settings must be replaced by usable
@@ -40,7 +40,8 @@ func withSegments(c, other partition.Config) partition.Config {
 	return partition.Config(settings.Values(c).With(settings.NeedSegments, settings.Values(other)))
 }
 
-// lostSettings reports whether s lacks the file from which the settings of dest were copied.
+// lostSettings reports whether the source s has lost its settings file: it has none, yet a mirror stored the settings
+// of dest.
 func (s *snapshot) lostSettings(dest *snapshot) bool {
 	none := partition.Config{}
 	return !s.hasSettings && s.settings == none && s.ledger.Unused == none && dest.settings != none && dest.ledger.has(filename.Config, settingsDigest(dest.settings))
@@ -64,8 +65,8 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 		p.usable, p.unused = withSegments(p.all, partition.Config{}), withSegments(partition.Config{}, p.all)
 	}
 	if p.usable != dest.settings {
-		// If someone removed the settings from a copy, do not store them again, because retention
-		// limits delete records.
+		// Replace only settings that a mirror stored, or fill in those of a copy that never had any. If someone removed
+		// the settings from the copy, do not store them again, because their retention limits would delete records.
 		digest := settingsDigest(dest.settings)
 		p.stale = digest == "" && dest.ledger.Copied[filename.Config] == nil || replaceable(source, dest, filename.Config, digest)
 		p.own = !p.stale
@@ -100,7 +101,9 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 		delete(l.Copied, filename.Config)
 	case p.all == p.usable:
 		l.Copied[filename.Config] = []string{settingsDigest(p.all)}
-	default: // a mirror in the other direction will find all settings there
+	default:
+		// Also list the digest of the source's full settings, so that a later copy in the opposite direction may
+		// replace them.
 		l.Copied[filename.Config] = []string{settingsDigest(p.usable), settingsDigest(p.all)}
 	}
 	if p.stale {

@@ -38,12 +38,12 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 	case c.Next() < l.start:
 		return auditError(l.from, "the copy starts at offset %d, after the signed records", l.start)
 	case l.partitions > 0 && c.Member.Partitions > l.partitions:
-		// Usually partitions were just added. The copy of the topic then updates topic.json and
-		// starts again.
+		// This usually means that partitions were just added to the source. copyTopic then sees that topic.json has
+		// changed, and starts again.
 		return fmt.Errorf("%s: %w: it was signed as one of %d partitions, but the topic has %d", l.from, merkle.ErrMismatch, c.Member.Partitions, l.partitions)
 	}
-	// The trees are loaded after the first batch is read, because retention can drop the
-	// source's first records at any time.
+	// begin loads the Merkle trees. It runs only after the first batch is read, because retention can drop the source's
+	// first records at any time, and only that batch shows where the copy starts.
 	var stored, tree *merkle.Frontier // the destination's tree, and that tree plus the records read
 	var first uint64                  // the first offset that no stored hash covers
 	begin := func(offset uint64) (err error) {
@@ -91,7 +91,8 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 		if !same {
 			return cmp.Or(b.readErr, auditError(l.from, "%s changed after the root was checked", integrity.RecordRange(l.next, uint64(len(b.ends)))))
 		}
-		// Store the hashes first, because a cluster can drop the records as soon as it has them.
+		// Store the hashes first, because a cluster can drop the records as soon as it has them, and they could then
+		// not be hashed.
 		if parts := l.parts(c); parts != nil {
 			if err := parts.Add(stored, b.lines); err != nil {
 				return err
@@ -153,10 +154,10 @@ func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64
 	return auditError(l.from, "the signed root does not match %s, so no record was copied from offset %d on", what, l.next)
 }
 
-// giveUpOnSignature reports whether to copy the unsigned records at the end of the source. A
-// running writer signs them within a second, so the mirror waits, in order to check them first.
-// Those of a crashed writer may have been acknowledged, so a backup must not lack them. advanced
-// means that signed records were just copied, which restarts the wait.
+// giveUpOnSignature reports whether to copy the unsigned records at the end of the source. A running writer signs them
+// within a second, so the mirror waits, in order to check them first. But the wait is limited: a crashed writer may
+// have acknowledged records that it never signed, and a backup must have them. advanced means that signed records were
+// just copied, which restarts the wait.
 func (l *link) giveUpOnSignature(advanced bool) bool {
 	switch {
 	case l.next >= l.sourceNext:

@@ -18,7 +18,8 @@ import (
 
 // copyTopic copies every partition. It starts again whenever topic.json changes.
 func (j *job) copyTopic(ctx context.Context) error {
-	// Each pass opens the partitions again, and must not continue with another topic.
+	// The loop below reopens the partitions by name. sameSource and sameDestination fail if a topic was recreated
+	// meanwhile.
 	sameSource, err := j.from.pin()
 	if err != nil {
 		return err
@@ -61,10 +62,11 @@ func (j *job) copyTopic(ctx context.Context) error {
 			}
 			err = j.each(pass, &m, m.All(), (*link).run)
 			if !j.Follow && (err == nil || isDamage(err)) {
-				// Damage in one partition must not let the catalogs of the others expire.
+				// In object storage, rewrite the partitions' catalogs even if one partition is damaged, or the bucket's
+				// lifecycle rule could delete those of the others.
 				err = cmp.Or(err, j.renewTopic(ctx, before))
 			}
-			if j.Follow && err == nil { // every partition is deleted
+			if j.Follow && err == nil { // there are no partitions to follow, so wait for topic.json to change
 				<-pass.Done()
 			}
 			cancel()

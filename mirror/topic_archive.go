@@ -10,9 +10,9 @@ import (
 	"example.com/jlq/topic"
 )
 
-// wanted returns the topic.json that the destination should have. old is its current one, and m is
-// that of the source. A copy in object storage outlives the retention of the source, so it keeps a
-// partition that the source has deleted, and only hides it from producers.
+// wanted returns the topic.json that the destination should have. old is its current one, and m is that of the source.
+// A copy in object storage outlives the retention of the source, so it keeps a partition that the source has deleted,
+// and only marks it as hidden from producers, which means that it gets no new records.
 func (j *job) wanted(old, m *topic.Meta) (*topic.Meta, error) {
 	if !j.to.Can(store.Archival) || len(m.Deleted) == 0 {
 		return m, nil
@@ -37,8 +37,8 @@ func (j *job) wanted(old, m *topic.Meta) (*topic.Meta, error) {
 	return &want, nil
 }
 
-// claimArchive copies one partition alone if the topic in object storage has no records yet.
-// Mirrors of two different topics that race for it could otherwise each win some partitions.
+// claimArchive copies one partition alone if the topic in object storage has no records yet. If mirrors of two
+// different topics start at once with this destination, each could otherwise fill some of its partitions.
 func (j *job) claimArchive(ctx context.Context, m *topic.Meta) error {
 	if !j.to.Can(store.Archival) || j.hasRecords.Load() {
 		return nil
@@ -50,7 +50,7 @@ func (j *job) claimArchive(ctx context.Context, m *topic.Meta) error {
 		if l := j.link(m, i); at.next < at.end {
 			err := j.limited(ctx, func() error { return l.close(l.openAndCopy(ctx)) })
 			if isDamage(err) {
-				return nil // the copy of all partitions reports it
+				return nil // the damage is reported later, when all partitions are copied
 			}
 			return err
 		}

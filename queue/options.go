@@ -33,10 +33,9 @@ type Options[T any] struct {
 	// size.
 	Log partition.Options
 
-	// Delivery configures retries, in-flight limits and the commit interval. Workers,
-	// Parallel and OnError apply to [Queue.Handle]. Decode and AutoAck are ignored. FS,
-	// Logger, Notify and Mode default to those of Log. OnMismatch does not: unless it is
-	// set here, values that do not match their checksum are not dequeued.
+	// Delivery configures retries, in-flight limits and the commit interval. Workers, Parallel and OnError apply to
+	// [Queue.Handle]. Decode and AutoAck are ignored. FS, Logger, Notify and Mode default to those of Log. OnMismatch
+	// is not taken from Log: unless it is set here, values that do not match their checksum are not dequeued.
 	Delivery group.Options
 
 	// DropConsumed removes segments once the group has consumed them. By default the

@@ -32,7 +32,7 @@ type Queue[T any] struct {
 
 	handling   atomic.Bool                             // Handle is running; set under the lock
 	contenders atomic.Int64                            // the number of non-blocking calls that are waiting for the lock
-	interrupt  atomic.Pointer[context.CancelCauseFunc] // makes a Dequeue that is blocked while it holds the lock release it
+	interrupt  atomic.Pointer[context.CancelCauseFunc] // wakes a Dequeue that waits for a value, so that it releases the lock
 
 	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc

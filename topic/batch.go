@@ -77,7 +77,7 @@ type batch struct {
 type subBatch struct {
 	partition int
 	records   []int // indexes into the records of the whole batch
-	retry     bool  // the partition was hidden or deleted and stored nothing, so the records must be routed again
+	retry     bool  // the partition no longer accepts appends and stored nothing, so the records need another partition
 	unknown   bool  // more records may have been stored than are known
 	err       error
 }

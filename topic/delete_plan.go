@@ -26,10 +26,10 @@ type Deletion struct {
 	Partitions []int
 	// Force overrides the objections listed by [DeletePlan.Against].
 	Force bool
-	// Log deletes the whole log at the path, so Partitions must be nil. Besides a topic, that can
-	// be a standalone partition, a topic without a usable topic.json, or what remains of a log on
-	// a cluster. Partitions need not be hidden, and files that jlq did not create are kept, even
-	// with Force. A plain file and a single partition of a topic are refused.
+	// Log deletes the whole log at the path, so Partitions must be nil. Besides a topic, that can be a standalone
+	// partition, a topic without a usable topic.json, or what remains of a log on a cluster. Partitions need not first
+	// be hidden from producers and consumers. Files that jlq did not create are kept, even with Force. A plain file and
+	// a single partition of a topic are refused.
 	Log bool
 }
 
@@ -137,7 +137,7 @@ type remains struct {
 	standalone  bool   // the log is a partition outside a topic, which counts as partition 0
 	partitions  []int  // unless standalone is set, the partitions that exist, in ascending order
 	objection   string // why the deletion needs Force, or ""
-	interrupted bool   // an earlier deletion has removed everything except the topic's name
+	interrupted bool   // an interrupted deletion on a cluster left only the stream by which the topic is found
 }
 
 // onlyCopy returns the objection to deleting the partitions of a topic without topic.json.

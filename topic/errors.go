@@ -64,7 +64,7 @@ func (e *GoneError) Unwrap() error { return e.Err }
 // for appending.
 type CrowdedError struct {
 	Path       string // topic directory
-	Partitions int    // partitions visible to producers
+	Partitions int    // the number of partitions that accept appends
 	Opened     int    // partitions opened before the limit was reached
 	Files      int    // the open-file limit, or 0 if unknown
 	Err        error  // the error from the operating system

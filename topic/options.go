@@ -25,8 +25,8 @@ type Options struct {
 	// Skip replaces Partition.Skip and also receives the partition number.
 	Skip func(partition int, d partition.Damage) error
 
-	// Reload is how often producers and followers check for added, hidden or deleted
-	// partitions; 0 means one second.
+	// Reload is how often producers and followers check topic.json for partitions that were added, deleted, or hidden
+	// from them; 0 means one second.
 	Reload time.Duration
 }
 

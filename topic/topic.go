@@ -41,8 +41,8 @@ type Topic struct {
 // view is an immutable snapshot of the topic's metadata and open partitions.
 type view struct {
 	meta    Meta
-	visible []bool                 // for each partition, whether it is visible to producers
-	targets []int                  // the partitions that are visible to producers
+	visible []bool                 // for each partition, whether topic.json lets producers append to it
+	targets []int                  // the numbers of the partitions for which visible is true
 	parts   []*partition.Partition // the partitions by number; nil for one that is not open
 	writes  []bool                 // for each partition, whether it is open for appending
 	gone    error                  // why the topic is no longer usable, or nil

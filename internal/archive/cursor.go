@@ -53,8 +53,8 @@ type cursor struct {
 	cancel   context.CancelFunc
 	backward bool
 	queue    []*piece // the blocks that have been requested, in the order of reading
-	stuck    error    // the error that keeps the queue from growing; returned when the reader gets there
-	read     int64    // the compressed bytes consumed so far, with which the read-ahead grows
+	stuck    error    // why the block after the queue could not be requested; returned once the queue is empty
+	read     int64    // the compressed bytes consumed so far; the more there are, the further the cursor reads ahead
 }
 
 func (l *log) Cursor() store.Cursor { return &cursor{log: l} }

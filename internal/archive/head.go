@@ -30,11 +30,13 @@ const (
 
 // head is one version of the catalog of a log or topic. It is immutable once it is stored.
 type head struct {
-	ID      uint32          `json:"id"`                // a random number that tells a log from an earlier one with the same name
-	Renewed string          `json:"renewed,omitempty"` // the day on which the objects that all records depend on were last rewritten, so that they do not expire
-	Topic   json.RawMessage `json:"topic,omitempty"`   // the content of topic.json; if it is set, the fields below are not
+	ID uint32 `json:"id"` // a random number that tells a log from an earlier one with the same name
+	// Renewed is the day on which the log's shared objects, which all its records depend on, were last rewritten.
+	// Rewriting keeps a lifecycle rule of the bucket from deleting them.
+	Renewed string          `json:"renewed,omitempty"`
+	Topic   json.RawMessage `json:"topic,omitempty"` // the content of topic.json; if it is set, the fields below are not
 
-	LogID      position.ID `json:"log_id,omitempty"` // the ID of the source log; releases up to 0.3.0 drop it
+	LogID      position.ID `json:"log_id,omitempty"` // the ID of the source log; releases up to 0.3.0 drop it when they write
 	InTopic    bool        `json:"in_topic,omitempty"`
 	Start      uint64      `json:"start"`
 	Next       uint64      `json:"next"`

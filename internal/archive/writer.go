@@ -29,7 +29,7 @@ type Writer struct {
 
 	*log
 	published *stored          // the catalog that readers see
-	next      head             // the next catalog to publish, which adds the objects that were stored since
+	next      head             // the next catalog to publish, which also lists the objects stored after published
 	tree      *merkle.Frontier // the right edge of the Merkle tree of the records that have hashes; nil until it is needed
 }
 

@@ -23,10 +23,12 @@ const nextWriter = "the next writer to open the log "
 
 // recovery predicts how crash recovery will treat the active segment.
 type recovery struct {
-	durable *int64 // the durable watermark, from which recovery may quarantine bytes; nil until it is needed
-	cuts    bool   // there is an invalid line after the watermark, at which recovery will truncate
-	keeps   uint64 // the number of unindexed lines before that line
-	refuses bool   // there is an invalid line before the watermark, so recovery will fail
+	// durable points to the position up to which the segment is known to be synced. Recovery may quarantine later
+	// bytes, but never earlier ones. It is nil until it is needed.
+	durable *int64
+	cuts    bool   // an invalid line starts at or after *durable, and recovery will truncate the segment there
+	keeps   uint64 // if cuts is set, the number of lines without index entries that precede the invalid line
+	refuses bool   // an invalid line starts before *durable; recovery may not remove it, and so will fail
 }
 
 func (l *Log) repairAdvice() string {

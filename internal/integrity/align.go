@@ -44,7 +44,7 @@ type mismatch struct {
 	lines     int64 // the number of lines added between the two points; negative if lines were removed
 	bytes     int64 // the number of bytes added between them; negative if bytes were removed
 
-	unindexed      uint64 // the number of lines after the last entry that were read before the mismatch was explained
+	unindexed      uint64 // the number of lines beyond the end of the index that were read while explained was false
 	unindexedStart int64  // the position of the first of them
 }
 

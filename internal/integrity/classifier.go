@@ -44,7 +44,7 @@ type classifier struct {
 	anyLine bool // every line without a NUL byte counts as a record, because the validation mode is unknown
 
 	onFinding  func(finding) error
-	onLine     func(start, end int64, bad *flaggedLine) // optional; bad is nil for a record or gap
+	onLine     func(start, end int64, bad *flaggedLine) // optional; bad is nil for a record or a blank line left by a repair
 	onProgress func(position int64)                     // optional
 
 	// The goroutines that validate lines read these fields and those above.
@@ -60,7 +60,7 @@ type classifier struct {
 	err error
 
 	indexed   uint64            // the number of records in the index
-	watermark int64             // the durable watermark if it is in this segment, or else 0
+	watermark int64             // the position up to which partition.json says that this segment is synced, or 0
 	sums      *checksum.Checker // compares the checksums; nil for a plain file
 	align     aligner
 	lines     uint64    // the number of complete lines so far
@@ -69,7 +69,7 @@ type classifier struct {
 	pending   []finding // findings whose offsets are unknown until the current index mismatch is explained
 	unindexed Problem   // describes the complete lines after the last index entry
 	recovery  recovery
-	outcome   segment.Outcome // what recovery would do with an interrupted atomic append, whose bytes size excludes
+	outcome   segment.Outcome // what recovery would do with an interrupted atomic append; the size field excludes its bytes
 
 	hiddenEdit bool // only the checksums show that lines were inserted or deleted
 }

@@ -54,7 +54,7 @@ type plan struct {
 
 	stalePlain *vfs.Info // an incomplete uncompressed copy beside the compressed file, to be removed; nil if there is none
 
-	resaved       *vfs.Info // the compressed file as it is stored, if it lacks its seek table; otherwise nil
+	resaved       *vfs.Info // the compressed file as it is stored, if it lacks the seek table that locates its frames; otherwise nil
 	tableRestored bool      // the missing seek table has been written
 
 	damages     []damage // the ranges whose lost records are replaced by blank lines
@@ -63,18 +63,18 @@ type plan struct {
 	lostTail    uint64   // the number of indexed records after the new end
 	newline     bool     // the last record lacks only its newline
 	indexReason string   // why the index is rebuilt; empty if it is kept
-	endReason   string   // why the index is longer than the file
+	endReason   string   // why the index or partition.json claims more records than the file has, or ""
 
 	changed       checksum.Blocks // blocks that fail their checksum and have no other damage
 	unchecksummed int64           // bytes that get their first checksum
 	edited        checksum.Blocks // blocks that fail their checksum for a reason other than a truncation
 	newChecksums  bool
-	awaitsRoot    bool // the new checksums are written only if the audit log then verifies
+	awaitsRoot    bool // the new checksums are written only if the repaired audit log matches its signed root
 
 	records      uint64 // the number of records after the repair
 	end          int64  // the size of the records file after the repair
 	longest      int64  // the length of the longest line in bytes
-	watermarkHit bool   // a record ends exactly at the durable watermark
+	watermarkHit bool   // a record ends exactly at the position that partition.json gives as synced
 	rewriteFrom  int64  // the position from which bytes may not be durable and are written again; -1 for none
 
 	renumber     string // why offsets may change; empty if none does
@@ -105,12 +105,12 @@ type planner struct {
 	found   uint64 // the entry that the last search found, at which the next one starts
 
 	open        *damage // the damaged range that the next invalid line extends, or nil
-	cause       finding // the main finding about the index
+	cause       finding // the finding that best explains why the index and the lines disagree
 	edits       int     // the number of findings in which a line changed its size
 	moved       bool    // a finding shows that records changed their offsets
 	stale       bool    // a record does not end where its index entry says
 	staleFrom   uint64  // the number of the first such record in the segment
-	staleAtLast bool    // the latest record that has an index entry is such a record
+	staleAtLast bool    // of the records read so far that have index entries, the last does not end where its entry says
 }
 
 // planSegment plans the repair of a segment. next is the base of the following segment,

@@ -36,7 +36,7 @@ type repairer struct {
 	journal batches.Repair
 
 	audited bool
-	saved   []*merkle.Checkpoint // the earlier checkpoints that the user supplied for a rewind
+	saved   []*merkle.Checkpoint // earlier checkpoints from the user, to one of which the audit log may be set back
 	audit   auditPlan
 
 	missing     []uint64 // the base offsets of the missing segments

@@ -36,7 +36,7 @@ type Summary struct {
 
 	Unfinished int64 // bytes of an interrupted atomic batch, which Behind excludes
 
-	scans int // the number of sealed segments that needed a full read for a diagnosis, which is limited
+	scans int // the number of sealed segments that were read in full for a diagnosis, counted to limit such reads
 }
 
 // SegmentSummary is the state of one segment.

@@ -33,8 +33,8 @@ type verifier struct {
 	stopped bool
 	gap     Problem // a note about blank lines left by a repair, held back so that adjacent ones can be joined to it
 
-	// The offset after the previous segment, according to its lines and to its index.
-	// If they differ, that has been reported, and either may be right.
+	// The offset after the previous segment, according to its lines and to its index. If they differ, the difference
+	// has already been reported, and the next segment may start at either.
 	byLines, byIndex uint64
 }
 

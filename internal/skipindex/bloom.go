@@ -52,7 +52,7 @@ type prober struct {
 	file  io.ReaderAt
 	block *Block
 	reads int    // the number of lookups in the filter of block so far
-	whole bool   // buf holds the whole filter, because so many lookups are cheaper that way
+	whole bool   // buf holds the whole filter, which is read once the block has had many lookups
 	buf   []byte // the bucket that was read last, or the whole filter
 	err   error
 }

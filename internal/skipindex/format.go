@@ -153,7 +153,7 @@ type Block struct {
 	sum     uint32 // checksum of the lines
 	buckets int    // the size of the block's Bloom filter, in buckets
 	probes  int    // the number of bits that each word sets in the filter
-	seed    uint32 // the checksum of the block's stored entry, which seeds those of the buckets and so ties them to it
+	seed    uint32 // the checksum of the block's stored entry; it seeds each bucket's checksum, so another block's bucket fails
 	filter  int64  // the position of the filter in the search index file
 }
 

@@ -31,8 +31,8 @@ type Index struct {
 	TimeField      string
 	// Ignored lists the sidecars that are stale, damaged or unreadable.
 	Ignored []*Problem
-	// Summarized reports that an element of Blocks may stand for many blocks, where their details make
-	// no difference to this lookup.
+	// Summarized reports that an element of Blocks may describe many adjacent blocks together. Blocks are merged only
+	// where that does not change the result of this lookup.
 	Summarized bool
 }
 

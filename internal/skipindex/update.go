@@ -24,8 +24,8 @@ type Options struct {
 	// Progress, if not nil, receives the bytes of records that are done, and their total.
 	Progress func(done, total int64)
 
-	// TimeField names the timestamp, as in [reader.TimeRange]. A sidecar that was built
-	// for another field is replaced.
+	// TimeField names the timestamp, as in [reader.TimeRange]. A search index file that was built for another field is
+	// replaced.
 	TimeField string
 
 	// WholeBlocks is for frequent updates in the background. It leaves a short last block
