@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// ack finishes m under the stream's lock. It serves messages that Message.Ack cannot acknowledge
-// atomically, because they are no longer the most recent one or were already answered.
+// ack finishes m under the stream's lock, unless m was already acked or nacked. It is the slow path of
+// Message.Ack, whose lock-free path serves only the most recently delivered message.
 func (s *stream) ack(m *Message) {
 	s.mu.Lock()
 	ok := m.resolve()
@@ -40,7 +40,8 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 		Record: m.Record, Attempts: attempts, Value: m.Value, copied: true,
 		session: m.session, extra: m.extra,
 	}
-	if s.ordered { // the whole partition waits, so that nothing overtakes the record
+	if s.ordered {
+		// Delay the whole partition instead of this record, so that no later record overtakes it.
 		if due.After(s.errs.resume) {
 			s.errs.resume = due
 		}
@@ -64,7 +65,8 @@ func (s *stream) writeDead(m *Message, reason error) {
 			s.clearCurrent(m)
 			s.finish(m)
 		} else {
-			// The record stays in flight and is not delivered again. Only the write is retried.
+			// The record stays in flight. With deadReason set, its retry repeats the write of the dead letter
+			// instead of delivering the record to the consumer.
 			s.errs.unreported = append(s.errs.unreported, &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("cannot write the dead letter for record %s: %w", m, err)})
 			s.errs.deadStreak.add(err)
 			retry := s.scheduleRetry(m, time.Now().Add(s.failureDelay(s.errs.deadStreak)), m.Attempts)
@@ -79,8 +81,8 @@ func (s *stream) writeDead(m *Message, reason error) {
 	notify(s.m.wake)
 }
 
-// crashCountError is the dead-letter reason of a record that crashed its consumers
-// this many times. No consumer sees it, so it is also logged.
+// crashCountError is the dead-letter reason of a record that keeps crashing its consumers. Its value is the number
+// of crashes.
 type crashCountError int
 
 func (n crashCountError) Error() string {

@@ -20,7 +20,8 @@ func (m *Member) claimSome(ctx context.Context, numbers []int, count int) (got i
 		for _, b := range m.g.activate(ctx, locked) {
 			if b.err != nil {
 				if errors.Is(b.err, ErrNotRegistered) {
-					// The group was unregistered before this member became visible.
+					// The group was unregistered while this member was joining. Clearing m.registered makes the
+					// next rebalance register it again.
 					m.registered = nil
 				}
 				m.fail(b.number, errors.Join(b.err, b.close()))
@@ -54,7 +55,8 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 		switch err := c.acquire(m.Info().ID); {
 		case errors.Is(err, fs.ErrExist):
 			m.mu.Lock()
-			delete(m.failed, n) // another member may have succeeded
+			// Another member holds the partition, so this member's earlier failure to claim it no longer matters.
+			delete(m.failed, n)
 			m.mu.Unlock()
 		case err != nil:
 			m.fail(n, err)
@@ -92,7 +94,8 @@ func (m *Member) fail(number int, err error) {
 	f.until = time.Now().Add(claimBackoff)
 	f.add(err)
 	if m.g.opts.NoCommit {
-		f.stalled = err // without a claim, the partition is never tried again
+		// Options.NoCommit never retries a failed partition, so the error is permanent at once.
+		f.stalled = err
 	}
 	m.failed[number] = f
 	m.mu.Unlock()

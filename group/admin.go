@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/topic"
 )
 
-// adminWait is how long Reset, Commit and Unregister wait for a claim. A member
-// that cannot consume a partition still locks it briefly on each retry.
+// adminWait is how long Reset, Commit and Unregister wait for the lock of a partition. The wait outlasts a member
+// that keeps failing on the partition, which locks it briefly on each retry.
 const adminWait = time.Second
 
 // Moved describes a change of the committed offset of one partition.
@@ -46,7 +46,8 @@ func (g *Group) Commit(ctx context.Context, to To, partitions ...int) (moved []M
 // forwardOnly, no offset moves back and later acks are kept.
 func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly bool) (moved []Moved, err error) {
 	if forwardOnly || g.opts.CreateOnReset {
-		// Validate first: a group left by a refused move would block retention.
+		// Validate the move before registering the group. A refused move would otherwise leave a new group behind,
+		// and retention would keep all records for it.
 		if _, err := g.preview(ctx, to, partitions, true); err != nil {
 			return nil, err
 		}
@@ -102,8 +103,8 @@ func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly b
 				if err != nil {
 					return err
 				}
-				// The new generation rejects any commit of an earlier holder, which would undo this
-				// move.
+				// A commit must carry the entry's generation, Gen. Incrementing it keeps a member that held the
+				// partition earlier from undoing this move with a late commit.
 				next := offsets.Entry{Next: moved[i].To, Check: checks[i], Log: c.id, Gen: e.Gen + 1, File: e.File}
 				if forwardOnly {
 					next.Progress = e.Progress.From(next.Next)
@@ -199,12 +200,13 @@ func (g *Group) Unregister(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		// Remove the empty lock directories. A member that joins concurrently has its file in one
-		// of them or recreates it. Errors are ignored because the directories hold no state, and a
-		// backend with leases has none.
+		// Remove the lock directories. This is safe while a member joins: a directory with its file is not empty
+		// and stays, and the member recreates a missing one. Errors are ignored, because the directories hold no
+		// state and do not exist on a cluster.
 		remove := func(l store.Location) { _ = l.FS().Remove(l.Path()) }
 		for _, c := range claims {
-			if c.lock.Intact() { // otherwise the directory belongs to another holder
+			if c.lock.Intact() {
+				// The lock still covers this directory, so no other holder can be using it.
 				remove(g.holderFile(c.number))
 				remove(g.holderFile(c.number).Dir())
 			}
@@ -215,8 +217,8 @@ func (g *Group) Unregister(ctx context.Context) error {
 	})
 }
 
-// entryNumbers returns the partitions for which the group has entries, including hidden and
-// deleted ones.
+// entryNumbers returns the sorted numbers of the partitions for which file has an offset of this group. That
+// includes partitions that an operator has since deleted or hidden from consumers.
 func (g *Group) entryNumbers(file offsets.File) (numbers []int) {
 	for key := range file.Groups[g.name] {
 		name, n, err := offsets.ParseKey(key)

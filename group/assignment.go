@@ -4,14 +4,14 @@ import "slices"
 
 // share is the assignment of one member: all partitions in Own, plus a number of those in Free.
 type share struct {
-	Own  []int // the partition on which this member was opened, if it has priority for it
+	Own  []int // the one partition that this member asked for, unless an older member asked for it too
 	Any  int   // number of partitions to claim from Free
-	Free []int // partitions on which no member was opened, which the others share
+	Free []int // partitions that no member asked for by number; the members of the whole topic share them
 }
 
-// shareOf computes the share of one member. members must be sorted oldest first, so
-// that all members reach the same assignment. While their views differ, the partition
-// locks prevent duplicate claims.
+// shareOf returns the partitions that the member with the ID self should hold. members must be sorted oldest
+// first, so that every member computes the same assignment. If two members briefly see different lists, the
+// partition locks still keep them from claiming the same partition.
 func shareOf(self string, numbers []int, members []MemberInfo) share {
 	var s share
 	wanted := map[int]bool{}
@@ -58,7 +58,8 @@ func (s share) surplus(held []int) []int {
 	return out
 }
 
-// missing returns the partitions to claim: all of own, and any count of free.
+// missing returns what a member that has the partitions in held must still claim: every partition in own, and any
+// count partitions from free.
 func (s share) missing(held []int) (own, free []int, count int) {
 	own = without(s.Own, held)
 	free = without(s.Free, held)

@@ -16,8 +16,8 @@ import (
 const (
 	// balanceEvery is the interval at which a member lists the live members.
 	balanceEvery = 500 * time.Millisecond
-	// fastPoll is the first interval at which a member tries again while it lacks partitions of its
-	// share. It is also the interval at which it checks whether it can leave a rotated file.
+	// fastPoll is the initial delay before a member tries again to claim the partitions of its share that it
+	// lacks. It is also how often a member checks whether it can move from a rotated file to the next one.
 	fastPoll = 100 * time.Millisecond
 	// claimBackoff is the delay before a failed claim is retried.
 	claimBackoff = 3 * time.Second
@@ -99,8 +99,8 @@ func (m *Member) reportOnce(task int, err error) {
 	switch save, ok := errors.AsType[*SaveError](err); {
 	case err == nil || repeated:
 	case ok && errors.Is(save.Err, vfs.ErrLocked):
-		// Another process, such as a suspended one, keeps the lock. That is not fatal: at worst,
-		// uncommitted records are delivered again.
+		// Another process, perhaps a suspended one, holds the lock of the offsets file. A warning is enough: at
+		// worst, the uncommitted records are delivered again.
 		m.g.opts.Logger.Warn("the offsets file is locked; consumption continues and the commit will be retried", "group", m.g.name, "error", err)
 	default:
 		m.report(err)
@@ -120,7 +120,8 @@ func (m *Member) balance(ctx context.Context) error {
 		m.registered = numbers
 	}
 	if n, pinned := m.g.src.pinned(); pinned && len(numbers) == 0 {
-		// A hidden partition may come back, but a deleted one cannot.
+		// The member's only partition is not offered to consumers. Keep waiting if an operator has merely hidden
+		// it, which can be undone, but fail if its directory was deleted.
 		if _, err := m.g.src.log(n).Stat(); err != nil {
 			return err
 		}
@@ -129,15 +130,17 @@ func (m *Member) balance(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Release each partition whose lease on a cluster has expired. The commit at that release still
-	// succeeds unless another member has claimed the partition.
+	// On a cluster, a partition's lock is a lease that can expire. Release each partition whose lease has expired.
+	// Its final commit still succeeds unless another member has claimed the partition.
 	for _, s := range *m.list.Load() {
 		if !s.claim.expired() {
 			continue
 		}
 		m.g.opts.Logger.Warn("the lease of a partition expired; records since the last commit may be delivered again",
 			"path", s.claim.path, "group", m.g.name)
-		s.abort() // waiting for the messages in flight would only prolong their duplication
+		// Do not wait for the messages in flight, because another member may already be delivering the same
+		// records.
+		s.abort()
 		if err := m.releasePartitions([]int{s.claim.number}); err != nil {
 			m.report(err)
 		}
@@ -165,8 +168,9 @@ func (m *Member) balance(ctx context.Context) error {
 // was removed, the member announces itself again, and releases the partitions that others
 // could now claim.
 //
-// If the group is not registered, because another log has taken the name, it creates no
-// directories. They would suggest that the offsets file was lost.
+// If the group is not in the offsets file, as when the log was deleted and created again, liveMembers fails
+// without creating directories. Lock directories without an offsets file would be taken to mean that the file was
+// lost.
 func (m *Member) liveMembers() ([]MemberInfo, error) {
 	members, err := m.roster.live()
 	if err != nil {
@@ -207,7 +211,8 @@ func (m *Member) releasePartitions(numbers []int) error {
 	for _, s := range streams {
 		s.abort() // the next holder gets the unfinished records, without counting a crash
 	}
-	m.rotating.Store(false) // the next holder finishes the rotation
+	// If the member was waiting to leave a rotated file, the partition's next holder makes that move instead.
+	m.rotating.Store(false)
 	err := m.commit(streams)
 	for _, s := range streams {
 		m.g.opts.Logger.Info("released a partition", "group", m.g.name, "partition", s.claim.number, "committed", s.claim.committed)

@@ -10,12 +10,12 @@ import (
 // the stream's lock. That lock costs as much as reading a record. A burst covers only records that
 // the reader has in memory, so it cannot block or fail.
 //
-// During a burst, the stream's other state still describes the first record, and the upper bits of
-// Message.state count the records delivered. One compare-and-swap thus finishes a record and puts
-// the next one in flight, or finds that the burst has ended.
+// During a burst, the stream's reader and window stay at the first record, and the upper bits of Message.state
+// count the records delivered. One compare-and-swap on Message.state thus finishes a record and puts the next one
+// in flight, or finds that the burst has ended.
 //
-// Taking the stream's lock ends the burst and updates that state, so code that holds the lock never
-// sees the count. Code that must interrupt delivery takes the lock before it relies on that.
+// Taking the stream's lock ends the burst, clears the count, and brings the reader and the window up to date. Code
+// that must interrupt delivery therefore has to take the lock.
 //
 // Only the delivering goroutine sets these fields, and it holds the lock to do so.
 type burst struct {
@@ -38,21 +38,22 @@ func (b *burst) data(i uint32) []byte {
 	return b.lines[start:end:end]
 }
 
-// startBurst begins a burst with m, which has just received a record. It must be the last step
-// under the stream's lock.
+// startBurst lets the buffered records after m be delivered without the stream's lock, each by reusing m. m has
+// just received a record. The call must be the last step under the lock.
 func (s *stream) startBurst(m *Message) {
 	lines, positions := private.Of(s.cursor.r).Buffered()
 	records := s.beforeBlank(s.until - m.Offset)
-	// A lease can expire without anything taking the lock, so it must be checked for each record.
+	// A burst checks nothing between its records, so it would miss the expiry of a lease on the partition. With a
+	// lease, limit the burst to one record.
 	if s.claim.expires {
 		records = 1
 	}
 	s.burst = burst{msg: m, first: m.Offset, records: uint32(records), lines: lines, positions: positions}
-	m.state.Store(1 << countShift) // one record so far, in the state current, which is zero
+	m.state.Store(1 << countShift) // the upper bits count one delivered record; the low bits, 0, mean not acked yet
 }
 
-// next returns the next message if the previous one was acked and the burst lasts. Otherwise it
-// returns nil. The caller does not hold the lock.
+// next reuses the burst's message for the following record, and returns it. It returns nil if the previous record
+// was not acked, or the burst has ended or has no more records. The caller does not hold the stream's lock.
 func (b *burst) next() *Message {
 	m := b.msg
 	if m == nil {

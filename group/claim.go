@@ -43,29 +43,29 @@ type claim struct {
 	missed      error             // describes records that may have been missed, until it is reported
 	skippedFile bool              // the file of the committed offset is gone, and file is a later one
 
-	// Delivery begins at next. attempts counts the consumer crashes with that record in
-	// flight. suspect means that a record in flight may have crashed an earlier holder,
-	// so those records are delivered and committed one at a time.
+	// next is the offset at which delivery begins. attempts counts the consumer crashes with that record in
+	// flight. suspect means that an earlier holder crashed with records in flight, so the first records are
+	// delivered and committed one at a time to find the cause.
 	next     uint64
 	attempts int
 	suspect  bool
 
-	// floating means that the group is new, and starts at whichever record is the oldest when it
-	// first reads. backlog is then the range that the log held at the claim. Until a record is
-	// read, a trim within that range is not reported as a loss.
+	// floating means that the group is new, and starts at whichever record is the oldest when it first reads.
+	// backlog then holds the offsets that the log had when it was claimed. Records of backlog that are trimmed
+	// before the first read are not reported as lost.
 	floating bool
 	backlog  reader.Span
 
-	// These fields repeat what the offsets file has for this partition: the committed offset, the
-	// hash of the record before it, the later acks and nacks, and the Held flag. Member.commitMu
-	// guards them.
+	// These fields repeat what the offsets file has for this partition: the committed offset, the hash of the
+	// record before it, the later acks and nacks, and the Held flag, which says that records are in flight.
+	// Member.commitMu guards them.
 	committed uint64
 	check     string
 	progress  offsets.Progress
 	heldFlag  bool
 
 	// Member.commitMu also guards these.
-	confirmedAt uint64 // how often offsets.json had been loaded when a commit last checked for a restore
+	confirmedAt uint64 // Committer.Loads when a commit last checked that the log was not restored from a backup
 	abandoned   bool   // the log was replaced or restored, so nothing more is committed
 
 	// mayDeliver means that the offsets file has the Held flag and no commit is about to clear it,
@@ -104,9 +104,9 @@ func (c *claim) openLog() (err error) {
 	return err
 }
 
-// activate finds where each locked claim resumes, and takes its generation. One replacement
-// of the offsets file serves all claims. Their locks keep other processes from moving the
-// committed offsets meanwhile.
+// activate prepares locked claims for delivery. It finds the offset at which each one resumes, and increments its
+// generation, the counter that a commit must match. One replacement of the offsets file serves all claims. Their
+// locks keep other processes from moving the committed offsets meanwhile.
 func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
 	out := make([]claimResult, len(claims))
 	file, err := g.readOffsets()
@@ -134,7 +134,9 @@ func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
 			}
 		}
 		if !slices.ContainsFunc(out, good) {
-			return ErrNotRegistered // each claim has its own error; leave the file unchanged
+			// Every claim has failed with its own error. Returning any error here only skips the write of the
+			// file.
+			return ErrNotRegistered
 		}
 		return nil
 	})
@@ -174,7 +176,8 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 	}
 	lost, err := c.adopt(e, now)
 	if t, ok := errors.AsType[*TruncatedError](err); ok && !t.replaced && e.Next <= next && c.file == nil && c.g.src.loc.Can(store.Segments) {
-		// Only the operator can tell an edit of the last consumed record from a rewritten log.
+		// The last consumed record has changed. jlq cannot tell whether only that record was edited or the whole
+		// log was rewritten, so add the remedy for an edit to the error.
 		return nil, fmt.Errorf("%w; if that record was only edited, restore the file, or run 'jlq repair %s' and reset the group to offset %d",
 			err, human.ShellPath(c.path), e.Next)
 	}
@@ -205,7 +208,8 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	if err != nil {
 		return err
 	}
-	if e.Next != next { // a mirror can change the offset without locking the partition
+	if e.Next != next {
+		// The claim's lock does not exclude jlq mirror, which copies offsets from another log into this file.
 		return fmt.Errorf("%w: group %s, partition %d: the offset moved while the partition was claimed", ErrFenced, c.g.name, c.number)
 	}
 	if c.skippedFile {
@@ -226,18 +230,20 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	f.Set(c.g.name, c.key, e)
 	c.gen, c.committed, c.check, c.attempts = e.Gen, e.Next, e.Check, e.Attempts
 	if c.next != c.committed {
-		c.attempts = 0 // the attempts belong to a record that was trimmed
+		c.attempts = 0 // the counted crashes concern the record at the committed offset, which was trimmed
 	}
 	return nil
 }
 
-// entry returns the claim's entry, or [ErrFenced] if its generation was superseded.
+// entry returns the partition's entry in the offsets file. It returns [ErrFenced] if another holder or a reset has
+// taken over the partition since this claim began.
 func (c *claim) entry(f offsets.Entries) (offsets.Entry, error) {
 	e, ok := f.Lookup(c.g.name, c.key)
 	if !ok || e.Gen != c.gen {
 		return e, fmt.Errorf("%w: group %s, partition %d: generation %d was superseded by %d", ErrFenced, c.g.name, c.number, c.gen, e.Gen)
 	}
-	if e.Log != "" && e.Log != c.id { // a new log counts its generations from the start
+	if e.Log != "" && e.Log != c.id {
+		// The log was replaced. Generations start again in a new log, so the numbers matched only by chance.
 		return e, fmt.Errorf("%w: group %s, partition %d: the offsets now belong to another log", ErrFenced, c.g.name, c.number)
 	}
 	return e, nil

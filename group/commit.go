@@ -15,7 +15,7 @@ type commitEntry struct {
 	check    string           // short hash of the record before next
 	progress offsets.Progress // acks and nacks above next
 	heldFlag bool             // the Held flag: records are still in flight
-	lost     error            // why the claim has ended: it was fenced, or the log was replaced
+	lost     error            // why the claim has ended, or nil: another holder took over, or the log was replaced
 }
 
 // advances reports whether v has acks or nacks that are not committed yet.
@@ -30,9 +30,9 @@ func (v *commitEntry) revert() {
 	v.next, v.check, v.progress = c.committed, c.check, c.progress
 }
 
-// commit stores the finished records of the streams, in one replacement of the offsets file.
-// A stream ends with an error if it was fenced or its log was replaced. A partition that
-// cannot be read does not keep the others from being committed.
+// commit stores the finished records of the streams, in one replacement of the offsets file. A stream ends with an
+// error if another holder has taken its partition or its log was replaced. A partition that cannot be read does
+// not keep the others from being committed.
 func (m *Member) commit(streams []*stream) error { return m.commitWith(m.committer.Replace, streams) }
 
 // commitToJournal commits the finished records of the streams by appending to the journal of the
@@ -67,7 +67,8 @@ func (m *Member) commitWith(save saver, streams []*stream) error {
 			flushErr = flush()
 		}
 		if flushErr != nil {
-			// No offset advances. The Held flag is still cleared, because no consumer crashed.
+			// The consumer could not save its results, so no offset may advance. The entries are still written to
+			// clear their Held flags, which the next holder would otherwise count as a consumer crash.
 			for i := range all {
 				all[i].revert()
 			}
@@ -90,9 +91,9 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	if c.abandoned {
 		return v, false, nil
 	}
-	// Clear mayDeliver before looking for records in flight. Delivery counts a record as in flight
-	// before it reads mayDeliver, so either this commit sees the record or delivery sets the Held
-	// flag again.
+	// This commit may clear the Held flag, which must be on disk while records are in flight. So clear mayDeliver
+	// first, and look for such records second. Delivery works in the opposite order: it counts a record as in
+	// flight, and then reads mayDeliver. Either this commit sees the record, or delivery stores the flag again.
 	held := c.mayDeliver.Swap(false)
 	next, progress, idle := s.progress()
 	if held && !idle {
@@ -135,23 +136,25 @@ func (m *Member) writeCommit(save saver, all []commitEntry) error {
 			}
 			c.progress, c.heldFlag = v.progress, v.heldFlag
 		} else {
-			c.heldFlag = c.heldFlag && v.heldFlag // after an error, the file may have either value
+			// The failed write may or may not have cleared the flag on disk. Assume that it did, so that the next
+			// delivery stores the flag again.
+			c.heldFlag = c.heldFlag && v.heldFlag
 		}
 	}
 	return err
 }
 
-// put stores v in f, or returns [ErrFenced] if another holder has taken the partition. If the log
-// was replaced or restored, it only clears the Held flag.
+// put stores v in f, or returns [ErrFenced] if another holder has taken the partition. If the log was replaced or
+// restored, it only clears the entry's Held flag, so that the next holder counts no consumer crash.
 func (v *commitEntry) put(f offsets.Entries) error {
 	c := v.s.claim
 	e, err := c.entry(f)
 	if err != nil {
 		return err
 	}
-	// Restoring a backup brings back an entry of the same generation, while the claim still reads
-	// the old files. So whenever the offsets file was loaded again, check that the log at the path
-	// still has the records to commit.
+	// A restore from a backup can go unnoticed: the restored entry may have this claim's generation, and the claim
+	// keeps reading the old, open files. A restore does force a reload of the offsets file. After each reload,
+	// check that the log now at the path has the records to commit.
 	if loads := v.s.m.committer.Loads(); v.lost == nil && c.confirmedAt != loads && (v.next > e.Next || v.advances()) {
 		planned := offsets.Entry{Log: c.id, Next: v.next, Check: v.check, Progress: v.progress}
 		if err := c.confirm(planned.Furthest()); errors.Is(err, ErrLogTruncated) {
@@ -166,7 +169,8 @@ func (v *commitEntry) put(f offsets.Entries) error {
 		f.Set(c.g.name, c.key, e)
 		return nil
 	}
-	// A reset needs the claim, so the stored offset differs only if it was misread or restored.
+	// Only advance the stored offset. No reset can have moved it while this claim held the partition, so it
+	// differs from c.committed only if the offsets file was misread or restored.
 	if v.next > e.Next {
 		if err := e.Commit(c.gen, v.next, v.check); err != nil {
 			return fmt.Errorf("group %s, partition %d: %w", c.g.name, c.number, err)
@@ -174,7 +178,7 @@ func (v *commitEntry) put(f offsets.Entries) error {
 	}
 	e.Progress = v.progress.From(e.Next)
 	e.Held = v.heldFlag
-	e.Log = c.id // an older release may have dropped the ID
+	e.Log = c.id // an older release of jlq may have rewritten the entry without the log's ID
 	c.identify(&e)
 	f.Set(c.g.name, c.key, e)
 	return nil

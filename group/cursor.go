@@ -20,13 +20,13 @@ type cursor struct {
 	seeking  bool
 	acked    ranges // records ahead that are already finished, and are skipped
 
-	// A commit must describe the records that were delivered, even if a restored backup has
-	// replaced them. In a local partition, the cursor therefore keeps the last record of each block
-	// that it reads.
+	// A commit stores the hash of a delivered record, which the files no longer have if a backup was restored over
+	// them. In a local partition, the cursor therefore keeps a copy of the last record of each block that it
+	// reads.
 	claim     *claim // nil unless the log is a local partition
 	lastEnd   uint64 // the offset after last; 0 before the first read
 	last      []byte // copy of the last record of the latest block
-	connected bool   // the reader continues right after last, so it detects a restore itself
+	connected bool   // no seek has happened since last was read, so the reader itself would detect a restore
 }
 
 // idle reports whether the next record to deliver is the reader's next record.
@@ -58,7 +58,8 @@ func (c *cursor) read() (reader.Record, error) {
 	if err == io.EOF || c.claim == nil || c.connected && rec.Offset < c.lastEnd && err == nil {
 		return rec, err
 	}
-	// The check comes after the read, so that it also covers a change during the read.
+	// Check that the log was not restored or replaced. Doing so after c.r.Next also detects a change during that
+	// read.
 	if !c.connected || err != nil {
 		failed := c.claim.confirm(cmp.Or(c.reached(), c.claim.began))
 		switch {
@@ -77,7 +78,8 @@ func (c *cursor) read() (reader.Record, error) {
 	return rec, nil
 }
 
-// reached returns the position after the last block that was read, or zero if none is kept.
+// reached returns the offset after the last block of records that was read, with the log's ID and the hash of the
+// block's last record. It returns the zero Position if the cursor has kept no such record.
 func (c *cursor) reached() position.Position {
 	if c.lastEnd == 0 {
 		return position.Position{}

@@ -32,8 +32,8 @@ type Letter struct {
 	Record    json.RawMessage `json:"record,omitempty"`     // the record, if it can be embedded as JSON
 	RecordB64 []byte          `json:"record_b64,omitempty"` // the record otherwise
 
-	// Rotation tells apart the files of a rotated plain file, whose offsets all start at 0. It is
-	// the number of files that the group had finished before this one.
+	// Rotation is the number of rotated files that the group had finished before the file of this record. It is
+	// needed to identify a record of a plain file, because the offsets start at 0 again in each file.
 	Rotation uint64 `json:"rotation,omitempty"`
 	// Lost is the number of unreadable records starting at Offset. If it is not
 	// zero, the dead letter contains no record.
@@ -125,7 +125,8 @@ func (s *stream) newLetter(m *Message, reason error) *Letter {
 // write stores a dead letter durably. With Options.NoCommit it stores nothing.
 func (d *deadLetters) write(l *Letter) error {
 	if d.opts.NoCommit {
-		return nil // the next run receives the record again
+		// NoCommit stores no offset either, so the next run receives the record again and nothing is lost.
+		return nil
 	}
 	line, err := l.line(min(maxLetter, d.dir.MaxBytes()))
 	if err != nil {
@@ -147,7 +148,8 @@ func (d *deadLetters) write(l *Letter) error {
 // line encodes the dead letter in at most limit bytes. It embeds the record verbatim, or as
 // Base64 if the result would be nested too deeply.
 func (l *Letter) line(limit int) ([]byte, error) {
-	// Marshal would remove the record's whitespace, which a redrive must deliver.
+	// Encode the other fields, and splice the record in afterwards. Marshal would remove the record's whitespace,
+	// but a redelivery must have the original bytes.
 	envelope := *l
 	envelope.Record = nil
 	line, err := codec.Marshal(&envelope)
@@ -190,10 +192,11 @@ func (d *deadLetters) create() (fs.FileMode, error) {
 		if _, err := d.dir.OpenOrCreateLog(context.Background(), 0); err != nil {
 			return 0, err
 		}
-		return 0, d.updateRedrive(func(*redriveState) {}) // a cluster lists a directory only if it has a file
+		// Write an empty redrive.json, because a cluster lists the dead-letter directory only if it has a file.
+		return 0, d.updateRedrive(func(*redriveState) {})
 	}
-	// A power loss must not remove the directories of a dead letter. Those that exist are
-	// synced too, because their creator may have been killed before its sync.
+	// Create each directory down to d.dir and sync its parent, so that a power loss cannot remove a dead letter.
+	// Sync even if the directory exists, because its creator may have been killed before its own sync.
 	fsys := d.dir.Like(d.model).FS()
 	for _, dir := range []store.Location{d.dir.Dir().Dir(), d.dir.Dir(), d.dir} {
 		if err := fsys.Mkdir(dir.Path(), store.DirMode(d.opts.Mode)); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -206,8 +209,8 @@ func (d *deadLetters) create() (fs.FileMode, error) {
 	return vfs.PermLike(d.dir.FS(), d.model, d.opts.Mode)
 }
 
-// recover opens an existing dead-letter partition once. That rebuilds index entries that a
-// power loss removed, without which a listing would miss dead letters.
+// recover opens the dead-letter partition, if it exists and an earlier call has not done so. Opening rebuilds the
+// index entries that a power loss removed, without which a listing would miss dead letters.
 func (d *deadLetters) recover() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

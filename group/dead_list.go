@@ -108,7 +108,8 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	return true, nil
 }
 
-// lastLetters maps each record to the number of its last dead letter.
+// lastLetters reads the dead-letter partition log, and maps each original record to the offset of its latest dead
+// letter.
 func lastLetters(ctx context.Context, log *reader.Log) (map[origin]uint64, error) {
 	last := map[origin]uint64{}
 	for rec, err := range log.Records(partition.Earliest) {
@@ -119,7 +120,9 @@ func lastLetters(ctx context.Context, log *reader.Log) (map[origin]uint64, error
 			return nil, err
 		}
 		var l Letter
-		if rec.Decode(&l) == nil { // the listing reports a dead letter that cannot be decoded
+		if rec.Decode(&l) == nil {
+			// A dead letter that cannot be decoded is skipped here. The caller reads it again and reports the
+			// error.
 			last[l.origin()] = rec.Offset
 		}
 	}
@@ -153,9 +156,9 @@ func (g *Group) DropDead(ctx context.Context, choose func(DeadLetter) bool) (int
 	return g.updateLetters(ctx, choose, (*redriveState).settle, func(DeadLetter) error { return nil })
 }
 
-// updateLetters applies do to the redrive state of each dead letter that choose selects, and
-// returns their number. It skips those for which refuse returns an error, and joins these errors.
-// It updates one partition at a time.
+// updateLetters calls do for each dead letter that choose selects, to change its state in redrive.json, and
+// returns their number. It skips those for which refuse returns an error, and joins these errors. It updates one
+// partition at a time.
 func (g *Group) updateLetters(ctx context.Context, choose func(DeadLetter) bool, do func(*redriveState, uint64), refuse func(DeadLetter) error) (n int, err error) {
 	chosen := map[int][]uint64{}
 	var refused error

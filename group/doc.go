@@ -98,11 +98,10 @@
 //
 // # Restored and replaced logs
 //
-// A commit stores the log's ID and a check of the last consumed record. If the log
-// contradicts them, the partition fails with [ErrLogTruncated] until the group is
-// reset, and retention keeps all its records. A member that finds another history
-// reports the same error, discards its uncommitted acks, and claims the partition
-// again. If the offsets were restored with the log, it continues at those.
+// A commit stores the log's ID and a check of the last consumed record. If the log contradicts them, the partition
+// fails with [ErrLogTruncated] until the group is reset, and retention keeps all its records. If the log is
+// restored or replaced under a running member, the member reports the same error, discards its uncommitted acks,
+// and claims the partition again. If the offsets were restored with the log, it continues at those.
 //
 // # Rotation
 //

@@ -18,9 +18,9 @@ func (s *stream) idle() bool {
 		s.claim.mayDeliver.Load() && !s.claim.expired()
 }
 
-// fastNext finishes the acked current message and reuses it for the next record. No other record is
-// in flight, so Options.MaxInFlightBytes does not apply. The lock is held throughout, so no commit
-// can clear the Held flag between the two records.
+// fastNext finishes the acked current message and reuses it for the next record. No other record is in flight, so
+// Options.MaxInFlightBytes does not apply. The caller holds the stream's lock throughout, so a commit always sees
+// one of the two records in flight, and the offsets file keeps saying so.
 func (s *stream) fastNext() (*Message, deferred, error) {
 	rec, err := s.cursor.read()
 	if err != nil {
@@ -28,7 +28,7 @@ func (s *stream) fastNext() (*Message, deferred, error) {
 		work, err := s.readFailed(err)
 		return nil, work, err
 	}
-	if s.claim.expired() { // a read can outlast the lease
+	if s.claim.expired() { // the lease on the partition ran out during the read, so rec must not be delivered
 		s.retireCurrent()
 		s.cursor.unread(rec)
 		return nil, nil, errBlocked

@@ -12,9 +12,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// omits reports whether line is a blank line of a plain file, which is not delivered. In a
-// partition, a blank line is delivered: it is a record that was stored with frame validation, or
-// the only trace of a lost one.
+// omits reports whether line is a blank line of a plain file, which is not delivered. A blank line of a partition
+// is delivered, because it is either a real record, which writer.Frame accepts, or stands in for a lost one.
 func (s *stream) omits(line []byte) bool { return s.plain && jsonl.IsBlank(line) }
 
 // beforeBlank returns how many records in the reader's buffer can be delivered in a row, starting
@@ -24,7 +23,8 @@ func (s *stream) beforeBlank(most uint64) uint64 {
 	lines, positions := private.Of(s.cursor.r).Buffered()
 	most = min(most, uint64(len(positions)-1))
 	for i := uint64(1); s.plain && i < most; i++ {
-		// The caller may not deliver all of these records, so looking far ahead would be wasted.
+		// Stop at a blank line. Also stop after roundRobinBatch lines: delivery then moves to another partition,
+		// so checking more of them would be wasted.
 		if i > roundRobinBatch || s.omits(lines[positions[i]-positions[0]:positions[i+1]-1-positions[0]]) {
 			return i
 		}

@@ -7,20 +7,20 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 )
 
-// The Held flag in the offsets file shows that a partition has records in flight, so that the next
-// holder can count a crash as an attempt. Setting it costs a sync, so one write sets it for all
-// partitions with pending records. If the consumer then crashes, a record that was never delivered
-// is charged an attempt. To keep that from dead-lettering the record, the flag is set early only if
-// the record has no such attempt yet and would still have two left.
+// The Held flag in the offsets file shows that a partition has records in flight, so that the next holder can
+// count a crash as an attempt. Setting it costs a sync, so one write also sets it early for the other partitions
+// with pending records. If the consumer then crashes, their next records are charged an attempt without having
+// been delivered. To keep that from dead-lettering a record, the flag is set early only if no crash was charged to
+// the record yet, and Options.MaxAttempts would leave it two more attempts.
 
-// enoughAttempts is the lowest Options.MaxAttempts at which the Held flag of a partition may be set
-// before its turn to deliver. A crash then costs its next record an attempt.
+// enoughAttempts is the lowest Options.MaxAttempts at which a partition may be flagged in the offsets file as
+// having records in flight before it delivers any. A crash then costs its next record one attempt, and leaves it
+// two.
 const enoughAttempts = 3
 
-// hold durably sets the partition's Held flag, so that a crash counts as an attempt. The delivery
-// loop first counts a record as in flight, and then calls hold unless claim.mayDeliver is set. A
-// commit clears claim.mayDeliver before it checks for records in flight, so one of the two always
-// sees the other.
+// hold durably sets the partition's Held flag in the offsets file, from which the next holder learns of a crash
+// with records in flight. The caller must already count its record as in flight, so that a concurrent commit does
+// not clear the flag again.
 //
 // If another holder has taken the partition, the stream ends.
 func (m *Member) hold(s *stream) error {
@@ -33,18 +33,18 @@ func (m *Member) hold(s *stream) error {
 	return err
 }
 
-// saveHeld stores the Held flag of c unless the offsets file has it, and then allows delivery. The
-// caller holds m.commitMu.
+// saveHeld stores in the offsets file that c has records in flight (the Held flag), unless the file already says
+// so. It then allows delivery. The caller holds m.commitMu.
 func (m *Member) saveHeld(c *claim) error {
 	if c.mayDeliver.Load() {
 		return nil
 	}
 	if !c.heldFlag && !m.g.opts.NoCommit {
-		// Also set the flags of the partitions that will deliver next, to share the sync. One that
-		// the member has lost is skipped, and reports that at its own next delivery.
+		// Also set the flags of the partitions that will deliver next, to share the sync. If the member has lost
+		// one of them, it is skipped here, and its own next delivery reports the loss.
 		others := m.aboutToDeliver(c)
-		// Append to the journal only if the member already uses it. Otherwise moving the journal
-		// into the offsets file would cost an extra replacement of that file.
+		// Append to the journal of the offsets file only if the member's commits already do. Otherwise replace the
+		// file directly, because a journal entry would cost a later replacement anyway.
 		save := m.committer.Replace
 		if m.journaling.Load() {
 			save = m.committer.Append

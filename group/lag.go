@@ -27,7 +27,7 @@ type PartitionLag struct {
 	Partition int    `json:"partition"`
 	Start     uint64 `json:"start"`     // offset of the first retained record
 	Committed uint64 `json:"committed"` // offset of the first unfinished record
-	Next      uint64 `json:"next"`      // high watermark
+	Next      uint64 `json:"next"`      // offset that the next appended record will get
 	Lag       uint64 `json:"lag"`       // retained records that are not consumed
 	Lost      uint64 `json:"lost"`      // records trimmed before they were consumed
 
@@ -116,7 +116,8 @@ func (s *source) lags(ctx context.Context, file offsets.File, groups []*Group) (
 		if opened {
 			now, err = stateOf(ctx, log)
 		}
-		info := sync.OnceValue(log.Info) // shared by all groups, because it stats every segment
+		// log.Info stats every segment, so call it at most once for all groups.
+		info := sync.OnceValue(log.Info)
 		for _, g := range groups {
 			l := &all[g.name][i]
 			l.Start, l.Next, l.Err = now.Start, now.Next, err
@@ -152,8 +153,8 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, n
 		return
 	}
 	if e.Next == 1 && c.g.src.rotates() {
-		// A copytruncate rotation can leave NULs before the first record. A consumer skips them but
-		// this reader does not, so the record's hash cannot be compared.
+		// If a file is truncated under its writer (logrotate's copytruncate), NULs can precede the first record.
+		// The committed hash omits them but c.log returns them, so skip the comparison of hashes.
 		if first, err := c.log.Get(0); err == nil && bytes.HasPrefix(first, []byte{0}) {
 			e.Check = ""
 		}

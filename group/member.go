@@ -33,7 +33,7 @@ type Member struct {
 	claimRequest  chan struct{} // signaled when a rotated or edited plain file must be claimed again
 	iterating     atomic.Bool   // an iteration or Puller is active
 	wake          chan struct{} // wakes the delivery loop
-	quota         int           // records that the current partition may still deliver before the next one's turn
+	quota         int           // records that the current partition may deliver before delivery moves to another
 	closeOnce     sync.Once
 	closeErr      error
 
@@ -61,8 +61,8 @@ type Member struct {
 	registered    []int             // partitions known to be in the offsets file
 	floating      bool              // during Join: the group is new, so a trim of its first records is no loss
 	limitReported bool              // a CrowdedError was reported
-	missing       int               // number of partitions of its share that it does not hold
-	pollDelay     time.Duration     // the wait before it tries to claim those again
+	missing       int               // number of partitions that are assigned to the member but not held by it
+	pollDelay     time.Duration     // the wait before the next attempt to claim the missing partitions
 }
 
 // failure records why a partition could not be claimed, and when to retry.
@@ -178,7 +178,8 @@ func (m *Member) CommitSync() error {
 	defer close(round.done)
 	m.roundTurn <- struct{}{}
 	defer func() { <-m.roundTurn }()
-	m.nextRound.Store(nil) // the acks of a later call may come too late for this commit
+	// Later callers must start a new round, because this commit may not include their acks.
+	m.nextRound.Store(nil)
 	streams := *m.list.Load()
 	round.err = m.commitToJournal(streams)
 	for i := 0; i < len(streams) && round.err == nil; i++ {

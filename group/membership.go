@@ -78,7 +78,8 @@ func (m *Member) announce() error {
 			m.info.Store(&info)
 			return nil
 		}
-		// Another member may have removed the file as stale before it was locked.
+		// Retry with a new ID if the file vanished or was taken. Between its creation and its locking, another
+		// member can mistake it for the file of a dead member and remove it.
 		if attempt == maxNewMember || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
 			return &SaveError{Group: g.name, Path: g.src.paths.File, Err: err}
 		}
@@ -149,7 +150,8 @@ func (r *roster) read(id string) (info MemberInfo, _ error) {
 	return info, nil
 }
 
-// isID reports whether name has the form of a member ID. A suffix may follow.
+// isID reports whether name has the form of a member ID: three parts joined by hyphens, of which the first is 16
+// hex digits. The other two parts are not checked.
 func isID(name string) bool {
 	parts := strings.Split(name, "-")
 	if len(parts) != 3 || len(parts[0]) != 16 {

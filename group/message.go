@@ -77,7 +77,8 @@ func (m *Message) Nack(err error) {
 	if _, redriven := m.redriven(); !redriven {
 		s.retry.nacks[m.Offset]++
 	}
-	// The attempts from before a redrive do not count towards the backoff.
+	// A dead letter that is delivered again has its limit raised by its earlier attempts. Subtract those, so that
+	// its backoff starts again at the shortest delay.
 	attempts := m.Attempts - max(0, m.limit()-s.opts.MaxAttempts)
 	s.scheduleRetry(m, time.Now().Add(s.backoff().delay(attempts)), m.Attempts+1)
 	s.mu.Unlock()
@@ -138,7 +139,7 @@ func (m *Message) Context() context.Context { return m.ctx }
 // String returns the record's ID, such as orders-0@42.
 func (m *Message) String() string { return m.stream.claim.key + "@" + strconv.FormatUint(m.Offset, 10) }
 
-// extra holds the fields that few messages need.
+// extra holds the fields that few messages need. A redriven message is a dead letter that is delivered again.
 type extra struct {
 	letter     uint64 // offset in the dead-letter partition plus 1; 0 unless redriven
 	rotation   uint64 // Letter.Rotation of a redriven message
@@ -146,7 +147,7 @@ type extra struct {
 	limit      int    // attempt limit of a redriven message
 	lost       uint64 // number of unreadable records that the message represents
 	deadReason error  // if set, dead-letter the message instead of delivering it
-	unprepared bool   // the Held flag could not be stored, so the message was never delivered
+	unprepared bool   // writing the offsets file before delivery failed, so the consumer never got the message
 	rejected   error  // why an unprepared message must be dead-lettered, or nil
 
 	notice *reader.Notice // why the record of a redriven message may be wrong, or nil
@@ -162,7 +163,8 @@ func (m *Message) extraWith(change func(*extra)) *extra {
 	return &x
 }
 
-// redriven returns the offset of a redriven message in the dead-letter partition.
+// redriven reports whether m is a dead letter that is being delivered again, and returns its offset in the
+// dead-letter partition.
 func (m *Message) redriven() (number uint64, ok bool) {
 	if m.extra == nil || m.extra.letter == 0 {
 		return 0, false

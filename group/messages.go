@@ -99,7 +99,9 @@ func (p *loop) next() (*Message, error) {
 		if p.ctx.Err() != nil {
 			return nil, context.Cause(p.ctx)
 		}
-		if p.s != nil && p.m.quota > 0 && !p.ordered { // ordered partitions take turns after each batch
+		if p.s != nil && p.m.quota > 0 && !p.ordered {
+			// Stay with the current partition until its quota is used. An ordered loop skips this and moves to the
+			// next partition on every call, because it builds its batches with TryMore.
 			p.m.quota--
 			if msg := p.s.burst.next(); msg != nil {
 				return msg, nil
@@ -183,8 +185,8 @@ func (p *loop) round() (*Message, error) {
 	return nil, cmp.Or(p.waiter.Wait(p.ctx, p.m.wake, time.Until(p.due), p.tails...), errRetryLater)
 }
 
-// noneExpected reports whether a member without partitions cannot get one by waiting,
-// because there is none or one cannot be consumed.
+// noneExpected reports whether it is useless for a member without partitions to wait for one. That is so if the
+// log offers no partition to consumers, or if the member has failed to claim one.
 func (m *Member) noneExpected() bool {
 	m.mu.Lock()
 	failed := len(m.failed)
@@ -210,7 +212,9 @@ func (p *loop) attach(s *stream) error {
 		}
 		until = next
 		if lost, ok := errors.AsType[*partition.CorruptError](s.claim.log.CheckEnd()); ok {
-			until += max(lost.Records, 1) // the log has lost its last records; read on, so that this is reported
+			// The log has lost its last records. Extend the iteration over them, so that reading them reports the
+			// damage.
+			until += max(lost.Records, 1)
 		}
 	}
 	s.mu.Lock()
@@ -234,8 +238,8 @@ func (p *loop) close() {
 // noEnd is the end offset of an iteration that follows the log.
 const noEnd = math.MaxUint64
 
-// due returns the time of the stream's next retry, or before if that is earlier. A
-// blocked stream is never due; otherwise the loop would spin.
+// due returns the time of the stream's next retry, or the argument before if that is earlier. For a stream that
+// cannot deliver now, it returns before, because an overdue retry would make the delivery loop spin.
 func (s *stream) due(before time.Time) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()

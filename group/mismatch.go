@@ -21,8 +21,8 @@ func (g *Group) forDelivery(log *reader.Log, suspect func(*reader.Notice)) *read
 	return log.View(context.Background(), reader.ViewOptions{
 		OnMismatch: g.opts.OnMismatch,
 		Notify: func(n *reader.Notice) {
-			// A wrong index entry makes no record suspect under MismatchFail, which delivers no
-			// line from a wrong position. Its notice would also remain after a repair.
+			// Under MismatchFail, a wrong index entry never causes a wrong line to be delivered, so its notice is
+			// not passed to suspect. If it were, it would stay attached to the records even after a repair.
 			if n.AffectsResult && (g.opts.OnMismatch != reader.MismatchFail || n.Code != notice.IndexMismatch) {
 				suspect(n)
 			}
@@ -36,8 +36,9 @@ func unchecked(log *reader.Log) *reader.Log {
 	return private.Of(log).WithNotices(reader.MismatchIgnore, nil)
 }
 
-// forSearch returns a view for finding an offset by time, which a changed timestamp can mislead.
-// It only warns, because a reset is one way past a changed block.
+// forSearch returns a view of log for finding an offset by time. An edited timestamp can mislead that search, so
+// the view warns of a checksum mismatch. It does not fail, because an operator may be resetting the group in order
+// to get past the edited records.
 func (g *Group) forSearch(log *reader.Log) *reader.Log {
 	if g.opts.OnMismatch == reader.MismatchIgnore {
 		return log

@@ -26,7 +26,8 @@ func (m *Member) joinNoCommit(ctx context.Context) error {
 	return nil
 }
 
-// reopenNoCommit continues in a plain file that was rotated or edited.
+// reopenNoCommit opens a plain file again after it was rotated or edited. With Options.NoCommit nothing is stored
+// on disk, so delivery continues at the entry that m.unsaved keeps in memory.
 func (m *Member) reopenNoCommit() {
 	var file offsets.File
 	m.commitMu.Lock()

@@ -8,7 +8,8 @@ import (
 	"example.com/jlq/internal/storage/offsets"
 )
 
-// readOffsets returns the offsets file. It logs any fallback to the previous version.
+// readOffsets returns the content of the offsets file. It logs a warning if it had to use the file's backup
+// instead.
 func (g *Group) readOffsets() (offsets.File, error) {
 	f, fallback, err := offsets.Read(g.src.paths)
 	g.logFallback(fallback)
@@ -49,8 +50,8 @@ func (m *Member) updateClaims(save saver, change func(offsets.Entries) error) er
 	return m.g.saveError(err, refused)
 }
 
-// saveError wraps err, a failure to update the offsets file, in a [*SaveError]. It returns err
-// unchanged if the file is damaged, or if the caller's own change failed with the error refused.
+// saveError wraps err, a failure to update the offsets file, in a [*SaveError]. refused is the error of the
+// caller's own callback, if any. err is returned unchanged if refused is set or the file is damaged.
 func (g *Group) saveError(err, refused error) error {
 	if err == nil || refused != nil || errors.Is(err, offsets.ErrDamaged) {
 		return err
@@ -58,8 +59,8 @@ func (g *Group) saveError(err, refused error) error {
 	return &SaveError{Group: g.name, Path: g.src.paths.File, Err: err}
 }
 
-// settleOffsets moves the journal into the offsets file. It then makes the backup equal to that
-// file, so that no commit is lost if the file is damaged while the group is idle.
+// settleOffsets merges the commits in the journal into the offsets file. It then updates that file's backup copy,
+// so that no commit is lost if the file is damaged while the group is idle.
 func (m *Member) settleOffsets() error {
 	g := m.g
 	if g.opts.NoCommit {
@@ -157,7 +158,8 @@ func (g *Group) startEntry(ctx context.Context, number int, to To, announced uin
 	if err := awaitTrim(ctx, log, announced); err != nil {
 		return e, err
 	}
-	// A changed timestamp must not make a new group start after records that it should get.
+	// Compare checksums while resolving to. In a search by time, an edited timestamp could otherwise make the
+	// group start after records that it should get.
 	e.Next, err = to.resolve(ctx, private.Of(log).WithNotices(g.opts.OnMismatch, g.warn), 0)
 	if err != nil {
 		return e, withRemedy(err, log.Path())

@@ -50,10 +50,10 @@ type Options struct {
 	// delivered again to the next holder.
 	DrainTimeout time.Duration
 
-	// MaxAttempts is the number of deliveries after which a failing record becomes a
-	// dead letter. The default is 5; a negative value means no limit. A consumer
-	// crash counts as an attempt. The count is committed, so it survives a restart.
-	// If the first crash happens during the last attempt, the record gets one more.
+	// MaxAttempts is the number of deliveries after which a failing record becomes a dead letter. The default is
+	// 5; a negative value means no limit. A consumer crash counts as an attempt. The count is committed, so it
+	// survives a restart. If the first crash happens during the last attempt, the record gets one more, unless
+	// MaxAttempts is 1.
 	MaxAttempts int
 
 	// RetryDelay is the delay before the first retry. It doubles with each attempt,
@@ -172,7 +172,8 @@ func (o *Options) withDefaults() Options {
 // logFailure is the default of Options.OnError.
 func logFailure(logger *slog.Logger, err error) {
 	if logger == notice.NoLogger && needsRepair(err) {
-		logger = slog.Default() // otherwise an edit would stop Handle without a word
+		// Without a logger, Handle would silently stop delivering at an edited record.
+		logger = slog.Default()
 	}
 	logger.Error("cannot consume a partition", "error", err)
 }

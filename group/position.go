@@ -38,8 +38,8 @@ func (c *claim) compare(saved position.Position, now position.State) (_ position
 	return saved.Resume(now), err
 }
 
-// checkBefore returns the short hash of the record before offset next. It returns "" if that record
-// was trimmed or is damaged, which delivery reports.
+// checkBefore returns the short hash of the record before offset next. It returns "" and no error if that record
+// was trimmed or is damaged.
 func checkBefore(log *reader.Log, next uint64) (string, error) {
 	return private.Of(log).CheckBefore(next)
 }
@@ -61,8 +61,8 @@ func (s *stream) checks(next, end uint64) (check, endCheck string, err error) {
 	if endCheck, err = c.recheck(position.Position{Offset: end}); err != nil {
 		return "", "", err
 	}
-	// Compare the records whose hashes are already known last, so that they also reveal a change
-	// during this call.
+	// Verify that the furthest records with known hashes are unchanged. This comes after the reads above, so that
+	// it also detects a rewrite during those reads.
 	furthest := position.Position{Offset: c.committed, Check: c.check}
 	if read.Check != "" && read.Offset >= c.committed {
 		furthest = read
@@ -99,9 +99,9 @@ func (c *claim) recheck(p position.Position) (string, error) {
 	return now.Check, c.diverged(p.Resume(now))
 }
 
-// restorable reports whether the log is in local segments, which a backup can replace while reads
-// of the old files still succeed. On a cluster such a read fails, and a plain file is watched for
-// rotation.
+// restorable reports whether the log could be restored from a backup without its readers noticing. That is so for
+// a local partition, whose old files stay readable while they are open. On a cluster, reads fail after a restore,
+// and the replacement of a plain file is detected as a rotation.
 func (s *source) restorable() bool { return s.loc.Can(store.Segments) && !s.paths.Plain }
 
 // confirm returns a [*TruncatedError] if the files at the log's path, which a restore may have
@@ -148,7 +148,8 @@ func (c *claim) diverged(r position.Result) error {
 	if !r.Diverged() {
 		return nil
 	}
-	if r.Now.Next == math.MaxUint64 { // the log's next offset was not read
+	if r.Now.Next == math.MaxUint64 {
+		// MaxUint64 means that the log's end is unknown. Keep that placeholder out of the error.
 		r.Now.Next = r.Saved.Offset
 	}
 	return &TruncatedError{
@@ -163,9 +164,9 @@ func (c *claim) truncated(committed, next uint64) error {
 	return &TruncatedError{Group: c.g.name, Path: c.path, Partition: c.number, Committed: committed, Next: next}
 }
 
-// leaveHistory ends a claim whose log was replaced or restored while it was read. Nothing is
-// committed after that. The next claim continues if the stored offset is valid, as it is if the
-// offsets were restored with the log.
+// leaveHistory ends a claim whose log was replaced or restored while it was read. The claim commits nothing more.
+// The partition's next claim continues at the stored offset if that is valid in the new log, as it is if the
+// offsets were restored too.
 func (m *Member) leaveHistory(s *stream, cause error) {
 	c := s.claim
 	if e, ok := errors.AsType[*position.Error](cause); ok {
@@ -175,7 +176,9 @@ func (m *Member) leaveHistory(s *stream, cause error) {
 	m.commitMu.Lock()
 	c.abandoned = true
 	var err error
-	if c.heldFlag { // clear the Held flag, because no consumer has crashed
+	if c.heldFlag {
+		// The offsets file says that records are in flight. Clear that flag, or the next holder would count a
+		// crash.
 		err = m.writeCommit(m.committer.Replace, []commitEntry{{s: s, lost: cause}})
 	}
 	m.commitMu.Unlock()

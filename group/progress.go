@@ -54,7 +54,8 @@ func (c *claim) restore(e offsets.Entry, now position.State) error {
 	if err != nil {
 		return err
 	}
-	// If the checks cannot be compared, a second delivery is the safe choice.
+	// Drop the acks and nacks unless the hash of the last record that they cover is known to match. Delivering
+	// records twice is safer than skipping new ones.
 	if result.Diverged() || result.Now.Check != p.Check {
 		c.g.opts.Logger.Warn("the log was truncated or rewritten after the committed offset; all records from that offset will be delivered again",
 			"path", c.path, "group", c.g.name, "committed", c.next)

@@ -50,7 +50,7 @@ func (s *stream) next() (m *Message, work deferred, err error) {
 	if s.fastPath() {
 		return s.fastNext()
 	}
-	s.burst = burst{} // an ended burst would keep an old read buffer alive
+	s.burst = burst{} // drop the state of lock-free delivery, which would keep an old read buffer alive
 	s.retireCurrent()
 	switch {
 	case len(s.errs.unreported) > 0:
@@ -122,7 +122,7 @@ func (s *stream) nextRedelivery() (*Message, deferred) {
 			return s.deliverRetry(m)
 		}
 	}
-	if !s.redrive.idle() && s.redrive.inFlight == 0 { // one at a time
+	if !s.redrive.idle() && s.redrive.inFlight == 0 { // dead letters are redelivered one at a time
 		number := s.redrive.wanted[0]
 		s.redrive.wanted = s.redrive.wanted[1:]
 		return nil, func() (*Message, error) { return s.redeliver(number) }
@@ -139,7 +139,8 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 	case x != nil && x.unprepared:
 		x.unprepared = false
 		return nil, func() (*Message, error) { return s.prepare(m, x.rejected) }
-	case !s.claim.mayDeliver.Load(): // a commit cleared the Held flag while m waited
+	case !s.claim.mayDeliver.Load():
+		// While m waited, a commit stored that no record is in flight. prepare corrects the offsets file first.
 		return nil, func() (*Message, error) { return s.prepare(m, nil) }
 	}
 	s.cur = m
@@ -183,7 +184,8 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 		if !s.filters {
 			return s.deliver(rec, nil)
 		}
-		s.cursor.unread(rec) // keeps the record if the filter panics
+		// Put rec back while the filter runs, so that it is not lost if the filter panics.
+		s.cursor.unread(rec)
 		match, rejected := s.matches(rec)
 		s.cursor.buffered = false
 		if match || rejected != nil {
@@ -199,7 +201,7 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 // records are committed. If the consumer crashes again, the committed offset then identifies
 // the record that caused it.
 func (s *stream) admit(rec reader.Record) (work deferred, err error) {
-	// The read of rec may have outlasted the lease.
+	// Wait if the lease on the partition ran out while rec was read, or if too much is in flight.
 	if s.claim.expired() || !s.window.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
 		return nil, errBlocked
 	}
@@ -244,8 +246,9 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 	s.unacked++
 	if s.retry.crashes > 0 && rec.Offset == s.claim.next {
 		m.Attempts += s.retry.crashes
-		// Another record may have caused the first crash. Only later crashes happen
-		// with this record alone in flight.
+		// Dead-letter the record if crashes have used up its attempts. One crash is not enough, unless the limit
+		// is 1, because other records were in flight then and may have caused it. After a crash, records are
+		// delivered alone.
 		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit && s.retry.crashes >= min(limit, 2) {
 			m.Attempts--
 			rejected = crashCountError(s.retry.crashes)
@@ -258,17 +261,19 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 	return nil, func() (*Message, error) { return s.prepare(m, rejected) }, nil
 }
 
-// prepare does the steps of delivering m that must run without the stream's lock: it stores the
-// partition's Held flag, and decodes the record. m is already in flight. If rejected is not nil or
-// decoding fails, m becomes a dead letter and prepare returns no message.
+// prepare does the steps of delivering m that must run without the stream's lock: it stores in the offsets file
+// that the partition has records in flight, and decodes the record. m already counts as in flight. If rejected is
+// not nil or decoding fails, m becomes a dead letter and prepare returns no message.
 func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	if !s.claim.mayDeliver.Load() {
-		// From here on a crash counts as an attempt.
+		// hold stores that the partition has records in flight, so that the next holder counts a crash as an
+		// attempt.
 		if err := s.m.hold(s); err != nil {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			if m.session == s.session {
-				// The error suspends the whole partition, and m comes first when that ends.
+				// The caller suspends the partition after this error. Queue m as a retry that is already due, so
+				// that it comes first when the partition resumes.
 				retry := s.scheduleRetry(m, time.Now(), m.Attempts)
 				retry.extra = m.extraWith(func(x *extra) { x.unprepared, x.rejected = true, rejected })
 			}

@@ -69,9 +69,9 @@ func (*privatePuller) Bind(p *Puller) *privatePuller { return (*privatePuller)(p
 // or its retry delay. Retries then come first, in offset order. Call it before the first fetch.
 func (p *privatePuller) Order() { p.p.ordered, p.p.serial = true, true }
 
-// TryMore returns another message without blocking. After Order, it returns the next one from the
-// partition of the previous message, although that is still in flight, so that the caller can build
-// a batch. Without Order, it is [Puller.TryNext].
+// TryMore returns another message without blocking, so that the caller can build a batch. If Order was called, the
+// message comes from the same partition as the previous one, even while that one is in flight. Otherwise TryMore
+// is [Puller.TryNext].
 func (p *privatePuller) TryMore() (*Message, error) {
 	if !p.p.ordered {
 		return (*Puller)(p).TryNext()
@@ -91,8 +91,9 @@ func (p *privatePuller) TryMore() (*Message, error) {
 	return msg, err
 }
 
-// Holds reports whether no other member can have received msg. While a cluster is unreachable,
-// a claim expires before the message's context ends. Any goroutine may call it.
+// Holds reports whether the member still has the partition of msg, so that no other member can have received the
+// record. The context of msg alone does not show that, because the partition's lease can expire first while a
+// cluster is unreachable. Any goroutine may call Holds.
 func (*privatePuller) Holds(msg *Message) bool {
 	return msg.ctx.Err() == nil && !msg.stream.claim.expired()
 }

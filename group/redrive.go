@@ -13,7 +13,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// redrive is a stream's state for redriving dead letters.
+// redrive is a stream's state for redriving dead letters, which means delivering them again on an operator's
+// request. The file redrive.json stores the requests and their outcomes.
 type redrive struct {
 	wanted     []uint64   // dead letters to deliver, by offset in the dead-letter partition
 	inFlight   int        // number of dead letters that are delivered and not finished
@@ -32,7 +33,9 @@ func (r *redrive) idle() bool { return len(r.wanted) == 0 }
 // redrivePoll is the polling interval for redrive requests.
 const redrivePoll = time.Second
 
-// pollRedrive saves finished redrives and loads new requests, if a poll is due.
+// pollRedrive updates redrive.json with the dead letters that were redelivered and finished, and loads new
+// requests for redelivery from it. It does so at most once in each redrivePoll, and reports a repeated error only
+// once.
 func (s *stream) pollRedrive(now time.Time) error {
 	s.mu.Lock()
 	due := !s.opts.NoCommit && !s.stopped && !s.paused && !now.Before(s.redrive.nextPoll)
@@ -55,8 +58,8 @@ func (s *stream) pollRedrive(now time.Time) error {
 	return &PartitionError{Partition: s.claim.number, Err: fmt.Errorf("dead letters of group %s: %w", s.m.g.name, err)}
 }
 
-// saveRedrive lists the finished redrives as settled in redrive.json. If the process crashes before
-// that, they are delivered again.
+// saveRedrive records in redrive.json that the dead letters in s.redrive.done are finished. If the process crashes
+// before that, they are delivered again.
 func (s *stream) saveRedrive() error {
 	s.redrive.saving.Lock()
 	defer s.redrive.saving.Unlock()
@@ -156,7 +159,9 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 			unread = fmt.Errorf("the record was too large to store, and offset %d now holds another one; restore the log, or skip the dead letter", letter.Offset)
 		}
 	}
-	if needsRepair(unread) { // waiting for a repair costs no attempt
+	if needsRepair(unread) {
+		// The original record is damaged. Return before counting an attempt, so that none is used up until a
+		// repair.
 		return nil, withRemedy(unread, s.claim.path)
 	}
 	tried, limit := 0, s.opts.MaxAttempts

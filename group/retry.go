@@ -13,7 +13,7 @@ type retryState struct {
 
 	// After a crash, the records below isolateTo are delivered and committed one at a time.
 	isolateTo uint64
-	committed uint64 // the offset last committed in that mode
+	committed uint64 // the offset last committed while records were delivered one at a time
 }
 
 // idle reports whether no earlier failure affects the record at offset next.
@@ -21,9 +21,9 @@ func (r *retryState) idle(next uint64) bool {
 	return len(r.queue) == 0 && len(r.nacks) == 0 && r.crashes == 0 && next >= r.isolateTo
 }
 
-// backoff computes retry delays. The delay doubles with each attempt, up to limit. Jitter
-// removes up to half of it, so partitions that failed together are not retried together. It is
-// fixed for a stream, so that its records are retried in the order in which they failed.
+// backoff computes retry delays. The delay doubles with each attempt, up to limit. Jitter removes up to half of
+// it, so partitions that failed together are not retried together. Each partition keeps one jitter value, so that
+// its records are retried in the order in which they failed.
 type backoff struct {
 	first, limit time.Duration
 	jitter       float64 // in [0, 1)

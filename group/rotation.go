@@ -18,14 +18,14 @@ import (
 // rotates reports whether the log is a plain file that another program may rotate.
 func (s *source) rotates() bool { return s.paths.Plain && s.shared == nil }
 
-// inCopy reports whether the claim reads a rotated file or a copy, which may lack its last records.
-// In a copytruncate rotation, a consumer can have read those between the copy and the truncation of
-// the original.
+// inCopy reports whether the claim reads a rotated file or a copy of the original file. Such a file may end before
+// the committed offset: if the original was copied and then truncated, a consumer can have read records that were
+// appended between those two steps.
 func (c *claim) inCopy() bool { return c.file != nil && (c.rotated || c.file.State().Copied) }
 
-// followsHole reports whether the last committed record is the first of its file and comes after a
-// run of NULs, as a copytruncate rotation can leave. A reset or an older release includes those
-// NULs in the record's hash, so that hash must not be compared.
+// followsHole reports whether the last committed record is the first of its file and comes after a run of NULs,
+// which truncating a file under its writer can leave. The hash in e is then unreliable, because delivery omits the
+// NULs from it, while a reset or an older release includes them.
 func (c *claim) followsHole(e offsets.Entry) bool {
 	return e.Next == 1 && c.file != nil && c.file.State().Hole > 0
 }

@@ -11,9 +11,9 @@ import (
 // tailState tracks a stream that has reached the end of a plain file. It belongs to the delivering
 // goroutine.
 type tailState struct {
-	rotating bool  // the file has a successor
+	rotating bool  // the file was rotated or replaced, and the group has yet to move to the new one
 	size     int64 // the file's size before the last read; -1 if unknown
-	leaving  bool  // the previous file had its last check for late records
+	leaving  bool  // the file before this one was checked a final time for records appended after the group left it
 }
 
 // atEnd handles the end of the claim's log. If a plain file was rotated, its records must be
@@ -53,7 +53,8 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	if err != nil {
 		return nil, s.fail(err)
 	}
-	if info.Size != s.tail.size { // it may have grown since the last read
+	if info.Size != s.tail.size {
+		// The rotated file may have grown since it was last read, so read it again before leaving it.
 		s.tail.size = info.Size
 		if s.until != noEnd {
 			_, s.until, err = c.log.Bounds(s.m.ctx)
@@ -67,8 +68,8 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	if !next.Settled || len(s.retry.queue) > 0 {
 		return nil, errEnd
 	}
-	// Check the previous file for late records one last time, because after the move the offsets
-	// file no longer identifies it.
+	// The group is about to leave the current file. Check one last time whether records were appended to the file
+	// before it, because the offsets file remembers only the most recent file that the group has left.
 	if !s.tail.leaving {
 		work, err := s.checkLateWrites(true)
 		s.tail.leaving = err == nil
@@ -142,14 +143,16 @@ func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	}
 	var unfinished error
 	var last [1]byte
-	// A read error is ignored, because the reader has just read this byte.
+	// Check whether the old file ends with a newline. A read error is ignored, because delivery has just read this
+	// byte.
 	if n, _ := c.file.ReadAt(last[:], max(s.tail.size-1, 0)); n == 1 && last[0] != '\n' {
 		unfinished = fmt.Errorf("%s: the last line of %s was not consumed, because it has no newline", c.path, c.file.State().Name)
 	}
 
 	m.commitMu.Lock()
 	err := m.updateEntry(c, func(e *offsets.Entry) {
-		// The new generation rejects any later commit of an offset of the old file.
+		// A commit must carry the entry's generation, Gen. Incrementing it rejects a late commit of an offset in
+		// the old file.
 		*e = offsets.Entry{Gen: e.Gen + 1, File: nextFile}
 	})
 	m.commitMu.Unlock()

@@ -60,7 +60,8 @@ func (g *Group) fit(ctx context.Context, f *rotation.File, e offsets.Entry) (_ r
 func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error) {
 	g := c.g
 	if !g.src.rotates() {
-		// In the copy of a plain file, new dead letters must not supersede those of earlier files.
+		// A mirror of a rotated plain file inherits its count of rotations. Keep the count, because it tells new
+		// dead letters apart from those with the same offsets in earlier files.
 		c.fileState.Rotations = e.File.Rotations
 		if err := c.openLog(); err != nil {
 			return nil, err
@@ -87,8 +88,9 @@ func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error)
 	return nil, c.resumeFile(ctx, e)
 }
 
-// warnOfSwitchedLink warns a group that starts in the target of a symbolic link, if an earlier
-// target has offsets of its own.
+// warnOfSwitchedLink warns if the log is named by a symbolic link, and a file to which the link may have led
+// earlier has its own offsets file. The group starts afresh in the link's current target, so it would miss the
+// rest of that file.
 func (c *claim) warnOfSwitchedLink() error {
 	src := c.g.src
 	if src.loc.Path() == src.paths.Path {
@@ -133,7 +135,9 @@ func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
 	_, err := c.validate(ctx, e)
 	switch {
 	case err != nil || e.Next > 1:
-	case e.Next == 1: // the one matching record may be a header that every file has
+	case e.Next == 1:
+		// Only the first line was compared, and that may be a header that every file has, so this may be another
+		// file.
 		c.g.warnOfMissed(c.path, "the file was replaced by one with the same first line; if it was rotated, the rest of the old file was missed")
 	case e.File.Rotations > 0:
 		err = c.truncated(0, 0)
@@ -146,9 +150,9 @@ func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
 	return err
 }
 
-// guessFile returns a file identity for an entry that has none, because an older release wrote it
-// before the second record was consumed. The identity selects the first file that is newer than the
-// offsets file, since the group cannot have finished that one.
+// guessFile returns a fingerprint for an entry that does not say to which rotated file its offset refers. Older
+// releases stored none until the second record was consumed. The fingerprint selects the first file that was
+// modified after the offsets file, because the group cannot have finished that one.
 func (c *claim) guessFile(e offsets.Entry) (file rotation.Fingerprint, err error) {
 	src := c.g.src
 	if set, err := rotation.Siblings(src.fs, src.paths.Path); len(set) == 0 {

@@ -29,19 +29,23 @@ func newSource(loc store.Location) (source, error) {
 	s := source{loc: loc, fs: loc.FS(), paths: paths}
 	if err == nil {
 		s.id, err = loc.RootID()
-		if errors.Is(err, fs.ErrNotExist) { // the other partitions can still be used
+		if errors.Is(err, fs.ErrNotExist) {
+			// The ID cannot be read, so do without its check. Failing here would also block the partitions that do
+			// exist.
 			s.id, err = "", nil
 		}
 	}
 	return s, err
 }
 
-// pinned returns the partition of a topic on which the group was opened, if any.
+// pinned reports whether the group was opened on a single partition of a topic, and returns that partition's
+// number.
 func (s *source) pinned() (number int, ok bool) {
 	return s.paths.Partition, s.paths.Topic != "" && s.paths.Partition >= 0
 }
 
-// partitions returns the partitions that are visible to consumers, in ascending order.
+// partitions returns the numbers of the partitions to consume, in ascending order. It omits those that an operator
+// has hidden from consumers.
 func (s *source) partitions() ([]int, error) {
 	if s.paths.Topic == "" {
 		return []int{0}, nil
@@ -82,7 +86,8 @@ func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err er
 	if err != nil || s.id == "" {
 		return log, true, err
 	}
-	// A member whose lease has expired opens its partitions again, and may have missed a deletion.
+	// Check that the log was not deleted and created again. A member that was cut off from a cluster can miss
+	// that, and then reopens its partitions here.
 	id, err := s.loc.RootID()
 	if err == nil && id != s.id {
 		err = s.loc.Error("open", segment.ErrRecreated)

@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// stallAfter is how long an error must last to be considered permanent. An editor's save
-// or a repair is usually shorter.
+// stallAfter is how long a partition must keep failing before its error is considered permanent. The errors caused
+// by an editor's save or by a repair usually pass sooner.
 const stallAfter = claimBackoff
 
 // streak tracks the consecutive failures of a partition.

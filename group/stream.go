@@ -42,7 +42,7 @@ type stream struct {
 	ordered   bool   // a record that waits for its retry blocks the later ones
 	until     uint64 // the iteration stops before this offset
 
-	// Delivery takes its fast path only while these four parts have no pending work.
+	// Delivery takes its fast path only while the next four fields have no pending work.
 	cursor  cursor
 	retry   retryState
 	redrive redrive
@@ -144,14 +144,15 @@ func (s *stream) seek(offset uint64) {
 	notify(s.m.wake)
 }
 
-// invalidate invalidates the messages in flight. It leaves the current message to the
-// next pull, because its Data may be in use until then.
+// invalidate makes the stream ignore the acks and nacks of all messages in flight, and cancels their context with
+// why. It leaves s.cur for the next pull to clear, because the consumer may use its Data until then.
 func (s *stream) invalidate(why error) {
 	s.cursor.buffered = false
 	s.retry.queue = nil
 	s.unacked = 0
-	s.redrive.inFlight, s.redrive.wanted, s.redrive.seen = 0, nil, store.Info{} // the requests remain in redrive.json
-	s.cursor.acked = s.finished()                                               // keep the acks for the last commit
+	s.redrive.inFlight, s.redrive.wanted, s.redrive.seen = 0, nil, store.Info{} // reloaded later from redrive.json
+	// Keep the window's acks for the next commit, because the window is reset below.
+	s.cursor.acked = s.finished()
 	s.window = newWindow(s.window.frontier())
 	s.session.cancel(why)
 	s.session = newSession(s)
@@ -173,7 +174,8 @@ func (s *stream) drain(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.stopped = true
 	if m := s.cur; m != nil {
-		m.state.CompareAndSwap(current, kept) // so that its ack wakes this loop
+		// An ack of a message in the state kept signals s.changed, for which the loop below waits.
+		m.state.CompareAndSwap(current, kept)
 	}
 	for s.awaitsAck() && ctx.Err() == nil {
 		s.mu.Unlock()
@@ -210,8 +212,8 @@ func (s *stream) isStopped() bool {
 	return s.stopped
 }
 
-// awaitsAck reports whether an ack or nack is still expected. None is expected for the
-// message at which the caller left its loop.
+// awaitsAck reports whether a delivered message still awaits an ack or nack. If the consumer has left its loop
+// over the messages, the last message that it received does not count.
 func (s *stream) awaitsAck() bool {
 	s.finishAcked()
 	n := s.unacked
@@ -221,8 +223,9 @@ func (s *stream) awaitsAck() bool {
 	return n > 0
 }
 
-// release closes the dead-letter partition before it releases the claim, because the
-// next holder needs to write to it.
+// release saves which dead letters were redelivered, closes the dead-letter partition, and unlocks the consumed
+// partition. The unlock comes last, because the next holder must be able to open the dead-letter partition for
+// writing.
 func (s *stream) release() error {
 	return errors.Join(s.saveRedrive(), s.dead.close(), s.claim.close())
 }

@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// errRewritten invalidates a claim. The old offsets apply to the new content only if it
-// has the same records, which the next claim checks.
+// errRewritten ends a claim whose plain file was truncated or rewritten while it was read. The next claim checks
+// whether the committed offset is still valid in the new content.
 var errRewritten = errors.New("the file was truncated or rewritten")
 
 // errorState tracks the errors of a stream, such as failed reads.
@@ -30,8 +30,9 @@ func (e *errorState) idle() bool { return e.streak.count == 0 && len(e.unreporte
 // reset ends a series of failures.
 func (e *errorState) reset() { e.streak, e.resume, e.reported = streak{}, time.Time{}, "" }
 
-// failureDelay returns the wait before a failed read or write is repeated. A long RetryDelay
-// is meant for the consumer's own failures, and must not prolong an outage of the disk.
+// failureDelay returns the wait before a failed read or write is repeated. It grows like the delay after a nack,
+// but only up to claimBackoff, so that delivery resumes soon after the disk recovers even if Options.RetryDelay is
+// long.
 func (s *stream) failureDelay(k streak) time.Duration {
 	return min(s.backoff().delay(k.count), claimBackoff)
 }

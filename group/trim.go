@@ -14,7 +14,8 @@ import (
 // drops the records. A group that chooses an offset reads that file first. awaitTrim handles an
 // announcement that it finds there, and avoidTrim one that arrives before the offset is stored.
 
-// trimWait limits the wait for an announced trim, because its process may have been killed.
+// trimWait limits the wait for a trim that the offsets file announces, because the trimming process may have been
+// killed.
 const trimWait = 3 * time.Second
 
 // awaitTrim waits until log starts at or after announced, the offset to which a trim on a cluster
@@ -22,7 +23,8 @@ const trimWait = 3 * time.Second
 func awaitTrim(ctx context.Context, log *reader.Log, announced uint64) error {
 	for end := time.Now().Add(trimWait); announced > 0 && time.Now().Before(end); {
 		start, next, err := log.Bounds(ctx)
-		// An announcement beyond the end of the log is left from an earlier log of this name.
+		// Stop if the trim is done. Also stop if announced is beyond the log's end: it then comes from a deleted
+		// log of the same name, and no trim will follow.
 		if err != nil || start >= announced || next < announced {
 			return err
 		}
@@ -42,9 +44,9 @@ func (g *Group) floats(file offsets.File) bool {
 	return file.Groups[g.name] == nil && g.opts.Start.kind == toStart && g.src.loc.Can(store.Replication)
 }
 
-// avoidTrim moves e past a trim that was announced while to was selecting its offset. earlier and
-// announced are the trim's target offsets before and after that selection. If to names an exact
-// offset, avoidTrim fails instead.
+// avoidTrim advances e.Next, the offset that to has selected, if a trim that began meanwhile will delete that
+// record. earlier and announced are the log's planned start according to the offsets file, before and after the
+// selection. If to names an exact offset, avoidTrim fails instead of advancing.
 func (to To) avoidTrim(e *offsets.Entry, earlier, announced uint64) error {
 	switch {
 	case announced == earlier || announced <= e.Next:
