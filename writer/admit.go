@@ -20,12 +20,13 @@ func (w *Writer) admit(exclusive bool) error {
 			w.changed.Wait()
 			w.blockedAppends--
 			if w.blockedAppends == 0 && len(w.atomics) > 0 && !w.tickets.busy() {
-				// The queued atomic appends have waited for the blocked appends to go first.
+				// Atomic appends let blocked ordinary appends go first. This was the last of those, so wake them.
 				w.changed.Broadcast()
 			}
 		case !w.shared() && w.backlogFull():
-			// A shared writer does not wait here, because its background sync would in turn wait
-			// for exclusive access. It syncs by itself once it holds the locks.
+			// Wait for the background sync to reduce the unsynced data. A writer that shares its log with other
+			// processes must not wait here, because its background sync needs exclusive access, which this caller
+			// may have. Such a writer syncs just before it writes instead.
 			if !stalled {
 				w.stats.stalls++
 				stalled = true

@@ -35,8 +35,8 @@ func (w *privateWriter) AppendAtomic(r batches.Request) (batches.Entry, error) {
 	return c.stored, c.err
 }
 
-// Entries returns the batch journal's entries for an idempotency key, oldest first. An error is a
-// [*BatchError].
+// Entries returns what the batch journal, the file that describes atomic appends, has stored under an idempotency
+// key, oldest first. An error is a [*BatchError].
 func (w *privateWriter) Entries(key batches.Key) ([]batches.Entry, error) {
 	c := &atomicCall{Request: batches.Request{Input: batches.Input{Key: key}}}
 	(*Writer)(w).runAtomic(c)
@@ -49,8 +49,8 @@ func (w *privateWriter) Prepare(data [][]byte) ([][]byte, error) { return w.opts
 // Fit returns how many leading records of data fit in one write and one segment. That is at least one.
 func (w *privateWriter) Fit(data [][]byte) int { return (*Writer)(w).fit(data) }
 
-// Paused blocks appends and calls do with the next offset, so that do can use the batch journal.
-// Call it only from the callback of [Writer.Alone].
+// Paused blocks appends and calls do with the next offset. do may then use the batch journal, the file that
+// describes atomic appends. Call Paused only from the callback of [Writer.Alone].
 func (v *privateWriter) Paused(do func(next uint64) error) error {
 	w := (*Writer)(v)
 	w.mu.Lock()
@@ -59,7 +59,8 @@ func (v *privateWriter) Paused(do func(next uint64) error) error {
 		w.beginExclusive()
 		defer w.endExclusive()
 	}
-	// The journal of a stopped writer may describe an unfinished append, which recovery needs.
+	// A stopped writer may have left an unfinished append in the journal. Recovery needs that entry, so do must
+	// not get to change it.
 	if w.err != nil {
 		return w.err
 	}
@@ -83,7 +84,8 @@ func (w *Writer) runAtomic(c *atomicCall) {
 	}
 	defer w.mu.Unlock()
 	for w.blockedAppends > 0 && !w.tickets.busy() {
-		w.changed.Wait() // a busy queue must not starve ordinary appends
+		// Let the blocked ordinary appends go first, or a steady flow of atomic appends would starve them.
+		w.changed.Wait()
 	}
 	w.beginExclusive()
 	defer w.endExclusive()
@@ -91,8 +93,8 @@ func (w *Writer) runAtomic(c *atomicCall) {
 	calls := w.atomics[:w.fitAtomics()]
 	r := result{err: lockErr}
 	if lockErr == nil {
-		// An atomic append first writes a partial index entry, which flags it as unfinished. The
-		// entries of all earlier records must precede that one.
+		// Write the pending index entries of earlier records now. An atomic append begins by adding a partial
+		// entry to the index, which flags it as unfinished, and no other entry can be written after that.
 		w.publish()
 		r.err = w.admit(true)
 		w.mu.Unlock()
@@ -103,8 +105,8 @@ func (w *Writer) runAtomic(c *atomicCall) {
 		w.mu.Lock()
 	}
 	for _, call := range calls {
-		// The group's failure also replaces a ConflictError, whose next offset may count records of
-		// this group that were not stored.
+		// If the common write failed, every call that depended on it gets that error. It even replaces a
+		// ConflictError, whose Next may count records of earlier calls that were not stored after all.
 		if r.err != nil && !call.decided {
 			call.err = &BatchError{Unknown: r.unknown && call.stored.Count > 0, Err: r.err}
 			call.stored = batches.Entry{}
@@ -186,9 +188,9 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 	return g.part(0, len(g.ends))
 }
 
-// checkKey reads the journal's entries for the idempotency key of c into c.entries. If c is an
-// append, it returns [batches.ErrStale] when the key has been used since the caller looked it up,
-// either in the journal or earlier in this group.
+// checkKey reads the journal's entries for the idempotency key of c into c.entries. If c has records to append, it
+// returns [batches.ErrStale] when another append has used the key since the caller looked it up. That other append
+// may be in the journal or earlier in g.
 func (g *group) checkKey(c *atomicCall) (err error) {
 	if c.Key == (batches.Key{}) {
 		return nil
@@ -211,9 +213,9 @@ func (g *group) checkKey(c *atomicCall) (err error) {
 	return nil
 }
 
-// storeAtomic stores all records of g or none. It first syncs their extent to the batch journal, so
-// that recovery can drop an incomplete write. The caller holds syncMu, so that the synced position
-// does not move meanwhile.
+// storeAtomic stores all records of g or none. It first notes durably in the batch journal which records it is
+// about to write, so that recovery can drop an incomplete write. The caller holds syncMu, so that no sync changes
+// w.synced meanwhile.
 func (w *Writer) storeAtomic(g *group) (stored int, err error) {
 	first := w.live.Next()
 	intent, err := w.active.Announce(first, g.buf, len(g.ends), w.syncedTo().position == w.active.End())

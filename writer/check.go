@@ -46,8 +46,8 @@ func (o *Options) prepare(data [][]byte) ([][]byte, error) {
 	return nil, &RecordError{Index: i, Err: err}
 }
 
-// explain replaces the error for an oversized record with the backend's own error, if the backend
-// has lowered the size limit. It returns any other error unchanged.
+// explain returns o.tooLarge in place of the error for an oversized record. o.tooLarge is set if the storage
+// backend, such as a cluster, has lowered the size limit. Otherwise explain returns err unchanged.
 func (o *Options) explain(err error) error {
 	if o.tooLarge != nil && errors.Is(err, jsonl.ErrTooLarge) {
 		return o.tooLarge
@@ -58,7 +58,8 @@ func (o *Options) explain(err error) error {
 // check returns the index of the first invalid record and its error, or len(data) and nil.
 func (o *Options) check(data [][]byte) (bad int, err error) {
 	if len(data) > 1 && lineBytes(data) >= parallelBytes {
-		return o.checkOnProcs(data, runtime.GOMAXPROCS(0)) // GOMAXPROCS takes a lock, so small inputs avoid it
+		// Call GOMAXPROCS only for large inputs, because it takes a lock.
+		return o.checkOnProcs(data, runtime.GOMAXPROCS(0))
 	}
 	return o.checkPart(data)
 }
@@ -90,8 +91,9 @@ func (o *Options) checkPart(data [][]byte) (bad int, err error) {
 // checkParallel validates data on n goroutines, including the caller's, and waits for them. It
 // returns the index of the first invalid record and its error, or len(data) and nil.
 //
-// The goroutines take parts in order, so every part before an invalid record is checked. They use a
-// copy of the slice, because otherwise that of every append would escape to the heap.
+// The goroutines take parts in order, so every part before an invalid record is checked. They share a copy of the
+// slice data. Sharing data itself would make the compiler allocate it on the heap in every append, even a small
+// one.
 func (o *Options) checkParallel(data [][]byte, n int) (bad int, err error) {
 	parts := split(slices.Clone(data), lineBytes(data)/int64(n*partsPerWorker)+1)
 	var next, found atomic.Int64 // the next part to take; the number of invalid parts

@@ -2,8 +2,8 @@ package writer
 
 import "time"
 
-// checksumDelay is how long a SyncAlways writer gathers checksums before it saves
-// them. In the other modes they wait for the sync that makes their records durable.
+// checksumDelay is how long a SyncAlways writer gathers checksums before it saves them. In the other modes,
+// checksums are saved by the sync that makes their records durable.
 const checksumDelay = 100 * time.Millisecond
 
 // checksummer saves the checksums of a SyncAlways writer shortly after each append.
@@ -20,15 +20,16 @@ func (w *Writer) checksummer() {
 			return
 		}
 		w.tasks.syncMu.Lock()
-		if _, _, err := w.beginSync(); err == nil { // an error means that the writer has stopped, which appends report
+		// beginSync selects the checksums to save. It fails only if the writer has stopped, which appends report.
+		if _, _, err := w.beginSync(); err == nil {
 			w.saveChecksums(false)
 		}
 		w.tasks.syncMu.Unlock()
 	}
 }
 
-// saveChecksums writes the checksums that were staged for saving, and syncs their file if sync is
-// set. Their records must be durable. A failure loses no record, so it is only a warning.
+// saveChecksums writes the checksums that the last call of StageChecksums selected, and syncs their file if sync
+// is set. Their records must already be durable. A failure loses no record, so it is only a warning.
 func (w *Writer) saveChecksums(sync bool) {
 	if err := w.active.SaveChecksums(sync); err != nil {
 		w.warn(err.Error())

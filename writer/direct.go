@@ -11,9 +11,9 @@ import (
 const (
 	// syncBytes is the number of unsynced bytes that starts a background sync.
 	syncBytes = 64 << 20
-	// syncEntries is the number of unsynced index entries that starts a background sync of a plain
-	// file. Such a file has no partition.json to say which entries to rebuild after a power loss,
-	// and only its last 524,288 entries are searched for a hole.
+	// syncEntries is the number of unsynced index entries that starts a background sync of a plain file. After a
+	// power loss, only the last 524,288 entries of its index are checked for lost writes, so the unsynced ones
+	// must stay within those. A partition needs no such limit, because partition.json says what was synced.
 	syncEntries = 1 << 18
 	// stallBytes is the number of unsynced bytes at which appends block.
 	stallBytes = segment.MaxUnsynced
@@ -47,7 +47,8 @@ func (w *Writer) end() int64 {
 // writeBatch stores the records of one batch. The caller holds mu.
 func (w *Writer) writeBatch(data [][]byte) result {
 	size := lineBytes(data)
-	// Encoding in the tail cache saves a copy. room is nil if the batch is too large for the cache.
+	// Build the lines directly in the cache of recent records, which saves copying them there later. room is nil
+	// if the batch is too large for that cache.
 	room := w.live.Room(size, len(data))
 	if room == nil && w.opts.Sync == SyncBuffered {
 		// A batch that is too large for the cache is written immediately, so the buffered records
@@ -97,7 +98,8 @@ func (w *Writer) encode(room []byte, size int64, data [][]byte) []byte {
 	return buf
 }
 
-// afterWrite starts or schedules the sync, flush and publication of a stored batch.
+// afterWrite follows up a stored batch of the given number of records. It starts or schedules the sync, the flush
+// of buffered records, and the write of the index entries.
 func (w *Writer) afterWrite(records int) error {
 	if w.opts.Sync == SyncInterval && w.dirty.since.IsZero() {
 		w.dirty.since = time.Now()
@@ -108,9 +110,9 @@ func (w *Writer) afterWrite(records int) error {
 			return err
 		}
 	}
-	// The first append after an idle moment is published at once, because no burst is under way
-	// whose index entries could share the write. SyncBuffered always defers publishing, because its
-	// callers chose appends without system calls.
+	// Index entries are normally written a little later, so that appends in quick succession share one write. The
+	// first append after an idle moment has none to share with, so it writes its entries at once. SyncBuffered
+	// never does that, because its appends are meant to avoid system calls.
 	pending := len(w.live.Pending())
 	alone := pending == records && w.opts.Sync != SyncBuffered && w.bursts.Due()
 	if alone || pending >= maxPending || w.publishDue.Load() {
@@ -131,8 +133,8 @@ func (w *Writer) syncIfDue() {
 	}
 }
 
-// flush writes the records that SyncBuffered holds. A failure poisons the writer, because they
-// were acknowledged and readers may have seen them. The caller holds mu.
+// flush writes the records that SyncBuffered holds in memory. A failure stops the writer permanently, because
+// those records were acknowledged and readers may have seen them. The caller holds mu.
 func (w *Writer) flush() error {
 	for lines := w.live.Buffered(); len(lines) > 0; lines = w.live.Buffered() {
 		if err := w.active.Write(lines); err != nil {

@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// watchInterval is how often an idle writer checks whether an editor saved its file.
-// Until the writer notices, records that the save dropped exist only in its process.
+// watchInterval is how often an idle writer checks whether an editor saved its records file. Such a save can drop
+// the newest records, which are lost if the writer exits before it has noticed and restored them.
 const watchInterval = 500 * time.Millisecond
 
 // reconcile handles checkErr, the result of checking that no other program has changed the records
@@ -22,8 +22,9 @@ func (w *Writer) reconcile(checkErr error, unaccepted []byte) error {
 	}
 	report, err := w.active.Reconcile(checkErr, w.live, unaccepted)
 	if err != nil {
-		// Save the checksums of the original records, so that a later verification finds the edit.
-		// The records must be durable before their checksums.
+		// The file was really changed and could not be restored. Save the checksums of the records as they were
+		// appended, so that a later verification finds the edit. Sync the records first, because a checksum must
+		// not reach the disk before its record.
 		if w.opts.Sync != SyncAlways {
 			if syncErr := w.active.SyncRecords(); syncErr != nil {
 				return errors.Join(err, syncErr)
@@ -42,9 +43,9 @@ func (w *Writer) reconcile(checkErr error, unaccepted []byte) error {
 	return nil
 }
 
-// checkFiles pauses appends and checks whether another program has changed the files. It repairs a
-// harmless save by an editor. Any other change or error poisons the writer. The caller holds
-// syncMu.
+// checkFiles pauses appends and checks whether another program has changed the files. If an editor saved the
+// records file without changing a record, it restores any records that the save dropped. Any other change or error
+// stops the writer permanently. The caller holds syncMu.
 func (w *Writer) checkFiles() error {
 	w.committing.Lock()
 	defer w.committing.Unlock()
@@ -64,7 +65,8 @@ func (w *Writer) checkFiles() error {
 func (w *Writer) edited() (vfs.Info, bool) {
 	w.mu.Lock()
 	active, end, stopped := w.active, int64(0), w.err != nil
-	if !w.shared() { // the end of a shared log changes without mu, so it cannot be read here
+	if !w.shared() {
+		// If other processes share the log, its end changes without mu and cannot be read here, so end stays 0.
 		end = active.End()
 	}
 	w.mu.Unlock()

@@ -59,8 +59,8 @@ func (g *group) part(at, n int) result {
 	return r
 }
 
-// appendGrouped adds data to the forming group and waits for its commit. One group is committed at
-// a time, and the next one forms meanwhile.
+// appendGrouped adds data to the group of concurrent appends that will be written next, and waits until that group
+// is stored. One group is written at a time, by one of its callers, while the next one collects records.
 func (w *Writer) appendGrouped(data [][]byte) result {
 	w.mu.Lock()
 	g, at, err := w.join(data)
@@ -163,8 +163,8 @@ func (w *Writer) commit(g *group) {
 		g.ends[i] += start
 	}
 	if err := w.syncBacklog(); err != nil {
-		// An earlier group may have poisoned the writer. Nothing of this one was written, so its
-		// outcome is known.
+		// The sync failed, or the writer had already stopped. Nothing of g was written, so the result is a
+		// definite failure and not an unknown outcome.
 		g.result = result{err: err}
 		return
 	}
@@ -187,7 +187,8 @@ func (w *Writer) commit(g *group) {
 		w.tasks.syncMu.Unlock()
 	}
 	if err := w.saveAge(); err != nil && g.result.err == nil {
-		// The records are stored, but the caller must learn that the writer is poisoned.
+		// Saving the segment's age failed, which has stopped the writer. Report that although the records are
+		// stored.
 		g.result.unknown, g.result.err = true, err
 	}
 }
@@ -213,8 +214,8 @@ func (w *Writer) finishGroup(g *group, stored int, err error) {
 	}
 }
 
-// accept adds written and published records to the writer's state. lines holds the records, start
-// is the file position of the first, and ends has the position at which each one ends. The caller
+// accept adds records to the writer's state once they and their index entries are written. lines holds the
+// records, start is the file position of the first, and ends has the position at which each one ends. The caller
 // holds mu.
 func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 	n := ends[len(ends)-1] - start
@@ -245,8 +246,8 @@ func (w *Writer) store(g *group) (stored int, err error) {
 	if err := w.syncBatch(g); err != nil {
 		return 0, err
 	}
-	// From here the batch survives a power loss, but no other process sees it. Another program may
-	// have replaced the file during the fsync.
+	// The batch is written, and synced if required, but not yet in the index. Before indexing it, check that no
+	// other program has replaced or changed the file in the meantime.
 	if err := w.reconcile(a.Check(int64(len(buf))), buf); err != nil {
 		return 0, err
 	}
@@ -254,13 +255,16 @@ func (w *Writer) store(g *group) (stored int, err error) {
 	if err == nil {
 		return k, nil
 	}
-	if g.journal != nil && k > 0 { // readers may have seen a part, so recovery must publish the rest
+	if g.journal != nil && k > 0 {
+		// Only some records of an atomic append were indexed. Readers may have seen those, so they cannot be
+		// rolled back. Stop the writer, and let recovery index the rest.
 		return 0, segment.Uncertain(err)
 	}
 	return k, w.syncRollback(g, w.rollBackUnpublished(ends, k, err))
 }
 
-// syncs reports whether g must be durable before it is published.
+// syncs reports whether the records of g must be synced before their index entries are written. That is so with
+// SyncAlways, and for atomic appends.
 func (w *Writer) syncs(g *group) bool { return w.opts.Sync == SyncAlways || g.journal != nil }
 
 // syncBatch makes a written batch durable, if the sync mode or an atomic append requires it.
@@ -272,7 +276,8 @@ func (w *Writer) syncBatch(g *group) error {
 		return err
 	}
 	if err := w.fsync(); err != nil {
-		// Never retried: the kernel may have dropped the pages.
+		// A failed fsync is never retried: the kernel may have dropped the unwritten pages, so a second fsync
+		// could succeed without storing them.
 		return segment.Uncertain(err)
 	}
 	return nil
@@ -290,8 +295,8 @@ func (w *Writer) syncRollback(g *group, err error) error {
 	return err
 }
 
-// rollBackUnpublished truncates a batch to the k records whose index entries were written. The
-// others are reported as not stored, so recovery must not find and adopt them.
+// rollBackUnpublished truncates a batch to the k records whose index entries were written. The caller is told that
+// the other records were not stored. If they stayed in the file, recovery would add them to the log.
 func (w *Writer) rollBackUnpublished(ends []int64, k int, err error) error {
 	if errors.Is(err, segment.ErrUncertain) {
 		return err

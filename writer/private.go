@@ -36,9 +36,9 @@ func (o *privateOptions) SetLimit(maxBytes int, tooLarge error) {
 // Prepare validates and compacts records as [Writer.AppendBatch] does.
 func (o *privateOptions) Prepare(data [][]byte) ([][]byte, error) { return (*Options)(o).prepare(data) }
 
-// Valid reports whether a writer would accept all of data without compacting it. It leaves one
-// processor free, because the append of the previous batch may be running and would otherwise wait
-// for a processor after each system call.
+// Valid reports whether a writer would accept all of data without compacting it. It validates in parallel, but
+// leaves one processor free. The caller may be appending the previous batch meanwhile, and that append would
+// otherwise wait for a processor after each system call.
 func (o *privateOptions) Valid(data [][]byte) bool {
 	_, err := (*Options)(o).checkOnProcs(data, runtime.GOMAXPROCS(0)-1)
 	return err == nil

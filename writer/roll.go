@@ -7,9 +7,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// A roll seals the active segment and starts the next one. Package segment specifies the order of
-// its steps. Only a group leader or a caller with exclusive access rolls, so appends wait for it.
-// Most of the segment is therefore synced in the background beforehand.
+// A roll seals the active segment and starts the next one. Package segment specifies the order of its steps. All
+// appends wait during a roll. To keep that wait short, most of the segment is synced in the background beforehand.
 
 // rollRetry is the delay after a failed roll.
 const rollRetry = time.Second
@@ -29,7 +28,7 @@ var ErrNoSegments = errors.New("a plain file has no segments; use a partition di
 type rolling struct {
 	created     time.Time  // when the active segment got its first record
 	expired     bool       // the first record is at least SegmentAge old
-	unsaved     bool       // other shared writers cannot yet read created from partition.json
+	unsaved     bool       // created is not yet in partition.json, where other processes that append need it
 	syncedAhead bool       // a sync was requested because the segment is nearly full
 	retryAt     time.Time  // when to retry a deferred roll; zero if there is none
 	timer       goroutines // the goroutine that rolls an expired segment
@@ -94,7 +93,8 @@ func (w *Writer) lockAndRollIfDue(records int, size int64) {
 	defer w.endExclusive()
 	if err := w.lockSharedWithMu(); err != nil {
 		w.rolling.retryAt = time.Now().Add(rollRetry)
-		return // the process that holds the locks will roll, or a later append will
+		// The log's locks could not be taken. The process that holds them will roll, or a later append will.
+		return
 	}
 	defer w.unlockShared()
 	w.rollIfDue(records, size)
@@ -156,8 +156,8 @@ func (w *Writer) rollFiles() error {
 	return nil
 }
 
-// seal publishes and syncs the active segment. It also checks that no other program has changed
-// the files, because a sealed segment is never checked again. The caller holds syncMu.
+// seal writes the pending index entries of the active segment and syncs its files. It also checks that no other
+// program has changed them, because the writer never checks a sealed segment again. The caller holds syncMu.
 func (w *Writer) seal() error {
 	to, unpublished, err := w.beginSync()
 	if err != nil {
@@ -172,7 +172,9 @@ func (w *Writer) seal() error {
 		return w.poison(err)
 	}
 	if unpublished != nil {
-		w.dirty.since = w.dirty.syncing // nothing was synced, so the unsynced writes are as old as before
+		// The index could not be written, so nothing was synced. Restore the time of the oldest unsynced write,
+		// which beginSync cleared.
+		w.dirty.since = w.dirty.syncing
 	}
 	w.dirty.syncing = time.Time{}
 	return unpublished

@@ -11,8 +11,8 @@ func (w *Writer) startAgeIfEmpty() {
 	}
 }
 
-// saveAge stores the time of the segment's first record in partition.json, unless that is done. The
-// other writers of a shared log would otherwise count the segment's age from its creation.
+// saveAge stores in partition.json when the active segment got its first record, if that time is still unsaved.
+// Other processes that append to the log would otherwise count SegmentAge from the segment's creation.
 func (w *Writer) saveAge() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -28,7 +28,7 @@ func (w *Writer) shared() bool { return w.owner.Enter != nil }
 // mu.
 func (w *Writer) lockShared() error {
 	if !w.shared() {
-		return nil // the caller's operation checks for a poisoned writer
+		return nil // the caller itself checks later whether the writer has stopped
 	}
 	if err := w.Err(); err != nil {
 		return err
@@ -122,7 +122,8 @@ func (w *Writer) loadShared(t hooks.Taken) {
 		w.rolling.retryAt = time.Time{}
 		w.synced = syncPoint{0, t.Active.Base}
 	}
-	if t.Active != old { // a running sync reads w.active without mu, so avoid a needless write
+	if t.Active != old {
+		// Assign only on a change. syncMu is held only then, and a running sync reads w.active without mu.
 		w.active = t.Active
 	}
 	w.live.Restart(t.Active.Base, t.Next, t.Active.End())
@@ -152,7 +153,8 @@ func (w *Writer) syncInBackground() error {
 	if !w.shared() {
 		return w.syncAll()
 	}
-	// Compare offsets, because the end position may be read only under the locks of the log.
+	// Find out whether anything is unsynced. Compare offsets and not byte positions, because the end position may
+	// be read only under the log's locks, which are not held yet.
 	w.mu.Lock()
 	idle := w.live.Next() == w.synced.next
 	w.mu.Unlock()
@@ -165,8 +167,9 @@ func (w *Writer) syncInBackground() error {
 	return w.syncAll()
 }
 
-// presync syncs the written records, but does not raise the durable watermark. It holds syncMu, so
-// that the file is not closed meanwhile.
+// presync syncs the records file without the locks of a shared log, so that a later sync under those locks has
+// little left to do. It does not advance [Writer.Durable]. It holds syncMu, so that the file is not closed
+// meanwhile.
 func (w *Writer) presync() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
@@ -190,20 +193,22 @@ func (w *Writer) syncAtClose() error {
 	if !w.shared() {
 		return w.syncNow()
 	}
-	// Another process may hold the locks for a long time, so sync without them first. Every record
-	// of this writer is in this file, or in one that was synced before it was sealed.
+	// Another process may hold the log's locks for a long time, so sync the active segment without them first.
+	// That makes all records of this writer durable, because earlier segments were synced when they were sealed.
 	if err := w.presync(); err != nil {
 		return err
 	}
 	if w.lockShared() != nil {
-		return w.Err() // the next holder of the locks saves the durable watermark
+		// The records are already durable, so failing to get the locks is no error. Their next holder notes in
+		// partition.json how much is synced.
+		return w.Err()
 	}
 	defer w.unlockShared()
 	return w.syncNow()
 }
 
-// syncBacklog syncs a shared log if too much of it is unsynced. The caller holds the locks of the
-// log. For any log, it returns the error of a poisoned writer.
+// syncBacklog syncs a log that other processes also append to, if too much of it is unsynced. The caller holds the
+// locks of such a log. For any kind of log, it returns an error if the writer has stopped.
 func (w *Writer) syncBacklog() error {
 	w.mu.Lock()
 	err, full := w.err, w.shared() && w.backlogFull()

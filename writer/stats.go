@@ -50,8 +50,8 @@ type counts struct {
 	deferredRolls uint64
 	rollError     string
 
-	// before holds the totals when the active segment was started. Its statistics are
-	// derived by subtraction, so appends need no extra counters.
+	// before holds the writer's totals at the time when the active segment was started. That segment's statistics
+	// are the current totals minus these, so appends need no extra counters.
 	before SegmentStats
 	sealed []SegmentStats // the most recently sealed segments, oldest first
 }

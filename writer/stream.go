@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// streamBytes is the size of each of the two buffers of ReadFrom. With a quarter of this size,
-	// passing lines between its goroutines takes half of the time.
+	// streamBytes is the size of each of the two buffers of ReadFrom. With 256 KiB, ReadFrom would spend half of
+	// its time passing lines from its reading goroutine to its storing one.
 	streamBytes = 1 << 20
 	// minRead is the minimum buffer space for a read.
 	minRead = 64 << 10
@@ -66,7 +66,8 @@ func (o *privateOptions) ReadLines(r io.Reader, put func([][]byte) (first uint64
 	s.changed = sync.NewCond(&s.mu)
 	err := s.run()
 	if s.failure != nil {
-		err = s.failure // the failed store concerns earlier lines than the input's error
+		// Prefer the error of put to one of the input, because it concerns earlier lines.
+		err = s.failure
 	}
 	if err == nil {
 		return s.read, nil
@@ -78,9 +79,9 @@ func (o *privateOptions) ReadLines(r io.Reader, put func([][]byte) (first uint64
 	return s.read, out
 }
 
-// stream is the state of one ReadFrom call. The calling goroutine reads and validates, while a
-// second one stores the lines that are ready. Passing lines to it never blocks, and no complete
-// line is held back when the input pauses.
+// stream is the state of one ReadFrom call. The calling goroutine reads and validates, while a second one stores
+// the lines that are ready. Handing lines to the second goroutine never blocks, and no complete line is held back
+// when the input pauses.
 type stream struct {
 	opts  *Options
 	put   func([][]byte) (first uint64, err error) // stores valid lines
@@ -181,8 +182,8 @@ func (s *stream) readAll() error {
 	}
 }
 
-// makeRoom ensures buffer space for a read and reports whether to continue. If the
-// buffer is full, it waits until the other one is stored and swaps them.
+// makeRoom ensures that s.buf has space for a read. If s.buf is full, it waits until the lines in s.spare are
+// stored, and swaps the two buffers. It returns false if storing has failed.
 func (s *stream) makeRoom() (ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// publishDelay is how long the index entries of a burst of appends are collected. A record
-	// stays invisible to other processes for at most twice as long. That keeps the promised limit
-	// of 2 ms even if a timer is late.
+	// publishDelay is how long the index entries of consecutive appends are collected before they are written. A
+	// record stays invisible to other processes for at most twice as long. That leaves a margin for late timers
+	// within the documented limit of 2 ms.
 	publishDelay = 800 * time.Microsecond
 	// flushDelay replaces publishDelay for SyncBuffered, which promises to write a record within 10
 	// ms.
 	flushDelay = 4500 * time.Microsecond
-	// retryDelay is the time between attempts to publish on a full disk.
+	// retryDelay is the wait before a failed index write or background sync is tried again, as on a full disk.
 	retryDelay = 100 * time.Millisecond
 )
 
@@ -34,8 +34,8 @@ func (w *Writer) start() {
 	t.publish, t.sync, t.quit = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{})
 	if w.active.Editable() {
 		t.running.Go(w.watcher)
-		// A shared writer saves checksums only when it syncs, so that it need not take the locks of
-		// the log just for them.
+		// A writer that shares its log with other processes gets no checksum goroutine, which would have to take
+		// the log's locks each time. It saves checksums when it syncs instead.
 		if w.opts.Sync == SyncAlways && !w.shared() {
 			t.checksums = make(chan struct{}, 1)
 			t.running.Go(w.checksummer)
@@ -113,8 +113,8 @@ func (w *Writer) publisher() {
 	}
 }
 
-// publishNow publishes the pending entries, and returns false if that must be retried. Otherwise
-// the next append wakes the publisher again.
+// publishNow writes the pending index entries, and returns false if that failed and must be retried. After a
+// success, the background goroutine that called it sleeps until an append wakes it.
 func (w *Writer) publishNow() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -148,8 +148,9 @@ func (w *Writer) syncer() {
 		if w.Err() != nil {
 			return
 		}
-		// The index could not be written (a full disk), or another process holds the locks. Wake
-		// the appends that wait for this sync, so that they see an index error.
+		// The sync failed but can be retried: the index could not be written, as on a full disk, or another
+		// process holds the locks. Wake the appends that wait for this sync, so that they return any index error
+		// instead of blocking.
 		w.changed.Broadcast()
 		select {
 		case <-time.After(retryDelay):
@@ -196,13 +197,13 @@ func (w *Writer) syncNow() error {
 	return errors.Join(unpublished, w.err)
 }
 
-// syncRecords makes every accepted record durable, but leaves the index and partition.json to the
-// next full sync. After a crash, recovery finds the records by scanning. A full disk therefore does
-// not poison the writer here, although a failed fdatasync does.
+// syncRecords makes every accepted record durable by syncing only the records file. After a crash, recovery finds
+// the records by scanning. It does not depend on writing the index or partition.json, so a full disk does not stop
+// the writer here, although a failed fdatasync does.
 func (w *Writer) syncRecords() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
-	to, _, err := w.beginSync() // unpublished records are synced too
+	to, _, err := w.beginSync() // ignore a failed index write; the records are synced anyway
 	if err != nil {
 		return err
 	}
@@ -256,8 +257,8 @@ func (w *Writer) syncFiles(to syncPoint, published bool) error {
 	if err := w.active.SyncIndex(); err != nil {
 		return err
 	}
-	// The path may name another directory by now. Its partition.json must not get the watermark of
-	// these files.
+	// Check that the directory was not replaced. partition.json is saved by path below, so it would otherwise tell
+	// another log that its records are synced up to this position.
 	if w.active.CheckNames() != nil {
 		if err := w.checkFiles(); err != nil {
 			return err
@@ -271,7 +272,8 @@ func (w *Writer) syncFiles(to syncPoint, published bool) error {
 	return w.owner.Save(to.position, w.createdAt())
 }
 
-// raiseDurable advances the durable watermark to next, unless a group commit has passed it.
+// raiseDurable sets w.durable, the offset below which records survive a power loss, to next. It never lowers the
+// value, which a concurrent append may have raised further.
 func (w *Writer) raiseDurable(next uint64) {
 	for {
 		old := w.durable.Load()

@@ -43,11 +43,11 @@ type Writer struct {
 	leading        bool          // one of the callers is committing a group of appends
 	forming        *group        // the group that appends join; nil if there is none
 	spare          groupBuffers  // memory for the next group
-	buf            []byte        // the lines of an ungrouped batch that does not fit in the tail cache
+	buf            []byte        // the lines of an ungrouped batch that does not fit in the cache of recent records
 	ends           []int64       // the end position of each record of an ungrouped batch
 	synced         syncPoint     // the records and the index are durable up to here
 	dirty          dirty         // the age of the unsynced writes
-	bursts         idle.Bursts   // tells a lone append from one in a burst
+	bursts         idle.Bursts   // tells an append after an idle moment from one in a quick succession
 	rolling        rolling
 
 	tasks tasks
@@ -194,8 +194,8 @@ func (w *Writer) Sync() error { return w.syncAll() }
 // Close does not release the locks. If the Writer came from a partition, close the
 // partition instead.
 func (w *Writer) Close() error {
-	// A roll by age needs exclusive access to finish, and so does the background sync of a shared
-	// log. Stop them before taking that access.
+	// Stop the goroutines that take exclusive access before Close takes it, or they would wait for each other.
+	// Those are the one that rolls old segments and, if other processes share the log, the one that syncs.
 	w.rolling.timer.stop()
 	if w.shared() {
 		w.tasks.stop()
