@@ -45,8 +45,7 @@ func (a fileAppender) append(_ context.Context, expect *uint64, data [][]byte, _
 	return storedRun(run{head.first, len(data)}, err), nil, err
 }
 
-// storedRun returns the records that a writer has stored, given that it was asked to store all and
-// returned err.
+// storedRun returns the part of the run all that was stored by an append that returned err.
 func storedRun(all run, err error) run {
 	if err == nil {
 		return all

@@ -121,8 +121,8 @@ func (a *storeAppender) put(ctx context.Context, expect *uint64, data [][]byte, 
 				expect = new(first + uint64(n))
 			}
 		}
-		// Another writer may have appended first. That is an error only if the offset was
-		// prescribed. Otherwise the loop sends the remaining records again.
+		// Another writer may have appended first. That is an error only if expect requires a certain offset. Otherwise
+		// the loop sends the remaining records again.
 		conflict := errors.Is(err, store.ErrConflict)
 		if conflict && expect != nil {
 			_, next, err := a.reader.Bounds(ctx)

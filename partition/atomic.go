@@ -63,8 +63,9 @@ func (p *Partition) AppendAtomic(data [][]byte, opts *AppendOptions) (first uint
 			r.Digest = r.Digest.Add(record)
 		}
 	}
-	// A request names the last batch that it knows to be stored with its key, at first none. If the
-	// log has a later one, it refuses the request as stale, and that batch decides the outcome.
+	// r.After is the last batch that this call knows to have the same key, at first none. If the log has a later one,
+	// StoreAtomic returns ErrStale. That batch is then a repeat of this one, a misuse of the key, or lost, in which
+	// case the loop stores the records again.
 	for {
 		if len(data) > 0 {
 			stored, err := internal.StoreAtomic(r)
@@ -126,7 +127,7 @@ func (p *privatePartition) StoreAtomic(r batches.Request) (batches.Entry, error)
 func (p *privatePartition) FitAtomic(data [][]byte) int {
 	log, err := p.atomicLog()
 	if err != nil {
-		return len(data) // StoreAtomic returns the error
+		return len(data) // the caller's StoreAtomic will report the same error
 	}
 	return batches.Fit(data[:log.Fit(data)])
 }
@@ -152,7 +153,9 @@ func (p *privatePartition) Entries(ctx context.Context, key batches.Key) ([]batc
 		if err != nil {
 			return nil, &BatchError{Err: fmt.Errorf("cannot check the records that the idempotency key stored: %w", err)}
 		}
-		entries[i].Lost = !found && (e.Lost || !trimmed) // a restore can bring lost records back
+		// Records that are found are not lost, even if they were before a restore. Trimmed ones keep their earlier
+		// state.
+		entries[i].Lost = !found && (e.Lost || !trimmed)
 	}
 	return entries, nil
 }
@@ -161,7 +164,7 @@ func (p *privatePartition) Entries(ctx context.Context, key batches.Key) ([]batc
 // whose records the log has lost. Readers may have seen both.
 func (p *privatePartition) WarnStoredAgain(e batches.Entry) {
 	logger := p.opts.Logger
-	if logger == notice.NoLogger { // duplicates must not go unnoticed
+	if logger == notice.NoLogger { // warn even without a Logger, because duplicates must not go unnoticed
 		logger = slog.Default()
 	}
 	logger.Warn(fmt.Sprintf("stored records again from offset %d, because the log no longer has them as their idempotency key stored them; "+

@@ -94,7 +94,8 @@ func (a *auditor) admit() error {
 		if !a.signing.failed.Load() {
 			return nil
 		}
-		return a.signing.flush() // appends are refused for as long as the stored records cannot be signed
+		// The last signature failed. Try again, and refuse the append if the stored records still cannot be signed.
+		return a.signing.flush()
 	}
 	if (a.audited.Load() || a.inAuditTopic.Load()) && !a.opts.mirror.on {
 		return fmt.Errorf("%s: %w", a.path, ErrNoKey)
@@ -110,8 +111,8 @@ func (a *auditor) detect(meta *segment.Meta) error {
 		// A crash, a repair or an older version may have left partition.json without its audit
 		// flag, so the presence of a checkpoint decides.
 		if _, err := a.opts.FS.Lstat(filepath.Join(a.path, filename.Checkpoint)); err != nil {
-			// Making a topic an audit log may have been interrupted before it reached this
-			// partition.
+			// The partition has no checkpoint. Its topic may still require signatures, if making that an audit log was
+			// interrupted before it reached this partition.
 			if _, numbered := offsets.ParsePartition(filepath.Base(a.path)); numbered {
 				topic, err := offsets.Locate(a.loc)
 				if errors.Is(err, syscall.EIO) {
@@ -193,7 +194,7 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 	if s == nil {
 		return nil
 	}
-	// A shared writer stays open after a failure, so its next batch must repeat the recovery.
+	// Remember a failure. A shared writer stays open after one, and must repeat the recovery before its next batch.
 	defer func() {
 		s.err = err
 		s.needsRecovery = err != nil
@@ -216,8 +217,8 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 		s.signer.Join(member)
 	} else if was := s.signer.Signed().Member; explicit && was.Topic == "" ||
 		was.Topic == member.Topic && was.Partition == member.Partition && was.Partitions < member.Partitions && a.countIsSigned(topic.Path, member) {
-		// The checkpoint may gain a topic, or a higher count of partitions. Signing any other
-		// change would approve a moved or removed partition.
+		// Only two changes of the log's signed place in a topic are accepted: joining one, and a higher count of
+		// partitions. Signing any other would approve a moved or removed partition.
 		s.signer.Join(member)
 	}
 
@@ -236,11 +237,13 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 			return fmt.Errorf("cannot sign the records from offset %d: %w", from, err)
 		}
 	}
-	// The log counts as closed until this writer first appends.
+	// The new checkpoint says that the log is closed. This writer signs that it is open before its first append.
 	s.signer.SetClosed(true)
 	err = s.signer.Adopt()
 	if vfs.IsDiskFull(err) && next == from && a.audited.Load() && !explicit {
-		a.warn("cannot renew the signature: " + err.Error()) // the log must open, so that retention can make room
+		// Every record is already signed, so only warn. The log must open on a full disk, so that retention can make
+		// room.
+		a.warn("cannot renew the signature: " + err.Error())
 		s.signer.SetClosed(s.signer.Signed().Closed)
 	} else if err != nil {
 		return err
@@ -257,7 +260,7 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 
 // countIsSigned reports whether the last partition of the topic in dir has a checkpoint, signed
 // with this writer's key, that states the partition count m.Partitions. Anyone can raise the count
-// in topic.json, and signing it unchecked would make room for a planted partition.
+// in topic.json, and signing it unchecked would let a forged partition pass as part of the topic.
 func (a *auditor) countIsSigned(dir string, m merkle.Member) bool {
 	m.Partition = m.Partitions - 1
 	c, err := merkle.ReadCheckpoint(a.opts.FS, filepath.Join(dir, strconv.Itoa(m.Partition)))
@@ -378,5 +381,5 @@ func (a *auditor) storedCheckpoint() (*merkle.Checkpoint, error) {
 	if err != nil || !topic.Audit {
 		return nil, err
 	}
-	return &merkle.Checkpoint{}, nil // the mirror has not stored the first checkpoint yet
+	return &merkle.Checkpoint{}, nil // the log is a copy whose first checkpoint has not arrived yet
 }

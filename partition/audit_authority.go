@@ -48,7 +48,7 @@ func (a *auditor) closeShared(w *writer.Writer) (err error) {
 	if a.signing == nil || !a.opts.Shared || !a.signing.appending.Load() {
 		return nil
 	}
-	// If the locks cannot be taken, the writer that holds them or takes them next signs the close.
+	// A failure to take the locks is ignored: the writer that holds them, or takes them next, signs the close instead.
 	_ = w.Alone(func(writer.Turn) error {
 		err = a.signing.signClosed(a.warn)
 		return nil

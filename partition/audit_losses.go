@@ -18,7 +18,7 @@ const lossInterval = time.Minute
 // lossWatch detects signed records that were trimmed or removed although the signed policy still
 // keeps them. It runs before each signature, because later records could make the policy allow the
 // loss and so hide it. The loss goes into the same checkpoint as those records, so a crash discards
-// both or neither. The mutex of the signing that contains a lossWatch guards it.
+// both or neither. A lossWatch is guarded by signing.mu.
 type lossWatch struct {
 	*target
 	meta     *metaWriter
@@ -33,7 +33,8 @@ func (w *lossWatch) observe(s *merkle.Signer) error {
 		return nil
 	}
 	start := w.meta.current().Start
-	if !w.opts.Shared { // a shared writer has just read partition.json
+	// Reread partition.json, in case another program has raised the start. A shared writer has just done so.
+	if !w.opts.Shared {
 		stored, err := w.readMeta()
 		if _, corrupt := errors.AsType[*segment.CorruptError](err); err != nil && !corrupt {
 			return err
@@ -85,7 +86,7 @@ func (w *lossWatch) missing(pairs []segment.Pair, covered uint64) (from, to uint
 	}
 	for i, pair := range pairs {
 		if covered < pair.Base {
-			// A listing can overlook a segment that is being compressed.
+			// The listing has a gap here. Confirm it, because a listing can overlook a segment that is being compressed.
 			if gone, err := absent(covered); err != nil {
 				return 0, 0, err
 			} else if gone {
@@ -98,7 +99,7 @@ func (w *lossWatch) missing(pairs []segment.Pair, covered uint64) (from, to uint
 		if gone, err := absent(pair.Base); err != nil {
 			return 0, 0, err
 		} else if gone {
-			continue // an empty file covers nothing, whatever its index lists
+			continue // an empty records file counts as absent, whatever its index lists
 		}
 		idx, err := set.StatIndex(pair)
 		if ignoreMissing(err) != nil {

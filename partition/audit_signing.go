@@ -207,7 +207,8 @@ func (s *signing) rotate(next *SigningKey) error {
 }
 
 // flush signs the pending records of an exclusive writer. It does nothing if s is nil or the log is
-// shared. A shared writer has signed each batch already, and the caller may not hold its locks.
+// shared. A shared writer has signed each batch already, and could sign again only under the log's locks, which the
+// caller might not hold.
 func (s *signing) flush() error {
 	if s == nil || s.quit == nil {
 		return nil

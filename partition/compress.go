@@ -149,8 +149,8 @@ func selectSegments(t *target, how CompressOptions, report *CompressReport) (pen
 	if len(pending) == 0 {
 		return nil, nil
 	}
-	// The writer may not have synced the roll yet. A power loss would then make a
-	// converted segment the active one again.
+	// Sync the directory, because the writer may not yet have synced the roll that sealed a pending segment. A power
+	// loss could otherwise make a converted segment the active one again.
 	return pending, t.opts.FS.SyncDir(t.path)
 }
 
@@ -198,9 +198,9 @@ func convert(ctx context.Context, t *target, pair segment.Pair, undo bool, progr
 			if !errors.Is(err, fs.ErrNotExist) {
 				return nil
 			}
-			// The trim has removed a file, so its start offset is durable and the converted copy
-			// may go too. The trim itself misses that copy if it listed the directory during the
-			// rename, or was run by an earlier version of jlq.
+			// Remove the converted copy too. That is safe, because a trim deletes files only after its new start
+			// offset is durable. The trim itself misses the copy if it listed the directory while the copy was being
+			// renamed, or was run by an earlier version of jlq.
 			return t.segments().Remove(segment.Files{Pair: pair, HasRecords: true, HasCompressed: true})
 		}
 	}
@@ -235,7 +235,7 @@ func retained(t *target, pair segment.Pair) (*segment.Meta, error) {
 	if meta == nil || pair.Base >= meta.Start {
 		return meta, err
 	}
-	// The log may start within the segment.
+	// The segment starts below the log's start offset, but is still retained if that offset lies within it.
 	found, err := t.segments().List()
 	if err != nil {
 		return nil, err

@@ -25,9 +25,9 @@ type CompressionStats struct {
 	Skipped []SkippedSegment `json:"skipped,omitempty"`
 }
 
-// compressRound limits one round of background compression. A round waits this long for a free
-// slot, and then starts on further segments for this long. Retention runs between rounds, so a
-// backlog in this or another partition cannot make the log outgrow its limits.
+// compressRound limits one round of background compression. A round waits at most this long for a place in
+// compressorSlots, and then keeps starting new segments for this long. Retention runs between rounds, so a backlog in
+// this or another partition cannot make the log outgrow its limits.
 const compressRound = time.Second
 
 // compressorSlots is a semaphore that limits how many partitions of this process compress at once,

@@ -100,8 +100,7 @@ func parseConfig(file string, data []byte, err error) (Config, string, error) {
 }
 
 // settingsOwner returns the topic that loc is a partition of, or else loc itself, for a log on a
-// cluster or in object storage. It needs no I/O, because there only the partition of a topic has a
-// name with one slash.
+// cluster or in object storage. It needs no I/O: on those backends, a name with exactly one slash always means TOPIC/PARTITION.
 func settingsOwner(loc store.Location) store.Location {
 	if strings.Count(loc.Name(), "/") == 1 {
 		return loc.Dir()
@@ -132,7 +131,7 @@ func configDir(loc store.Location) (string, error) {
 		return "", &fs.PathError{Op: "configure", Path: path, Err: ErrNoSegments}
 	}
 	topic, err := offsets.Locate(loc)
-	// A partition remains writable if its topic.json is damaged.
+	// If the error is a damaged topic.json, use the directory of that file anyway, so that the partition remains writable.
 	if e, ok := errors.AsType[*fs.PathError](err); ok && !errors.Is(err, syscall.EIO) && filepath.Base(e.Path) == filename.Topic && filepath.Dir(e.Path) != filepath.Clean(path) {
 		if _, statErr := fsys.Stat(e.Path); statErr == nil {
 			return filepath.Dir(e.Path), nil
@@ -144,7 +143,7 @@ func configDir(loc store.Location) (string, error) {
 // UpdateConfig calls change with the settings of the partition or topic at path,
 // and stores the result atomically and durably unless change fails. It drops no
 // records and works beside a running writer, which keeps its old settings; see [Config].
-// Concurrent updates take turns, and each waits for up to [Options.LockWait].
+// Concurrent updates run one at a time, and each waits for up to [Options.LockWait].
 //
 // If there is no log at path, UpdateConfig first creates an empty partition, unless
 // [Options.NoCreate] is set. Mode and AllowNetwork also apply. opts may be nil.
@@ -153,7 +152,7 @@ func configDir(loc store.Location) (string, error) {
 // [ErrNoSegments] for a plain file, and [fs.ErrInvalid] for a negative value or
 // for one partition of a topic.
 //
-// On a cluster, change is called again if another update was first. A setting that needs
+// On a cluster, change is called again if another process has updated the settings meanwhile. A setting that needs
 // segments is refused with an error that matches cluster.ErrNeedsFiles.
 func UpdateConfig(path string, opts *Options, change func(*Config) error) error {
 	o := opts.withDefaults()
@@ -210,7 +209,7 @@ func storeConfig(loc store.Location, opts Options, replace bool, change func(*Co
 	_, err = o.FS.Stat(model)
 	if errors.Is(err, fs.ErrNotExist) {
 		model, lock = filepath.Join(path, filename.Partition), file+filename.LockExt
-		err = waiter.wait(func() error { // another process may be creating the log
+		err = waiter.wait(func() error { // retry while another process that is creating the log holds its lock
 			if _, err := o.FS.Stat(model); !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
@@ -250,7 +249,7 @@ func swapConfig(loc store.Location, o *Options, replace bool, change func(*Confi
 	_, err := loc.Stat()
 	if errors.Is(err, fs.ErrNotExist) && !o.NoCreate && !strings.Contains(loc.Name(), "/") {
 		if _, err := changeConfig(loc, Config{}, nil, replace, change); err != nil {
-			return err // refused settings must not leave a log behind
+			return err // the change is tried first, so that refused settings create no log
 		}
 		_, err = loc.OpenOrCreateLog(context.Background(), 0)
 	}

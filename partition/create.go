@@ -53,7 +53,8 @@ func (t *target) create(path string) error {
 		if err := t.refuseNewMember(); err != nil {
 			return err
 		}
-		if !t.opts.mirror.on { // a mirror may copy a lost partition again, and gets a warning during recovery
+		// A mirror, which copies another log, may recreate a partition that lost its files. Recovery warns of that.
+		if !t.opts.mirror.on {
 			if err := t.refuseLost(true); err != nil {
 				return err
 			}
@@ -61,7 +62,7 @@ func (t *target) create(path string) error {
 		if err := t.opts.FS.Mkdir(path, vfs.DirPerm(t.opts.filePerm())); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		return nil // recovery syncs the parent directory
+		return nil // recovery, which runs next, makes the new directory durable
 	}
 	if err := t.refuseSegment(); err != nil {
 		return err
@@ -153,7 +154,7 @@ func (t *target) refuseNewMember() error {
 	if parent.Audit || t.opts.SigningKey != nil {
 		return fmt.Errorf("%s: topic %s has no such partition; add one with 'jlq topic add-partition', or restore a lost one from a copy", t.path, parent.Topic)
 	}
-	if slices.Contains(parent.Deleted, number) { // the topic's next change would remove its records
+	if slices.Contains(parent.Deleted, number) { // the topic's next change would delete the directory again
 		return fmt.Errorf("%s: partition %d of topic %s was deleted; add another with 'jlq topic add-partition'", t.path, number, parent.Topic)
 	}
 	return nil
@@ -184,7 +185,7 @@ func (t *target) refuseLost(created bool) error {
 	if _, err := t.opts.FS.Lstat(filepath.Join(topic.Path, filename.TopicLock)); created && err != nil {
 		return ignoreMissing(err)
 	}
-	if t.opts.mirror.on { // a mirror copies the lost records again
+	if t.opts.mirror.on { // a mirror can restore the records from the log that it copies
 		t.warn(fmt.Sprintf("partition %d of topic %s has lost its files, and is copied again; check that its disk is mounted", topic.Partition, topic.Topic))
 		return nil
 	}

@@ -26,7 +26,7 @@ const (
 	// was last seen.
 	contentionWindow = 100 * time.Millisecond
 	// yieldInterval is how often a writer leaves the lock free even if it has seen no other writer.
-	// A writer that never gets the lock cannot be seen.
+	// Other writers are noticed only once they have had the lock, so without this pause one could wait forever.
 	yieldInterval = 100 * time.Millisecond
 
 	// closeWait is how long a writer that is closing still waits for the lock. It is short, because
@@ -74,7 +74,7 @@ func (h *handoff) wait(try func() error) error {
 			return err
 		}
 		waited := time.Since(begin)
-		delay := pollLock/2 + rand.N(pollLock/2) // jitter keeps the waiters apart
+		delay := pollLock/2 + rand.N(pollLock/2) // a random delay keeps waiting processes from polling in step
 		if waited >= longWait {
 			if !reported {
 				h.onLongWait(err)

@@ -9,8 +9,8 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// identifyNew durably stores the ID of a log that has no segments yet. A mirror gets the ID of its
-// source. The caller holds the lock of the directory, and creates the first segment afterwards:
+// identifyNew durably stores the ID of a log that has no segments yet. A mirror, which is a copy of another log, gets
+// that log's ID. The caller holds the lock of the directory, and creates the first segment afterwards:
 //
 //	a crash before this step   leaves                        the next Open
 //	store the ID               no log, maybe an earlier ID   stores a new ID
@@ -35,9 +35,9 @@ func (o *fileOwner) identifyNew() error {
 	return position.WriteID(o.opts.FS, o.path, id, o.opts.Mode.Perm())
 }
 
-// identifyExisting gives a recovered log a provisional ID if it has none. A failure is only a
-// warning, because the log works without an ID, and a full disk must not prevent a trim. After a
-// failure or a crash, the next Open tries again.
+// identifyExisting gives a recovered log an ID if it has none. The ID is marked as provisional, because the log did
+// not get it at its creation. A failure is only a warning, because the log works without an ID, and a full disk must
+// not prevent a trim. After a failure or a crash, the next Open tries again.
 func (o *fileOwner) identifyExisting() {
 	id, err := position.ReadID(o.opts.FS, o.path)
 	if id == "" && err == nil {

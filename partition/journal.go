@@ -26,9 +26,8 @@ func (j *batchJournal) open(next uint64) (*batches.Journal, error) {
 }
 
 // openAndCheck opens the journal, and makes it agree with a log that ends at offset next. ends has
-// the end offset of each segment that a trim is about to drop. The keys of those segments are
-// compared with their records now, because that is impossible later. After an error, the journal
-// is closed.
+// the end offset of each segment that a trim is about to drop. The journal's batches in those segments are compared
+// with their records now, because that is impossible later. After an error, the journal is closed.
 func (j *batchJournal) openAndCheck(next uint64, ends []uint64) error {
 	f := &batchFinder{target: j.target}
 	err := j.file.Open()
@@ -54,7 +53,7 @@ func (j *batchJournal) settleAndClose(next uint64) error {
 }
 
 // releaseKeys checks the idempotency keys of the segments that plan drops, so that the keys stay
-// valid after their records are gone. The caller is within [writer.Writer.Alone] of w.
+// valid after their records are gone. The caller must be inside a call of w.Alone, which keeps other processes from appending.
 func (j *batchJournal) releaseKeys(w *writer.Writer, plan *TrimPlan) error {
 	if _, err := j.opts.FS.Lstat(filepath.Join(j.path, filename.Batches)); err != nil {
 		return ignoreMissing(err)

@@ -56,8 +56,8 @@ func (w *metaWriter) write(spare string, do func(*segment.Meta)) (err error) {
 
 // roll records in partition.json that the segment at base is the active one. If the write fails,
 // roll calls read to see what the file now holds. Unless it still names the old segment, either
-// segment could be active after a power loss, and the error matches [segment.ErrUncertain]. All
-// later updates then fail, because a concurrent trim would write the old segment back.
+// segment could be active after a power loss, and the error matches [segment.ErrUncertain]. All later updates then
+// fail, because one, such as a trim's, would name the old segment as active again.
 func (w *metaWriter) roll(base uint64, read func() (*segment.Meta, error)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -34,9 +34,9 @@ func (v *privateOptions) OpenMirror(path string, first uint64, id position.ID, a
 // power loss, the log has the old checkpoint or the new one, and the call can be repeated.
 func (v *privatePartition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
 	p := (*Partition)(v)
-	p.trimmer.mu.Lock() // a trim would move the hashes
+	p.trimmer.mu.Lock() // keep trims out, because they remove hash files that are needed here
 	defer p.trimmer.mu.Unlock()
-	// Sync the index too, or a power loss could hide signed records from readers.
+	// Make the records and their index entries durable first. Otherwise a power loss could hide signed records from readers.
 	if err := p.Sync(); err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ func Open(path string, opts *Options) (*Partition, error) {
 	}
 	p.owner.logRecovery(&p.recovery)
 	if o.Retention.any() && !p.opts.hasSegmentLimit() {
-		// The disk would fill up unnoticed, so this is reported even without a Logger.
+		// Warn even without a Logger, because the disk would otherwise fill up unnoticed.
 		cmp.Or(opts.Logger, slog.Default()).Warn("retention keeps everything, because it drops only sealed segments and no segment limit is set: "+
 			"set SegmentBytes, SegmentRecords or SegmentAge, or call Roll", "log", path)
 	} else if o.Compress && !p.opts.hasSegmentLimit() {
@@ -218,7 +218,8 @@ func (p *Partition) openStore() (err error) {
 	p.appender = a
 	p.initWithoutLocks()
 
-	// A log with a checkpoint mirrors an audit log. Its records are signed at their source.
+	// On a cluster, a log with a checkpoint is a copy of an audit log. It refuses appends, because only the original
+	// can sign records.
 	_, err = p.loc.Join(filename.Checkpoint).Stat()
 	if ignoreMissing(err) != nil {
 		return errors.Join(err, p.log.Close())

@@ -10,7 +10,7 @@ import (
 )
 
 // fileOwner holds the write locks of a local log, and makes the changes that go beyond appending to
-// the active segment: it recovers the log, rolls it, and takes turns with other shared writers.
+// the active segment: it recovers the log, rolls it, and shares the locks with other writers if Options.Shared is set.
 // Between Open and Close, only the writer uses it, through callbacks and one call at a time.
 type fileOwner struct {
 	*target
@@ -28,7 +28,7 @@ type fileOwner struct {
 
 	rollLeftovers []segment.Pair // files that failed rolls may have left
 	rollError     string         // why the last roll was deferred; "" if it succeeded
-	unlistedRolls int            // how many more rolls may skip the listing of the directory
+	unlistedRolls int            // how many more rolls may skip listing the directory for overlapping files
 }
 
 // hooks returns the callbacks that the writer needs. rolled is signaled after each roll.

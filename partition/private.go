@@ -10,7 +10,8 @@ import (
 )
 
 // privatePartition and privateOptions have the methods that jlq's other packages call through
-// private.Of, and that are not part of the API. Embedding a key gives access to them.
+// private.Of, and that are not part of the API. Partition and Options embed partitionKey and optionsKey, through which
+// private.Of finds these types.
 type (
 	partitionKey     = private.Key[*privatePartition]
 	privatePartition Partition

@@ -34,7 +34,7 @@ func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
 	} else {
 		err = try()
 	}
-	// Open creates a plain file before recovery, which therefore cannot tell that it is new.
+	// Recovery cannot tell that a plain file is new, because Open has created the file beforehand.
 	if o.plain {
 		r.report.Created = o.created
 	}
@@ -101,8 +101,8 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 		}
 	}
 
-	// Recover the segments. The batch journal names the atomic append that was in flight, and is
-	// then brought into agreement with the records that remain.
+	// Recover the segments. Recovery learns from the batch journal which atomic append was in flight. Afterwards, the
+	// journal is updated to match the records that remain.
 	journal := o.journal.file
 	if err := o.journal.tolerateDamage(journal.Open()); err != nil {
 		return recovered{}, err
@@ -134,8 +134,8 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 		return recovered{}, errors.Join(err, a.Close())
 	}
 
-	// Finish an interrupted trim. Recovery has synced the directory, so the start
-	// offset cannot revert. After a failure, the next trim tries again.
+	// Finish an interrupted trim. Deleting its segments is safe: recovery has synced the directory, so a power loss
+	// cannot bring back the old start offset. After a failure, the next trim tries again.
 	report.Trimmed, err = o.trimmer.removeDropped()
 	if err != nil {
 		o.trimmer.logTrim(&TrimPlan{}, err)
@@ -183,10 +183,9 @@ func (o *fileOwner) recoverPlain() (recovered, error) {
 	return recovered{active: a, next: next, report: report}, nil
 }
 
-// syncDirEntry makes the log's directory entry durable before any record is acknowledged. Existing
-// files prove nothing: a user, a copy or a killed writer may have created the directory without a
-// sync. If partition.json exists, an earlier writer has passed this step, so an unreadable parent
-// is not an error.
+// syncDirEntry makes the log's directory entry durable before any record is acknowledged. It syncs even if the
+// directory has files, because a user, a copy or a killed writer may have created the directory without a sync. If
+// partition.json exists, an earlier writer has passed this step, so an unreadable parent is not an error.
 func (o *fileOwner) syncDirEntry(meta *segment.Meta) error {
 	err := vfs.SyncParent(o.opts.FS, o.path)
 	if meta != nil && errors.Is(err, fs.ErrPermission) {
@@ -199,7 +198,8 @@ func (o *fileOwner) syncDirEntry(meta *segment.Meta) error {
 func (o *fileOwner) logRecovery(report *RecoveryReport) {
 	if lines := report.Lines(); len(lines) > 0 {
 		level := slog.LevelInfo
-		if report.UnsignedTo > 0 || report.Warning != "" { // unsigned records may have been added by hand
+		// Records that were found unsigned deserve a warning, because someone may have added them by hand.
+		if report.UnsignedTo > 0 || report.Warning != "" {
 			level = slog.LevelWarn
 		}
 		o.opts.Logger.Log(context.Background(), level, strings.Join(lines, "; "), "log", o.path)

@@ -17,8 +17,9 @@ func (o *fileOwner) chain(meta *segment.Meta, found []segment.Files) ([]segment.
 	if len(found) == 0 && (meta == nil || meta.Synced == segment.Boundary{} && meta.Start == 0) {
 		// The log is new, or its files never reached the disk.
 		if first := o.opts.mirror.first; first > 0 && meta == nil {
-			// A new mirror begins at the first offset of its source. That is impossible once
-			// partition.json exists, because the file would keep its start offset of 0.
+			// The log is a new mirror (a copy of another log), so its first segment starts at the first offset of the
+			// original. If partition.json already exists, the log starts at 0 instead, to agree with the start offset
+			// in that file.
 			return []segment.Files{{Pair: o.segments().Pair(first)}}, o.refuseForeign(nil)
 		}
 		return []segment.Files{{Pair: o.segments().Pair(0)}}, o.refuseForeign(meta)
@@ -58,8 +59,8 @@ func (o *fileOwner) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 		return 0, nil
 	}
 	if meta.Start > meta.Synced.Base && (len(found) == 0 || found[len(found)-1].Base < meta.Start) {
-		// Readers ignore offsets below start, so records appended to the existing
-		// segments would never be read.
+		// The segment at meta.Start is missing. Appending to an earlier one is no remedy, because readers ignore
+		// offsets below meta.Start.
 		return 0, o.missingSegment(meta.Start)
 	}
 	// A segment's files are durable before partition.json names it, so a missing one
@@ -69,7 +70,7 @@ func (o *fileOwner) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 		return from, nil
 	}
 	if err := o.checkOverlap(found[:from], meta.Synced.Base, true); err != nil {
-		return 0, err // an earlier segment covers that offset, which explains more than a missing file
+		return 0, err // An earlier segment overlaps the missing one, and that is the more useful error.
 	}
 	return 0, o.missingSegment(meta.Synced.Base)
 }

@@ -129,7 +129,7 @@ const (
 	ActionLost     = "lost"     // give up records that are missing from the end of the log
 	ActionNewline  = "newline"  // add the missing newline to the last record
 	ActionIndex    = "index"    // rebuild the index from the records
-	ActionPromise  = "promise"  // correct the start offset or synced position in partition.json
+	ActionPromise  = "promise"  // correct the start offset or durable watermark in partition.json
 	ActionMeta     = "meta"     // replace a damaged partition.json, or the missing one of an audit log
 	ActionChecksum = "checksum" // compute checksums from the current records
 	ActionRemove   = "remove"   // remove a plain file that holds only the beginning of the compressed one

@@ -50,7 +50,7 @@ func repairGroups(t *target, next uint64, execute bool, report *RepairReport) er
 				e = offsets.Entry{Next: next, Gen: e.Gen, Log: e.Log}
 			}
 			e.Progress = offsets.Progress{}
-			e.Gen++ // rejects the commits of a consumer that is still running
+			e.Gen++ // a new generation makes the commits of a still running consumer fail
 			f.Set(group, key, e)
 			actions = append(actions, RepairAction{Action: ActionGroup, Path: groupStore.File, Offset: e.Next, Done: execute,
 				Reason: fmt.Sprintf("group %s has consumed records up to %d, but %s ends at offset %d", group, reached-1, t.path, next)})

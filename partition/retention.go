@@ -25,7 +25,7 @@ import (
 // A log on a cluster has no segments, so the limits apply to single records, and MaxSegments
 // is refused. Ages come from the servers' clocks. A round runs at most five seconds after an
 // append, periodically if MaxAge is set, and during Close. It can keep about 3% more than
-// MaxBytes. A size limit reads each record back once, to measure it.
+// MaxBytes. To apply a size limit, the writer reads each record back once to measure it.
 type Retention struct {
 	// MaxBytes is the number of bytes of records to keep. It excludes the index,
 	// which takes 8 bytes per record. 0 means no limit.
@@ -130,7 +130,7 @@ func (*privatePolicy) Bind(p *TrimPolicy) *privatePolicy { return (*privatePolic
 // SetContext lets ctx interrupt the trim of a log without segments, which may read many records.
 func (p *privatePolicy) SetContext(ctx context.Context) { p.ctx = ctx }
 
-// SetRoutine keeps the trim within the signed policy of an audit log, as background retention is.
+// SetRoutine makes the trim drop only what the signed policy of an audit log allows, as background retention does.
 func (p *privatePolicy) SetRoutine() { p.routine = true }
 
 // Values of [TrimSegment.Action].
@@ -154,13 +154,13 @@ type TrimPlan struct {
 	// Ranges reports that the log has no segments, as on a cluster. Segments then lists ranges
 	// of records. Their Bytes are estimates, which include the servers' overhead.
 	Ranges bool `json:"ranges,omitempty"`
-	// Unauthorized reports that the trim drops records of an audit log that neither its signed
-	// policy nor a signature releases. A strict verification then fails.
+	// Unauthorized reports that the trim drops records of an audit log although its signed policy does not allow that
+	// and the trim is not signed. A strict verification then fails.
 	Unauthorized bool `json:"unauthorized,omitempty"`
 
 	awaitsPolicy bool // the trim stopped at a segment that the signed policy of an audit log keeps
 	overruled    bool // awaitsPolicy is set, and the trim's limits are stricter than the signed ones
-	misdated     bool // the trim stopped at a segment whose files are newer than a later, expired one
+	misdated     bool // MaxAge keeps a segment because its file times are recent, although a later segment has expired
 }
 
 // Loss reports that a trim drops Records records, starting at Offset, that the

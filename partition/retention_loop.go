@@ -69,7 +69,7 @@ func (r *retainer) run(ctx context.Context) {
 		case <-time.After(wait):
 		case <-r.wakeup:
 		case <-ctx.Done():
-			// A final round makes the result independent of when Close is called.
+			// Trim once more, so that what the log keeps does not depend on whether a round ran just before Close.
 			closing = true
 		}
 	}
@@ -121,7 +121,7 @@ func (r *retainer) runStore(ctx context.Context, limits Retention) {
 }
 
 // idleStart is how long a writer that stores nothing delays stored retention and
-// compression. Without a limit, the records of an idle service would never expire.
+// compression. If it waited indefinitely, the records of an idle service would never expire.
 const idleStart = time.Minute
 
 // awaitUse blocks until background retention and compression may start. If they come from stored
@@ -140,7 +140,7 @@ func (r *retainer) awaitUse(quit <-chan struct{}) bool {
 		case <-idle:
 			return true
 		case <-quit:
-			// Buffered records count once they are flushed. Close reports a failure.
+			// The statistics omit buffered records, so flush them and look again. If that fails, Close reports the error.
 			return used() || r.opts.Sync == SyncBuffered && r.appender.Sync() == nil && used()
 		}
 	}

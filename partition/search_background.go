@@ -53,7 +53,7 @@ type roundedEnd struct {
 // logEnd returns the current end of the log.
 func (x *indexer) logEnd() roundedEnd {
 	pair := x.segments().Pair(x.live.Base())
-	// An error gives a size of 0. That differs from the last end, so a round runs and reports it.
+	// An error is ignored and gives a size of 0. The end then seems to have changed, so an update runs and reports the error.
 	info, _ := x.segments().StatActive(pair)
 	return roundedEnd{pair.Base, info.Size / skipindex.BlockBytes}
 }
@@ -87,7 +87,7 @@ func (x *indexer) run(ctx context.Context) {
 		if x.unfinished {
 			wait = retryRetention
 		} else {
-			// The fixed cost of a round grows with the log, so a slow round lengthens the pause.
+			// Pause longer after a slow update. Each one has a cost that grows with the log, however few records are new.
 			wait = min(max(wait, 4*time.Since(begun)), retryRetention)
 		}
 	}
@@ -105,7 +105,7 @@ func (x *indexer) round(ctx context.Context, workers int) (interrupted error) {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	// Each round opens its own reader, because the last one runs after the partition's reader is
+	// Each round opens its own reader, because the final round runs after the partition's reader is
 	// closed.
 	var report skipindex.Report
 	log, err := reader.Open(x.path, &reader.Options{FS: x.opts.FS, Logger: x.opts.Logger})

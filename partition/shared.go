@@ -45,7 +45,7 @@ func (o *fileOwner) lockShared(active *segment.Active) (taken hooks.Taken, err e
 		if err := o.refuseEmptied(); err != nil {
 			return err
 		}
-		// If an editor has replaced the records file with an earlier state, restore it. Any other
+		// If an editor has saved an outdated version of the records file, restore the records that it lacks. Any other
 		// replacement is left to recovery, as in Open.
 		if report, err := active.ReconcileShared(); errors.Is(err, ErrReplaced) {
 			o.warn(err.Error())
@@ -86,7 +86,7 @@ func (o *fileOwner) refuseEmptied() error {
 		return nil
 	}
 	if meta, err := o.readMeta(); err != nil || meta != nil && meta.Synced != (segment.Boundary{}) {
-		return err // recovery reports the loss of a segment that was synced
+		return err // If partition.json names synced records, recovery reports their loss instead of beginning a new log.
 	}
 	if found, err := o.segments().List(); err != nil || len(found) > 0 {
 		return err
@@ -105,7 +105,7 @@ func (o *fileOwner) saveChecksums(active *segment.Active) error {
 	}
 	if o.opts.Sync != SyncAlways {
 		if err := active.SyncRecords(); err != nil {
-			return err // the next attempt recovers, which writes these bytes again
+			return err // the next batch runs recovery, which rewrites the unsynced bytes
 		}
 	}
 	active.StageChecksums(o.live.Next())
@@ -154,7 +154,8 @@ func (o *fileOwner) catchUp(active *segment.Active) (taken hooks.Taken, ok bool,
 	}
 	if records > 0 {
 		o.handoff.contended = time.Now()
-		o.unlistedRolls = 0 // the other process may have left the files of a failed roll
+		// Make the next roll list the directory, because the other process may have left the files of a failed roll.
+		o.unlistedRolls = 0
 	}
 	taken.Next = o.live.Next() + records
 	if o.plain {
@@ -165,7 +166,7 @@ func (o *fileOwner) catchUp(active *segment.Active) (taken hooks.Taken, ok bool,
 		return taken, false, nil
 	}
 	// A roll may have been interrupted before partition.json named the next segment.
-	// Records appended here would overlap that segment.
+	// Records appended to active would overlap that segment, so recovery must finish the roll first.
 	begun, err := active.RollStarted(o.path, taken.Next)
 	return taken, !begun, err
 }

@@ -15,7 +15,7 @@ import (
 type target struct {
 	opts  Options
 	loc   store.Location
-	path  string // of the log's directory or file, as the caller gave it
+	path  string // the log's directory or file, as the caller named it
 	plain bool   // the log is a plain file, not a partition directory
 }
 

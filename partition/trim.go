@@ -78,8 +78,8 @@ type trimmer struct {
 	journal *batchJournal
 
 	mu sync.Mutex // is held during a trim, and by callers that must not overlap one
-	// savedEdge is the start offset for which the running trim has saved the edge of an audit log,
-	// which is the hashes of dropped records that later proofs need. It is 0 between trims.
+	// A trim of an audit log saves those hashes of dropped records that later proofs need. savedEdge is the new start
+	// offset for which the running trim has done so. It is 0 between trims.
 	savedEdge uint64
 	// statCache maps the base offset of a sealed segment to its trimSeg. Without it,
 	// a stat of every segment after each roll would dominate the cost of retention.
@@ -250,8 +250,8 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 		}
 		return plan, sealErr
 	}
-	// The newer records justify dropping the older ones, so they must be durable
-	// first. Sealed records already are, so this does not wait for a roll.
+	// The limits drop old records because newer ones exist, so a power loss must not take the newer ones. Only the
+	// active segment needs a sync, because sealed ones are durable already.
 	if t.writer.Durable() < plan.Next {
 		if err := turn.SyncRecords(); err != nil {
 			return plan, errors.Join(sealErr, err)
@@ -305,7 +305,9 @@ func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPla
 			// limit, because it signs each segment when it seals it.
 			d.signed = c
 			if d.signed == nil && t.opts.mirror.audit {
-				d.signed = &merkle.Checkpoint{} // keep everything until the mirror has hashed it for its first checkpoint
+				// This log copies an audit log, and has no checkpoint yet. An empty one keeps every record, because
+				// each must be hashed before it is dropped.
+				d.signed = &merkle.Checkpoint{}
 			}
 		}
 		plan := d.plan()

@@ -20,18 +20,19 @@ const (
 type trimAuthority struct {
 	limit    uint64 // dropping a record from this offset on is unauthorized
 	binds    bool   // the trim must stop at limit; otherwise passing it is only reported
-	away     bool   // limit is this low because a writer found signed records missing there
+	away     bool   // the policy stops at limit because a writer found signed records missing there
 	stricter bool   // the limits of the trim are stricter than those of the signed policy
 }
 
 // trimAuthority returns how far a trim with policy may go in the audit log whose checkpoint is c.
 // It returns nil if no limit applies, because c is nil or the trim will be signed.
 //
-// Two kinds of trim must stay within the signed policy: routine retention, whose limits anyone may
+// Two kinds of trim must stay within the signed policy: automatic retention, whose limits anyone may
 // have edited, and a trim whose limits are no stricter than the signed ones. Any other trim is
 // deliberate, so it proceeds and is reported as unauthorized.
 func (t *trimmer) trimAuthority(c *merkle.Checkpoint, policy *TrimPolicy) (*trimAuthority, error) {
-	if c == nil || c.Origin == "" || policy.Sign { // a mirror's checkpoint is empty until the first one is copied
+	// An empty Origin marks a copy of an audit log that has not received a checkpoint yet.
+	if c == nil || c.Origin == "" || policy.Sign {
 		return nil, nil
 	}
 	a, err := merkle.AuthorityAt(t.loc, c)

@@ -67,7 +67,8 @@ func (d *trimPlanner) plan() TrimPlan {
 		case c.from == c.end:
 			reason = "is the empty active segment"
 		case !c.active && c.indexed > 0 && c.base+c.indexed > c.end:
-			// Dropping it would also drop records with the next segment's offsets.
+			// The index has more records than fit before the next segment. Keep this one, because a drop would also
+			// delete records at offsets that the log retains.
 			reason = "overlaps the next segment; run 'jlq verify' for details"
 		case reason == "":
 			reason = d.keepReason(c)

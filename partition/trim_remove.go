@@ -12,9 +12,9 @@ import (
 
 // commitTrim records the new start offset and the dropped segments in partition.json. In an audit
 // log, it first saves the edge: the hashes of dropped records that later proofs need. On a full
-// disk, it postpones that until the segments are removed, and frees space by giving up their
-// checksums, their search indexes and finally one index. If it still fails for lack of space, every
-// record can be read and verified.
+// disk, it postpones saving the edge until the segments are removed, and frees space by deleting their checksums,
+// their search indexes and finally one index. If it still fails for lack of space, every record can be read and
+// verified.
 //
 // The effect of a power loss on a full disk, after each step:
 //
@@ -23,7 +23,8 @@ import (
 //	renaming it to partition.json       the trim is committed; the hash files stand in for the edge
 func (t *trimmer) commitTrim(plan *TrimPlan) error {
 	// Check the stored hashes of an audit log, because they cannot be rebuilt once their records
-	// are gone. If a segment is missing, they cannot be rebuilt anyway, and the trim is the remedy.
+	// are gone. Skip the check if a segment is missing: its hashes cannot be rebuilt anyway, and a trim is how the
+	// user gets rid of it.
 	if !slices.ContainsFunc(plan.Segments, func(s TrimSegment) bool { return s.Away }) {
 		if err := t.audit.withTree(func(tree *merkle.Tree) error { return tree.CheckTrim(plan.Start, plan.NewStart) }); err != nil {
 			return fmt.Errorf("nothing was dropped: %w", err)
@@ -34,8 +35,8 @@ func (t *trimmer) commitTrim(plan *TrimPlan) error {
 	} else if !vfs.IsDiskFull(err) {
 		return err
 	}
-	// The plan starts later than m if an earlier trim replaced partition.json and
-	// then failed. The segments of that trim still have to be removed.
+	// The list of dropped segments starts at m.Start if that is lower than the plan's start. This happens if an
+	// earlier trim replaced partition.json and then failed, and its segments still have to be removed.
 	drop := func(m *segment.Meta) { *m = m.WithTrim(min(m.Start, plan.Segments[0].Base), plan.NewStart) }
 	set, dropped := t.segments(), plan.Segments[:plan.dropped()]
 	err := t.meta.change(drop)
@@ -57,7 +58,8 @@ func (t *trimmer) commitTrim(plan *TrimPlan) error {
 		if ignoreMissing(statErr) != nil {
 			return errors.Join(err, statErr)
 		}
-		if statErr == nil && info.Mode.IsRegular() && info.Size > 0 && info.Links == 1 { // another hard link to the file may belong to a backup
+		// A file with a second hard link is not overwritten, because that link may belong to a backup.
+		if statErr == nil && info.Mode.IsRegular() && info.Size > 0 && info.Links == 1 {
 			err = t.meta.changeOver(index, drop)
 			break
 		}

@@ -39,11 +39,12 @@ func (s *jobStats) countTrim(plan *TrimPlan, err error) {
 	s.retention.Lost += lost
 }
 
-// trimNotices lists the lasting conditions that keep a background trim from dropping segments.
+// trimNotices lists the lasting conditions that keep a background trim from dropping segments. They are saved so that
+// each is logged only when it changes.
 type trimNotices struct {
 	err       string // the error of the trim; "" if it succeeded
 	holders   string // the names of the consumers that hold segments
-	misdated  bool   // an expired segment follows one whose files are newer
+	misdated  bool   // a segment with recent file times blocks the drop of a later, expired one
 	overruled bool   // the signed policy of an audit log keeps more than the limits do
 }
 

@@ -75,8 +75,8 @@ func (s sizes) cut(limit int64) uint64 {
 // Background retention accepts coarser ranges, to read less.
 func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPolicy, save bool) (measured sizes, _ error) {
 	limits := slices.DeleteFunc([]int64{min(policy.MaxBytes, policy.MaxHeldBytes), max(policy.MaxBytes, policy.MaxHeldBytes)}, func(n int64) bool {
-		// Ignore a limit that the log has not reached. Background retention measures even then, so
-		// that no later round has much to read.
+		// Ignore a limit that is unset, or that the log has not reached. Background retention measures before the
+		// limit is reached too, so that no later round has much to read.
 		return n == 0 || n > state.Bytes && !policy.background
 	})
 	if len(limits) == 0 {
@@ -95,7 +95,7 @@ func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPo
 		return slices.ContainsFunc(limits, func(limit int64) bool { return total < limit && total+bytes >= limit })
 	}
 	rangeBytes := func() int64 { return max(limits[0], total) / rangesPerLimit }
-	sealed := false // the last range reaches a limit at its first record, so it must not be extended
+	sealed := false // the last range begins exactly where a limit is reached, so it must not grow
 	add := func(r sizedRange) {
 		if last := len(measured) - 1; last >= 0 && !sealed && measured[last].Bytes+r.Bytes <= rangeBytes() {
 			measured[last].From = r.From
@@ -139,7 +139,7 @@ func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPo
 			}
 		}
 		if at == from {
-			break // another process has dropped the rest
+			break // nothing was read, so another process has trimmed the older records
 		}
 	}
 	if !save || read == 0 {
@@ -148,9 +148,10 @@ func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPo
 	// If this round stopped early, keep the older ranges that earlier rounds have measured.
 	known = slices.DeleteFunc(known, func(r sizedRange) bool { return r.To > at || total >= need })
 	if data, err = json.Marshal(sizesFile{sizesFormat, state.ID, slices.Concat(measured, known)}); err == nil {
-		err = file.Update(0, func([]byte) ([]byte, error) { return append(data, '\n'), nil }) // a concurrent writer's version is equally valid
+		// The file is simply overwritten, because the sizes that any writer has measured are valid.
+		err = file.Update(0, func([]byte) ([]byte, error) { return append(data, '\n'), nil })
 	}
-	if err != nil { // full storage must not stop the trim that frees it
+	if err != nil { // only warn, because full storage must not stop the trim that frees it
 		t.opts.Logger.Warn("cannot save the sizes of the records, so the next trim reads them again", "log", t.path, "error", err)
 	}
 	return measured, nil

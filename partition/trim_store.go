@@ -157,12 +157,12 @@ func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPl
 		share := float64(end-from) / float64(state.Next-state.Start)
 		s := trimSeg{base: from, from: from, end: end, bytes: int64(share * float64(state.Bytes))}
 		if dated {
-			// If the record is gone, the planner uses the time of the next range.
+			// A range has the time of its last record. If that record is gone, the planner uses the time of the next range.
 			s.last, err = log.StoredAt(ctx, end-1)
 			if err != nil && !errors.Is(err, store.ErrMissing) {
 				return TrimPlan{}, t.loc.Error("trim", err)
 			}
-			if s.last.After(d.now) { // it was appended while the state was read
+			if s.last.After(d.now) { // the record was appended after d.now was read
 				s.last = d.now
 			}
 		}
@@ -171,7 +171,8 @@ func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPl
 	}
 	plan := d.plan()
 	if d.signed != nil && plan.NewStart > plan.Start {
-		// Without their hashes, the rest of an audit log could not be restored.
+		// Check that the hashes of the dropped records are stored. Without them, the rest of an audit log could not be
+		// restored.
 		if err := merkle.CheckTrimAt(t.loc, plan.Start, plan.NewStart); err != nil {
 			return TrimPlan{}, err
 		}
