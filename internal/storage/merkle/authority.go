@@ -7,13 +7,14 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// periodsPerAge is the number of periods into which Policy.MaxAge is divided. A checkpoint has one age mark for
-// each period, so this bounds its size. A record can outlive MaxAge by one period.
+// periodsPerAge is the number of periods into which Policy.MaxAge is divided. For each period, a checkpoint stores one
+// [AgeMark], which proves the age of that period's records. More periods make a checkpoint larger, and fewer keep records
+// longer: a record can outlive MaxAge by one period.
 const periodsPerAge = 32
 
-// Policy is the signed retention rules of an audit log: which records may be trimmed without the key, and how
-// often the log is signed. It has only limits that a checkpoint can prove in every copy of the log. Zero means
-// no limit, or no interval.
+// Policy holds the signed rules of an audit log. Even without the signing key, records may be trimmed once they are
+// MaxAge old, or are not among the newest MaxRecords. An unchanged log is signed again every SignInterval. A zero field
+// turns its rule off. Policy has only limits that can be verified from the signed checkpoint, in any copy of the log.
 type Policy struct {
 	MaxAge       time.Duration `json:"max_age_ns,omitempty"`
 	MaxRecords   uint64        `json:"keep_records,omitempty"`
@@ -32,9 +33,10 @@ type AgeMark struct {
 	Time time.Time
 }
 
-// ageMarks returns the age marks for c, which is about to be signed. Each one states that the records below an
-// offset existed at a time. The result allows every trim that c.Marks allow under p. To keep that so, a new
-// mark gets the end of its period as its time: later records can then join it without making it newer.
+// ageMarks returns the age marks for c, which is about to be signed. Each one states that the records below an offset
+// existed at a time. The result allows every trim that c.Marks allow under p. A new mark is dated at the end of the
+// current period, a fraction of p.MaxAge. Later records of that period can then be added to the mark without changing its
+// time, which would delay the trim of its earlier records.
 func (p *Policy) ageMarks(c *Checkpoint) []AgeMark {
 	marks := slices.Clone(c.Marks)
 	if p == nil || p.MaxAge == 0 {
@@ -58,9 +60,9 @@ func (p *Policy) ageMarks(c *Checkpoint) []AgeMark {
 // be absent, and which changes were made without the key.
 type Authority struct {
 	Policy    *Policy // the latest signed policy; nil if there is none
-	Adoptions []Event // the ranges that were found unsigned and are not accepted yet, oldest first
-	Accepted  []Event // the acceptances of deleted and hidden partitions
-	Breach    *Event  // the first unauthorized trim that a writer found, until it is accepted
+	Adoptions []Event // records that a writer found unsigned and signed, until the key holder accepts them; oldest first
+	Accepted  []Event // the key holder's approvals of partitions that were deleted, or that consumers may no longer read
+	Breach    *Event  // the first unauthorized trim that a writer found, until the key holder accepts it
 
 	trimmed uint64 // the key holder has authorized the absence of the records below this offset
 	away    Event  // the latest report of missing segments; the policy allows no trim past their start
@@ -87,7 +89,9 @@ func (a *Authority) apply(e Event) {
 	case EventPolicy:
 		a.Policy, a.trimmed = e.Policy, max(a.trimmed, e.To)
 	case EventTrim:
-		if a.Breach == nil { // After a breach, this would authorize the breach too. Accepting the breach later covers both.
+		// Raising a.trimmed authorizes the absence of all earlier records, including any that were trimmed without
+		// authorization (a breach). A trim after a breach therefore counts only once the key holder accepts the breach.
+		if a.Breach == nil {
 			a.trimmed = max(a.trimmed, e.To)
 		}
 	case EventBreach:
@@ -123,7 +127,9 @@ func (a *Authority) released(c *Checkpoint, now time.Time) (limit uint64) {
 	if keep := a.Policy.MaxRecords; keep > 0 {
 		limit = c.Next() - min(c.Next(), keep)
 	}
-	if c.Time.After(now) { // The writer discarded old age marks by its own clock, so use no earlier time.
+	// When it signed c, the writer kept only the newest of the age marks that had expired by its own clock. If our clock
+	// is behind, that mark would seem unexpired and a valid trim unauthorized, so use the writer's time.
+	if c.Time.After(now) {
 		now = c.Time
 	}
 	for _, m := range c.Marks {

@@ -30,12 +30,14 @@ type Checkpoint struct {
 	Root   tlog.Hash
 	Note   []byte // the encoded checkpoint with its signatures
 
-	PlainSignature string // the signature of only Origin, Size and Root, for witnesses; release 0.2.0 omits it
+	// PlainSignature signs only Origin, Size and Root, as witnesses (third parties that cosign checkpoints) require.
+	// Release 0.2.0 omits it.
+	PlainSignature string
 
-	// The remaining fields are extension lines.
+	// The remaining fields are jlq's own. They are stored as extension lines, which the format allows after the root.
 	Time         time.Time // the time of signing, by the writer's clock
 	First        uint64    // offset of leaf 0
-	TileRoot     tlog.Hash // root of the full tiles, which can be checked after any trim; zero if there are none
+	TileRoot     tlog.Hash // root of the leaves up to the last multiple of 256; checkable after any trim; zero if none
 	Member       Member
 	HistoryBytes int       // signed length of the history
 	HistoryHash  tlog.Hash // SHA-256 of those bytes
@@ -51,8 +53,9 @@ type Member struct {
 	Partitions int // the highest partition count that a writer has seen
 }
 
-// Adopted summarizes the records that a writer found unsigned and then signed. It serves a verifier that has
-// only a proof, and not the history. All those offsets are in [From, To), which may include others too.
+// Adopted summarizes the records that a writer found unsigned and then signed, for a verifier that has only a proof and
+// not the log's history file. Records is their number. They all lie in the offsets [From, To), which may include other
+// records too.
 type Adopted struct{ Records, From, To uint64 }
 
 // Next returns the offset of the first record that c does not cover.
@@ -203,7 +206,8 @@ func CheckpointAt(dir store.Location) (*Checkpoint, error) {
 	file := dir.Join(filename.Checkpoint)
 	data, err := file.Read(maxCheckpointBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		if !dir.Can(store.Segments) { // Such a log has no partition.json that could say that it is an audit log.
+		// A backend without segments has no partition.json, so only a checkpoint could show that this is an audit log.
+		if !dir.Can(store.Segments) {
 			return nil, fmt.Errorf("%s: %w", dir, ErrNotAudit)
 		}
 		meta, _, metaErr := segment.ReadMeta(dir.FS(), dir.Path())
@@ -213,7 +217,7 @@ func CheckpointAt(dir store.Location) (*Checkpoint, error) {
 		if !meta.Audit {
 			return nil, fmt.Errorf("%s: %w", dir, ErrNotAudit)
 		}
-		// The log may have become an audit log between the two reads.
+		// Read the checkpoint again: the log may have become an audit log just after the first attempt.
 		data, err = file.Read(maxCheckpointBytes)
 	}
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// FirstChanged compares the records [from, end) of an incomplete log with the hashes that
-// are stored for them. It returns the first range that contains a difference; n is 0 if
-// there is none. Records without a stored hash are not compared. leaves yields the hashes
-// of the records from offset start on, and start ≤ from ≤ end ≤ the end of the checkpoint.
+// FirstChanged compares the records [from, end) with the hashes that are stored for them. The log may end before its
+// checkpoint, as a truncated copy does. The result is the first n records, starting at offset, among which one differs; n
+// is 0 if none does. Records without a stored hash are not compared. leaves yields the hashes of the records from offset
+// start on, and start ≤ from ≤ end ≤ the end of the checkpoint.
 func (t *Tree) FirstChanged(leaves iter.Seq2[tlog.Hash, error], start, from, end uint64) (offset, n uint64, err error) {
 	var tile []byte
 	next, first := start, max(start, t.tileStart(from))
@@ -34,9 +34,9 @@ func (t *Tree) FirstChanged(leaves iter.Seq2[tlog.Hash, error], start, from, end
 	return 0, 0, nil
 }
 
-// compareTile compares leaves, the hashes of the records from offset first on, with the stored hashes. The
-// records lie within one tile of 256. It returns the first range that contains a difference; n is 0 if there
-// is none.
+// compareTile compares leaves, the hashes of the records from offset first on, with the stored hashes. The records lie
+// within one tile, a subtree of 256 records. The result is the first n records, starting at offset, among which one
+// differs; n is 0 if none does.
 func (t *Tree) compareTile(first uint64, leaves []byte) (offset, n uint64, err error) {
 	// Use stored leaves for the tile's other records, so that its root can be compared.
 	base := t.tileStart(first)
@@ -70,8 +70,9 @@ func (t *Tree) compareTile(first uint64, leaves []byte) (offset, n uint64, err e
 	return first, n, nil
 }
 
-// isTile reports whether leaves hash to the stored root of the tile that starts at offset base. An incomplete
-// last tile has no stored root, so it is compared with the checkpoint instead.
+// isTile reports whether leaves are the correct record hashes of the tile, a subtree of 256 records, that starts at
+// offset base. A full tile is compared with its stored root. The log's last tile may have fewer records, and then has no
+// stored root. In that case isTile computes the root of the whole tree and compares it with the checkpoint.
 func (t *Tree) isTile(base uint64, leaves []byte) (bool, error) {
 	if len(leaves) == tileBytes {
 		var root tlog.Hash

@@ -23,10 +23,10 @@ func HistoryText(dir store.Location, c *Checkpoint) ([]byte, error) {
 	return text, nil
 }
 
-// LoadCopy returns a Signer without a key for a copy of the log that has the checkpoint c.
-// Add the records up to the end of c, and call [Signer.Accept]. old is the checkpoint of
-// the copy. If it is nil or ends before start, the copy must hold the hashes of the
-// records below start.
+// LoadCopy returns a Signer without a key, for bringing the copy of an audit log in dir up to the source's checkpoint c.
+// The caller adds the records up to the end of c, and then calls [Signer.Accept]. old is the copy's own checkpoint, and
+// start is its first offset. If old is nil or ends before start, the copy must already hold the hashes of the records
+// below start.
 func LoadCopy(fsys vfs.FS, dir string, perm fs.FileMode, c, old *Checkpoint, start uint64) (*Signer, error) {
 	head := old
 	if head == nil || head.Next() < start {

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// HashSource fills dst with consecutive stored hashes of a tile level, starting with hash number index. Level
-// 0 holds the hashes of the records.
+// HashSource fills dst with consecutive stored hashes of one level of a Merkle tree, starting with hash number index.
+// Level 0 holds the hashes of the records. Each hash of a higher level is the root of 256 hashes of the level below.
 type HashSource func(level int, index int64, dst []byte) error
 
 // Frontier is the right edge of a tree: the root of one full subtree for each set bit of
@@ -21,9 +21,9 @@ type Frontier struct {
 	roots []tlog.Hash
 }
 
-// LoadFrontier returns the frontier of the records of c below offset next. It reads every
-// hash of level top, and the incomplete tile of each lower level. The hashes are not
-// authenticated until the frontier [Frontier.Matches] a checkpoint.
+// LoadFrontier returns the frontier of the records of c below offset next. It reads every hash of level top, and from
+// each lower level the hashes after the last full group of 256. The hashes are not authenticated until the frontier
+// [Frontier.Matches] a checkpoint.
 func LoadFrontier(read HashSource, c *Checkpoint, next uint64, top int) (*Frontier, error) {
 	f, size := &Frontier{next: next}, int64(next-c.First)
 	buf := make([]byte, tileBytes)
@@ -78,11 +78,12 @@ func (f *Frontier) Clone() *Frontier { return &Frontier{f.next, f.size, slices.C
 // Add hashes the next records. Each line ends in a newline.
 func (f *Frontier) Add(lines []byte) { f.add(lines, nil) }
 
-// levels holds consecutive hashes of each tile level.
+// levels holds concatenated hashes for each stored level of the tree. Level 0 has the hashes of the records, and each
+// hash of a higher level is the root of 256 hashes below it.
 type levels [64 / TileHeight][]byte
 
-// add hashes the next records, whose lines each end in a newline. It appends the new hashes of each tile level
-// to added, unless that is nil.
+// add hashes the next records, whose lines each end in a newline. Unless added is nil, it receives the new hashes that
+// must be stored, by level.
 func (f *Frontier) add(lines []byte, added *levels) {
 	for line := range bytes.Lines(lines) {
 		f.push(tlog.RecordHash(line[:len(line)-1]), 0, added)
@@ -90,7 +91,7 @@ func (f *Frontier) add(lines []byte, added *levels) {
 	}
 }
 
-// push adds a subtree of 2^height leaves. The size must be a multiple of that.
+// push adds hash, the root of a subtree of 2^height leaves, to f. f.size must be a multiple of 2^height.
 func (f *Frontier) push(hash tlog.Hash, height int, added *levels) {
 	for h := height; ; h++ {
 		if added != nil && h%TileHeight == 0 {

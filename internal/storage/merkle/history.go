@@ -29,14 +29,14 @@ const (
 
 // Values of [Event.Change].
 const (
-	ChangeAdopted    = "adopted"     // the range was found unsigned, and a crash may have left it
+	ChangeAdopted    = "adopted"     // a writer found the range unsigned, as it would be after a crash
 	ChangeAfterClose = "after-close" // the range was added after a clean close
 	ChangeTrimmed    = "trimmed"     // the range was trimmed without authorization
 	ChangeDeleted    = "deleted"     // topic.json lists the partition as deleted
-	ChangeHidden     = "hidden"      // topic.json hides the partition from consumers
+	ChangeHidden     = "hidden"      // topic.json tells consumers not to read the partition
 )
 
-// Event is one line of the history.
+// Event is one line of an audit log's history file, which lists changes other than ordinary appends.
 type Event struct {
 	Time time.Time `json:"time"`
 	Kind string    `json:"event"`
@@ -45,7 +45,7 @@ type Event struct {
 	Key  string    `json:"key,omitempty"` // the public key from this event on
 
 	Policy    *Policy `json:"policy,omitempty"`    // the policy from this event on
-	Change    string  `json:"change,omitempty"`    // what was accepted; in an adoption, ChangeAfterClose or empty
+	Change    string  `json:"change,omitempty"`    // what was accepted; in an EventAdopt, ChangeAfterClose or empty
 	Partition *int    `json:"partition,omitempty"` // the partition whose change was accepted
 }
 

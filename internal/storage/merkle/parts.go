@@ -22,8 +22,9 @@ const PartHashes = 2048
 // maxWrites is the number of files that [Parts.Write] replaces at once.
 const maxWrites = 16
 
-// Parts is the stored hashes of a log without segments. Its backend can drop any number of the
-// oldest records without notice, so the hashes of all records are kept:
+// Parts stores the Merkle tree of a log whose backend has no segments. Such a backend can drop any number of the oldest
+// records without notice, so the hashes of all records are kept. A tile is a group of 256 hashes, and its root is one
+// hash of the next level. The files are:
 //
 //	audit.edge-OFFSET  the leaves of the tile at OFFSET
 //	audit.tilesN.K     the hashes of level N, from number 2,048*K on
@@ -80,8 +81,8 @@ func (p Parts) Write(level int, index int64, hashes []byte) error {
 	})
 }
 
-// Renew stores the files that hold the hashes [from, to) of a level again. If one lacks some, the
-// error matches [ErrMismatch].
+// Renew rewrites, with unchanged content, the files that hold the hashes [from, to) of a level. If a file lacks some of
+// those hashes, the error matches [ErrMismatch].
 func (p Parts) Renew(level int, from, to int64) error {
 	return p.eachFile(level, from, to, func(_, to int64) error { return p.update(level, to, nil) })
 }
@@ -105,8 +106,8 @@ func (p Parts) eachFile(level int, from, to int64, do func(from, to int64) error
 	return nil
 }
 
-// update rewrites the file that holds hash number end-1 of a level, so that hashes end there. If the file
-// lacks earlier hashes, update takes them from p.Fill, or fails if that is nil.
+// update stores hashes in one file of a level, so that the last of them is hash number end-1. If the file lacks earlier
+// hashes, update takes them from p.Fill, or fails if that is nil.
 func (p Parts) update(level int, end int64, hashes []byte) error {
 	file, last, _ := p.file(level, end-1)
 	size := last + tlog.HashSize

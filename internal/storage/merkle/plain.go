@@ -11,16 +11,17 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// A plain checkpoint has no extension lines, and its key is named after the origin. Witnesses
-// require that form. The writer signs it with each checkpoint and stores the signature in an
-// extension line, so any copy of the log can produce it without the secret key.
+// A plain checkpoint states only the log's origin (its name), size and root, and its key is named after the origin.
+// Witnesses, the third parties that cosign checkpoints, require that form. The writer signs the plain form along with
+// each full checkpoint and stores that signature in the full one, so any copy of the log can produce the plain form
+// without the secret key.
 
 // IsPlain reports whether c is a plain checkpoint. It then states only Origin, Size and Root.
 func (c *Checkpoint) IsPlain() bool { return c.Time.IsZero() }
 
 func (c *Checkpoint) plainText() string { return fmt.Sprintf("%s\n%d\n%s\n", c.Origin, c.Size, c.Root) }
 
-// Plain returns the plain form of c, or nil if the writer of c did not sign one.
+// Plain returns c as a signed note of only its origin, size and root, or nil if the writer did not sign that form.
 func (c *Checkpoint) Plain() []byte {
 	if c.PlainSignature == "" {
 		return nil
@@ -28,8 +29,8 @@ func (c *Checkpoint) Plain() []byte {
 	return fmt.Appendf(nil, "%s\n— %s %s\n", c.plainText(), c.Origin, c.PlainSignature)
 }
 
-// signPlain signs only the origin, size and root of c, which is the form that witnesses require. It returns
-// the signature as a signed note encodes it.
+// signPlain signs only the origin, size and root of c, which is the form that third-party cosigners (witnesses) require.
+// It returns the signature as a signed note encodes it.
 func (k *Key) signPlain(c *Checkpoint) (string, error) {
 	public, err := k.public.named(c.Origin)
 	if err != nil {
@@ -40,8 +41,7 @@ func (k *Key) signPlain(c *Checkpoint) (string, error) {
 	return base64.StdEncoding.EncodeToString(append(id, signature...)), err
 }
 
-// named returns the same Ed25519 key under another name. The key that verifies a log's plain checkpoints is
-// named after the log's origin.
+// named returns the same Ed25519 key under another name.
 func (k *PublicKey) named(name string) (*PublicKey, error) {
 	// ParsePublicKey has checked that the text is NAME+HASH+DATA, where DATA is an algorithm byte and the key.
 	data, err := base64.StdEncoding.DecodeString(strings.SplitN(k.text, "+", 3)[2])
@@ -55,7 +55,8 @@ func (k *PublicKey) named(name string) (*PublicKey, error) {
 	return ParsePublicKey(text)
 }
 
-// WitnessKey returns the key that verifies the plain form of c, the checkpoint of the log in dir.
+// WitnessKey returns the key that verifies the result of [Checkpoint.Plain] for c, the checkpoint of the log in dir. It
+// is the log's current key, renamed to c.Origin.
 func WitnessKey(dir store.Location, c *Checkpoint) (*PublicKey, error) {
 	events, _, err := HistoryAt(dir, c)
 	if err != nil {
@@ -74,7 +75,7 @@ func (c *Checkpoint) signerOf(key *PublicKey) *PublicKey {
 		return key
 	}
 	renamed, err := key.named(c.Origin)
-	if err != nil { // No log has an origin that is not a valid key name.
+	if err != nil { // Every real origin is a valid key name, so c is invalid and will fail to verify.
 		return key
 	}
 	return renamed

@@ -42,8 +42,8 @@ type HashFile struct {
 	Offset, Records uint64 // the first offset and the number of the records that those hashes cover
 
 	level    int
-	origin   int64 // the index within the tile level of the file's first hash
-	from, to int64 // the indexes [from, to) within the tile level of the hashes that can be derived
+	origin   int64 // the index, within its level of the tree, of the file's first hash
+	from, to int64 // the indexes [from, to), within that level, of the hashes that can be derived
 }
 
 // Damaged returns the files whose hashes are wrong or missing. It changes nothing. The
@@ -118,7 +118,8 @@ func (r *Rebuild) Replace(files []HashFile) (err error) {
 		return errors.Join(use(temp), temp.Close())
 	}
 
-	// Entries that cannot be derived are kept, such as those of a later checkpoint.
+	// Start each temporary file as a copy of the old file. That keeps the hashes that cannot be derived, such as those of
+	// a later checkpoint.
 	for _, f := range files {
 		old, info, err := vfs.OpenRegular(r.FS, f.Path)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -218,7 +219,8 @@ func (r *Rebuild) derive(tree *Tree, files []HashFile, use func(f HashFile, entr
 		return flush()
 	}
 
-	// Trimmed records are represented by the roots of their tiles, and then by leaves.
+	// Trimmed records cannot be hashed again, so use their stored hashes: one root for each full tile of 256 records, and
+	// then the leaves of the remaining ones.
 	buf := make([]byte, tileBytes)
 	for tile := int64(0); tile < start/TileWidth; tile += TileWidth {
 		roots := buf[:min(start/TileWidth-tile, TileWidth)*tlog.HashSize]

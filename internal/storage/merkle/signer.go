@@ -42,15 +42,16 @@ type Signer struct {
 
 	base    uint64 // the first offset of the segment whose leaves are not flushed yet
 	flushed int64  // number of leaves on disk
-	// levels holds each level's hashes, from the start of the tile that was incomplete
-	// at the last flush.
+	// levels holds the newest hashes of each level of the tree: those after the last full tile (256 hashes) that was
+	// flushed.
 	levels levels
 }
 
 // Create returns the Signer of a new tree whose first leaf has offset first. The log
 // becomes an audit log at the first call to Adopt. A perm of 0 means the log's mode.
 func Create(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, first uint64) *Signer {
-	// Logs that share a key need distinct origins, or one would be a fork of the other.
+	// The origin names the log in its checkpoints. The random suffix keeps two logs with the same key from looking like
+	// conflicting versions of one log.
 	origin := key.signer.Name() + "/" + strings.ToLower(rand.Text()[:12])
 	return &Signer{fs: fsys, dir: dir, perm: perm, key: key, head: Checkpoint{Origin: origin, First: first}}
 }
@@ -66,7 +67,9 @@ func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*
 	if err != nil {
 		return nil, err
 	}
-	if currentKey(events) != key.public.text { // The old key also signs the checkpoint of a key rotation, so its signature is not enough.
+	// A valid signature does not prove that key is current, because a replaced key also signs the checkpoint that records
+	// its replacement.
+	if currentKey(events) != key.public.text {
 		return nil, fmt.Errorf("%s: %w: %s was replaced by a key rotation", dir, ErrWrongKey, key)
 	}
 	s, err := loadEdge(fsys, dir, perm, c)
@@ -84,8 +87,8 @@ func Load(fsys vfs.FS, dir string, perm fs.FileMode, key *Key, c *Checkpoint) (*
 	return s, nil
 }
 
-// loadEdge returns a Signer without a key that holds the incomplete last tile of each level of c's tree. It
-// reads those hashes from the files, and does not authenticate them.
+// loadEdge returns a Signer without a key that can extend the tree of c. For each level, it reads the hashes after the
+// last full tile (256 hashes) from the files. It does not authenticate them.
 func loadEdge(fsys vfs.FS, dir string, perm fs.FileMode, c *Checkpoint) (*Signer, error) {
 	tree, err := OpenTree(fsys, dir, c)
 	if err != nil {
@@ -121,7 +124,7 @@ func (s *Signer) Add(base uint64, lines []byte) {
 	}
 }
 
-// push appends a hash to a level, and the root of each tile that it completes to the next.
+// push appends a hash to a level. If that completes a tile of 256 hashes, it pushes the tile's root to the next level.
 func (s *Signer) push(level int, hash tlog.Hash) {
 	for ; ; level++ {
 		hashes := append(s.levels[level], hash[:]...)
@@ -213,8 +216,8 @@ func (s *Signer) Sign() error {
 }
 
 func (s *Signer) sign(cosigners ...note.Signer) (err error) {
-	// Sync the index, or a power loss could hide signed records from readers, which looks
-	// like tampering. Adopted records are flushed already, and recovery synced their index.
+	// Sync the index, or a power loss could hide signed records from readers, which looks like tampering. Records that
+	// the writer found at startup need no sync here: their hashes are flushed, and recovery has synced their index.
 	if s.head.Size > s.flushed {
 		f, err := s.fs.Open(segment.PairAt(s.dir, s.base).Index, os.O_RDWR, 0)
 		if err == nil {
@@ -265,8 +268,8 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	return writeSpare(fsys, s.dir, c.Note, s.perm)
 }
 
-// root returns the root of the first size leaves. All leaves must be flushed, and size
-// must be within the incomplete tile.
+// root returns the root of the first size leaves. All leaves must be flushed. size must not be below the last multiple of
+// 256 leaves, because earlier leaves are no longer in memory.
 func (s *Signer) root(size int64) (tlog.Hash, error) {
 	return tlog.TreeHash(size, tlog.HashReaderFunc(func(indexes []int64) (hashes []tlog.Hash, err error) {
 		hashes = make([]tlog.Hash, len(indexes))
@@ -283,7 +286,8 @@ func (s *Signer) root(size int64) (tlog.Hash, error) {
 
 // Flush makes the added hashes durable without signing them.
 func (s *Signer) Flush() error {
-	// Files are opened by path, and another log may have replaced this one.
+	// Check that the checkpoint on disk is still the one that s knows. The files below are opened by path, so if another
+	// log has replaced the directory, the writes would damage that log.
 	if s.signed != nil {
 		c, err := ReadCheckpoint(s.fs, s.dir)
 		if err != nil {
@@ -316,7 +320,7 @@ func (s *Signer) Flush() error {
 			return err
 		}
 	}
-	if created { // Otherwise a power loss could keep the checkpoint and lose the new hash file.
+	if created { // Without this sync, a power loss could keep the next checkpoint but lose the new hash file.
 		if err := s.fs.SyncDir(s.dir); err != nil {
 			return err
 		}

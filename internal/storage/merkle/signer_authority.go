@@ -28,8 +28,9 @@ func (s *Signer) UntilDue() time.Duration {
 	return p.SignInterval - max(time.Since(s.signed.Time), 0)
 }
 
-// ObserveStart adds a breach to the history if the log's first offset, start, shows a trim that the policy
-// does not allow. Call it before adding records, because they could bring that trim within the policy.
+// ObserveStart records an unauthorized trim in the history if the log's first offset, start, is higher than the policy
+// allows. Call it before adding records: under a limit on the number of records, new ones could make that trim look
+// allowed.
 func (s *Signer) ObserveStart(start uint64) error {
 	if s.Policy() == nil { // Without a policy, later records cannot make the trim look authorized.
 		return nil
@@ -52,8 +53,8 @@ func (s *Signer) ObserveAway(from, to uint64) (changed bool, err error) {
 	return true, s.addEvent(Event{Kind: EventAway, From: from, To: to})
 }
 
-// noteBreach adds a breach to the history if the log's first offset, start, is beyond what may be trimmed. It
-// records only the first such trim, so that repeated ones cannot fill the history.
+// noteBreach records an unauthorized trim in the history if the log's first offset, start, is beyond what may be trimmed.
+// It records only the first such trim, so that repeated ones cannot fill the history.
 func (s *Signer) noteBreach(start uint64) error {
 	allowed, _ := s.MayTrim()
 	if start <= allowed || s.authority.Breach != nil {
@@ -62,9 +63,9 @@ func (s *Signer) noteBreach(start uint64) error {
 	return s.addEvent(Event{Kind: EventBreach, From: allowed, To: start})
 }
 
-// SetPolicy replaces the policy in the next checkpoint. start is the log's first offset. Trims that the old
-// policy allowed stay authorized. Records that are still present are protected by the new policy, even if the
-// old one had released them.
+// SetPolicy replaces the policy in the next checkpoint. start is the log's first offset. Trims that the old policy
+// allowed stay authorized. Records that are still present are protected by the new policy, even if the old one allowed
+// trimming them.
 func (s *Signer) SetPolicy(p Policy, start uint64) error {
 	if old := s.Policy(); old != nil && *old == p {
 		return nil
@@ -72,8 +73,8 @@ func (s *Signer) SetPolicy(p Policy, start uint64) error {
 	if err := s.noteBreach(start); err != nil {
 		return err
 	}
-	// The last age mark has the end of its period as its time, which may be far ahead for the new age limit.
-	// Its records exist already, so move it to the present.
+	// The last age mark, from which the age of the newest records is counted, may be dated in the future by a fraction of
+	// the old MaxAge. That could be a long delay under the new one. Those records exist already, so date the mark now.
 	s.head.Marks = slices.Clone(s.head.Marks)
 	if last := len(s.head.Marks) - 1; last >= 0 && s.head.Marks[last].Time.After(now()) {
 		s.head.Marks[last].Time = now().Add(time.Second)
@@ -82,7 +83,8 @@ func (s *Signer) SetPolicy(p Policy, start uint64) error {
 	return s.addEvent(Event{Kind: EventPolicy, From: s.head.First, To: min(start, allowed), Policy: &p})
 }
 
-// AuthorizeTrim authorizes dropping the records [start, end), but no earlier trim.
+// AuthorizeTrim authorizes dropping the records [start, end), where start is the log's first offset. If records below
+// start were trimmed without authorization, that trim stays unauthorized.
 func (s *Signer) AuthorizeTrim(start, end uint64) error {
 	if err := s.noteBreach(start); err != nil {
 		return err

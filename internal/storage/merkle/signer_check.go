@@ -34,9 +34,9 @@ func SignedPolicy(fsys vfs.FS, dir string, key *Key) (*Policy, error) {
 	return s.Policy(), nil
 }
 
-// Extends reports whether the tree and the history of c, the checkpoint of the partition
-// in dir, continue those of old. If the log's start offset is past the end of old, only
-// the full tiles of old are compared, because its last leaves may be gone.
+// Extends reports whether the tree and the history of c, the checkpoint of the partition in dir, continue those of old.
+// start is the log's first offset. If it is past the end of old, the hashes of old's last records may have been trimmed,
+// so old is compared only up to its last multiple of 256 records.
 func Extends(fsys vfs.FS, dir string, c, old *Checkpoint, start uint64) (bool, error) {
 	if c.Origin != old.Origin || c.Size < old.Size || c.HistoryBytes < old.HistoryBytes {
 		return false, nil

@@ -48,6 +48,7 @@ func ReadSpare(fsys vfs.FS, dir string) (*Checkpoint, error) {
 	if err != nil {
 		return nil, required(path, err)
 	}
-	// A copy that was made just before the truncation ends with the rest of a longer checkpoint.
+	// Parse only the first checkpoint in data. The file is overwritten and then truncated, so a backup that was made
+	// between those steps can end with the rest of an older, longer checkpoint.
 	return NewSavedReader(bytes.NewReader(data)).Next()
 }

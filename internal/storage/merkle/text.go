@@ -99,7 +99,7 @@ func (r *SavedReader) Next() (*Checkpoint, error) {
 	return nil, fmt.Errorf("saved checkpoint %d: %w; each one must be complete and start on a new line", r.count, err)
 }
 
-// appendLine adds a line to a checkpoint. It skips white space before the origin.
+// appendLine adds a line to note, the text of a checkpoint so far. It drops white space before the first line's text.
 func appendLine(note, line []byte) []byte {
 	if len(note) == 0 {
 		if line = bytes.TrimSpace(line); len(line) == 0 {

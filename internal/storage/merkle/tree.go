@@ -60,8 +60,8 @@ func OpenTree(fsys vfs.FS, dir string, c *Checkpoint) (*Tree, error) {
 	return t, nil
 }
 
-// Read fills dst with consecutive hashes of a tile level, starting at index. Level 0
-// holds the leaves. The hashes are not authenticated.
+// Read fills dst with consecutive hashes of a stored level of the tree, starting at index. Level 0 holds the hashes of
+// the records. The hashes are not authenticated.
 func (t *Tree) Read(level int, index int64, dst []byte) error {
 	if len(dst) == 0 {
 		return nil
@@ -79,7 +79,8 @@ func (t *Tree) Read(level int, index int64, dst []byte) error {
 		if !errors.Is(err, ErrMismatch) {
 			return err
 		}
-		// A concurrent trim may have moved the leaves to an edge file.
+		// A concurrent trim may have moved the leaves to an audit.edge file. List the files again, and retry if they
+		// changed.
 		now, listErr := OpenTree(t.fs, t.dir, t.head)
 		if listErr != nil {
 			return listErr
@@ -119,7 +120,7 @@ func (t *Tree) readLeaves(offset uint64, dst []byte) error {
 	return nil
 }
 
-// tileStart returns the offset of the first record in the tile that contains offset.
+// tileStart returns the offset of the first record in the tile, a subtree of 256 records, that contains offset.
 func (t *Tree) tileStart(offset uint64) uint64 { return offset - (offset-t.head.First)%TileWidth }
 
 // readFile reads whole hashes until dst is full or the file ends, and returns their
@@ -152,8 +153,8 @@ func (t *Tree) CheckTrim(from, start uint64) error {
 	return CheckTrim(t.Read, t.dir, t.head, from, start)
 }
 
-// CheckRoot authenticates the incomplete tile of each level with the root of c. path names
-// the log in errors.
+// CheckRoot checks that the stored hashes lead to the root of c. It reads only the hashes of each level that follow the
+// last full group of 256. path names the log in errors.
 func CheckRoot(read HashSource, path string, c *Checkpoint) error {
 	f, err := LoadFrontier(read, c, c.Next(), TopLevel(uint64(c.Size)))
 	if err == nil && !f.Matches(c) {
@@ -168,7 +169,8 @@ func CheckTrim(read HashSource, path string, c *Checkpoint, from, start uint64) 
 	if start <= c.First {
 		return nil
 	}
-	// The root confirms the incomplete tile of each level, and each full tile has a parent.
+	// Hashes are grouped in tiles of 256. CheckRoot authenticates the last, incomplete tile of each level. The loop then
+	// compares each full tile that is needed with its root in the level above.
 	if err := CheckRoot(read, path, c); err != nil {
 		return err
 	}
@@ -196,9 +198,9 @@ func CheckTrim(read HashSource, path string, c *Checkpoint, from, start uint64) 
 	return nil
 }
 
-// SaveEdge prepares a trim to offset start. It durably copies the leaves below start
-// that share its tile, because proofs of the other records in that tile need them.
-// The caller holds the writer's lock.
+// SaveEdge prepares a trim to offset start, which may fall inside a tile, a subtree of 256 records. It durably copies
+// that tile's hashes below start to an audit.edge file, because proofs of the tile's remaining records need them. The
+// caller holds the writer's lock.
 func (t *Tree) SaveEdge(start uint64, perm fs.FileMode) error {
 	if start <= t.head.First || t.tileStart(start) == start {
 		return nil
@@ -211,8 +213,8 @@ func (t *Tree) SaveEdge(start uint64, perm fs.FileMode) error {
 	return vfs.ReplaceFile(inherit(t.fs, t.dir), edgePath(t.dir, from), leaves, perm)
 }
 
-// RemoveEdges removes the edge files of tiles that end at or before start, which
-// must be the log's durable start offset.
+// RemoveEdges removes each audit.edge file whose 256 records all lie below start, so that no proof needs its hashes.
+// start must be the log's durable start offset.
 func (t *Tree) RemoveEdges(start uint64) error {
 	var errs []error
 	for _, from := range t.edges {

@@ -6,10 +6,10 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// Trusted reads the stored hashes of a checkpoint, and returns only those that lead to its root.
-// Damage to a tile affects only the hashes in and beneath it. Trusted remembers the latest tiles
-// of each level, so reads in ascending order are cheap. It is not safe for concurrent use.
-// Errors about missing or wrong hashes match [ErrMismatch].
+// Trusted reads the stored hashes of a checkpoint, and returns only those that lead to its root. It reads them in tiles,
+// which are subtrees of 256 hashes. Damage to a tile affects only the hashes in and beneath it. Trusted remembers the
+// latest tiles of each level, so reads in ascending order are cheap. It is not safe for concurrent use. Errors about
+// missing or wrong hashes match [ErrMismatch].
 type Trusted struct {
 	read HashSource
 	path string
@@ -18,7 +18,7 @@ type Trusted struct {
 	full, last [64 / TileHeight]*tile // by level: the latest full tile, and the incomplete one
 }
 
-// tile holds the hashes of a tile and all complete subtrees above them.
+// tile holds up to 256 consecutive hashes of one level of the tree, and the roots of their complete subtrees.
 type tile struct {
 	number int64
 	rows   [TileHeight + 1][]tlog.Hash // by height within the tile
@@ -61,7 +61,7 @@ func (t *Trusted) Hash(height int, n int64) (tlog.Hash, error) {
 	return found.rows[row][n%(TileWidth>>row)], nil
 }
 
-// fullTile authenticates a tile with its hash in the level above.
+// fullTile loads a tile of 256 hashes, and authenticates it against its root, which is a hash of the level above.
 func (t *Trusted) fullTile(level int, number int64) *tile {
 	if cached := t.full[level]; cached != nil && cached.number == number {
 		return cached
@@ -79,8 +79,9 @@ func (t *Trusted) fullTile(level int, number int64) *tile {
 	return loaded
 }
 
-// lastTile loads and authenticates the incomplete tile of a level. The incomplete tiles of all levels above 0
-// are checked together, against the checkpoint's TileRoot. That of level 0 is checked against its Root.
+// lastTile loads and authenticates a level's incomplete tile: the hashes after its last full group of 256. The incomplete
+// tiles of all levels above 0 are checked together, against the checkpoint's TileRoot. That of level 0 is checked against
+// its Root.
 func (t *Trusted) lastTile(level int) *tile {
 	if t.last[level] != nil {
 		return t.last[level]
@@ -103,7 +104,7 @@ func (t *Trusted) lastTile(level int) *tile {
 	return t.last[level]
 }
 
-// load reads the first width hashes of a tile, without authenticating them.
+// load reads width hashes of a level, starting with hash number*TileWidth, without authenticating them.
 func (t *Trusted) load(level int, number, width int64) *tile {
 	loaded, data := &tile{number: number}, make([]byte, width*tlog.HashSize)
 	if width == 0 {

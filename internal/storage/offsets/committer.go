@@ -13,18 +13,20 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// foldAfter is how long a commit stays only in the journal before it is folded into offsets.json. The value
-// leaves time to replace that file within a second of the commit.
+// foldAfter is how long a commit stays only in the journal before it is written to offsets.json. The value leaves time to
+// replace that file within a second of the commit.
 const foldAfter = 900 * time.Millisecond
 
-// maxBaseAge is the maximum age of an offsets.json for which a journal is started. An older file may be in a
-// backup. If that were restored with its modification time, the journal would wrongly apply to it.
+// maxBaseAge is the maximum age of an offsets.json for which a journal is started. Journal lines apply to any
+// offsets.json with the same bytes and modification time. An older file may already be in a backup, and if that were
+// restored, the journal's later commits would wrongly apply to it.
 const maxBaseAge = time.Second
 
 // errReplace reports that a commit cannot be appended to the journal, and must replace offsets.json instead.
 var errReplace = errors.New("the offsets file must be replaced")
 
-// Entries gives a change access to the entries of groups. A [*File] is one implementation.
+// Entries lets the callback of a commit read and set the state of a group in each partition. A [*File] is one
+// implementation.
 type Entries interface {
 	Lookup(group, key string) (e Entry, ok bool)
 	Set(group, key string, e Entry)
@@ -43,7 +45,7 @@ type Committer struct {
 	turn        chan struct{}    // a lock for the fields below; a mutex would stop the clock of testing/synctest
 	open        *openJournal     // nil until Append needs it
 	stored      map[string]Entry // the group's entries when the journal was opened, by key
-	pending     map[string]Entry // the entries that were appended to the journal since, by key
+	pending     map[string]Entry // the entries that were appended to the journal but are not in offsets.json yet, by key
 	fold        *time.Timer      // moves the journal into offsets.json; nil unless that file may lack a commit
 	mustReplace bool             // the next change must replace offsets.json
 	closed      bool
@@ -82,7 +84,7 @@ func (c *Committer) Append(change func(Entries) error) error {
 	changed := batch{c, map[string]Entry{}}
 	err := c.write(changed, change)
 	if err == nil {
-		// The lock is free by now, so the file system can join the syncs of several members.
+		// write has released the lock of offsets.json, so several members can sync at once and share one disk flush.
 		err = c.open.journal.Sync()
 	}
 	switch {
@@ -92,16 +94,16 @@ func (c *Committer) Append(change func(Entries) error) error {
 	case errors.Is(err, vfs.ErrLocked):
 		return err
 	}
-	// A failed sync must not be repeated, so write a new offsets.json instead. If the error was not specific
-	// to the journal, that write reports it again.
+	// Fall back to writing a new offsets.json. Retrying the journal is unsafe, because a second sync can succeed although
+	// the data was lost. If the error was not specific to the journal, the new write reports it again.
 	c.logger.Debug("replacing the offsets file instead of appending to its journal", "group", c.group, "reason", err)
 	c.mustReplace = true
 	return c.replaceLocked(change)
 }
 
-// write locks offsets.json, and appends the entries that change sets to the journal without a sync. Claiming a
-// partition always replaces offsets.json. While that file is unchanged, no other process can therefore have
-// changed the caller's entries.
+// write locks offsets.json, and appends the entries that change sets to the journal without a sync. It reads offsets.json
+// again only if that file has changed. That is enough, because another process must claim a partition before it changes
+// the entry, and every claim replaces offsets.json.
 func (c *Committer) write(changed batch, change func(Entries) error) (err error) {
 	fsys := c.paths.inherit()
 	lock, err := takeLock(fsys, c.paths, c.perm)
@@ -134,12 +136,13 @@ func (c *Committer) write(changed batch, change func(Entries) error) (err error)
 	return err
 }
 
-// reopen reads the group's entries, and opens the journal. The caller holds the lock of the file.
+// reopen reads the group's entries, and opens the journal. The caller holds the lock of offsets.json.
 func (c *Committer) reopen(fsys vfs.FS) error {
 	if err := c.closeJournal(); err != nil {
 		return err
 	}
-	// The file is opened before it is read, so that the caller's next check notices an edit in between.
+	// Note the identity of offsets.json before load reads it. An edit between the two steps then shows as a change when
+	// the caller compares the file with c.open.
 	base, info, err := vfs.OpenRegular(fsys, c.paths.File)
 	if err != nil {
 		return err
@@ -169,15 +172,15 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	if err != nil {
 		return err
 	}
-	// The process that created offsets.json or the journal may have been killed before it synced the
-	// directory.
+	// Make the names of offsets.json and the journal durable. The process that created one of them may have been killed
+	// before it synced the directory.
 	return fsys.SyncDir(c.paths.Dir.Path())
 }
 
-// prunePending decides which of the journal's commits to keep after offsets.json was read again as f. It keeps
-// a commit only if f still has the entry from before that commit, and the commit is valid in the log. That
-// happens after release 0.2.0 has rewritten the file, because it does not read the journal. It also happens
-// after a backup was restored, when the log may have other records.
+// prunePending decides which of the journal's commits to keep after offsets.json was read again as f. It keeps a commit
+// only if f still has the entry from before that commit, and the commit is valid in the log. f can have the older entry
+// because release 0.2.0, which ignores the journal, rewrote the file. It can also have been restored from a backup, and
+// the log may then have other records.
 func (c *Committer) prunePending(f *File) {
 	maps.DeleteFunc(c.pending, func(key string, e Entry) bool {
 		now, ok := f.Lookup(c.group, key)

@@ -50,7 +50,8 @@ func decodeAll(data []byte, read func(decoder) error) error {
 	return nil
 }
 
-// encode returns the bytes of offsets.json for f. It discards progress from f if there is too much.
+// encode returns the bytes of offsets.json for f. If the Progress fields of its entries are too large together, it clears
+// some of them in f.
 func encode(f *File) ([]byte, error) {
 	f.Format = Format
 	if f.Groups == nil {
@@ -157,7 +158,7 @@ func (d decoder) entry() (e Entry, err error) {
 		return err
 	})
 	if err == nil && !hasNext {
-		// A default of 0 would restart the group.
+		// Defaulting to offset 0 would make the group consume the whole log again.
 		err = errors.New("next is missing")
 	}
 	return e, err

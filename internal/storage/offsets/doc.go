@@ -32,9 +32,8 @@
 //
 // # Updates
 //
-// A backend without segments replaces the file by compare-and-swap, and has no lock or
-// previous version. There, [Announce] adds "trims":{"orders-0":89000} to the file. The rest
-// of this comment is about local files.
+// A backend without segments replaces the file by compare-and-swap, and has no lock or previous version. There,
+// [Announce] adds "trims":{"orders-0":89000} to the file before a trim. The rest of this comment is about local files.
 //
 // [Update] waits a bounded time for offsets.json.lock, which is created on first
 // use and never removed. It replaces the file atomically and keeps the previous
@@ -57,10 +56,9 @@
 //
 //	{"group":"billing","partition":"orders-0","entry":{"next":89056,…},"sum":"215ddd5567ca2590"}
 //
-// The sum covers the line, and the bytes and time of offsets.json. Readers apply the last valid
-// line of each entry. Every Update stores the result and removes the journal. Whoever else changes
-// offsets.json makes the lines stale. Lines only advance a claim, so ignoring one repeats records,
-// but never skips any.
+// The sum covers the line, and the bytes and time of offsets.json. Readers apply the last valid line of each entry. Every
+// Update stores the result and removes the journal. Any other change to offsets.json makes the sums wrong, so the lines
+// are ignored. A line only moves a group forward in a partition, so ignoring one repeats records, but never skips any.
 //
 //	power fails before                    result
 //	the journal's name is synced          no change; the journal has no line of this member yet

@@ -9,8 +9,8 @@ var (
 	ErrDamaged = errors.New("the committed offsets are lost")
 	// ErrNewerFormat reports that a later version of jlq wrote the file.
 	ErrNewerFormat = errors.New("written by a newer version of jlq")
-	// ErrLeft reports an offsets file next to a symbolic link to the log. Ignoring
-	// it would silently restart its groups.
+	// ErrLeft reports an offsets file that lies beside a symbolic link to the log, instead of beside the log itself.
+	// Ignoring that file would silently restart its groups.
 	ErrLeft = errors.New("an offsets file next to a symbolic link is not used")
 	// ErrName reports an invalid group name, topic name or partition number.
 	ErrName = errors.New("invalid name")

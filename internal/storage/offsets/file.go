@@ -59,9 +59,8 @@ func (e Entry) Furthest() position.Position {
 	return e.Position()
 }
 
-// Commit advances e to next for the claim with generation gen. check belongs to
-// the record before next. If it fails, with [ErrFenced] or [ErrBackwards], e is
-// unchanged.
+// Commit advances e to offset next, for a member that claimed the partition when e.Gen was gen. check is the hash of the
+// record before next. If Commit fails, with [ErrFenced] or [ErrBackwards], e is unchanged.
 func (e *Entry) Commit(gen, next uint64, check string) error {
 	switch {
 	case gen != e.Gen:

@@ -35,10 +35,9 @@ func (h Hold) From(resume func(context.Context, position.Position) (position.Res
 	return h.Next, err
 }
 
-// Holds returns the holds of all groups on a partition, for a caller that is
-// about to trim it. It blocks commits and resets until release is called. If no
-// group was ever registered, it takes no lock. release is never nil. The log must have
-// [store.Segments].
+// Holds returns the offset from which each group still needs the records of a partition, for a caller that is about to
+// trim it. It blocks commits and resets until release is called. If no group was ever registered, it takes no lock.
+// release is never nil. The log must have [store.Segments].
 func Holds(p Paths, partition int) (holds []Hold, release func() error, err error) {
 	release = func() error { return nil }
 	for _, path := range []string{p.File, p.Prev(), p.Groups.Path()} {
@@ -76,16 +75,16 @@ func settleJournal(p Paths) error {
 	if err != nil || s.fallback != nil || s.data == nil { // A damaged or missing file is left for the next commit to replace.
 		return err
 	}
-	// A full disk must not stop the trim that would free space.
+	// A full disk must not stop the trim that would free space. If offsets.json cannot be written, make the commits
+	// durable in the journal instead.
 	if err = save(fsys, p, &s, 0); vfs.IsDiskFull(err) {
 		return syncJournal(fsys, p)
 	}
 	return err
 }
 
-// lastPeek is the offsets file that Peek parsed last. The partitions of a topic share
-// one file, so parsing it for each would make trimming quadratic. The entry is keyed
-// by content and therefore never stale.
+// lastPeek caches the offsets file that Peek parsed last. The partitions of a topic share one file, so parsing it for
+// each would make trimming quadratic. The cache is used only if the file's bytes are the same, so it is never stale.
 var lastPeek atomic.Pointer[state]
 
 // Peek returns the offset from which each group needs the records of a partition. It takes no lock, so the
@@ -117,8 +116,8 @@ func Peek(p Paths, partition int) (_ []Hold, err error) {
 	return f.Holds(p.Key(partition)), nil
 }
 
-// holds returns each group's hold on the partition with that key, with the journal's commits applied. It does
-// not change s.
+// holds returns the offset from which each group needs the partition with that key, with the journal's commits applied.
+// It does not change s.
 func (s *state) holds(journal journalFile, key string) []Hold {
 	var part File
 	for group, entries := range s.file.Groups {
@@ -155,8 +154,8 @@ func Announce(p Paths, start, next uint64, known map[string]uint64) error {
 		if f.Trims == nil {
 			f.Trims = map[string]uint64{}
 		}
-		// Keep a higher announcement, which a concurrent trim has made. If it is past the end of the log,
-		// however, it is left from an earlier log of this name.
+		// Keep a higher offset, which a concurrent trim has announced. But replace one that is past the end of the log,
+		// because it belongs to an earlier log of the same name.
 		if old := f.Trims[key]; old < start || old > next {
 			f.Trims[key] = start
 		}
@@ -165,9 +164,9 @@ func Announce(p Paths, start, next uint64, known map[string]uint64) error {
 	if err == nil || errors.Is(err, ErrNewHold) {
 		return err
 	}
-	// The announcement could not be stored, but full storage must not stop the trim that would free space.
-	// Check the groups without it. A group that is reset during such a trim reports the records that it has
-	// lost.
+	// The announcement could not be stored, but full storage must not stop the trim that would free space. So only check
+	// that no group needs the records now. A group that is moved back during this trim is not protected, and reports the
+	// records that it has lost.
 	f, _, err := Read(p)
 	if err != nil {
 		return err
@@ -175,7 +174,7 @@ func Announce(p Paths, start, next uint64, known map[string]uint64) error {
 	return check(&f)
 }
 
-// Holds returns the hold of each group on the partition with that key.
+// Holds returns the offset from which each group still needs the records of the partition with that key.
 func (f *File) Holds(key string) (holds []Hold) {
 	for _, group := range slices.Sorted(maps.Keys(f.Groups)) {
 		// A registered group without an entry has consumed nothing.

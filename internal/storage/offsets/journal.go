@@ -78,15 +78,16 @@ func readJournal(fsys vfs.FS, p Paths) (journalFile, error) {
 	return journalFile{exists: true, lines: lines, modified: base.ModTime}, err
 }
 
-// replay applies the last valid line of each entry to f, which was decoded from data. Lines do
-// not depend on each other, so one that is torn or stale hides no other.
+// replay applies the last valid line of each entry to f, which was decoded from data, the bytes of offsets.json. Lines do
+// not depend on each other, so one that is incomplete or was written for another offsets.json is simply skipped.
 func (j journalFile) replay(data []byte, f *File) {
 	if len(j.lines) == 0 {
 		return
 	}
 	v, done := versionOf(data, j.modified), map[string]bool{}
 	for _, line := range slices.Backward(slices.Collect(bytes.Lines(j.lines))) {
-		line = line[max(0, bytes.LastIndex(line, []byte(groupField))):] // Drop any torn line that precedes this one.
+		// An interrupted write can leave part of a line without a newline in front of this one. Drop that part.
+		line = line[max(0, bytes.LastIndex(line, []byte(groupField))):]
 		name, _, _ := bytes.Cut(line, []byte(entryField))
 		if done[string(name)] {
 			continue
@@ -103,8 +104,9 @@ func (j journalFile) replay(data []byte, f *File) {
 	}
 }
 
-// ignored returns a warning if the journal has a commit beyond the entry in f, or nil. The journal must have
-// been replayed into f already, so such a commit was written for another version of offsets.json.
+// ignored returns a warning if the journal has a commit that is ahead of its entry in f, and otherwise nil. The journal
+// must have been replayed into f already. Any such commit was therefore skipped, because it was written for another
+// version of offsets.json.
 func (j journalFile) ignored(p Paths, f *File) *Fallback {
 	seen, groups := map[string]bool{}, map[string]bool{}
 	for _, line := range slices.Backward(slices.Collect(bytes.Lines(j.lines))) {

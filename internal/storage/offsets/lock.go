@@ -33,7 +33,7 @@ func takeLock(fsys vfs.FS, p Paths, perm fs.FileMode) (vfs.Lock, error) {
 func TryLock(fsys vfs.FS, path string, perm fs.FileMode) (vfs.Lock, error) {
 	l, err := fsys.Lock(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		// The name is not synced, because a power loss ends every lock.
+		// Create the lock file. It need not be durable, because a power loss ends every lock.
 		var f vfs.File
 		if f, err = fsys.Open(path, os.O_RDWR|os.O_CREATE, perm); err != nil {
 			return nil, err

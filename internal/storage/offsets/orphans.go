@@ -24,9 +24,10 @@ func ForgetOrphans(log store.Location) (groups []string, err error) {
 	}
 	f, err := decode(orphaned)
 	if err != nil {
-		return nil, nil // No group can use an invalid file, and each one reports that itself.
+		return nil, nil // An invalid file cannot make a group skip records: each group fails with its own error on reading it.
 	}
-	// The file was read first. If the log is missing now, those offsets cannot belong to a newly created log.
+	// Check that the log is missing only now, after reading the offsets. In the other order, another process could create
+	// the log and commit to it in between, and its offsets would be erased.
 	if _, err := log.OpenLog(context.Background()); !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}

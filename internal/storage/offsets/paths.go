@@ -66,13 +66,14 @@ func (p Paths) Model() string {
 	return filepath.Join(p.Path, filename.Partition)
 }
 
-// inherit returns the file system that creates the offsets file and its lock.
+// inherit returns a view of the file system in which new files get the owner and mode of offsets.json, or of the log if
+// that file is missing.
 func (p Paths) inherit() vfs.FS { return vfs.Like(p.Dir.FS(), p.File, p.Model(), p.Path) }
 
 // MembersDir returns the directory of a group's membership files.
 func (p Paths) MembersDir(group string) store.Location { return p.Groups.Join(group, filename.Members) }
 
-// ClaimDir returns the directory whose lock is the claim on a partition.
+// ClaimDir returns the directory that a member of group locks in order to claim a partition.
 func (p Paths) ClaimDir(group string, partition int) store.Location {
 	return p.Groups.Join(group, strconv.Itoa(partition))
 }
@@ -86,7 +87,7 @@ func (p Paths) DeadDir(group string, partition int) store.Location {
 // so all names of a log share the same groups. Two hard links to one file are
 // separate logs.
 func Locate(log store.Location) (Paths, error) {
-	if !log.Can(store.Segments) { // Such a backend has no plain files and no links.
+	if !log.Can(store.Segments) { // A backend without segments has no plain files and no links.
 		if _, err := log.Stat(); err != nil {
 			return Paths{}, err
 		}
@@ -97,7 +98,8 @@ func Locate(log store.Location) (Paths, error) {
 	fsys, path := log.FS(), log.Path()
 	info, err := fsys.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		// A plain file with groups may have been rotated, and not yet created again.
+		// The path may be a plain file that was just rotated and not yet created again. Accept it if it has an offsets
+		// file and rotated files.
 		paths := plainAt(fsys, path)
 		if _, err := fsys.Stat(paths.File); err == nil {
 			if set, err := rotation.Siblings(fsys, path); err == nil && len(set) > 0 {
@@ -128,8 +130,8 @@ func In(dir store.Location, topic string) Paths {
 	return paths
 }
 
-// locateDir returns the paths for a topic or a partition. inTopic returns them if dir is a partition of a
-// topic.
+// locateDir returns the paths for dir, which is a topic or a partition. inTopic reports whether dir is a partition of a
+// topic, and if so returns its paths.
 func locateDir(dir store.Location, inTopic func(store.Location) (Paths, bool, error)) (Paths, error) {
 	topic, ok, err := readTopic(dir)
 	if err != nil {
@@ -256,7 +258,7 @@ func readTopic(dir store.Location) (topic topicMeta, ok bool, err error) {
 	if err != nil {
 		return topicMeta{}, false, err
 	}
-	// A newer version may have changed the type of any other field.
+	// Read the format on its own first, because a newer version may have changed the type of any other field.
 	var version struct {
 		Format int `json:"format"`
 	}

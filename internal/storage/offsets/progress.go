@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// MaxPairs limits the ranges, and separately the nack counts, that a commit
+	// MaxPairs limits the acknowledged ranges, and separately the counts of failed deliveries (nacks), that a commit
 	// stores for one group and partition.
 	MaxPairs = 1024
 	// MaxNacks is the highest stored nack count. Added to Entry.Attempts, it
@@ -21,9 +21,9 @@ const (
 	maxFilePairs = 1 << 18
 )
 
-// Progress is the state of the records at and above a committed offset.
-// Discarding it is always safe: the records are delivered again. Its slices are
-// shared between copies and must not be modified.
+// Progress says which records at or above a committed offset are already acknowledged, and how often others have failed
+// (were nacked). Discarding it is always safe: the records are delivered again. Its slices are shared between copies and
+// must not be modified.
 type Progress struct {
 	Acked [][2]uint64 `json:"acked,omitempty"` // finished ranges [from, to), ascending, with gaps between them
 	Nacks [][2]uint64 `json:"nacks,omitempty"` // offset and nack count of unfinished records, ascending

@@ -35,9 +35,8 @@ func Update(p Paths, perm fs.FileMode, change func(*File) error) (*Fallback, err
 	return p.protocol.update(p, perm, change)
 }
 
-// Settle copies the current version over the previous one. A member calls it
-// after its last commit, so that later damage to the file does not lose that
-// commit. It changes nothing if the current version is unusable.
+// Settle copies offsets.json over its previous version, offsets.json.prev. A group member calls it after its last commit,
+// so that later damage to offsets.json does not lose that commit. It changes nothing if offsets.json is unusable.
 func Settle(p Paths) error { return p.protocol.settle(p) }
 
 // lockAndRename is the protocol for local files. An update takes a file lock, renames a new version over
@@ -65,7 +64,9 @@ func (compareAndSwap) update(p Paths, perm fs.FileMode, change func(*File) error
 	limit := file.MaxBytes()
 	errEmpty := errors.New("nothing to store")
 	err := file.Update(perm, func(old []byte) ([]byte, error) {
-		if old == nil { // Do not create the file for a log that was just deleted, or a later log would inherit its groups.
+		// Before creating the file, check that the log still exists. Otherwise a later log of the same name would inherit
+		// the groups.
+		if old == nil {
 			if _, err := p.Dir.Stat(); err != nil {
 				return nil, err
 			}
@@ -77,11 +78,13 @@ func (compareAndSwap) update(p Paths, perm fs.FileMode, change func(*File) error
 		if err := change(&f); err != nil {
 			return nil, err
 		}
-		if old == nil && f.empty() { // An empty file would hide from a mirror that the real one was lost.
+		// Create no file without entries. If the real file was lost, a mirror could not tell that from a log without
+		// groups.
+		if old == nil && f.empty() {
 			return nil, errEmpty
 		}
-		// Discard progress until the file fits, so that it never makes a commit fail. A range or a nack count
-		// takes up to 42 bytes.
+		// Discard the entries' Progress fields until the file fits, so that they never make a commit fail. Each pair of
+		// numbers in them takes up to 42 bytes.
 		for pairs := maxFilePairs; ; pairs = min(pairs/2, limit/42) {
 			f.limitProgress(pairs)
 			if data, err := encode(&f); err != nil || len(data) <= limit || pairs == 0 {

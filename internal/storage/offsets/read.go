@@ -69,8 +69,8 @@ func loadOnce(fsys vfs.FS, p Paths) (state, error) {
 	case badPrev == nil:
 		return state{file: prev, fallback: &Fallback{File: p.File, Prev: p.Prev(), Err: bad}, journal: journal}, nil
 	case errors.Is(bad, errNoFile) && errors.Is(badPrev, errNoFile):
-		// A group is registered before it gets a directory. If the groups directory exists, the offsets were
-		// therefore lost.
+		// Both files are missing. That is normal for a log that never had a group. But a group is stored in offsets.json
+		// before it gets a directory, so if the groups directory exists, the offsets were lost.
 		if _, err := fsys.Lstat(p.Groups.Path()); errors.Is(err, fs.ErrNotExist) {
 			return state{file: emptyFile(), journal: journal}, nil
 		} else if err != nil {

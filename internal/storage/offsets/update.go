@@ -47,17 +47,19 @@ func save(fsys vfs.FS, p Paths, s *state, perm fs.FileMode) error {
 		}
 		// The .prev file is the only usable version until this write is complete, so it is not replaced.
 		err = vfs.ReplaceFile(fsys, p.File, data, perm)
-	case s.data == nil && s.file.empty(): // Create no empty file: the log may be deleted, and its directory reused.
+	// There is no file and nothing to store. Create none, because the log may have been deleted and its directory reused.
+	case s.data == nil && s.file.empty():
 	case bytes.Equal(data, s.data):
-		// The file is unchanged, but its writer may have failed before syncing the directory. Until that sync,
-		// a power loss can bring back the older version, which needs the journal.
+		// offsets.json needs no rewrite, but sync the directory before removing the journal. The file's writer may have
+		// failed before that sync, and a power loss could then bring back the older version, which needs the journal.
 		if err := fsys.SyncDir(p.Dir.Path()); err != nil || !s.journal.exists {
 			return err
 		}
 		if err := s.journal.remove(fsys, p); err != nil {
 			return err
 		}
-		// offsets.json has not changed, so the journal would be valid again if a power loss brought it back.
+		// Make the removal durable. offsets.json has not changed, so the journal would be valid again if a power loss
+		// brought it back.
 		return fsys.SyncDir(p.Dir.Path())
 	default:
 		err = vfs.ReplaceKeep(fsys, p.File, p.Prev(), data, perm)
@@ -108,8 +110,8 @@ func (lockAndRename) settle(p Paths) (err error) {
 	if err != nil {
 		return err
 	}
-	// Keep a previous version that is an equal copy. Replace a hard link, which would be damaged together with
-	// offsets.json.
+	// Do nothing if the .prev file is already an equal copy. If it is only a hard link to offsets.json, replace it,
+	// because damage to one would affect both.
 	prev, err := fsys.Lstat(p.Prev())
 	if err == nil && !prev.Same(now) && prev.Size == int64(len(s.data)) {
 		if old, err := vfs.ReadFile(fsys, p.Prev(), maxFileBytes); err != nil || bytes.Equal(old, s.data) {

@@ -16,8 +16,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// content reads the text of a listed file on demand. A file that cannot be read seems to end early. The error
-// is kept in err, for callers whose decision depends on that file.
+// content reads the text of a log file on demand. A file that cannot be read seems to end early. The error is kept in
+// err, for callers whose decision depends on that file.
 type content struct {
 	load func(off, n int64) (text []byte, hole int64, err error)
 
@@ -34,7 +34,7 @@ func (c *content) read(off, n int64) []byte {
 	return text
 }
 
-// head returns the bytes that identify the file.
+// head returns the file's first bytes, up to MaxHeadBytes. It reads them only once.
 func (c *content) head() []byte {
 	if !c.loaded {
 		c.start, c.loaded = c.read(0, MaxHeadBytes), true
@@ -60,7 +60,8 @@ func (s *Sibling) attach(fsys vfs.FS) {
 	}}
 }
 
-// open opens the file that was listed, without decompressing it.
+// open opens s without decompressing it. It returns [ErrMoved] if the file was moved, replaced or truncated after s was
+// listed.
 func (s *Sibling) open(fsys vfs.FS) (vfs.File, error) {
 	file, info, err := vfs.OpenRegular(fsys, s.Path)
 	switch {
@@ -106,7 +107,8 @@ func holeSize(file io.ReaderAt) (int64, error) {
 	var sparse int64
 	if seeker, ok := file.(io.Seeker); ok && runtime.GOOS == "linux" {
 		const seekData = 3
-		if at, err := seeker.Seek(0, seekData); err == nil { // If the seek fails, the hole is measured by reading it.
+		// The seek skips the sparse part of the file. If it fails, skipHole reads all the NULs instead.
+		if at, err := seeker.Seek(0, seekData); err == nil {
 			sparse = max(0, at-minHole)
 		}
 	}
@@ -114,8 +116,8 @@ func holeSize(file io.ReaderAt) (int64, error) {
 	return sparse + n, err
 }
 
-// minHole is the fewest leading NULs that count as a hole. It is the size of the shortest line, whereas a
-// single NUL can begin UTF-16 text.
+// minHole is the fewest leading NULs that count as a hole, the gap that a truncation leaves in place of the old lines.
+// The shortest line has two bytes, whereas a single NUL may just be the start of UTF-16 text.
 const minHole = 2
 
 // skipHole returns the rest of r after its leading NULs, and their number.

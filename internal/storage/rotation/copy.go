@@ -76,7 +76,9 @@ const compareBytes = 64 << 10
 // that limit.
 func common(a, b *Sibling) (text []byte, all bool) {
 	x, y := a.head(), b.head()
-	if a.hole != b.hole { // Each truncation lengthens the run of leading NULs, so these are different generations.
+	// hole counts a file's leading NULs, and each truncation of the log can add more. Files with different counts are
+	// from different times, so they share no records.
+	if a.hole != b.hole {
 		return nil, len(x) == 0
 	}
 	if bytes.HasPrefix(x, y) || bytes.HasPrefix(y, x) {
@@ -104,8 +106,8 @@ func resembles(s, o *Sibling) bool {
 	return !s.Compressed && lineCount(sharedLines(s, o)) > 1
 }
 
-// isBackup reports whether the current file still begins with the content of s. A person made s, or
-// the truncation that follows the copy is yet to come.
+// isBackup reports whether the current file still begins with the content of s. Then s is either a backup that a person
+// made, or the copy of a rotation that has not truncated the current file yet.
 func (l *listing) isBackup(s *Sibling) bool { return l.current != nil && isPrefix(s, l.current) }
 
 // copiesCurrent reports whether s, a file that has not been read, is a copy of the start of the current file.
@@ -124,7 +126,7 @@ func (l *listing) hasOwnRecords(s *Sibling) bool {
 	return unopened && !s.Compressed && len(l.after(s)) == 0
 }
 
-// distinct returns the files of a series that have records of their own.
+// distinct returns files, which are ordered oldest first, without those that add no records, such as backups.
 func (l *listing) distinct(files []*Sibling) (kept []*Sibling) {
 	for _, s := range slices.Backward(files) {
 		if l.hasOwnRecords(s) && (len(kept) == 0 || !l.supersedes(kept[0], s)) {
@@ -141,8 +143,8 @@ func (l *listing) supersedes(o, s *Sibling) bool {
 	if s.series == o.series {
 		return s.number() < 0 && resembles(s, o) && isPrefix(s, o) && (o.Compressed || s.Info.Size < o.Info.Size) && !repetitive(s) && !l.isHeader(s, o)
 	}
-	// Of two equal files, the one that the rotation made has a number in its name. Failing that, it has more
-	// files that are named like it, or else the later time. rank is positive if that is o.
+	// If s and o have equal content, keep the one that the rotation more likely made. Prefer a numbered name, then the
+	// name pattern that more files share, then the later time. rank is positive if o is preferred.
 	rank := cmp.Or(cmp.Compare(min(o.number(), 0), min(s.number(), 0)), cmp.Compare(o.peers, s.peers), cmp.Compare(o.modified(), s.modified()))
 	if isPrefix(o, s) {
 		return rank > 0 && isPrefix(s, o)
@@ -161,9 +163,9 @@ func (l *listing) oldestOriginal(files []*Sibling) *Sibling {
 	return nil
 }
 
-// resolveTwins handles names that exist both with and without compression. Usually one file is being made from
-// the other, and is left out of the result. Otherwise the rotation has left an older file behind, which is
-// flagged as displaced.
+// resolveTwins handles names that exist both with and without compression, such as app.log.1 and app.log.1.gz. Usually
+// one file is being made from the other, and is left out of the result. Otherwise they hold different records, and the
+// older one is flagged as displaced, which means that its name no longer shows its order.
 func resolveTwins(files []*Sibling) []*Sibling {
 	var dropped []*Sibling
 	for _, plain := range filter(files, func(s *Sibling) bool { return !s.Compressed }) {

@@ -1,10 +1,10 @@
 // Package rotation follows a file through log rotation.
 //
-// A rotation renames or deletes the file at a log's path and creates another, or it copies
-// the file and truncates it. The old files, its siblings, may then be renamed again or
-// compressed. A [File] reads one generation of the log wherever that moves. A [Walker] passes from
-// one generation to the next, and a [Position] lets a reader continue after a restart. All three ask
-// one function, listing.route, in which file a reader stopped and which files follow it.
+// A rotation renames or deletes the file at a log's path and creates another, or it copies the file and truncates it. The
+// old files, its siblings, may then be renamed again or compressed. A [File] reads one generation, the records between
+// two rotations, wherever they move. A [Walker] passes from one generation to the next, and a [Position] lets a reader
+// continue after a restart. All three ask one function, listing.route, in which file a reader stopped and which files
+// follow it.
 //
 // A file is identified by its inode, its first kilobyte and the bytes that were read last.
 // The siblings of app.log have a number or date in their names, as in app.log.1,
@@ -23,9 +23,9 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// File is one generation of a log. If it is copied and truncated, reads continue in the
-// copy. The copy lacks what was written just before the truncation, so it can end before
-// a position that was already read. Positions and sizes do not count a leading hole of NULs.
+// File reads the records that a log received between two rotations. If their file is copied and truncated, reads continue
+// in the copy. The copy lacks what was written just before the truncation, so it can end before a position that was
+// already read. Positions and sizes do not count leading NULs, which a truncation can leave.
 //
 // A File is safe for concurrent use.
 type File struct {
@@ -46,7 +46,8 @@ type File struct {
 	notices  []error   // problems that the Walker has yet to report
 }
 
-// Open opens one of the [Siblings] of the log at path. No read may start before the previous one.
+// Open opens one of the [Siblings] of the log at path. The result must be read forward: no read may start at a lower
+// position than the previous read.
 func Open(fsys vfs.FS, path string, s Sibling) (*File, error) {
 	f, err := openFile(fsys, path, &s, new(listing).fingerprint(&s), 0)
 	if err == nil {
@@ -109,7 +110,8 @@ func (f *File) verify() (shifted bool, err error) {
 	}
 	buf := scratch.Get().(*[MaxHeadBytes + checkBytes]byte)
 	defer scratch.Put(buf)
-	// A read beyond the end takes a second system call, which could add the bytes of the next generation.
+	// Read no more bytes than the file is known to have. A read past its end takes a second system call, and after a
+	// rotation between the two calls the result would mix old and new content.
 	known := max(info.Size-f.state.Hole, 0)
 	if !fingerprint.Empty {
 		known = max(known, int64(fingerprint.HeadBytes))
@@ -121,11 +123,11 @@ func (f *File) verify() (shifted bool, err error) {
 	replaced := !fingerprint.Empty && !fingerprint.matchesHead(head)
 	head = wholeLines(head)
 	if fingerprint.Empty && bytes.HasPrefix(head, make([]byte, minHole)) {
-		head = nil // The leading NULs were written after the search for them above.
+		head = nil // The file got its leading NULs only after the holeSize check above. Take no fingerprint of them.
 	}
 	changed := info.ModTime.UnixNano() != fingerprint.Modified || info.Size != f.size || fingerprint.Empty && len(head) > 0
-	// A matching head does not rule out new content if the head is short, the file has not grown, or
-	// there was time to refill it.
+	// The file may have been truncated and refilled with the same first bytes. Suspect that if few bytes were compared,
+	// the file has not grown, or the last check was long enough ago for a refill.
 	suspect := changed && (fingerprint.Empty || fingerprint.HeadBytes < MaxHeadBytes || info.Size <= f.size || time.Since(f.verified) > maxUnwatched)
 	f.size, f.verified = info.Size, time.Now()
 	edited := false
@@ -146,21 +148,22 @@ func (f *File) verify() (shifted bool, err error) {
 		f.tail, f.tailEnd = f.tail[:0], 0
 	}
 	fingerprint.Modified = info.ModTime.UnixNano()
-	// Extend the fingerprint as the file grows, unless the file was deleted: its compressed copy lacks any
-	// later line.
+	// Extend the fingerprint as the file grows, unless the file was deleted. It may have been compressed first, and a
+	// fingerprint of lines that were written later would not match the compressed copy.
 	if len(head) > fingerprint.HeadBytes && info.Links > 0 || len(head) > 0 && fingerprint.Empty {
 		fingerprint.setHead(head)
 	}
 	return shifted, nil
 }
 
-// isCurrent reports whether the log's path names the file. Only that file is copied and truncated.
+// isCurrent reports whether the log's path still names the file. A rotation copies and truncates only the file at that
+// path.
 func (f *File) isCurrent() bool {
 	named, err := f.fsys.Stat(f.path)
 	return err == nil && named.Same(f.opened)
 }
 
-// fit compares s with the furthest line that was read.
+// fit reports whether s has the furthest line that was read from f, at the same position.
 func (f *File) fit(s *Sibling) Fit {
 	n := int64(len(f.tail))
 	return fitOf(s.read(f.tailEnd-n, n), n, position.Check(f.tail))
@@ -170,7 +173,7 @@ func (f *File) fit(s *Sibling) Fit {
 func (f *File) endsWithinLine(end int64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return end > f.tailEnd+1 && !f.state.Rewritten // In UTF-16, a NUL can follow the newline.
+	return end > f.tailEnd+1 && !f.state.Rewritten // The +1 allows for the NUL that follows a newline in UTF-16.
 }
 
 // useCopy switches to the rotated copy of the file, if there is one. replaced says that the file itself
@@ -190,7 +193,8 @@ func (f *File) useCopy(replaced bool) error {
 			f.state.Rewritten = replaced
 			if !replaced && r.at != nil && r.at.Info.Same(f.opened) && cmp.Or(r.lost, r.doubt) != nil {
 				f.notices = append(f.notices, r.lost, r.doubt)
-				f.state.Fingerprint.Before = l.fingerprint(r.at).Before // Remember these files, so that they cause no second notice.
+				// Add the rotated files that caused the notices to the fingerprint, so that they are not reported again.
+				f.state.Fingerprint.Before = l.fingerprint(r.at).Before
 			}
 			return nil
 		}
@@ -256,7 +260,7 @@ func (f *File) Stat() (vfs.Info, error) {
 	}
 }
 
-// Opened describes the file as it was opened.
+// Opened returns the file's metadata from the time when it was opened.
 func (f *File) Opened() vfs.Info { return f.opened }
 
 // State is the state of a [File] at its last read or Stat.

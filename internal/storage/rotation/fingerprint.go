@@ -134,8 +134,8 @@ func (l *listing) fingerprint(s *Sibling) Fingerprint {
 		if o.stray || o.Info.Same(s.Info) {
 			continue
 		}
-		// Do not count a copy of the current file as an older file. It may be the first half of a rotation
-		// that copies and then truncates.
+		// Do not count a copy of the current file as an older file. A rotation may have just made the copy, and be about
+		// to truncate the current file.
 		newestPlain := b.Modified == 0 && !o.Compressed
 		if s == l.current && newestPlain && (!o.isEmpty() || o.modified() > m.Modified) && l.copiesCurrent(o) {
 			continue
@@ -146,7 +146,8 @@ func (l *listing) fingerprint(s *Sibling) Fingerprint {
 		}
 	}
 	if s != l.current {
-		b.Modified = min(b.Modified, m.Modified-1) // An older file may have been modified after s.
+		// Keep the older files' time below that of s, even if one of them was written to later.
+		b.Modified = min(b.Modified, m.Modified-1)
 	}
 	if len(head) > 0 {
 		m.setHead(head)

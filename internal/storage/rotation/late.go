@@ -30,8 +30,9 @@ type leftFile struct {
 	due  time.Time // the time of the next check
 }
 
-// CheckLeft reports any growth of the previous file, and returns what to store about that file. Unless
-// now is set, it checks at most once a second. [Walker.Next] calls it.
+// CheckLeft sends a notice if the file that the walker finished last has grown, because those records were missed. It
+// returns the state of that file, for saving with a position. Unless now is set, it checks at most once a second.
+// [Walker.Next] calls it.
 func (w *Walker) CheckLeft(now bool) (Left, error) {
 	left := &w.left
 	if left.Head == "" || !now && time.Now().Before(left.due) {
@@ -39,7 +40,8 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 	}
 	left.due = time.Now().Add(time.Second)
 	if left.file == nil {
-		if err := examine(w.fsys, w.path, w.openLeft); err != nil { // The error is only a notice, because a damaged archive must not stop the reader.
+		// Report a failure only as a notice, because a damaged archive must not stop the reader.
+		if err := examine(w.fsys, w.path, w.openLeft); err != nil {
 			w.notify(doubtf("%s: cannot check the previous file for late records: %w", w.path, err))
 		}
 		if left.file == nil {
@@ -58,13 +60,14 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 		w.notify(&LateError{w.path, state.Name, left.Size})
 		left.Size, left.due = info.Size, time.Now().Add(time.Minute) // The writer may continue, so report at most once a minute.
 	}
-	if info.Links == 0 || state.Copied { // Close the file, or it would keep its disk space.
+	// The original file was deleted or truncated. Stop watching, because an open file keeps its disk space.
+	if info.Links == 0 || state.Copied {
 		err = left.forget()
 	}
 	return left.Left, err
 }
 
-// openLeft opens the previous file, unless it is gone or cannot have grown.
+// openLeft opens the file that the walker finished last, unless it is gone or cannot have grown.
 func (w *Walker) openLeft(l *listing) (err error) {
 	left := &w.left
 	r := l.route(readPoint{left.Fingerprint, anyFits})

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxUnwatched is the longest pause of a reader in which no whole generation can have been
-	// created and removed. An idle consumer polls once a second.
+	// maxUnwatched is the longest pause between two checks in which a log is assumed not to have been rotated twice,
+	// which could remove a file that the reader never saw. An idle consumer polls once a second.
 	maxUnwatched = 2 * time.Second
 
 	// A reader that cannot return to an old file leaves it once it has not grown for
@@ -80,7 +80,8 @@ func (w *Walker) Next(at int64) (Step, error) {
 		if failed != nil {
 			return End, failed
 		}
-		moved, err = Resume(w.fsys, w.path, p, w.opts) // An editor may have saved the same lines in a new file.
+		// No rotation was seen, but an editor may have saved the same lines in a new file. Look for the position there.
+		moved, err = Resume(w.fsys, w.path, p, w.opts)
 	}
 	if errors.Is(err, ErrMoved) {
 		return Again, nil
@@ -136,9 +137,9 @@ func (w *Walker) Leave(next *Successor, size int64) Position {
 	return p
 }
 
-// Peek returns the file that follows File, or nil if there is none yet. An empty file does not count while a
-// program may still use the old one. Unlike [Walker.Next], Peek does not move: the caller decides when to Open
-// the next file or to Leave this one.
+// Peek returns the file that follows [Walker.File], or nil if there is none yet. An empty new file does not count while a
+// program may still write to the old one. Unlike [Walker.Next], Peek does not move: the caller decides when to Open the
+// next file or to Leave this one.
 func (w *Walker) Peek() (*Successor, error) {
 	f := w.file
 	f.mu.Lock()
@@ -164,7 +165,7 @@ func (w *watch) peek(f *File) (*Successor, error) {
 		*w = watch{checked: now}
 		return nil, nil
 	}
-	again := w.other != nil && (missing || !w.other.Same(current)) // The log was rotated once more.
+	again := w.other != nil && (missing || !w.other.Same(current)) // The file that replaced f has itself been rotated.
 	w.mayHaveMissed = w.mayHaveMissed || again || paused && w.other == nil
 	if again || w.other == nil && !missing {
 		other := current // Taking the address of a copy keeps current from escaping to the heap.
@@ -205,7 +206,8 @@ func (w *watch) peek(f *File) (*Successor, error) {
 // quiet reports whether the wait for late writes to the old file is over.
 func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 	if w.noticed.IsZero() {
-		// Start from the file times, so that an old rotation causes no wait. Ignore future times.
+		// Count the quiet time from the last write to either file, so that a rotation long ago causes no wait. A file
+		// time in the future counts as now.
 		w.noticed, w.size = now, old.Size
 		w.grown = now.Add(min(0, max(old.ModTime.Sub(now), w.next.Info.ModTime.Sub(now))))
 	} else if old.Size != w.size {
@@ -220,7 +222,7 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 	state := &f.state
 	r := l.route(readPoint{state.Fingerprint, func(s *Sibling) Fit {
 		if state.Rewritten || s != l.current && len(s.read(info.Size-state.Hole, 1)) > 0 {
-			return Differs // A copy cannot be longer than its original.
+			return Differs // f has lost its content, or s is longer than f and so is no copy of it.
 		}
 		return f.fit(s)
 	}})

@@ -49,7 +49,7 @@ func (p *Pinned) Stat(name string) (vfs.Info, error) {
 }
 
 type pinnedFile struct {
-	vfs.File // nil, because a reader calls no other method
+	vfs.File // always nil; readers call only the methods that pinnedFile defines itself
 	file     *File
 }
 

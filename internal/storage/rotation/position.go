@@ -63,7 +63,10 @@ func (p Position) byteIn(s *Sibling) int64 {
 // fit compares the bytes before p with those of s.
 func (p Position) fit(s *Sibling) Fit {
 	if p.Check == overwritten && !p.sameInode(s) && s.tag != "" {
-		p.Check = "" // s may be a copy that was restored since, so accept any bytes.
+		// The reader's file was rewritten, so p has no hash of the bytes before it. s is a different file with a rotated
+		// name, and may be a copy of the lost content that someone has restored. With no hash to compare, require only
+		// that s is long enough.
+		p.Check = ""
 	}
 	end := p.byteIn(s)
 	n := min(end, checkBytes)
@@ -96,8 +99,8 @@ func EndOf(fsys vfs.FS, name string) (Position, error) {
 	return p, cmp.Or(err, blob.Close())
 }
 
-// Position returns the position at a byte of File, from Start to the last one that was read. It costs
-// one small read, and lists no directory.
+// Position returns a position from which [Resume] continues at byte at of the walker's file. at must lie between
+// [Walker.Start] and the end of what was read. It costs one small read, and lists no directory.
 func (w *Walker) Position(at int64) (Position, error) {
 	before := make([]byte, min(at, checkBytes))
 	n, err := w.file.ReadAt(before, at-int64(len(before)))
@@ -108,7 +111,8 @@ func (w *Walker) Position(at int64) (Position, error) {
 		return p, err
 	case state.Rewritten:
 		p.Check = overwritten
-	case n > 0 && n == len(before): // A short read gives no check: a rotated copy can end before at.
+	// After a short read, Check stays empty: the file is now a rotated copy that ends before at.
+	case n > 0 && n == len(before):
 		p.Check = position.Check(before)
 	}
 	return p, nil

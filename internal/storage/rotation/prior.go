@@ -7,12 +7,12 @@ import (
 	"example.com/jlq/internal/storage/position"
 )
 
-// This file relates a listing to the rotated files that existed when a fingerprint was taken. Their content
-// counts for more than their times, which an edit or a copy of the directory changes.
+// This file finds, among a log's present files, the rotated files that existed when a fingerprint was taken. It trusts
+// their content more than their times, because an edit or a copy of the directory changes the times.
 
-// orient reverses each series of numbered files in l if p shows that it is sorted the wrong way round.
-// descending reports that the lowest number is known to be the newest. doubt describes an order that had to be
-// guessed.
+// orient corrects the order of numbered files in l, such as app.log.1 and app.log.2, if p shows that they are sorted the
+// wrong way round. descending reports that the lowest number is known to be the newest. doubt describes an order that had
+// to be guessed.
 func (l *listing) orient(p readPoint) (descending bool, doubt error) {
 	series := map[string][]*Sibling{}
 	for _, s := range filter(l.files, (*Sibling).counted) {
@@ -66,10 +66,12 @@ func (p readPoint) direction(files []*Sibling) (upward, known bool) {
 	case !upward || p.Before.Descending:
 		return false, p.Before.Descending
 	case at == files[0] && at.number() <= 1 && p.Before.HeadBytes > 0:
-		return false, false // Counting upward would leave no number for the file that preceded at.
+		// The reader's file had a predecessor, but has the number 0 or 1. If higher numbers were newer, no lower number
+		// would be left for that predecessor.
+		return false, false
 	}
-	// If the series counts upward, the files with lower numbers were finished before the fingerprint was
-	// taken.
+	// If higher numbers are newer, the files numbered below the reader's were finished before p was taken. A later write
+	// to one of them therefore proves that lower numbers are newer.
 	lower := files[:max(0, slices.Index(files, cmp.Or(at, previous)))]
 	known = slices.ContainsFunc(lower, func(s *Sibling) bool { return s.modified() > max(p.Modified, p.Before.Modified) })
 	return !known, known
@@ -107,9 +109,9 @@ func (l *listing) predecessor(m Fingerprint) *Sibling {
 	return s
 }
 
-// editedPredecessor finds the file that was the newest rotated one when m was taken, if an edit has changed
-// its first bytes. That file cannot have been deleted before an older one, so it has the number that follows
-// the newest unchanged file. The result is nil if there is no such file.
+// editedPredecessor finds the file that was the newest rotated one when m was taken, if an edit has changed its first
+// bytes. Rotation deletes the oldest files first, so while an older, unchanged file exists, the wanted file should
+// directly follow the newest of those. The result is nil if there is no such file.
 func (l *listing) editedPredecessor(m Fingerprint) *Sibling {
 	for _, older := range slices.Backward(filter(l.files, (*Sibling).counted)) {
 		if older.modified() > m.Before.Modified {
@@ -124,19 +126,19 @@ func (l *listing) editedPredecessor(m Fingerprint) *Sibling {
 	return nil
 }
 
-// upTo reports whether s is the file last, or an older file of the same series. It reports false if last is
-// nil.
+// upTo reports whether s is the file last, or an older file with the same name pattern. It reports false if last is nil.
 func (l *listing) upTo(last, s *Sibling) bool {
 	if last == nil || !s.continues(last) {
 		return false
 	}
-	// A decompressed file keeps its number while newer archives pass it.
+	// If someone decompressed last, rotations no longer renumber it. A newer archive can then get a higher number, and
+	// wrongly sort before last.
 	passed := last.number() > 1 && !last.Compressed && s.Compressed && s.modified() > last.modified()
 	return !passed && slices.Index(l.files, s) <= slices.Index(l.files, last)
 }
 
-// withoutBystanders returns l without the files that have appeared since m was taken but do not continue the
-// log. Those are backups of older files, and other logs with names like app.2.log.
+// withoutBystanders returns l without the files that appeared after m was taken but do not continue the log. Those are
+// backups of older files, and other logs with names like app.2.log.
 func (l *listing) withoutBystanders(m Fingerprint) *listing {
 	view := *l
 	view.files = filter(l.files, func(s *Sibling) bool {

@@ -22,16 +22,17 @@ type readPoint struct {
 	fit func(*Sibling) Fit // compares a file with what the reader read last
 }
 
-// route lists the files of a log that a reader has yet to read: at, then later, and then the current file.
+// route lists the files of a log that a reader has yet to read. For a route r, they are r.at, then r.later, and then the
+// current file.
 type route struct {
 	at       *Sibling   // the file in which the reader stopped, or nil if it is gone
 	later    []*Sibling // the rotated files that follow, without empty files and copies
 	rotated  bool       // the log was rotated since the reader stopped
-	noSeries bool       // the reader's file is not named like a rotated one, so nothing shows whether later is complete
+	noSeries bool       // the reader's file is not named like a rotated one, so the later field may lack files
 
-	lost  error // records may be missing before at
-	gap   error // records may be missing between at and the next file
-	doubt error // at is one of two plausible files
+	lost  error // records may be missing before the file r.at
+	gap   error // records may be missing between r.at and the next file
+	doubt error // r.at is one of two plausible files
 	err   error // a file on which the route depends cannot be read
 }
 
@@ -72,7 +73,7 @@ func (l *listing) route(p readPoint) (r route) {
 		err := r.err
 		r = l.outsideSeries(p, versions)
 		if r.at == nil || r.at != l.current || !p.sameInode(r.at) {
-			r.err = err // An unreadable rotated file stops the reader only if its own file is no longer current.
+			r.err = err // Keep the error of an unreadable rotated file, unless the reader's own file is still the current one.
 		}
 	} else if r.at != nil && r.at != l.current {
 		r.rotated, r.later = true, l.distinct(l.after(r.at))
@@ -98,8 +99,8 @@ func (l *listing) newestFit(p readPoint) *Sibling {
 // firstWritten finds the oldest file that was written after m was taken. m describes a file that was empty
 // then.
 func (l *listing) firstWritten(m Fingerprint) (r route) {
-	// If the file is still empty and unmodified, it has no copy, whatever times a later compression gave the
-	// older files.
+	// If m's file is still empty and unmodified, nothing was written to it, so the reader is still there. Check that
+	// first, because compressing an older file can give it a time after m.
 	if i := slices.IndexFunc(l.files, func(s *Sibling) bool { return m.sameInode(s) && s.modified() == m.Modified && s.isEmpty() }); i >= 0 {
 		return route{at: l.files[i]}
 	}
@@ -109,7 +110,8 @@ func (l *listing) firstWritten(m Fingerprint) (r route) {
 		return m.sameInode(s) || !s.stray && !older && l.hasOwnRecords(s)
 	})
 	r.at = cmp.Or(l.oldestOriginal(files), l.current)
-	// A compressed file has a new inode, so only its time is compared.
+	// kept reports whether m's file may still exist. Compression changes the inode, so for an archive only the time is
+	// compared.
 	kept := l.current != nil && m.sameInode(l.current) || slices.ContainsFunc(l.files, func(s *Sibling) bool {
 		return m.sameInode(s) || s.Compressed && !s.stray && s.Info.ModTime.Unix() >= m.Modified/int64(time.Second)
 	})
@@ -138,7 +140,8 @@ func (l *listing) findCopy(p readPoint) (r route, versions []*Sibling) {
 		if l.current == nil {
 			return false
 		}
-		// A rotation seldom both copies a file and replaces it, so a person probably made such a copy.
+		// A person probably copied s if no other file is named like it and the current file has a new inode. A rotation
+		// that copies a file normally truncates the original, which keeps its inode.
 		byHand := s.lone() && !inPlace && resembles(s, l.current)
 		if isVersion(s, l.current) {
 			return byHand || stays() && !isPrefix(l.current, s)
@@ -160,7 +163,8 @@ func (l *listing) findCopy(p readPoint) (r route, versions []*Sibling) {
 			fit = Fits
 		case l.isBackup(s):
 			if !s.lone() && repetitive(s) && p.Modified < s.modified() && s.modified() < l.current.modified() {
-				versions = append(versions, s) // The program may have written the same lines again.
+				// s looks like a backup, but may be a rotated file whose lines the program has written again.
+				versions = append(versions, s)
 			}
 		case prior(s) && stays():
 		default:
@@ -189,8 +193,9 @@ func (l *listing) findCopy(p readPoint) (r route, versions []*Sibling) {
 	if r.at == nil || p.sameFile(r.at) {
 		return r, versions
 	}
-	// If only a header identifies the reader's file, a later file can be mistaken for it. So can the preceding
-	// file, if that was changed. changed reports whether it may have been.
+	// r.at may be the wrong file if it matches only by a header that all files share. It may be a later file, or the file
+	// that preceded the reader's, if that was modified. changed reports whether the preceding file may have been
+	// modified.
 	changed := func() bool {
 		s := previous()
 		if s == nil {
@@ -220,9 +225,9 @@ func (l *listing) outsideSeries(p readPoint, versions []*Sibling) route {
 		newer = nil
 	}
 	r := route{noSeries: true, rotated: len(newer) > 0, later: l.distinct(newer)}
-	// A current file with the same first bytes is the reader's file, after an append, an edit or a restore. If
-	// newer rotated files have those bytes too, they are a header, so the bytes that were read last must match
-	// as well.
+	// If the current file has the first bytes of the reader's file, it is that file, perhaps edited or restored. But if
+	// newer rotated files have those bytes too, they are only a header. The bytes that were read last must then match as
+	// well.
 	same := l.current != nil && m.matches(l.current) && (!slices.ContainsFunc(newer, m.matches) || p.fit(l.current) == Fits)
 	if !same || !m.sameInode(l.current) {
 		if s := l.renamed(m.Inode); s != nil && m.matches(s) && m.sameInode(s) && !l.isBackup(s) {
@@ -253,13 +258,14 @@ func (l *listing) mayHaveExpired(m Fingerprint) bool {
 	previous := l.predecessor(m)
 	newer = filter(newer, func(s *Sibling) bool { return s.isEmpty() && s.peers > 1 || !l.isBackup(s) })
 	return !slices.ContainsFunc(l.files, func(s *Sibling) bool {
-		// A file that is named in another way may be a backup, which never expires.
+		// An older file proves that nothing expired only if it is named like the newer files. Otherwise it may be a
+		// backup, which rotation never deletes.
 		older := s == previous || s.modified() <= m.Modified
 		return older && !s.displaced && (len(newer) == 0 || slices.ContainsFunc(newer, s.continues))
 	})
 }
 
-// gapAfter describes the records that may lie between the rotated file at and the first of later.
+// gapAfter returns a warning if records may be missing between the rotated file at and later[0], and otherwise nil.
 // ordered says that the order of numbered files is certain, whatever their ages.
 func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 	after := l.after(at)
@@ -278,7 +284,8 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 			newer = !ordered && s.number() >= 0 && s.series == at.series && s.Compressed == at.Compressed && byAge(*s, *at) > 0 && !slices.Contains(after, s)
 		}
 		copies := func(o *Sibling) bool { return o != s && o.continues(at) && isPrefix(s, o) }
-		// If s is in a longer series, at may itself be a backup that has outlived its original.
+		// Warn of a newer file s unless it is only a copy. Always warn if at has a date and more files are named like s
+		// than like at: at may then be a backup whose original is gone, and s the real continuation.
 		if newer && (at.number() < 0 && s.peers > at.peers || !l.isBackup(s) && !slices.ContainsFunc(l.files, copies)) {
 			return fmt.Errorf("%s: %s was not read, because its name does not follow %s; if it is a later part of the log, its records were missed", l.path, s.name(), at.name())
 		}

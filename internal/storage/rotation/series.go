@@ -17,14 +17,16 @@ import (
 // because a late write or a compression changes the times of an old file. A reader stays
 // within one series, since a file of another may be a backup or another program's log.
 
-// maxStep is the largest difference between adjacent numbers of a series. It separates
-// rotation counts from port numbers and process IDs.
+// maxStep is the largest gap between the numbers of two consecutive rotated files. After a larger gap, the number in a
+// name is more likely a port or a process ID, as in app.log.8080.
 const maxStep = 9
 
 var (
-	// logrotate adds a date and .backup to a file that appears just before it creates one.
-	tagPattern  = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`) })
-	datePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) }) // A date starts with a year and a month, or is a Unix time.
+	// tagPattern matches the number or date in a rotated file's name. If logrotate finds a file in the way of one that it
+	// creates, it renames that file with a date and .backup.
+	tagPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[._-]\d[\d._:TZ-]*(\.backup)?$`) })
+	// datePattern matches a tag that starts with a year and a month, or with a Unix time.
+	datePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^(20\d\d[._-]?(0[1-9]|1[0-2])|[12]\d{9})`) })
 	digits      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d+`) })
 )
 
@@ -53,7 +55,7 @@ func parseName(base, name string) (s Sibling, ok bool) {
 	return s, !s.infix || tag[0] == '.'
 }
 
-// number returns the rotation count in the name, or -1 if the name has a date or no tag.
+// number returns the rotation count in the name, such as 2 for app.log.2, or -1 if the name has a date or no number.
 func (s Sibling) number() int {
 	if n, err := strconv.Atoi(s.tag); err == nil && len(s.tag) < len("200601") {
 		return n
@@ -74,20 +76,22 @@ func byAge(a, b Sibling) int {
 	original := func(s Sibling) bool { return s.created != 0 && s.created <= s.Info.ModTime.UnixNano() }
 	byTime := a.Info.ModTime.Compare(b.Info.ModTime)
 	switch {
-	case a.Compressed && !b.Compressed: // a is older, unless a person has decompressed b.
+	// The compressed file a counts as older. If its time is later, someone may have decompressed b, so report no order.
+	case a.Compressed && !b.Compressed:
 		return min(0, cmp.Or(byTime, -1))
 	case b.Compressed && !a.Compressed:
 		return max(0, cmp.Or(byTime, 1))
 	case original(a) && original(b):
 		return cmp.Compare(a.created, b.created)
-	case a.Info.Size == 0 || b.Info.Size == 0: // The file before an empty one can have a later write, so the times show no order.
+	// A program can keep writing to the old file while the new one is empty, so their times show no order.
+	case a.Info.Size == 0 || b.Info.Size == 0:
 		return 0
 	}
 	return byTime
 }
 
-// arrange divides a set into series and sorts it from oldest to newest. Modification times
-// decide only how the series interleave.
+// arrange sorts rotated files from oldest to newest, and sets their series and stray fields. A series is the files that
+// are named in the same way. Modification times decide only how different series interleave.
 func arrange(set []Sibling) {
 	slices.SortStableFunc(set, byName)
 	series := map[string][]Sibling{}
@@ -127,8 +131,8 @@ func (s Sibling) continues(o *Sibling) bool {
 	return s.series == o.series || strings.HasSuffix(s.tag, ".backup") || strings.HasSuffix(o.tag, ".backup") && !s.stray
 }
 
-// inOrder returns files from oldest to newest, with their series and peers set. A displaced file has lost its
-// number to another file, so it is inserted into that file's series by its modification time.
+// inOrder returns files from oldest to newest, with their series and peers fields set. A displaced file is one whose
+// number a newer file has taken. It is inserted among the files with the same name pattern by its modification time.
 func inOrder(files []*Sibling) (sorted []*Sibling) {
 	var set []Sibling
 	for _, s := range files {
@@ -157,12 +161,13 @@ func inOrder(files []*Sibling) (sorted []*Sibling) {
 	return sorted
 }
 
-// after returns the files that follow the rotated file s in its series.
+// after returns the rotated files that are newer than s and named in the same way.
 func (l *listing) after(s *Sibling) []*Sibling {
 	return filter(l.files[slices.Index(l.files, s)+1:], func(o *Sibling) bool { return o.continues(s) })
 }
 
-// since returns the oldest file that was modified after a time, and the rest of its series.
+// since returns the oldest rotated file that was modified after the Unix time nanos, and the newer files that are named
+// in the same way.
 func (l *listing) since(nanos int64) []*Sibling {
 	s := l.oldestOriginal(filter(l.files, func(s *Sibling) bool { return s.modified() > nanos && !s.stray && !(s.infix && s.number() >= 0) }))
 	if s == nil {
@@ -179,7 +184,10 @@ func (l *listing) nextIsMissing(s *Sibling) bool {
 	}
 	series := filter(l.files, func(o *Sibling) bool { return o.series == s.series })
 	i := slices.Index(series, s)
-	if s.displaced { // The rotation never deletes a displaced file, so only an older regular file shows that the next one was not deleted.
+	// A newer file has taken the number of s, so rotations neither renumber nor delete s, and its number proves nothing.
+	// They delete the other files oldest first, so the successor of s is known to exist only if an older one of those
+	// does.
+	if s.displaced {
 		return !slices.ContainsFunc(series[:i], func(o *Sibling) bool { return !o.displaced })
 	}
 	for between, o := range series[i+1:] {
@@ -187,6 +195,7 @@ func (l *listing) nextIsMissing(s *Sibling) bool {
 			return max(n-o.number(), o.number()-n) > 1+between
 		}
 	}
-	// The newest file has the lowest number, or it follows the others if they count upward.
+	// s is the newest file of its series. That is expected if its number is 0 or 1, or if the numbers count upward and
+	// n-1 exists.
 	return n > 1 && !slices.ContainsFunc(series, func(o *Sibling) bool { return o.number() == n-1 })
 }

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Sets divides the sorted names of the files in a directory into logs. It returns the files of each
-// log, oldest first, by the name of its current file, which may not exist. A name for which apart
-// is true neither joins a set nor names one. An archive follows the plain file of the same name,
-// and [Copies] tells whether both hold the same records.
+// Sets divides the sorted names of the files in a directory into logs. It returns the files of each log, oldest first, by
+// the name of its current file, which may not exist. A name for which apart returns true is a log of its own, and no
+// other file is grouped under it. A compressed file is listed after the uncompressed file of the same name, and [Copies]
+// tells whether both hold the same records.
 func Sets(names []string, apart func(name string) bool) map[string][]string {
 	exists := func(name string) bool { _, ok := slices.BinarySearch(names, name); return ok }
 	sets, rotated := map[string][]string{}, map[string][]Sibling{}
@@ -22,7 +22,8 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 				if !ok || found.infix && found.number() >= 0 { // worker.1.log may be another log that is written beside worker.log.
 					continue
 				}
-				// Without a current file, a name such as 10.0.0.1 is not taken for a rotated one.
+				// Prefer a log name that exists as a file. Otherwise require a date, or a number after a name with an
+				// extension, so that 10.0.0.1 is not taken for a rotated file of 10.0.0.
 				if exists(try) || !exists(base) && (found.number() < 0 || plain[i] == '.' && hasExtension(try)) {
 					base, s = try, found
 				}
@@ -41,7 +42,8 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 		arrange(set)
 		for _, s := range slices.Backward(set) {
 			log := base
-			// A single file gets the name of its set too, so that the next rotation renames no log.
+			// List s under its own name if it may not be a rotated file. Otherwise use base, even if s is the only file,
+			// so that the log's name does not change at the next rotation.
 			if s.stray || len(set) == 1 && !exists(base) && !hasExtension(base) {
 				log = s.Path
 			}

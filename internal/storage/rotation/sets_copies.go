@@ -12,8 +12,8 @@ import (
 	"example.com/jlq/internal/record/compress"
 )
 
-// Copies finds the files of one set that add no record to it. It remembers what it has read for as
-// long as the files do not change. The zero value is ready for use by one goroutine.
+// Copies finds those files of a rotated log that only repeat records of its other files. It remembers what it has read
+// for as long as the files do not change. The zero value is ready for use by one goroutine.
 type Copies struct {
 	files map[string]*setFile
 }
@@ -89,7 +89,7 @@ func (c *Copies) Find(fsys vfs.FS, path string, set []string) map[string]Finding
 	return found
 }
 
-// judge returns the finding for f, if it overlaps another file of the log at path.
+// judge returns the finding for f if its lines overlap those of original, another file of the log at path.
 func (f *setFile) judge(fsys vfs.FS, path string, original *setFile) (finding Finding, ok bool) {
 	current := original.path == path
 	mayBeBackup := f.name.tag == "" || f.name.lone() || f.name.number() < 0 && current
@@ -109,8 +109,8 @@ func (f *setFile) judge(fsys vfs.FS, path string, original *setFile) (finding Fi
 	return finding, true
 }
 
-// examine describes the regular files of a set. It omits those that it cannot read, whose
-// errors the caller's own read reports.
+// examine describes the regular files among the paths in set. It omits those that it cannot read, because the caller
+// reports that error when it reads them itself.
 func (c *Copies) examine(fsys vfs.FS, set []string) (files []*setFile) {
 	known := c.files
 	c.files = map[string]*setFile{}
@@ -166,8 +166,9 @@ func (f *setFile) compare(fsys vfs.FS, original *setFile, edits bool) overlap {
 	return result
 }
 
-// copiedLater reports whether s, whose content the file current begins with, was copied from it by hand. A
-// rotation would have changed current afterwards. lone says that no other file is named like s.
+// copiedLater reports whether a person seems to have made s as a copy of the file current, which begins with the content
+// of s. One sign is that current has not changed after the copy, because a rotation would have truncated it. lone says
+// that no other file is named like s.
 func copiedLater(s, current *Sibling, lone bool) bool {
 	untouched := s.modified() > current.modified() && lineCount(s.head()) > 1
 	return (&listing{current: current}).copiesCurrent(s) && (lone || untouched || isVersion(s, current))

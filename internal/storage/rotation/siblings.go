@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Sibling is one file of a rotated set, as it was when the set was listed.
+// Sibling is one of the files of a rotated log, as it was when the directory was listed.
 type Sibling struct {
 	Path       string
 	Info       vfs.Info
@@ -101,7 +101,7 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 		dir := filepath.Dir(path)
 		names, err := fsys.List(dir)
 		if errors.Is(err, fs.ErrPermission) {
-			continue // Callers report it if they cannot find the file that they need.
+			continue // Skip an unreadable directory. A caller reports an error only if it misses a file that it needs.
 		} else if err != nil {
 			return nil, err
 		}
@@ -127,7 +127,7 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 	return all, nil
 }
 
-// describe returns the file at path, with its head as it is now.
+// describe returns the file at path, with its first bytes already read.
 func describe(fsys vfs.FS, path string, compressed bool) (*Sibling, error) {
 	info, err := fsys.Stat(path)
 	if err != nil {
@@ -145,7 +145,7 @@ func describeNamed(fsys vfs.FS, path string) (*Sibling, error) {
 	return describe(fsys, path, plainName(path) != path)
 }
 
-// backupSuffixes are those of the backup files of editors. Such a file shows that the log was
+// backupSuffixes are the suffixes that editors add to the names of their backup files. Such a file shows that the log was
 // edited, not rotated.
 var backupSuffixes = []string{"~", ".bak", ".orig"}
 
@@ -154,7 +154,7 @@ func findInode(fsys vfs.FS, path string, inode uint64) *Sibling {
 	dir, base := filepath.Dir(path), filepath.Base(path)
 	names, err := fsys.List(dir)
 	if err != nil {
-		return nil // Callers report it if they cannot find the file that they need.
+		return nil // Treat the file as not found. A caller that needs it reports that.
 	}
 	for _, name := range names {
 		if suffix, ok := strings.CutPrefix(name, base); ok && (suffix == "" || slices.Contains(backupSuffixes, suffix)) {

@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// Two files that begin alike are either versions of one file, or generations with the same header.
-// This file tells them apart.
+// Two files that begin alike are either versions of one file before and after an edit, or successive log files with the
+// same header. This file tells them apart.
 
-// maxHeaderLines is the number of different first lines that two generations may share.
+// maxHeaderLines is the most distinct lines that a header may have. Two files that begin with more lines in common are
+// taken for versions of one file.
 const maxHeaderLines = 50
 
 // lone reports whether s has a date in its name and no other file is named in the same way. A person may then

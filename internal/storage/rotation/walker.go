@@ -28,8 +28,8 @@ import (
 //		}
 //	}
 //
-// Byte positions are those of [File], which decompresses and omits a leading hole of NULs.
-// [IsCopy] compares two files for callers that read a whole set at once.
+// Byte positions are those of [File], which decompresses and omits the leading NULs that a truncation can leave. [IsCopy]
+// compares two files for callers that read all files of a log at once.
 type Walker struct {
 	fsys    vfs.FS
 	path    string
@@ -62,8 +62,9 @@ type Options struct {
 	// Whole keeps the bytes before the position readable, which takes temporary space in a compressed file.
 	Whole bool
 
-	// Fit replaces Position.Byte for a reader that counts lines. Resume calls it to choose between
-	// files. Such a reader must itself compare the chosen file with its offset, and check State.Rewritten.
+	// Fit, if not nil, reports whether a file holds the reader's position. It serves a reader that saves a line number
+	// instead of Position.Byte, and Resume calls it to choose between files. Such a reader must itself compare the chosen
+	// file with its offset, and check State.Rewritten.
 	Fit func(*File) (Fit, error)
 }
 
@@ -86,10 +87,10 @@ func newWalker(f *File, opts Options) *Walker {
 	return &Walker{fsys: f.fsys, path: f.path, opts: opts, file: f, watch: watch{checked: time.Now(), mayHaveMissed: f.state.Name != f.path}}
 }
 
-// Resume opens the file of the log at path that holds p. If that file has expired, it sends a notice
-// and opens the oldest later one. The error matches [ErrReplaced] in another history, and
-// fs.ErrNotExist if there is no file to read. path itself need not exist if p is in a rotated file,
-// so a log whose files all have dates is walked by its name without a date.
+// Resume opens the file of the log at path that holds p. If that file was rotated and deleted, it sends a notice and
+// opens the oldest later one. The error matches [ErrReplaced] if the log was rewritten and no rotated copy holds p, and
+// fs.ErrNotExist if there is no file to read. path itself need not exist if p is in a rotated file. For a log whose files
+// all have dates, pass its name without a date.
 func Resume(fsys vfs.FS, path string, p Position, opts Options) (w *Walker, err error) {
 	err = examine(fsys, path, func(l *listing) (err error) {
 		w, err = resume(fsys, l, p, opts)
@@ -118,8 +119,8 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	}
 	r := l.route(readPoint{p.Fingerprint, fit})
 	if s := r.at; s != nil && !s.Compressed && p.Byte > 0 {
-		// A file that kept its inode may have been edited, so compare the bytes before the position. Only a
-		// rotated copy may end before them.
+		// The chosen file may have been edited in place, so compare the bytes before the position. A rotated copy may end
+		// before them, because it lacks the last lines before the truncation. The current file may not.
 		if result := p.fit(s); result == Differs || result == Short && s == l.current {
 			r = route{err: s.err, later: r.later}
 		}
@@ -157,7 +158,8 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	w.start, w.left.Left = p.Byte, p.Left
 	w.skipped = r.at == nil
 	if p.Byte > 0 {
-		if _, err := w.Position(p.Byte); err != nil { // This read gives the File the bytes by which it detects a later rewrite.
+		// Position reads the bytes before p.Byte. The File remembers them, and compares them later to detect a rewrite.
+		if _, err := w.Position(p.Byte); err != nil {
 			return nil, errors.Join(err, w.Close())
 		}
 	}
@@ -165,8 +167,9 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	return w, nil
 }
 
-// Adopt returns a walker for a file that was opened at path, and closes blob if it fails. The caller
-// reads only forward, checks State.Rewritten, and calls [File.Invalidate] if it finds another change.
+// Adopt returns a walker for blob, a file that the caller has opened at path. On an error it closes blob. The caller must
+// read only forward and check State.Rewritten. If it finds by itself that bytes have changed, it must call
+// [File.Invalidate].
 func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker, err error) {
 	s := &Sibling{Path: path}
 	s.content = &content{load: func(off, n int64) ([]byte, int64, error) { return s.readFrom(blob, off, n) }}

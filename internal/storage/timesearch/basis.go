@@ -31,9 +31,9 @@ func (s *Search) newBasis(files []Stamped) (b basis, err error) {
 	return b, err
 }
 
-// extends reports whether the log, which has these files, was only appended to or trimmed since b.
-// A stamp that is too recent to tell counts as unchanged. Otherwise each pause between two appends
-// would cost a pass over the log.
+// extends reports whether the log, which now has these files, was only appended to or trimmed after b was taken. A file
+// whose modification time is too recent to rule out a change counts as unchanged. Otherwise the saved result of a log in
+// active use would often be discarded, and the whole log read again.
 func (s *Search) extends(b *basis, files []Stamped) bool {
 	old := b.files
 	for len(old) > 0 && len(files) > 0 && old[0].Base < files[0].Base {
@@ -54,7 +54,9 @@ func (s *Search) extends(b *basis, files []Stamped) bool {
 	if !grown {
 		return true
 	}
-	check, err := s.checkAt(b.last) // A file that was rewritten in place can be longer too.
+	// Growth does not prove an append, because a file that was rewritten in place can be longer too. Check that the old
+	// last record is still there.
+	check, err := s.checkAt(b.last)
 	return err == nil && check == b.check
 }
 

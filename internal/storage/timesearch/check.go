@@ -10,8 +10,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// This file decides whether a binary search by time can be trusted. It reports disorder
-// only for two records that exceed the slack, so jitter never causes a scan.
+// This file decides whether a binary search by time can be trusted. The slack is how far records may be out of order.
+// Only two records that exceed it count as disorder, so small variations never cause a scan.
 
 const (
 	samples       = 64   // the number of evenly spaced samples that are read from a large log
@@ -66,8 +66,9 @@ func (s *Search) checkLog() error {
 	}
 	var o Order
 	if reuse {
-		// One record at the start stands for all that were checked. That exaggerates any
-		// jitter in the appended records, so a failure needs the full check.
+		// Check only the new records. All earlier ones are represented by a single record at the log's start that has
+		// their latest time. That exaggerates how far a new record is out of order, so a failure is followed by the full
+		// check below.
 		o.Add(s.Start, known.latest)
 		err = s.checkFrom(&o, known.end)
 	}
@@ -84,8 +85,9 @@ func (s *Search) checkLog() error {
 		return fmt.Errorf("%w (only a sample was checked; --scan checks every record)", s.NoTime())
 	case len(o.peaks) == 0:
 		return s.NoTime()
-	case s.unreadable.records == 0: // Save no check that skipped records, because a missing segment may be restored.
-		if b, err := s.newBasis(files); err == nil { // After an error, the next search checks again.
+	// Save the check only if it skipped no records. A missing segment may be restored later, with unchecked records.
+	case s.unreadable.records == 0:
+		if b, err := s.newBasis(files); err == nil { // On an error nothing is saved, and the next search checks again.
 			s.Checked.Store(&Checked{key, b, o.Last, s.untimed})
 		}
 	}
@@ -105,8 +107,8 @@ func isTrimmed(err error) bool {
 	return trimmed
 }
 
-// checkFrom checks the time order of the records that start at from. It reads all of them in a small log, and
-// otherwise both ends and evenly spaced samples.
+// checkFrom checks the time order of the records that start at from, an offset or byte position. It reads all of them in
+// a small log, and otherwise both ends and evenly spaced samples.
 func (s *Search) checkFrom(o *Order, from uint64) error {
 	if s.small {
 		o.peaks = slices.Grow(o.peaks, int(min(s.End-from, maxPeaks+1)))
@@ -158,12 +160,13 @@ func (s *Search) checkBoundary(low, boundary uint64) error {
 	return s.checkSamples(&Order{peaks: make([]stamp, 0, len(chosen)*sampleRecords)}, chosen)
 }
 
-// samplesAround returns samples at growing distances before one key and after another,
-// from just beyond the slack up to where the evenly spaced samples suffice.
+// samplesAround returns samples at growing distances from two offsets or byte positions: backward from before, and
+// forward from after. They start just beyond the disorder that the slack allows, and end where evenly spaced samples of
+// the log suffice.
 //
-// A clock that was set back by n records affects only boundaries within n records of
-// that point. No gap between these samples exceeds their distance from the key, so at
-// a steady rate of records the two samples around that point are out of order.
+// The samples detect a clock that was set back. A step back by n records' worth of time misleads a search only within n
+// records of that step. No gap between samples exceeds their distance from the starting point, so at a steady rate of
+// records the two samples around such a step are out of order.
 func (s *Search) samplesAround(before, after uint64) ([]sample, error) {
 	n := s.Slack + 1
 	if s.SlackTime > 0 {
@@ -180,7 +183,7 @@ func (s *Search) samplesAround(before, after uint64) ([]sample, error) {
 	chosen := []sample{{low, sampleRecords}, {before, sampleRecords}, {after, sampleRecords}, {high, sampleRecords}}
 	gap := max(before-low, high-after, 1)
 	if s.File != nil {
-		gap += gap / 16 // lines vary in length
+		gap += gap / 16 // The gap is in bytes here, so add a margin for lines of varying length.
 	}
 	for d := gap; d < (s.End-s.Start)/samples*4; {
 		d += max(gap, d/2)
@@ -193,13 +196,13 @@ func (s *Search) samplesAround(before, after uint64) ([]sample, error) {
 // are further out of order than the slack allows.
 func (s *Search) checkSamples(o *Order, chosen []sample) error {
 	sortSamples(chosen)
-	next := s.Start // the key after the last record read
+	next := s.Start // the offset or byte position after the last record read
 	for _, c := range chosen {
 		from, err := s.align(max(c.at, next), s.End)
 		if err != nil {
 			return err
 		}
-		var newer, older stamp // the two records that are furthest out of order so far, if older is in this sample
+		var newer, older stamp // the pair furthest out of order so far; zero unless this sample sets a new maximum
 		timed := false
 		for _, n := range [...]uint64{c.records, probeRecords} {
 			err = s.walk(from, s.reach(from, n), true, func(p probe) bool {

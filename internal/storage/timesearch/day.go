@@ -9,9 +9,9 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// Within returns Day if k is Dated, the line's time t is only a date, and one of a query's bounds falls within
-// that day. Otherwise it returns k. The result depends on the query, so it must not be saved for other
-// queries.
+// Within returns Day for a line that has only a date, if one of a query's time bounds falls inside that day, so that the
+// line could be on either side of the bound. Otherwise it returns k, the line's kind. t is the line's time. The result
+// depends on the query, so it must not be saved for other queries.
 func (k Kind) Within(line []byte, field string, t time.Time, bounds ...time.Time) Kind {
 	if k != Dated || !dividesDay(t, field, bounds...) {
 		return k
@@ -29,13 +29,14 @@ func (k Kind) Within(line []byte, field string, t time.Time, bounds ...time.Time
 	return Day
 }
 
-// dividesDay reports whether start may be a midnight, and a bound lies within the day after it.
+// dividesDay reports whether start may be a midnight, and one of bounds lies within the day that begins then.
 func dividesDay(start time.Time, field string, bounds ...time.Time) bool {
 	const quarterHour, day = 15 * 60, 24 * 60 * 60
-	// A field may name a zone, whose offset is a multiple of a quarter of an hour.
+	// A field can end in @ and a time zone. Midnight is then at some multiple of a quarter of an hour in UTC.
 	if start.Unix()%quarterHour != 0 || start.Unix()%day != 0 && strings.LastIndexByte(field, '@') <= 0 {
 		return false
 	}
-	end := start.Add(24*time.Hour - time.Minute) // People write 23:59 for the end of a day.
+	// A bound at 23:59 is meant as the end of the day, so it does not divide the day.
+	end := start.Add(24*time.Hour - time.Minute)
 	return slices.ContainsFunc(bounds, func(b time.Time) bool { return b.After(start) && b.Before(end) })
 }

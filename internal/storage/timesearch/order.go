@@ -9,7 +9,7 @@ import (
 // slightly overestimates the distances to them.
 const maxPeaks = 64 << 10
 
-// stamp is a record with a timestamp.
+// stamp is the offset or byte position of a record, and its timestamp.
 type stamp struct {
 	offset uint64
 	time   time.Time
@@ -23,8 +23,8 @@ type Order struct {
 	peaks       []stamp       // records that set a new latest timestamp, in order
 }
 
-// Add adds the next record. If an earlier record has a later timestamp, late is true and
-// distance is how far it is from the first such record.
+// Add adds the next record, which has the offset or byte position key and the time t. If an earlier record has a later
+// timestamp, late is true and distance is how far key is from the first such record.
 func (o *Order) Add(key uint64, t time.Time) (distance uint64, late bool) {
 	switch {
 	case len(o.peaks) == 0 || t.After(o.Last):
@@ -40,8 +40,8 @@ func (o *Order) Add(key uint64, t time.Time) (distance uint64, late bool) {
 	return distance, late
 }
 
-// thin merges the older half of the peaks in pairs. Each pair keeps the earlier offset
-// and the later time.
+// thin saves memory by merging the older half of o.peaks in pairs. Each pair keeps the earlier offset and the later time,
+// so that disorder is never underestimated.
 func (o *Order) thin() {
 	half := len(o.peaks) / 2
 	kept := o.peaks[:0]

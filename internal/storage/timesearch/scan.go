@@ -21,10 +21,10 @@ type unreadable struct {
 	fatal   error // the first error that the log's options do not skip
 }
 
-// find chooses how to search the log. It surveys a log that is small, has a search index or must be scanned:
-// it sets s.surveyed, and leaves up to keep spans in s.found. Otherwise it checks the time order and calls
-// binary. If neither method works, it sets s.Scan, and the caller must test every record. With fresh, it
-// reuses no earlier survey.
+// find chooses how to search the log. If the log is small, has a search index or must be scanned, find runs a survey,
+// which is one pass that works in any order. It then sets s.surveyed, and leaves up to keep spans in s.found. Otherwise
+// it checks the time order and calls binary, the caller's binary search. If neither method works, it sets s.Scan, and the
+// caller must test every record. With fresh, it reuses no earlier survey.
 func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 	survey := func(save bool) error {
 		if s.Damaged {
@@ -47,8 +47,8 @@ func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 			return err
 		}
 	}
-	// The slack is counted in records, so a search by byte position cannot check it exactly. A small log is
-	// scanned instead.
+	// The disorder that is allowed (the slack) is counted in records, so a search by byte position cannot check it
+	// exactly. If the log is small, scan it instead.
 	s.Scan = s.Scan || s.small && s.File != nil
 	if s.Scan {
 		return nil
@@ -91,9 +91,9 @@ func (r *Range) Side(t time.Time) int {
 // scan sets s.found by testing every record, or with firstOnly, every record up to the
 // first one in the range.
 //
-// Unreadable records are an error where the records around them lie on different sides
-// of a boundary, as in a binary search. Elsewhere they go with their predecessor: the
-// caller's read reports those in the range, and scan warns of the others.
+// Unreadable records are an error if a bound of the range lies between the readable records around them, because they
+// could then be on either side. Otherwise they count as having the time of the record before them. Those in the range are
+// reported when the caller reads them, and scan warns of the others.
 func (s *Search) scan(firstOnly bool) error {
 	s.found, s.unreadable = nil, unreadable{}
 	var omitted unreadable

@@ -43,7 +43,8 @@ func (s *Search) NoTime() error {
 	return fmt.Errorf("%s: %w: %s", s.Name, ErrNoTime, jsonl.ExplainNoTime(object, s.Field))
 }
 
-// align moves key forward to the start of a record, or to limit if there is none.
+// align moves key, a byte position, forward to the start of a record, or to limit if there is none. In a search by offset
+// it returns key unchanged.
 func (s *Search) align(key, limit uint64) (uint64, error) {
 	if s.File == nil || key == 0 {
 		return key, nil
@@ -59,7 +60,7 @@ func (s *Search) align(key, limit uint64) (uint64, error) {
 	return at, err
 }
 
-// back returns the key n records before key, or the start of the log.
+// back returns the offset or byte position that is n records before key, or the start of the log.
 func (s *Search) back(key, n uint64) (uint64, error) {
 	if s.File == nil {
 		return key - min(n, key-s.Start), nil
@@ -67,7 +68,7 @@ func (s *Search) back(key, n uint64) (uint64, error) {
 	return s.File.Back(key, n+1)
 }
 
-// forward returns the key n records after key, or the end of the log. n is at least 1.
+// forward returns the offset or byte position that is n records after key, or the end of the log. n is at least 1.
 func (s *Search) forward(key, n uint64) (uint64, error) {
 	if s.File == nil {
 		return s.reach(key, n), nil
@@ -75,8 +76,8 @@ func (s *Search) forward(key, n uint64) (uint64, error) {
 	return s.File.Forward(key, s.End, n)
 }
 
-// reach returns how far to read in order to see n records from key. By byte position that is unknown, so it
-// returns the end of the log.
+// reach returns the offset up to which to read in order to see n records from key. In a search by byte position their
+// length is unknown, so it returns the end of the log.
 func (s *Search) reach(key, n uint64) uint64 {
 	if s.File != nil {
 		return s.End
@@ -84,9 +85,9 @@ func (s *Search) reach(key, n uint64) uint64 {
 	return key + min(n, s.End-key)
 }
 
-// first returns the first record of [from, to) that has a timestamp, ignoring those
-// before since unless that is nil. The result is not timed if there is no such record.
-// It is usually among the first n, so reads start with those and then grow.
+// first returns the first record of [from, to) that has a timestamp. If since is not nil, it skips the records older than
+// *since. found.timed is false if there is no such record. The first read covers n records, and each further read at
+// least twice as many.
 func (s *Search) first(from, to, n uint64, since *time.Time) (found probe, err error) {
 	for ; from < to && !found.timed && err == nil; n = max(2*n, probeRecords) {
 		end := min(s.reach(from, n), to)
@@ -101,8 +102,8 @@ func (s *Search) first(from, to, n uint64, since *time.Time) (found probe, err e
 	return found, err
 }
 
-// bisect returns the start of the log or the key after a record that is older than
-// t. If timestamps ascend, that is the last such record, to within s.grain.
+// bisect returns the offset or byte position after a record that is older than t, or the start of the log. If timestamps
+// ascend, that is the last such record, to within s.grain offsets or bytes.
 func (s *Search) bisect(t time.Time) (uint64, error) {
 	low, high := s.Start, s.End
 	for low+s.grain < high {
@@ -114,8 +115,9 @@ func (s *Search) bisect(t time.Time) (uint64, error) {
 		p, err := s.first(from, high, 1, nil)
 		gap, missing := s.Log.Gap(err)
 		if missing {
-			// The probe hit missing records, so probe after them. If t is not there, search before the gap.
-			// The caller then fails only if it really needs the missing records.
+			// The read hit a gap of missing records, so the loop below reads the first record after the gap. Unless that
+			// is older than t, the search continues before the gap. The caller then fails only if it needs the missing
+			// records.
 			mid = min(mid, gap.From)
 		}
 		for ; missing; gap, missing = s.Log.Gap(err) {
@@ -134,13 +136,13 @@ func (s *Search) bisect(t time.Time) (uint64, error) {
 	return low, nil
 }
 
-// boundary returns the key of the first record at or after t, or the end of the log. The
-// error may be an *unorderedError.
+// boundary returns the offset or byte position of the first record at or after t, or the end of the log. The error may be
+// an *unorderedError.
 func (s *Search) boundary(t time.Time) (uint64, error) {
 	low, err := s.bisect(t.Add(-max(s.SlackTime, 0)))
 	from := low
 	if err == nil && s.SlackTime <= 0 {
-		// The record before low may be out of order, so go back from it by the slack.
+		// Records may be out of order by s.Slack records, so one at or after t can precede low. Start that far back.
 		from, err = s.back(low, s.Slack+1)
 	}
 	if err != nil {
@@ -156,8 +158,8 @@ func (s *Search) boundary(t time.Time) (uint64, error) {
 	return p.From, s.checkBoundary(low, p.From)
 }
 
-// search sets s.found to the keys of the records in the range. Only the records near its
-// two boundaries are read.
+// search sets s.found to the spans of the records in the time range, by binary search. Only the records near the two ends
+// of the range are tested one by one.
 func (s *Search) search() (err error) {
 	at := s.Start
 	s.inRange = s.Since.IsZero()
@@ -187,9 +189,9 @@ func (s *Search) search() (err error) {
 	return err
 }
 
-// collect adds to s.found the records in the range that lie among the disorder after boundary, the first
-// record at or after t. It tests each record from key at on, for as long as the slack allows one that is older
-// than t. It returns the key after the last record tested.
+// collect tests the records just after one end of the time range, t, and adds those in the range to s.found. boundary is
+// the first record at or after t, but older ones can follow it as far as the slack allows disorder. collect tests from
+// offset or byte position at up to that limit, and returns where it stopped.
 func (s *Search) collect(t time.Time, boundary, at uint64) (uint64, error) {
 	end, left, settled := s.End, s.Slack+1, t.Add(s.SlackTime)
 	if s.SlackTime <= 0 {
@@ -241,7 +243,7 @@ func (s *Search) EndsBeforeLog() bool {
 	return err == nil && p.timed && !s.Scan
 }
 
-// Spans returns the keys of the records in the range.
+// Spans returns the records in the time range, as spans of offsets or byte positions.
 func (s *Search) Spans() ([]Span, error) {
 	if s.Start == s.End {
 		return nil, nil
@@ -259,8 +261,8 @@ func (s *Search) Spans() ([]Span, error) {
 	return s.found, nil
 }
 
-// Offset returns the key of the first record at or after s.Since, or s.End. With verify, it
-// tests every readable record before the result. s.Until must be zero.
+// Offset returns the offset or byte position of the first record at or after s.Since, or s.End. With verify, it tests
+// every readable record before the result. s.Until must be zero.
 func (s *Search) Offset(verify bool) (key uint64, err error) {
 	err = s.find(1, verify, func() (err error) {
 		key, err = s.boundary(s.Since)

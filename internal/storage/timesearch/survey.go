@@ -13,14 +13,15 @@ import (
 // leaves a summary of each zone, which is a run of consecutive records. Later searches then read only the new
 // records and the zones at the bounds of their range.
 
-// ZoneBytes is the size at which a zone ends. Tests lower it.
+// ZoneBytes is about how many bytes of records one [Zone] summarizes. Tests lower it.
 var ZoneBytes = 128 << 10
 
 const (
 	pieceBytes   = 2 << 20  // the most bytes that a worker reads at once in a search by byte position
 	pieceRecords = 16 << 10 // the most records that a worker reads at once in a search by offset
 
-	// manySpans is the number of spans at which testing each record costs less than listing them.
+	// manySpans is the number of separate matching ranges above which it is cheaper for the caller to test each record
+	// than for a search to list the ranges.
 	manySpans = 64 << 10
 )
 
@@ -29,13 +30,13 @@ type Zone struct {
 	Span
 	Timed    bool // at least one record has a time
 	Min, Max time.Time
-	Dated    bool // every record has a usable, undisputed timestamp
+	Dated    bool // every record has a usable timestamp that no other field contradicts
 	Read     bool // the search should read the records, to count those without a time
 
 	lines census // the number of lines of each kind; empty in the zones of a search index
 }
 
-// Surveyed holds the zones of a small log, saved for later searches.
+// Surveyed holds summaries of the times in each part of a small log, saved so that later searches can skip most parts.
 type Surveyed struct {
 	field   string
 	byBytes bool
@@ -43,7 +44,8 @@ type Surveyed struct {
 	basis
 }
 
-// piece is a worker's unit in a survey. It is either records to read, or a zone whose summary suffices.
+// piece is a range of records that one worker handles in a parallel pass over the log. The worker reads the records if
+// read is set. Otherwise their summary, known, is enough.
 type piece struct {
 	Span
 	known *Zone // the zone that summarizes the records; nil if there is none
@@ -63,13 +65,13 @@ type run struct {
 	side   int8
 }
 
-// errUnreadable ends a survey that meets damage. The search then falls back to a method that handles damaged
-// records.
+// errUnreadable ends the parallel pass over a log (the survey) if it meets damage. The search then falls back to a method
+// that handles damaged records.
 var errUnreadable = errors.New("the log has unreadable records")
 
-// survey sets s.found to the first keep spans of records in the range, whatever the order of the log. It also
-// counts the records without a usable time. With save, it reuses the zone summaries of the last survey, and
-// saves the new ones.
+// survey sets s.found to the first keep spans of records in the range, in one parallel pass that works whatever the order
+// of the log. It also counts the records without a usable time. With save, it reuses the last survey's zones, which
+// summarize the times of runs of records, and saves the new ones.
 func (s *Search) survey(keep int, save bool) error {
 	zones := s.Notes.Zones
 	next := &Surveyed{field: s.Field, byBytes: s.File != nil}
@@ -126,8 +128,8 @@ func (s *Search) survey(keep int, save bool) error {
 		if save && p.known == nil && (len(zones) == 0 || p.From > zones[0].From) {
 			next.zones = append(next.zones, p.zones...)
 		}
-		// Extrapolate the number of spans. If there will be too many, the caller tests each record itself, so
-		// giving up early saves most of a pass.
+		// Estimate the final number of spans from the part that is done. If it is too high, stop now: a caller that set
+		// Notes.Scattered then tests each record itself, so the rest of this pass would be wasted.
 		expected := float64(len(s.found)) * float64(s.End-s.Start) / float64(p.To-s.Start)
 		if len(s.found) > manySpans/16 && expected > manySpans && s.Notes.Scattered != nil {
 			return s.Notes.Scattered
@@ -139,12 +141,11 @@ func (s *Search) survey(keep int, save bool) error {
 		return err
 	}
 	cross(s.End, 1)
-	// Save nothing after a checksum mismatch, because later searches must read those records and notice it
-	// too.
+	// Save no zones if a record may have failed its checksum. A later search would skip that record and miss the damage.
 	if len(next.zones) > len(zones) && !s.Log.Changed() {
 		var err error
 		next.basis, err = s.newBasis(next.files)
-		if err == nil { // After an error, the next search reads the log again.
+		if err == nil { // On an error nothing is saved, and the next search reads the log again.
 			s.Surveyed.Store(next)
 		}
 	}
@@ -154,7 +155,7 @@ func (s *Search) survey(keep int, save bool) error {
 	return s.noteDoubt(tally, tally.unread > 0)
 }
 
-// savedZones returns the zones of the last survey that still describe the log.
+// savedZones returns the summaries that an earlier search saved, as far as they still describe the log.
 func (s *Search) savedZones(now *Surveyed) []Zone {
 	old := s.Surveyed.Load()
 	if old == nil || old.field != now.field || old.byBytes != now.byBytes || !s.extends(&old.basis, now.files) {
@@ -162,7 +163,8 @@ func (s *Search) savedZones(now *Surveyed) []Zone {
 	}
 	zones := old.zones
 	if zones[len(zones)-1].To < s.End {
-		zones = zones[:len(zones)-1] // Read the last zone again, so that each append does not leave a tiny zone.
+		// The log has grown. Summarize the last zone again with the new records, or each append would leave a tiny zone.
+		zones = zones[:len(zones)-1]
 	}
 	for len(zones) > 0 && zones[0].From < s.Start {
 		zones = zones[1:]
@@ -170,7 +172,8 @@ func (s *Search) savedZones(now *Surveyed) []Zone {
 	return zones
 }
 
-// pieces divides the log into zones and the records between them, and decides which to read.
+// pieces divides the log into ranges for the workers: one for each of zones, which summarize the times of their records,
+// and others for the records between them. A zone is read only if its summary is not enough.
 func (s *Search) pieces(zones []Zone) (pieces []piece) {
 	size := min(max((s.End-s.Start)/32, probeRecords), pieceRecords)
 	if s.File != nil {
@@ -197,7 +200,8 @@ func (s *Search) pieces(zones []Zone) (pieces []piece) {
 	for i := range zones {
 		z := &zones[i]
 		readUpTo(z.From)
-		// Records without a time at either end of a zone depend on its neighbors.
+		// A zone needs no reading if all its times are on one side of the range: before, in or after it. If some of its
+		// records have no time, those at its ends are judged by the adjacent zones, which must then be on that side too.
 		side := s.Side(z.Min)
 		decided := lies(i, z.From, side) && (z.Dated || lies(i-1, z.From, side) && lies(i+1, z.To, side))
 		decided = decided && !dividesDay(z.Max, s.Field, s.Since, s.Until)
@@ -208,7 +212,8 @@ func (s *Search) pieces(zones []Zone) (pieces []piece) {
 	return pieces
 }
 
-// readPiece reads p, if necessary, into out. It runs concurrently.
+// readPiece copies p to out. If p.read is set, it reads the records in p's range, and adds to out their summaries and
+// which of them are in the time range. Several calls run concurrently.
 func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 	p.runs, p.zones = out.runs[:0], out.zones[:0]
 	*out = p
@@ -259,7 +264,8 @@ func (s *Search) readPiece(ctx context.Context, p piece, out *piece) {
 		}
 		return true
 	})
-	// Only the end of a plain file may be an incomplete line. Otherwise the log has shrunk.
+	// Report records that were skipped or not reached. The read may stop short only at the end of a plain file, whose
+	// last line can be incomplete. Anywhere else, a short read means that the log has shrunk.
 	if gap || w.unreadable.records > 0 || next < to && (s.File == nil || to < s.End) {
 		out.err = errUnreadable
 	}

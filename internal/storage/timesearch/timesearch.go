@@ -1,11 +1,11 @@
 // Package timesearch finds the records of a log that lie in a range of time.
 //
-// A [Search] surveys a small log, or one with a search index: it tests every record that no
-// summary decides, which is exact in any order. In a large or damaged log, it first checks that
-// no record is further out of order than the slack allows, by samples if the log is large. It
-// then finds each end of the range by binary search, and tests the records within the slack
-// around it. If the check fails, it tests every record. The search works on keys, which are
-// offsets, or byte positions in a plain file whose lines are too many to count.
+// A [Search] surveys a small log, or one with a search index: it tests every record, except where a saved summary of
+// their times settles the answer. That is exact in any order. In a large or damaged log, it first checks that no record
+// is further out of order than a limit, the slack, allows. If the log is large, it checks only samples. It then finds
+// each end of the range by binary search, and tests the records within the slack around it. If the check fails, it tests
+// every record. The search works on keys, which are offsets, or byte positions in a plain file whose lines are too many
+// to count.
 package timesearch
 
 import (
@@ -34,11 +34,11 @@ var Never = time.Unix(1<<60, 0)
 // Notes is what a caller tells its searches of one log, and what it learns from them.
 type Notes struct {
 	Zones     []Zone // the summaries from a search index, in offset order; nil without one
-	Workers   int    // the most goroutines of a survey; 0 means GOMAXPROCS
-	Scattered error  // if not nil, it ends a survey that finds very many spans
+	Workers   int    // the most goroutines that read the log at once; 0 means GOMAXPROCS
+	Scattered error  // if not nil, a search may stop with this error when the matches form very many separate spans
 
 	Zoned   bool // a search has used Zones
-	Assumed bool // a result relies on a time order that was only sampled, and the caller gave no slack
+	Assumed bool // a result relies on a time order that was only sampled, and the caller set neither Slack nor SlackTime
 	Doubt   Doubt
 }
 
@@ -71,7 +71,8 @@ type Log interface {
 	// Gap returns the range of damaged or missing records that err reports. It returns false for any other
 	// error.
 	Gap(err error) (Span, bool)
-	// SkippedBefore returns the start of the tolerated damage that ends at key, or key.
+	// SkippedBefore returns the start of the damaged records that end just before key, if the caller's damage policy
+	// skips them. Otherwise it returns key.
 	SkippedBefore(key uint64) (uint64, error)
 	// Small reports whether the log is small enough to check every record.
 	Small() (bool, error)
@@ -115,10 +116,10 @@ type Config struct {
 	Notify     func(*notice.Notice)
 	Origins    jsonl.Origins             // supplies the times in the lines' prefixes or envelopes; may be nil
 	Checked    *atomic.Pointer[Checked]  // the last check of time order, shared by the searches of one log
-	Surveyed   *atomic.Pointer[Surveyed] // the last survey, shared by the searches of one log
+	Surveyed   *atomic.Pointer[Surveyed] // the saved summaries of the records' times, shared in the same way
 	Notes      *Notes                    // must not be nil
 	Plain      bool                      // the log is one file, which another program may rewrite
-	Damaged    bool                      // the log is known to be damaged, so it is not surveyed
+	Damaged    bool                      // the log is known to be damaged, so no summaries are used or made
 
 	// Unordered is called before a large log is scanned because it is out of order. Its error
 	// ends the search. If it is nil, the reason goes to Notify.
@@ -132,12 +133,12 @@ type Search struct {
 	ctx      context.Context
 	grain    uint64 // the binary search stops at a range of this many offsets or bytes
 	small    bool   // the log is small enough to check every record
-	stated   bool   // the caller gave a slack
+	stated   bool   // the caller set Slack or SlackTime
 	untimed  bool   // a record that was read may have no usable time
-	surveyed bool   // found is the exact result of a survey
+	surveyed bool   // s.found is exact: it came from a pass over the whole log or its summaries
 
 	unreadable unreadable
-	inRange    bool      // last is in the range
+	inRange    bool      // s.last is in the time range
 	last       time.Time // the latest timestamp that was read while testing the records at a boundary
 	found      []Span
 }
@@ -152,9 +153,9 @@ func New(ctx context.Context, r Range, c Config) *Search {
 	return s
 }
 
-// walk calls visit for the records of [from, to) until it returns false. It skips the damage
-// that the log tolerates. With lenient, it skips all damage and adds it to s.unreadable,
-// because it may lie far from the requested range.
+// walk calls visit for the records of [from, to) until it returns false. It skips the damage that the log tolerates. With
+// lenient, it skips all damage and adds it to s.unreadable. That suits reads far from the requested time range, where
+// damage need not fail the search.
 func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) error {
 	if from >= to {
 		return nil

@@ -75,29 +75,29 @@ func (g *group) add(more group) {
 // census counts lines by their kind.
 type census [blank]group
 
-// Tally counts the lines of one log, in order, to find out whether those without a time could change a query's
-// result. The query's bounds divide time into intervals, and a line's side is the number of its interval.
-// Lines without a time are harmless if the timestamps before and after them have the same side.
+// Tally counts the lines of one log, in order, to find out whether those without a time could change a query's result.
+// The query's bounds divide time into intervals, such as before, in and after a range. A line's side is the number of its
+// interval. Lines without a time are harmless if the timestamps before and after them have the same side.
 type Tally struct {
 	side int // the side of the last timestamp
-	// all counts every line. run counts the lines since the last timestamp. open counts the lines of earlier
-	// runs that lay between different sides.
+	// all counts every line. run counts the lines after the latest timestamp. open counts the earlier lines without a
+	// time that lay between two timestamps with different sides.
 	all, run, open census
 	inRun          bool // run is not empty
 	calendar       bool // a bound of the query is a plausible date
-	// mixed counts the lines in those zones of a search index that have a line without a usable time. unread
-	// counts how many of them the search did not read.
+	// mixed counts the lines in those blocks of a search index that have a line without a usable time. unread counts how
+	// many of them the search did not read.
 	mixed, unread uint64
 }
 
-// NewTally returns a tally for a log whose start is on the given side. bounds are the times
-// of the query, and may be zero.
+// NewTally returns a tally for a query whose time bounds are bounds, which may be zero. They divide time into intervals,
+// and side is the number of the interval in which the log starts.
 func NewTally(side int, bounds ...time.Time) *Tally {
 	return &Tally{side: side, calendar: slices.ContainsFunc(bounds, jsonl.Plausible)}
 }
 
-// Add adds the next line, and copies it if it may serve as an example. side is ignored for a
-// line without a time.
+// Add counts the next line, and copies it if it may serve as an example. side is the number of the interval, between the
+// query's bounds, in which the line's time falls. It is ignored for a line without a time.
 func (t *Tally) Add(kind Kind, side int, line []byte) {
 	g := group{n: 1}
 	if kind > Dated && kind <= Number && t.all[kind].n == 0 || kind > Number && kind < blank && t.run[kind].n == 0 && t.open[kind].n == 0 {
@@ -119,7 +119,8 @@ func (t *Tally) add(kind Kind, side int, g group) {
 	}
 }
 
-// Reach notes that a time on the given side follows, or the end of the log.
+// Reach ends the current run of lines without a time, at a timestamp or at the end of the log. side says where that point
+// lies relative to the query's bounds. If it differs from the side before the run, the run could affect the result.
 func (t *Tally) Reach(side int) {
 	if t.inRun {
 		for kind := Unused; kind < blank && side != t.side; kind++ {
@@ -155,8 +156,8 @@ func (t *Tally) Doubt() (d Doubt) {
 		all[Number] = group{} // All times are small numbers, so the log probably counts from its own start.
 	}
 	d.Records = d.Of - timed + all[Number].n
-	// A few objects without a time can take that of their neighbors. If there are more, they are probably the
-	// records of another program, and all of them matter.
+	// A few objects without a time are assumed to have the time of their neighbors, so they matter only next to a bound
+	// of the query. If there are more, they are probably the records of another program, and all of them matter.
 	const handful = 5
 	timeless := float64(all[Timeless].n) * float64(t.mixed+1) / float64(t.mixed-t.unread+1)
 	if timeless <= float64(min(timed, max(handful, (d.Of+t.unread)/100))) {
@@ -219,9 +220,9 @@ func Explain(line []byte, field string) string {
 	return fmt.Sprintf("for example, %s: %s", example, jsonl.ExplainNoTime(line, field))
 }
 
-// sampleDoubt looks for records without a usable time in a log that was not surveyed, and notes them in
-// s.Notes.Doubt. In a large log, it reads only both ends, evenly spaced samples, and the records around the
-// first and last of edges.
+// sampleDoubt looks for records without a usable time, for a search that has not counted them already, and notes them in
+// s.Notes.Doubt. edges is the search's result. In a large log, it reads only both ends, evenly spaced samples, and the
+// records around the first and last span of edges.
 func (s *Search) sampleDoubt(edges []Span) error {
 	chosen := []sample{{s.Start, s.End - s.Start}}
 	whole := s.small || s.Scan
@@ -261,8 +262,8 @@ func (s *Search) sampleDoubt(edges []Span) error {
 	return s.noteDoubt(tally, !whole)
 }
 
-// noteDoubt finishes t and stores its result, with an example line, in s.Notes.Doubt. It keeps an earlier
-// search's result if that already matters.
+// noteDoubt stores what t found about records without a usable time in s.Notes.Doubt, with an example line. If an earlier
+// search has already found such records that could change its answer, that finding is kept instead.
 func (s *Search) noteDoubt(t *Tally, sampled bool) error {
 	if s.Notes.Doubt.Matters {
 		return nil
