@@ -16,9 +16,9 @@ import (
 // is delivered, because it is either a real record, which writer.Frame accepts, or stands in for a lost one.
 func (s *stream) omits(line []byte) bool { return s.plain && jsonl.IsBlank(line) }
 
-// beforeBlank returns how many records in the reader's buffer can be delivered in a row, starting
-// with the one that was just read. The count never exceeds most. In a plain file it also stops at a
-// blank line, or after about roundRobinBatch lines.
+// beforeBlank returns how many records in the reader's buffer can be delivered in a row, starting with the one that was
+// just read. The argument most limits the count. In a plain file it also stops at a blank line, or after about
+// roundRobinBatch lines.
 func (s *stream) beforeBlank(most uint64) uint64 {
 	lines, positions := private.Of(s.cursor.r).Buffered()
 	most = min(most, uint64(len(positions)-1))

@@ -55,8 +55,8 @@ type stream struct {
 	stuck   time.Time // when stuckAt was first seen to have this value
 }
 
-// newStream returns the stream for a claim. After a consumer crash, the records that
-// may have been in flight are delivered one at a time.
+// newStream returns the state for delivering the records of the partition that c has claimed. After a consumer crash,
+// the records that may have been in flight are delivered one at a time.
 func newStream(m *Member, c *claim) *stream {
 	s := &stream{
 		m: m, claim: c, opts: &m.g.opts, dead: m.g.deadLetters(c.number),
@@ -144,14 +144,14 @@ func (s *stream) seek(offset uint64) {
 	notify(s.m.wake)
 }
 
-// invalidate makes the stream ignore the acks and nacks of all messages in flight, and cancels their context with
-// why. It leaves s.cur for the next pull to clear, because the consumer may use its Data until then.
+// invalidate makes the stream ignore the acks and nacks of all messages in flight, and cancels their context with the
+// cause why. It leaves s.cur for the next pull to clear, because the consumer may use its Data until then.
 func (s *stream) invalidate(why error) {
 	s.cursor.buffered = false
 	s.retry.queue = nil
 	s.unacked = 0
 	s.redrive.inFlight, s.redrive.wanted, s.redrive.seen = 0, nil, store.Info{} // reloaded later from redrive.json
-	// Keep the window's acks for the next commit, because the window is reset below.
+	// Save the acks for the next commit, because s.window, which tracks the records in flight, is reset below.
 	s.cursor.acked = s.finished()
 	s.window = newWindow(s.window.frontier())
 	s.session.cancel(why)
@@ -174,7 +174,7 @@ func (s *stream) drain(ctx context.Context) {
 	defer s.mu.Unlock()
 	s.stopped = true
 	if m := s.cur; m != nil {
-		// An ack of a message in the state kept signals s.changed, for which the loop below waits.
+		// Change the message's state so that its ack signals s.changed, for which the loop below waits.
 		m.state.CompareAndSwap(current, kept)
 	}
 	for s.awaitsAck() && ctx.Err() == nil {

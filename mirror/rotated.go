@@ -21,9 +21,9 @@ const headerLines = 32
 // rotatedVersion identifies a rotated file by its size and modification time, which a rename keeps.
 type rotatedVersion struct{ size, modified int64 }
 
-// warnOfRotated warns if a rotated file of the source also begins with all records of the
-// destination. A plain file has no ID, so a copy that holds only a shared header could have been
-// made from either file.
+// warnOfRotated warns if a rotated file, an older one that another program has renamed or copied from the source, also
+// begins with all records of the destination. A plain file has no ID, so a copy that holds only a shared header could
+// have been made from that file or from the current one.
 func (l *link) warnOfRotated(ctx context.Context) {
 	if !l.source.plain || l.rotated != nil && l.next > headerLines {
 		return

@@ -15,10 +15,10 @@ import (
 // segments. It lists them earlier if the next signature would allow one to be trimmed.
 const lossInterval = time.Minute
 
-// lossWatch detects signed records that were trimmed or removed although the signed policy still
-// keeps them. It runs before each signature, because later records could make the policy allow the
-// loss and so hide it. The loss goes into the same checkpoint as those records, so a crash discards
-// both or neither. A lossWatch is guarded by signing.mu.
+// lossWatch detects signed records that were trimmed or removed although the signed policy still keeps them. It runs
+// before each signature, because the policy might no longer keep the lost records once newer ones are signed, which
+// would hide the loss. The loss is recorded in the same checkpoint as the new records, so a crash discards both or
+// neither. A lossWatch is guarded by signing.mu.
 type lossWatch struct {
 	*target
 	meta     *metaWriter
@@ -33,7 +33,8 @@ func (w *lossWatch) observe(s *merkle.Signer) error {
 		return nil
 	}
 	start := w.meta.current().Start
-	// Reread partition.json, in case another program has raised the start. A shared writer has just done so.
+	// Reread partition.json, in case another program has raised the start. With Options.Shared, the writer has just
+	// reread it.
 	if !w.opts.Shared {
 		stored, err := w.readMeta()
 		if _, corrupt := errors.AsType[*segment.CorruptError](err); err != nil && !corrupt {
@@ -75,8 +76,8 @@ func (w *lossWatch) observe(s *merkle.Signer) error {
 	return nil
 }
 
-// missing returns the smallest range [from, to) that contains every offset, from covered on, whose
-// segment is absent. Both are 0 if none is absent. pairs lists the segments that exist.
+// missing returns the smallest range [from, to) that contains every offset whose segment is absent. It ignores offsets
+// below the argument covered. Both results are 0 if no segment is absent. pairs lists the segments that exist.
 func (w *lossWatch) missing(pairs []segment.Pair, covered uint64) (from, to uint64, err error) {
 	set := w.segments()
 	pairs = segment.Retained(pairs, covered)

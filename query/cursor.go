@@ -80,9 +80,9 @@ type progress interface {
 type tracker struct {
 	current *Record // the stored record that is being delivered, or nil between records
 
-	mu       sync.Mutex // guards progress and moved, which the goroutine that saves checkpoints also uses
+	mu       sync.Mutex // guards progress and moved, which the goroutine that saves the cursor also uses
 	progress progress
-	moved    bool // progress has changed since the last checkpoint
+	moved    bool // progress has changed since the cursor was last saved
 }
 
 // resumeCursor replaces the start of the query by Query.Cursor. If it succeeds, it sets r.tracker.
@@ -173,7 +173,7 @@ func (t *tracker) track(rows stream) stream {
 // command prints again when it is restarted.
 const checkpointPeriod = 250 * time.Millisecond
 
-// checkpoints passes the cursor to save whenever it has moved, until ctx ends.
+// checkpoints periodically calls save with the current cursor, if that has moved, until ctx ends.
 func (t *tracker) checkpoints(ctx context.Context, save func(Cursor) error) error {
 	tick := time.NewTicker(checkpointPeriod)
 	defer tick.Stop()

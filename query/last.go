@@ -14,8 +14,8 @@ import (
 // lastBuffer is the most bytes of results that a backward search keeps in memory.
 var lastBuffer = 8 << 20
 
-// searchesLast reports whether records must be examined to find the last matches, because not every
-// record counts.
+// searchesLast reports whether the last n results must be searched for. If it is false, every record is a result, so
+// they are simply the last n records.
 func (q *Query) searchesLast() bool { return q.matches() || q.JQ != nil }
 
 // last emits the last Take.n matches and their context, in forward order.
@@ -88,8 +88,8 @@ func (r *run) last(emit func(*row) error) error {
 	return r.selected(r.forward)(emit)
 }
 
-// searchBackward keeps the first Take.n matches of rows, which are in reverse order, and their context
-// if size is not nil. Take.n must be positive.
+// searchBackward keeps the first Take.n matches of rows, which are in reverse order. If size is not nil, it also keeps
+// that many records of context around each match. Take.n must be positive.
 func (r *run) searchBackward(rows stream, size *Context) stream {
 	rows = r.bad.screen(rows)
 	if size != nil {

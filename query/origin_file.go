@@ -13,8 +13,9 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// originFile keeps the origins of a spooled stream on disk, in pages, and finds them by the
-// positions of their records. One goroutine at a time may add and flush, while others read.
+// originFile stores the origins (source names and times) of the records of a stream that was copied to a temporary
+// file. It keeps them on disk, in pages, and finds them by the positions of their records. One goroutine at a time may
+// add and flush, while others read.
 type originFile struct {
 	dir  string
 	file *os.File // nil until a record has an origin
@@ -31,7 +32,7 @@ type originFile struct {
 
 // originPage locates a run of encoded origins in an originFile.
 type originPage struct {
-	first    int64 // the position in the spooled stream of the first record that the page describes
+	first    int64 // the position, in the stream's temporary copy, of the first record that the page describes
 	from, to int64 // the byte range of the page in the file of origins
 }
 

@@ -75,9 +75,9 @@ func (r Range) HasOffset() bool {
 	return r.From.Kind == AtOffset || r.From.Kind == BeforeEnd || r.To.Kind == AtOffset || r.To.Kind == BeforeEnd
 }
 
-// Resolve returns the offsets that r covers in log, clamped to the retained records.
-// It ignores r.Partition. times supplies the field, slack and Scan setting for [AtTime].
-// Unlike [Source.Spans], it uses no search index, and warns the logger of log.
+// Resolve returns the offsets that r covers in log, clamped to the retained records. It ignores r.Partition. For an
+// [AtTime] bound, times supplies the settings of the search, such as Field, Slack and Scan. Unlike [Source.Spans],
+// Resolve uses no search index, and sends its warnings to the log's own logger.
 func (r Range) Resolve(ctx context.Context, log *reader.Log, times reader.TimeRange) (reader.Span, error) {
 	if err := r.normalize(); err != nil {
 		return reader.Span{}, err
@@ -222,7 +222,7 @@ type resolver struct {
 	start, next uint64 // the first retained offset, and the offset after the last record
 
 	noSearchIndex bool
-	zonesVary     bool             // notes.Zones fits only one time range, so each search must load it again
+	zonesVary     bool             // the time bounds in notes.Zones suit only one search, so each must reload them
 	notes         timesearch.Notes // the settings for searches by time in log, and what they had to assume
 }
 
@@ -338,7 +338,8 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 	return spans, noTime
 }
 
-// bounds returns the ends of the range in this input. A page or Query.Spans overrides Query.Range.
+// bounds returns the ends of the range in this input. The limits of the page that is being read, or else Query.Spans,
+// override Query.Range.
 func (in *input) bounds() (from, to Bound) {
 	r := in.run
 	span, ok := in.pageSpan()

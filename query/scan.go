@@ -30,7 +30,7 @@ type task struct {
 	values  *valueReader // reads the field of Query.Related; created on first use
 	latest  *valueReader // reads the field of Query.Latest; created on first use
 	runner  *jq.Runner   // runs Query.JQ; created on first use
-	jqEnded bool         // the worker no longer runs Query.JQ in this task, and leaves that to the jq stage
+	jqEnded bool         // the worker leaves Query.JQ for this task's remaining matches to a later stage
 	hidden  bool         // Grep would treat some line differently if its JSON escapes were decoded
 	matches uint64
 	scanned int64 // the number of bytes that were read
@@ -50,7 +50,8 @@ type task struct {
 
 	unchecked bool // the matches are not validated yet; reading their sort key or field does that
 
-	// In a stream, block starts at position, and origins has the origins of its remaining lines.
+	// If the input is a stream, position is the byte at which block starts. origins holds the names and times that line
+	// prefixes or wrappers, such as Docker's, give to the remaining lines of block.
 	position   int64
 	origins    lineOrigins
 	lineOrigin *jsonl.Origin // the element of origins from which rec.Origin was made, or nil
@@ -67,7 +68,7 @@ type entry struct {
 	jq            jqOutcome
 	key           time.Time
 	err           error
-	lineOrigin    *jsonl.Origin // the name and time in the record's prefix or envelope, or nil
+	lineOrigin    *jsonl.Origin // the name and time from a line prefix or a wrapper such as Docker's, or nil
 }
 
 // scan emits the rows of tasks.
@@ -115,8 +116,8 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 	}
 }
 
-// parallel scans spans of one input, or its byte ranges, on all workers, and yields the tasks in
-// order. done is the number of spans of this input that were read before these.
+// parallel scans in.byteRanges and the given spans of offsets on all workers, and yields the results in order. done is
+// the number of spans of this input that were read before these.
 func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	r := in.run
 	type piece struct {
@@ -172,9 +173,8 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	})
 }
 
-// readAhead scans one input on its own goroutine, one task ahead of its consumer. A merge holds the
-// tasks of all inputs at once, so they are small. The capacity of slots limits how many inputs work at
-// once.
+// readAhead scans one input on its own goroutine, one task ahead of its consumer. It keeps the tasks small, because a
+// merge holds those of all inputs at once. slots is a semaphore that limits how many inputs are scanned at once.
 func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 	return func(yield func(*task) bool) {
 		ready, stop := make(chan *task), make(chan struct{})
@@ -220,7 +220,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 	}
 }
 
-// reset empties t for a scan of in. It keeps the buffers and readers for reuse.
+// reset empties t for a scan of the given input. It keeps the buffers and readers for reuse.
 func (t *task) reset(in *input) {
 	*t = task{run: in.run, in: in, sieve: t.sieve, values: t.values, latest: t.latest, runner: t.runner, data: t.data[:0], entries: t.entries[:0], partial: t.partial, format: t.format, rec: Record{ID: in.id, Position: -1, Source: in.member}}
 	if t.partial != nil {
@@ -231,13 +231,14 @@ func (t *task) reset(in *input) {
 	t.setOrigin(nil)
 }
 
-// setOrigin sets the origin of the next records. lineOrigin is nil if they have no prefix or envelope.
+// setOrigin sets Record.Origin for the next records. lineOrigin is the name and time that a prefix of the line or a
+// wrapper, such as Docker's, gives them. It is nil if they have neither.
 func (t *task) setOrigin(lineOrigin *jsonl.Origin) {
 	t.lineOrigin, t.rec.Origin = lineOrigin, originOf(lineOrigin, t.in.name)
 	setOrigin(t.partial, &t.rec)
 }
 
-// seekOrigin sets t.rec.Origin to the origin of the line that starts at t.block[start].
+// seekOrigin sets t.rec.Origin, the name and time of a record's source, for the line that starts at t.block[start].
 func (t *task) seekOrigin(start int) {
 	if len(t.origins) > 0 || t.lineOrigin != nil {
 		t.setOrigin(t.origins.at(t.position + int64(start)))
@@ -256,7 +257,7 @@ func (t *task) full() bool {
 	return t.matches >= r.first && r.Step <= 1 && r.Context == nil && r.JQ == nil && r.sorter == nil
 }
 
-// add scans one block and adds its results to t. If the query has only a filter or only a grep, that
+// add scans one block and adds its results to t. If the query has only a filter or only a grep, the filter or grep
 // searches the block as a whole, which is much faster than visiting each line.
 func (t *task) add(lines reader.Lines) {
 	if t.full() {
@@ -270,8 +271,9 @@ func (t *task) add(lines reader.Lines) {
 	t.block, t.counted, t.rec.ID.Offset = block, 0, lines.First
 	t.valid, t.unchecked = lines.Valid || r.Filter != nil, false
 	t.scanned += int64(len(block))
-	// Look for envelopes, such as Docker's, unless the block is being counted for the cache (notes.Complete). While
-	// that check needs more lines, such a block is scanned a second time in the ordinary way.
+	// Look for records that are wrapped in another format, such as Docker's, in order to warn of them. Skip a block
+	// that is scanned to fill the cache of counts (notes.Complete). If the check still needs lines, the query scans
+	// that block again without the cache.
 	if !t.notes.Complete {
 		r.envelopes[t.rec.Source].stored(block)
 	}
@@ -373,8 +375,8 @@ func (t *task) addEachLine(lines reader.Lines) {
 	}
 }
 
-// addCandidates adds those of the unmatched lines in block[start:end] that are close enough to either
-// end to be context. One entry of the kind omitted stands for the rest.
+// addCandidates adds those of the unmatched lines in block[start:end] that are close enough to either end to be shown
+// around a match (Query.Context). One entry, whose kind is omitted, stands for the lines between them.
 func (t *task) addCandidates(start, end int) {
 	size := t.run.Context
 	if size == nil {

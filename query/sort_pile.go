@@ -101,7 +101,7 @@ func headOf(key []byte, number uint64, depth int) (head [headSize]byte) {
 	return head
 }
 
-// key returns the key and number of a record.
+// key returns the sort key of a record, and the number that orders it among records with equal keys.
 func (p *pile) key(r rank) ([]byte, uint64) {
 	b := p.blocks[r.block][r.at:]
 	return b[headerSize:][:le.Uint32(b[atKeySize:])], le.Uint64(b[atNumber:])
@@ -132,8 +132,8 @@ func (p *pile) best(n uint64) (kept pile) {
 	return kept
 }
 
-// compare orders two records by key, and then by number. Their heads must start at the same byte of
-// the keys, and the keys must be equal before it.
+// compare orders two records by key, and then by the number that breaks ties. a.head and b.head, which are parts of the
+// keys, must start at the same byte, and the keys must be equal before that byte.
 func (p *pile) compare(a, b rank) int {
 	for i := 0; i < headSize; i += 8 {
 		if a, b := binary.BigEndian.Uint64(a.head[i:]), binary.BigEndian.Uint64(b.head[i:]); a != b {
@@ -149,9 +149,9 @@ func (p *pile) compare(a, b rank) int {
 // minParallelSort gets no goroutine of its own.
 const minRadixSort, minParallelSort = 32, 8 << 10
 
-// sort sorts p.ranks in place, with a radix sort on up to workers goroutines. That fetches a key once
-// for every headSize bytes, where a comparison sort would fetch it whenever two heads are equal. No
-// record may be added afterwards.
+// sort sorts p.ranks in place, with a radix sort on up to workers goroutines. Each rank caches headSize bytes of its
+// key. A radix sort fetches the full key only to refill them, whereas a comparison sort would fetch it whenever the
+// cached bytes of two ranks are equal. No record may be added afterwards.
 func (p *pile) sort(workers int) {
 	const maxDepth = 256 // This bounds the passes over long keys that are equal.
 	var others sync.WaitGroup

@@ -21,8 +21,8 @@ const (
 // openFiles is shared by all logs, because the system limits open files per process.
 var openFiles = fileCache{limit: cacheLimit(vfs.OpenLimit())}
 
-// cacheLimit returns how many segments to keep open. files is the process's limit on open files, or 0 if
-// that is unknown. At up to three files each, the segments take under half of it, and leave the rest to
+// cacheLimit returns how many segments to keep open. files is the process's limit on open files, or 0 if that is
+// unknown. A segment has up to three open files, so the segments use under half of that limit, and leave the rest to
 // writers and locks.
 func cacheLimit(files int) int {
 	if files == 0 {
@@ -69,8 +69,9 @@ func (c *fileCache) add(l *fileSet, seg *openSegment) error {
 	return nil
 }
 
-// evict examines up to steps segments of clock in rotation, as long as it has more than limit. It
-// closes those that no reader holds and that were not used since they were last examined.
+// evict closes idle segments while the list clock holds more than limit segments. Each of its steps examines the first
+// segment and moves it to the back. A segment is idle if no reader holds it and it was not used since it was last
+// examined.
 func (c *fileCache) evict(clock *list.List, limit, steps int) {
 	for range steps {
 		c.mu.Lock()

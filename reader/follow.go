@@ -109,7 +109,8 @@ func (l *Log) follow(ctx context.Context, newReader func(purpose) *Reader, start
 	}
 }
 
-// startFollowing makes the reads of r end with ctx, and lets them wait while an editor saves the file.
+// startFollowing makes the reads of r end with ctx, and makes them retry if the records file is briefly missing or too
+// short, as it is while an editor saves it.
 func (r *Reader) startFollowing(ctx context.Context) {
 	r.ctx = ctx
 	r.retries = saveRetries

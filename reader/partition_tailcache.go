@@ -9,9 +9,10 @@ import (
 // This file is the shortcut for reads in the writer's process. They take recent lines from the writer's
 // tail cache. Those need no validation: the writer checked them, and they cannot change while they are held.
 
-// pinRecent holds the part of the tail cache, the writer's recent lines in memory, that has offset. The caller
-// releases h. next is the offset of the next append. ok is false if offset is not cached, or is trimmed in ly. The
-// caller must keep using ly for these lines, because a newer layout may start after them.
+// pinRecent holds the part of the tail cache, the writer's recent lines in memory, that has the record at offset. The
+// caller releases h. next is the offset of the next append. ok is false if the record is not cached, or lies before the
+// start of ly, the caller's list of segments. The caller must keep using ly for these lines, because a trim may have
+// removed them from a newer list.
 func (l *partitionSource) pinRecent(ly *layout, offset uint64) (h segment.Held, next uint64, ok bool) {
 	if l.live == nil {
 		return h, 0, false
@@ -101,7 +102,7 @@ func (r *partitionCursor) copyRecent(h segment.Held, from, to uint64) {
 	r.source.countRecent(from, size)
 }
 
-// countRecent adds a tail cache read to the statistics of the segment of offset.
+// countRecent adds a read from the writer's in-memory tail cache to the statistics of the segment that holds offset.
 func (l *partitionSource) countRecent(offset uint64, bytes int) {
 	if s, _ := l.layout.Load().find(offset); s != nil {
 		loadOrNew(&s.counts).tail.count(bytes)

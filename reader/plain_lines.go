@@ -80,8 +80,8 @@ func (r *plainCursor) seekPosition(pos int64) error {
 	return nil
 }
 
-// hasUnterminated reports whether the bytes from pos to the end of the read count as a record, although
-// they have no newline.
+// hasUnterminated reports whether the bytes from pos to the end of the file, or to r.end if that is earlier, count as a
+// record, although they have no newline.
 func (r *plainCursor) hasUnterminated(seg *openSegment, pos int64) (bool, error) {
 	if r.wholeLines() {
 		return false, nil
@@ -149,8 +149,9 @@ func (r *plainCursor) firstRead() int64 {
 	return blockBytes
 }
 
-// readBody returns up to want bytes from r.line.pos, and whether they reach the end of the read. The same
-// read covers the saved bytes before that position, and fails with ErrChanged if they differ.
+// readBody returns up to want bytes from r.line.pos, and whether they reach r.end or the end of the file. It also
+// rereads the bytes just before that position, and fails with ErrChanged if they differ from those that it read
+// earlier.
 func (r *plainCursor) readBody(want int) (body []byte, atEnd bool, err error) {
 	seg, line := r.lease.seg, &r.line
 	at := line.pos - int64(len(line.overlap))
@@ -322,8 +323,8 @@ func (r *plainCursor) loadLinesBack() error {
 	}
 }
 
-// findLinesBack sets the lines of the block to the last whole lines in its buffer. from is the first
-// position that was asked for; if it is 0, the first line needs no newline before it.
+// findLinesBack sets the lines of the block to the last whole lines in its buffer. from is the position from which the
+// caller read. If it is 0, the buffer begins with the first line of the file, which has no newline before it.
 func (r *plainCursor) findLinesBack(from int64) {
 	b, positions := &r.block, r.positions[:0]
 	if from == 0 {

@@ -11,7 +11,7 @@ type purpose struct {
 	// result of each new comparison.
 	reusesChecks bool
 
-	// expectsMore reads many checksums at once, and maps a segment that is scanned repeatedly.
+	// expectsMore reads many checksums at once, and memory-maps a segment that is scanned repeatedly.
 	expectsMore bool
 
 	// checksHistory fails the read if the log was replaced or restored since the previous block.

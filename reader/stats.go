@@ -60,7 +60,7 @@ type SegmentStats struct {
 	Tail        Reads  `json:"tail"`
 }
 
-// counters holds the statistics of a whole log. Reads of records are counted in the slot of each segment instead.
+// counters holds the statistics of a whole log. Reads of records are counted for each segment instead.
 type counters struct {
 	blocks, bytes, gets, maps, opens, retries, restarts, scanBytes atomic.Uint64
 
@@ -83,8 +83,8 @@ func (c *readCount) add(r Reads) {
 
 func (c *readCount) load() Reads { return Reads{c.reads.Load(), c.bytes.Load()} }
 
-// segmentCounts holds the counts of one segment. A slot allocates it on the first read, because
-// most segments of a large log are never read.
+// segmentCounts holds the counts of one segment. It is allocated on the segment's first read, because most segments of
+// a large log are never read.
 type segmentCounts struct {
 	disk, tail readCount
 	mapped     atomic.Pointer[mappedCount] // nil if the segment was never mapped
@@ -103,7 +103,8 @@ type mappedCount struct {
 }
 
 const (
-	// shardBits is the number of low bits in which a shard counts bytes. The other bits count reads.
+	// shardBits is the number of low bits in which a shard, one 64-bit counter of a mappedCount, counts bytes. The
+	// other bits count reads.
 	shardBits = 36
 	// shardFull holds the top bit of both counts. A shard is emptied when either bit is set, which
 	// leaves half of its range for concurrent additions.
@@ -119,7 +120,7 @@ func (m *mappedCount) count(offset uint64, bytes int) {
 
 func shardReads(n uint64) Reads { return Reads{n >> shardBits, n & (1<<shardBits - 1)} }
 
-// load returns the sum of all shards. It may miss the count of a shard that is being emptied.
+// load returns the total count. It may miss the part that is just being moved from one of m.shards to m.full.
 func (m *mappedCount) load() Reads {
 	r := m.full.load()
 	for i := range m.shards {

@@ -107,7 +107,7 @@ type stream struct {
 	failure  error      // the first error of put
 }
 
-// run reads the input and waits for the storing goroutine, even if r panics.
+// run reads the input and waits for the storing goroutine, even if s.r.Read panics.
 func (s *stream) run() error {
 	var storer sync.WaitGroup
 	storer.Go(s.storeAll)

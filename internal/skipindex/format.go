@@ -78,7 +78,8 @@ type header struct {
 	oldTimes  bool // an earlier release computed the time bounds, so only the words can be used
 }
 
-// stamp describes a records file as it was before its latest blocks were read.
+// stamp describes a records file as it was just before the latest update of its search index read it. A query compares
+// the stamp with the file to detect a stale search index.
 type stamp struct {
 	size, modTime int64
 	identity      uint64 // the inode number; for a plain file, XORed with its creation time, because inode numbers are reused

@@ -2,7 +2,8 @@ package jsonl
 
 import "time"
 
-// Origin is what the prefix, envelope or file around a record says about it.
+// Origin is the name and time of a record's source. They come from outside the record: from text before it on its line,
+// from a wrapper such as Docker's, or from its file.
 type Origin struct {
 	Name string    // the pod, service or file, which filters read as source()
 	Time time.Time // in UTC; zero if there is none

@@ -2,7 +2,8 @@ package jsonl
 
 import "time"
 
-// timePlan caches, for records with the same keys, the only member that can hold the logger's time.
+// timePlan caches which top-level member (key and value) can hold a record's timestamp. It applies to all records that
+// have the same keys.
 type timePlan struct {
 	member  int     // the member's index; -1 if there is none, or if the values must decide between several
 	parents []uint8 // the indexes of the members that may contain nested times

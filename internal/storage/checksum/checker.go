@@ -92,9 +92,9 @@ func (c *Checker) Advance(position int64) (err error) {
 	}
 }
 
-// Resized looks for edits that changed the length of blocks, such that the records before the edits have moved by from
-// bytes and those after them by to bytes. It returns the range that contains the edits. It reports false if c is nil,
-// or if the blocks checked so far show no such edits before position.
+// Resized looks for edits that changed the length of blocks, and so moved later records. The arguments from and to are
+// the distances in bytes by which the records before and after those edits have moved. It returns the range that
+// contains the edits. It reports false if c is nil, or if the blocks checked so far show no such edits before position.
 func (c *Checker) Resized(from, to, position int64) (span Block, ok bool) {
 	if c == nil || from == to {
 		return span, false

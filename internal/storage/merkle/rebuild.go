@@ -21,7 +21,7 @@ import (
 // lead to the root of a checkpoint.
 var ErrRoot = errors.New("the records do not lead to the signed root")
 
-// rebuildBytes is the size of the leaves that a [Rebuild] keeps in memory.
+// rebuildBytes is the most bytes of hashes that a [Rebuild] keeps in memory for one level of the tree.
 const rebuildBytes = 256 * tileBytes
 
 // Rebuild derives the hash files of a partition from its records. The caller holds the

@@ -174,7 +174,8 @@ func Announce(p Paths, start, next uint64, known map[string]uint64) error {
 	return check(&f)
 }
 
-// Holds returns the offset from which each group still needs the records of the partition with that key.
+// Holds returns the offset from which each group still needs the records of a partition. key names the partition, as in
+// "orders-1".
 func (f *File) Holds(key string) (holds []Hold) {
 	for _, group := range slices.Sorted(maps.Keys(f.Groups)) {
 		// A registered group without an entry has consumed nothing.

@@ -142,8 +142,8 @@ func skipHole(r io.Reader) (rest io.Reader, hole int64, err error) {
 	}
 }
 
-// openContent opens the file for reading from position floor on. hole is the number of leading NULs in blob. A
-// compressed file is decompressed into a temporary one, without those NULs.
+// openContent opens the file for reading. floor is the lowest position that the caller will read. hole is the number of
+// leading NULs in blob. A compressed file is decompressed into a temporary one, without those NULs.
 func (s *Sibling) openContent(fsys vfs.FS, floor int64) (blob segment.Blob, hole int64, err error) {
 	file, err := s.open(fsys)
 	if err != nil || !s.Compressed {
@@ -173,7 +173,8 @@ type spool struct {
 	named bool
 }
 
-// fill stores text. The bytes before floor take no space.
+// fill writes text to the temporary file. It omits the bytes before the position floor, and leaves a sparse gap in
+// their place.
 func (s *spool) fill(text io.Reader, floor int64) error {
 	skipped, err := io.Copy(io.Discard, io.LimitReader(text, floor))
 	if err != nil {

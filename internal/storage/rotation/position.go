@@ -25,13 +25,13 @@ type Position struct {
 	Fingerprint
 	Byte  int64  `json:"byte,omitempty"`
 	Check string `json:"check,omitempty"` // a hash of the bytes before Byte
-	Left  Left   `json:"left,omitzero"`
+	Left  Left   `json:"left,omitzero"`   // the file that was finished last, to which a program may still write
 }
 
 // Fit is the result of comparing a file with what a reader read last.
 type Fit int
 
-// These are the results of the comparison.
+// These are the results of comparing a file with the bytes that a reader read last.
 const (
 	Differs Fit = iota
 	Short       // the file ends before the reader's position
@@ -99,8 +99,9 @@ func EndOf(fsys vfs.FS, name string) (Position, error) {
 	return p, cmp.Or(err, blob.Close())
 }
 
-// Position returns a position from which [Resume] continues at byte at of the walker's file. at must lie between
-// [Walker.Start] and the end of what was read. It costs one small read, and lists no directory.
+// Position returns a position from which [Resume] continues in the file that w is reading. at is the byte at which to
+// continue, and must lie between [Walker.Start] and the end of what was read. It costs one small read, and lists no
+// directory.
 func (w *Walker) Position(at int64) (Position, error) {
 	before := make([]byte, min(at, checkBytes))
 	n, err := w.file.ReadAt(before, at-int64(len(before)))

@@ -55,8 +55,8 @@ func isVersion(s, o *Sibling) bool {
 	return kept > 0 && 2*kept >= lineCount(rest) || len(tally(shared)) > maxHeaderLines
 }
 
-// repeats reports whether next seems to begin with records of s, because it was edited or restored.
-// The other rotated files show which lines are a header.
+// repeats reports whether the file next seems to begin with records of the file s, as it would if it were an edited or
+// restored copy. Lines with which other rotated files begin too count as a header, not as records.
 func (l *listing) repeats(s, next *Sibling) bool {
 	shared := sharedLines(s, next)
 	if len(shared) == 0 {
@@ -74,8 +74,8 @@ func (l *listing) repeats(s, next *Sibling) bool {
 	return isVersion(s, next) || !isHeader && len(tally(shared)) > 1 && (len(witnesses) > 0 || isPrefix(next, s))
 }
 
-// isHeader reports whether the content of s, with which o begins, is only a header. It is if a third file of
-// the log begins with it too.
+// isHeader reports whether the file s holds only a header, given that the file o begins with the same text. The text
+// counts as a header if a third file of the log begins with it too.
 func (l *listing) isHeader(s, o *Sibling) bool {
 	text := s.read(0, compareBytes)
 	return slices.ContainsFunc(append([]*Sibling{l.current}, l.files...), func(third *Sibling) bool {

@@ -9,12 +9,11 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Adopt advances a past the records that other writers appended and indexed while a's writer did not hold the locks,
-// and returns their number. The caller holds the writer's locks.
+// Adopt advances the segment's known end past the records that other writers appended and indexed while this writer did
+// not hold the locks, and returns their number. The caller holds the writer's locks.
 //
-// If the files were replaced, or the records do not end at the last index entry, ok is
-// false and a is unchanged. A writer then crashed, failed or wrote without the lock,
-// and the segment needs recovery.
+// If the files were replaced, or the records do not end at the last index entry, ok is false and nothing is changed. A
+// writer then crashed, failed or wrote without the lock, and the segment needs recovery.
 //
 // Adopt scans no lines. Index entries are written in order and after their records, so if the last entry matches the
 // end of the file, every record is indexed.

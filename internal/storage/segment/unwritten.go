@@ -10,7 +10,7 @@ type run struct {
 	next     uint64 // offset after its last record
 }
 
-// buffer records that the bytes of c from index from on are not in the records file yet.
+// buffer notes that c.bytes[from:c.used] is not in the records file yet.
 func (r *tailCache) buffer(c *chunk, from int) {
 	next := c.first + uint64(c.lines.Load())
 	r.waiting += c.used - from

@@ -20,8 +20,8 @@ type basis struct {
 	check string // the hash of the last record
 }
 
-// newBasis describes the log that the search has read. files must have been stamped before the search read
-// them.
+// newBasis describes the log that the search has read. files must describe the records files as they were before the
+// search read them.
 func (s *Search) newBasis(files []Stamped) (b basis, err error) {
 	b = basis{files: files, end: s.End}
 	b.last, err = s.back(s.End, 1)

@@ -33,7 +33,7 @@ var Never = time.Unix(1<<60, 0)
 
 // Notes is what a caller tells its searches of one log, and what it learns from them.
 type Notes struct {
-	Zones     []Zone // the summaries from a search index, in offset order; nil without one
+	Zones     []Zone // the time bounds of blocks of records, from a search index, in offset order; nil without one
 	Workers   int    // the most goroutines that read the log at once; 0 means GOMAXPROCS
 	Scattered error  // if not nil, a search may stop with this error when the matches form very many separate spans
 
@@ -114,7 +114,7 @@ type Config struct {
 	Start, End uint64 // the log spans the keys [Start, End)
 	Name       string // the name of the log, for messages
 	Notify     func(*notice.Notice)
-	Origins    jsonl.Origins             // supplies the times in the lines' prefixes or envelopes; may be nil
+	Origins    jsonl.Origins             // supplies the times from line prefixes or wrappers such as Docker's; may be nil
 	Checked    *atomic.Pointer[Checked]  // the last check of time order, shared by the searches of one log
 	Surveyed   *atomic.Pointer[Surveyed] // the saved summaries of the records' times, shared in the same way
 	Notes      *Notes                    // must not be nil
@@ -153,9 +153,9 @@ func New(ctx context.Context, r Range, c Config) *Search {
 	return s
 }
 
-// walk calls visit for the records of [from, to) until it returns false. It skips the damage that the log tolerates. With
-// lenient, it skips all damage and adds it to s.unreadable. That suits reads far from the requested time range, where
-// damage need not fail the search.
+// walk calls visit for the records of [from, to) until it returns false. It skips the damage that the caller's damage
+// policy allows. If lenient is set, it skips all damage and adds it to s.unreadable. That suits reads far from the
+// requested time range, where damage need not fail the search.
 func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) error {
 	if from >= to {
 		return nil
