@@ -68,7 +68,7 @@ func (m *Member) lockSome(ctx context.Context, numbers []int, count int) (locked
 }
 
 // deliverFrom starts delivery from a claimed partition. It first reports any records that the group
-// has lost to a trim or missed in a rotation.
+// has lost to a trim, or missed when another program rotated a plain file.
 func (m *Member) deliverFrom(c *claim, lost *LostError) {
 	if lost != nil {
 		m.report(&PartitionError{Partition: c.number, Err: lost})

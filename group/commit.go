@@ -14,7 +14,7 @@ type commitEntry struct {
 	next     uint64           // the offset to commit
 	check    string           // short hash of the record before next
 	progress offsets.Progress // acks and nacks above next
-	heldFlag bool             // the Held flag: records are still in flight
+	heldFlag bool             // the value for offsets.Entry.Held: whether records are still in flight
 	lost     error            // why the claim has ended, or nil: another holder took over, or the log was replaced
 }
 
@@ -30,21 +30,20 @@ func (v *commitEntry) revert() {
 	v.next, v.check, v.progress = c.committed, c.check, c.progress
 }
 
-// commit stores the finished records of the streams, in one replacement of the offsets file. A stream ends with an
-// error if another holder has taken its partition or its log was replaced. A partition that cannot be read does
-// not keep the others from being committed.
+// commit stores which records are finished, in one replacement of the offsets file. Each of the streams delivers one
+// partition, and ends with an error if another member has taken that partition or its log was replaced. A partition
+// that cannot be read does not keep the others from being committed.
 func (m *Member) commit(streams []*stream) error { return m.commitWith(m.committer.Replace, streams) }
 
-// commitToJournal commits the finished records of the streams by appending to the journal of the
-// offsets file. That is faster than replacing the file, so it serves commits for which delivery or
-// a caller waits.
+// commitToJournal commits the partitions that the streams deliver, by appending to the journal of the
+// offsets file. That is faster than replacing the file, so it is used when delivery or a caller has to wait for the commit.
 func (m *Member) commitToJournal(streams []*stream) error {
 	m.journaling.Store(true)
 	return m.commitWith(m.committer.Append, streams)
 }
 
-// commitWith calls Options.BeforeCommit, and then stores the finished records of the streams with
-// one call of save. It releases any partition that the member turns out to have lost.
+// commitWith calls Options.BeforeCommit, and then stores which records are finished, with one call of save. Each of the
+// streams delivers one partition. commitWith releases any partition that the member turns out to have lost.
 func (m *Member) commitWith(save saver, streams []*stream) error {
 	if m.g.opts.NoCommit {
 		return nil
@@ -68,7 +67,8 @@ func (m *Member) commitWith(save saver, streams []*stream) error {
 		}
 		if flushErr != nil {
 			// The consumer could not save its results, so no offset may advance. The entries are still written to
-			// clear their Held flags, which the next holder would otherwise count as a consumer crash.
+			// clear their Held flags, which say that records are in flight. The partition's next holder would otherwise
+			// count a consumer crash.
 			for i := range all {
 				all[i].revert()
 			}
@@ -84,16 +84,17 @@ func (m *Member) commitWith(save saver, streams []*stream) error {
 	return err
 }
 
-// planEntry returns what a commit would store for s. ok is false if nothing has changed. The caller
-// holds Member.commitMu.
+// planEntry returns what a commit would store for the partition that s delivers. ok is false if nothing has changed.
+// The caller holds Member.commitMu.
 func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 	c := s.claim
 	if c.abandoned {
 		return v, false, nil
 	}
-	// This commit may clear the Held flag, which must be on disk while records are in flight. So clear mayDeliver
-	// first, and look for such records second. Delivery works in the opposite order: it counts a record as in
-	// flight, and then reads mayDeliver. Either this commit sees the record, or delivery stores the flag again.
+	// The offsets file must have the Held flag while records are in flight, and this commit may clear it. mayDeliver
+	// lets delivery assume that the flag is stored. So clear mayDeliver first, and look for records in flight second.
+	// Delivery works in the opposite order: it counts a record as in flight, and then reads mayDeliver. Either this
+	// commit sees the record, or delivery stores the flag again.
 	held := c.mayDeliver.Swap(false)
 	next, progress, idle := s.progress()
 	if held && !idle {
@@ -116,7 +117,7 @@ func planEntry(s *stream) (v commitEntry, ok bool, err error) {
 }
 
 // writeCommit stores the entries in the offsets file, and updates their claims to match. Its error
-// applies to all entries. It sets lost in those whose partition the member no longer has.
+// applies to all entries. It sets the field lost in those whose partition the member no longer has.
 func (m *Member) writeCommit(save saver, all []commitEntry) error {
 	err := m.updateClaims(save, func(f offsets.Entries) error {
 		for i := range all {
@@ -145,7 +146,8 @@ func (m *Member) writeCommit(save saver, all []commitEntry) error {
 }
 
 // put stores v in f, or returns [ErrFenced] if another holder has taken the partition. If the log was replaced or
-// restored, it only clears the entry's Held flag, so that the next holder counts no consumer crash.
+// restored, it only clears the entry's Held flag, which says that records are in flight, so that the next holder counts
+// no consumer crash.
 func (v *commitEntry) put(f offsets.Entries) error {
 	c := v.s.claim
 	e, err := c.entry(f)
@@ -190,8 +192,8 @@ func (m *Member) abandon(s *stream, err error) error {
 	return errors.Join(&PartitionError{Partition: s.claim.number, Err: err}, m.drop(s))
 }
 
-// drop releases a stream that has stopped. If another goroutine has removed the stream, that
-// one releases it.
+// drop removes s, whose delivery has stopped, from the member and releases its partition. If another goroutine has
+// already removed s, that goroutine releases the partition.
 func (m *Member) drop(s *stream) error {
 	m.mu.Lock()
 	mine := m.streams[s.claim.number] == s

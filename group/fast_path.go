@@ -3,24 +3,24 @@ package group
 import "example.com/jlq/internal/base/private"
 
 // fastPath reports whether the next record can take the fast path: the previous
-// message was acked and is the only one in flight, and the stream has no other
-// work. This holds for nearly every record of a consumer that acks in order.
+// message was acked and is the only one in flight, and the partition has no other work, such as a retry. This holds for
+// nearly every record of a consumer that acks in order.
 func (s *stream) fastPath() bool {
 	m := s.cur
 	return m != nil && m.state.Load() == acked && m.session == s.session && m.extra == nil && !m.copied &&
 		!invariants && s.window.single() && s.unacked == 1 && s.idle()
 }
 
-// idle reports whether the stream only needs to read the next record.
+// idle reports whether the delivery of this partition has nothing to do but read the next record.
 func (s *stream) idle() bool {
 	return s.cursor.idle() && s.retry.idle(s.window.next) && s.redrive.idle() && s.errs.idle() &&
 		!s.stopped && !s.paused && !s.filters && s.opts.Decode == nil && s.window.next < s.until &&
 		s.claim.mayDeliver.Load() && !s.claim.expired()
 }
 
-// fastNext finishes the acked current message and reuses it for the next record. No other record is in flight, so
-// Options.MaxInFlightBytes does not apply. The caller holds the stream's lock throughout, so a commit always sees
-// one of the two records in flight, and the offsets file keeps saying so.
+// fastNext finishes the current message, which was acked, and reuses it for the next record. No other record is in
+// flight, so Options.MaxInFlightBytes does not apply. The caller holds the stream's lock throughout, so a commit always
+// sees one of the two records in flight, and never clears the flag in the offsets file that says so.
 func (s *stream) fastNext() (*Message, deferred, error) {
 	rec, err := s.cursor.read()
 	if err != nil {
@@ -55,8 +55,8 @@ func (*privateMember) Bind(m *Member) *privateMember { return (*privateMember)(m
 
 // Lines returns the data of msg, which was just delivered. If nothing else is in flight, it adds
 // the next records that are in memory, each after a newline. Those records are finished when msg
-// is, so msg must be acked or left unanswered, and not nacked. Only the goroutine of the iteration
-// may call Lines.
+// is, so msg must be acked or left unanswered, and not nacked. Only the goroutine that iterates over the messages may
+// call Lines.
 func (m *privateMember) Lines(msg *Message) []byte {
 	s := msg.stream
 	s.mu.Lock()

@@ -21,8 +21,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// PartitionLag describes a group's progress in one partition. For a rotated plain file,
-// the offsets refer to the current file, and Lag includes the rotated ones.
+// PartitionLag describes a group's progress in one partition. If another program rotates a plain file, the offsets
+// refer to the current file, and Lag includes the records of the older files.
 type PartitionLag struct {
 	Partition int    `json:"partition"`
 	Start     uint64 `json:"start"`     // offset of the first retained record
@@ -36,11 +36,11 @@ type PartitionLag struct {
 
 	// Oldest is the timestamp of the first unconsumed record, or zero if Lag is 0.
 	// If the record has no timestamp or a future one, Oldest is the time of the last append
-	// to its segment, or to its stream on a cluster, and Estimated is true.
+	// to its segment, or to its partition on a cluster, and Estimated is true.
 	Oldest    time.Time `json:"oldest,omitzero"`
 	Estimated bool      `json:"estimated,omitempty"`
 
-	RotatedOffset uint64 `json:"-"` // committed offset in a rotated file, while Lag includes one
+	RotatedOffset uint64 `json:"-"` // committed offset in a rotated file, while such files have unconsumed records
 
 	Attempts int         `json:"attempts,omitempty"` // consumer crashes with the record at Committed in flight
 	Held     bool        `json:"held,omitempty"`     // records are in flight, or were when the member crashed
@@ -211,9 +211,9 @@ func readGroups(loc store.Location, o *Options) (source, offsets.File, error) {
 }
 
 // backlog returns the number of unconsumed records in the rotated files of a plain file, and the
-// modification time of the oldest such file. rotated is false if e refers to the file at the log's
-// path. Lag is measured too often to decompress files, so a compressed file that was written after
-// the commit counts as one record.
+// modification time of the oldest file that has any. The result rotated is false if e, the group's stored offset,
+// refers to the current file. Lag is measured too often to decompress files, so a compressed file that was written
+// after the commit counts as one record.
 func (g *Group) backlog(ctx context.Context, e offsets.Entry) (records uint64, oldest time.Time, rotated bool, err error) {
 	if !g.src.rotates() {
 		return 0, oldest, false, nil

@@ -107,7 +107,8 @@ func (g *Group) register(ctx context.Context, numbers []int) error {
 	return g.registerIn(ctx, file, numbers)
 }
 
-// registerIn is register for a caller that has just read the offsets file.
+// registerIn adds the group, or its new partitions, to the offsets file. file is the content that the caller has just
+// read from it.
 func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int) error {
 	entries, known := file.Groups[g.name]
 	start := g.opts.Start
@@ -144,7 +145,7 @@ func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int
 	})
 }
 
-// startEntry returns the group's initial entry for a partition, at the offset that to selects.
+// startEntry returns the group's initial entry for a partition, at the offset that the argument to selects.
 // announced is the offset to which a running trim on a cluster will move the start, or 0.
 // startEntry waits for that trim.
 func (g *Group) startEntry(ctx context.Context, number int, to To, announced uint64) (e offsets.Entry, err error) {
@@ -158,7 +159,7 @@ func (g *Group) startEntry(ctx context.Context, number int, to To, announced uin
 	if err := awaitTrim(ctx, log, announced); err != nil {
 		return e, err
 	}
-	// Compare checksums while resolving to. In a search by time, an edited timestamp could otherwise make the
+	// Compare checksums while finding that offset. In a search by time, an edited timestamp could otherwise make the
 	// group start after records that it should get.
 	e.Next, err = to.resolve(ctx, private.Of(log).WithNotices(g.opts.OnMismatch, g.warn), 0)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// redrive is a stream's state for redriving dead letters, which means delivering them again on an operator's
+// redrive is one partition's state for redriving dead letters, which means delivering them again on an operator's
 // request. The file redrive.json stores the requests and their outcomes.
 type redrive struct {
 	wanted     []uint64   // dead letters to deliver, by offset in the dead-letter partition

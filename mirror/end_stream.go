@@ -17,7 +17,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// stream is the backend of a log or topic on a cluster, where each log is a stream.
+// stream is the backend of a log or topic on a cluster, where each log is a NATS stream.
 type stream struct {
 	store.Location
 	log store.Log // nil until it is opened
@@ -98,7 +98,7 @@ func (s *stream) append(_ context.Context, l *link, _ []byte, records [][]byte, 
 }
 
 func (s *stream) signedTree(l *link, _ *merkle.Checkpoint) (*merkle.Frontier, error) {
-	if l.next < l.signed.Next() { // the checkpoint is left from an earlier stream of this name
+	if l.next < l.signed.Next() { // the checkpoint is left from an earlier NATS stream of this name
 		return nil, nil
 	}
 	data, err := s.Join(filename.Frontier).Read(merkle.PartHashes * tlog.HashSize)
@@ -151,7 +151,7 @@ func (s *stream) storeTopic(_ context.Context, data []byte) error {
 	if data == nil {
 		return nil
 	}
-	// A cluster finds a topic by the stream of its partition 0, so create that stream even if the partition was
+	// A cluster finds a topic by the NATS stream of its partition 0, so create that stream even if the partition was
 	// deleted.
 	if _, err := s.Join("0").OpenOrCreateLog(context.Background(), 0); ignore(err, fs.ErrNotExist) != nil {
 		return err

@@ -16,8 +16,8 @@ import (
 
 // judgeID decides whether the destination may take the ID of the source. The destination is already
 // known to be an earlier state of the source. common holds the hashes of the last records that
-// both have, which are equal. held means that the mirror's consumer group in the source shows an
-// earlier copy. doubt is a warning for the user, or "". The first matching row applies:
+// both have, which are equal. held means that the source has the mirror's consumer group, which shows that an earlier
+// run accepted this source. doubt is a warning for the user, or "". The first matching row applies:
 //
 //	the destination never had a record, or has a checkpoint of the same audit log  accepted
 //	the source has a provisional ID or none                                        accepted
@@ -27,7 +27,8 @@ import (
 //	any other case                                                                 refused
 //
 // The second row also gives a warning if the source has dropped every record of the destination and lacks the mirror's
-// group. A provisional ID is one that a log got after its creation, so its earlier copies have other IDs.
+// group. Different records means two that differ from each other. A provisional ID is one that a log got after its
+// creation, so its earlier copies have other IDs.
 func (l *link) judgeID(common []string, held bool) (doubt string, err error) {
 	if l.destID != "" && l.destID == l.identity.Log || l.next == 0 || l.signed != nil {
 		return "", nil // for an audit log, the checkpoints have already shown that it is the same log
@@ -50,8 +51,8 @@ func (l *link) judgeID(common []string, held bool) (doubt string, err error) {
 	return "", diverged(l.from, l.to, "%s, and no records show that they are the same log", l.otherID())
 }
 
-// copiedBefore reports whether hold, the offsets of the mirror's consumer group in the source,
-// shows that an earlier call accepted this source.
+// copiedBefore reports whether an earlier run of the mirror accepted this source. The evidence is hold, the offsets
+// that the mirror's consumer group has stored in the source.
 func (l *link) copiedBefore(hold map[string]offsets.Entry) bool {
 	for _, e := range hold {
 		if !replaced(e.Log, l.identity.Log) {
@@ -61,8 +62,8 @@ func (l *link) copiedBefore(hold map[string]offsets.Entry) bool {
 	return false
 }
 
-// replaced reports whether the IDs was and now prove that two logs are different. They prove nothing if either is
-// empty, or if now is provisional, which means that the log got it after its creation.
+// replaced reports whether an earlier ID (was) and the current one (now) prove that two logs are different. They prove
+// nothing if either is empty, or if the current one is provisional, which means that the log got it after its creation.
 func replaced(was, now position.ID) bool {
 	return position.Position{Log: was}.Resume(position.State{Log: now}).Diverged()
 }

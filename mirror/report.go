@@ -15,7 +15,7 @@ type Verdict int
 // Values of [Verdict].
 const (
 	Identical Verdict = iota + 1 // the destination holds all that the source had when the check began
-	Behind                       // it is an earlier state of the source, which [Copy] can update
+	Behind                       // the destination is an earlier state of the source, which [Copy] can update
 	Different                    // the logs differ in another way, or one of them is damaged
 )
 
@@ -27,8 +27,8 @@ type Report struct {
 	Omitted  int       // further findings
 }
 
-// Finding is a difference, damage, or a range that could not be compared. Such a range has the verdict [Identical] if
-// the reason is that only the source was trimmed.
+// Finding is a difference, damage, or a range that could not be compared. A range that is not compared because the
+// source has trimmed or deleted it has the verdict [Identical], unless that keeps the copy from being continued.
 type Finding struct {
 	Verdict         Verdict
 	Path            string // the log, partition or file

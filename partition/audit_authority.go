@@ -9,18 +9,19 @@ import (
 	"example.com/jlq/writer"
 )
 
-// SetPolicy sets a policy that InitAudit signs after it has signed the records. nil means none.
+// SetPolicy sets the rules for trimming and re-signing an audit log, which InitAudit signs after it has signed the
+// records. nil means none.
 func (o *privateOptions) SetPolicy(policy *merkle.Policy) { o.policy = policy }
 
-// SignPolicy signs policy, which then determines what may be trimmed without the key. The log must
+// SignPolicy signs the given policy, which then determines what may be trimmed without the signing key. The log must
 // be an audit log that is open with its key.
 func (v *privatePartition) SignPolicy(policy merkle.Policy) error {
 	p := (*Partition)(v)
 	return p.audit.signAlone(p.Writer(), func(s *merkle.Signer) error { return s.SetPolicy(policy, p.audit.meta.current().Start) })
 }
 
-// AcceptChanges records in the signed history that the key holder accepts changes. The log must be
-// an audit log that is open with its key.
+// AcceptChanges records in the signed history that the key holder accepts the given changes, which a verification of
+// the log has reported as problems. The log must be an audit log that is open with its key.
 func (v *privatePartition) AcceptChanges(changes []merkle.Event) error {
 	p := (*Partition)(v)
 	return p.audit.signAlone(p.Writer(), func(s *merkle.Signer) error {
@@ -42,8 +43,8 @@ func (a *auditor) signAlone(w *writer.Writer, change func(*merkle.Signer) error)
 	return w.Alone(func(writer.Turn) error { return a.signing.signWith(change) })
 }
 
-// closeShared signs that the log was closed cleanly, if w is a shared writer that has appended with
-// a signing key. Otherwise it does nothing.
+// closeShared signs that the log was closed cleanly, if w shares the log with other processes (Options.Shared) and has
+// appended with a signing key. Otherwise it does nothing.
 func (a *auditor) closeShared(w *writer.Writer) (err error) {
 	if a.signing == nil || !a.opts.Shared || !a.signing.appending.Load() {
 		return nil

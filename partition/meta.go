@@ -27,16 +27,17 @@ type metaWriter struct {
 // may or may not be on disk, and the next change starts from the old value.
 func (w *metaWriter) change(do func(*segment.Meta)) error { return w.changeOver("", do) }
 
-// changeOver applies do to the metadata and replaces partition.json on a full disk. It needs no
-// free space, because it overwrites the existing file spare and renames that to partition.json.
+// changeOver applies do to the metadata and replaces partition.json even if the disk is full. spare is the path of an
+// existing file that is no longer needed. changeOver overwrites that file and renames it to partition.json, which takes
+// no free space.
 func (w *metaWriter) changeOver(spare string, do func(*segment.Meta)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.write(spare, do)
 }
 
-// write applies do to the metadata and replaces partition.json, by overwriting and renaming the
-// file spare unless that is "". The caller holds w.mu.
+// write applies do to the metadata and replaces partition.json. If spare is not "", it is the path of an existing file
+// that is overwritten and renamed, in place of a new one. The caller holds w.mu.
 func (w *metaWriter) write(spare string, do func(*segment.Meta)) (err error) {
 	if w.err != nil {
 		return w.err
@@ -57,7 +58,7 @@ func (w *metaWriter) write(spare string, do func(*segment.Meta)) (err error) {
 // roll records in partition.json that the segment at base is the active one. If the write fails,
 // roll calls read to see what the file now holds. Unless it still names the old segment, either
 // segment could be active after a power loss, and the error matches [segment.ErrUncertain]. All later updates then
-// fail, because one, such as a trim's, would name the old segment as active again.
+// fail, because any of them, such as a trim's, would name the old segment as active again.
 func (w *metaWriter) roll(base uint64, read func() (*segment.Meta, error)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -33,7 +33,7 @@ func (p *Partition) Roll() error {
 	return err
 }
 
-// hasSegmentLimit reports whether a limit makes the log roll.
+// hasSegmentLimit reports whether segments are limited in records, bytes or age, so that the log rolls by itself.
 func (o *Options) hasSegmentLimit() bool {
 	return o.SegmentRecords > 0 || o.SegmentBytes > 0 || o.SegmentAge > 0
 }
@@ -82,7 +82,7 @@ func (o *fileOwner) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	return next, nil
 }
 
-// errOverlappingFile reports a foreign file that is named like a segment.
+// errOverlappingFile reports a file that is not part of the log, but is named like a segment.
 var errOverlappingFile = errors.New("the file is named like a segment that overlaps the active segment; move it out of the directory")
 
 // listedPerRoll is the average number of segments that a roll may list when it checks the directory

@@ -11,7 +11,7 @@ import (
 )
 
 // planArchive returns the plan for trimming a log in object storage. Each object counts as a
-// segment, and no holds apply.
+// segment, and no consumer group holds records back.
 func (t *trimmer) planArchive(policy *TrimPolicy) (TrimPlan, error) {
 	if err := policy.check(); err != nil {
 		return TrimPlan{}, err

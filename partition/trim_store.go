@@ -36,7 +36,7 @@ func (t *trimmer) trimStore(policy *TrimPolicy) (TrimPlan, error) {
 				return plan, err
 			}
 			// A trim must work even if the keys cannot be updated, because the storage is full or
-			// the user may access only the log's own stream.
+			// the user may access only the NATS stream that holds the records.
 			log := private.Of(t.log).Remote()
 			if err := log.SettleKeys(ctx); errors.Is(err, syscall.ENOSPC) || errors.Is(err, fs.ErrPermission) {
 				t.warn(fmt.Sprintf("cannot update the idempotency keys before a trim, so the repeat of an interrupted append may be refused: %v", err))
@@ -99,8 +99,9 @@ func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPl
 		}
 	}
 
-	// Find the offsets at which to divide the log. The retention limits select the records below
-	// limit. Held records are kept, except those below override, which exceed the limits on holds.
+	// Find the offsets at which to divide the log. The retention limits select the records below the offset limit. Held
+	// records are those that a consumer group still needs. They are kept, except those below the offset override, which
+	// exceed MaxHeldBytes or MaxHeldAge.
 	d.log.sizes, err = t.measure(ctx, state, policy, save)
 	if err != nil {
 		return TrimPlan{}, err

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrSkipped is returned by a query that delivered all its other results but
-// skipped records under the [Report] policy, or whose JQ program failed on some
+// skipped records while Query.OnBad was [Report], or whose JQ program failed on some
 // records. Query.Notify receives the details.
 var ErrSkipped = errors.New("some records were skipped because they are invalid, are too large, or made the jq program fail")
 
@@ -35,7 +35,7 @@ func (e *RecordError) Error() string {
 // Unwrap returns the cause.
 func (e *RecordError) Unwrap() error { return e.Err }
 
-// recordError returns err as the error of a result of a query on s.
+// recordError wraps err with the path and ID of rec, which is a result of a query on s.
 func (s *Source) recordError(rec *Record, err error) *RecordError {
 	return &RecordError{Path: s.pathOfRecord(rec), ID: rec.ID, Err: err}
 }
@@ -62,7 +62,7 @@ const (
 	Damaged                    // records are corrupt or do not match the index
 	TooLarge                   // a record exceeds Options.MaxRecordBytes
 	Missing                    // the segment that holds the records is missing
-	Blank                      // under Skip, a line is blank
+	Blank                      // a line is blank, and Query.OnBad is Skip
 	Invalid                    // a line is not valid JSON
 	JQFailed                   // the JQ program failed on a record
 	JQMessage                  // the JQ program called debug or stderr

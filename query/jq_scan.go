@@ -7,12 +7,12 @@ import (
 	"example.com/jlq/internal/record/jq"
 )
 
-// projectsInScan reports whether the workers of a scan can run the program and format its results.
+// projectsInScan reports whether the workers of a scan can run the jq program and format its results.
 func (r *run) projectsInScan() bool {
 	return r.form.format != nil && r.Take.kind == takeAll && !r.JQ.program.Speaks() && r.JQ.maxScanWorkers() >= 2
 }
 
-// maxScanWorkers returns the most workers for a scan that runs the program. The text that they hold
+// maxScanWorkers returns the most workers for a scan that runs the jq program. The text that they hold
 // counts against JQOptions.MaxMemory, which measures the whole heap. A scan holds two tasks for each
 // worker, and two more.
 func (j *JQ) maxScanWorkers() int {
@@ -27,7 +27,7 @@ type jqOutcome struct {
 	err     error  // the program's error on a single record; if set, the program need not run on it again
 }
 
-// maxScanResults is the most results of one record that a scan formats.
+// maxScanResults is the most jq results that a scan's worker formats for one record.
 const maxScanResults = 16 << 10
 
 // addResults runs the jq program on t.rec, and adds the formatted results to a bulk row, which stands for many

@@ -12,9 +12,9 @@ import (
 
 // Origin describes where a record came from.
 type Origin struct {
-	// Name is the value of source(): the pod or service that the record's prefix or envelope
-	// names, or else the name of its file, partition or topic. If several members of a
-	// [Union] have the same name, it is the path with which the log was opened.
+	// Name is the value of source(): the pod or service that a tool such as Docker named in a prefix of the line or in
+	// an object around the record (an envelope). Otherwise it is the name of the record's file, partition or topic. If
+	// several members of a [Union] have the same name, it is the path with which the log was opened.
 	Name string
 	// Time is the time in the prefix or envelope, in UTC, or zero if there is none. A query
 	// uses it for a record that has no time of its own, unless Query.Times names a field.
@@ -26,8 +26,8 @@ func (q *Query) timeOf(rec *Record) (time.Time, bool) {
 	return (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, q.Times.Field)
 }
 
-// names returns, for each member of s, the Origin.Name of records whose prefix or envelope names
-// nothing. That is the name of its topic or file, or its path if another member has the same name.
+// names returns, for each log that s combines, the Origin.Name of records whose line names no pod or service. That is
+// the name of the log's topic or file, or its path if another of the logs has the same name.
 func (s *Source) names() []string {
 	sources := s.sources()
 	names, paths := make([]string, len(sources)), map[string]string{}
@@ -55,7 +55,7 @@ func (s *Source) names() []string {
 	return names
 }
 
-// lineOrigins holds the origins that prefixes or envelopes give to the lines of a stream, by ascending
+// lineOrigins holds the names and times that a tool such as Docker added around the lines of a stream, by ascending
 // position.
 type lineOrigins []frame.Mark
 
@@ -69,8 +69,8 @@ func (m *lineOrigins) at(position int64) *jsonl.Origin {
 	return nil
 }
 
-// originOf returns the Origin of a record. lineOrigin comes from its prefix or envelope, and may be
-// nil. logName is used if that gives no name.
+// originOf returns the Origin of a record. lineOrigin is the name and time that a tool such as Docker added around the
+// record, and may be nil. logName is used if lineOrigin has no name.
 func originOf(lineOrigin *jsonl.Origin, logName string) Origin {
 	if lineOrigin == nil {
 		return Origin{Name: logName}
@@ -78,8 +78,8 @@ func originOf(lineOrigin *jsonl.Origin, logName string) Origin {
 	return Origin{cmp.Or(lineOrigin.Name, logName), lineOrigin.Time}
 }
 
-// setOrigin tells an aggregator that the next records have the origin and the member of rec. It does nothing for
-// an aggregator without a SetOrigin method, which only those of this module have.
+// setOrigin tells an aggregator that the next records have the same origin as rec, and come from the same log of a
+// union. It does nothing for an aggregator without a SetOrigin method. Only this module's aggregators have one.
 func setOrigin(to partial, rec *Record) {
 	if to, ok := to.(interface{ SetOrigin(jsonl.Origin, int) }); ok {
 		to.SetOrigin(jsonl.Origin(rec.Origin), rec.Source)

@@ -72,8 +72,8 @@ type Query struct {
 	// available. Range.From, Times.Since or [Last] selects the start only if Cursor points to the zero Cursor. If the
 	// log was replaced or restored after the cursor was saved, the error matches [reader.ErrDiverged]. Unread records
 	// that were trimmed or rotated away give a [Trimmed] or [Warning] event. The source must be a partition, a topic,
-	// or an uncompressed file, whose rotated files are then read too. The range must have no end, and the results must
-	// keep their order.
+	// or an uncompressed file, which is then read together with the older files that log rotation made of it. The
+	// range must have no end, and the results must keep their order.
 	Cursor *Cursor
 
 	// Times selects records by their timestamps, if Since or Until is set. Its
@@ -197,7 +197,7 @@ type Query struct {
 type parentOptions struct {
 	parsedLater bool       // the parent parses the results, so this query skips oversized records, as a parsing query does
 	forFeed     bool       // the query follows one of the logs that a parent follows in a directory
-	unheard     bool       // Query.Notify only forwards to a parent whose caller takes no events
+	unheard     bool       // the parent's caller set no Query.Notify, so events reach nobody
 	histogram   *histogram // set if the parent is a CountBy that can use cached counts
 }
 
@@ -221,10 +221,10 @@ type Context struct{ Before, After uint64 }
 
 // BadPolicy is a way to handle records that cannot be read or parsed. Only a query
 // with Filter, Latest, Related, Sort or JQ parses records. Every skipped record is reported as an [Event].
-// A blank line between records is an error only under Fail; see Query.TrimBlankLines.
+// A blank line between records is an error only if the policy is [Fail]; see Query.TrimBlankLines.
 //
-// Skip and Fail treat a block that does not match its checksum as damaged. Under Report, the
-// OnMismatch option of the source decides, which by default returns the records after a [Warning].
+// Skip and Fail treat a block that does not match its checksum as damaged. If the policy is [Report], the OnMismatch
+// option of the source decides, which by default returns the records after a [Warning].
 type BadPolicy uint8
 
 const (
@@ -271,9 +271,9 @@ func FirstOfEach(n uint64) Take { return Take{kind: takeFirst, n: n, each: true}
 func Last(n uint64) Take { return Take{kind: takeLast, n: n} }
 
 // Sample takes n matches, chosen uniformly at random. The same seed chooses the same records of the same range.
-// With Filter, Grep or a stream, the query reads the whole range and holds n records in memory. Otherwise it
-// chooses offsets first, using up to 8 bytes for each, and does not replace records that [Skip] omits. If a chosen
-// line of a file is blank and must be omitted, the query reads the whole range instead.
+// With Filter, Grep or a stream, the query reads the whole range and holds n records in memory. Otherwise it chooses
+// offsets first, using up to 8 bytes for each. The sample is then short if Query.OnBad is [Skip] and a chosen record is
+// bad. If a chosen line of a file is blank and must be omitted, the query reads the whole range instead.
 func Sample(n, seed uint64) Take { return Take{kind: takeSample, n: n, seed: seed} }
 
 // Fraction takes each record with probability p, from 0 to 1, before matching. The
@@ -300,7 +300,7 @@ type Record struct {
 	Gap bool
 	// Source is the index of the member of a [Union] that holds the record, or else 0.
 	Source int
-	// Origin is the name of the record's file or service, and any time in its prefix or envelope.
+	// Origin is the name of the record's file or service, and any time that a tool such as Docker added around it.
 	Origin Origin
 
 	tracker *tracker // computes the result of Cursor; nil without Query.Cursor
@@ -310,7 +310,7 @@ type Record struct {
 type Stats struct {
 	Matched uint64 // the records selected, excluding context; JQ may not have processed them all
 	Results uint64 // results delivered, including context and each result of JQ
-	Skipped uint64 // records skipped under Query.OnBad
+	Skipped uint64 // bad records that were skipped as Query.OnBad allows
 	Failed  uint64 // records on which JQ failed
 
 	// Cursor is where a later query continues, if Query.Cursor was set. If the callback failed for a

@@ -48,8 +48,8 @@ func (r *run) reservoir(emit func(*row) error) error {
 }
 
 // draw samples by choosing offsets and reading those records. If it has chosen a blank line that the query omits,
-// the sample would be short, so it samples in one pass instead. Both methods choose uniformly, so the sample is
-// uniform either way.
+// the sample would be short, so it reads the whole range and samples from that instead. Both methods choose uniformly,
+// so the sample is uniform either way.
 func (r *run) draw(emit func(*row) error) error {
 	if r.Take.kind == takeSample && r.sparse() && r.Take.n < totalSize(r.inputs) {
 		r.notices.quiet.Store(true)
@@ -118,7 +118,8 @@ func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
 	chosen := map[*input]iter.Seq[uint64]{}
 	if r.Take.kind == takeFraction {
 		for _, in := range r.inputs {
-			// Mix the partition and the member into the seed, or every log would choose the same offsets.
+			// Mix the partition number and the log's index in a union into the seed, or every log would choose the same
+			// offsets.
 			share := sample.NewShare(r.Take.fraction, r.Take.seed+uint64(in.id.Partition)<<32+uint64(in.member)<<48)
 			if in.sequential() {
 				in.window.sampled = share.Takes

@@ -50,8 +50,8 @@ func ParseSort(text string) (keys []SortKey, err error) {
 	return keys, nil
 }
 
-// reading is a way to interpret a value for sorting. A warning suggests the first of these that fits
-// the values.
+// reading is a way to interpret a value for sorting. The order of its constants matters: a warning to the user suggests
+// the first one that fits the values.
 type reading uint8
 
 const (
@@ -141,7 +141,7 @@ func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
 	return k, nil
 }
 
-// read sets k.key from a record, which it validates unless checked is set.
+// read sets k.key from a record, which it validates as JSON unless checked says that the caller has done so.
 func (k *keyReader) read(rec *Record, checked bool) error {
 	const missing = 255 // No key begins with this byte in either direction, so missing values sort last.
 	k.fields.Origin = jsonl.Origin(rec.Origin)

@@ -67,15 +67,16 @@ func (n *notifier) reportTimes(q *Query, inputs []*input) {
 	}
 }
 
-// firstTimeWarning reports whether no warning about unusable timestamps has been sent for a member of
-// the source, and notes that one is being sent now.
+// firstTimeWarning reports whether no warning about unusable timestamps has been sent for a log, and notes that one is
+// being sent now. member is the log's index in a union.
 func (n *notifier) firstTimeWarning(member int) bool {
 	_, repeated := n.timesReported.LoadOrStore(member, true)
 	return !repeated
 }
 
 // warnOfUnusedTime warns that the time in line cannot be used, for the reason kind. It is for a log
-// that may never end, where the warning cannot wait. Each member gets at most one.
+// that may never end, where the warning cannot wait. member is the log's index in a union, and each log gets at most
+// one warning.
 func (n *notifier) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
 	if n.firstTimeWarning(member) {
 		n.warn(notice.TimeUncertain, n.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(n.timeField))

@@ -11,7 +11,7 @@ type window struct {
 }
 
 // ahead returns the positions of up to n records from record k of seg, and the end of the last. It
-// returns fewer if the window holds enough for half a block, or if an entry is damaged.
+// returns fewer if the cached index entries already cover blockBytes/2 bytes of records, or if an entry is damaged.
 func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
 	if held := w.held(seg, k); len(held) > 1 {
 		if uint64(len(held)-1) >= n {
@@ -29,7 +29,7 @@ func (w *window) ahead(seg *openSegment, k, n uint64) ([]int64, error) {
 }
 
 // behind returns the positions of up to n records before record k of seg, and the end of the last. It
-// returns fewer if the window holds enough for half a block, or if an entry is damaged.
+// returns fewer if the cached index entries already cover blockBytes/2 bytes of records, or if an entry is damaged.
 func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
 	n = min(n, k)
 	if w.seg == seg && k > w.first && k-w.first < uint64(len(w.positions)) {
@@ -51,7 +51,7 @@ func (w *window) behind(seg *openSegment, k, n uint64) ([]int64, error) {
 	return w.positions, nil
 }
 
-// held returns the cached positions from record k of seg on, or nil if the window lacks that record.
+// held returns the cached positions from record k of seg on, or nil if the position of that record is not cached.
 func (w *window) held(seg *openSegment, k uint64) []int64 {
 	if w.seg != seg || k < w.first || k-w.first >= uint64(len(w.positions)) {
 		return nil
@@ -59,7 +59,7 @@ func (w *window) held(seg *openSegment, k uint64) []int64 {
 	return w.positions[k-w.first:]
 }
 
-// read loads the positions of n records from record first. After an error, the window holds the
+// read loads the positions of n records from record first. After an error, w holds the
 // positions before the bad entry.
 func (w *window) read(seg *openSegment, first, n uint64) error {
 	want := int(n) + 1

@@ -22,7 +22,7 @@ type coverage struct {
 	unknown  bool            // the checksums were not read
 }
 
-// unchecked is the coverage of a read that compares no checksums.
+// unchecked stands in for the checksums of all records in a read that compares none.
 var unchecked = coverage{to: math.MaxUint64, unknown: true}
 
 // gap is a run of records that had no checksum when a cursor last looked.
@@ -139,7 +139,8 @@ type keptChecksums struct {
 	closed bool           // the segment was closed, so no file is kept any more
 }
 
-// set keeps f open, and closes the previous file. A nil f closes c for good: set then closes each later file at once.
+// set keeps f open, and closes the previous file. After a call with a nil f, no file is kept any more: later calls
+// close their f at once.
 func (c *keptChecksums) set(f *checksum.File) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -23,12 +23,12 @@ import (
 //	plainSource      a plain file that another program writes; its last newline defines its end
 //	backendSource    a [store.Log], such as a log on a cluster
 //
-// The first two share a [fileSource]. A source embeds the Log that it serves, so it has the
-// context and the options of that view.
+// The first two share a [fileSource]. A source embeds the Log that it serves, so it has that Log's context and options.
 type source interface {
-	// view returns base with a source that shares the files and caches of this one.
+	// view returns base, a copy of the Log with another context or options, with a source that shares the files and
+	// caches of this one.
 	view(base Log) *Log
-	// newReader returns a Reader at offset 0. The caller must recycle it, unless p is unpooled.
+	// newReader returns a Reader at offset 0. The caller must recycle it, unless p.unpooled is set.
 	newReader(p purpose) *Reader
 
 	// bounds returns the first retained offset, and the offset after the last readable record.
@@ -96,7 +96,7 @@ type cursor interface {
 	startBack(before uint64) error
 }
 
-// newCursor returns a cursor from pool, or a new one if the pool is empty or p is unpooled.
+// newCursor returns a cursor from pool, or a new one if the pool is empty or p.unpooled is set.
 func newCursor[C any](pool *sync.Pool, p purpose) *C {
 	if !p.unpooled {
 		if c, ok := pool.Get().(*C); ok {

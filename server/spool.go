@@ -22,8 +22,8 @@ import (
 	"example.com/jlq/topic"
 )
 
-// spool keeps a decoded copy of a log in a temporary file while requests read it. Compressed, rotated and
-// framed logs need one. The log's lock in catalog.copying guards it.
+// spool keeps a decoded copy of a log in a temporary file while requests read it. A log needs one if it is compressed,
+// has several files or is not plain JSON lines. The log's lock in catalog.copying guards the spool.
 type spool struct {
 	*catalog
 	*os.File

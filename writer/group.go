@@ -113,8 +113,8 @@ func (w *Writer) fits(records int, size int64) bool {
 	return size <= w.batchLimit && (limit == 0 || uint64(records) <= limit)
 }
 
-// commitForming closes g to further callers and commits it. It then makes one caller of the next
-// group the leader.
+// commitForming closes g to further callers and commits it. It then wakes one of the callers that wait in the next
+// group, which commits that group.
 func (w *Writer) commitForming(g *group) {
 	lockErr := w.lockShared() // other callers can still add records to g during this wait
 	w.mu.Lock()
@@ -142,8 +142,8 @@ func (w *Writer) commitForming(g *group) {
 	}
 }
 
-// commit stores a group, after a roll if one is due, and sets its result. The caller leads the
-// group or has exclusive access, so one commit runs at a time. It does not hold mu.
+// commit stores a group, after a roll if one is due, and sets its result. The caller was chosen to commit for the whole
+// group, or has exclusive access, so one commit runs at a time. The caller does not hold mu.
 func (w *Writer) commit(g *group) {
 	err := w.checkOwner()
 	if err == nil && w.owner.Storing != nil {
@@ -174,7 +174,7 @@ func (w *Writer) commit(g *group) {
 		w.tasks.syncMu.Lock()
 	}
 	w.committing.Lock()
-	stored, err := 0, w.Err() // a background check of the files may have poisoned the writer
+	stored, err := 0, w.Err() // a background check of the files may have stopped the writer
 	if err == nil {
 		stored, err = store(g)
 	}
@@ -194,7 +194,7 @@ func (w *Writer) commit(g *group) {
 }
 
 // finishGroup sets the result of g, and adds its stored records to the writer's state. If it is
-// uncertain what was stored, it poisons the writer.
+// uncertain what was stored, it stops the writer permanently.
 func (w *Writer) finishGroup(g *group, stored int, err error) {
 	start := w.active.End()
 	w.mu.Lock()
@@ -235,9 +235,8 @@ func (w *Writer) accept(ends []int64, lines []byte, start int64) {
 	w.syncIfDue()
 }
 
-// store writes one batch, syncs it, checks the file and publishes the batch in the index. These are
-// steps 1 to 4 of the package comment. It returns the number of records stored. If the error
-// matches [segment.ErrUncertain], more may have been stored.
+// store writes one batch, syncs it, checks the file and publishes the batch in the index. It returns the number of
+// records stored. If the error matches [segment.ErrUncertain], more may have been stored.
 func (w *Writer) store(g *group) (stored int, err error) {
 	a, buf, ends := w.active, g.buf, g.ends
 	if err := a.Write(buf); err != nil {

@@ -44,7 +44,7 @@ type head struct {
 	TimeField  string      `json:"time_field,omitempty"` // the time field of the search index
 	Checkpoint string      `json:"checkpoint,omitempty"`
 	Frontier   []byte      `json:"frontier,omitempty"` // the right edge of the checkpoint's Merkle tree, from which the tree can be extended
-	Entries    []entry     `json:"entries,omitempty"`  // the objects and pages in the order of their offsets; their levels descend
+	Entries    []entry     `json:"entries,omitempty"`  // the top nodes of the catalog, by ascending offset and descending Level
 }
 
 // signed returns the checkpoint, or nil.

@@ -16,9 +16,9 @@ import (
 // patterns. At worst, in repetitive text, every position costs a binary search.
 type literalSet struct {
 	members []member      // sorted by text, without duplicates
-	filters []*gramFilter // the filters that propose positions, one for each range of member lengths; nil tries every position
+	filters []*gramFilter // the filters that propose positions, one for each range of pattern lengths; nil tries every position
 	folder  folder        // nil unless case is ignored
-	longest int           // bytes in the longest member
+	longest int           // bytes in the longest pattern
 	word    bool          // a match must be whole words
 	line    bool          // a match must be the whole line
 }

@@ -11,7 +11,7 @@ import (
 
 // target is a tree of the paths that an assignment or del changes. Its leaves are the changed values.
 type target struct {
-	key      string // the key of a member, or "" for every element of an array
+	key      string // a key of an object, or "" for every element of an array
 	children []*target
 }
 

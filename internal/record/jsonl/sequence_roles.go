@@ -23,7 +23,7 @@ type Roles struct {
 	HasOther bool
 }
 
-// rolePlan caches which members hold the level, message, logger and caller, for records with the same
+// rolePlan caches which members of a JSON object hold the level, message, logger and caller, for records with the same
 // keys. It lists, by index, the members whose values can change the answer.
 type rolePlan struct {
 	levels   []uint8              // members whose whole value matters
@@ -33,7 +33,8 @@ type rolePlan struct {
 	slots    [1 << slotBits]uint8 // a hash table of indexes in outcomes, plus 1; 0 is a free slot
 }
 
-// outcome is the cached result of role detection for one combination of values.
+// outcome is the cached answer to which fields hold a record's level, message, logger and caller, for one combination
+// of their values.
 type outcome struct {
 	strings uint64 // a bit for each member that could be a message or a name, set if its value is a string
 	levels  levelWords

@@ -10,8 +10,8 @@ import (
 )
 
 // FirstChanged compares the records [from, end) with the hashes that are stored for them. The log may end before its
-// checkpoint, as a truncated copy does. The result is the first n records, starting at offset, among which one differs; n
-// is 0 if none does. Records without a stored hash are not compared. leaves yields the hashes of the records from offset
+// checkpoint, as a truncated copy does. The first difference lies among the n records that start at offset; n is 0 if
+// there is none. Records without a stored hash are not compared. leaves yields the hashes of the records from offset
 // start on, and start ≤ from ≤ end ≤ the end of the checkpoint.
 func (t *Tree) FirstChanged(leaves iter.Seq2[tlog.Hash, error], start, from, end uint64) (offset, n uint64, err error) {
 	var tile []byte
@@ -35,8 +35,8 @@ func (t *Tree) FirstChanged(leaves iter.Seq2[tlog.Hash, error], start, from, end
 }
 
 // compareTile compares leaves, the hashes of the records from offset first on, with the stored hashes. The records lie
-// within one tile, a subtree of 256 records. The result is the first n records, starting at offset, among which one
-// differs; n is 0 if none does.
+// within one tile, a subtree of 256 records. The first difference lies among the n records that start at offset; n is 0
+// if there is none.
 func (t *Tree) compareTile(first uint64, leaves []byte) (offset, n uint64, err error) {
 	// Use stored leaves for the tile's other records, so that its root can be compared.
 	base := t.tileStart(first)

@@ -16,7 +16,7 @@ import (
 // each full checkpoint and stores that signature in the full one, so any copy of the log can produce the plain form
 // without the secret key.
 
-// IsPlain reports whether c is a plain checkpoint. It then states only Origin, Size and Root.
+// IsPlain reports whether c states only Origin, Size and Root, which is the form that third-party cosigners require.
 func (c *Checkpoint) IsPlain() bool { return c.Time.IsZero() }
 
 func (c *Checkpoint) plainText() string { return fmt.Sprintf("%s\n%d\n%s\n", c.Origin, c.Size, c.Root) }
@@ -69,13 +69,14 @@ func WitnessKey(dir store.Location, c *Checkpoint) (*PublicKey, error) {
 	return key.named(c.Origin)
 }
 
-// signerOf returns key under the name with which it would have signed c.
+// signerOf returns key under the name with which it would have signed c. A checkpoint that states only its origin (the
+// log's name), size and root is signed under that origin.
 func (c *Checkpoint) signerOf(key *PublicKey) *PublicKey {
 	if !c.IsPlain() {
 		return key
 	}
 	renamed, err := key.named(c.Origin)
-	if err != nil { // Every real origin is a valid key name, so c is invalid and will fail to verify.
+	if err != nil { // Every origin that jlq writes is a valid key name, so c is invalid and will fail to verify.
 		return key
 	}
 	return renamed

@@ -40,8 +40,8 @@ type Tree struct {
 	bases, edges []uint64 // the first offsets of the BASE.hashes files and of the audit.edge-OFFSET files
 }
 
-// OpenTree lists the hash files of a partition. Read c first, so that the listing includes every file that c
-// covers.
+// OpenTree lists the hash files of a partition. The caller must have read the checkpoint c beforehand, so that the
+// listing includes every file that c covers.
 func OpenTree(fsys vfs.FS, dir string, c *Checkpoint) (*Tree, error) {
 	names, err := fsys.List(dir)
 	if err != nil {
@@ -93,7 +93,7 @@ func (t *Tree) Read(level int, index int64, dst []byte) error {
 	}
 }
 
-// readLeaves fills dst with the leaves of the records from offset on.
+// readLeaves fills dst with the stored hashes of the records from offset on.
 func (t *Tree) readLeaves(offset uint64, dst []byte) error {
 	for len(dst) > 0 {
 		n, err := 0, error(nil)

@@ -18,7 +18,7 @@ type File struct {
 	Format int `json:"format"`
 	// Groups holds the entries by group name and [Paths.Key].
 	Groups map[string]map[string]Entry `json:"groups"`
-	// Trims holds the offset to which the latest trim was about to advance each partition's start, by
+	// Trims holds each partition's new start offset, as its latest trim announced it before dropping records, by
 	// [Paths.Key]. Only backends without file locks use it.
 	Trims map[string]uint64 `json:"trims,omitempty"`
 }
@@ -43,7 +43,8 @@ type Entry struct {
 	File     PlainFile `json:"file,omitzero"`
 }
 
-// Position returns the committed position. Offset 0 skips no record, so it is valid in any log.
+// Position returns the committed offset as a cursor. Offset 0 skips no record and is valid in any log, so its cursor
+// has no log ID.
 func (e Entry) Position() position.Position {
 	if e.Next == 0 {
 		return position.Position{}
@@ -51,7 +52,7 @@ func (e Entry) Position() position.Position {
 	return position.Position{Log: e.Log, Offset: e.Next, Check: e.Check}
 }
 
-// Furthest returns the position after the last record that is committed or in Progress.
+// Furthest returns the cursor after the last record that is committed, or that e.Progress lists as acked or nacked.
 func (e Entry) Furthest() position.Position {
 	if e.Progress.End() > 0 {
 		return e.Progress.Position(e.Log)

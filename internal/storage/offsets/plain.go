@@ -7,15 +7,16 @@ import (
 	"example.com/jlq/internal/storage/rotation"
 )
 
-// PlainFile identifies the file of a rotated log to which a group's offset refers. If it is zero, only
-// [Entry.Check] identifies that file.
+// PlainFile identifies the file to which a group's offset refers, in a log that another program rotates by renaming or
+// copying files. If it is zero, only [Entry.Check] identifies that file.
 type PlainFile struct {
 	rotation.Fingerprint
 	Rotations uint64   `json:"rotations,omitempty"` // the number of files that the group has finished
 	Left      LeftFile `json:"left,omitzero"`
 }
 
-// LeftFile is the file that a group finished last, to which a program may still write.
+// LeftFile is the rotated file that a consumer group finished last. The program that writes the log may still have it
+// open and append to it.
 type LeftFile struct {
 	rotation.Fingerprint
 	Size int64  `json:"size"` // bytes that were consumed or reported as missed

@@ -24,7 +24,8 @@ func Parse(text string) (Position, error) {
 	return Position{ID(id), offset, check}, nil
 }
 
-// Set holds a position for each partition. A log outside a topic is partition 0.
+// Set holds a cursor, which is an offset with the log's ID and a check, for each partition. A log outside a topic is
+// partition 0.
 type Set map[int]Position
 
 // String returns PARTITION:POSITION for each partition, in order and separated by commas.

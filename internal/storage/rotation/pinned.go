@@ -12,13 +12,13 @@ type Pinned struct {
 	file *File
 }
 
-// Pin returns a view of the file system in which the log's path always names f. Closing a file of the view
-// does not close f.
+// Pin returns a view of the file system in which the log's path always names f, even after another program has renamed
+// f. Closing a file of the view does not close f.
 func (f *File) Pin() *Pinned { return &Pinned{f.fsys, f} }
 
 // checkVisible returns fs.ErrNotExist if the files beside the log, such as its index, do not describe the
-// pinned file. That is so once the log's path names a newer file. It is also so if the pinned file has leading
-// NULs, which its positions omit and an index would count.
+// pinned file. That is so once the log's path names a newer file. It is also so if the pinned file starts with NUL
+// bytes: reads of the pinned file omit them, but the positions in an index would count them.
 func (p *Pinned) checkVisible(name string) error {
 	if state := p.file.State(); !state.Copied && state.Hole == 0 && p.file.isCurrent() {
 		return nil

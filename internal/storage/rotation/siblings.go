@@ -21,10 +21,10 @@ type Sibling struct {
 	tag     string // the number or date in its name
 	infix   bool   // the tag precedes the extension, as in app.1.log
 	series  string // the naming pattern; equal for files that are named in the same way
-	stray   bool   // its series starts at a high number, so it may not be a rotated file
+	stray   bool   // the numbers of its series start high, so it may not come from log rotation
 	created int64  // creation time in Unix nanoseconds; 0 if unknown
 
-	peers     int  // the number of files in its series
+	peers     int  // the number of files with the same naming pattern
 	displaced bool // another file has taken its number or date, so only its time orders it
 	*content
 }
@@ -77,7 +77,7 @@ func (l *listing) moved() error {
 	return nil
 }
 
-// Siblings returns the rotated files of the log at path, oldest first.
+// Siblings returns the older files that log rotation has made of the file at path, such as app.log.1, oldest first.
 func Siblings(fsys vfs.FS, path string) (set []Sibling, err error) {
 	err = examine(fsys, path, func(l *listing) error {
 		for _, s := range l.files {

@@ -36,7 +36,7 @@ type Active struct {
 	idxInfo vfs.Info
 	end     int64        // the position after the accepted records, which will not be rolled back
 	idxEnd  int64        // the size of the index's whole entries, in bytes
-	partial int          // the number of bytes of a partial entry after those, which flags an atomic append
+	partial int          // bytes in the index after idxEnd; they tell recovery that an atomic append is in flight
 	scratch []byte       // buffer for encoding entries
 	sums    *unsavedSums // the checksums that are not saved yet; nil for a plain file
 
@@ -139,8 +139,8 @@ func cut(f vfs.File, size, to int64) error {
 // Accept makes the next n written bytes a part of the log, so that they are no longer rolled back.
 func (a *Active) Accept(n int64) { a.end += n }
 
-// CutTo rolls back written bytes that were not passed to [Active.Accept]. The records file ends in n such bytes, and
-// the first keep of them remain. An error matches [ErrUncertain].
+// CutTo rolls back written bytes that were not passed to [Active.Accept]. n is the number of such bytes at the end of
+// the records file, and keep is how many of them remain. An error matches [ErrUncertain].
 func (a *Active) CutTo(n, keep int64) error {
 	if err := cut(a.rec, a.end+n, a.end+keep); err != nil {
 		return uncertain{err}
@@ -209,7 +209,7 @@ func (a *Active) check(name string, opened vfs.Info, size int64) error {
 
 // Publish appends entries to the index, which makes their records visible to every process. ends holds the
 // position after each record, and k is the number of entries written. On failure it removes a partial entry,
-// but keeps the byte that flags an atomic append.
+// except for the one byte that [Active.Announce] wrote to tell recovery that an atomic append is in flight.
 func (a *Active) Publish(ends []int64) (k int, err error) {
 	a.scratch = a.scratch[:0]
 	a.scratch = slices.Grow(a.scratch, len(ends)*index.EntrySize)

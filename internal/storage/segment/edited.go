@@ -28,8 +28,8 @@ import (
 //	the next acknowledgement      the whole log
 
 const (
-	savePoll  = 50 * time.Millisecond // a file that is unchanged for this long is examined
-	saveQuiet = time.Second           // a missing or short file may be unfinished for this long
+	savePoll  = 50 * time.Millisecond // a file that an editor saves is examined once unchanged for this long
+	saveQuiet = time.Second           // how long to wait for an editor to complete a missing or short file
 	saveLimit = 30 * time.Second      // the longest wait for a file that keeps changing
 
 	// overlapBytes is how much of a file that was overwritten must match what the writer has in memory.
@@ -134,7 +134,7 @@ func (a *Active) ReconcileShared() (report string, err error) {
 	return e.resolve(&fs.PathError{Op: "append", Path: a.Records, Err: ErrReplaced})
 }
 
-// edit compares the file that an editor saved with the log.
+// edit compares the records file, as an editor saved it, with the content that the writer had given it (the log).
 type edit struct {
 	a    *Active
 	end  int64  // the position after the acknowledged records
@@ -196,8 +196,8 @@ func (e *edit) resolve(cause error) (report string, err error) {
 	return "", errors.Join(fmt.Errorf("%w; %s holds the original %s", cause, name, span(first, e.next)), err)
 }
 
-// compare finds the first difference between the saved file and the log. It reports
-// whether the file is stale: equal to the log, or to an earlier state of it.
+// compare finds the first difference between the file that an editor saved and the log, which is what the writer had
+// written. It reports whether the file is stale: equal to the log, or to an earlier state of it.
 func (e *edit) compare(saved vfs.Info) (stale bool, err error) {
 	a := e.a
 	if !saved.Same(a.recInfo) {

@@ -10,8 +10,8 @@ import (
 // readable record), a cache of the latest lines, the positions that are not in the index yet, and the readers that wait
 // for new records. It is safe for concurrent use, but only the writer may call the methods that change it.
 //
-// Records that are cached or in the index file are read without a lock. Only the positions of the others, which are at
-// most 2 ms old, are read under tail.mu.
+// Records that are cached or in the index file are read without a lock. Any other record is at most 2 ms old, and its
+// position is read under tail.mu.
 type Live struct {
 	base      atomic.Uint64 // the first offset of the active segment; only grows, and is written under tail.mu
 	next      atomic.Uint64
@@ -47,7 +47,7 @@ func NewLive(base, next uint64, end int64) *Live {
 // before and after calls of Next and Published, their results refer to that segment.
 func (l *Live) Base() uint64 { return l.base.Load() }
 
-// SetCacheSize sets the tail cache's memory limit. Call it before the first append.
+// SetCacheSize sets the memory limit of the cache of recent lines. Call it before the first append.
 func (l *Live) SetCacheSize(bytes int) { l.tailCache.init(int64(bytes)) }
 
 // Next returns the offset after the last record that readers in this process may read.
@@ -68,12 +68,11 @@ func (l *Live) Positions(from uint64, dst []int64) (n int, ok bool) {
 	return copy(dst, l.tail.positions[from-l.tail.first:]), true
 }
 
-// Written returns the offset after the last record in the records file. Later records are
-// only in the tail cache.
+// Written returns the offset after the last record in the records file. Later records are only in memory.
 func (l *Live) Written() uint64 { return l.written.Load() }
 
-// Hold pins the cached lines around offset. ok is false if that record is not cached. The lines may briefly extend past
-// [Live.Next].
+// Hold keeps the cached lines around offset in memory until h is released. ok is false if that record is not cached.
+// The lines may briefly extend past [Live.Next].
 func (l *Live) Hold(offset uint64) (h Held, ok bool) {
 	c := l.tailCache.hold(offset)
 	if c == nil {
@@ -82,8 +81,8 @@ func (l *Live) Hold(offset uint64) (h Held, ok bool) {
 	return Held{c, uint64(c.lines.Load())}, true
 }
 
-// recent returns a copy of the last lines of the active segment, as far back as the
-// tail cache holds them without a gap.
+// recent returns a copy of the last lines of the active segment, as far back as the in-memory cache holds them without
+// a gap.
 func (l *Live) recent() []byte {
 	var parts [][]byte
 	for next := l.Next(); next > l.Base(); {
@@ -98,12 +97,12 @@ func (l *Live) recent() []byte {
 	return slices.Concat(parts...)
 }
 
-// Tail returns the memory use of the tail cache and its limit.
+// Tail returns the memory use and the limit of the cache of recent lines.
 func (l *Live) Tail() (bytes, most int64) { return l.tailCache.memory.Load(), l.tailCache.bound }
 
-// Room returns an empty slice of the tail cache with capacity for size bytes in that many lines. Lines that are encoded
-// there are cached without a copy. It returns nil if they are too large, or would evict lines that are not in the
-// records file yet.
+// Room returns an empty slice of the cache of recent lines, with capacity for the given number of lines and size bytes
+// in total. Lines that are encoded there are cached without a copy. It returns nil if they are too large, or would
+// evict lines that are not in the records file yet.
 func (l *Live) Room(size int64, lines int) []byte {
 	l.tailCache.follow(l.base.Load(), l.next.Load(), l.end())
 	c := l.tailCache.room(size, lines)
@@ -122,8 +121,8 @@ func (l *Live) Extend(ends []int64, lines []byte) {
 	l.advance(next)
 }
 
-// Buffer is like Extend for records that are not written yet. lines must be in the slice that
-// Room returned.
+// Buffer makes records visible in this process before they are written to the file. ends holds the position after each.
+// lines must be in the slice that Room returned.
 func (l *Live) Buffer(ends []int64, lines []byte) {
 	c := l.tailCache.open
 	from := c.used
@@ -154,14 +153,14 @@ func (l *Live) advance(next uint64) {
 // end returns the position of the next record.
 func (l *Live) end() int64 { return l.tail.positions[len(l.tail.positions)-1] }
 
-// Buffered returns the next lines that exist only in the tail cache and must be written, or nil if there are
+// Buffered returns the next lines that exist only in memory and must be written to the records file, or nil if there are
 // none. The bytes stay valid until Flushed.
 func (l *Live) Buffered() []byte { return l.tailCache.next() }
 
-// Unwritten returns the number of buffered bytes.
+// Unwritten returns the number of bytes that are in memory and not yet in the records file.
 func (l *Live) Unwritten() int { return l.tailCache.waiting }
 
-// Flushed records that the lines from Buffered were written.
+// Flushed notes that the lines that [Live.Buffered] returned are now in the records file.
 func (l *Live) Flushed() { l.written.Store(l.tailCache.flushed()) }
 
 // Pending returns the index entries of the records that are not in the index file yet. They are valid until the next

@@ -22,7 +22,7 @@ type chain struct {
 
 func (c *chain) last() *recovery { return c.segments[len(c.segments)-1] }
 
-// classify divides found into c.segments and c.empty. It fails if a later segment has content while
+// classify divides the segments in found into c.segments and c.empty. It fails if a later segment has content while
 // its own records file, or that of the first segment, is missing.
 func (c *chain) classify(found []Files) error {
 	c.segments = append(c.segments, c.recovery(found[0]))
@@ -49,7 +49,8 @@ func (c *chain) recovery(f Files) *recovery {
 }
 
 // survey reads the segments that have content, and checks that each begins where the previous one
-// ends. It then decides for each empty segment whether to complete its roll or to remove it.
+// ends. An empty segment is left from an unfinished roll, and survey decides for each whether to complete that roll or
+// to remove the segment.
 func (c *chain) survey() error {
 	if err := c.segments[0].create(); err != nil {
 		return err

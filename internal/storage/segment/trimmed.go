@@ -25,8 +25,8 @@ func (m *Meta) Dropped(found []Files) (dropped []Files) {
 	return dropped
 }
 
-// Outside describes segments before the start of the log that no trim left there.
-// They were moved elsewhere and restored after the log had been trimmed past them.
+// Outside describes segments that lie before the start of the log, but are not left from an interrupted trim. They were
+// moved elsewhere and restored after the log had been trimmed past them.
 type Outside struct {
 	Segments int
 	Bytes    int64 // the total size of their files

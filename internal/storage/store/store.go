@@ -65,13 +65,13 @@ type Locker interface {
 	// read under that name; see [Lock.Publish]. The lock ends when it is closed, or some time
 	// after this process stops. If it has another holder, the error matches fs.ErrExist.
 	Lock(name string, kind LockKind, perm fs.FileMode, data []byte) (Lock, error)
-	// Present reports whether a [Presence] that List has just returned has a holder. If reap is set and the holder has
-	// died, it removes the lock.
+	// Present reports whether a lock of the kind [Presence], whose name List has just returned, has a holder. If reap
+	// is set and the holder has died, it removes the lock.
 	Present(name string, reap bool) (bool, error)
 }
 
-// LockKind describes how a name is used. A backend whose locks are leases, which expire unless they are renewed, can
-// ignore it.
+// LockKind describes the purpose for which a name is locked. A backend whose locks are leases, which expire unless they
+// are renewed, can ignore it.
 type LockKind int
 
 const (

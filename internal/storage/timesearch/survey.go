@@ -57,8 +57,8 @@ type piece struct {
 	err   error
 }
 
-// run is n consecutive records, starting at key, that have the same kind and are all before (side -1), in (0)
-// or after (1) the time range.
+// run is n consecutive records, starting at the offset or byte position key, that have the same kind of timestamp and
+// are all before (side -1), in (0) or after (1) the time range.
 type run struct {
 	key, n uint64
 	kind   Kind
@@ -69,9 +69,9 @@ type run struct {
 // that handles damaged records.
 var errUnreadable = errors.New("the log has unreadable records")
 
-// survey sets s.found to the first keep spans of records in the range, in one parallel pass that works whatever the order
-// of the log. It also counts the records without a usable time. With save, it reuses the last survey's zones, which
-// summarize the times of runs of records, and saves the new ones.
+// survey sets s.found to the spans of records in the time range, in one parallel pass that works whatever the order of
+// the log. keep limits the number of spans. It also counts the records without a usable time. If save is set, it reuses the
+// last survey's zones, which summarize the times of runs of records, and saves the new ones.
 func (s *Search) survey(keep int, save bool) error {
 	zones := s.Notes.Zones
 	next := &Surveyed{field: s.Field, byBytes: s.File != nil}
