@@ -27,7 +27,7 @@ var (
 	errUnsure   = errors.New("the replicas of the stream may be electing another leader")
 )
 
-// streamInfo is the server's description of a stream.
+// streamInfo is the server's description of a NATS stream.
 type streamInfo struct {
 	jetstream.StreamInfo
 	Total int // the number of subjects that match the request's filter; State.Subjects has one page of them

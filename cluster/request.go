@@ -107,7 +107,7 @@ func (s *backend) api(ctx context.Context, operation string, request, result any
 	return s.request(ctx, &nats.Msg{Subject: s.apiPrefix() + operation, Data: data}, result)
 }
 
-// query selects messages of a stream.
+// query selects messages of a NATS stream.
 type query struct {
 	Sequence  uint64    `json:"seq,omitempty"`
 	LastOn    string    `json:"last_by_subj,omitempty"`

@@ -34,8 +34,8 @@ type claim struct {
 	id    position.ID       // the ID of the log when it was claimed
 	began position.Position // where delivery began
 
-	// These fields serve a plain file, which may be rotated. A claim reads one file of the rotated
-	// set, even after that is renamed.
+	// These fields serve a plain file, which another program may rotate by renaming it and starting a new one. A claim
+	// reads one file, and stays with it even after a rename.
 	walker      *rotation.Walker  // finds the file that follows
 	file        *rotation.File    // the file that log reads; nil for other kinds of log
 	rotated     bool              // the file was already rotated when it was claimed
@@ -148,8 +148,7 @@ func (g *Group) activate(ctx context.Context, claims []*claim) []claimResult {
 	return out
 }
 
-// registered returns the partition's entry in the offsets file, whatever its generation, or
-// [ErrNotRegistered].
+// registered returns the partition's entry in the offsets file, whichever holder wrote it, or [ErrNotRegistered].
 func (c *claim) registered(file offsets.File) (offsets.Entry, error) {
 	e, ok := file.Lookup(c.g.name, c.key)
 	if !ok {
@@ -200,9 +199,9 @@ func (c *claim) adopt(e offsets.Entry, now position.State) (*LostError, error) {
 	return &LostError{Group: c.g.name, Path: c.path, Partition: c.number, From: e.Next, To: c.next}, nil
 }
 
-// takeGeneration increments the partition's generation in f, which rejects later commits of earlier
-// holders. It counts an attempt if the previous holder crashed with records in flight. next is the
-// committed offset that was validated, which must not have changed.
+// takeGeneration increments the partition's generation in f, the counter that a commit must match, so that earlier
+// holders can no longer commit. It counts a failed delivery attempt if the previous holder crashed with records in
+// flight. next is the committed offset that was validated, which must not have changed.
 func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	e, err := c.registered(*f)
 	if err != nil {

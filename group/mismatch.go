@@ -21,8 +21,8 @@ func (g *Group) forDelivery(log *reader.Log, suspect func(*reader.Notice)) *read
 	return log.View(context.Background(), reader.ViewOptions{
 		OnMismatch: g.opts.OnMismatch,
 		Notify: func(n *reader.Notice) {
-			// Under MismatchFail, a wrong index entry never causes a wrong line to be delivered, so its notice is
-			// not passed to suspect. If it were, it would stay attached to the records even after a repair.
+			// If OnMismatch is MismatchFail, a wrong index entry never causes a wrong line to be delivered, so its
+			// notice is not passed to suspect. If it were, it would stay attached to the records even after a repair.
 			if n.AffectsResult && (g.opts.OnMismatch != reader.MismatchFail || n.Code != notice.IndexMismatch) {
 				suspect(n)
 			}

@@ -13,7 +13,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// openFile makes the claim read the file of a rotated set to which an entry refers.
+// openFile makes the claim read the file to which e, an entry of the offsets file, refers. That is the plain file at
+// the log's path, or an older one that another program has rotated.
 func (c *claim) openFile(ctx context.Context, e offsets.Entry) error {
 	src := c.g.src
 	err := c.closeLog()
@@ -35,8 +36,8 @@ func (c *claim) openFile(ctx context.Context, e offsets.Entry) error {
 	return err
 }
 
-// fit reports whether the file f has the last record that e has committed, has another record
-// there, or is too short.
+// fit compares the file f with the last record that was committed in e. It reports whether f has that record, has
+// another one at its offset, or is too short.
 func (g *Group) fit(ctx context.Context, f *rotation.File, e offsets.Entry) (_ rotation.Fit, err error) {
 	if e.Check == "" {
 		return rotation.Fits, nil
@@ -56,7 +57,7 @@ func (g *Group) fit(ctx context.Context, f *rotation.File, e offsets.Entry) (_ r
 	}
 }
 
-// resume opens the log to which an entry refers, and sets where delivery begins.
+// resume opens the log to which e, an entry of the offsets file, refers, and sets where delivery begins.
 func (c *claim) resume(ctx context.Context, e offsets.Entry) (*LostError, error) {
 	g := c.g
 	if !g.src.rotates() {
@@ -106,8 +107,8 @@ func (c *claim) warnOfSwitchedLink() error {
 	return err
 }
 
-// resumeFile opens the file of a rotated set to which e refers, and sets where delivery begins. If
-// that file was deleted, delivery begins at the start of the next one.
+// resumeFile opens the plain file to which the committed offset in e refers, and sets where delivery begins. Another
+// program may have rotated that file since. If it was deleted, delivery begins at the start of the next newer file.
 func (c *claim) resumeFile(ctx context.Context, e offsets.Entry) error {
 	err := c.openFile(ctx, e)
 	if errors.Is(err, rotation.ErrReplaced) {
@@ -127,7 +128,8 @@ func (c *claim) resumeFile(ctx context.Context, e offsets.Entry) error {
 	return err
 }
 
-// resumeEdited continues in the current file, whose beginning has changed, if it has the last committed record.
+// resumeEdited handles a plain file whose first bytes have changed since e was committed. It continues in the file that
+// is now at the log's path, provided that this file has the last committed record.
 func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
 	if err := c.openFile(ctx, offsets.Entry{}); err != nil {
 		return err
@@ -150,9 +152,9 @@ func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
 	return err
 }
 
-// guessFile returns a fingerprint for an entry that does not say to which rotated file its offset refers. Older
-// releases stored none until the second record was consumed. The fingerprint selects the first file that was
-// modified after the offsets file, because the group cannot have finished that one.
+// guessFile guesses to which of a log's rotated files the offset in e refers, and returns a fingerprint that identifies
+// that file. Older releases stored no fingerprint in e until the second record was consumed. The guess is the first
+// file that was modified after the offsets file, because the group cannot have finished that one.
 func (c *claim) guessFile(e offsets.Entry) (file rotation.Fingerprint, err error) {
 	src := c.g.src
 	if set, err := rotation.Siblings(src.fs, src.paths.Path); len(set) == 0 {

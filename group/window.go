@@ -5,9 +5,8 @@ import (
 	"sort"
 )
 
-// window tracks the unfinished records of one partition, which may finish in any order. The
-// committed offset must not pass one. Records that a filter skips take no space. It is not
-// safe for concurrent use.
+// window tracks the unfinished records of one partition, which may finish in any order. The committed offset must not
+// pass an unfinished record. Records that a filter skips take no space. It is not safe for concurrent use.
 type window struct {
 	next  uint64 // every record below it was delivered or skipped
 	slots []slot // delivered records, in order
@@ -53,8 +52,8 @@ func (w *window) deliver(offset uint64, size int64) {
 	w.bytes += size
 }
 
-// deliverRange adds the unreadable records [from, to), which finish together
-// under the offset from.
+// deliverRange adds the unreadable records [from, to), which are tracked as one record: finishing offset from finishes
+// them all.
 func (w *window) deliverRange(from, to uint64) {
 	w.deliver(from, 0)
 	w.slots[len(w.slots)-1].extra = to - from - 1
@@ -108,12 +107,12 @@ func (w *window) extend(n uint64) {
 	w.next += n
 }
 
-// admits reports whether another record of size bytes may be in flight, given the limits records
-// and bytes. A record above the size limit is admitted alone.
+// admits reports whether another record of size bytes may be in flight, if the number in flight is limited to records
+// and their total size to bytes. A record above the size limit is admitted alone.
 func (w *window) admits(size int64, records int, bytes int64) bool {
 	return w.open == 0 || w.open < records && w.bytes+size <= bytes && w.tracked() < records*spanFactor
 }
 
-// spanFactor bounds the window's memory: delivery waits once it is this many
-// times Options.MaxInFlight records past an unfinished record.
+// spanFactor bounds the window's memory: delivery waits once spanFactor*Options.MaxInFlight records have been delivered
+// from the first unfinished one on.
 const spanFactor = 64

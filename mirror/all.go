@@ -27,15 +27,16 @@ const (
 	maxFollowing      = 1024
 	filesPerPartition = 16
 
-	// retryLog is how long a follower waits before it tries a failed log again.
+	// retryLog is how long a copy with Options.Follow waits before it tries a failed log again.
 	retryLog = 10 * time.Second
 
-	// relistBucket is how often a follower looks for new logs in a bucket, where each request has a price.
+	// relistBucket is how often a copy with Options.Follow looks for new logs in a bucket, where each request has a
+	// price.
 	relistBucket = time.Minute
 )
 
-// logJob returns the job that copies or checks one log of a directory, cluster or prefix. Its
-// progress is added to the totals of j.
+// logJob returns the job that copies or checks one log of a directory, cluster or bucket. Its progress is added to the
+// totals of j.
 func (j *job) logJob(e entry) *job {
 	c := j.child(j.from.Join(e.name), j.to.Join(e.copy))
 	var last Result

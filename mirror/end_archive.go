@@ -70,9 +70,8 @@ func (o *objects) open(ctx context.Context, l *link, start uint64) (err error) {
 	return nil
 }
 
-// checkPrefix refuses a name for a new log or topic if it lies inside another one, or if other
-// names exist beneath it. own reports whether such a name may be left from an interrupted copy,
-// which is allowed.
+// checkPrefix refuses a name for a new log or topic if it lies inside another one, or if other names exist beneath it.
+// The function own reports whether a name beneath it may be left from an interrupted copy, and so is allowed.
 func (o *objects) checkPrefix(own func(name string) bool) error {
 	refuse := func(format string, args ...any) error {
 		return fmt.Errorf("%s: %w: %s", o, fs.ErrInvalid, fmt.Sprintf(format, args...))

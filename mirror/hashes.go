@@ -26,8 +26,8 @@ func (l *link) parts(c *merkle.Checkpoint) *merkle.Parts {
 }
 
 // destinationTree returns the Merkle tree of the destination's records, as far as c, the checkpoint of the source,
-// covers them. An empty destination is first moved to start at offset. The result first is the offset from which
-// records were read and hashed. Stored hashes stand in for the earlier ones.
+// covers them. An empty destination is first moved to start at offset. The return value named first is the offset from
+// which records were read and hashed. Stored hashes stand in for the earlier ones.
 func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint, offset uint64) (tree *merkle.Frontier, first uint64, err error) {
 	if old := l.signed; old != nil && offset > max(l.next, old.Next()) && old.Size >= merkle.TileWidth {
 		// The destination skips ahead, so the source's hashes will replace its own. Check that they yield the root that
@@ -200,8 +200,8 @@ func trimmedTree(e endpoint, c *merkle.Checkpoint, start uint64) (*merkle.Fronti
 // hashRecords reads the records [from, end) of the log at e, and returns the Merkle tree of all
 // records below end. It stores their hashes in parts, unless that is nil.
 //
-// load returns the tree of the records below an offset, or of a few more. It is called for the
-// first record, and again after any records that retention drops meanwhile.
+// load returns the tree of the records below an offset; the tree may also include a few later records. It is called
+// with the offset of the first record that is read, and again after any records that retention drops meanwhile.
 func (j *job) hashRecords(ctx context.Context, e endpoint, from, end uint64, parts *merkle.Parts, load func(offset uint64) (*merkle.Frontier, error)) (*merkle.Frontier, error) {
 	if from >= end {
 		return load(end)

@@ -32,7 +32,7 @@ const (
 	// retry is how often the mirror checks whether another process has finished its work.
 	retry = 50 * time.Millisecond
 
-	// poll is how often a follower checks for changes that add no record.
+	// poll is how often a copy with Options.Follow checks for changes that add no record.
 	poll = time.Second
 )
 
@@ -44,9 +44,8 @@ type Options struct {
 	// A copy to object storage registers the group even without Follow.
 	Follow bool
 
-	// MaxLag is the longest that a record waits before a follower has copied it to object storage.
-	// A shorter one makes more and smaller objects. Zero means [DefaultMaxLag]. Any other
-	// destination gets each record at once.
+	// MaxLag is the longest that a record waits before it is copied to object storage, if Follow is set. A shorter one
+	// makes more and smaller objects. Zero means [DefaultMaxLag]. Any other destination gets each record at once.
 	MaxLag time.Duration
 
 	// SkipExpired lets a new copy of a log in object storage start after the oldest records, if
@@ -132,8 +131,9 @@ func diverged(from, to endpoint, format string, args ...any) error {
 	return &DivergedError{From: from.String(), To: to.String(), Reason: fmt.Sprintf(format, args...)}
 }
 
-// Copy appends to the log at to the durable records of the log at from that it lacks. It
-// creates the destination if necessary, and holds its write lock. opts may be nil.
+// Copy brings the destination log, at the path to, up to date with the source log, at the path from. It appends the
+// durable records that the destination lacks. It creates the destination if necessary, and holds its write lock. opts
+// may be nil.
 //
 // It checks each record before it stores it. A record that fails its checksum causes a
 // [*partition.CorruptError]. In an audit log, records that do not lead to the signed root
@@ -242,7 +242,8 @@ func (j *job) child(from, to store.Location) *job {
 	return c
 }
 
-// warnOnce logs a warning, unless the same one was logged before. A follower can meet a condition at every update.
+// warnOnce logs a warning, unless the same one was logged before. With Options.Follow, the same condition can recur at
+// every update.
 func (j *job) warnOnce(message string, args ...any) {
 	if _, repeated := j.warned.LoadOrStore(fmt.Sprint(message, args), true); !repeated {
 		j.Logger.Warn(message, args...)
@@ -290,7 +291,7 @@ type job struct {
 
 	writer      partition.Options // the settings and mode for a local destination
 	warned      *sync.Map         // the warnings that were already logged
-	groupsTried atomic.Bool       // a follower has copied the groups once, or failed to
+	groupsTried atomic.Bool       // with Options.Follow, the groups were copied once, or that failed
 
 	mu     sync.Mutex
 	result Result
@@ -321,9 +322,9 @@ func (j *job) advance(number int, at progress, records int, size int) {
 	}
 }
 
-// meter returns a function that reports to Options.Checking how far the reading of total records
-// has come. Each call adds the number and size of the records that were read. The total size is
-// estimated from their average.
+// meter returns a function that reports to Options.Checking the progress of a read. total is the number of records to
+// read. Each call adds the number and size of the records that were read. The size of the whole read is estimated from
+// their average.
 func (j *job) meter(total uint64) func(records uint64, size int) {
 	var count uint64
 	var done int64
@@ -337,8 +338,8 @@ func (j *job) meter(total uint64) func(records uint64, size int) {
 	}
 }
 
-// pass returns a function that sets how many bytes one pass over a log has read, and how many it
-// expects. Options.Checking receives the sums of all passes.
+// pass returns a function with which one pass over a log reports how many bytes it has read, and how many it expects.
+// Options.Checking receives the sums of all passes.
 func (j *job) pass() func(done, total int64) {
 	var lastDone, lastTotal int64
 	return func(done, total int64) {

@@ -107,9 +107,8 @@ func (p *privatePartition) PrepareAtomic(data [][]byte) ([][]byte, error) {
 	return data, nil
 }
 
-// StoreAtomic stores an atomic batch whose records have been validated. The error is
-// [batches.ErrStale] if the log has a later batch with the same key than r.After. Other errors are
-// those of [Partition.AppendAtomic].
+// StoreAtomic stores an atomic batch whose records have been validated. The error is [batches.ErrStale] if the log has
+// a batch with the same idempotency key that is newer than r.After. Other errors are those of [Partition.AppendAtomic].
 func (p *privatePartition) StoreAtomic(r batches.Request) (batches.Entry, error) {
 	log, err := p.atomicLog()
 	if err != nil {

@@ -43,9 +43,9 @@ type compressor struct {
 	stats  *jobStats
 }
 
-// round compresses sealed segments for about compressRound, and records and logs the outcome. more
-// reports that it ran out of time, and retry that a segment failed or was locked. If ctx is
-// canceled, it abandons the current segment.
+// round compresses sealed segments for about compressRound, and records and logs the outcome. It sets the result more
+// if it ran out of time, and retry if a segment failed or was locked. If ctx is canceled, it abandons the current
+// segment.
 func (c *compressor) round(ctx context.Context) (more, retry bool) {
 	select {
 	case compressorSlots <- struct{}{}:

@@ -127,7 +127,8 @@ type (
 
 func (*privatePolicy) Bind(p *TrimPolicy) *privatePolicy { return (*privatePolicy)(p) }
 
-// SetContext lets ctx interrupt the trim of a log without segments, which may read many records.
+// SetContext lets ctx interrupt the trim of a log without segments, such as one on a cluster. Such a trim may read many
+// records.
 func (p *privatePolicy) SetContext(ctx context.Context) { p.ctx = ctx }
 
 // SetRoutine makes the trim drop only what the signed policy of an audit log allows, as background retention does.

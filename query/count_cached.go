@@ -84,8 +84,8 @@ func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	if index == nil || index.OtherTimeField || len(files) == 0 || err != nil {
 		return nil // The ordinary scan reports any error.
 	}
-	// Close files that were replaced. stampOf examines the file that is now at a path, so counts from an older file
-	// would be cached under the wrong stamp.
+	// Close files that were replaced. Cached counts are labeled with the state of the files that are now at the
+	// segment's paths, so counts from an older file would pass for those of the new one.
 	log.ReleaseStale()
 	selection := digest(r.parent.histogram.selection, in.path, in.name)
 	var stamped segment.Pair
@@ -158,8 +158,9 @@ func (in *input) cachedTasks(yield func(*task) bool) {
 			return
 		}
 		block, rest = cutSpans(rest, c.span.To)
-		// The checks that warn of wrapped records or of a mistaken filter need sample records, which the cache lacks.
-		// While they want more, scan the block instead of using its cached counts.
+		// The checks that warn of records wrapped in another format, such as Docker's, or of a mistaken filter need
+		// sample records, which the cache lacks. While they want more, scan the block instead of using its cached
+		// counts.
 		if r.envelopes[in.member].examining() || r.Filter.watch != nil && r.Filter.watch.WantsSamples() {
 			if !scan(block) {
 				return

@@ -26,7 +26,7 @@ type input struct {
 	member  int     // the index of source in a union
 	path    string
 	id      topic.ID
-	name    string      // the Origin.Name of records whose prefix or envelope names nothing
+	name    string      // the Origin.Name of a record, unless text around it in its line names another origin
 	origins lineOrigins // the origins of the remaining lines, while a stream is read record by record
 	begins  time.Time   // the timestamp of the first record of source; zero if it is unknown
 
@@ -47,14 +47,14 @@ type input struct {
 	disordered bool     // the log was found not to be in time order
 	noTime     error    // set if the query selects by time, but no record has a timestamp
 
-	fileStart *rotation.Position // identifies a followed plain file even after a rotation; set only if the query has a feed
+	fileStart *rotation.Position // identifies a followed plain file even after a rename; nil without run.frontEnd.feed
 
 	lost     atomic.Pointer[reader.Damage] // records of the range that are lost at the end of the log
 	endCheck string                        // a hash of the last record of a plain file, to detect a change between passes; may be empty
 	stopped  bool                          // set when a forward read begins, and cleared once it reaches the end of the range
 }
 
-// logKey identifies one log of a source by its index in a union and its partition.
+// logKey identifies one log of a query by the index of its source in a union, and by its partition number.
 type logKey struct{ member, partition int }
 
 // openInputs gives the query its own view of each log.
@@ -132,9 +132,9 @@ func (in *input) sequential() bool { return in.window != nil }
 // errSequential ends a search by time, so that the query tests each record instead.
 var errSequential = errors.New("the log is not in time order")
 
-// canTestEachRecord reports whether the query can apply Times to each record as it reads, instead of
-// first searching for the spans in the range. In an unordered log, that saves a pass and the memory
-// for the spans.
+// canTestEachRecord reports whether the query can apply Query.Times to each record as it reads, instead of first
+// searching for the spans of offsets in that time range. In a log that is not in time order, that saves a pass and the
+// memory for the spans.
 func (r *run) canTestEachRecord() bool {
 	return r.timed() && r.wholeRange() && !r.merged && !r.Reverse && !r.Follow && !r.Positions && !r.samples()
 }
@@ -232,7 +232,7 @@ func (in *input) clipBytes(to reader.Stretch) {
 	in.byteRanges = slices.DeleteFunc(in.byteRanges, func(s reader.Stretch) bool { return s.From >= s.To })
 }
 
-// keepLast reduces the part to read to its last n records.
+// keepLast reduces the part of the log that will be read to its last n records.
 func (in *input) keepLast(n uint64) (err error) {
 	if in.byteRanges != nil {
 		in.byteRanges, err = in.log.LastAt(in.byteRanges, n)

@@ -44,8 +44,8 @@ func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) er
 	return err
 }
 
-// merge emits the rows of inputs in order of time, and applies FirstOfEach. open returns the rows of
-// one input, which must run backward if reverse is set.
+// merge emits the rows of inputs in order of time, and applies the limit if Query.Take is [FirstOfEach]. open returns
+// the rows of one input, which must run backward if reverse is set.
 func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emit func(*row) error) error {
 	cursors := make([]struct {
 		next func() (*row, bool)
@@ -71,7 +71,7 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 			cursors[i].wait = in.firstTime(reverse)
 		}
 	}
-	var quotas []quota // one for each member of the source; nil without FirstOfEach
+	var quotas []quota // one for each source in a union; nil unless Query.Take is FirstOfEach
 	if r.Take.each {
 		each := quota{matches: r.Take.n, after: cmp.Or(r.Context, &Context{}).After}
 		quotas = slices.Repeat([]quota{each}, len(r.source.sources()))
@@ -111,8 +111,8 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 			*at = timesearch.Never
 		default:
 			t, ok := r.timeOf(&c.row.Record)
-			// In a viewer, a record without a time takes that of the record before it in the log. The
-			// order then depends neither on the direction of a page nor on where it starts.
+			// In a query for an interactive viewer, a record without a time takes that of the record before it in the
+			// log. The order then depends neither on the direction of a page nor on where it starts.
 			inherits := !ok && r.paging.interactive && (first || reverse && !c.untimed)
 			c.untimed = !ok
 			if inherits {
@@ -159,10 +159,10 @@ func (in *input) shrinkBuffers(active int) {
 	}
 }
 
-// sortOldestFirst orders the inputs of a union that is merged by time by the first timestamp of each
-// member. That order decides ties, which matters because a rotation usually falls between records with
-// the same timestamp, and app.log* lists the newer file first. It also warns of members that a merge
-// cannot put in order.
+// sortOldestFirst orders the inputs of a union that is merged by time by the first timestamp of each source in the
+// union. That order decides ties. Ties matter because a program usually rotates its log file between records with the
+// same timestamp, and the pattern app.log* lists the newer file first. sortOldestFirst also warns of sources that a
+// merge cannot put in order.
 func (r *run) sortOldestFirst() {
 	if r.Order != ByTime || r.source.members == nil {
 		return

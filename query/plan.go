@@ -36,7 +36,7 @@ func (p *plan) rows() stream {
 	return rows
 }
 
-// accessPath is a way to read the matches, and the records that may be their context.
+// accessPath is a way to read the matches, and the neighboring records that Query.Context may need.
 type accessPath struct {
 	name  string
 	needs need   // how far the range must be resolved before rows is called
@@ -44,7 +44,7 @@ type accessPath struct {
 	does  duties
 }
 
-// duties is a set of flags for the work that an access path does itself.
+// duties is a set of flags for the work that an accessPath does while it reads, so that no later stage has to.
 type duties uint8
 
 const (
@@ -71,8 +71,8 @@ func (r *run) newPlan() plan {
 		p.first = r.Take.n
 	}
 	simpleTail := r.Take.kind == takeLast && r.source.seekable() && !r.matches() && !r.sparse()
-	// With First, a row of many matches must be cut at the limit. That works only for plain lines, not for formatted
-	// text or a summary.
+	// If Query.Take is First, a row of many matches must be cut at the limit. That works only for plain lines, not for
+	// formatted text or a summary.
 	simpleHead := r.Take.kind == takeFirst && r.form.format == nil && r.form.newPartial == nil
 	p.bulk = r.form.acceptsBulk && !r.Follow && (r.Take.kind == takeAll || simpleHead || simpleTail) && !p.merged && r.Step <= 1 && r.Context == nil && r.sorter == nil
 	p.bulk = p.bulk && (r.JQ == nil || r.projectsInScan())
@@ -87,7 +87,7 @@ func (s *Source) seekable() bool { return s.single() && !s.streamed }
 // everyRecord reports whether each record of the range is a match, so that none has to be examined.
 func (q *Query) everyRecord() bool { return !q.matches() && q.OnBad != Skip }
 
-// minStride is the smallest Step for which point reads cost less than a scan.
+// minStride is the smallest Query.Step for which reading each selected record by its offset costs less than a scan.
 const minStride = 16
 
 // chooseAccess returns the cheapest access path that can answer the query. bulk says whether one row
@@ -129,8 +129,8 @@ const anyValidRecord = "true"
 
 var validRecords, _ = CompileFilter(anyValidRecord, time.Time{}) // This expression always compiles.
 
-// prepareKeys creates the state for Sort and Related. Sort, Related and Latest need valid JSON, so if such a query
-// has no filter, it gets one that only rejects invalid records.
+// prepareKeys creates the state for Query.Sort and Query.Related. Those and Query.Latest need valid JSON, so if such a
+// query has no filter, it gets one that only rejects invalid records.
 func (r *run) prepareKeys() {
 	if len(r.Sort) > 0 && !r.form.countOnly {
 		r.sorter = r.newSorter()
@@ -182,8 +182,8 @@ func (r *run) chooseStages(does duties, first uint64) (stages []stage) {
 // maxReadAhead is the most inputs that a merge scans in parallel. Each one holds up to about 2 MiB.
 const maxReadAhead = 16
 
-// scanMethod chooses how to read a resolved input forward, and returns a description for Query.Explain
-// and the rows. The capacity of slots limits how many inputs of a merge work at once. A case with an
+// scanMethod chooses how to read an input forward, once the part to read is known. It returns a description for
+// Query.Explain, and the rows. The capacity of slots limits how many inputs of a merge work at once. A case with an
 // empty body selects the read of one record at a time.
 func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	const byRecord = "one record at a time"
@@ -197,11 +197,13 @@ func (in *input) scanMethod(slots chan struct{}) (name string, rows stream) {
 	case in.sequential():
 		return "one block at a time", in.scan(in.sequentialTasks)
 	case in.pageBytes() != nil:
-		// A page that is given as a byte range needs each record's position, which a block scan does not find.
+		// A page of results that is limited by a byte range needs each record's position, which a block scan does not
+		// find.
 	case r.merged && !r.Positions && len(r.inputs) <= maxReadAhead && !short:
 		return "blocks, ahead of the merge", in.scan(in.readAhead(slots))
 	case r.Positions || r.merged || in.scattered():
-	// A viewer with one worker avoids the parallel scan, which would hold copies of several large records at once.
+	// An interactive viewer's query with one worker avoids the parallel scan, which would hold copies of several large
+	// records at once.
 	case r.paging.interactive && r.Workers == 1 && (r.matches() || r.bulk):
 		return "blocks on one goroutine", in.scan(in.readAhead(slots))
 	case r.parent.histogram != nil && r.bulk:

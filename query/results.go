@@ -64,9 +64,8 @@ func (res *results) deliver(rows stream, begin func()) error {
 	return err
 }
 
-// Run calls each for every result of q, in order, on the calling goroutine. The
-// record is valid only during the call. An error from each stops the query and is
-// returned.
+// Run calls the function each for every result of q, in order, on the calling goroutine. The record is valid only
+// during the call. An error from that function stops the query and is returned.
 func (s *Source) Run(ctx context.Context, q *Query, each func(*Record) error) (Stats, error) {
 	return newRun(q).execute(ctx, s, func(row *row) error { return each(&row.Record) })
 }
@@ -122,17 +121,16 @@ func appendLine(dst []byte, rec *Record) []byte { return append(append(dst, rec.
 // Formatter is used by one goroutine at a time, and must not keep rec.
 type Formatter func(dst []byte, rec *Record, valid bool) (text []byte, ok bool)
 
-// maxFormatters limits the workers of a Print that selects every record. Each worker
-// keeps a few MiB of text waiting, and one writer cannot keep up with more of them.
+// maxFormatters limits the workers of a Print that selects every record. Each worker keeps a few MiB of text waiting,
+// and the one goroutine that writes the text cannot keep up with more workers.
 const maxFormatters = 8
 
 // Print is like [Source.Copy] for a format that has state or can fail. It ignores q.Format.
 //
-// Workers format results in parallel where the query allows it. They get their
-// formatters from fork, which must be safe to call concurrently. If fork returns nil, the
-// worker asks again later. Print passes every result that no worker formatted to each,
-// as [Source.Run] does, so each must handle any result. Calls of each and writes to w
-// happen in the order of the results, on the calling goroutine.
+// Workers format results in parallel where the query allows it. They get their formatters from fork, which must be safe
+// to call concurrently. If fork returns nil, the worker asks again later. The function each receives every result that
+// no worker formatted, as in [Source.Run], so it must handle any result. Its calls and the writes to w happen in the
+// order of the results, on the calling goroutine.
 //
 // After an error, formatters may have seen results that were not written.
 func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() Formatter, each func(rec *Record, valid bool) error) (Stats, error) {
@@ -150,9 +148,9 @@ func (s *Source) Print(ctx context.Context, q *Query, w io.Writer, fork func() F
 	})
 }
 
-// Count returns the number of records that q selects. It ignores JQ and Context, and uses Order only for Latest.
-// Unless the policy is [Skip], counting a range of an indexed log reads no records, so the only damage that it
-// finds is a segment that is missing or cut short. With [ErrSkipped], the count covers all other records.
+// Count returns the number of records that q selects. It ignores JQ and Context, and uses Order only for Latest. Unless
+// q.OnBad is [Skip], counting a range of an indexed log reads no records, so the only damage that it finds is a segment
+// that is missing or cut short. With [ErrSkipped], the count covers all other records.
 func (s *Source) Count(ctx context.Context, q *Query) (uint64, error) {
 	r := newRun(q)
 	r.JQ, r.Context = nil, nil
@@ -174,10 +172,9 @@ type Aggregator[A any] interface {
 	Reset()
 }
 
-// Aggregate summarizes the results of q. It fills several aggregators in parallel
-// and merges them, so empty must be safe to call concurrently. Partitions are read
-// one after another unless the order affects which records are selected. Records are
-// validated only if q has Filter or JQ. After an error, the summary covers the
+// Aggregate summarizes the results of q. It fills several aggregators in parallel and merges them. The function empty
+// creates them, and must be safe to call concurrently. Partitions are read one after another unless the order affects
+// which records are selected. Records are validated only if q has Filter or JQ. After an error, the summary covers the
 // results before the error.
 func Aggregate[A Aggregator[A]](ctx context.Context, s *Source, q *Query, empty func() A) (A, Stats, error) {
 	r := newRun(q)
@@ -206,12 +203,11 @@ type partial interface {
 	Reset()
 }
 
-// Get returns the one record at q.Range.From, with its data appended to dst. Unlike in a range, that
-// bound is not clamped: a record that does not exist is a *partition.RangeError or [ErrTooFew]. For a
-// topic, the range must name a partition. Of the other fields of q, Get uses only OptionalOffsets,
-// Positions, the search settings of Times, NoSearchIndex, Explain, Notify and OnBad. It skips nothing:
-// under [Skip], as under [Fail], a checksum mismatch is an error. If the record is damaged or too
-// large, the result still has its ID.
+// Get returns the one record at q.Range.From, with its data appended to dst. Unlike in a range, that bound is not
+// clamped: a record that does not exist is a *partition.RangeError or [ErrTooFew]. For a topic, the range must name a
+// partition. Of the other fields of q, Get uses only OptionalOffsets, Positions, the search settings of Times,
+// NoSearchIndex, Explain, Notify and OnBad. It skips nothing: whether q.OnBad is [Skip] or [Fail], a checksum mismatch
+// is an error. If the record is damaged or too large, the result still has its ID.
 func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err error) {
 	q = cmp.Or(q, &Query{})
 	position := q.Range

@@ -46,8 +46,8 @@ func (r *run) newSorter() *sorter {
 	for i := range s.keys {
 		s.keys[i].Descending = s.keys[i].Descending != r.Reverse
 	}
-	// With First(n), n*Step records are enough. The exception is Step together with a JQ whose results First counts:
-	// Step applies before JQ, so any number of records may be needed.
+	// If Query.Take is First(n), n*Query.Step records are enough. The exception is a query with a Step in which First
+	// counts only the records that have a JQ result: Step applies before JQ, so any number may be needed.
 	if step := max(r.Step, 1); r.Take.kind == takeFirst && r.Take.n < unlimited/step && (step == 1 || !r.countsResults()) {
 		s.keep = r.Take.n * step
 	}
@@ -62,9 +62,9 @@ type sieve struct {
 	profiles []keyProfile
 }
 
-// keyOf returns the sort key of a record, or nil if the record cannot be a result. *v is the calling
-// goroutine's sieve, and is created on first use. The key is valid until the next call with v. keyOf
-// validates rec unless checked is set.
+// keyOf returns the sort key of a record, or nil if the record cannot be a result. *v holds the calling goroutine's
+// state for reading keys, and is created on first use. The key is valid until the next call with v. keyOf validates rec
+// unless checked is set.
 func (s *sorter) keyOf(v **sieve, rec *Record, checked bool) ([]byte, error) {
 	if *v == nil {
 		keys, err := newKeyReader(s.keys, s.run.Times.Field)
@@ -163,8 +163,9 @@ func (s *sorter) sort(rows stream) stream {
 	}
 }
 
-// dropOutranked excludes all but the best s.keep matches of a scanned task, and their ties. It is needed because
-// s.bound drops nothing when later records always rank higher, as in a sort for the newest records of a log.
+// dropOutranked excludes the matches in t, the result of a worker's scan, except the best s.keep and their ties.
+// Comparing keys with s.bound is not enough, because that drops nothing when later records always rank higher, as in a
+// sort for the newest records of a log.
 func (s *sorter) dropOutranked(t *task) {
 	if s.keep > 256 || s.keep == 0 || t.matches <= s.keep || s.run.countsResults() {
 		return
@@ -186,8 +187,8 @@ func (s *sorter) dropOutranked(t *task) {
 	}
 }
 
-// reportDoubts warns of each key that does not fit the records. samples are the first records. The
-// workers must have stopped.
+// reportDoubts warns of each sort key whose values suggest that the order is not the one that the user means. samples
+// are the first records. The workers must have stopped.
 func (s *sorter) reportDoubts(samples [][]byte) {
 	for i, key := range s.run.Sort {
 		var all keyProfile

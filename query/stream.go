@@ -13,9 +13,8 @@ import (
 	"example.com/jlq/internal/record/frame"
 )
 
-// ErrMalformed is matched by the error of a stream that cannot be decoded to its end,
-// such as a truncated gzip file. The records before that point are delivered first.
-// Under the [Skip] policy it is a [Warning] instead.
+// ErrMalformed is matched by the error of a stream that cannot be decoded to its end, such as a truncated gzip file.
+// The records before that point are delivered first. If Query.OnBad is [Skip], it is a [Warning] instead.
 var ErrMalformed = frame.ErrMalformed
 
 // Framing is the way in which a file or stream separates its records. The zero value
@@ -33,8 +32,8 @@ const (
 	CRI      Framing = "cri"      // the container log format of Kubernetes nodes
 	Python   Framing = "python"   // lines whose NaN, Infinity and -Infinity are read as null; never detected
 
-	// These framings yield the records inside an envelope, as 'jlq help input' describes. They are
-	// never detected, but a query reports a [Warning] if one of them could change its result.
+	// These framings yield the records inside an envelope, a format that wraps them, as 'jlq help input' describes.
+	// They are never detected, but a query reports a [Warning] if one of them could change its result.
 	Docker   Framing = "docker"   // the files of Docker's json-file driver
 	Journald Framing = "journald" // the JSON output of journalctl
 	OTLP     Framing = "otlp"     // batches of OpenTelemetry logs in JSON
@@ -73,7 +72,7 @@ func (s *Source) detectFormat() error {
 			file.Close()
 			return
 		}
-		// The file stays open, so that a rotation cannot substitute another one.
+		// The file stays open, so that the query reads the same file even if another program rotates it.
 		s.file, s.owned = file, &closers{s.owned.Close, file.Close}
 	}()
 	s.format, err = s.formatOf(file, info.Size)

@@ -77,8 +77,8 @@ func (o *Options) skip() func(Damage) error {
 	return onlyLarge(o.SkipLarge)
 }
 
-// quietSkip returns a function that skips what Skip or SkipLarge would receive, without calling them.
-// A search by time uses it, because it visits records that the caller did not ask for, often more than once.
+// quietSkip returns a function that skips the damage that o.Skip or o.SkipLarge would receive, without calling them. A
+// search by time needs that, because the search visits records that the caller did not ask for, often more than once.
 func (o *Options) quietSkip() func(Damage) error {
 	ignore := func(Damage) error { return nil }
 	switch {

@@ -104,14 +104,15 @@ func (r *fileCursor) applyMismatchPolicy(c coverage, offset uint64) error {
 	return nil
 }
 
-// checksumBuffers holds buffers for the part of a checksum block that the caller did not ask for.
+// checksumBuffers holds buffers for the part of a checksum block that is outside the requested records, and is read
+// only to compute the checksum.
 var checksumBuffers = sync.Pool{New: func() any { return new([blockBytes]byte) }}
 
 // errMisplaced reports intact lines that the index lists under the wrong offsets.
 var errMisplaced = mismatch("the index entries point to other lines")
 
-// matchesPart reports whether the checksum block of sum is intact, and has the lines of b from record k
-// on. It returns errMisplaced if the block is intact, but those lines are other records of it.
+// matchesPart reports whether the checksum block of sum is intact, and contains the lines of b, the first of which must
+// be record k of the segment. It returns errMisplaced if the block is intact, but those lines are other records of it.
 func (s *openSegment) matchesPart(sum checksum.Block, k uint64, b *block) (bool, error) {
 	if matches, err := s.matchesAt(sum, sum.Start, k, b); matches || err != nil || s.Idx == nil {
 		return matches, err
@@ -125,8 +126,9 @@ func (s *openSegment) matchesPart(sum checksum.Block, k uint64, b *block) (bool,
 	return s.matchesAt(sum, moved, k, b)
 }
 
-// matchesAt reports whether the bytes at position start match sum, and have the lines of b from record k
-// on. It takes those lines from b, so that it checks the bytes that the caller gets, and reads the rest.
+// matchesAt reports whether the bytes at position start match sum, and contain the lines of b, the first of which must
+// be record k of the segment. It takes those lines from b, so that it checks the bytes that the caller gets, and reads
+// the rest.
 func (s *openSegment) matchesAt(sum checksum.Block, start int64, k uint64, b *block) (bool, error) {
 	from, to := b.positions[0], b.positions[b.n]
 	if from < start || to-start > sum.Len() {
@@ -159,8 +161,8 @@ func (s *openSegment) matchesAt(sum checksum.Block, start int64, k uint64, b *bl
 	return crc == sum.CRC, nil
 }
 
-// precedesRecords reports whether sum covers records that are not in the records file, the index or the
-// durable watermark. A copy of a growing log is in that state if its checksums were copied last.
+// precedesRecords reports whether sum covers records that lie beyond the end of the records file, the end of the index
+// and the durable watermark. A copy of a growing log is in that state if its checksums were copied last.
 func (r *fileCursor) precedesRecords(sum checksum.Block) (bool, error) {
 	seg, synced := r.lease.seg, r.files.synced.Load()
 	if r.segEnd != math.MaxUint64 || synced == nil || synced.Base > seg.Base || synced.Base == seg.Base && synced.Position >= sum.End {

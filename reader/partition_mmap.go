@@ -32,7 +32,7 @@ type mapping struct {
 	limit    int64  // the size in bytes of the largest record that may be read
 	reads    *mappedCount
 	trusted  atomic.Bool                 // the files were at their paths less than recheckAfter ago
-	used     atomic.Bool                 // the mapping was read since the last periodic sweep
+	used     atomic.Bool                 // read since the last periodic check that frees unused mappings
 	verified atomic.Pointer[verifiedSet] // the records that are known to match their checksum
 	files    *segment.Handle             // identifies the mapped files; may be closed
 }
@@ -149,7 +149,8 @@ func (m *mapping) copyLine(dst []byte, k uint64, fault *bool) (line []byte, ok b
 	return dst, start == 0 || m.rec.At(int64(start)-1) == '\n'
 }
 
-// countMiss counts a point read of record k from the files, and maps the segment after enough of them.
+// countMiss counts a read of the single record k that used the files instead of a memory mapping. It maps the segment
+// after enough such reads.
 func (l *fileSource) countMiss(seg *openSegment, k uint64) {
 	if !seg.useIndex || l.foreign {
 		return
@@ -252,8 +253,8 @@ func (m *mapping) read(p []byte, at int64) bool {
 	return true
 }
 
-// mapScanned counts bytes scanned without a mapping, and maps the segment once it is
-// being scanned again.
+// mapScanned counts bytes scanned without a mapping, and maps the segment once they exceed its size, which shows that
+// it is being scanned again.
 func (l *fileSource) mapScanned(seg *openSegment, bytes int) {
 	if seg.scanned.Add(int64(bytes)) <= max(seg.RecInfo.Size, bytesPerMiss) || !l.mayMap(seg) {
 		return

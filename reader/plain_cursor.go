@@ -48,8 +48,8 @@ func (r *plainCursor) openFile() (*openSegment, int64, error) {
 	return seg, size, err
 }
 
-// ready opens the file unless the cursor has one. The cursor keeps a file that is replaced,
-// because its offsets mean nothing in the new one.
+// ready opens the file unless the cursor has one. The cursor keeps its file even if another one has replaced it,
+// because the cursor's offsets mean nothing in the new file.
 func (r *plainCursor) ready() error {
 	if err := r.log.alive(); err != nil || r.lease.seg != nil {
 		return err
@@ -79,7 +79,7 @@ func (r *plainCursor) unlimit() {
 	r.bounded = false
 }
 
-// floatToStart does nothing, because a plain file is never trimmed.
+// floatToStart has no trimmed records to move past, because a plain file is never trimmed.
 func (r *plainCursor) floatToStart() error { return nil }
 
 func (r *plainCursor) seek() {
@@ -117,9 +117,9 @@ func (r *plainCursor) backward() error {
 // indexedLoad loads a block of up to n records through the index.
 type indexedLoad func(r *fileCursor, n uint64) error
 
-// retry calls load with the normal way to read through the index. After a failure that changed files
-// could explain, it calls load with the careful way. If the index still does not match the file, the
-// cursor continues without the index, provided that this changes no offset.
+// retry calls load(normal) to read through the index. After a failure that may come from files having changed, it calls
+// load(careful), which keeps the valid lines next to any damage. If the index still does not match the file, the cursor
+// continues without the index, provided that this changes no offset.
 func (r *plainCursor) retry(load func(indexedLoad) error, normal, careful indexedLoad, backward bool) error {
 	if err := r.ready(); err != nil {
 		return err

@@ -13,7 +13,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// ID returns the ID of the log that is at the path now. A plain file has none.
+// ID returns the ID of the log that is now at l's path, which may have replaced the one that was opened. A plain file
+// has none.
 func (l *privateLog) ID(ctx context.Context) (position.ID, error) { return l.source.id(ctx) }
 
 // PositionAt returns a position that a caller can save, to continue later at offset. The offset may be the end of the log.
@@ -68,8 +69,8 @@ func (l *privateLog) Confirm(ctx context.Context, saved position.Position) error
 	return cmp.Or(err, result.Err((*Log)(l).displayName()))
 }
 
-// CheckBefore returns the [position.Check] of the record before an offset, as the files at the
-// path hold it now. It returns "" if that record is absent or damaged, or if a repair has blanked it.
+// CheckBefore returns the [position.Check] of the record before an offset, read from the files that are now at the
+// log's path. It returns "" if that record is absent or damaged, or if a repair has replaced it with a blank line.
 func (l *privateLog) CheckBefore(offset uint64) (string, error) {
 	record, err := (*Log)(l).recordBefore([]byte{}, offset, math.MaxInt)
 	if record == nil {
@@ -78,7 +79,8 @@ func (l *privateLog) CheckBefore(offset uint64) (string, error) {
 	return l.CheckOf(record), nil
 }
 
-// CheckOf returns the [position.Check] of one of the log's records, or "" if a repair has blanked it.
+// CheckOf returns the [position.Check] of one of the log's records, or "" if the record is a blank line that a repair
+// wrote in place of a lost one.
 func (l *privateLog) CheckOf(record []byte) string {
 	check := checkOfStored(record)
 	if check == "" && l.Local().Plain { // In a plain file, a blank line is a record like any other.
@@ -121,7 +123,8 @@ func (l *Log) recordBefore(dst []byte, offset uint64, limit int) ([]byte, error)
 	return append(dst[:0], record[:min(len(record), limit)]...), nil
 }
 
-// reopenAt makes the next read of an offset use the files that are at the path now.
+// reopenAt makes the next read of an offset use the files that are now at the log's path, in case the open ones were
+// replaced.
 func (l *Log) reopenAt(offset uint64) error {
 	partition, ok := l.externalPartition()
 	if !ok {

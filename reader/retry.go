@@ -16,9 +16,9 @@ import (
 // MismatchPolicy. A mismatch therefore reaches the caller only from a careful load. Errors that
 // replaced files cannot explain, such as an I/O error or an oversized record, are returned at once.
 
-// retry calls load until it has loaded a block at offset r.next. Each attempt looks in the writer's
-// tail cache first. After a failure that replaced files could explain, retry reopens them and
-// changes to careful loads, which keep the valid lines next to any damage. It returns io.EOF at the end of the read.
+// retry calls load until it has loaded a block at offset r.next. Each attempt looks first in the writer's cache of
+// recent records. After a failure that may come from files having been replaced, retry reopens them and changes to
+// careful loads, which keep the valid lines next to any damage. It returns io.EOF at the end of the read.
 func (r *partitionCursor) retry(load func(*partitionCursor) error) error {
 	careful := false
 	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
@@ -55,9 +55,9 @@ func (r *partitionCursor) retry(load func(*partitionCursor) error) error {
 	return r.log.errFilesChanging()
 }
 
-// backward loads the block that ends before offset r.next. Each attempt looks in the writer's tail
-// cache first. After a failure that replaced files could explain, backward reopens them and changes to careful loads,
-// which keep the valid lines next to any damage.
+// backward loads the block that ends before offset r.next. Each attempt looks first in the writer's cache of recent
+// records. After a failure that may come from files having been replaced, backward reopens them and changes to careful
+// loads, which keep the valid lines next to any damage.
 func (r *partitionCursor) backward() error {
 	careful, load := false, r.loadBlockBack
 	for t := (attempts{}); t.another(r.files.layout.Load(), maxAttempts); {
@@ -196,8 +196,8 @@ func increasingSuffix(positions []int64) []int64 {
 	return positions[i:]
 }
 
-// dropCaches forgets the cached index entries, the mapping and the verified records of the current
-// segment, so that the retry of a failed read uses the files themselves.
+// dropCaches forgets the cached index entries, the memory mapping of the current segment, and which of its records have
+// matched their checksums, so that the retry of a failed read uses the files themselves.
 func (r *fileCursor) dropCaches() {
 	r.log.stats.retries.Add(1)
 	r.window.seg = nil
@@ -245,7 +245,8 @@ type attempts struct {
 	start, last uint64 // the first offset of the log and the base of its last segment, at the previous attempt
 }
 
-// another counts an attempt, and reports whether there have been no more than most. ly is the current layout.
+// another counts an attempt, and reports whether the count is still within the limit most. It restarts the count if ly,
+// the current list of segments, shows a roll or a trim since the previous attempt.
 func (t *attempts) another(ly *layout, most int) bool {
 	start, last := ly.start, uint64(0)
 	if s := ly.last(); s != nil {

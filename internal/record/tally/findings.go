@@ -8,7 +8,7 @@ import (
 	"example.com/jlq/internal/record/filter"
 )
 
-// Findings counts the records of a table, and describes those that did not fit its [Options].
+// Findings counts the records that were added to a [Table], and describes those that did not fit its [Options].
 type Findings struct {
 	Records     uint64
 	Empty       uint64  // records that are in no group, because the array to count has no elements

@@ -33,8 +33,9 @@ type history struct {
 	lost    bool   // the log has lost a record of this input that an earlier append stored
 }
 
-// share is one partition's part of an append that is atomic or has an idempotency key. An entry describes a
-// batch that an earlier append with that key stored, and covers the input's records [From, To).
+// share is one partition's part of an append that is atomic or has an idempotency key. Each entry in its fields
+// describes a batch that an earlier append with that key stored. The entry's From and To are the range of record
+// numbers, in the input, that the batch covers.
 type share struct {
 	spans    []span        // the entries that the input has not reached yet, ordered by From
 	open     []span        // the entries that cover the partition's next record, newest first

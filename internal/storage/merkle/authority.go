@@ -21,7 +21,7 @@ type Policy struct {
 	SignInterval time.Duration `json:"sign_interval_ns,omitempty"`
 }
 
-// period returns the time between two age marks of a checkpoint, in whole seconds.
+// period returns the time between consecutive [AgeMark] values of a checkpoint, in whole seconds.
 func (p *Policy) period() time.Duration {
 	return max(p.MaxAge/periodsPerAge, time.Second).Truncate(time.Second)
 }

@@ -12,9 +12,9 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// writeSpare stores the committed checkpoint again, under a name that sorts before the
-// segments. A program that copies a live log in name order reads it before the records,
-// so the copy holds a checkpoint that its records reach.
+// writeSpare stores the committed checkpoint again, under a name that sorts before the segments. A program that copies
+// a live log in name order reads it before the records, so the copied log has all the records that this checkpoint
+// signs.
 //
 // Only the latest checkpoint is kept, because an older one would let an attacker truncate
 // the log unnoticed. The file is not synced: nothing depends on it after a crash. It is
@@ -40,7 +40,7 @@ func writeSpare(fsys vfs.FS, dir string, note []byte, perm fs.FileMode) error {
 	return nil
 }
 
-// ReadSpare reads the spare checkpoint of a partition without verifying it. The error
+// ReadSpare reads a partition's spare checkpoint, a second copy of its latest one, without verifying it. The error
 // matches [ErrMismatch] if the file is missing or invalid.
 func ReadSpare(fsys vfs.FS, dir string) (*Checkpoint, error) {
 	path := filepath.Join(dir, filename.SpareCheckpoint)

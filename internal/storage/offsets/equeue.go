@@ -18,8 +18,8 @@ import (
 // offset.
 var ErrRegistered = errors.New("is already registered")
 
-// Flat is one entry of an EQueue offsets file. EQueue stores the last consumed
-// offset, or -1 for none, whereas jlq stores the next offset to read.
+// Flat is one entry of an offsets file of the message broker EQueue. EQueue stores the last consumed offset, or -1 for
+// none, whereas jlq stores the next offset to read.
 type Flat struct {
 	Group     string // as spelled in the file
 	Topic     string
@@ -30,7 +30,7 @@ type Flat struct {
 // Next returns the next offset to read.
 func (f Flat) Next() uint64 { return uint64(f.Consumed + 1) }
 
-// DecodeFlat reads the offsets file of EQueue in either of its forms, by group:
+// DecodeFlat reads the offsets file of the message broker EQueue in either of its forms, by group:
 //
 //	{"G":{"topic1-3":89055}}
 //	{"G":{"topic1":{"3":89055}}}
@@ -98,8 +98,8 @@ func parseFlat(group, topic, number string, n json.Number) (Flat, error) {
 	return Flat{Group: group, Topic: topic, Partition: partition, Consumed: consumed}, nil
 }
 
-// EncodeFlat returns f as an offsets file of EQueue, in the form {"G":{"topic1-3":89055}}. It uses topic for
-// entries whose key has no topic name.
+// EncodeFlat returns f as an offsets file of the message broker EQueue, in the form {"G":{"topic1-3":89055}}. It uses
+// topic for entries whose key has no topic name.
 func EncodeFlat(f *File, topic string) ([]byte, error) {
 	flat := map[string]map[string]int64{}
 	for group, entries := range f.Groups {
@@ -115,9 +115,9 @@ func EncodeFlat(f *File, topic string) ([]byte, error) {
 	return append(data, '\n'), err
 }
 
-// Import registers the groups in all on the log at p. It converts their names to lower
-// case, and ignores their topics. check returns the [Entry.Check] of the record before
-// next, or an error if the log is too short.
+// Import registers the groups of the entries in the slice all, on the log at p. It converts their names to lower case,
+// and ignores their topics. check returns the [Entry.Check] of the record before next, or an error if the log is too
+// short.
 //
 // Import is idempotent. If an existing entry has a different offset, nothing is
 // imported and the error matches [ErrRegistered].

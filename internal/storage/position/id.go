@@ -53,8 +53,8 @@ func ReadID(fsys vfs.FS, dir string) (ID, error) {
 	return "", err
 }
 
-// VisibleID is like [ReadID], but also returns "" if the user may not open the ID file. A user who was given access to
-// each file before the ID file existed can thus still read the log.
+// VisibleID is like [ReadID], but also returns "" if the user may not open the ID file. A user may have been granted
+// access to the log file by file, before it had an ID file, and must still be able to read it.
 func VisibleID(fsys vfs.FS, dir string) (ID, error) {
 	id, err := ReadID(fsys, dir)
 	if errors.Is(err, fs.ErrPermission) {

@@ -6,13 +6,15 @@ import (
 	"time"
 )
 
-// Left is the file that a walker finished last, to which a program may still write.
+// Left identifies the file that a [Walker] most recently read to its end and left for a newer one. The program that
+// rotated the file may still write to it.
 type Left struct {
 	Fingerprint
 	Size int64 `json:"size"` // bytes that were read or reported as missed
 }
 
-// LateError is the cause of a notice about records that were added to a file after the walker left it.
+// LateError is the cause of a notice about records that were added to a file after a [Walker] had moved on to a newer
+// one.
 type LateError struct {
 	Log, Name string // the paths of the log and of the file
 	Size      int64  // where the records begin
@@ -23,16 +25,16 @@ func (e *LateError) Error() string {
 	return fmt.Sprintf("%s: missed the records that were written to %s after its first %d bytes had been read", e.Log, e.Name, e.Size)
 }
 
-// leftFile watches the file that a walker finished last, to detect late writes to it.
+// leftFile watches the rotated file that a [Walker] most recently read to its end, to detect later writes to it.
 type leftFile struct {
 	Left
 	file *File     // nil until the file has been found and opened
 	due  time.Time // the time of the next check
 }
 
-// CheckLeft sends a notice if the file that the walker finished last has grown, because those records were missed. It
-// returns the state of that file, for saving with a position. Unless now is set, it checks at most once a second.
-// [Walker.Next] calls it.
+// CheckLeft sends a notice if the rotated file that w most recently read to its end has grown, because the added
+// records were missed. It returns the state of that file, for saving with a position. If the argument now is false, it
+// checks at most once a second. [Walker.Next] calls it.
 func (w *Walker) CheckLeft(now bool) (Left, error) {
 	left := &w.left
 	if left.Head == "" || !now && time.Now().Before(left.due) {
@@ -67,7 +69,7 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 	return left.Left, err
 }
 
-// openLeft opens the file that the walker finished last, unless it is gone or cannot have grown.
+// openLeft opens the rotated file that w most recently read to its end, unless it is gone or cannot have grown.
 func (w *Walker) openLeft(l *listing) (err error) {
 	left := &w.left
 	r := l.route(readPoint{left.Fingerprint, anyFits})

@@ -6,9 +6,10 @@ import (
 	"strings"
 )
 
-// Sets divides the sorted names of the files in a directory into logs. It returns the files of each log, oldest first, by
-// the name of its current file, which may not exist. A name for which apart returns true is a log of its own, and no
-// other file is grouped under it. A compressed file is listed after the uncompressed file of the same name, and [Copies]
+// Sets divides the sorted names of the files in a directory into logs. A log is a file, such as app.log, with the older
+// files that rotation has renamed, such as app.log.1. The result lists the files of each log, oldest first, under the
+// name of the current file, which may not exist. A name for which apart returns true is a log of its own, and no other
+// file is grouped under it. A compressed file is listed after the uncompressed file of the same name, and [Copies]
 // tells whether both hold the same records.
 func Sets(names []string, apart func(name string) bool) map[string][]string {
 	exists := func(name string) bool { _, ok := slices.BinarySearch(names, name); return ok }

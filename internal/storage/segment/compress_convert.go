@@ -167,7 +167,8 @@ func (c Conversion) write(temp vfs.File, src *Handle, original vfs.Info) (compre
 
 const convertBuffer = 1 << 20
 
-// compare fails with mismatch unless the named file has the same records as src. One of the two is compressed.
+// compare returns an error that wraps the argument mismatch, unless the named file has the same records as src. One of
+// the two is compressed.
 func (c Conversion) compare(src *Handle, name string, mismatch error) error {
 	mismatch = &fs.PathError{Op: "convert", Path: name, Err: mismatch}
 	other, err := c.openCopy(name, !c.Undo)
@@ -208,7 +209,7 @@ func (c Conversion) openCopy(name string, compressed bool) (*Handle, error) {
 	return s.open(c.Pair, name)
 }
 
-// unchanged fails if the named file is no longer the one that before describes.
+// unchanged fails if the named file was replaced or modified since its state was saved in the argument before.
 func (c Conversion) unchanged(name string, before vfs.Info) error {
 	now, err := c.FS.Lstat(name)
 	if err == nil && (!now.Same(before) || now.Size != before.Size || !now.ModTime.Equal(before.ModTime)) {

@@ -34,7 +34,7 @@ func (f *indexMatch) next() error {
 	return err
 }
 
-// line compares the line that should end at entry n.
+// line compares the end of l with the index, in which it should be entry n.
 func (f *indexMatch) line(n uint64, l *Line) error {
 	for !f.ended && f.entry < uint64(l.End) {
 		if err := f.next(); err != nil {

@@ -45,8 +45,8 @@ func Quarantine(fsys vfs.FS, pair Pair, rec io.ReaderAt, start, end int64, perm 
 	return saveCopy(fsys, pair.Records, pair.QuarantinePath(start), io.NewSectionReader(rec, start, end-start), perm)
 }
 
-// saveCopy durably copies src to the first free name that begins with stem, and
-// returns that name. The copy gets the owner and group of the file model.
+// saveCopy durably copies src to the first free name that begins with stem, and returns that name. The copy gets the
+// owner and group of the file at the path model.
 func saveCopy(fsys vfs.FS, model, stem string, src *io.SectionReader, perm fs.FileMode) (string, error) {
 	for i := 0; ; i++ {
 		name := filename.Numbered(stem, i)
@@ -143,7 +143,8 @@ func ListQuarantined(fsys vfs.FS, pair Pair) (Quarantined, error) {
 	return found, nil
 }
 
-// tornPosition parses the position from the name of a quarantine file.
+// tornPosition parses the name of a quarantine file, which begins with stem. It returns the position in the records
+// file from which the quarantined bytes were copied.
 func tornPosition(name, stem string) (position int64, ok bool) {
 	rest, ok := strings.CutPrefix(name, stem)
 	if !ok {

@@ -16,8 +16,8 @@ import (
 // marker is an extended attribute, which many file systems lack, so recovery ignores its errors, except that it warns
 // of EIO.
 
-// markerTail is the number of bytes before a plain file's synced position whose checksum is saved with that position.
-// The checksum detects a file that was truncated and has grown again.
+// markerTail is a number of bytes. The position up to which a plain file is synced is saved with a checksum of that
+// many bytes before it. The checksum detects a file that was truncated and has grown again.
 const markerTail = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -80,8 +80,8 @@ func recheckFrom(synced, end int64, maxLine int) int64 {
 	return max(min(synced, alignDown(max(end-1, 0))), unsyncedFrom(end, maxLine))
 }
 
-// firstEntry returns the number of the first of n+1 entries that is at least position,
-// or n+1 if there is none.
+// firstEntry returns the number of the first entry whose value is at least position, among entries 0 to n of the named
+// index file. It returns n+1 if there is none.
 func firstEntry(fsys vfs.FS, name string, n uint64, position int64) (uint64, error) {
 	f, _, err := vfs.OpenRegular(fsys, name)
 	if err != nil {

@@ -94,7 +94,7 @@ type State struct {
 	LineBytes   int64       // in an [Archive], the size of the records with their newlines
 	Objects     int64       // in an [Archive], the number of objects that hold records
 	LastAppend  time.Time   // zero if the log is empty
-	Stream      string      // the server's name for the log
+	Stream      string      // on a cluster, the name of the NATS stream that holds the log
 	Leader      string      // the server that accepts appends; "" for a single server
 	Replicas    int         // the configured number of copies
 	Current     int         // the copies that are online and up to date

@@ -47,8 +47,8 @@ func (s *Search) find(keep int, fresh bool, binary func() error) (err error) {
 			return err
 		}
 	}
-	// The disorder that is allowed (the slack) is counted in records, so a search by byte position cannot check it
-	// exactly. If the log is small, scan it instead.
+	// s.Slack, which says how far records may be out of time order, is counted in records. A search by byte position
+	// therefore cannot check it exactly. If the log is small, scan it instead.
 	s.Scan = s.Scan || s.small && s.File != nil
 	if s.Scan {
 		return nil

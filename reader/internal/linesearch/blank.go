@@ -16,9 +16,9 @@ type blankSurvey struct {
 	blank uint64 // the number of blank lines before it
 }
 
-// SurveyBlank returns the number of whole lines in the first size bytes of the file, and how many of
-// them are blank. It reads only what no earlier call has read, and adds the lines to the table. It
-// returns zeros if the file's index covers more than 1 MiB.
+// SurveyBlank returns the number of whole lines in the first size bytes of the file, and how many of them are blank. It
+// reads only what no earlier call has read, and caches line positions in f.Table. If the file's index covers more than
+// 1 MiB, it returns zeros rather than read that part only for its blank lines.
 func (f File) SurveyBlank(ctx context.Context, size int64) (lines, blank uint64, err error) {
 	t := f.Table
 	if err := t.Confirm(f.Data); err != nil || t.First().Position > maxSurveyed {

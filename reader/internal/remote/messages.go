@@ -12,7 +12,8 @@ import (
 
 // This file reads a log that stores each record as a message, as a cluster does.
 
-// RequestBytes is the usual size of a request for messages. It is large enough to amortize the round trip.
+// RequestBytes is the usual size of a request for records from a cluster. It is large enough to amortize the round
+// trip.
 const RequestBytes = 768 << 10
 
 // messagesForward returns about size bytes of the records [from, to), up to the first unreadable one.
@@ -31,9 +32,9 @@ func (c *Cursor) messagesForward(ctx context.Context, from, to uint64, size int)
 	return c.join(records[:n]), nil
 }
 
-// messagesBackward returns records that end before offset to. Messages can only be read forwards, so
-// it starts a number of records earlier, and adapts that number, up to maxRecords, so that the next
-// block has about size bytes.
+// messagesBackward returns records that end before offset to. A cluster can only be read forwards, so it starts
+// c.backStep records earlier. It then adjusts c.backStep, up to maxRecords, so that the next block has about size
+// bytes.
 func (c *Cursor) messagesBackward(ctx context.Context, to, size, maxRecords uint64) (Block, error) {
 	for {
 		start := c.log.KnownStart()
@@ -89,7 +90,7 @@ func (c *Cursor) request(ctx context.Context, from, to uint64, size int) ([][]by
 	return nil, damaged(c.log.loc.String(), from, 1, store.ErrMissing)
 }
 
-// join copies records into a buffer from the caller, with a newline after each.
+// join copies records into a buffer from c.caller, with a newline after each.
 func (c *Cursor) join(records [][]byte) Block {
 	size := len(records)
 	for _, data := range records {

@@ -14,7 +14,7 @@ import (
 type loki struct {
 	merger
 	req          *http.Request
-	labels       []pair // the labels of the stream that is being decoded
+	labels       []pair // the labels of the Loki stream that is being decoded
 	metadata     []pair // the structured metadata of the entry that is being decoded
 	buf, message []byte
 }
