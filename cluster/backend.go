@@ -49,7 +49,7 @@ type backend struct {
 	bucket    bucket
 
 	limitsMu sync.RWMutex
-	limits   map[string]int // the largest record in bytes, by log name, for streams that have their own limit
+	limits   map[string]int // the largest record in bytes, by log name, for NATS streams that have their own limit
 
 	reads     chan struct{} // a semaphore that limits concurrent reads; a read takes an element
 	readBytes atomic.Int64  // the bytes to request in one read, adapted so that it takes a second or two
@@ -57,7 +57,7 @@ type backend struct {
 
 	timedOut   atomic.Pointer[time.Time] // when an operation last timed out
 	failedOver atomic.Pointer[time.Time] // when the connection was last moved to another server because no leader answered
-	cutOff     sync.Map                  // maps a stream and its leader to the time.Time when that leader last lacked a majority
+	cutOff     sync.Map                  // maps a NATS stream and its leader to when that leader last lacked a majority (time.Time)
 	denied     sync.Map                  // maps a subject to the error with which the server refused permission for it
 }
 

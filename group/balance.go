@@ -211,7 +211,7 @@ func (m *Member) releasePartitions(numbers []int) error {
 	for _, s := range streams {
 		s.abort() // the next holder gets the unfinished records, without counting a crash
 	}
-	// If the member was waiting to leave a rotated file, the partition's next holder makes that move instead.
+	// If the member was waiting to move from a rotated plain file to the next file, the next holder does that instead.
 	m.rotating.Store(false)
 	err := m.commit(streams)
 	for _, s := range streams {
@@ -221,8 +221,8 @@ func (m *Member) releasePartitions(numbers []int) error {
 	return err
 }
 
-// drainAll stops delivery from the streams, and waits for the acks and nacks of all of them within
-// one timeout.
+// drainAll stops delivery from the given partitions, and waits for the acks and nacks of their messages in flight. The
+// timeout applies to all of them together.
 func drainAll(streams []*stream, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
@@ -233,7 +233,7 @@ func drainAll(streams []*stream, timeout time.Duration) {
 	all.Wait()
 }
 
-// remove takes partitions out of the delivery loop and returns their streams.
+// remove takes partitions out of the delivery loop, and returns the [stream] that was delivering each.
 func (m *Member) remove(numbers []int) (out []*stream) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

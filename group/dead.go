@@ -32,8 +32,9 @@ type Letter struct {
 	Record    json.RawMessage `json:"record,omitempty"`     // the record, if it can be embedded as JSON
 	RecordB64 []byte          `json:"record_b64,omitempty"` // the record otherwise
 
-	// Rotation is the number of rotated files that the group had finished before the file of this record. It is
-	// needed to identify a record of a plain file, because the offsets start at 0 again in each file.
+	// Rotation is for a plain file that another program rotates. It is the number of files that the group had finished
+	// before the file of this record. It is needed to identify the record, because the offsets start at 0 again in each
+	// file.
 	Rotation uint64 `json:"rotation,omitempty"`
 	// Lost is the number of unreadable records starting at Offset. If it is not
 	// zero, the dead letter contains no record.
@@ -49,7 +50,7 @@ type Letter struct {
 }
 
 // origin identifies the record of a dead letter. Its offset alone does not, because offsets
-// repeat after a restore or a repair, and in the files of a rotated set.
+// repeat after a restore or a repair, and after another program has rotated a plain file.
 type origin struct {
 	rotation uint64            // number of rotated files that the group had finished
 	after    position.Position // the log's ID, the offset after the record, and the record's hash

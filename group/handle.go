@@ -35,7 +35,7 @@ func (e *PanicError) Error() string {
 //
 // If fn panics, Handle waits for the other calls and returns a [*PanicError].
 // The panic counts as a consumer crash: the next holder of the partition
-// receives the record alone, with its attempt count increased.
+// receives the record with its attempt count increased, and with no other record of the partition in flight.
 func (m *Member) Handle(ctx context.Context, fn func(context.Context, *Message) error) error {
 	return m.handle(ctx, fn, loop{})
 }
@@ -104,7 +104,7 @@ func (m *Member) handle(ctx context.Context, fn func(context.Context, *Message) 
 // context, and is canceled when the member loses the partition. Consecutive messages of a partition
 // share it.
 type handlerContext struct {
-	claim  context.Context // the messages' own context, which ends with the claim
+	claim  context.Context // the messages' own context, which ends when the member loses the partition
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	detach func() bool // stops watching claim

@@ -37,13 +37,13 @@ type Message struct {
 	*session
 	extra  *extra // usually nil, which keeps messages small
 	state  atomic.Uint32
-	copied bool // Data is a private copy; guarded by the stream's lock
+	copied bool // Data is a private copy; guarded by session.stream.mu
 }
 
-// These are the states of a Message. Ack changes current to acked without the stream's lock, which
-// makes it cheap, and the stream notices that at the next fetch or commit. Delivery may also change
-// acked back to current without the lock, to reuse the message for the next record. All other
-// changes hold the lock.
+// These are the states of a Message. Each message belongs to a [stream], which delivers one partition. Ack changes the
+// state from current to acked without the stream's lock, which makes it cheap. The stream notices that at the next
+// fetch or commit. Delivery may also change acked back to current without the lock, to reuse the message for the next
+// record. All other changes hold the lock.
 const (
 	current  = iota // the most recently delivered message
 	kept            // still in flight, but an ack or nack must notify the stream
@@ -148,7 +148,7 @@ type extra struct {
 	lost       uint64 // number of unreadable records that the message represents
 	deadReason error  // if set, dead-letter the message instead of delivering it
 	unprepared bool   // writing the offsets file before delivery failed, so the consumer never got the message
-	rejected   error  // why an unprepared message must be dead-lettered, or nil
+	rejected   error  // with unprepared, the reason to dead-letter the message once that write succeeds, or nil
 
 	notice *reader.Notice // why the record of a redriven message may be wrong, or nil
 }
@@ -180,7 +180,7 @@ func (m *Message) limit() int {
 	return m.stream.opts.MaxAttempts
 }
 
-// session is the state that a stream's messages share until it seeks or ends.
+// session is the state that the messages of one partition share until the member seeks in that partition or gives it up.
 type session struct {
 	stream *stream
 	ctx    context.Context
@@ -193,14 +193,12 @@ func newSession(s *stream) *session {
 	return x
 }
 
-// resolve records that m was answered, and reports whether this is its first ack or nack. The
-// caller holds the stream's lock.
+// resolve records that m was answered, and reports whether this is its first ack or nack. The caller holds m.stream.mu.
 func (m *Message) resolve() bool {
 	return m.state.CompareAndSwap(current, resolved) || m.state.CompareAndSwap(kept, resolved)
 }
 
-// detach copies Data, which the next read would overwrite. The caller holds the
-// stream's lock and is the only user of Data.
+// detach copies Data, which the next read would overwrite. The caller holds m.stream.mu and is the only user of Data.
 func (m *Message) detach() {
 	if !m.copied {
 		m.Data = bytes.Clone(m.Data)

@@ -10,8 +10,8 @@ import (
 )
 
 // progress returns what a commit stores: the offset below which every record is finished, and the
-// acks and nacks of later records. The caller must add the hash p.Check. idle reports that no
-// record is being processed, so that none could cause a crash.
+// acks and nacks of later records. The caller must set p.Check, the hash of the last record that p covers. idle reports
+// that no record is being processed, so that none could cause a crash.
 func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -33,8 +33,8 @@ func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 	return next, p, s.unacked == 0 && s.redrive.inFlight == 0 && !s.crashed
 }
 
-// finished returns the finished records above the first unfinished one, including those that
-// earlier holders of the partition finished.
+// finished returns the offsets of the finished records, which need no further delivery, after the first unfinished one.
+// It includes those that earlier holders of the partition finished.
 func (s *stream) finished() ranges {
 	all := s.window.finished()
 	for _, r := range s.cursor.acked {

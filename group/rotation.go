@@ -24,8 +24,8 @@ func (s *source) rotates() bool { return s.paths.Plain && s.shared == nil }
 func (c *claim) inCopy() bool { return c.file != nil && (c.rotated || c.file.State().Copied) }
 
 // followsHole reports whether the last committed record is the first of its file and comes after a run of NULs,
-// which truncating a file under its writer can leave. The hash in e is then unreliable, because delivery omits the
-// NULs from it, while a reset or an older release includes them.
+// which truncating a file under its writer can leave. The record's hash in e is then unreliable: a consumer hashes the
+// record without the NULs, while a reset of the group or an older release hashes it with them.
 func (c *claim) followsHole(e offsets.Entry) bool {
 	return e.Next == 1 && c.file != nil && c.file.State().Hole > 0
 }

@@ -41,7 +41,7 @@ func ToOffset(offset uint64) To { return To{kind: toOffset, offset: offset} }
 // timestamp field; if it is empty, the field is detected.
 func ToTime(t time.Time, field string) To { return ToSince(reader.TimeRange{Since: t, Field: field}) }
 
-// ToSince is like [ToTime] for r.Since, with the field, slack and Scan setting of r. It
+// ToSince is like [ToTime] for r.Since, with the Field, Slack, SlackTime and Scan of r. It
 // ignores r.Until. If older records follow the selected one, the group receives them too,
 // and the log's Logger receives a warning.
 func ToSince(r reader.TimeRange) To { return To{kind: toTime, times: r} }

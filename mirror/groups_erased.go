@@ -10,8 +10,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// warnErased reports the dead letters of a group that the source has deleted, and the copy still holds. A mirror never
-// deletes them itself, but a user who deletes a dead letter may need its record erased everywhere.
+// warnErased warns of dead letters of the named group that were deleted in the source but remain in the copy. A mirror
+// never deletes them itself, but a user who deletes a dead letter may need its record erased everywhere.
 func (j *job) warnErased(source, dest *snapshot, name string) {
 	copied := dest.groups[name]
 	for _, number := range slices.Sorted(maps.Keys(copied.dead)) {

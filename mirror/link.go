@@ -34,8 +34,8 @@ type link struct {
 	destID      position.ID        // its ID
 	lastCheck   string             // short hash of its last record; "" if that was never read
 	signed      *merkle.Checkpoint // its checkpoint, or nil
-	frontier    *merkle.Frontier   // the Merkle tree of that checkpoint; nil until this link has stored one
-	hashless    bool               // some of its hashes are lost, so no more are stored
+	frontier    *merkle.Frontier   // the right edge of that checkpoint's Merkle tree; nil until this link stores one
+	hashless    bool               // some of its Merkle tree hashes are lost, so no more are stored
 
 	sourceNext    uint64         // the next offset of the source at the last update
 	readable      uint64         // with Options.SkipExpired, the first offset of the source that can be read
@@ -54,7 +54,7 @@ func (l *link) run(ctx context.Context) error {
 			err = l.warnOfUnindexed(ctx)
 		}
 		if err != nil || !l.Follow {
-			// Close the logs before limited lets the next partition start, or a topic could have thousands of them open
+			// Close the logs before l.limited lets the next partition start, or a topic could have thousands of them open
 			// at once.
 			return l.close(err)
 		}
@@ -110,8 +110,9 @@ func (l *link) warnOfUnindexed(ctx context.Context) error {
 	return err
 }
 
-// copyPresent copies the records that the source has now. In an audit log, it waits for the last ones to be signed,
-// except in a follower whose destination is not object storage, which updates again soon anyway.
+// copyPresent copies the records that the source has now. In an audit log, it waits for the last ones to be signed. It
+// does not wait if the job follows and the destination is not object storage, because such a job copies again soon
+// anyway.
 func (l *link) copyPresent(ctx context.Context) error {
 	err := l.catchUp(ctx)
 	if l.Follow && !l.to.Can(store.Archival) {
@@ -161,8 +162,8 @@ func (l *link) follow(ctx context.Context) error {
 	}
 }
 
-// reopenReplaced fails if the source was moved or deleted, and compares the logs again
-// if it was replaced. Otherwise the reader would keep the old files open and stay idle.
+// reopenReplaced fails if the source was moved or deleted, and reopens it and compares the logs again if it was
+// replaced. Without this check, the reader would keep the old files open and stay idle.
 func (l *link) reopenReplaced(ctx context.Context) error {
 	if !l.source.plain && !l.source.segmented {
 		return nil // other backends detect a replacement at each read
@@ -226,7 +227,8 @@ func (l *link) open(ctx context.Context) error {
 // catchUp copies the records and the checkpoint that the source has now.
 //
 // A trim of the source does no harm while the destination is empty, because the copy can start later. But the trim can
-// remove hashes or records that are being read, which fails the attempt. catchUp then begins again.
+// remove records, or hashes of an audit log, while they are being read, which fails the attempt. catchUp then begins
+// again.
 func (l *link) catchUp(ctx context.Context) error {
 	const attempts = 10
 	for attempt, start := 1, l.next; ; attempt++ {

@@ -15,10 +15,10 @@ import (
 
 // settingsPlan says what becomes of the settings of a source.
 type settingsPlan struct {
-	all            partition.Config // all settings of the source, even those that it only keeps for a later copy
+	all            partition.Config // all settings of the source, even those that have no effect there
 	usable, unused partition.Config // those that do and do not have an effect in the destination
 	own            bool             // the destination has other settings that no mirror stored
-	stale          bool             // the destination's settings must be replaced by usable
+	stale          bool             // the destination's settings must be replaced by the field usable
 	err            error            // why the settings of either log are unknown
 }
 
@@ -74,8 +74,8 @@ func (j *job) planSettings(source, dest *snapshot) (p settingsPlan) {
 	return p
 }
 
-// storeSettings stores the settings in the destination if p says that they are stale, and records
-// in l which version the destination has.
+// storeSettings stores the settings in the destination if p says that they are stale, and records in l a hash of the
+// settings that a mirror has stored there.
 func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 	if p.stale {
 		p.err = partition.UpdateConfig(j.to.Path(), &partition.Options{NoCreate: true, AllowNetwork: j.AllowNetwork, FS: j.fs}, func(c *partition.Config) error {

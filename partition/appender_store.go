@@ -32,7 +32,7 @@ type storeAppender struct {
 }
 
 // maxPartBytes limits one request to the backend. A larger batch is sent in parts. The limit is
-// well within the 128 MiB that NATS queues for a stream.
+// well within the 128 MiB that NATS queues for a JetStream stream.
 const maxPartBytes = 32 << 20
 
 // errPayload returns the error for a record that exceeds the limit of its backend.
@@ -94,9 +94,9 @@ func (a *storeAppender) ReadFrom(r io.Reader) (int64, error) {
 	})
 }
 
-// put stores validated records, divided into parts of a size that the backend accepts. It returns
-// the runs that were stored, even after an error. If ctx ends, put stops between two parts, so that
-// the caller knows exactly which records are stored.
+// put stores validated records, divided into parts of a size that the backend accepts. Even after an error, it returns
+// the offsets of the stored records: head for the first part, and rest for the others. If ctx ends, put stops between
+// two parts, so that the caller knows exactly which records are stored.
 func (a *storeAppender) put(ctx context.Context, expect *uint64, data [][]byte, consecutive bool) (head run, rest []run, err error) {
 	for stored := 0; stored < len(data); {
 		if ctx.Err() != nil {

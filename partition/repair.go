@@ -32,9 +32,9 @@ type RepairOptions struct {
 	// Rewind is for a copy of an audit log that was made while the log was being written.
 	// If the records end before the log's checkpoint, Repair replaces that checkpoint with
 	// the latest earlier one that they match, and the records after it become unsigned.
-	// The candidates are the log's spare checkpoint and those in Checkpoint. A truncated
-	// log looks the same, so set Rewind only if you know how the copy was made. Repair
-	// does not rewind if one of those records differs from its stored hash or checksum.
+	// The candidates are the log's spare checkpoint and those in Checkpoint. A truncated log looks the same as such a
+	// copy, so set Rewind only if you know how the copy was made. Repair does not rewind if one of those records
+	// differs from its stored hash or checksum.
 	Rewind bool
 
 	// Checkpoint holds earlier results of [example.com/jlq/audit.Checkpoint], for Rewind.
@@ -67,10 +67,10 @@ type RepairReport struct {
 // changed or renumbered records are forgotten, as are those in damaged parts of their journal.
 //
 // A compressed segment whose records must change is decompressed first, and the original
-// is kept as <base>.zst.bad. One that another program has saved without a seek table is
-// compressed again, if all of it can be decoded. Even a plan then needs room for a compressed
-// copy in [os.TempDir]. Any other segment with a damaged seek table is left unchanged. An
-// incomplete plain file beside the intact compressed one is removed.
+// is kept as <base>.zst.bad. A compressed segment that another program has saved without a zstd seek table is
+// compressed again, if all of it can be decoded. Even a dry run then needs room for a compressed copy in [os.TempDir].
+// Any other segment with a damaged seek table is left unchanged. An incomplete uncompressed file beside the intact
+// compressed one is removed.
 //
 // The stored hashes of an audit log are rebuilt if its records lead to the signed root.
 // Otherwise they are kept, as are the checksums of unrepaired records, and the report's
@@ -132,8 +132,8 @@ const (
 	ActionPromise  = "promise"  // correct the start offset or durable watermark in partition.json
 	ActionMeta     = "meta"     // replace a damaged partition.json, or the missing one of an audit log
 	ActionChecksum = "checksum" // compute checksums from the current records
-	ActionRemove   = "remove"   // remove a plain file that holds only the beginning of the compressed one
-	ActionCompress = "compress" // give a segment that another program compressed a seek table
+	ActionRemove   = "remove"   // remove an uncompressed file that holds only the beginning of the compressed one
+	ActionCompress = "compress" // add a zstd seek table to a segment that another program compressed
 	ActionHashes   = "hashes"   // rebuild stored hashes of an audit log from its records
 	ActionRewind   = "rewind"   // return an audit log to the checkpoint that ends before Offset
 	ActionGroup    = "group"    // move a consumer group back to Offset

@@ -13,8 +13,8 @@ import (
 // commitTrim records the new start offset and the dropped segments in partition.json. In an audit
 // log, it first saves the edge: the hashes of dropped records that later proofs need. On a full
 // disk, it postpones saving the edge until the segments are removed, and frees space by deleting their checksums,
-// their search indexes and finally one index. If it still fails for lack of space, every record can be read and
-// verified.
+// their search indexes and finally one index. If commitTrim still fails for lack of space, every record can still be
+// read and verified.
 //
 // The effect of a power loss on a full disk, after each step:
 //

@@ -32,13 +32,13 @@ func chooseBlankRule(q *Query, s *Source) blankRule {
 	return omitTrailing
 }
 
-// hasPlainFile reports whether s or one of its members is a plain file or a stream.
+// hasPlainFile reports whether s, or one of the logs in the union s, is a plain file or a stream.
 func (s *Source) hasPlainFile() bool {
 	return slices.ContainsFunc(s.sources(), func(s *Source) bool { return s.plain })
 }
 
 // omits reports whether line is a blank line that the query leaves out without counting it as skipped.
-// Under [Skip] it returns false, because that policy counts every blank line.
+// If Query.OnBad is [Skip], it returns false, because that policy counts every blank line.
 func (r *run) omits(line []byte) bool {
 	if r.blank != omitEveryBlank || !jsonl.IsBlank(line) || r.OnBad == Skip {
 		return false
@@ -121,7 +121,7 @@ func (in *input) countBlankLines(spans ...reader.Span) (uint64, error) {
 	return private.Of(in.log).BlankLines(spans)
 }
 
-// settleBlankLines removes trailing blank lines from the resolved range or, if the query keeps them,
+// settleBlankLines removes trailing blank lines from the part of the input to read or, if the query keeps them,
 // warns that its count includes blank lines.
 func (in *input) settleBlankLines() error {
 	if in.run.blank != keepBlank {

@@ -157,7 +157,7 @@ func (p *logProgress) advance(set position.Set, rec *Record) error {
 }
 
 // confirmPeriod is how long a scan delivers a partition's records before it checks again that the
-// partition was not replaced. A scan that was held up could otherwise continue in the replacement's
+// partition was not replaced. A scan that was delayed could otherwise continue in the replacement's
 // segments.
 const confirmPeriod = 100 * time.Millisecond
 

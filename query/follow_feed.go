@@ -22,27 +22,28 @@ import (
 type feed interface {
 	// Rotated reports whether path is an older file of a rotated log, which Follow does not read.
 	Rotated(path string) bool
-	// Follow passes records to emit, from any goroutines, until ctx ends. rest maps the path of each
-	// member of the source to a query for its unread records. all is the query for any other log.
+	// Follow passes records to emit, from any goroutines, until ctx ends. The map rest has a query for the unread
+	// records of each log of the source, by path. Any other log is read with the query in the parameter all.
 	Follow(ctx context.Context, rest map[string]Query, all Query, emit func(path string, s *Source, rec *Record) error) error
 	// Joined announces that a new log has been given the next value of Record.Source. It is called on
 	// the goroutine that delivers results.
 	Joined(path string, s *Source)
 }
 
-// final reports whether s is an older file of a rotated log in a feed, and so gets no more records.
+// final reports whether q follows a changing set of logs, and s is an old file that log rotation has left among them.
+// Such a file gets no more records.
 func (q *Query) final(s *Source) bool {
 	return q.frontEnd.feed != nil && q.frontEnd.feed.Rotated(s.path)
 }
 
-// extensible returns a union of the members of s that more logs can be added to. Unlike Union, it does
-// so even for a single member.
+// extensible returns a union of the logs of s, to which more logs can be added. Unlike Union, it returns a union even
+// for a single log.
 func (s *Source) extensible() *Source {
 	return &Source{path: "the followed logs", members: new(slices.Clone(s.sources())), plain: true, streamed: s.streamed}
 }
 
-// identifyFiles records the identity of each followed plain file in its input, so that the feed can
-// find the file again after a rotation.
+// identifyFiles records the identity of each followed plain file in its input, so that following can continue in that
+// file even if another program has rotated it by then.
 func identifyFiles(inputs []*input) error {
 	for _, in := range inputs {
 		if !in.source.plain || in.source.format.Compression != "" || in.run.final(in.source) {
@@ -66,8 +67,8 @@ func identifyFiles(inputs []*input) error {
 	return nil
 }
 
-// unreadQueries returns, for the path of each member of the source, a copy of all that starts after
-// the records that the inputs have read.
+// unreadQueries returns a query for the path of each log that inputs belong to. Each is a copy of the parameter all,
+// changed to start after the records that the inputs have read.
 func unreadQueries(inputs []*input, all Query) (map[string]Query, error) {
 	rest := map[string]Query{}
 	for _, in := range inputs {
@@ -95,8 +96,8 @@ func unreadQueries(inputs []*input, all Query) (map[string]Query, error) {
 	return rest, nil
 }
 
-// fed yields the records of the feed, and adds each new log to the members of the source. A member is
-// never removed, because results refer to members by index.
+// fed yields the new records that r.frontEnd.feed supplies when the query follows a changing set of logs, such as a
+// directory. It adds each new log to r.source.members. A log is never removed, because results refer to logs by index.
 func (r *run) fed(yield func(arrival, error) bool) {
 	all := Query{OnBad: r.OnBad, Order: r.Order, Positions: r.Positions}
 	all.parent = parentOptions{parsedLater: r.parses(), forFeed: true}
@@ -156,7 +157,7 @@ func (r *run) fed(yield func(arrival, error) bool) {
 	yield(arrival{}, err)
 }
 
-// join adds the log at path to the members of the source, and returns its index. taken holds the short
+// join adds the log at path to the union r.source, and returns its index. taken holds the short
 // names in use. If the log's name is among them, it is named by its path.
 func (r *run) join(path string, s *Source, taken map[string]bool) int {
 	member := &Source{path: path, topic: s.topic, log: Input{ID: s.log.ID}} // This source is never read. It only supplies names.

@@ -15,8 +15,8 @@ type keyEntry []byte
 // These are the byte positions of the parts of a keyEntry.
 const (
 	keyEntryOffset = 0
-	keyEntryTime   = 8 // the time is in µs since 1970, or 0 if it is unknown or not needed
-	keyEntryLog    = 16
+	keyEntryTime   = 8  // the time is in µs since 1970, or 0 if it is unknown or not needed
+	keyEntryLog    = 16 // the number of the record's log among those that the query reads
 	keyEntryHash   = 20
 	keyEntrySize   = 24
 	keyEntryKey    = 28

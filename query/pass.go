@@ -55,15 +55,16 @@ func (r *run) runEarlierPasses() error {
 	return nil
 }
 
-// passResults is what the earlier passes of a query found. Later runs of the query can share it.
+// passResults is what a query found in its earlier passes, the preliminary reads for Query.Latest and Query.Related.
+// Later runs of the query can share it.
 type passResults struct {
 	ends     map[logKey]reader.Span // the offsets of each log that the passes read
 	latest   *latest                // nil without Query.Latest
 	relation *relation              // nil without Query.Related
 }
 
-// reusePasses adopts the results of another run's earlier passes. That run may still be using them, so
-// r gets its own copy of everything that changes.
+// reusePasses adopts what another run of the query has found for Query.Latest and Query.Related. That run may still be
+// using them, so r gets its own copy of everything that changes.
 func (r *run) reusePasses(earlier *passResults) {
 	r.ends = earlier.ends
 	r.notices.afterPass = true
@@ -77,7 +78,7 @@ func (r *run) reusePasses(earlier *passResults) {
 	}
 }
 
-// checkOfEnd returns a hash of the last record that the passes read in a plain file. It returns "" for
+// checkOfEnd returns a hash of the record of a plain file at which every pass of the query ends. It returns "" for
 // any other log, or if that record cannot be read.
 func (in *input) checkOfEnd() string {
 	end := in.run.ends[logKey{in.member, in.id.Partition}].To
@@ -91,7 +92,8 @@ func (in *input) checkOfEnd() string {
 	return position.Check(bytes.TrimSpace(record))
 }
 
-// confirmEnds fails if a file was truncated or rewritten between the passes, as by copytruncate.
+// confirmEnds fails if a file was truncated or rewritten, as by logrotate's copytruncate, between two passes of a query
+// that reads its logs more than once.
 func confirmEnds(inputs []*input) error {
 	for _, in := range inputs {
 		if in.endCheck != "" && in.checkOfEnd() != in.endCheck {
@@ -101,8 +103,8 @@ func confirmEnds(inputs []*input) error {
 	return nil
 }
 
-// newPass returns a run for an earlier pass. It delivers the matches in the whole range of r, in any
-// order, and forwards its events to r.
+// newPass returns a run for a preliminary read that Query.Latest or Query.Related needs. That run delivers the matches
+// in the whole range of r, in any order, and forwards its events to r.
 func (r *run) newPass() *run {
 	q := r.Query
 	q.Latest, q.Related, q.Sort, q.Spans, q.JQ, q.Take, q.Step = "", "", nil, nil, nil, Take{}, 0
@@ -124,7 +126,7 @@ func (r *run) newPass() *run {
 	return pass
 }
 
-// runPass executes pass, an earlier pass of r, on the same source.
+// runPass executes pass on the source of r. pass is a preliminary read that Query.Latest or Query.Related needs.
 func (r *run) runPass(pass *run, deliver func(*row) error) (Stats, error) {
 	stats, err := pass.execute(r.ctx, r.source, deliver)
 	r.notices.afterPass = true

@@ -18,8 +18,8 @@ import (
 // values.
 const maxIndexedValues, maxIndexedBytes = 5000, 1 << 20
 
-// relation is the state of Query.Related. An earlier pass collects the values, and the query
-// itself matches the records that have one.
+// relation is the state of Query.Related. An earlier pass over the logs collects the values that the matching records
+// have in that field. The query then selects every record that has one of those values.
 type relation struct {
 	values map[string]struct{} // the values of the matches, encoded by filter.AppendOrder
 	need   *words.Need         // the words to look up in a search index; nil if the values cannot be looked up
@@ -164,7 +164,7 @@ func (r *run) relate() (err error) {
 	return nil
 }
 
-// name describes the stage for Query.Explain.
+// name describes the selection by Query.Related, for Query.Explain. It returns "" if rel is nil.
 func (rel *relation) name(field string) string {
 	if rel == nil {
 		return ""

@@ -19,8 +19,8 @@ import (
 // This file uses the search index to skip blocks. A block is skipped only if reading it
 // would affect neither the results, nor their order, nor the reports of bad records.
 
-// trialRecords is the most records that a query with First or Last tries before it loads the search
-// index.
+// trialRecords is the most records that a query with First or Last tests to find out whether it can finish without
+// loading the search index.
 var trialRecords uint64 = 1000
 
 // noWords returns the reason why the query has no words to look up in a search index, for
@@ -185,8 +185,8 @@ func (in *input) wordsUnusable() string {
 	return ""
 }
 
-// skipBlocks sets in.skipped to the spans that the search index shows need not be read. The range must
-// be resolved.
+// skipBlocks sets in.skipped to the spans that the search index shows need not be read. in.spans must already hold the
+// offsets of the query's range.
 func (in *input) skipBlocks() {
 	r := in.run
 	if in.index == nil || len(in.spans) == 0 {
@@ -257,10 +257,10 @@ func (in *input) sampleFields(parts []part) {
 	}
 }
 
-// keepMergeKeys clears skip in the parts that determine the order of a merge. A record is merged by
-// the latest timestamp up to it in its log, or in reverse by the earliest from it on. Any record can
-// supply that timestamp, whether it matches or not. In reverse, a last record without a timestamp
-// counts as the earliest, so the last block is kept too.
+// keepMergeKeys clears skip in the parts that determine the order of a merge. A merge of logs orders each record by the
+// latest timestamp among it and the earlier records of its log. A reverse merge uses the earliest timestamp among it
+// and the later records. Any record can supply that timestamp, whether it matches the query or not. In reverse, a last
+// record without a timestamp counts as the earliest, so the last block is kept too.
 func keepMergeKeys(parts []part, reverse bool) {
 	order := slices.All(parts)
 	if reverse {
@@ -284,7 +284,8 @@ func keepMergeKeys(parts []part, reverse bool) {
 	}
 }
 
-// appendSpan appends s to ascending spans, joining it to an adjacent one.
+// appendSpan appends s to spans, which are in ascending order. If s starts where the last span ends, it extends that
+// span.
 func appendSpan(spans []reader.Span, s reader.Span) []reader.Span {
 	if last := len(spans) - 1; last >= 0 && spans[last].To == s.From {
 		spans[last].To = s.To

@@ -102,9 +102,9 @@ func newSpoolFile(from *Source) (*spoolFile, error) {
 	return f, nil
 }
 
-// Source returns a source that grows with the copy. It borrows f. While Fill runs, a query must be
-// limited to the records that exist when it starts, as a page is. Later records may lack their
-// origins.
+// Source returns a source that reads the copy as it grows. f must stay open while the source is used. While Fill runs,
+// a query must be limited to the records that exist when it starts, as a query for one page is. Later records may lack
+// their [Origin].
 func (f *spoolFile) Source() *Source {
 	return &Source{path: f.from.path, plain: true, opts: f.from.opts, origins: f.origins, log: Input{Log: f.log, ID: f.from.log.ID}}
 }
@@ -117,7 +117,7 @@ func (f *spoolFile) Grows() bool { return f.from.grows() }
 
 // Fill copies the stream for a viewer, and keeps following it if follow is set and it can grow. An
 // oversized record is reported to notify, and is replaced by a blank line if another record follows.
-// wrote receives the size of each write, on any goroutine, and an error from it ends the copy.
+// The function wrote receives the size of each write, on any goroutine, and an error from it ends the copy.
 func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), wrote func(bytes int) error) error {
 	f.wrote = wrote
 	err := f.fill(ctx, &Query{Follow: follow && f.Grows(), Notify: notify, parent: parentOptions{parsedLater: true}})
@@ -127,7 +127,7 @@ func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), w
 	return err
 }
 
-// spoolDelay is the longest that a record stays in the buffer while the stream pauses.
+// spoolDelay is the longest that a record of a stream stays buffered before it is written to the stream's temporary copy.
 const spoolDelay = 20 * time.Millisecond
 
 // fill runs q on the stream, and writes the results and their origins to the temporary files.
@@ -157,7 +157,8 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
 			f.lines = append(f.lines, '\n') // A blank line replaces each skipped record, so that later ones keep their offsets.
 		}
 		if rec.Origin.Name == name {
-			// Do not store the log's default name, because a union may later name the log by its path instead.
+			// Do not store the log's default name, because a union of several logs may later name this one by its path
+			// instead.
 			rec.Origin.Name = ""
 		}
 		if rec.Origin != (Origin{}) {
@@ -177,7 +178,7 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
 	return cmp.Or(f.flush(), f.file.Close(), err)
 }
 
-// flush writes the buffered lines. It writes their origins first, because a concurrent query looks up
+// flush writes the buffered lines to the copy. It writes the [Origin] of each first, because a concurrent query looks up
 // the origin of every line that it sees. The caller holds f.mu.
 func (f *spoolFile) flush() error {
 	if f.err != nil || len(f.lines) == 0 {

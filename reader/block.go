@@ -63,7 +63,7 @@ func (b *block) valid() bool {
 	return b.nulFree || !b.noNUL && bytes.Count(body, newline) == b.n
 }
 
-// startsLine reports whether line i starts the file or follows a newline. With noNUL, it may also
+// startsLine reports whether line i starts the file or follows a newline. If b.noNUL is set, it may also
 // follow a NUL byte, because a crash that zeroed the previous record may have zeroed its newline too.
 func (b *block) startsLine(i int) bool {
 	before := b.positions[i] - 1 - b.at
@@ -103,7 +103,7 @@ func (b *block) validPrefix() int {
 	return b.n
 }
 
-// validSuffix returns the number of the first line after the last invalid one.
+// validSuffix returns the number of the first line after the last invalid one, or 0 if all are valid.
 func (b *block) validSuffix() int {
 	for i := b.n - 1; i >= 0; i-- {
 		if b.defect(i) != "" {
@@ -133,8 +133,8 @@ type buffers struct {
 // several times as long if source and destination are at different offsets in a cache line.
 const cacheLine = 64
 
-// bytes returns a buffer of n bytes, aligned for the data at position. With fresh, the buffer is
-// newly allocated and never reused.
+// bytes returns a buffer of n bytes, aligned in a cache line like the file's data at position. If fresh is set, the
+// buffer is newly allocated and never reused.
 func (b *buffers) bytes(n int, position int64, fresh bool) []byte {
 	skew := int(position % cacheLine)
 	n += skew
@@ -170,15 +170,16 @@ func (b *buffers) positionBuffer(n int) []int64 {
 // grown returns s with length n. It does not keep the contents if it has to allocate.
 func grown[E any](s []E, n int) []E { return slices.Grow(s[:0], n)[:n] }
 
-// poisonLine overwrites line i in builds with invariants, so that a caller that kept the record too long notices.
+// poisonLine overwrites line i if the debugging constant invariants is true, so that a caller that kept the record too
+// long notices.
 func (r *Reader) poisonLine(i int) {
 	if invariants && i >= 0 && i < r.block.n && !r.log.opts.Retain {
 		poison(r.block.data(i))
 	}
 }
 
-// endBlock drops the current block. In builds with invariants, its memory is overwritten and never
-// reused, so that a caller that kept a slice notices.
+// endBlock drops the current block. If the debugging constant invariants is true, the block's memory is overwritten and
+// never reused, so that a caller that kept a slice notices.
 func (r *Reader) endBlock() {
 	if invariants && r.log != nil && !r.log.opts.Retain {
 		poison(r.buf[:cap(r.buf)])
@@ -193,6 +194,6 @@ func poison(p []byte) {
 	}
 }
 
-// poisonBytes is what overwrites expired records. It is long, because the race detector slows down each
-// copy by the same amount, whatever its size.
+// poisonBytes overwrites the data of records that the caller may no longer use, if the constant invariants is true. It
+// is long, because the race detector slows down each copy by the same amount, whatever its size.
 var poisonBytes = bytes.Repeat([]byte{0xCC}, 4<<10)

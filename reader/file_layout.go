@@ -221,8 +221,8 @@ func (l *fileSource) missingSegment(base uint64) *segment.SegmentAwayError {
 }
 
 // find returns the segment that holds offset and the offset at which it ends. It rereads the list of
-// segments if necessary. A trim may be in progress, so a segment counts as missing only once the start
-// offset is stable.
+// segments if necessary. A trim may be in progress, so a segment counts as missing only if rereading the list has left
+// the start offset unchanged.
 func (l *fileSource) find(offset uint64) (*slot, uint64, error) {
 	ly := l.layout.Load()
 	for {
@@ -304,9 +304,9 @@ func (l *fileSource) orphanAfter(last segment.Pair, files []segment.Files) (*seg
 	return nil, nil
 }
 
-// withoutLeftovers omits the files of unfinished or failed rolls from pairs. A writer that cannot finish
-// a roll may leave empty files, and the previous segment then grows past their base offset. Such files
-// can only follow the segment that partition.json names. known reports whether meta could be read.
+// withoutLeftovers omits the files of unfinished or failed rolls from pairs. A writer that cannot finish a roll may
+// leave empty files, and the previous segment then grows past their base offset. Such files can only follow the segment
+// of the durable watermark, meta.Synced.Base. known reports whether meta could be read.
 func (l *fileSource) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, known bool) ([]segment.Pair, error) {
 	n := len(pairs)
 	if l.live != nil {
@@ -338,9 +338,9 @@ func (l *fileSource) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, k
 	return kept, nil
 }
 
-// overlaps reports whether the base of pair lies within the segment before it, so that pair is not a
-// real segment. If pair has data, the size of the earlier index is not proof enough: that segment must also have a
-// valid record at pair.Base.
+// overlaps reports whether pair.Base lies among the offsets of the preceding segment, given as before. If so, pair is
+// not a real segment. If pair has data, the size of the preceding segment's index is not proof enough: that segment
+// must also have a valid record at pair.Base.
 func (l *fileSource) overlaps(before, pair segment.Pair) (bool, error) {
 	info, err := l.store.Stat(pair)
 	if err != nil {

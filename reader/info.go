@@ -107,7 +107,7 @@ func (l *fileSource) inspect(s *slot, info *Info) {
 	defer seg.release()
 	info.HasIndex = seg.useIndex
 	last := &info.Segments[len(info.Segments)-1]
-	if l.pin != nil { // The view stays with its open file, and the path may name another by now.
+	if l.pin != nil { // This view keeps reading one open file, although the path may name another by now.
 		last.Bytes, err = seg.size()
 		info.note(err)
 	}

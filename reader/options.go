@@ -128,7 +128,7 @@ type Options struct {
 	name          string        // replaces the path of a temporary copy in messages; takes precedence over Name
 	unmappedScans bool          // scans never map a segment into memory
 	smallBlocks   bool          // every read uses the small blocks of a follower
-	origins       jsonl.Origins // for a decoded stream, the times that its log format put around each record
+	origins       jsonl.Origins // for a decoded stream, finds the time in the prefix or wrapper that each record had
 }
 
 // filled returns a copy of o with its defaults; o may be nil.

@@ -13,7 +13,8 @@ import (
 // This file makes a long-lived cursor notice when a partition no longer has the records that it has read. Between
 // two blocks, another process may replace the partition or restore an older version of it.
 
-// lastRecordBytes limits the part of a record that a cursor keeps, so that large records cost no more.
+// lastRecordBytes limits how much of its last record a cursor keeps to detect that the log was replaced or edited.
+// Large records thus cost no more than small ones.
 const lastRecordBytes = 4 << 10
 
 // lastRecord is the last record that a cursor has loaded. If the log no longer has that record at that
@@ -79,9 +80,9 @@ func (r *partitionCursor) forward() (err error) {
 	return err
 }
 
-// disturbed reports whether the log may have been replaced, restored or edited. err is the result of the load just
-// made. The log counts as undisturbed if the file of the previously loaded record is unchanged, or is open and still
-// has that record.
+// disturbed reports whether the log may have been replaced, restored or edited. err is the result of loading the
+// current block. The log counts as undisturbed if the file of the previously loaded record is unchanged, or is open and
+// still has that record.
 func (r *partitionCursor) disturbed(err error) bool {
 	m, seg := &r.lastRecord, r.lease.seg
 	switch {

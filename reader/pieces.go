@@ -85,7 +85,7 @@ func (l *partitionSource) pieceEnd(from, to uint64) uint64 {
 		}
 	}
 	if from+n < to {
-		// End the piece where a checksum block starts. Two pieces that shared one would each read all of it.
+		// End the piece where a checksum block starts. Two pieces that shared a checksum block would each read all of it.
 		c, err := r.coverageAt(k + n)
 		c = c.ahead(k+n, k+n)
 		if err == nil && len(c.sums) > 0 && c.from > k {
@@ -157,9 +157,9 @@ func (l *Log) serialPieces(from, to uint64) iter.Seq[Piece] {
 	}
 }
 
-// pieces copies each block up to the limit of the read into its own [Piece]. If err, the result of setting
-// that limit, is not nil, the only piece has that error. After a block of a plain file, pieces may yield
-// further ones that do their own reading.
+// pieces reads blocks up to r.limit, and yields a copy of each as a [Piece]. err is the result of the call of r.bound
+// that set the limit. If it is not nil, there is only one piece, with that error, or none for io.EOF. After a block of
+// a plain file, pieces may yield further ones that do their own reading.
 func (r *Reader) pieces(err error, yield func(Piece) bool) {
 	plain, _ := r.cursor.(*plainCursor)
 	r.blocks(err, func(lines Lines, err error) bool {

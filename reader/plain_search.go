@@ -61,8 +61,8 @@ func (p *privateLog) LineEnd(ctx context.Context, position int64) (int64, error)
 }
 
 // AssumeLines records the offsets and positions of some lines of a plain file, in ascending
-// order, so that reads need not count the lines before them. It fails with [ErrChanged]
-// if the log does not read the file that info describes.
+// order, so that reads need not count the lines before them. It fails with [ErrChanged] if the open file is not the one
+// that info describes.
 func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
 	files, seg, _, err := (*Log)(p).openPlain()
 	if err != nil {

@@ -34,10 +34,10 @@ type Reader struct {
 	to      uint64 // the limit that the caller asked for
 	bounded bool   // the end of the read was fixed when it began, so later records are ignored
 	clamp   bool   // offsets outside the log are ignored instead of being an error
-	lostEnd error  // the error that follows the last record, if the log is truncated before to
+	lostEnd error  // the error that follows the last record, if the log has lost requested records at its end
 
 	floating   bool               // nothing was read yet, so a trim moves the start instead of failing the read
-	tail       *uint64            // the argument of Tail; nil after the first read
+	tail       *uint64            // the number of records passed to Log.Tail; nil after the first read
 	bad        badRange           // the records that caused the last error
 	skip       func(Damage) error // decides whether to continue after damage; nil fails the read
 	onMismatch MismatchPolicy
@@ -45,8 +45,8 @@ type Reader struct {
 	ctx        context.Context
 }
 
-// init resets the Reader for a read of l, and keeps its buffers. c is the cursor that embeds r, and
-// pool takes c back.
+// init resets the Reader for a read of l, and keeps its buffers. c is the cursor that embeds r, and goes back to pool
+// when the read ends.
 func (r *Reader) init(l *Log, c cursor, pool *sync.Pool, p purpose) {
 	*r = Reader{
 		log: l, cursor: c, pool: pool, purpose: p, buffers: r.buffers,

@@ -13,16 +13,16 @@ import (
 	"example.com/jlq/internal/storage/timesearch"
 )
 
-// WithTimeNotes returns a view of l whose searches by time record in notes why their results may be inexact. They
-// raise no notices of that, so the caller must report it. The searches must not run concurrently.
+// WithTimeNotes returns a view of l for searches by time. If the result of such a search may be inexact, it stores the
+// reason in *notes and raises no notice, so the caller must report it. The searches must not run concurrently.
 func (l *privateLog) WithTimeNotes(notes *timesearch.Notes) *Log {
 	v := *(*Log)(l)
 	v.isView, v.timeNotes = true, notes
 	return l.source.view(v)
 }
 
-// WithZones returns a view of l whose searches by time rely on zones, the known time ranges of parts of the
-// log. A view made by WithTimeNotes ignores them, and uses the zones in its notes.
+// WithZones returns a view of l whose searches by time rely on the given zones, the known time ranges of parts of the
+// log. A view made by WithTimeNotes ignores them, and uses Notes.Zones instead.
 func (l *privateLog) WithZones(zones []timesearch.Zone) *Log {
 	v := *(*Log)(l)
 	v.isView, v.timeZones = true, zones
@@ -44,7 +44,7 @@ func (l *Log) searchOffsets(ctx context.Context, r *TimeRange, start, next uint6
 	return (&timeLog{log: l, ctx: ctx, files: l.source.files()}).search(r, timesearch.Config{Start: start, End: next})
 }
 
-// searchPositions prepares a search of a plain file by position. The caller closes its File.
+// searchPositions prepares a search of a plain file by position. The caller must close the File of the result.
 func (l *Log) searchPositions(ctx context.Context, r *TimeRange) (*timesearch.Search, error) {
 	files, seg, size, err := l.openPlain()
 	if err != nil {
@@ -165,7 +165,7 @@ func (t *timeLog) Files() ([]timesearch.Stamped, error) {
 
 // statForRead describes the records file that the next read of s uses. It reopens a segment that was replaced.
 func (l *fileSource) statForRead(s *slot) (vfs.Info, error) {
-	if l.isPlain { // A plain file stays open through a rotation, so its path may name another file.
+	if l.isPlain { // Reads keep using the open file even if another program has renamed it, so its path may name another.
 		seg, err := l.acquire(s)
 		if err != nil {
 			return vfs.Info{}, err
@@ -184,8 +184,8 @@ func (l *fileSource) statForRead(s *slot) (vfs.Info, error) {
 	return info, err
 }
 
-// ByPosition returns a search by byte position if the log is a plain file, and otherwise nil. In a plain
-// file, each sample by offset would have to count a block of lines.
+// ByPosition returns a search by byte position if the log is a plain file, and otherwise nil. A search by offset would
+// have to count a block of the plain file's lines for each record that it samples.
 func (t *timeLog) ByPosition(r timesearch.Range) (*timesearch.Search, error) {
 	if _, plain := t.log.source.(*plainSource); !plain || t.file != nil {
 		return nil, nil

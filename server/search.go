@@ -184,7 +184,7 @@ type hit struct {
 type newest struct {
 	limit     int // the most hits to keep
 	truncate  int // the most bytes of each record to send
-	added     int // the bytes of the hits added since hits was last cut down to what fits
+	added     int // the bytes added to the field hits since it was last cut down to what fits in a response
 	timeField string
 	hits      []*hit
 }

@@ -27,7 +27,7 @@ type Writer struct {
 	durable    atomic.Uint64 // offset below which records survive a power loss
 	publishDue atomic.Bool   // the next append must publish the pending index entries
 
-	// committing is held while a group is written and accepted. It is taken after
+	// committing is held while a group of concurrent appends is written and accepted. It is taken after
 	// tasks.syncMu and before mu.
 	committing sync.Mutex
 
@@ -35,7 +35,7 @@ type Writer struct {
 	changed        *sync.Cond      // wakes callers that wait for exclusive access, space or a sync
 	active         *segment.Active // the open files of the segment that receives appends
 	stats          counts
-	err            error         // why the writer is poisoned or closed; never cleared
+	err            error         // why the writer has failed permanently or is closed; never cleared
 	publishErr     error         // the error of the last index write, which the next append retries
 	tickets        tickets       // the queue for exclusive access
 	blockedAppends int           // number of appends that wait for exclusive access to end
@@ -187,7 +187,7 @@ func (w *Writer) CheckNames() error {
 func (w *Writer) Sync() error { return w.syncAll() }
 
 // Close syncs and closes the files. Appends in progress complete, and later ones
-// fail with [fs.ErrClosed]. If the writer is poisoned, Close returns that error.
+// fail with [fs.ErrClosed]. If the writer has failed permanently, Close returns that error.
 // If another process holds the locks of a shared log, Close syncs this writer's
 // records and leaves the metadata to that process.
 //
@@ -218,8 +218,8 @@ func (w *Writer) Close() error {
 	return errors.Join(err, w.active.Close())
 }
 
-// tickets grant exclusive access in the order of arrival. Otherwise a goroutine that asks for it
-// in a loop could starve Close.
+// tickets grant exclusive access to a Writer, which blocks all other appends, in the order of arrival. Otherwise a
+// goroutine that asks for it in a loop could starve Close.
 type tickets struct {
 	next    uint64 // the ticket of the next caller
 	serving uint64 // the ticket that has exclusive access, or gets it next

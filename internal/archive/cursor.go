@@ -23,7 +23,7 @@ const (
 	decodeAhead    = 4 // blocks
 )
 
-// run is consecutive blocks of one object, which one request reads.
+// run holds consecutive blocks of one object in object storage, which a single request reads.
 type run struct {
 	done  chan struct{}
 	data  []byte // the stored bytes; nil if the object is missing or has the wrong size

@@ -80,11 +80,11 @@ func (r *ration) Open(name string, flag int, perm fs.FileMode) (File, error) {
 }
 
 // rationedFile is a read-only file that either has its own descriptor, or shares one with other files
-// and is reopened when its turn comes.
+// and is reopened for a read if another file has used that descriptor since.
 type rationedFile struct {
 	File   // the original handle, which may be closed; it only serves Name and refuses writes
 	ration *ration
-	own    atomic.Pointer[File] // the file's own descriptor; nil if it uses seat
+	own    atomic.Pointer[File] // the file's own descriptor; nil if it uses the shared one
 	closed atomic.Bool
 	seat   *seat // the shared descriptor; nil if the file has always had its own
 

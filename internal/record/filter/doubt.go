@@ -244,9 +244,9 @@ func (d *doc) doubtValue(doubt fact, o *operand, value []byte) bool {
 	return true
 }
 
-// verdict is the result of a condition in three-valued logic. A doubt is a comparison that the types
-// of its values decided, probably against the user's intent. The result is unknown if it depends on
-// one.
+// verdict is the result of a condition in three-valued logic. A doubt is a comparison whose outcome follows from the
+// types of its values, probably against the user's intent. The result is unknown if it depends on a doubt, and the
+// field doubts is then not zero.
 type verdict struct {
 	value   bool
 	doubts  facts

@@ -20,8 +20,8 @@ func (c *computed) misleading() bool { return c.value == 0 || c.float && c.whole
 
 const ringSize = 16
 
-// computedRing holds the latest numbers that a program has computed for one record. Their text can
-// lose information, such as that 3 is a float.
+// computedRing holds the latest numbers that a program has computed for one record. They are kept because their text
+// can lose information, such as that 3 is a float.
 type computedRing struct {
 	entries [ringSize]computed
 	added   uint // counts all numbers, including those that were overwritten

@@ -41,7 +41,7 @@ type Status struct {
 	Bucket     *Bucket     `json:"bucket,omitempty"`  // where a cluster stores topics, groups and settings; nil if there is no such store
 	Archive    *Archive    `json:"archive,omitempty"` // the total of the partitions; nil unless they are in object storage
 	Errors     []error     `json:"-"`                 // why partitions or groups of a topic are omitted
-	Streams    bool        `json:"-"`                 // the log is on a cluster, so each partition has a Stream instead of segments
+	Streams    bool        `json:"-"`                 // the log is on a cluster, so partitions have Log.Stream instead of segments
 
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression

@@ -10,13 +10,13 @@ import (
 // before that loses the whole change. start is always the first offset of the log.
 
 // SetClosed sets whether the next checkpoint states that the log was closed cleanly. That promises that every
-// record is signed, and that a writer will withdraw the statement before it stores another.
+// record is signed, and that a writer will withdraw the statement before it stores another record.
 func (s *Signer) SetClosed(closed bool) { s.head.Closed = closed }
 
 // Policy returns the signed policy, or nil. It must not be modified.
 func (s *Signer) Policy() *Policy { return s.authority.Policy }
 
-// Never is the result of [Signer.UntilDue] if the policy has no interval.
+// Never is the result of [Signer.UntilDue] if there is no policy or its SignInterval is 0.
 const Never = time.Duration(math.MaxInt64)
 
 // UntilDue returns the time until the policy asks for a new signature of an unchanged log.
@@ -38,14 +38,15 @@ func (s *Signer) ObserveStart(start uint64) error {
 	return s.noteBreach(start)
 }
 
-// MayTrim returns the offset below which records may be absent, according to the last checkpoint and to the
-// next one.
+// MayTrim returns the offset below which records may have been trimmed with authorization. The first result is
+// according to the last signed checkpoint, and the second according to the one that will be signed next.
 func (s *Signer) MayTrim() (last, next uint64) {
 	return s.authority.MayTrim(s.signed, now()), s.authority.MayTrim(&s.head, now())
 }
 
-// ObserveAway adds to the history that segments are missing within the offsets [from, to), although no trim of
-// them is allowed. Both are 0 if none is missing. It reports whether that differs from the last observation.
+// ObserveAway records in the history that segments are missing within the offsets [from, to), although no trim of them
+// is allowed. An empty range, [0, 0), means that none is missing. It reports whether that differs from the last
+// observation.
 func (s *Signer) ObserveAway(from, to uint64) (changed bool, err error) {
 	if old := s.authority.away; old.From == from && old.To == to {
 		return false, nil

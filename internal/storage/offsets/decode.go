@@ -164,7 +164,7 @@ func (d decoder) entry() (e Entry, err error) {
 	return e, err
 }
 
-// object reads an object, and calls field to read each value. It rejects duplicate keys.
+// object reads an object, and calls the function field with each key to read its value. It rejects duplicate keys.
 func (d decoder) object(field func(name string) error) error {
 	if err := d.delim('{'); err != nil {
 		return err

@@ -84,8 +84,8 @@ func loadOnce(fsys vfs.FS, p Paths) (state, error) {
 
 var errNoFile = errors.New("the file is missing")
 
-// readVersion reads offsets.json or its previous version. bad reports that the file is missing or damaged. err
-// reports that its state is unknown, because it is unreadable or has a newer format.
+// readVersion reads offsets.json or its previous version. The result bad reports that the file is missing or damaged.
+// The result err reports that its state is unknown, because it is unreadable or has a newer format.
 func readVersion(fsys vfs.FS, path string) (f File, data []byte, bad, err error) {
 	data, err = vfs.ReadFile(fsys, path, maxFileBytes)
 	switch {

@@ -38,12 +38,12 @@ type File struct {
 	mu       sync.Mutex
 	blob     segment.Blob
 	state    State
-	floor    int64  // the lowest position that may be read; earlier bytes of an archive are not stored
+	floor    int64  // the lowest position that may be read; earlier bytes of a compressed file are not kept
 	tail     []byte // the last bytes of the furthest whole line that was read, which ends at tailEnd
 	tailEnd  int64
 	size     int64     // the size of blob at the last check of its content
 	verified time.Time // the time of that check
-	notices  []error   // problems that the Walker has yet to report
+	notices  []error   // problems that the Walker that reads this file has yet to report
 }
 
 // Open opens one of the [Siblings] of the log at path. The result must be read forward: no read may start at a lower
@@ -56,8 +56,8 @@ func Open(fsys vfs.FS, path string, s Sibling) (*File, error) {
 	return f, err
 }
 
-// openFile opens s, a listed file of the log at path, for reading from position floor on. If its content no
-// longer matches fingerprint, the first read detects that.
+// openFile opens s, the current or a rotated file of the log at path. No read may start before the position floor. If
+// its content no longer matches fingerprint, the first read detects that.
 func openFile(fsys vfs.FS, path string, s *Sibling, fingerprint Fingerprint, floor int64) (*File, error) {
 	blob, hole, err := s.openContent(fsys, floor)
 	if err != nil {
@@ -89,8 +89,9 @@ func (f *File) peek(buf []byte, off int64) ([]byte, error) {
 
 var scratch = sync.Pool{New: func() any { return new([MaxHeadBytes + checkBytes]byte) }}
 
-// verify checks that f.blob still has the content of its fingerprint, and switches to a rotated copy if it
-// does not. shifted reports that the caller must repeat its last read or stat. The caller holds f.mu.
+// verify checks that f.blob still has the first bytes that f.state.Fingerprint describes, and the bytes that were read
+// last. If not, another program may have copied and truncated the file, so verify switches to the copy. shifted reports
+// that the caller must repeat its last read or stat. The caller holds f.mu.
 func (f *File) verify() (shifted bool, err error) {
 	fingerprint := &f.state.Fingerprint
 	if f.state.Copied || f.state.Rewritten {
@@ -156,28 +157,29 @@ func (f *File) verify() (shifted bool, err error) {
 	return shifted, nil
 }
 
-// isCurrent reports whether the log's path still names the file. A rotation copies and truncates only the file at that
-// path.
+// isCurrent reports whether the log's path still names the file. If not, f is safe from a rotation that copies and
+// truncates, because that affects only the file at the path.
 func (f *File) isCurrent() bool {
 	named, err := f.fsys.Stat(f.path)
 	return err == nil && named.Same(f.opened)
 }
 
-// fit reports whether s has the furthest line that was read from f, at the same position.
+// fit reports whether s has the bytes f.tail, which end the furthest line that was read from f, at the same position.
 func (f *File) fit(s *Sibling) Fit {
 	n := int64(len(f.tail))
 	return fitOf(s.read(f.tailEnd-n, n), n, position.Check(f.tail))
 }
 
-// endsWithinLine reports whether the bytes that were read up to end stop before a newline.
+// endsWithinLine reports whether end, the position up to which f was read, lies in a line whose newline has not been
+// read.
 func (f *File) endsWithinLine(end int64) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return end > f.tailEnd+1 && !f.state.Rewritten // The +1 allows for the NUL that follows a newline in UTF-16.
 }
 
-// useCopy switches to the rotated copy of the file, if there is one. replaced says that the file itself
-// has lost its content.
+// useCopy switches reads to the copy that a rotation has made of the file, if there is one. The parameter replaced says
+// that the original no longer has the content that was read.
 func (f *File) useCopy(replaced bool) error {
 	return examine(f.fsys, f.path, func(l *listing) error {
 		r := l.route(readPoint{f.state.Fingerprint, func(s *Sibling) Fit {
@@ -268,7 +270,7 @@ type State struct {
 	Fingerprint Fingerprint
 	Name        string // the last known path
 	Hole        int64  // the leading NULs that reads omit
-	Copied      bool   // reads use a copy, which does not grow
+	Copied      bool   // a rotation copied and truncated the file, so reads use the copy, which does not grow
 	Rewritten   bool   // the content was replaced, and there is no copy
 }
 

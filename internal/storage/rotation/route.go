@@ -15,8 +15,8 @@ import (
 // writing between the copy and the truncation.
 const copySlack = time.Minute
 
-// readPoint is the evidence of where a reader stopped: the fingerprint of its file, and a test of the bytes
-// that it read last.
+// readPoint is the evidence of where a reader stopped: the [Fingerprint] that identifies its file, and a test of the
+// bytes that it read last.
 type readPoint struct {
 	Fingerprint
 	fit func(*Sibling) Fit // compares a file with what the reader read last
@@ -28,7 +28,7 @@ type route struct {
 	at       *Sibling   // the file in which the reader stopped, or nil if it is gone
 	later    []*Sibling // the rotated files that follow, without empty files and copies
 	rotated  bool       // the log was rotated since the reader stopped
-	noSeries bool       // the reader's file is not named like a rotated one, so the later field may lack files
+	noSeries bool       // the reader's file is not named like a rotated one, so r.later may be incomplete
 
 	lost  error // records may be missing before the file r.at
 	gap   error // records may be missing between r.at and the next file
@@ -38,9 +38,10 @@ type route struct {
 
 // route finds the file in which a reader stopped, and the files after it.
 //
-// The files that follow are those named like the old file, in the order of their names. The lowest
-// number is the newest file, unless the predecessor of the old file has a lower number. The ages of
-// the files decide only if nothing else shows their order. Content decides the other cases:
+// The old file is the one in which the reader stopped. The files that follow are those named like it, in the order of
+// their names. In names such as app.log.1, the lowest number is the newest file, unless the predecessor of the old file
+// has a lower number. The ages of the files decide only if nothing else shows their order. Content decides the other
+// cases:
 //
 //   - If the current file begins with all of a rotated file, or with its first 64 KiB, that file is a
 //     backup or an unfinished copytruncate. It is not read.
@@ -83,8 +84,8 @@ func (l *listing) route(p readPoint) (r route) {
 	return r
 }
 
-// newestFit finds the file of a reader that saved no fingerprint. It returns the newest file that has the
-// bytes that were read last, or else the current file.
+// newestFit finds the file of a reader that saved no hash of the file's first bytes. It returns the newest file that
+// has the bytes that were read last, or else the current file.
 func (l *listing) newestFit(p readPoint) *Sibling {
 	if l.current != nil && len(l.files) > 0 && p.fit(l.current) != Fits {
 		for _, s := range slices.Backward(l.files) {
@@ -96,8 +97,8 @@ func (l *listing) newestFit(p readPoint) *Sibling {
 	return l.current
 }
 
-// firstWritten finds the oldest file that was written after m was taken. m describes a file that was empty
-// then.
+// firstWritten finds where to continue for a reader that stopped in an empty file, which m identifies. That is the
+// oldest file that has been written since.
 func (l *listing) firstWritten(m Fingerprint) (r route) {
 	// If m's file is still empty and unmodified, nothing was written to it, so the reader is still there. Check that
 	// first, because compressing an older file can give it a time after m.
@@ -110,8 +111,8 @@ func (l *listing) firstWritten(m Fingerprint) (r route) {
 		return m.sameInode(s) || !s.stray && !older && l.hasOwnRecords(s)
 	})
 	r.at = cmp.Or(l.oldestOriginal(files), l.current)
-	// kept reports whether m's file may still exist. Compression changes the inode, so for an archive only the time is
-	// compared.
+	// kept reports whether m's file may still exist. Compression changes the inode, so for a compressed file only the
+	// time is compared.
 	kept := l.current != nil && m.sameInode(l.current) || slices.ContainsFunc(l.files, func(s *Sibling) bool {
 		return m.sameInode(s) || s.Compressed && !s.stray && s.Info.ModTime.Unix() >= m.Modified/int64(time.Second)
 	})
@@ -128,8 +129,8 @@ func (l *listing) mayBeOlder(s *Sibling) error {
 	return doubtf("%s: %s is read as a new rotated file; if it is an older one that was changed, records are repeated", l.path, s.name())
 }
 
-// findCopy finds the rotated file that is a copy of the file in which the reader stopped, under another inode.
-// versions are the files that have the same content, but seem to be backups of the current file.
+// findCopy finds the rotated file that is a copy, with another inode, of the file in which the reader stopped. The
+// result versions lists files that also match the reader's file, but seem to be backups of the current file.
 func (l *listing) findCopy(p readPoint) (r route, versions []*Sibling) {
 	inPlace := l.current != nil && p.sameInode(l.current)
 	sameHead := l.current != nil && p.matches(l.current)
@@ -214,7 +215,7 @@ func (l *listing) findCopy(p readPoint) (r route, versions []*Sibling) {
 }
 
 // outsideSeries returns the route for a reader whose file is not among the rotated ones. That file is the
-// current one, has an unknown name, or is gone. versions are backups, which the route omits.
+// current one, has an unknown name, or is gone. The files in versions are backups, which the route omits.
 func (l *listing) outsideSeries(p readPoint, versions []*Sibling) route {
 	m := p.Fingerprint
 	previous := l.predecessor(m)
@@ -248,8 +249,8 @@ func (l *listing) outsideSeries(p readPoint, versions []*Sibling) route {
 	return r
 }
 
-// mayHaveExpired reports whether files that were rotated after m was taken may have been deleted. The oldest
-// are deleted first, so none is missing while m's file or its predecessor exists.
+// mayHaveExpired reports whether files that were rotated after m was recorded may have been deleted. Rotation deletes
+// the oldest first, so none is missing while the file that m identifies, or the one before it, exists.
 func (l *listing) mayHaveExpired(m Fingerprint) bool {
 	newer := filter(l.files, func(s *Sibling) bool { return s.modified() > m.Modified && !s.stray })
 	if len(newer) == 0 || m.Before == (priorFiles{}) && m.previousHead().HeadBytes == 0 || slices.ContainsFunc(l.files, m.sameFile) {
@@ -265,8 +266,8 @@ func (l *listing) mayHaveExpired(m Fingerprint) bool {
 	})
 }
 
-// gapAfter returns a warning if records may be missing between the rotated file at and later[0], and otherwise nil.
-// ordered says that the order of numbered files is certain, whatever their ages.
+// gapAfter returns a warning if records may be missing between two rotated files, the parameters at and later[0], and
+// otherwise nil. The parameter ordered says that the order of numbered files is certain, whatever their ages.
 func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 	after := l.after(at)
 	for _, s := range append([]*Sibling{at}, after...) {
@@ -284,8 +285,9 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 			newer = !ordered && s.number() >= 0 && s.series == at.series && s.Compressed == at.Compressed && byAge(*s, *at) > 0 && !slices.Contains(after, s)
 		}
 		copies := func(o *Sibling) bool { return o != s && o.continues(at) && isPrefix(s, o) }
-		// Warn of a newer file s unless it is only a copy. Always warn if at has a date and more files are named like s
-		// than like at: at may then be a backup whose original is gone, and s the real continuation.
+		// Warn of a newer file s unless it is only a copy. Always warn if the reader's file (at) has a date in its
+		// name, and more files are named like s than like it. The reader's file may then be a backup whose original is
+		// gone, and s the real continuation.
 		if newer && (at.number() < 0 && s.peers > at.peers || !l.isBackup(s) && !slices.ContainsFunc(l.files, copies)) {
 			return fmt.Errorf("%s: %s was not read, because its name does not follow %s; if it is a later part of the log, its records were missed", l.path, s.name(), at.name())
 		}
@@ -297,7 +299,7 @@ func filter(files []*Sibling, keep func(*Sibling) bool) []*Sibling {
 	return slices.DeleteFunc(slices.Clone(files), func(s *Sibling) bool { return !keep(s) })
 }
 
-// prefer is like filter, but keeps all files rather than none.
+// prefer returns the files that satisfy keep, or all files if none does.
 func prefer(files []*Sibling, keep func(*Sibling) bool) []*Sibling {
 	if kept := filter(files, keep); len(kept) > 0 {
 		return kept

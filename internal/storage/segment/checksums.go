@@ -15,8 +15,8 @@ import (
 )
 
 // maxUnsavedBlocks limits the checksums that are held in memory. Only a writer that often alternates with other writers
-// of the log reaches it, because each of its batches then starts a new block. Further checksums are computed from the
-// file when they are saved.
+// of the log reaches it, because each of its batches then starts a new block of records with its own checksum. Further
+// checksums are computed from the file when they are saved.
 const maxUnsavedBlocks = 2 * MaxUnsynced / checksum.BlockBytes
 
 // Checksums returns the path of the checksum file of a partition's segment.
@@ -35,9 +35,9 @@ type unsavedSums struct {
 	unsynced bool
 }
 
-// AddChecksums computes the checksums of appended lines, and keeps them in memory. first is the offset of the first
-// line, ends holds the position after each, and json reports whether they passed strict validation. A plain file has no
-// checksums.
+// AddChecksums computes the checksums of appended lines, and keeps them in memory. The parameter first is the offset of
+// the first line, ends holds the position after each line, and json reports whether they passed strict validation. A
+// plain file has no checksums.
 func (a *Active) AddChecksums(first uint64, lines []byte, ends []int64, json bool) {
 	if s := a.sums; s != nil && len(s.open) < maxUnsavedBlocks {
 		s.open.Add(first-a.Base, lines, ends, json)

@@ -83,7 +83,7 @@ type Span struct {
 // Contains reports whether the offset base is in s.
 func (s Span) Contains(base uint64) bool { return s.From <= base && base < s.To }
 
-// WithTrim returns m for a trim that is about to remove the segments in [from, start).
+// WithTrim returns m updated for a trim that is about to remove the segments in [from, start).
 // Segments that an earlier trim could not remove stay in Dropping.
 func (m Meta) WithTrim(from, start uint64) Meta {
 	if m.Dropping != (Span{}) {
@@ -99,7 +99,7 @@ type Boundary struct {
 	Position int64  `json:"position"`
 }
 
-// Strict reports whether the line at position in the segment base passed strict validation
+// Strict reports whether the line at position in the segment whose first offset is base passed strict validation
 // when it was written.
 func (m *Meta) Strict(base uint64, position int64) bool {
 	if m.Validate != ValidateStrictName || base < m.Unchecked.Base {
@@ -108,9 +108,9 @@ func (m *Meta) Strict(base uint64, position int64) bool {
 	return base > m.Unchecked.Base || position >= m.Unchecked.Position
 }
 
-// Takeover returns the metadata of a writer that has the modes of m and continues a log whose
-// records are durable up to end. old is the previous metadata. If it is nil, the log starts
-// at m.Start.
+// Takeover returns the metadata for a writer that has just opened a log. m holds that writer's sync and validation
+// modes. The log's records are durable up to end. The parameter old is the previous metadata. If it is nil, the log
+// starts at m.Start.
 func (m Meta) Takeover(old *Meta, end Boundary) Meta {
 	m.Format, m.Synced, m.Unchecked, m.Created = Format, end, Boundary{}, time.Time{}
 	if m.Validate == ValidateStrictName {
@@ -132,7 +132,7 @@ func (m Meta) Takeover(old *Meta, end Boundary) Meta {
 	return m
 }
 
-// Rolled returns m for a new segment at base. All earlier records must be durable.
+// Rolled returns m updated for a new active segment whose first offset is base. All earlier records must be durable.
 func (m Meta) Rolled(base uint64, now time.Time) Meta {
 	m.Synced, m.Created = Boundary{Base: base}, Timestamp(now)
 	return m
@@ -141,7 +141,7 @@ func (m Meta) Rolled(base uint64, now time.Time) Meta {
 // Timestamp returns t as partition.json stores it: in UTC, to the millisecond.
 func Timestamp(t time.Time) time.Time { return t.UTC().Truncate(time.Millisecond) }
 
-// UpTo returns end if that is earlier in the same segment, and otherwise m.
+// UpTo returns the earlier of m and end if they are in the same segment, and otherwise m.
 func (m Boundary) UpTo(end Boundary) Boundary {
 	if m.Base == end.Base {
 		m.Position = min(m.Position, end.Position)
@@ -196,7 +196,7 @@ func (r *MetaReader) parse(data []byte) (Meta, error) {
 	return m, err
 }
 
-// CheckFormat checks the format version of a JSON file. One above known gives an error that
+// CheckFormat checks the format version of a JSON file. A version higher than the parameter known gives an error that
 // matches [ErrNewerFormat]. It decodes no other field, because a newer version may have
 // changed their types.
 func CheckFormat(data []byte, known int) error {

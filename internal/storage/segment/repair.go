@@ -10,8 +10,8 @@ import (
 
 // This file exports the steps of recovery that a repair of the log also needs.
 
-// OpenForRepair opens a segment like [Set.Open], but rejects links, because a repair must not write through
-// them.
+// OpenForRepair opens a segment like [Set.Open], but rejects symbolic and hard links,
+// because a repair must not write through them.
 func (s Set) OpenForRepair(p Pair) (*Handle, error) {
 	if err := RequireRegular(s.FS, p.Records); ignoreMissing(err) != nil {
 		return nil, err
@@ -25,7 +25,7 @@ func (s Set) OpenForRepair(p Pair) (*Handle, error) {
 	return h, err
 }
 
-// RewriteUnsynced makes the bytes [synced, end) of rec durable, reading them through src.
+// RewriteUnsynced makes the bytes [synced, end) of rec durable, by reading them from src and writing them again.
 // After a failed fsync they may be only in the page cache and marked clean, so a sync
 // alone would not write them.
 func RewriteUnsynced(fsys vfs.FS, rec vfs.File, src io.ReaderAt, synced, end int64, maxLine int) error {

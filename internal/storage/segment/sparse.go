@@ -7,7 +7,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// copyBlock is the size of each copied block, and so of the smallest hole.
+// copyBlock is how many bytes copySparse copies at once, and so the size of the smallest hole that it leaves in a file.
 const copyBlock = 64 << 10
 
 var nulBlock [copyBlock]byte

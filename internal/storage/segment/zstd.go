@@ -62,7 +62,7 @@ type zstdBlob struct {
 	badTable error // why the seek table is unusable; nil unless h.Frames is nil
 }
 
-// readTable sets the handle's Frames, and its size to that of the lines.
+// readTable reads the zstd seek table into z.h.Frames, and sets z.h.RecInfo.Size to the uncompressed size.
 func (z *zstdBlob) readTable() (err error) {
 	h := z.h
 	var indexed int64
@@ -129,7 +129,7 @@ func (z *zstdBlob) locate(damage *seekable.DamageError) error {
 	return e
 }
 
-// Stat describes the compressed file, but with the size of the lines.
+// Stat describes the compressed file, but with its uncompressed size.
 func (z *zstdBlob) Stat() (vfs.Info, error) {
 	info, err := z.file.Stat()
 	info.Size = z.h.RecInfo.Size

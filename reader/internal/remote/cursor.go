@@ -31,7 +31,7 @@ type Cursor struct {
 	caller    Caller
 	rejectNUL bool         // a record with a NUL byte is unreadable
 	archive   store.Cursor // nil unless the log is a store.Archive
-	backStep  uint64       // how many records the next backward read of messages asks for
+	backStep  uint64       // how many records the next backward read from a cluster asks for
 }
 
 // Cursor returns a cursor, which the caller must stop. With rejectNUL, a record that contains a NUL
@@ -45,7 +45,7 @@ func (l *Log) Cursor(caller Caller, rejectNUL bool) Cursor {
 }
 
 // Forward returns a block that starts at offset from, and ends at offset to or earlier. The range must
-// not be empty. If the log stores messages, the block has about size bytes or fewer.
+// not be empty. If the log is on a cluster, the block has about size bytes or fewer.
 func (c *Cursor) Forward(ctx context.Context, from, to uint64, size int) (Block, error) {
 	if c.archive != nil {
 		lines, err := c.archiveForward(ctx, from, to)
@@ -54,8 +54,8 @@ func (c *Cursor) Forward(ctx context.Context, from, to uint64, size int) (Block,
 	return c.messagesForward(ctx, from, to, size)
 }
 
-// Backward returns a block that ends before offset to, or io.EOF if the log starts there. If the log
-// stores messages, successive blocks approach size bytes, and have at most maxRecords.
+// Backward returns a block that ends before offset to, or io.EOF if the log starts there. If the log is on a cluster,
+// the sizes of successive blocks approach size bytes, and each has at most maxRecords records.
 func (c *Cursor) Backward(ctx context.Context, to, size, maxRecords uint64) (Block, error) {
 	if c.archive != nil {
 		lines, err := c.archiveBackward(ctx, to)
