@@ -10,9 +10,9 @@ import (
 // the stream's lock. That lock costs as much as reading a record. A burst covers only records that
 // the reader has in memory, so it cannot block or fail.
 //
-// During a burst, the stream's reader and window stay at the first record, and the upper bits of Message.state
-// count the records delivered. One compare-and-swap on Message.state thus finishes a record and puts the next one
-// in flight, or finds that the burst has ended.
+// During a burst, the stream's reader and its window (the list of unfinished records) stay at the first record, and the
+// upper bits of Message.state count the records delivered. One compare-and-swap on Message.state thus finishes a record
+// and puts the next one in flight, or finds that the burst has ended.
 //
 // Taking the stream's lock ends the burst, clears the count, and brings the reader and the window up to date. Code
 // that must interrupt delivery therefore has to take the lock.
@@ -26,20 +26,21 @@ type burst struct {
 	positions []int64  // file position of each record, and of the end of the last
 }
 
-// The low two bits of Message.state hold the state. The others count the records of a burst.
+// The low two bits of Message.state hold the state, such as acked. The others count the records of a burst, which is a
+// series of records that one Message carries in turn, without locking.
 const (
 	countShift = 2
 	stateMask  = 1<<countShift - 1
 )
 
-// data returns record i of the burst.
+// data returns record i of b, counted from 0, without its newline.
 func (b *burst) data(i uint32) []byte {
 	start, end := b.positions[i]-b.positions[0], b.positions[i+1]-1-b.positions[0]
 	return b.lines[start:end:end]
 }
 
-// startBurst lets the buffered records after m be delivered without the stream's lock, each by reusing m. m has
-// just received a record. The call must be the last step under the lock.
+// startBurst starts a burst: the buffered records after the one that m has just received are delivered without s.mu,
+// each by reusing m. The call must be the last step under the lock.
 func (s *stream) startBurst(m *Message) {
 	lines, positions := private.Of(s.cursor.r).Buffered()
 	records := s.beforeBlank(s.until - m.Offset)
@@ -75,8 +76,8 @@ type streamLock struct {
 	stream *stream
 }
 
-// Lock takes the lock. If a burst has been delivering records without it, Lock ends the burst and
-// advances the reader and the window of unfinished records to its last one.
+// Lock takes the lock. If records were being delivered without the lock (a burst), Lock ends that. It then advances the
+// reader and the list of unfinished records to the record that was delivered last.
 func (l *streamLock) Lock() {
 	l.mutex.Lock()
 	s := l.stream

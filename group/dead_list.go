@@ -108,7 +108,7 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 	return true, nil
 }
 
-// lastLetters reads the dead-letter partition log, and maps each original record to the offset of its latest dead
+// lastLetters reads log, a partition of dead letters, and maps each original record to the offset of its latest dead
 // letter.
 func lastLetters(ctx context.Context, log *reader.Log) (map[origin]uint64, error) {
 	last := map[origin]uint64{}
@@ -149,15 +149,15 @@ func (g *Group) Redrive(ctx context.Context, choose func(DeadLetter) bool) (int,
 	})
 }
 
-// DropDead marks dead letters as settled, so that they are no longer listed or
+// DropDead marks dead letters as dealt with, so that they are no longer listed or
 // redriven. It selects and counts them like [Group.Redrive]. They remain in the
 // dead-letter partition until that is trimmed.
 func (g *Group) DropDead(ctx context.Context, choose func(DeadLetter) bool) (int, error) {
 	return g.updateLetters(ctx, choose, (*redriveState).settle, func(DeadLetter) error { return nil })
 }
 
-// updateLetters calls do for each dead letter that choose selects, to change its state in redrive.json, and
-// returns their number. It skips those for which refuse returns an error, and joins these errors. It updates one
+// updateLetters applies the function do to each dead letter that choose selects, to change its state in redrive.json,
+// and returns their number. It skips those for which refuse returns an error, and joins these errors. It updates one
 // partition at a time.
 func (g *Group) updateLetters(ctx context.Context, choose func(DeadLetter) bool, do func(*redriveState, uint64), refuse func(DeadLetter) error) (n int, err error) {
 	chosen := map[int][]uint64{}

@@ -13,16 +13,16 @@ import (
 // been delivered. To keep that from dead-lettering a record, the flag is set early only if no crash was charged to
 // the record yet, and Options.MaxAttempts would leave it two more attempts.
 
-// enoughAttempts is the lowest Options.MaxAttempts at which a partition may be flagged in the offsets file as
-// having records in flight before it delivers any. A crash then costs its next record one attempt, and leaves it
-// two.
+// enoughAttempts is the lowest Options.MaxAttempts at which the offsets file may say in advance that a partition has
+// records in flight. A crash then counts as an attempt for a record that may never have been delivered, and this limit
+// leaves that record two more.
 const enoughAttempts = 3
 
-// hold durably sets the partition's Held flag in the offsets file, from which the next holder learns of a crash
-// with records in flight. The caller must already count its record as in flight, so that a concurrent commit does
-// not clear the flag again.
+// hold durably sets the partition's Held flag in the offsets file, from which the next member to claim the partition
+// learns of a crash with records in flight. The caller must already count the record that it is about to deliver as in
+// flight, so that a concurrent commit does not clear the flag again.
 //
-// If another holder has taken the partition, the stream ends.
+// If another member has taken the partition, s stops delivering.
 func (m *Member) hold(s *stream) error {
 	m.commitMu.Lock()
 	err := m.saveHeld(s.claim)
@@ -96,8 +96,8 @@ func (m *Member) aboutToDeliver(c *claim) (all []*claim) {
 	return all
 }
 
-// readAhead buffers the next record of an idle, unfiltered stream and reports
-// whether there is one.
+// readAhead buffers the partition's next record, and reports whether there is one. It reports false without reading if
+// a filter is set, a record is in flight, or delivery cannot simply continue.
 func (s *stream) readAhead() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -35,10 +35,9 @@ func (m *Member) Messages(ctx context.Context) iter.Seq2[*Message, error] {
 }
 
 // MessagesToEnd is like [Member.Messages], but stops at the end offset that each
-// partition had when the iteration first read it. It ends without an error once
-// no retries are pending. If other members hold all partitions, it waits for
-// one. It also reads the files that follow a rotated plain file, each once all
-// messages of the previous one are finished.
+// partition had when the iteration first read it. It ends without an error once no retries are pending. If other
+// members hold all partitions, it waits until it gets a partition. If another program has rotated a plain file, it also
+// reads the newer files, each once all messages of the previous file are finished.
 func (m *Member) MessagesToEnd(ctx context.Context) iter.Seq2[*Message, error] {
 	return m.messages(ctx, loop{toEnd: true})
 }
@@ -85,7 +84,7 @@ type loop struct {
 	ordered   bool // a record that waits for its retry also blocks its partition
 	noWait    bool // return ErrNone instead of waiting
 
-	s      *stream          // the stream being served
+	s      *stream          // the partition that is being served
 	i      int              // its index in Member.list, modulo the length
 	seen   map[*stream]bool // the streams that have this loop's settings
 	tails  []reader.Place   // the next offset of each log that has no more records, to wait on
@@ -100,8 +99,8 @@ func (p *loop) next() (*Message, error) {
 			return nil, context.Cause(p.ctx)
 		}
 		if p.s != nil && p.m.quota > 0 && !p.ordered {
-			// Stay with the current partition until its quota is used. An ordered loop skips this and moves to the
-			// next partition on every call, because it builds its batches with TryMore.
+			// Stay with the current partition for up to roundRobinBatch messages. An ordered loop skips this and moves
+			// to the next partition on every call, because it builds its batches with TryMore.
 			p.m.quota--
 			if msg := p.s.burst.next(); msg != nil {
 				return msg, nil
@@ -122,7 +121,7 @@ func (p *loop) next() (*Message, error) {
 }
 
 // isConsumerError reports whether err is a real error for the consumer, and not one of the values
-// with which a stream says that it has no message now.
+// with which stream.pull says that its partition has no message now.
 func isConsumerError(err error) bool {
 	switch err {
 	case nil, errEnd, errBlocked, errRetryLater, errYield:
@@ -131,8 +130,8 @@ func isConsumerError(err error) bool {
 	return true
 }
 
-// round pulls from each partition once, and waits if none has a message. errRetryLater means
-// that the caller must call it again.
+// round pulls from each partition once, and waits if none has a message. errRetryLater means that the caller must call
+// round again.
 func (p *loop) round() (*Message, error) {
 	if p.m.ctx.Err() != nil {
 		return nil, context.Cause(p.m.ctx)
@@ -238,8 +237,8 @@ func (p *loop) close() {
 // noEnd is the end offset of an iteration that follows the log.
 const noEnd = math.MaxUint64
 
-// due returns the time of the stream's next retry, or the argument before if that is earlier. For a stream that
-// cannot deliver now, it returns before, because an overdue retry would make the delivery loop spin.
+// due returns the earlier of two times: its argument, and the partition's next retry. If the partition cannot deliver
+// now, it returns the argument, because an overdue retry would make the delivery loop spin.
 func (s *stream) due(before time.Time) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -260,8 +259,8 @@ func (s *stream) due(before time.Time) time.Time {
 }
 
 // caughtUp reports whether all records of the iteration were delivered and no retry or
-// redrive is pending. If finish is set, they must also be acked or nacked. A stopped,
-// paused or failing stream counts as ended.
+// redrive is pending. If finish is set, the records must also be acked or nacked. A stopped, paused or failing
+// partition counts as caught up.
 func (s *stream) caughtUp(finish bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

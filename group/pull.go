@@ -10,7 +10,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// These are the reasons why a stream has no message now. None of them reaches the consumer.
+// These are the reasons why a stream, which delivers the records of one partition, has no message now. None of them
+// reaches the consumer.
 var (
 	errEnd        = errors.New("at the end of the log")
 	errBlocked    = errors.New("waiting for an ack or nack")
@@ -18,11 +19,12 @@ var (
 	errYield      = errors.New("pull again")
 )
 
-// skipBatch is the most records that a filter skips before pull returns errYield.
+// skipBatch is the most records that a filter skips in a row. stream.pull then returns errYield, so that other
+// partitions get a turn.
 const skipBatch = 4096
 
-// deferred is a step of pull that writes to disk or calls the consumer's code, and so runs
-// without the stream's lock. If it returns neither a message nor an error, pull continues.
+// deferred is a step of stream.pull that writes to disk or calls the consumer's code, and so runs without the lock
+// stream.mu. If it returns neither a message nor an error, pull goes on looking for a message.
 type deferred func() (*Message, error)
 
 // pull returns the next message. If there is none, it returns errEnd, errBlocked, errRetryLater,
@@ -42,7 +44,7 @@ func (s *stream) pull() (*Message, error) {
 	}
 }
 
-// next looks for the next message under the stream's lock. It returns the message, an error, or a
+// next looks for the partition's next message while it holds s.mu. It returns the message, an error, or a
 // step that the caller must run without the lock.
 func (s *stream) next() (m *Message, work deferred, err error) {
 	s.mu.Lock()
@@ -70,8 +72,8 @@ func (s *stream) next() (m *Message, work deferred, err error) {
 	return s.nextRecord()
 }
 
-// retireCurrent finishes the current message if it was acked. Otherwise it copies its Data,
-// which the next read would overwrite.
+// retireCurrent finishes s.cur, the message that was delivered last, if that was acked. Otherwise it copies the
+// message's Data, which the next read would overwrite.
 func (s *stream) retireCurrent() {
 	m := s.cur
 	if m == nil {
@@ -130,7 +132,8 @@ func (s *stream) nextRedelivery() (*Message, deferred) {
 	return nil, nil
 }
 
-// deliverRetry delivers a message from the retry queue, or repeats the step that failed.
+// deliverRetry delivers a message from the retry queue, or returns a step to run without s.mu: a new attempt to store m
+// as a dead letter, or to prepare it for delivery.
 func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 	switch x := m.extra; {
 	case x != nil && x.deadReason != nil:
@@ -140,7 +143,8 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 		x.unprepared = false
 		return nil, func() (*Message, error) { return s.prepare(m, x.rejected) }
 	case !s.claim.mayDeliver.Load():
-		// While m waited, a commit stored that no record is in flight. prepare corrects the offsets file first.
+		// While m waited, a commit cleared the flag in the offsets file that says that records are in flight. prepare
+		// sets it again before m is delivered.
 		return nil, func() (*Message, error) { return s.prepare(m, nil) }
 	}
 	s.cur = m
@@ -151,7 +155,7 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 func (s *stream) nextRecord() (*Message, deferred, error) {
 	for range skipBatch {
 		if len(s.cursor.acked) > 0 {
-			// Move past the records that an earlier holder finished.
+			// Move past the records that an earlier holder of the partition finished.
 			if to := s.cursor.acked.skip(s.window.next, 0); to > s.window.next {
 				s.window.pass(to)
 				s.cursor.seek(to)
@@ -266,8 +270,8 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 // not nil or decoding fails, m becomes a dead letter and prepare returns no message.
 func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
 	if !s.claim.mayDeliver.Load() {
-		// hold stores that the partition has records in flight, so that the next holder counts a crash as an
-		// attempt.
+		// hold stores that the partition has records in flight, so that the next member to claim it counts a crash as a
+		// delivery attempt.
 		if err := s.m.hold(s); err != nil {
 			s.mu.Lock()
 			defer s.mu.Unlock()

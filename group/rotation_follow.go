@@ -8,17 +8,17 @@ import (
 	"example.com/jlq/internal/storage/rotation"
 )
 
-// tailState tracks a stream that has reached the end of a plain file. It belongs to the delivering
-// goroutine.
+// tailState is the state of delivery at the end of a plain file, which another program may rotate. It belongs to the
+// delivering goroutine.
 type tailState struct {
 	rotating bool  // the file was rotated or replaced, and the group has yet to move to the new one
 	size     int64 // the file's size before the last read; -1 if unknown
 	leaving  bool  // the file before this one was checked a final time for records appended after the group left it
 }
 
-// atEnd handles the end of the claim's log. If a plain file was rotated, its records must be
-// finished before the group moves to the next file. changed reports that the file no longer
-// has the last record that was read.
+// atEnd handles the end of the claim's log. If another program has rotated (renamed or copied away) a plain file, its
+// records must be finished before the group moves to the next file. changed reports that the file no longer has the
+// last record that was read.
 func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	c := s.claim
 	s.tail.rotating = false
@@ -173,9 +173,9 @@ func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	return m.drop(s)
 }
 
-// reclaim commits and releases a plain file that was edited. The next claim continues in
-// the new file if that has the consumed records. Otherwise the group can be reset, because
-// no member holds the partition.
+// reclaim commits and releases a plain file that was edited. The member that claims it next continues in the edited
+// file, if that still has the consumed records. If it does not, the release lets the user reset the group's offset,
+// which requires that no member holds the partition.
 func (m *Member) reclaim(s *stream) error {
 	if m.g.opts.NoCommit {
 		c, next := s.claim, s.position()

@@ -37,16 +37,16 @@ func awaitTrim(ctx context.Context, log *reader.Log, announced uint64) error {
 	return nil
 }
 
-// floats reports whether a new member begins at the first record that it can read, without
-// reporting the records that are trimmed while it starts. That applies to a group that the offsets
-// file does not have yet, on a cluster, whose servers can expire records several times a second.
+// floats reports whether a new member begins at the first record that it can read, without reporting the records that
+// are trimmed while it starts. That applies only on a cluster, whose servers can expire records several times a second.
+// The group must begin at the start of the log, and not be in the offsets file yet.
 func (g *Group) floats(file offsets.File) bool {
 	return file.Groups[g.name] == nil && g.opts.Start.kind == toStart && g.src.loc.Can(store.Replication)
 }
 
-// avoidTrim advances e.Next, the offset that to has selected, if a trim that began meanwhile will delete that
+// avoidTrim advances e.Next, the offset that was selected for this To, if a trim that began meanwhile will delete that
 // record. earlier and announced are the log's planned start according to the offsets file, before and after the
-// selection. If to names an exact offset, avoidTrim fails instead of advancing.
+// selection. If the To names an exact offset, avoidTrim fails instead of advancing.
 func (to To) avoidTrim(e *offsets.Entry, earlier, announced uint64) error {
 	switch {
 	case announced == earlier || announced <= e.Next:

@@ -24,7 +24,7 @@ type endpoint struct {
 }
 
 // backend has the steps that depend on whether an endpoint is in local files, on a cluster or in
-// object storage. The methods from open on write to a destination, and their argument l is the copy
+// object storage. The method open and those listed after it write to a destination, and their argument l is the copy
 // in progress. Only open acquires resources.
 type backend interface {
 	// hashes returns a reader of the stored hashes of the Merkle tree that c signs.
@@ -46,8 +46,8 @@ type backend interface {
 	batchLimits() (records, bytes int)
 	// maxBatch returns the most records that append accepts.
 	maxBatch() int
-	// append stores leading records at l.next, at least one unless it fails. lines holds the same
-	// records. c is the checkpoint that will sign them, or nil. stored is also valid after an error.
+	// append stores the first records, at least one, at offset l.next, and returns how many. lines is the text of all the
+	// records. c is the checkpoint that will sign them, or nil. After an error, stored is still valid and may be 0.
 	append(ctx context.Context, l *link, lines []byte, records [][]byte, c *merkle.Checkpoint) (stored int, err error)
 	// published returns the offset below which readers of the destination see every record. The source may trim the
 	// records below that offset.

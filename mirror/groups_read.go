@@ -122,8 +122,8 @@ func replaceable(source, dest *snapshot, item, digest string) bool {
 	return dest.ledger.has(item, digest) || source.ledger.has(item, digest)
 }
 
-// snapshot reads the groups and settings of a log. It reads the offsets first, so the dead letters
-// include those of every record that the offsets have passed.
+// snapshot reads the groups and settings of a log. A group stores a dead letter before it commits past the failed
+// record. snapshot therefore reads the offsets first, so that it misses no dead letter of a record below them.
 func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err error) {
 	s := &snapshot{groups: map[string]groupState{}}
 	s.paths, err = offsets.Locate(log.Location)
@@ -162,8 +162,8 @@ func (j *job) snapshot(ctx context.Context, log endpoint) (_ *snapshot, err erro
 		}
 		g := groupState{entries: portable(entries)}
 		if file := entries["0"].File.Fingerprint; s.paths.Plain && file.Head != "" {
-			// A copy has only the current file of a rotated set, so the group's offset must refer
-			// to it.
+			// If another program rotates the plain file, only the current file is copied, so the group's offset must
+			// refer to that file.
 			rotated, found, err := rotation.Remaining(j.fs, s.paths.Path, file)
 			g.err = err
 			if err == nil && (len(rotated) > 0 || !found) {
@@ -208,7 +208,7 @@ func (j *job) readDead(ctx context.Context, paths offsets.Paths, group string) (
 		}
 		d := deadState{at: paths.DeadDir(group, number)}
 		// Read the redrive state before the dead letters. A failed redrive stores a new dead letter and then marks the
-		// old one as settled. The other order could miss the new one and yet see the old one as settled.
+		// old one as no longer pending. The other order could see that mark and yet miss the new dead letter.
 		file := d.at.Join(filename.Redrive)
 		d.redrive, err = file.Read(maxRedriveBytes)
 		if ignore(err, fs.ErrNotExist) != nil {

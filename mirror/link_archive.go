@@ -45,8 +45,8 @@ func (l *link) followInRounds(ctx context.Context, began time.Time) error {
 	}
 }
 
-// awaitRound waits for d. If the source is a plain file that is rotated meanwhile, it then copies
-// the last lines of the old file.
+// awaitRound waits for d. If the source is a plain file that another program renames (rotates) meanwhile, it then
+// copies the last lines of the old file.
 func (l *link) awaitRound(ctx context.Context, d time.Duration) error {
 	source := l.source
 	pinned, release, err := private.Of(source.Log).Pin()

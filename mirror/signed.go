@@ -28,9 +28,9 @@ func digestsAfter(digests []batchDigest, offset uint64) []batchDigest {
 	return digests
 }
 
-// copySigned copies the records that c covers, and then c. It reads them twice. The first
-// pass stores no record, and checks that they extend the destination's tree to the root of c.
-// The second stores only batches that have the digests of the first.
+// copySigned copies the records that the checkpoint c covers, and then c. It reads the records twice. The first pass
+// stores none, and checks that adding them to the destination's Merkle tree gives the root that c signs. The second
+// stores a batch only if its digest is the same as in the first pass.
 func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []byte) error {
 	switch {
 	case c.Next() > l.sourceNext:
@@ -125,8 +125,8 @@ func auditError(e endpoint, format string, args ...any) error {
 }
 
 // wrongRoot returns the error for records from offset first on that do not lead to the root that c
-// signs. Some of them may have been read from the destination, so it first looks for one that
-// differs between the two logs.
+// signs. Some of those records may have been read from the destination, so wrongRoot first looks for a record that
+// differs between the source and the destination.
 func (l *link) wrongRoot(ctx context.Context, c *merkle.Checkpoint, first uint64) error {
 	dest, err := l.read(l.to, false)
 	if err != nil {

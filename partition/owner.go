@@ -78,8 +78,8 @@ func (o *fileOwner) save(position int64, created time.Time) error {
 }
 
 // relock moves the lock of the records file to the new file of that name, after another program has
-// replaced it. It retries for about 100 ms, because a writer that waits for a plain file can hold
-// the new file's lock for a moment, until it fails to lock the index.
+// replaced it. It retries for about 100 ms, because another writer that is waiting to open the same plain file can take
+// the new file's lock first. That writer releases it as soon as it fails to lock the index.
 func (o *fileOwner) relock(records string) error {
 	if err := o.locks.Unlock(records); err != nil {
 		return err

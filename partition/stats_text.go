@@ -52,7 +52,7 @@ func (s Stats) String() string {
 	return b.String()
 }
 
-// heldText lists the holds that keep segments.
+// heldText lists the consumers that keep segments from being trimmed, each with the first offset that it needs.
 func heldText(holds []Hold) string {
 	text := ""
 	for _, h := range holds {

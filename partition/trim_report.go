@@ -11,8 +11,8 @@ type RetentionStats struct {
 	Segments uint64 `json:"segments"`        // segments dropped; 0 on a cluster
 	Records  uint64 `json:"records"`         // records dropped
 	Bytes    int64  `json:"bytes"`           // bytes of records dropped; an estimate on a cluster
-	Held     []Hold `json:"held,omitempty"`  // holds that kept segments in the last round
-	Lost     uint64 `json:"lost,omitempty"`  // records dropped despite a hold
+	Held     []Hold `json:"held,omitempty"`  // consumers for which the last round kept segments
+	Lost     uint64 `json:"lost,omitempty"`  // records dropped although a consumer needed them
 	Error    string `json:"error,omitempty"` // error of the last round, if any
 }
 
@@ -44,12 +44,12 @@ func (s *jobStats) countTrim(plan *TrimPlan, err error) {
 type trimNotices struct {
 	err       string // the error of the trim; "" if it succeeded
 	holders   string // the names of the consumers that hold segments
-	misdated  bool   // a segment with recent file times blocks the drop of a later, expired one
+	misdated  bool   // a segment with recently modified files keeps a later, expired one from being dropped
 	overruled bool   // the signed policy of an audit log keeps more than the limits do
 }
 
-// logTrim logs the outcome of a background trim. It logs a lasting condition, such as an error or
-// a hold, only if that differs from the previous trim.
+// logTrim logs the outcome of a background trim. It logs a lasting condition, such as an error or a consumer that still
+// needs old segments, only if that differs from the previous trim.
 func (t *trimmer) logTrim(plan *TrimPlan, err error) {
 	logger := t.opts.Logger
 	if plan.Done {

@@ -29,7 +29,7 @@ const (
 type chunk struct {
 	reader.Lines
 	position int64       // the position of the first line in the decoded text
-	origins  lineOrigins // the origins of these lines, and possibly of later ones
+	origins  lineOrigins // the source names and times of these lines, and possibly of later ones
 	caughtUp bool        // the chunk has no lines, and signals that a followed file was read to its current end
 }
 
@@ -43,7 +43,7 @@ type decoder struct {
 	readBytes int   // the size of each read; 0 means chunkBytes
 	trimBlank bool  // blank lines at the end of the stream are dropped
 	follow    bool  // the decoder waits for more data at the end of the file
-	next      chunk // the offset, position and origins with which the next chunk starts
+	next      chunk // the offset, position and line origins with which the next chunk starts
 
 	deliver func(chunk) // if not nil, receives the chunks in place of the channel, on the goroutine that decodes
 	chunks  chan chunk  // carries the chunks; closed after err and format are set
@@ -95,8 +95,8 @@ func (d *decoder) decodeFile(file *growingFile) error {
 	return err
 }
 
-// decode decompresses and reframes a stream, and sends its lines. It reads raw if that is a followed
-// file or the caller's reader, and otherwise the source's own file or FIFO.
+// decode decompresses a stream, converts it to one record per line, and sends the lines. raw is a followed file or the
+// io.Reader that the user supplied. If it is nil, decode reads the source's own file or FIFO.
 func (d *decoder) decode(raw io.Reader) error {
 	s := d.source
 	if s.pipe() && s.consumed.Swap(true) {
@@ -144,7 +144,7 @@ func (d *decoder) decode(raw io.Reader) error {
 
 // split sends the lines of r as soon as they are complete.
 func (d *decoder) split(r *frame.Reader) error {
-	base := d.next.position // Positions continue across the files of a rotation.
+	base := d.next.position // Positions keep counting when a followed file is replaced by a new one.
 	d.next.origins = nil
 	var buf, spare []byte // The two buffers alternate, because the receiver may still be using spare.
 	complete := 0         // buf[:complete] consists of whole lines.
@@ -210,7 +210,8 @@ func (d *decoder) sendLines(data []byte) {
 			c.Large = &reader.Damage{Offset: c.First, Records: 1, Position: c.position, Err: err}
 		}
 		c.origins = d.next.origins
-		// Called for its side effect: at drops the origins before the position, which belong to this chunk.
+		// The method at is called for its side effect. It drops the origins before the position, which belong to this
+		// chunk.
 		d.next.origins.at(c.position + int64(n))
 		d.send(c)
 		d.next.First += uint64(max(c.Count, 1))

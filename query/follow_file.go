@@ -17,8 +17,8 @@ import (
 // to a file that was rotated away causes no notification.
 const pollPeriod = 100 * time.Millisecond
 
-// growingFile is an io.Reader for a file that another program is still writing, and may rotate. Read
-// waits at the end of the file, and returns io.EOF once the walker has moved to the next one.
+// growingFile is an io.Reader for a file that another program is still writing, and may rotate (rename and replace).
+// Read waits at the end of the file, and returns io.EOF once it has moved on to the next file.
 type growingFile struct {
 	run    *run
 	path   string
@@ -26,11 +26,12 @@ type growingFile struct {
 	atEnd  func() (rotation.Step, error) // called at the end of the current file; normally calls growingFile.next
 	read   int64                         // the position of the next Read
 	limit  int64                         // the position at which reading stops, unless the file has a successor
-	left   bool                          // the walker has moved to another file; clear it to read that file
+	left   bool                          // reading has moved to another file; Read returns io.EOF until this is cleared
 	waiter reader.Waiter
 }
 
-// open opens the file that from identifies, or the current file if from is zero.
+// open opens the file of the saved position from, even if another program has since renamed (rotated) it. If from is
+// zero, it opens the file that is now at g.path.
 func (g *growingFile) open(from rotation.Position, opts rotation.Options) (err error) {
 	g.limit = math.MaxInt64
 	opts.Settle, opts.Notify = g.run.Follow, func(n *notice.Notice) { g.run.notices.notify(warning(n)) }
@@ -80,8 +81,8 @@ func (g *growingFile) Read(p []byte) (int, error) {
 	return 0, io.EOF
 }
 
-// next moves the walker to the following file, if there is one. If an editor has only replaced the
-// file by a new copy, reading continues at the same position.
+// next moves on to the following file, if another program has rotated the current one. If an editor has only replaced
+// the file by a new copy, reading continues at the same position.
 func (g *growingFile) next() (rotation.Step, error) {
 	step, err := g.walker.Next(g.read)
 	if step != rotation.End {
@@ -94,7 +95,7 @@ func (g *growingFile) next() (rotation.Step, error) {
 	return step, err
 }
 
-// pause waits for the file to grow. rotated says that the file already has a successor, in which case
+// pause waits for the file to grow. rotated says that another program has already started a newer file, in which case
 // the wait does not count toward Query.IdleTimeout.
 func (g *growingFile) pause(rotated bool) error {
 	if rotated {

@@ -48,7 +48,7 @@ func CompileFilter(expr string, now time.Time) (*Filter, error) {
 }
 
 // Match reports whether one record matches. It fails if the record is not valid JSON.
-// source() is null, because only a query knows it.
+// The filter function source() gives null here, because only a query knows where a record comes from.
 func (f *Filter) Match(record []byte) (bool, error) { return f.compiled.Match(record) }
 
 // Grep is a compiled set of text patterns. It is safe for concurrent use.
@@ -103,10 +103,9 @@ func (g *Grep) selects(line []byte) bool {
 	return g == nil
 }
 
-// classify applies Filter and Grep to one line, and returns its kind of row. source is the value of
-// source(), and valid says that the line is known to be JSON. The filter adds the data for its
-// warnings to notes. An error means that the line is a bad record, to which the caller must apply
-// Query.OnBad.
+// classify applies Filter and Grep to one line, and returns its kind of row. source is the value of the filter function
+// source(), and valid says that the line is known to be JSON. The filter adds the data for its warnings to notes. An
+// error means that the line is a bad record, to which the caller must apply Query.OnBad.
 func (r *run) classify(line []byte, source string, valid bool, notes *filter.Notes) (rowKind, error) {
 	if err := r.bad.blankOrNULError(line); err != nil || r.omits(line) {
 		return excluded, err
@@ -125,8 +124,9 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 	return candidate, err
 }
 
-// hidesMatch reports whether Grep would treat one of the lines differently if their JSON escapes were
-// decoded. Once the query has warned of that, hidesMatch no longer looks.
+// hidesMatch reports whether Query.Grep would treat one of the lines differently if their JSON escapes were decoded.
+// Lines that Query.Filter rejects do not count. Once the query has warned of such a line, hidesMatch returns false
+// without looking.
 func (r *run) hidesMatch(lines []byte, source string) bool {
 	// A count that caches its results keeps looking after the warning. If it cached a block with such a line, later
 	// queries would not warn.
@@ -200,7 +200,7 @@ func (r *run) finishFilterWatch(err error) {
 	}
 }
 
-// from returns the filter for the records whose source() is name.
+// from returns a filter like f in which the filter function source() gives name.
 func (f *Filter) from(name string) *Filter {
 	switch {
 	case !f.compiled.UsesSource():
@@ -211,8 +211,8 @@ func (f *Filter) from(name string) *Filter {
 	return &Filter{compiled: f.compiled.From(name)}
 }
 
-// observe passes notes, which the filter collected on some records of one member of the source, to the
-// filter.Watch that turns them into warnings.
+// observe passes notes, which the filter collected on some records of one log, to the filter.Watch that turns them into
+// warnings. member is the index of that log among those of the query's source.
 func (r *run) observe(member int, notes *filter.Notes) {
 	if f := r.Filter; f != nil && f.watch != nil {
 		notes.Log = member
@@ -220,8 +220,8 @@ func (r *run) observe(member int, notes *filter.Notes) {
 	}
 }
 
-// match reports whether one line matches. valid says that the line is known to be JSON. A watched
-// filter adds the data for its warnings to notes.
+// match reports whether one line matches. valid says that the line is known to be JSON. If f.watch is set, match adds
+// to notes what is needed to warn that the filter does not fit the records.
 func (f *Filter) match(line []byte, valid bool, notes *filter.Notes) (bool, error) {
 	switch {
 	case f.watch != nil:

@@ -14,7 +14,7 @@ import (
 
 // This file handles plain files that another program rotates or appends to during a query.
 
-// pin returns a source that reads the plain files that s names now, even if they are rotated
+// pin returns a source that reads the plain files that s names now, even if another program renames (rotates) them
 // before the query reaches them. The caller must call release.
 func (s *Source) pin() (_ *Source, release func(), err error) {
 	var pins []func()

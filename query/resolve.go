@@ -12,7 +12,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// need says how far an access path needs the range resolved before it reads.
+// need says how much must be known about the query's range before an access path, which is one way to read the matches,
+// can start.
 type need uint8
 
 const (
@@ -20,7 +21,7 @@ const (
 	needEnd                  // the range must lie within the log
 	needOffsets              // the range must lie within the log, and be given in offsets, not bytes
 	needFollower             // the only input must have a follower that begins at the start of the range
-	needNothing              // the access path finds its own records
+	needNothing              // nothing is resolved in advance, because the read finds its own start
 )
 
 // resolve finds the part of each input that Range and Times select.
@@ -39,17 +40,18 @@ func (r *run) resolve(n need) (err error) {
 		}
 		err := in.loadIndex()
 		if err == nil {
-			// With no spans, this call only counts and caches the lines of a plain file, which speeds up the steps below.
+			// No part of the log is selected yet, so this call only counts and caches the lines of a plain file, which
+			// speeds up the steps below.
 			_, err = in.countBlankLines()
 		}
 		switch {
 		case err != nil:
 		case r.Times.Scan && r.canTestEachRecord() && (r.form.newPartial == nil || in.zonesOf(in.index) == nil || in.index.Uncovered > maxUncovered):
 			// errSequential makes the query test each record's time while reading. An aggregate with a usable search index
-			// skips this case, because a search is just as exact and lets it run in parallel.
+			// skips this case, because a search by time is then just as exact, and lets the aggregate run in parallel.
 			err = errSequential
 		case in.source.topic != nil || r.Follow:
-			// Fix the end of every partition before reading the first.
+			// Note where every partition ends now, before the first is read.
 			err = in.resolveToPresentEnd()
 		default:
 			err = in.resolve(n)
@@ -172,7 +174,7 @@ func (in *input) lastLine() (reader.Record, bool) {
 	return reader.Record{}, false
 }
 
-// resolveToPresentEnd fixes the end of the log, and then resolves the range to offsets before it.
+// resolveToPresentEnd notes where the log ends now, and then resolves the query's range to offsets before that end.
 func (in *input) resolveToPresentEnd() error {
 	if err := in.loadBounds(); err != nil {
 		return err
@@ -265,7 +267,8 @@ func (in *input) resolve(n need) (err error) {
 	return err
 }
 
-// selectAll selects the log up to its current end, by bytes if that saves counting lines.
+// selectAll selects the whole log up to its current end. It uses a byte range instead of offsets if that saves counting
+// lines.
 func (in *input) selectAll() error {
 	uncounted, err := in.log.Uncounted()
 	if err != nil {

@@ -29,8 +29,8 @@ func (r *resolver) hasTimes(index *skipindex.Index) bool {
 	return index != nil && !index.OtherTimeField && slices.ContainsFunc(index.Blocks, timed)
 }
 
-// holds reports whether all or none of the records of b lie within times. inherited says whether the record before
-// b does. Records without a timestamp at the start of b take that record's time.
+// holds reports whether all or none of the records of b lie within times. Records without a timestamp at the start of
+// the block b take the time of the record before b, and inherited says whether that time lies within times.
 func holds(times *reader.TimeRange, b *skipindex.Block, inherited bool) (all, none bool) {
 	all, none = true, true
 	if b.Flags&skipindex.Timed != 0 {
@@ -44,8 +44,8 @@ func holds(times *reader.TimeRange, b *skipindex.Block, inherited bool) (all, no
 }
 
 // zonesOf returns the time bounds of the usable blocks of a search index, in the form that a search by
-// time takes. It returns nil if the index lacks the timestamps. Unless Times.Scan is set, it also does
-// so if too much of the log lies outside the index.
+// time takes. It returns nil if the index lacks the timestamps. Unless Times.Scan is set, it also returns nil if too
+// much of the log lies outside the index.
 func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
 	const sampleBlocks = 4 // This many blocks are read only to estimate how many records have no time.
 	if index == nil || index.Uncovered > maxUncovered && !r.times.Scan || r.loadBounds() != nil || !r.hasTimes(index) {
@@ -75,8 +75,8 @@ func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
 	return zones
 }
 
-// loadZones loads the time bounds in the search index, if there is one, to search for the range that is given in
-// times. It does nothing if bounds that fit any range are already loaded.
+// loadZones sets r.notes.Zones to the earliest and latest time of each block of the search index, if there is one, as a
+// search for the range times needs them. It does nothing if the loaded zones are valid for every range.
 func (r *resolver) loadZones(times reader.TimeRange) error {
 	if r.notes.Zones != nil && !r.zonesVary || r.noSearchIndex || !skipindex.Exists(r.log) {
 		return nil
@@ -87,9 +87,9 @@ func (r *resolver) loadZones(times reader.TimeRange) error {
 }
 
 // between returns the offsets of the records in Query.Times. With a search index, it tests only the
-// records of blocks that lie across a bound, and those that the index does not cover.
+// records of blocks that lie partly within the time range, and those that the index does not cover.
 func (in *input) between() ([]reader.Span, error) {
-	const maxMixed = 8 << 20 // Blocks that lie across a bound are read twice, which is worthwhile up to this many bytes.
+	const maxMixed = 8 << 20 // Blocks that are partly in range are read twice, which pays up to this many bytes.
 	r := in.run
 	in.notes.Zones = in.zonesOf(in.index)
 	if r.Follow {
@@ -117,7 +117,8 @@ func (in *input) between() ([]reader.Span, error) {
 	return spans, err
 }
 
-// skipByTime sets skip in the parts that have no record in Query.Times, for an input that is tested record by record.
+// skipByTime sets the field skip of each part (a span of the log) that, according to the search index, has no record in
+// Query.Times. It is for an input whose records are each tested for their time as they are read.
 func (in *input) skipByTime(parts []part) {
 	times := &in.run.Times
 	if times.Scan && slices.ContainsFunc(parts, func(p part) bool { return p.block != nil && p.block.Flags&skipindex.Dated == 0 }) {
@@ -151,7 +152,8 @@ func (in *input) skipByTime(parts []part) {
 	in.timedByIndex = true
 }
 
-// keepInherited clears skip in every part from which a record that is read may inherit its timestamp.
+// keepInherited clears the field skip of each part (a span of the log) before one that is read and may start with a
+// record without a timestamp. Such a record takes the time of the record before it.
 func keepInherited(parts []part) {
 	for i := len(parts) - 1; i > 0; i-- {
 		if p := parts[i]; !p.skip && (p.block == nil || p.block.Flags&skipindex.Inherits != 0) {

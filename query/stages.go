@@ -5,8 +5,8 @@ import "bytes"
 // selected applies Query.OnBad to rows, and keeps only the matches and their context.
 func (r *run) selected(rows stream) stream { return r.addContext(r.bad.screen(rows)) }
 
-// addContext applies Query.Context, if it is set. In that case it also applies First, because a separate limit
-// would cut off the context after the last match.
+// addContext applies Query.Context, if it is set. In that case it also applies the limit of [First] on the number of
+// matches, because a separate limit would cut off the context after the last match.
 func (r *run) addContext(rows stream) stream {
 	if r.Context == nil {
 		return rows
@@ -14,7 +14,7 @@ func (r *run) addContext(rows stream) stream {
 	return withContext(rows, *r.Context, r.first, r.Grep != nil)
 }
 
-// every keeps the first of every step rows.
+// every keeps one row out of each step rows, starting with the first.
 func every(rows stream, step uint64) stream {
 	return func(emit func(*row) error) error {
 		var skip uint64
@@ -50,7 +50,7 @@ func limit(rows stream, n uint64) stream {
 	}
 }
 
-// quota is what one member of a union may still deliver under [FirstOfEach].
+// quota is what one of the logs of a [Union] may still deliver, if Query.Take is [FirstOfEach].
 type quota struct {
 	matches uint64 // the number of matches
 	after   uint64 // the number of records that can be context after the last match
@@ -58,7 +58,8 @@ type quota struct {
 
 func (q *quota) spent() bool { return *q == quota{} }
 
-// pass emits next if the quota allows it. A match beyond the quota can only be context.
+// pass emits the row next if the quota allows it. Once the quota of matches is used up, a further match is emitted only
+// as context of the last one.
 func (q *quota) pass(next *row, emit func(*row) error) error {
 	switch {
 	case q.spent():

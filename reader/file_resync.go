@@ -13,7 +13,7 @@ import (
 )
 
 // widenDamage extends an error about one record to the whole run of unreadable records in the
-// direction of reading, so that one Skip passes them all. It returns any other error unchanged.
+// direction of reading, so that one call of Options.Skip passes them all. It returns any other error unchanged.
 func (r *fileCursor) widenDamage(err error, backward bool) error {
 	if e := cmp.Or(segment.Undecodable(err), changedBlock(err)); e != nil {
 		return r.lostUnit(*e, backward)
@@ -56,8 +56,8 @@ func (r *fileCursor) widenDamage(err error, backward bool) error {
 	return &wide
 }
 
-// lostUnit takes the error for a whole compressed frame or checksum block. It narrows the error to the
-// records that this read would have returned, and lets Skip pass them.
+// lostUnit narrows e, the error for a whole compressed frame or checksum block, to the records that this read would
+// have returned. It saves their number in r.bad, so that reading can continue after them if Options.Skip allows it.
 func (r *fileCursor) lostUnit(e segment.CorruptError, backward bool) error {
 	seg := r.lease.seg
 	from, to := r.next, max(r.next+1, min(e.Offset+e.Records, r.limit, seg.Base+r.indexed))
@@ -133,8 +133,8 @@ func (s *openSegment) findLast(entries *index.Cursor, first, n uint64, match fun
 	return first, nil
 }
 
-// forward returns the run of damaged records that starts with record k. It ends before the next valid
-// record, or before record limit.
+// forward returns the run of damaged records that starts with record k. The run ends before the next valid record, and
+// at the latest before the record whose number is limit.
 func (s *resync) forward(k, limit uint64) (damagedRun, error) {
 	const lookBack = 64
 	run := damagedRun{from: k, to: limit}
@@ -179,8 +179,8 @@ func (s *resync) forward(k, limit uint64) (damagedRun, error) {
 	return run, err
 }
 
-// backward returns the run of damaged records that ends with record k-1. It starts after the previous
-// valid record, or with record first.
+// backward returns the run of damaged records that ends with record k-1. The run starts after the previous valid
+// record, but not before the record whose number is first.
 func (s *resync) backward(k, first uint64) (damagedRun, error) {
 	run := damagedRun{to: k, located: true}
 	high, exact, err := s.lineAt(k)
@@ -211,7 +211,7 @@ func (s *resync) lineAt(i uint64) (position uint64, ok bool, err error) {
 	return position, ok, ignoreEOF(err)
 }
 
-// startsLine reports whether position is 0 or follows a newline. With noNUL, it may also follow a NUL
+// startsLine reports whether position is 0 or follows a newline. If s.noNUL is set, it may also follow a NUL
 // byte, because a crash that zeroed the previous record may have zeroed its newline too.
 func (s *resync) startsLine(position uint64) (bool, error) {
 	if position == 0 || position > s.size {

@@ -83,7 +83,8 @@ func (l *Log) reportEnd(err error) error {
 }
 
 // truncated returns an error that matches ErrTruncated if the index of the last segment ends before the
-// durable watermark. The caller must just have loaded the bounds of the log. An intact log then needs no I/O.
+// durable watermark. The caller must have loaded the bounds of the log just before. The check then needs no I/O if the
+// log is intact.
 func (l *Log) truncated() error {
 	files, ok := l.externalPartition()
 	if !ok {
@@ -146,8 +147,8 @@ func damageOf(e *segment.CorruptError) Damage {
 	return Damage{Offset: e.Offset, Records: e.Records, Position: e.Position, End: e.End, Err: e}
 }
 
-// countValid returns how many of the first n records of seg remain without the invalid index entries at
-// their end. A valid entry is greater than its predecessor and follows a newline in the file.
+// countValid returns n, a number of records from the start of seg, less those at the end whose index entries are
+// invalid. A valid entry is greater than its predecessor and follows a newline in the file.
 func (l *fileSource) countValid(seg *openSegment, n uint64) (uint64, error) {
 	if n == 0 {
 		return 0, nil
@@ -221,7 +222,8 @@ func (l *Log) Ahead() (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	// The valid entries are counted after claimed, so that those which a writer adds in between do not count as invalid.
+	// The valid entries are counted after the total, claimed, so that entries which a writer adds in between do not
+	// count as invalid.
 	n, err := files.validRecords(seg)
 	if err != nil {
 		return 0, err
@@ -242,7 +244,7 @@ func (l *fileSource) validRecords(seg *openSegment) (uint64, error) {
 const BehindLimit = 64 << 20
 
 // settle is how long lines must remain unindexed to be counted. It is well above the 2
-// ms for which a writer may defer publishing them.
+// ms for which a writer may defer their index entries.
 const settle = 20 * time.Millisecond
 
 // settleAtomic is how long the lines of an atomic append must remain unindexed to be counted. Its writer
@@ -254,10 +256,9 @@ const settleAtomic = 2 * time.Second
 // become records when the partition is next opened for writing. The lines of a
 // partly written atomic batch never do, and are not counted.
 //
-// If it finds any, Behind waits 20 ms to exclude lines that a running writer is
-// about to publish, or until those of an atomic batch are 2 s old.
-// If size equals [BehindLimit], there may be more. Both results
-// are 0 for a plain file and in the writer's process.
+// If it finds any, Behind waits 20 ms to exclude lines that a running writer is about to add to the index. For an
+// atomic batch it waits until the lines are 2 s old. If size equals [BehindLimit], there may be more. Both results are
+// 0 for a plain file and in the writer's process.
 func (l *Log) Behind() (lines uint64, size int64, err error) {
 	lines, size, _, err = (*privateLog)(l).Unpublished()
 	return lines, size, err

@@ -21,13 +21,14 @@ const (
 	usualLine  = 4 << 10 // how many extra bytes to read before a chunk, to include the start of its first line
 )
 
-// chunkBuffer has room for a chunk and, before it, for the unfinished line of the previous one.
+// chunkBuffer has room for a chunk, which is chunkBytes of a plain file, and before it for the unfinished last line of
+// the previous chunk.
 type chunkBuffer [overlapBytes + 2*chunkBytes + cacheLine]byte
 
 var chunkBuffers = sync.Pool{New: func() any { return new(chunkBuffer) }}
 
-// relay passes a cursor from each chunk (a fixed-size byte range) of a parallel scan to the next, so that only one
-// chunk moves it at a time.
+// relay is the state that the goroutines of a parallel scan pass on in file order. Each reads one chunk (a fixed-size
+// byte range), and then advances the cursor past it, one goroutine at a time.
 type relay struct {
 	cursor  *plainCursor
 	seen    []byte       // the end of the last whole line, and the unfinished line after it
@@ -35,9 +36,10 @@ type relay struct {
 	guess   atomic.Int64 // a likely upper limit for the length of seen
 }
 
-// yieldChunks yields pieces that each read one chunk of the file after the current block. It leaves the
-// cursor after their last line, and returns false if yield did. It yields nothing unless the block was found without
-// the index, is used up, and had neither very long nor very short lines.
+// yieldChunks divides the file after the cursor's current block into chunks of chunkBytes, and yields an iterator for
+// each, so that they can be read in parallel. It leaves the cursor after their last line, and returns false if yield
+// did. It yields nothing unless the current block was found without the index, is used up, and had neither very long
+// nor very short lines.
 func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 	ordinary := r.byLine && r.i == r.block.n && r.block.n > 1 && r.block.n < r.lineLimit() && len(r.line.overlap) == overlapBytes
 	if !ordinary || r.log.opts.smallBlocks || r.files.recordLimit() < 2*chunkBytes {
@@ -70,8 +72,9 @@ func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 	return true
 }
 
-// read reads the chunk at position at into buf, and returns the lines that end in it. It returns none if
-// the relay has stopped, or stops at this chunk. previous must return once the chunk before has been read.
+// read reads the chunk at position at into buf, and returns the lines that end in it. It returns no lines, and sets
+// c.stopped, if the chunk has anything but ordinary lines. All later chunks then return none either. The function
+// previous must block until the preceding chunk has been read.
 func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	r := c.cursor
 	start := overlapBytes + chunkBytes + int(at%cacheLine)

@@ -116,7 +116,8 @@ func (l *Log) RecordsAt(s Stretch) iter.Seq2[Record, error] {
 	}
 }
 
-// PiecesAt is like [Log.Pieces] for a byte range of a plain file.
+// PiecesAt is like [Log.Pieces] for a byte range of a plain file: it splits the range into parts that can be read
+// concurrently.
 func (l *Log) PiecesAt(s Stretch) iter.Seq[Piece] {
 	return func(yield func(Piece) bool) {
 		r, err := l.borrowAt(s, false)

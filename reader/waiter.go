@@ -112,8 +112,8 @@ func (w *Waiter) sleep(ctx context.Context, wake <-chan struct{}, limit time.Dur
 	return context.Cause(ctx)
 }
 
-// watch subscribes to the logs in at, and unsubscribes from all others. It returns how often to check
-// them regardless of events, or 0 if there is no need.
+// watch subscribes to changes of the given logs, and unsubscribes from all others. It returns how often to check the
+// logs regardless of events, or 0 if there is no need.
 func (w *Waiter) watch(at ...Place) (poll time.Duration) {
 	w.init()
 	retry := time.Now().After(w.retry)

@@ -36,7 +36,7 @@ type rolling struct {
 
 // Roll seals the active segment and starts a new one. It returns [ErrEmpty] if the
 // active segment is empty. After any other failure, appends continue in the old
-// segment unless the writer is poisoned.
+// segment, unless the writer has stopped permanently with a [PoisonedError].
 func (w *Writer) Roll() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -49,7 +49,7 @@ func (w *Writer) Roll() error {
 	return w.rollExclusive()
 }
 
-// rollExclusive is Roll for a caller that has exclusive access and holds mu.
+// rollExclusive is Roll for a caller that has already blocked all other appends, and holds mu.
 func (w *Writer) rollExclusive() error {
 	switch {
 	case w.err != nil:
@@ -78,15 +78,15 @@ func (w *Writer) rollDue(records int, size int64) bool {
 }
 
 // rollIfDue rolls if a batch needs a new segment. If that fails, the batch goes to the old segment,
-// unless the writer is poisoned. The caller excludes all other appends and holds mu, which is
+// unless the failure has stopped the writer permanently. The caller excludes all other appends and holds mu, which is
 // released during the roll.
 func (w *Writer) rollIfDue(records int, size int64) {
 	if w.rollDue(records, size) {
-		_ = w.roll() // roll has reported the error or poisoned the writer
+		_ = w.roll() // roll has reported the error, or stopped the writer with it
 	}
 }
 
-// lockAndRollIfDue takes exclusive access, and rolls if a batch still needs a new segment. Another
+// lockAndRollIfDue blocks all other appends, and rolls if a batch still needs a new segment. Another
 // caller may have rolled during the wait. The caller holds mu.
 func (w *Writer) lockAndRollIfDue(records int, size int64) {
 	w.beginExclusive()

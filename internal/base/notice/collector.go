@@ -20,7 +20,7 @@ const repeatAfter = 10 * time.Minute
 // so it may show one again. The zero value is ready for use, also concurrently.
 type Collector struct {
 	mu            sync.Mutex
-	recent, older map[problem]time.Time // when each problem was shown; once recent is full, it replaces older
+	recent, older map[problem]time.Time // when each problem was shown; when recent is full, it becomes the new older
 	kinds         []kind                // the counts for each kind of notice, in order of first arrival
 }
 

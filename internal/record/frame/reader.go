@@ -21,11 +21,11 @@ const grace = 100 * time.Millisecond
 type Options struct {
 	Kind         Kind // how records are delimited; the encoding is always detected
 	KeepPrefixes bool // if Kind is Auto, the prefixes of Prefixed and CRI input stay in the lines
-	Detected     bool // Kind came from Detect, not the user, so Prefixed strips only recognized prefixes, not any text
+	Detected     bool // Kind was detected, not chosen by the user, so the kind Prefixed strips only known prefixes
 	Stored       bool // the input never pauses, unlike a pipe, so detection waits for slow reads instead of timing out
 	Growing      bool // the input is a followed file; Kind Python then assumes one record per line instead of detecting that
 	Text         bool // the lines may hold any bytes, such as NUL, so UTF-16 and UTF-32 are detected only on stronger evidence
-	Origins      bool // collect the origin of each line; the caller must call [Reader.Marks] after each Read
+	Origins      bool // collect each line's source name and time; the caller must call [Reader.Marks] after each Read
 	AddTime      bool // give a record without a time the time of its envelope, which is a wrapper such as Docker's
 	MaxBytes     int  // the size limit of an envelope; it is raised to jsonl.DefaultMaxBytes, and negative means no limit
 

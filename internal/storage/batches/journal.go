@@ -12,7 +12,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// MaxPending limits the entries of one call of [Journal.Begin].
+// MaxPending is the most entries, one for each idempotency key, that one call of [Journal.Begin] may store.
 const MaxPending = 4096
 
 // growBytes is the step in which the journal file grows. A sync is cheaper if the file's size has not changed.
@@ -26,7 +26,7 @@ var ErrDamaged = errors.New("the batch journal is damaged, so a repeated append 
 // use.
 //
 // The caller holds the writer's locks from Open to Close. Other processes may change the file before the next
-// Open, so the first lookup after that checks the cached table of keys.
+// Open, so the first lookup after each Open checks that the cached table of keys is still current.
 type Journal struct {
 	fsys vfs.FS
 	path string
@@ -121,8 +121,9 @@ func (j *Journal) Begin(intent segment.Intent, next uint64, entries []Entry) err
 	return j.Sync()
 }
 
-// Commit makes the entries of the last Begin visible to lookups. Their records must be durable. Commit does not sync:
-// if an error or a power loss undoes it, [Journal.Settle] finds the records and commits the entries again.
+// Commit makes the idempotency keys that the last Begin stored visible to lookups. The records of that append must be
+// durable. Commit does not sync: if an error or a power loss undoes it, [Journal.Settle] finds the records and commits
+// the keys again.
 func (j *Journal) Commit() error {
 	committed := header{committed: j.header.committed + j.header.pending, next: j.header.next, released: j.header.released}
 	if _, err := j.file.WriteAt(committed.encode(), 0); err != nil {
@@ -137,8 +138,9 @@ func (j *Journal) Commit() error {
 	return nil
 }
 
-// Abort durably discards the intent and its pending entries, if there is one. The caller must have made sure
-// that no power loss can bring back the intent's records. An error matches [segment.ErrUncertain].
+// Abort durably discards the intent, which describes an unfinished atomic append, and the entries of that append's
+// idempotency keys. The caller must have made sure that no power loss can bring back the append's records. An error
+// matches [segment.ErrUncertain].
 func (j *Journal) Abort() error {
 	if h := j.header; h.intent != (segment.Intent{}) {
 		j.header = header{committed: h.committed, next: h.intent.First, released: h.released}

@@ -18,7 +18,8 @@ func CheckSigner(fsys vfs.FS, dir string, key *Key) error {
 	return err
 }
 
-// SignedPolicy is like [CheckSigner], and also returns the policy that key has signed, or nil.
+// SignedPolicy is like [CheckSigner], and also returns the log's signed rules for trimming and signing, or nil if it
+// has none.
 func SignedPolicy(fsys vfs.FS, dir string, key *Key) (*Policy, error) {
 	c, err := ReadCheckpoint(fsys, dir)
 	if err != nil {

@@ -71,8 +71,8 @@ func save(fsys vfs.FS, p Paths, s *state, perm fs.FileMode) error {
 	return s.journal.remove(fsys, p)
 }
 
-// quarantine moves the unusable file to a free name. After a crash before the new version is
-// stored, the file is missing, so readers still fall back to the previous version.
+// quarantine moves an unusable offsets file to a free name. If a crash follows before a new file is stored, the offsets
+// file is missing, so readers still fall back to its previous version, the .prev file.
 func quarantine(fsys vfs.FS, p Paths, f *Fallback) error {
 	if errors.Is(f.Err, errNoFile) {
 		return nil

@@ -23,8 +23,8 @@ type Fingerprint struct {
 	// First is the hash of the first line. It identifies a copy that is shorter than HeadBytes.
 	First string `json:"first,omitempty"`
 
-	// Before describes the rotated files that existed when the fingerprint was taken. None of them is a copy
-	// of the file, even if it has the same first bytes.
+	// Before describes the older files of the log, such as app.log.1, that existed when the fingerprint was taken. None
+	// of them is a copy of the identified file, even if it has the same first bytes.
 	Before priorFiles `json:"before,omitzero"`
 
 	// Empty reports that the file had no line yet. Head then describes the newest rotated
@@ -50,9 +50,10 @@ func (b priorFiles) includes(s *Sibling) bool {
 	return s.modified() <= b.Modified || sameInode && Fingerprint{Head: b.Head, HeadBytes: b.HeadBytes}.matches(s)
 }
 
-// previousHead returns a fingerprint of only the first bytes of the rotated file that preceded m's file.
+// previousHead returns a fingerprint of the rotated file that preceded the file that m identifies. It has only the hash
+// of that file's first bytes.
 func (m Fingerprint) previousHead() Fingerprint {
-	if m.Empty { // An older release may not have stored Before.
+	if m.Empty { // Head then describes that file, and an older release may not have stored Before.
 		return Fingerprint{Head: m.Head, HeadBytes: m.HeadBytes}
 	}
 	return Fingerprint{Head: m.Before.Head, HeadBytes: m.Before.HeadBytes}
@@ -78,8 +79,8 @@ func (m Fingerprint) matchesHead(head []byte) bool {
 	return m.HeadBytes > 0 && len(head) >= m.HeadBytes && position.Check(head[:m.HeadBytes]) == m.Head
 }
 
-// matches reports whether s starts with the bytes that m has hashed. It also tries them with the file's
-// leading NULs, which an older release included in the hash.
+// matches reports whether s starts with the bytes that m has hashed. s.head omits any NULs at the start of the file,
+// but an older release included them in the hash, so matches also tries with them.
 func (m Fingerprint) matches(s *Sibling) bool {
 	if m.Empty || m.HeadBytes == 0 {
 		return false
@@ -87,25 +88,25 @@ func (m Fingerprint) matches(s *Sibling) bool {
 	return m.matchesHead(s.head()) || s.hole > 0 && m.matchesHead(append(make([]byte, min(s.hole, MaxHeadBytes)), s.head()...))
 }
 
-// beginsWith reports whether s could be a truncated copy of m's file: it is shorter than the hashed bytes, and
-// has the same first line.
+// beginsWith reports whether s could be a truncated copy of the file that m identifies: it is shorter than the hashed
+// bytes, and has the same first line.
 func (m Fingerprint) beginsWith(s *Sibling) bool {
 	line := firstLine(s.head())
 	return len(s.head()) < m.HeadBytes && len(line) > 0 && position.Check(line) == m.First
 }
 
-// mayBeHeader reports whether m has hashed only the first line of s, which could be a header that all files
-// share.
+// mayBeHeader reports whether m has hashed only the first line of s, which could be a header that all files of the log
+// share, and so may not identify s.
 func (m Fingerprint) mayBeHeader(s *Sibling) bool { return len(firstLine(s.head())) == m.HeadBytes }
 
-// sameInode reports whether s is m's file, and not a later one that reuses its inode number.
+// sameInode reports whether s is the file that m identifies, and not a later one that reuses its inode number.
 func (m Fingerprint) sameInode(s *Sibling) bool {
 	return s.Info.Ino == m.Inode && (s.modified() == m.Modified || !s.Compressed && s.created <= m.Modified)
 }
 
-// sameFile reports whether the metadata of s show that it is m's file: it has the same inode, or it is
-// compressed and has the same modification time, which compression usually keeps. Content alone cannot show
-// that, because a backup or a file with the same header begins alike.
+// sameFile reports whether the metadata of s show that it is the file that m identifies: it has the same inode, or it
+// is compressed and has the same modification time, which compression usually keeps. Content alone cannot show that,
+// because a backup or a file with the same header begins alike.
 func (m Fingerprint) sameFile(s *Sibling) bool {
 	return m.sameInode(s) || s.Compressed && s.modified() == m.Modified
 }

@@ -30,7 +30,8 @@ var (
 	digits      = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\d+`) })
 )
 
-// Holds reports whether, by their names, the file at path is a rotated file of the log at log.
+// Holds reports whether path names a rotated file of the log file that log names, as app.log.1 does for app.log. It
+// compares only the names.
 func Holds(path, log string) bool { _, ok := parseName(log, path); return ok }
 
 // parseName reports whether name is that of a rotated file of the log called base.
@@ -71,12 +72,14 @@ func byName(a, b Sibling) int {
 		}))
 }
 
-// byAge orders files from oldest to newest without their names.
+// byAge orders files from oldest to newest by their metadata, ignoring their names. It returns 0 if the order is
+// unknown.
 func byAge(a, b Sibling) int {
 	original := func(s Sibling) bool { return s.created != 0 && s.created <= s.Info.ModTime.UnixNano() }
 	byTime := a.Info.ModTime.Compare(b.Info.ModTime)
 	switch {
-	// The compressed file a counts as older. If its time is later, someone may have decompressed b, so report no order.
+	// A compressed file normally is the older one. If its time is later, someone may have decompressed the other file,
+	// so report no order.
 	case a.Compressed && !b.Compressed:
 		return min(0, cmp.Or(byTime, -1))
 	case b.Compressed && !a.Compressed:
@@ -184,9 +187,9 @@ func (l *listing) nextIsMissing(s *Sibling) bool {
 	}
 	series := filter(l.files, func(o *Sibling) bool { return o.series == s.series })
 	i := slices.Index(series, s)
-	// A newer file has taken the number of s, so rotations neither renumber nor delete s, and its number proves nothing.
-	// They delete the other files oldest first, so the successor of s is known to exist only if an older one of those
-	// does.
+	// If s is displaced, a newer file has taken its number. Rotations then neither renumber nor delete s, and its
+	// number proves nothing. They delete the files that are not displaced, oldest first. The successor of s is
+	// therefore known to exist only if such a file is older than s.
 	if s.displaced {
 		return !slices.ContainsFunc(series[:i], func(o *Sibling) bool { return !o.displaced })
 	}

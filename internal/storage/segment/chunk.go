@@ -5,8 +5,9 @@ import (
 	"sync/atomic"
 )
 
-// chunk holds consecutive lines of one segment in the tail cache. The writer only appends to it, so readers need no
-// lock. After eviction its memory is reused unless a reader still uses (pins) it.
+// chunk holds consecutive lines of one segment in the tail cache, which keeps the newest records in memory. The writer
+// only appends to it, so readers need no lock. After eviction its memory is reused unless a reader still uses (pins)
+// it.
 type chunk struct {
 	number atomic.Uint64 // the sequence number in the cache; 0 before the chunk is published and after it is evicted
 	pins   atomic.Int64  // number of readers
@@ -30,7 +31,8 @@ func (c *chunk) fits(size int64, lines int) bool {
 	return int64(len(c.bytes)-c.used) >= size && int64(len(c.ends))-c.lines.Load() >= int64(lines)
 }
 
-// joins reports whether a line at that offset and position directly follows the chunk's.
+// joins reports whether a line directly follows the chunk's last one, or the chunk is empty. The line has the offset
+// first and the given position, in the segment that starts at offset base.
 func (c *chunk) joins(base, first uint64, position int64) bool {
 	n := c.lines.Load()
 	return n == 0 || c.base == base && c.first+uint64(n) == first && c.at+int64(c.used) == position
@@ -41,8 +43,8 @@ func (c *chunk) encoded(lines []byte) bool {
 	return c.used < len(c.bytes) && &lines[0] == &c.bytes[c.used]
 }
 
-// add makes readable the lines that were just placed in the chunk's free space. ends holds the position after each. It
-// stores those before the new line count, so a reader that sees the count also sees the ends.
+// add makes readable the lines that were just placed in the chunk's free space. ends holds the position after each. add
+// stores these positions before the new line count, so a reader that sees the count also sees the ends.
 func (c *chunk) add(ends []int64) {
 	n := c.lines.Load()
 	for i, end := range ends {
@@ -64,14 +66,14 @@ func (c *chunk) pin(number uint64) bool {
 	return false
 }
 
-// Held pins lines in the tail cache. Release it soon, because their memory cannot be reused
-// until then.
+// Held gives access to consecutive lines in the in-memory cache of the newest records. Release it soon, because their
+// memory cannot be reused until then.
 type Held struct {
 	c     *chunk
 	lines uint64
 }
 
-// Release unpins the lines.
+// Release allows the memory of the lines to be reused.
 func (h Held) Release() { h.c.pins.Add(-1) }
 
 // Base returns the base offset of the lines' segment.

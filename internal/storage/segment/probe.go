@@ -85,11 +85,11 @@ func (s *surveyor) highestValid() (lineEnd, error) {
 	return lineEnd{}, nil
 }
 
-// maxBadEntries is the number of consecutive entries that are searched for a valid one.
+// maxBadEntries is the most consecutive index entries that recovery examines in a search for a valid one.
 const maxBadEntries = 1 << 16
 
-// validEntry reports whether entry i is within the file and follows a newline. m is that
-// entry, or an earlier one with a higher position.
+// validEntry reports whether entry i is within the file and follows a newline. If so, m is that entry, unless a valid
+// entry just before it has a higher position. m is then the highest of those.
 func (s *surveyor) validEntry(i uint64) (m lineEnd, ok bool, err error) {
 	if i == 0 {
 		return lineEnd{}, false, nil

@@ -49,7 +49,7 @@ type lineEnd struct {
 	pos int64
 }
 
-// surveyor computes a survey.
+// surveyor examines the files of a segment for recovery, without changing them, and fills in the survey.
 type surveyor struct {
 	survey
 	pair   Pair
@@ -117,8 +117,9 @@ func (s *surveyor) setDurable(highest int64) {
 	}
 	s.durable = s.synced()
 	if s.meta.Sync == SyncAlwaysName {
-		// In this mode at most one batch was in flight, so all but the last Batch bytes were acknowledged. The records
-		// up to highest are durable too, because index entries are written only after their records are synced.
+		// In this mode at most one batch, of up to s.meta.Batch bytes, was in flight, so all earlier bytes were
+		// acknowledged. The records up to highest are durable too, because index entries are written only after their
+		// records are synced.
 		s.durable = max(s.durable, highest, s.recSize-s.meta.Batch)
 	}
 }
@@ -144,7 +145,7 @@ func (s *surveyor) checkSynced() error {
 	return err
 }
 
-// withOffset sets e.Offset to the record that contains position, according to the index.
+// withOffset sets e.Offset to the offset of the record that contains position, according to the index.
 func (s *surveyor) withOffset(position int64, e *CorruptError) error {
 	e.Offset = s.pair.Base
 	if s.idxSize < index.EntrySize {
@@ -259,7 +260,8 @@ func (s *surveyor) stop(l Line, bad error) error {
 	return nil
 }
 
-// compare checks the end of the last line against its index entry.
+// compare checks the end of the line that was scanned last against its index entry, and requests a rebuild of the index
+// if they differ.
 func (s *surveyor) compare(entries *index.Cursor) error {
 	if s.rebuild != "" || s.end.n > s.indexed {
 		return nil

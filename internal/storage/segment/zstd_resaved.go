@@ -22,7 +22,7 @@ type Resaved struct {
 	Step func(position int64) error // precedes each read of the file, and may cancel it
 }
 
-// decode passes the content of the file to use.
+// decode calls the function use with the decompressed content of the file.
 func (r Resaved) decode(use func(content io.Reader) error) error {
 	file, info, err := vfs.OpenRegular(r.FS, r.Pair.Compressed())
 	if err != nil {
@@ -79,7 +79,7 @@ func (r Resaved) Preview() (_ *Handle, err error) {
 	return h, nil
 }
 
-// previewBlob has the identity of a stored file, and the bytes of a temporary one.
+// previewBlob reads from a temporary copy, while its Stat describes the segment's own file.
 type previewBlob struct {
 	Blob
 	copy  *os.File
@@ -100,9 +100,9 @@ func (b *previewBlob) Close() error {
 	return err
 }
 
-// Restore replaces the file by a seekable one with the same content, owner, mode and age. It fails
-// with [ErrEdited] unless saved still describes the file. The caller holds the locks of the log and
-// of the file, and Restore adds that of the new file to locks.
+// Restore replaces the file by a seekable one with the same content, owner, mode and age. saved is the file's metadata
+// from an earlier check, and Restore fails with [ErrEdited] if the file has changed since. The caller holds the locks
+// of the log and of the file. Restore locks the new file too, and adds that lock to locks.
 //
 // The effect of a power loss before each step:
 //

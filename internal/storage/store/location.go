@@ -239,7 +239,7 @@ func (l Location) MetaReplicas(ctx context.Context) (configured, current int, er
 	return configured, current, l.Error("stat", err)
 }
 
-// OpenLog opens a log of a backend without [Segments].
+// OpenLog opens the log at l. A backend with the capability [Segments], such as local files, does not support it.
 func (l Location) OpenLog(ctx context.Context) (Log, error) {
 	logs, ok := l.backend.(Logs)
 	if !ok {
@@ -254,8 +254,8 @@ func (l Location) OpenOrCreateLog(ctx context.Context, first uint64) (Log, error
 	return l.OpenOrCreateCopy(ctx, first, position.NewID())
 }
 
-// OpenOrCreateCopy is like [Location.OpenOrCreateLog], but gives a new log the ID id, which is that of the original. If
-// id is "", the backend derives one; see [position.ID.Provisional].
+// OpenOrCreateCopy is like [Location.OpenOrCreateLog], but is for a copy of another log. id is the ID of the original,
+// which a newly created log gets too. If id is "", the backend derives one; see [position.ID.Provisional].
 func (l Location) OpenOrCreateCopy(ctx context.Context, first uint64, id position.ID) (Log, error) {
 	logs, ok := l.backend.(Logs)
 	if !ok {
@@ -270,8 +270,8 @@ func (l Location) OpenOrCreateCopy(ctx context.Context, first uint64, id positio
 	return log, l.Error("create", err)
 }
 
-// ListLogs returns the names of the logs beneath l, relative to it. A backend with [Segments] does not support
-// it.
+// ListLogs returns the names of the logs beneath l, relative to it. A backend with the capability [Segments], such as
+// local files, does not support it.
 func (l Location) ListLogs() ([]string, error) {
 	logs, ok := l.backend.(Logs)
 	if !ok {
@@ -281,8 +281,8 @@ func (l Location) ListLogs() ([]string, error) {
 	return names, l.Error("list", err)
 }
 
-// Remove removes the log, topic or partition at l, with everything beneath it. A backend with [Segments] does
-// not support it.
+// Remove removes the log, topic or partition at l, with everything beneath it. A backend with the capability
+// [Segments], such as local files, does not support it.
 func (l Location) Remove() error {
 	logs, ok := l.backend.(Logs)
 	if !ok {

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// maxPeaks limits the timestamps that an Order keeps, to 1.5 MiB. Beyond that, it merges older ones, and
-// slightly overestimates the distances to them.
+// maxPeaks limits the timestamps that an Order keeps, to 1.5 MiB. Beyond that, the Order merges older timestamps in
+// pairs, and so slightly overestimates how far a record is out of order.
 const maxPeaks = 64 << 10
 
 // stamp is the offset or byte position of a record, and its timestamp.

@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// slowPoll is the time after which a request for the bounds is a sign of trouble. A faster request counts as waiting
-// for records, toward a follower's idle timeout.
+// slowPoll is the time after which a request for a log's bounds is a sign of trouble. Until then, the request counts
+// toward the idle timeout of a reader that follows the log, like any wait for records.
 const slowPoll = 500 * time.Millisecond
 
 // Log is a [store.Log] with its last known state. It is safe for concurrent use.
