@@ -23,7 +23,7 @@ type change struct {
 	lines Range
 }
 
-// differ aligns the lines of a log with the signed leaves, and reports where they differ. It starts
+// differ aligns the lines of a log with the signed hashes of its records, and reports where they differ. It starts
 // again at each segment, so damage to one segment does not affect the findings in the next.
 type differ struct {
 	v     *verifier

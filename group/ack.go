@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// ack finishes m under the stream's lock, unless m was already acked or nacked. It is the slow path of
+// ack finishes m under s.mu, unless m was already acked or nacked. It is the slow path of
 // Message.Ack, whose lock-free path serves only the most recently delivered message.
 func (s *stream) ack(m *Message) {
 	s.mu.Lock()

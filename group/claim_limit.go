@@ -6,8 +6,8 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// claimable returns how many of count partitions the member may still claim. Each claim keeps a
-// lock file open, so claims may use only half of the open-file limit, which leaves descriptors for
+// claimable returns how many more partitions the member may claim, up to count. numbers lists the candidates in order.
+// Each claim keeps a lock file open, so claims may use only half of the open-file limit, which leaves descriptors for
 // reads and commits. It reports a shortfall once, as an error of the first partition left out.
 func (m *Member) claimable(numbers []int, count int) int {
 	most, held := m.g.fileLimit/2, len(m.Partitions()) // 0 means no limit
@@ -23,8 +23,8 @@ func (m *Member) claimable(numbers []int, count int) int {
 	return room
 }
 
-// fileLimitHint adds advice to err if an operation that needs all claims at once ran
-// out of file descriptors.
+// fileLimitHint adds advice to err if an operation that must lock all partitions at once ran out of file descriptors.
+// claims is the number of those partitions.
 func (g *Group) fileLimitHint(claims int, err error) error {
 	if !vfs.Exhausted(err) {
 		return err

@@ -27,7 +27,7 @@ func (m *Member) joinNoCommit(ctx context.Context) error {
 }
 
 // reopenNoCommit opens a plain file again after it was rotated or edited. With Options.NoCommit nothing is stored
-// on disk, so delivery continues at the entry that m.unsaved keeps in memory.
+// on disk, so delivery continues at the offset that m.unsaved keeps in memory.
 func (m *Member) reopenNoCommit() {
 	var file offsets.File
 	m.commitMu.Lock()
@@ -60,7 +60,7 @@ func (m *Member) dropDeleted() error {
 	return m.releasePartitions(deleted)
 }
 
-// deliverUnclaimed starts delivery from a partition without locking it. An unregistered group
+// deliverUnclaimed starts delivery from a partition without locking it. A group that the offsets file does not list
 // begins at Options.Start.
 func (m *Member) deliverUnclaimed(ctx context.Context, file offsets.File, number int) {
 	g, c := m.g, m.g.newClaim(number)

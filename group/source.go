@@ -77,7 +77,7 @@ func (s *source) key(number int) string { return s.paths.Key(number) }
 
 // open opens a partition for reading. own reports whether the caller must close it. A last line
 // without a newline is not a record here: it may still grow, and its rest would never be delivered.
-// The log compares no checksums, so delivery must read through a view that does.
+// The returned log verifies no checksums, so delivery must read through a [reader.Log.View] that does.
 func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err error) {
 	if s.shared != nil {
 		return s.shared, false, nil

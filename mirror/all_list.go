@@ -19,7 +19,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// entry is one of the logs that Options.All finds in a directory, cluster or prefix.
+// entry is one of the logs that Options.All finds in a directory, cluster or bucket prefix.
 type entry struct {
 	name, copy string // the log's names in the source and in the destination
 	err        error  // why the log cannot be copied, or nil
@@ -87,9 +87,9 @@ func (j *job) list() (logs []entry, err error) {
 	return logs, nil
 }
 
-// checkNotPlain refuses to create the directory to if a plain file has the same name plus an
-// extension, such as app.jsonl beside app. A restore would otherwise leave that file stale, while
-// its consumers keep reading it.
+// checkNotPlain returns an error if the destination, to, does not exist yet and a plain file has the same name plus an
+// extension, such as app.jsonl beside app. A restore would otherwise leave that file stale, while its consumers keep
+// reading it.
 func checkNotPlain(to store.Location) error {
 	if !to.Can(store.Segments) {
 		return nil
@@ -158,7 +158,7 @@ func isArchive(at store.Location) (bool, error) {
 	return err == nil, ignore(err, fs.ErrNotExist)
 }
 
-// holdsLogs reports whether at is a cluster, or a directory or prefix that has logs and is not one.
+// holdsLogs reports whether at is a cluster, or a directory or bucket prefix that contains logs and is not itself a log.
 func holdsLogs(at store.Location) bool {
 	if at.Can(store.Archival) {
 		if log, err := isArchive(at); log || err != nil {

@@ -40,7 +40,7 @@ func (f *files) verifySigned(ctx context.Context, c *checker, _ *openLog) error 
 	return c.verify(ctx, f.Path())
 }
 
-// verify adds the findings of [audit.Verify] for the log at path.
+// verify runs [audit.Verify] on the log at path, and adds the problems that it reports to the findings of c.
 func (c *checker) verify(ctx context.Context, path string) error {
 	progress := c.pass()
 	report, err := audit.Verify(ctx, path, &audit.VerifyOptions{

@@ -70,8 +70,8 @@ func (l *link) batches(ctx context.Context, end uint64, digests []batchDigest, d
 	return cmp.Or(err, readErr)
 }
 
-// readBatches fills batches from free with the records in [from, end), and sends them to full.
-// With skip, it passes over trimmed records until it has sent a batch.
+// readBatches takes empty batches from the channel free, fills them with the records in [from, end), and sends them to
+// the channel full. If skip is set, it passes over trimmed records until it has sent a batch.
 func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, digests []batchDigest, free <-chan *batch, full chan<- *batch) (err error) {
 	log, limit := l.source, l.to.MaxBytes()
 	most, fullBytes := l.to.batchLimits()
@@ -148,7 +148,7 @@ func (l *link) skipTo(ctx context.Context, offset uint64) error {
 	return nil
 }
 
-// copyUnsigned copies the records below end, without checking them against a checkpoint.
+// copyUnsigned copies the records below offset end, without checking them against a checkpoint.
 func (l *link) copyUnsigned(ctx context.Context, end uint64) error {
 	err := l.batches(ctx, end, nil, func(b *batch) error {
 		if err := l.skipTo(ctx, b.first); err != nil {

@@ -37,8 +37,9 @@ func (j *job) wanted(old, m *topic.Meta) (*topic.Meta, error) {
 	return &want, nil
 }
 
-// claimArchive copies one partition alone if the topic in object storage has no records yet. If mirrors of two
-// different topics start at once with this destination, each could otherwise fill some of its partitions.
+// claimArchive copies one partition before all others if the destination is a topic in object storage that has no
+// records yet. If mirrors of two different topics start at once with this destination, each could otherwise fill some
+// of its partitions.
 func (j *job) claimArchive(ctx context.Context, m *topic.Meta) error {
 	if !j.to.Can(store.Archival) || j.hasRecords.Load() {
 		return nil

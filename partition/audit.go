@@ -88,7 +88,7 @@ type auditor struct {
 	inAuditTopic atomic.Bool // the log is not an audit log, but its topic requires signatures
 }
 
-// admit returns an error if an append could not be signed.
+// admit is called before an append. It returns an error if the log requires signatures that this writer cannot make.
 func (a *auditor) admit() error {
 	if a.signing != nil {
 		if !a.signing.failed.Load() {

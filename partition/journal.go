@@ -52,8 +52,9 @@ func (j *batchJournal) settleAndClose(next uint64) error {
 	return errors.Join(err, f.close(), j.file.Close())
 }
 
-// releaseKeys checks the idempotency keys of the segments that plan drops, so that the keys stay
-// valid after their records are gone. The caller must be inside a call of w.Alone, which keeps other processes from appending.
+// releaseKeys compares the batch journal's entries with the records in the segments that plan drops. That is impossible
+// after the trim, and the idempotency keys of those entries must stay valid then. The caller must be inside a call of
+// w.Alone, which keeps other processes from appending.
 func (j *batchJournal) releaseKeys(w *writer.Writer, plan *TrimPlan) error {
 	if _, err := j.opts.FS.Lstat(filepath.Join(j.path, filename.Batches)); err != nil {
 		return ignoreMissing(err)

@@ -42,8 +42,8 @@ func (o *privateOptions) Valid(records [][]byte) bool {
 }
 
 // AppendValid stores records that the caller has already validated with the options of p, so a
-// local log does not validate them again. It calls stored for each run of consecutive offsets, even
-// if it then fails.
+// local log does not validate them again. It calls stored for each run of consecutive offsets, even if the append then
+// fails.
 func (p *privatePartition) AppendValid(ctx context.Context, data [][]byte, stored func(first uint64, n int)) error {
 	local, ok := p.appender.(fileAppender)
 	if !ok {

@@ -76,7 +76,7 @@ func (r *retainer) run(ctx context.Context) {
 }
 
 // runStore applies the retention limits to a log on a cluster until ctx ends, and then once more.
-// It waits before its first round, so a short-lived writer runs only the last one. Each round reads
+// It waits before its first round of trimming, so a short-lived writer trims only once, when it closes. Each round reads
 // the stored settings again, because a log can have too many writers to restart them all after a
 // limit is raised.
 func (r *retainer) runStore(ctx context.Context, limits Retention) {
@@ -120,8 +120,8 @@ func (r *retainer) runStore(ctx context.Context, limits Retention) {
 	}
 }
 
-// idleStart is how long a writer that stores nothing delays stored retention and
-// compression. If it waited indefinitely, the records of an idle service would never expire.
+// idleStart is how long a writer that has appended nothing waits before it applies the retention and compression of the
+// log's stored settings. If it waited indefinitely, the records of an idle service would never expire.
 const idleStart = time.Minute
 
 // awaitUse blocks until background retention and compression may start. If they come from stored

@@ -175,9 +175,9 @@ func (t *trimmer) trim(policy *TrimPolicy, seal bool) (TrimPlan, error) {
 	return plan, err
 }
 
-// withHolds calls do with the current holds, and then releases them. With lock
-// set, consumer groups cannot commit or reset meanwhile: a group that rewound
-// during a trim would lose the records it rewound to.
+// withHolds calls do with the current holds, which are the offsets from which records must be kept, as for consumer
+// groups. If lock is set, consumer groups cannot commit or reset meanwhile: a group that rewound during a trim would
+// lose the records it rewound to.
 func (t *trimmer) withHolds(policy *TrimPolicy, lock bool, do func([]Hold) (TrimPlan, error)) (TrimPlan, error) {
 	holds, release, holdErr := t.readHolds(policy.Hold, lock)
 	if holdErr != nil && !policy.Force {
@@ -188,9 +188,9 @@ func (t *trimmer) withHolds(policy *TrimPolicy, lock bool, do func([]Hold) (Trim
 	return plan, errors.Join(err, release())
 }
 
-// readHolds returns the holds from the first source that is set: hold, the partition's HoldFunc, or
-// the consumer groups. If lock is set, the groups cannot commit or reset until release is called.
-// release is never nil.
+// readHolds returns the holds, which are the offsets from which records must be kept. They come from the parameter
+// hold, or else from Options.Retention.Hold, or else from the consumer groups. If lock is set, the groups cannot commit
+// or reset until release is called. release is never nil.
 func (t *trimmer) readHolds(hold HoldFunc, lock bool) (holds []Hold, release func() error, err error) {
 	release = func() error { return nil }
 	if hold == nil {
@@ -301,7 +301,7 @@ func (t *trimmer) planTrim(policy *TrimPolicy, holds []Hold, seal bool) (TrimPla
 			return TrimPlan{}, err
 		}
 		if t.audit.signing == nil {
-			// Without the key, unsigned records must be kept. A writer with the key needs no such
+			// Without the signing key, unsigned records must be kept. A writer with the key needs no such
 			// limit, because it signs each segment when it seals it.
 			d.signed = c
 			if d.signed == nil && t.opts.mirror.audit {

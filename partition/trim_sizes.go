@@ -28,9 +28,8 @@ const (
 )
 
 // sizesFile is the content of sizes.json, which caches the sizes of the records of a log on a
-// cluster. The cluster reports only a total that includes an overhead, which differs between
-// records, so a size limit has to read the records. With this cache, all writers together read each
-// record about once.
+// cluster. The cluster reports only a total size, which includes an overhead that differs between records. Applying a
+// size limit therefore requires reading the records. With this cache, all writers together read each record about once.
 type sizesFile struct {
 	Format int    `json:"format"`
 	Log    string `json:"log"` // identifies the log, so that a new log of the same name ignores the file
@@ -47,7 +46,7 @@ type sizedRange struct {
 // sizes lists ranges that do not overlap, newest first.
 type sizes []sizedRange
 
-// after returns the bytes that are known to follow offset.
+// after returns the total size in bytes of the ranges that begin at offset or later.
 func (s sizes) after(offset uint64) (bytes int64) {
 	for _, r := range s {
 		if r.From >= offset {
@@ -71,8 +70,8 @@ func (s sizes) cut(limit int64) uint64 {
 
 // measure returns the sizes of the newest records of a log on a cluster, as far back as the size
 // limits of policy reach. It reads the records that sizes.json does not cover, and updates that
-// file if save is set. For an explicit trim, a range begins exactly where each limit is reached.
-// Background retention accepts coarser ranges, to read less.
+// file if save is set. The sizes are those of ranges of offsets. For an explicit trim, a range begins exactly where
+// each limit is reached. Background retention accepts coarser ranges, to read less.
 func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPolicy, save bool) (measured sizes, _ error) {
 	limits := slices.DeleteFunc([]int64{min(policy.MaxBytes, policy.MaxHeldBytes), max(policy.MaxBytes, policy.MaxHeldBytes)}, func(n int64) bool {
 		// Ignore a limit that is unset, or that the log has not reached. Background retention measures before the

@@ -43,8 +43,8 @@ type envelopeWatch struct {
 	list     string // a warning that the only record may be a list of records; dropped if a second block follows
 }
 
-// watchEnvelopes prepares r.envelopes, and examines the start of each log. The query examines
-// the rest as it reads it.
+// watchEnvelopes prepares r.envelopes, which warn if records are wrapped in another format, such as Docker's. It
+// examines the start of each log now. The query examines the rest as it reads it.
 func (r *run) watchEnvelopes() {
 	uses, keys := map[frame.Kind]frame.Use{}, r.firstKeys()
 	for _, kind := range [...]frame.Kind{frame.Docker, frame.Journald, frame.OTLP, frame.Logfmt, frame.Array} {
@@ -52,7 +52,7 @@ func (r *run) watchEnvelopes() {
 			uses[kind] = use
 		}
 	}
-	// onlyText is set if the only possible warning is about the text of journal messages. A query that uses that text
+	// onlyText is set if the only possible warning is about the text of journald's messages. A query that uses that text
 	// reads the records anyway, so it needs no probe in advance.
 	onlyText := len(uses) == 1 && uses[frame.Journald] == frame.UseText
 	r.envelopes = make([]*envelopeWatch, len(r.source.sources()))
@@ -86,20 +86,20 @@ func (q *Query) firstKeys() (keys []string) {
 		keys = append(keys, q.JQ.program.Keys()...)
 	}
 	for _, pattern := range cmp.Or(q.Grep, &Grep{source: new(grepSource)}).source.patterns {
-		// An envelope stores its record as a string with escaped quotes, which a pattern such as "n":1 cannot match. Treat
-		// the pattern's first word as a key that the query names.
+		// A wrapper format such as Docker's stores its record as a string with escaped quotes, which a pattern such as
+		// "n":1 cannot match. Treat the pattern's first word as a key that the query names.
 		if strings.Contains(pattern, `"`) && !strings.Contains(pattern, `\"`) {
 			keys = append(keys, regexp.MustCompile(`\w+`).FindString(pattern))
 		} else if strings.ContainsFunc(pattern, func(c rune) bool { return c >= utf8.RuneSelf }) {
-			keys = append(keys, pattern) // An envelope may escape non-ASCII text twice, so this pattern could miss it too.
+			keys = append(keys, pattern) // A wrapper may escape non-ASCII text twice, so this pattern could miss it too.
 		}
 	}
 	return append(keys, filter.FirstKey(q.Related), filter.FirstKey(q.Latest))
 }
 
-// envelopeUse returns what the query would take from the records inside an envelope of the given kind. keys are
-// the keys that the query names. If one of them is a key of the envelope itself, the user presumably means to
-// count envelopes, so the result omits UseCount.
+// envelopeUse returns what the query would take from the records inside an envelope of the given kind, such as Docker's
+// JSON wrapper around each line. keys are the top-level JSON keys that the query names. If one of them is a key of the
+// envelope itself, the user presumably means to count envelopes, so the result omits UseCount.
 func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 	timed := r.timed() || r.Range.From.Kind == AtTime || r.Range.To.Kind == AtTime || slices.Contains(keys, timeKey)
 	if timed && (r.Times.Field == "" || !kind.Owns(r.Times.Field)) {
@@ -128,8 +128,9 @@ func (r *run) envelopeUse(kind frame.Kind, keys []string) (use frame.Use) {
 	return use
 }
 
-// probe examines the start of a log in advance, because a query that searches or counts may read none
-// of its records. It ignores errors, since the query reports those that affect it.
+// probe examines the start of a log for envelopes, such as Docker's wrapper around each line. It runs in advance,
+// because a query that searches or counts may read none of the log's records. It ignores errors, since the query
+// reports those that affect it.
 func (w *envelopeWatch) probe(in *input) {
 	opts := peekOptions()
 	opts.SkipLarge = func(reader.Damage) error { return nil }
@@ -142,8 +143,8 @@ func (w *envelopeWatch) probe(in *input) {
 		}
 		return
 	}
-	// all lets the probe continue past the first block. An unfiltered count examines no record itself, and without an
-	// index it reads the whole file anyway, so a full probe adds little.
+	// The flag all lets the probe continue past the first block. An unfiltered count examines no record itself, and
+	// without an index it reads the whole file anyway, so a full probe adds little.
 	r := in.run
 	all := r.form.countOnly && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
 	first := true
@@ -163,7 +164,8 @@ func (w *envelopeWatch) probe(in *input) {
 	}
 }
 
-// block examines the next block of a file or stream. first is set for its first block. w may be nil.
+// block examines the next block of a file or stream for records that are wrapped in another format or in an array.
+// first is set for its first block. w may be nil.
 func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 	if w == nil {
 		return
@@ -195,18 +197,20 @@ func (w *envelopeWatch) end(f frame.Format) {
 	}
 }
 
-// stored examines whole lines that the query has read from a log. It ignores those of a stream, which
-// are examined as they are decoded. w may be nil.
+// stored examines whole lines that the query has read from a log, for records that are wrapped in another format. It
+// ignores those of a stream, which are examined as they are decoded. w may be nil.
 func (w *envelopeWatch) stored(lines []byte) {
 	if w != nil && !w.source.streamed {
 		w.examine(lines)
 	}
 }
 
-// examining reports whether further lines can cause a warning. w may be nil.
+// examining reports whether w still examines lines, and so may yet warn that the records are wrapped in another format.
+// w may be nil.
 func (w *envelopeWatch) examining() bool { return w != nil && w.patience.Load() > 0 }
 
-// examine looks for envelopes in whole lines, until it has warned or has seen enough lines.
+// examine looks in whole lines for envelopes, such as Docker's wrapper around each record, until it has warned or has
+// seen enough lines.
 func (w *envelopeWatch) examine(lines []byte) {
 	if w.patience.Load() <= 0 {
 		return
@@ -236,7 +240,7 @@ func (w *envelopeWatch) examine(lines []byte) {
 	}
 }
 
-// missesText reports whether the query would miss text because a journal entry stores its message as
+// missesText reports whether the query would miss text because an entry of journald stores its message as
 // an array of bytes.
 func (w *envelopeWatch) missesText(entry []byte) bool {
 	text := frame.EncodedMessage(entry)

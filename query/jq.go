@@ -101,7 +101,7 @@ func (j *jqStage) limitError(e *jq.LimitError) *RecordError {
 	return &RecordError{Path: j.source.pathOf(id), ID: id, Err: fmt.Errorf("jq: %w", e)}
 }
 
-// input returns rec in the form that the program takes. It formats the ID only if the program may use
+// input returns rec in the form that the jq program takes. It formats the ID only if the program may use
 // it.
 func (j *jqStage) input(rec *Record) jq.Record {
 	in := jq.Record{Data: rec.Data, Offset: rec.ID.Offset, Partition: rec.ID.Partition}
@@ -132,8 +132,8 @@ func (j *jqStage) handleError(rec *Record, err error) error {
 	return j.source.recordError(rec, fmt.Errorf("jq: %w", err))
 }
 
-// project replaces rows by the results of the program. If First counts only records with results, project also
-// applies that limit, which is given in first.
+// project replaces rows by the results of the jq program. first is the limit of a query with [First]. project applies
+// it if only the records with a result count toward it (j.countsResults).
 func (j *jqStage) project(rows stream, first uint64) stream {
 	return func(deliver func(*row) error) error {
 		// Use batches only without a limit, which a batch would overrun, and if the program calls neither debug nor
@@ -158,8 +158,8 @@ func (j *jqStage) project(rows stream, first uint64) stream {
 	}
 }
 
-// counted drops the rows that do not count toward First or Last: those that are not matches and,
-// if results are counted, those for which the program has no result. j is nil without a program.
+// counted drops the rows that do not count toward First or Last: those that are not matches and, if j.countsResults is
+// set, those for which the jq program has no result. j is nil without a program.
 func (j *jqStage) counted(rows stream) stream {
 	var runner *jq.Runner
 	if j != nil && j.countsResults {

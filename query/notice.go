@@ -34,8 +34,8 @@ type notifier struct {
 
 	seen            notice.Collector   // the problems that were reported
 	escapesReported atomic.Bool        // the warning about matches that JSON escapes hide was sent
-	timesReported   sync.Map           // the indexes of the members whose unusable timestamps were reported
-	mergeDoubts     []timesearch.Doubt // for each member of a union that is merged by time, the unusable timestamps in its first records
+	timesReported   sync.Map           // the indexes, in a union of sources, of those whose unusable timestamps were reported
+	mergeDoubts     []timesearch.Doubt // for each source in a merge by time, the unusable timestamps in its first records
 
 	mu      sync.Mutex // serializes the calls of callback, and the changes of skipped and failed
 	skipped uint64     // becomes Stats.Skipped
@@ -65,7 +65,8 @@ func (n *notifier) notify(e Event) {
 	}
 }
 
-// repeats reports whether the problem of e was reported before, and remembers it if not.
+// repeats reports whether the problem of e was reported before, and remembers it if not. Repeats arise in particular
+// when a query reads its logs in several passes.
 func (n *notifier) repeats(e Event) bool {
 	switch e.Kind {
 	case Warning:
@@ -89,8 +90,8 @@ func (n *notifier) notifyTrimmed(path string, id topic.ID, gone *partition.Range
 	n.notify(Event{Kind: Trimmed, Path: path, ID: id, Records: gone.Start - gone.Offset, Err: gone})
 }
 
-// reportHiddenMatch warns that JSON escapes keep Grep from matching a record in a member of the
-// source. It warns only once for the whole query.
+// reportHiddenMatch warns that JSON escapes keep Grep from matching a record. member is the index of the record's
+// source in a union of sources, or 0 for a single source. It warns only once for the whole query.
 func (n *notifier) reportHiddenMatch(member int) {
 	if !n.escapesReported.Swap(true) {
 		n.warn(notice.MatchEscaped, n.source.sources()[member].path, `some records match only if their JSON escapes, such as \u00e9 or \n, are decoded`)
@@ -155,7 +156,7 @@ func filterCode(err error) notice.Code {
 }
 
 // pointNotices returns a callback that passes each distinct notice of the reader to notify, as a
-// Warning event. [Source.Get] uses it because creating a whole run would take most of its time.
+// Warning event. [Source.Get] uses it because setting up a whole query for its notifier would take longer than the read.
 func (s *Source) pointNotices(notify func(Event)) func(*reader.Notice) {
 	var mu sync.Mutex // A search by time calls back from several workers.
 	var notices notice.Collector

@@ -32,18 +32,19 @@ type frontEndOptions struct {
 }
 
 // SetReads lists the fields that the caller takes from the results, named as in Grouping.By. If the
-// records have those fields only inside an envelope, the query warns and suggests a [Framing].
+// records have those fields only inside a wrapper, such as Docker's, the query warns and suggests a [Framing].
 func (q *privateQuery) SetReads(fields []string) { q.frontEnd.reads = fields }
 
 // SetCheckpoint makes a query with Query.Cursor pass its current cursor to save, a few times a second
-// and on another goroutine. All results before that cursor have been delivered. An error from save
+// and on another goroutine. All results before that cursor have been delivered by then. An error from save
 // ends the query.
 func (q *privateQuery) SetCheckpoint(save func(Cursor) error) { q.frontEnd.checkpoint = save }
 
 // SetFeed makes a query with Follow take its new records from f.
 func (q *privateQuery) SetFeed(f feed) { q.frontEnd.feed = f }
 
-// SetCache lets [Source.CountBy] keep its counts by time and level() for later queries.
+// SetCache lets [Source.CountBy] keep in c the counts that it groups by time and by log level, so that later queries
+// can reuse them.
 func (q *privateQuery) SetCache(c *tally.Cache) { q.frontEnd.cache = c }
 
 // DeferGroups lets [Source.CountBy] leave Counts.Groups empty, for a caller that reads a few groups
@@ -53,11 +54,11 @@ func (q *privateQuery) DeferGroups() { q.frontEnd.defersGroups = true }
 // SetPartition sets the partition number that s, a single file, has in record IDs and in Query.Spans.
 func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
 
-// SetOnMismatch overrides what OnBad implies for checksum mismatches. With MismatchFail,
-// even a plain count reads the records.
+// SetOnMismatch overrides what Query.OnBad implies for checksum mismatches. With reader.MismatchFail, even a count
+// without a filter reads the records.
 func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.frontEnd.onMismatch = policy }
 
-// PassOverBlankLines makes a query that omits the blank lines at the end of a file also omit those between
-// records. It is for a caller that parses the results itself, or that uses [Fail] although the user did not ask
-// for it.
+// PassOverBlankLines makes the query omit the blank lines between records too, if it omits those at the end of a file.
+// It is for a caller that parses the results itself, or that sets Query.OnBad to [Fail] although the user did not ask
+// for that.
 func (q *privateQuery) PassOverBlankLines() { q.frontEnd.passBlank = true }

@@ -37,7 +37,7 @@ type row struct {
 	sortKey []byte // the key for Query.Sort, if a block scan computed it
 
 	// count is the number of matches in a bulk row, or 0 for a single record. A bulk row has their
-	// final text in Data, or their summary in partial.
+	// final text in Data, or their aggregate, such as counts by group, in the field partial.
 	count   uint64
 	partial partial
 
@@ -60,8 +60,8 @@ var errDone = errors.New("query is done")
 // unlimited is the limit of a query without First, and the end of an open range.
 const unlimited = math.MaxUint64
 
-// run is one execution of a query. It has its own copy of the Query, which it adjusts until it plans. For example,
-// the first pass of Query.Related applies Filter and Grep, and then removes them from the copy.
+// run is one execution of a query. It has its own copy of the Query, which it may change until the plan is made. For
+// example, the first pass of Query.Related applies Filter and Grep, and then removes them from the copy.
 type run struct {
 	Query
 	plan
@@ -80,8 +80,8 @@ type run struct {
 	relation *relation // nil without Query.Related
 	latest   *latest   // nil without Query.Latest
 
-	names     []string               // the default Origin.Name of each member of source
-	envelopes []*envelopeWatch       // one for each member of source; nil where no warning is possible
+	names     []string               // the default Origin.Name of each source in a union, or of the only source
+	envelopes []*envelopeWatch       // indexed like names; each warns of records wrapped as by Docker, or is nil
 	ends      map[logKey]reader.Span // the offsets that each log had when the first of several passes began; nil for a single pass
 	words     func() *words.Need     // returns the words that every match contains, and computes them only once
 
@@ -298,7 +298,7 @@ func (r *run) close(err error) (Cursor, error) {
 	return next, err
 }
 
-// forward reads the resolved range of every input.
+// forward reads the offsets or bytes that the query selects in every input, first record first.
 func (r *run) forward(emit func(*row) error) error {
 	slots := make(chan struct{}, r.Workers)
 	for _, in := range r.inputs {
@@ -314,7 +314,7 @@ func (r *run) forward(emit func(*row) error) error {
 	}, false, emit)
 }
 
-// backward reads the resolved range of every input, last record first.
+// backward reads the offsets or bytes that the query selects in every input, last record first.
 func (r *run) backward(emit func(*row) error) error {
 	return r.combine(func(in *input) stream { return in.rows(in.backward) }, true, emit)
 }

@@ -19,7 +19,7 @@ type keyProfile struct {
 	types           filter.Types               // the JSON types of the values that are sorted without a function
 	units           uint8                      // one bit for each unit, such as ms, in which such a value could be a Unix time
 	blanks          uint64                     // the number of strings that only stand for a missing value, such as "-"
-	unread          stringProfile              // values or records that the key's function cannot read
+	unread          stringProfile              // values or records that the key's function, such as time(), cannot read
 	rivaled         stringProfile              // records with two fields that give different times or levels
 	strings         [asLevel + 1]stringProfile // the strings, by the kind of value that they hold; asStored is any other text
 
@@ -107,8 +107,8 @@ func alike(a, b []byte) bool {
 	return true
 }
 
-// classify sets p.how to the kind of value that the JSON string raw holds, and notes whether it can be
-// ordered as text among earlier strings of that kind. rec is its record.
+// classify sets p.how to the kind of value that the JSON string raw holds, and notes whether sorting it as text among
+// the earlier strings of that kind gives the right order. rec is the record that contains raw.
 func (p *keyProfile) classify(raw, rec []byte) {
 	var scratch [96]byte
 	p.previous = append(p.previous[:0], raw...)
@@ -163,8 +163,8 @@ func (p *keyProfile) merge(other *keyProfile) {
 	}
 }
 
-// doubt returns a warning if the key does not fit the records, or else "". samples are the
-// first records.
+// doubt returns a warning if sorting by key probably does not give the order that the user means, or else "". samples
+// are the first records, from which it suggests a similar field name.
 func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) string {
 	how, field := key.reading()
 	unread := fmt.Sprintf("%d of %d records have no usable %s, and were sorted last", p.unread.count, p.unread.count+p.values, readingNames[how])

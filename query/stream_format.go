@@ -17,9 +17,9 @@ import (
 // takes no more than this in any supported encoding.
 const headBytes = 4 << 20
 
-// WatchFormat returns a function that finds the format of one member, including that of the text
-// inside a compressed stream. Call WatchFormat before the query and the function after it, because
-// a pipe shows its format only as it is read.
+// WatchFormat returns a function that finds the format of one input, including that of the text inside a compressed
+// stream. member is the index of the input in a union of sources, or 0 for a single source. Call WatchFormat before the
+// query and the function after it, because a pipe shows its format only as it is read.
 func (p *privateSource) WatchFormat(member int) func() (frame.Format, error) {
 	s := (*Source)(p).sources()[member]
 	if !s.pipe() {

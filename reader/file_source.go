@@ -201,8 +201,8 @@ func (l *fileSource) acquireFresh(s *slot) (*openSegment, error) {
 	return l.acquire(s)
 }
 
-// replace opens the files that are now at the paths of seg, and puts them in its slot. If the records
-// file is missing, as it is while an editor saves it, seg stays in use.
+// replace opens the files that are now at the paths of seg, and makes later reads of that segment use them. If the
+// records file is missing, as it is while an editor saves it, seg stays in use.
 func (l *fileSource) replace(seg *openSegment) error {
 	s := seg.slot
 	s.opening.Lock()

@@ -2,5 +2,6 @@
 
 package reader
 
-// invariants is off: expired blocks are reused without being overwritten.
+// invariants is off in this build, so a reader does not overwrite the data of an expired [Record] to expose callers
+// that keep it.
 const invariants = false

@@ -5,9 +5,9 @@ import "slices"
 // A compressed segment is a series of frames, which segment.Set presents as the original bytes. This file
 // only avoids needless decoding, and confines damage to the records of its frame.
 
-// readFrames fills p from position at of a compressed segment, for a block that starts at position start.
-// Frames hold whole lines. If the block starts one, readFrames therefore supplies the newline before it without
-// decoding the previous frame.
+// readFrames fills p from position at of a compressed segment. at is either start, where a block of lines begins, or
+// the byte before it. Compressed frames hold whole lines, so the byte before a frame is a newline. If a frame begins at
+// start, readFrames supplies that newline without decoding the previous frame.
 func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
 	if at == start || !s.Frames.StartsFrame(start) {
 		return s.ReadUpTo(p, at)
@@ -17,8 +17,9 @@ func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
 	return n + 1, err
 }
 
-// decodeAhead starts to decode the frames after the block between positions in the background, if the
-// segment is compressed. It waits for the second block of a scan, because many reads need only one.
+// decodeAhead starts to decompress, in the background, the data after the block that is about to be read. positions
+// holds the boundaries of that block's records. It does nothing for an uncompressed segment, or for the first block of
+// a scan, because many reads need only one.
 func (r *fileCursor) decodeAhead(positions []int64) {
 	frames, n := r.lease.seg.Frames, len(positions)-1
 	if frames == nil {
@@ -32,7 +33,8 @@ func (r *fileCursor) decodeAhead(positions []int64) {
 	r.scannedTo = positions[n]
 }
 
-// firstFrame returns the leading positions that lie in one compressed frame, or all if the segment is not compressed.
+// firstFrame takes the boundaries of consecutive records, and returns those of the records in the first compressed
+// frame. It returns all of them if the segment is not compressed.
 func (s *openSegment) firstFrame(positions []int64) []int64 {
 	if s.Frames != nil {
 		if i := slices.IndexFunc(positions[1:], s.Frames.StartsFrame); i >= 0 {
@@ -42,7 +44,8 @@ func (s *openSegment) firstFrame(positions []int64) []int64 {
 	return positions
 }
 
-// lastFrame returns the trailing positions that lie in one compressed frame, or all if the segment is not compressed.
+// lastFrame takes the boundaries of consecutive records, and returns those of the records in the last compressed frame.
+// It returns all of them if the segment is not compressed.
 func (s *openSegment) lastFrame(positions []int64) []int64 {
 	for i := len(positions) - 2; i > 0 && s.Frames != nil; i-- {
 		if s.Frames.StartsFrame(positions[i]) {

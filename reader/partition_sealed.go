@@ -30,7 +30,7 @@ func (s *openSegment) measure(size int64) (records uint64, fits bool, err error)
 	return records, end == size && (!s.IsCompressed || s.Frames != nil), nil
 }
 
-// checkSealed raises a notice if the cursor has entered a sealed segment whose record count or file size is
+// checkSealed raises a notice if r has entered a sealed segment whose record count or file size is
 // wrong. A read of only some records may not notice that, because after an edit their index entries can
 // match other lines. checkSealed releases the segment if it finds that the files were replaced.
 func (r *partitionCursor) checkSealed(seg *openSegment) error {
@@ -57,7 +57,8 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	if err != nil || n == want && fits {
 		return err
 	}
-	// The next segment may be only the empty files of an abandoned roll. A new listing omits those, and seg then ends later.
+	// The next segment may be only the empty files of an abandoned roll. A new listing of the directory omits those,
+	// and seg is then expected to hold more records.
 	if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 }
 
 // Complete reports whether the sealed segments that hold the offsets [from, to) exist and have
-// the right sizes. It reads no records. If it returns false, a read of the range gives the reason.
+// the right sizes. It reads no records. If it returns false, reading the range yields an error that says why.
 // In object storage, it examines only the first object, which is the first to expire.
 func (l *privateLog) Complete(ctx context.Context, from, to uint64) bool {
 	if archive, ok := l.Remote().(store.Archive); ok && from < to {
@@ -113,8 +114,8 @@ func (l *privateLog) Complete(ctx context.Context, from, to uint64) bool {
 	return true
 }
 
-// endsWithChecksum reports whether the last checksum shows that h has n records, although its
-// index is missing or short.
+// endsWithChecksum reports whether the last entry of the segment's .crc file shows that the segment h has n records. It
+// is for a segment whose index is missing or short.
 func (l *partitionSource) endsWithChecksum(h *segment.Handle, n uint64) bool {
 	f, err := checksum.Open(l.opts.FS, h.Checksums())
 	if err != nil {

@@ -35,7 +35,7 @@ type fileFollower struct {
 	removed bool          // the file is missing, and the logger has been told
 }
 
-// generation is one file of a rotating log, which has or once had the log's name, and the cursor that reads it.
+// generation is one file of a rotating log, which has or once had the log's name, together with r, which reads it.
 type generation struct {
 	r      *plainCursor
 	walker *rotation.Walker // finds the file that follows this one; nil until r has opened the file
@@ -95,8 +95,8 @@ func (f *fileFollower) read() (Record, error) {
 	return Record{}, f.advance()
 }
 
-// adopt prepares g, the first file of the follower, for rotations. It gives g a walker, which finds the successor of
-// the file that g's cursor has open.
+// adopt prepares the follower for another program renaming g, its first file, and starting a new one. It sets g.walker,
+// which finds the successor of the file that g.r has open.
 func (f *fileFollower) adopt(g *generation) (err error) {
 	// resolveTail may reopen the file, so it must run before the file is given to the walker.
 	if err := g.r.resolveTail(); err != nil {
@@ -117,7 +117,7 @@ func (f *fileFollower) adopt(g *generation) (err error) {
 		return err
 	}
 	g.file = g.walker.File()
-	// A file that was truncated under its writer starts with NUL bytes. The cursor's position counts them, but
+	// A file that was truncated under its writer starts with NUL bytes. The position of g.r counts them, but
 	// positions in g.file do not, so subtract them.
 	if r, hole := g.r, g.file.State().Hole; hole > 0 {
 		next, pos := r.next, r.line.pos
@@ -129,8 +129,8 @@ func (f *fileFollower) adopt(g *generation) (err error) {
 	return nil
 }
 
-// next loads a block of g and returns its first record. It returns ErrChanged if the file was rewritten,
-// and errAgain if the caller should read again.
+// next loads the next block of lines from g, one of the followed files, and returns its first record. It returns
+// ErrChanged if the file was rewritten, and errAgain if the caller should read again.
 func (f *fileFollower) next(g *generation) (Record, error) {
 	r := g.r
 	f.reading = g
@@ -139,8 +139,8 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 			return Record{}, err
 		}
 	} else if r.lease.seg.Rec != g.file {
-		// The cursor still reads through the index, so it would miss a rewrite whose lines happen to fit that index.
-		// Ask g.file whether there was one.
+		// r still reads through the index, so it would miss a rewrite of the file whose lines happen to fit that index.
+		// Ask g.file whether the file was rewritten.
 		if _, err := g.file.Stat(); err != nil {
 			return Record{}, err
 		}
@@ -154,7 +154,7 @@ func (f *fileFollower) next(g *generation) (Record, error) {
 		return rec, err
 	}
 	if seg.Rec != g.file {
-		// The cursor shares the log's open file only as long as it can use the index.
+		// r shares the log's open file only as long as it can use the index.
 		stale := errors.Is(err, segment.ErrIndexMismatch) && f.log.indexOutdated(seg)
 		if r.byLine || stale {
 			g.detach()
@@ -182,7 +182,8 @@ type borrowed struct {
 }
 
 func (b borrowed) Close() error {
-	// The log opens its path again when it needs it, so an old file need not stay open.
+	// Remove the file from the log's cache too, so that an old file does not stay open. The log opens the path again
+	// when necessary.
 	if b.seg.slot.seg.CompareAndSwap(b.seg, nil) {
 		b.seg.release()
 	}
@@ -200,7 +201,8 @@ func (l *fileSource) indexOutdated(seg *openSegment) bool {
 	return !now.useIndex || !now.RecInfo.Same(seg.RecInfo)
 }
 
-// detach makes the cursor of g read g.file by newlines. It then no longer shares the log's open file and index.
+// detach makes g.r find the records of g.file by searching for newlines. g.r then no longer shares the log's open file
+// and index.
 func (g *generation) detach() {
 	r, l := g.r, g.r.files
 	slot := l.layout.Load().last()

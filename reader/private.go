@@ -26,24 +26,26 @@ func (*privateLog) Bind(l *Log) *privateLog             { return (*privateLog)(l
 func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
 func (*privateWaiter) Bind(w *Waiter) *privateWaiter    { return (*privateWaiter)(w) }
 
-// SetName replaces the path of a temporary copy in the messages of searches by time.
+// SetName sets the name that the messages of a search by time show instead of the log's path. It is for a log that is a
+// temporary copy of the user's input.
 func (o *privateOptions) SetName(name string) { o.name = name }
 
-// SetOrigins supplies times for a temporary copy of a decoded stream. They come from the prefix or wrapper that the
-// stream's log format had put around each record.
+// SetOrigins is for a log that is a temporary copy of a decoded stream. Decoding removed the text or wrapper, such as
+// Docker's, that the stream had around each record. origins supplies the timestamps that were in it.
 func (o *privateOptions) SetOrigins(origins jsonl.Origins) { o.origins = origins }
 
-// Attach opens a log in the process of its writer. live is that writer's state. Records are visible as soon as
-// the writer acknowledges them. pairs lists the segments; if it is nil, Attach reads the directory.
+// Attach opens a log in the process of its writer. The parameter live holds that writer's state. Records are visible as
+// soon as the writer acknowledges them. pairs lists the segments; if it is nil, Attach reads the directory.
 func (o *privateOptions) Attach(loc store.Location, local segment.LocalLog, live *segment.Live, pairs []segment.Pair) (*Log, error) {
 	return openFileSource(loc, local, live, pairs, (*Options)(o).filled())
 }
 
-// UseSmallBlocks makes a new view read less at once, because many logs are read together.
+// UseSmallBlocks makes l, a new result of [Log.View], read fewer bytes at once. It is for a query that reads many logs
+// together.
 func (l *privateLog) UseSmallBlocks() { l.opts.smallBlocks = true }
 
-// KeepScansUnmapped stops the scans of a new view from mapping segments. A query that reads a log
-// twice would otherwise hold all of it in resident memory.
+// KeepScansUnmapped stops the scans of l, a new result of [Log.View], from mapping segments into memory. A query that
+// reads a log twice would otherwise hold all of it in resident memory.
 func (l *privateLog) KeepScansUnmapped() { l.opts.unmappedScans = true }
 
 // Location returns where the log is stored.

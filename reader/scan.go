@@ -14,7 +14,7 @@ import (
 func (r *fileCursor) loadBlock(n uint64) error {
 	k := r.next - r.lease.seg.Base
 
-	// 1. Look up the checksums. They come first, because the block should end where one of them does.
+	// 1. Look up the checksums. They come first, because the block should end where the range of one checksum does.
 	c, err := r.coverageAt(k)
 	if err != nil {
 		return err
@@ -28,23 +28,23 @@ func (r *fileCursor) loadBlock(n uint64) error {
 	}
 	positions, c = cutAhead(positions, c, k, size)
 
-	// 3. Read the lines, together with the byte before them. This also compares whole checksum blocks.
+	// 3. Read the lines, together with the byte before them. This also verifies the checksums whose whole range is read.
 	r.decodeAhead(positions)
 	if err := r.readLines(positions, c); err != nil {
 		return err
 	}
 
-	// 4. Check the newlines. After a match in step 3, only the ends of the lines need a look.
+	// 4. Check the newlines. If step 3 has verified the lines, it is enough to check that each ends in one.
 	if err := r.checkLines(); err != nil {
 		return err
 	}
 
-	// 5. If step 3 found no match, compare the one checksum that the lines are a part of.
+	// 5. If step 3 has not verified the lines, compare the one checksum whose range contains them.
 	return r.compareChecksum(c, r.next)
 }
 
 // loadBlockBack loads up to n records of the current segment that end before offset r.next. It reads their checksums,
-// index entries and lines, and checks the lines against the other two.
+// index entries and lines, and checks the lines against the index entries and the checksums.
 func (r *fileCursor) loadBlockBack(n uint64) error {
 	k := r.next - r.lease.seg.Base
 	c, err := r.coverageAt(k - 1)
@@ -86,8 +86,8 @@ func (r *fileCursor) blockSize() (entries uint64, size int64) {
 	return blockEntries, blockBytes
 }
 
-// blockSizeAt is like blockSize, but covers at least the checksum block of record k. A smaller read
-// would save nothing, because the comparison reads the rest of that block.
+// blockSizeAt is like blockSize, but covers at least the checksum block of record k, which is the run of records that
+// share its checksum. A smaller read would save nothing, because verifying the checksum reads all of those records.
 func (r *fileCursor) blockSizeAt(c coverage, k uint64) (entries uint64, size int64) {
 	entries, size = r.blockSize()
 	if len(c.sums) == 0 {
@@ -97,8 +97,9 @@ func (r *fileCursor) blockSizeAt(c coverage, k uint64) (entries uint64, size int
 	return max(entries, min(sum.Next-sum.First, checksum.BlockBytes)), max(size, min(sum.Len(), blockBytes))
 }
 
-// cutAhead shortens positions, which start with record k, to at most size bytes but at least one
-// record. If possible it ends them with a checksum block. It also narrows c to the records that remain.
+// cutAhead takes positions, the boundaries of the records from number k on, and keeps the first records that fit in
+// size bytes, but at least one. If possible it cuts where the range of a checksum ends. It also narrows c, the
+// checksums, to the records that remain.
 func cutAhead(positions []int64, c coverage, k uint64, size int64) ([]int64, coverage) {
 	n := len(positions) - 1
 	if positions[n]-positions[0] > size {
@@ -109,8 +110,9 @@ func cutAhead(positions []int64, c coverage, k uint64, size int64) ([]int64, cov
 	return positions[:min(to, c.to)-k+1], c
 }
 
-// cutBehind shortens positions, which end before record k, to their last size bytes but at least one
-// record. If possible it starts them with a checksum block. It also narrows c to the records that remain.
+// cutBehind takes positions, the boundaries of the records before number k, and keeps the last records that fit in size
+// bytes, but at least one. If possible it cuts where the range of a checksum begins. It also narrows c, the checksums,
+// to the records that remain.
 func cutBehind(positions []int64, c coverage, k uint64, size int64) ([]int64, coverage) {
 	n := len(positions) - 1
 	first := min(n-1, sort.Search(n, func(i int) bool { return positions[n]-positions[i] <= size }))

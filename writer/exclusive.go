@@ -1,7 +1,7 @@
 package writer
 
-// appendExclusive excludes all other appends while it stores data. Conditional appends
-// need that, and so do calls that span several batches.
+// appendExclusive excludes all other appends while it stores data. Appends with an expected offset need that, and so do
+// calls that span several batches.
 func (w *Writer) appendExclusive(data [][]byte, expect *uint64) result {
 	w.mu.Lock()
 	defer w.mu.Unlock()

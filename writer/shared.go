@@ -83,8 +83,8 @@ func (t Turn) SyncRecords() error { return t.w.syncRecords() }
 // CheckNames is like [Writer.CheckNames].
 func (t Turn) CheckNames() error { return t.w.CheckNames() }
 
-// Alone calls do while no other process can append, and returns its error. On a
-// shared log it also blocks appends from this process.
+// Alone calls do while no other process can append, and returns its error. On a log that several processes append to,
+// it also blocks appends from this process.
 func (w *Writer) Alone(do func(Turn) error) error {
 	if !w.shared() {
 		return do(Turn{w})

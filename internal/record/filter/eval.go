@@ -43,7 +43,8 @@ type expr struct {
 	indirect    bool           // an operand has [] or is level()
 	numeric     bool           // left is compared only with number literals
 	readings    []reading      // what right may stand for, such as a level, a number or a time, likeliest first
-	// plainKinds has a bit for each JSON kind that needs no warning about its type when it fails an equality or a search.
+	// plainKinds has a bit for each kind of JSON value that is unsurprising on the left of this condition. If a value
+	// of such a kind fails an equality or a search, the filter does not warn about its type.
 	plainKinds uint8
 
 	forLevel [jsonl.LevelFatal + 1]bool // if left is level(), the result of the condition for each level

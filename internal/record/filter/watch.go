@@ -57,7 +57,8 @@ type sampleBudget struct{ records, bytes int }
 func (b *sampleBudget) add(line []byte) { b.records, b.bytes = b.records+1, b.bytes+len(line) }
 func (b *sampleBudget) spent() bool     { return b.records >= 1024 || b.bytes >= 256<<10 }
 
-// Notes holds one worker's findings about consecutive records. The zero value is empty.
+// Notes holds what one worker has learned from consecutive records about possible mistakes in the filter, such as
+// absent fields. The zero value is empty.
 type Notes struct {
 	Log int // identifies the log of the records, if the query has several
 

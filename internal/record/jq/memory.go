@@ -26,8 +26,8 @@ const (
 
 // budget is the memory limit that the runners of a program share.
 //
-// Go measures memory per process. To avoid charging runners for each other, a runner
-// that sees growth of a quarter of the limit must hold the token to continue.
+// Go measures memory per process. So that one runner is not blamed for the memory of another, only one at a time may
+// use much: a runner that sees the heap grow by a quarter of the limit must hold the token to continue.
 type budget struct {
 	bytes    int64
 	largest  atomic.Int64  // size of the largest record so far, in bytes

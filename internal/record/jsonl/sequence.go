@@ -15,9 +15,9 @@ const (
 
 const hashFactor = 0x9e3779b97f4a7c15 // 2^64 divided by the golden ratio
 
-// Sequences is a cache of the sequences of keys in a log. Most logs have few, so work that depends
-// only on the keys can be done once for each. The zero value is empty. Neither the cache nor
-// its sequences are safe for concurrent use.
+// Sequences caches the distinct sequences of top-level JSON keys that the records of a log have. Most logs have few, so
+// work that depends only on the keys can be done once for each. The zero value is empty. Neither the cache nor its
+// sequences are safe for concurrent use.
 type Sequences struct {
 	last   *Sequence
 	byHash map[uint64]*Sequence
@@ -27,7 +27,7 @@ type Sequences struct {
 }
 
 // Sequence stands for the records that have the same top-level keys, in the same order and spelling.
-// Its methods take such a record and its structure. A nil Sequence accepts any record.
+// Its methods take such a record and its parsed [Structure]. A nil Sequence accepts any record.
 type Sequence struct {
 	// Data lets the caller cache anything that depends only on the keys.
 	Data any

@@ -15,8 +15,8 @@ const (
 	maxEntries = 200_000
 )
 
-// compact creates or replaces the journal file. It keeps the last entry of each of the Window most recent
-// keys, and up to maxEarlier of their earlier entries.
+// compact creates or replaces the journal file. It keeps the last entry of each recent idempotency key, for at most
+// [Window] keys, and up to maxEarlier of their earlier entries.
 func (j *Journal) compact() error {
 	entries := make([]Entry, 0, j.header.committed)
 	if err := j.scan(0, j.header.committed, func(e Entry) { entries = append(entries, e) }); err != nil {

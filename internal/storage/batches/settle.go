@@ -23,7 +23,7 @@ func (j *Journal) Settle(next uint64, found Finder) error {
 	for i := keep; i > 0; i-- {
 		e, err := j.entry(i - 1)
 		pending := i > h.committed
-		// If a crash interrupted Begin, the slot of a pending entry can hold garbage or an old entry.
+		// If a crash interrupted Journal.Begin, the slot of a pending entry can hold garbage or an old entry.
 		unwritten := pending && (errors.Is(err, ErrDamaged) || err == nil && e.First < h.intent.First)
 		if unwritten || err == nil && e.First >= next {
 			keep = i - 1
@@ -61,8 +61,8 @@ func (j *Journal) Release(start uint64, ends []uint64, found Finder) error {
 	}
 	if start > j.header.released {
 		// The records before start are gone, but Release never compared them with their entries. Either an older
-		// version of jlq trimmed them, or the journal is left from another log. To tell which, also check the first
-		// entry from start on: its records are found only if the journal belongs to this log.
+		// version of jlq trimmed the records, or the journal is left from another log. To tell which, also check the
+		// first entry from start on: its records are found only if the journal belongs to this log.
 		if err := j.check(j.header.released, start, 1, found); err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ type Checkpoint struct {
 	First        uint64    // offset of leaf 0
 	TileRoot     tlog.Hash // root of the leaves up to the last multiple of 256; checkable after any trim; zero if none
 	Member       Member
-	HistoryBytes int       // signed length of the history
+	HistoryBytes int       // the length of the signed part of the history file, which lists changes other than appends
 	HistoryHash  tlog.Hash // SHA-256 of those bytes
 	Adopted      Adopted
 	Marks        []AgeMark // the evidence of the records' ages, oldest first

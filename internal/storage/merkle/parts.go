@@ -40,7 +40,8 @@ type Parts struct {
 	Fill HashSource
 }
 
-// file returns the file that holds a hash, the hash's position in it, and its full size in bytes.
+// file returns the file that holds hash number index of a level, the hash's byte position in it, and the size in bytes
+// that the file has when it is full.
 func (p Parts) file(level int, index int64) (file store.Location, position, size int) {
 	if level == 0 {
 		within := index % TileWidth
@@ -57,8 +58,8 @@ func (p Parts) lost() error {
 		human.ShellQuote(p.Dir.String()))
 }
 
-// Read is a [HashSource] in which one read must stay within one file. If the hashes are not
-// stored, the error matches [ErrMismatch].
+// Read fills dst with consecutive hashes of one level of the tree, starting with number index. They must all lie in one
+// file. If the hashes are not stored, the error matches [ErrMismatch].
 func (p Parts) Read(level int, index int64, dst []byte) error {
 	file, position, size := p.file(level, index)
 	data, err := file.Read(int64(size))
@@ -72,22 +73,23 @@ func (p Parts) Read(level int, index int64, dst []byte) error {
 	return nil
 }
 
-// Write durably stores consecutive hashes of a level from number index on, and keeps all
-// others. After an error, each file is old or new. If the first file lacks the hashes before
-// index, the error matches [ErrMismatch].
+// Write durably stores consecutive hashes in one level of the Merkle tree, starting with hash number index. All other
+// hashes are kept. After an error, each file has either its old or its new content. If the first file lacks the hashes
+// before index, the error matches [ErrMismatch].
 func (p Parts) Write(level int, index int64, hashes []byte) error {
 	return p.eachFile(level, index, index+int64(len(hashes)/tlog.HashSize), func(from, to int64) error {
 		return p.update(level, to, hashes[(from-index)*tlog.HashSize:(to-index)*tlog.HashSize])
 	})
 }
 
-// Renew rewrites, with unchanged content, the files that hold the hashes [from, to) of a level. If a file lacks some of
-// those hashes, the error matches [ErrMismatch].
+// Renew rewrites, with unchanged content, the files that hold the hashes [from, to) of one level of the Merkle tree. If
+// a file lacks some of those hashes, the error matches [ErrMismatch].
 func (p Parts) Renew(level int, from, to int64) error {
 	return p.eachFile(level, from, to, func(_, to int64) error { return p.update(level, to, nil) })
 }
 
-// eachFile divides the hashes [from, to) by their files, and calls do for several at once.
+// eachFile splits the hashes [from, to) of a level into one range for each file that holds them, and calls do with each
+// range. Up to maxWrites calls run concurrently.
 func (p Parts) eachFile(level int, from, to int64, do func(from, to int64) error) error {
 	for from < to {
 		var errs [maxWrites]error
@@ -127,8 +129,8 @@ func (p Parts) update(level int, end int64, hashes []byte) error {
 	})
 }
 
-// Add is like [Frontier.Add], and durably stores the new hashes. It writes the lowest level
-// first, so a stored hash shows that those beneath it are stored too. Discard f after an error.
+// Add hashes lines, the next records, into the tree whose right edge is f, and durably stores the new hashes. It writes
+// the lowest level first, so a stored hash shows that those beneath it are stored too. Discard f after an error.
 func (p Parts) Add(f *Frontier, lines []byte) error {
 	size := f.size
 	var added levels
@@ -136,7 +138,8 @@ func (p Parts) Add(f *Frontier, lines []byte) error {
 	return p.writeLevels(size, &added)
 }
 
-// AddAbove is like [Parts.Add] for leaf hashes that the caller has stored elsewhere.
+// AddAbove is like [Parts.Add], but takes the concatenated hashes of the records, and stores only the levels above
+// them. The caller has stored the records' hashes elsewhere.
 func (p Parts) AddAbove(f *Frontier, leaves []byte) error {
 	size := f.size
 	var added levels
@@ -148,7 +151,7 @@ func (p Parts) AddAbove(f *Frontier, leaves []byte) error {
 	return p.writeLevels(size, &added)
 }
 
-// writeLevels stores the hashes that were added to a tree of size leaves.
+// writeLevels stores the hashes that were added to the tree. size is the number of leaves that the tree had before.
 func (p Parts) writeLevels(size int64, added *levels) error {
 	for level, hashes := range added {
 		if err := p.Write(level, size>>(level*TileHeight), hashes); err != nil {
@@ -158,8 +161,8 @@ func (p Parts) writeLevels(size int64, added *levels) error {
 	return nil
 }
 
-// CheckTrimAt checks that a log without segments can still be verified after a trim. from is the log's current
-// start, and start is the new one. It returns nil if the trim is safe, or if dir is not an audit log.
+// CheckTrimAt checks that a log without segments can still be verified after a trim. The trim would move the log's
+// first offset from the parameter from to start. It returns nil if the trim is safe, or if dir is not an audit log.
 // Otherwise the error matches [ErrMismatch] and names the remedy.
 func CheckTrimAt(dir store.Location, from, start uint64) error {
 	c, err := CheckpointAt(dir)

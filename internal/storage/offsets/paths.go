@@ -54,8 +54,8 @@ func (p Paths) Prev() string { return p.File + filename.PrevExt }
 func (p Paths) Journal() string { return p.File + filename.JournalExt }
 
 // Model returns the file of the log from which the files of its consumer groups inherit their owner, group and
-// mode. The directory's mode would not do: it often admits users who must not read the records in dead
-// letters.
+// mode. They cannot inherit from the log's directory: its mode often admits users who must not read the records, and
+// dead letters contain records.
 func (p Paths) Model() string {
 	switch {
 	case p.Plain:
@@ -83,7 +83,7 @@ func (p Paths) DeadDir(group string, partition int) store.Location {
 	return p.Dead.Join(group, strconv.Itoa(partition))
 }
 
-// Locate returns the group paths of an existing log. It follows symbolic links,
+// Locate returns the paths of the consumer group files of an existing log. It follows symbolic links,
 // so all names of a log share the same groups. Two hard links to one file are
 // separate logs.
 func Locate(log store.Location) (Paths, error) {

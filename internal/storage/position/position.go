@@ -113,9 +113,9 @@ func (r Result) Err(log string) error {
 	return &Error{log, r}
 }
 
-// Doubt returns a notice if the saved position has an ID or a check, but the log could not confirm it. log is
-// the name to show. Doubt returns nil for a position that is only an offset, and if the checked record was
-// trimmed.
+// Doubt returns a notice if the saved position has a log ID or a hash of the record before it, but the log could not
+// confirm it. log is the name to show. Doubt returns nil for a position that is only an offset, and if the checked
+// record was trimmed.
 func (r Result) Doubt(log string) *notice.Notice {
 	const layout = "continuing at offset %d, although %s"
 	switch saved := r.Saved; {
@@ -147,5 +147,5 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s: cannot continue at offset %d, because %s", e.Log, e.Saved.Offset, cause)
 }
 
-// Is matches [ErrDiverged], and [segment.ErrReplaced], after which callers open the log again.
+// Is matches [ErrDiverged]. It also matches [segment.ErrReplaced], the error that makes callers open the log again.
 func (e *Error) Is(target error) bool { return target == ErrDiverged || target == segment.ErrReplaced }

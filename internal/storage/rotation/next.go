@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	// maxUnwatched is the longest pause between two checks in which a log is assumed not to have been rotated twice,
-	// which could remove a file that the reader never saw. An idle consumer polls once a second.
+	// maxUnwatched is the longest pause between two checks of a log that counts as safe. In a longer one, another
+	// program may have rotated the log twice, and so removed a file that the reader never saw. An idle consumer polls
+	// once a second.
 	maxUnwatched = 2 * time.Second
 
 	// A reader that cannot return to an old file leaves it once it has not grown for
@@ -22,7 +23,8 @@ const (
 	lingerFor = 30 * time.Second
 )
 
-// watch is what a walker remembers between its checks for the file that follows its own.
+// watch is what a [Walker] remembers between its checks for whether another program has started a new file after the
+// one that is being read.
 type watch struct {
 	checked       time.Time  // the time of the last check
 	mayHaveMissed bool       // a whole file may have been created and removed between two checks
@@ -40,14 +42,14 @@ type Step int
 // These are the results of [Walker.Next].
 const (
 	End      Step = iota // no file follows yet
-	Again                // a file follows, but File may have grown: read it again first
-	Settling             // with Options.Settle, a file follows soon: sleep, and read File again
-	Moved                // File is now another file: read it from Start
+	Again                // a file follows, but Walker.File may have grown: read it again first
+	Settling             // with Options.Settle, a file follows soon: sleep, and read Walker.File again
+	Moved                // Walker.File is now another file: read it from Walker.Start
 )
 
-// Next moves to the following file, if there is one. Call it when File has returned io.EOF. at is
-// the end of what was used: any bytes after it are an unfinished line, which Next reports if it
-// leaves the file. It never waits, and usually costs one stat. The error can match [ErrReplaced].
+// Next moves to the following file, if there is one. Call it when a read of [Walker.File] has returned io.EOF. at is
+// the byte position up to which the caller has consumed that file. Any bytes after it are an unfinished line, which
+// Next reports if it leaves the file. Next never waits, and usually costs one stat. The error can match [ErrReplaced].
 func (w *Walker) Next(at int64) (Step, error) {
 	next, err := w.Peek()
 	if err != nil {
@@ -80,7 +82,8 @@ func (w *Walker) Next(at int64) (Step, error) {
 		if failed != nil {
 			return End, failed
 		}
-		// No rotation was seen, but an editor may have saved the same lines in a new file. Look for the position there.
+		// No rotation was seen, but an editor may have saved the same lines in a new file. Look in that file for the
+		// point that was reached.
 		moved, err = Resume(w.fsys, w.path, p, w.opts)
 	}
 	if errors.Is(err, ErrMoved) {
@@ -102,7 +105,7 @@ func (w *Walker) Next(at int64) (Step, error) {
 	return Moved, old.Close()
 }
 
-// Successor is the file that follows that of a [Walker].
+// Successor is the file of a rotated log that comes after the one that a [Walker] is reading, called the old file below.
 type Successor struct {
 	*Sibling
 	fingerprint Fingerprint
@@ -128,7 +131,8 @@ func (w *Walker) Open(next *Successor) (*Walker, error) {
 	return newWalker(file, w.opts), nil
 }
 
-// Leave returns the position at the start of next, for a reader that has finished size bytes of File.
+// Leave returns the position at the start of next, for a reader that has read size bytes of [Walker.File]. Unless that
+// old file was copied or rewritten, the position also names it, so that later writes to it can be detected.
 func (w *Walker) Leave(next *Successor, size int64) Position {
 	p := Position{Fingerprint: next.fingerprint}
 	if state := w.file.State(); !state.Copied && !state.Rewritten {
@@ -138,8 +142,8 @@ func (w *Walker) Leave(next *Successor, size int64) Position {
 }
 
 // Peek returns the file that follows [Walker.File], or nil if there is none yet. An empty new file does not count while a
-// program may still write to the old one. Unlike [Walker.Next], Peek does not move: the caller decides when to Open the
-// next file or to Leave this one.
+// program may still write to the old one. Unlike [Walker.Next], Peek does not move: the caller decides when to call
+// [Walker.Open] or [Walker.Leave] with the result.
 func (w *Walker) Peek() (*Successor, error) {
 	f := w.file
 	f.mu.Lock()
@@ -216,8 +220,8 @@ func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 	return now.Sub(w.grown) >= quietFor || now.Sub(w.noticed) >= lingerFor
 }
 
-// successor returns the file in l that follows f, or nil if there is none yet. info describes the open
-// descriptor of f, which shows what the listing cannot, such as whether f was deleted or moved away.
+// successor returns the file in the directory listing l that follows f, or nil if there is none yet. info describes the
+// open descriptor of f, which shows what the listing cannot, such as whether f was deleted or moved away.
 func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error) {
 	state := &f.state
 	r := l.route(readPoint{state.Fingerprint, func(s *Sibling) Fit {

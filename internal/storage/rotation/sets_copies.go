@@ -89,7 +89,8 @@ func (c *Copies) Find(fsys vfs.FS, path string, set []string) map[string]Finding
 	return found
 }
 
-// judge returns the finding for f if its lines overlap those of original, another file of the log at path.
+// judge decides whether to omit f or only to warn, if it shares lines with original, another file of the log at path.
+// ok is false if the two do not overlap.
 func (f *setFile) judge(fsys vfs.FS, path string, original *setFile) (finding Finding, ok bool) {
 	current := original.path == path
 	mayBeBackup := f.name.tag == "" || f.name.lone() || f.name.number() < 0 && current
@@ -134,7 +135,8 @@ func (c *Copies) examine(fsys vfs.FS, set []string) (files []*setFile) {
 	return files
 }
 
-// compare returns what f has in common with original. It looks for an edit only if edits is set.
+// compare returns what f has in common with original. Only if edits is set does it check whether one is an edited
+// version of the other.
 func (f *setFile) compare(fsys vfs.FS, original *setFile, edits bool) overlap {
 	start := f.head
 	if line := firstLine(start); edits && len(line) > 0 {
@@ -167,8 +169,8 @@ func (f *setFile) compare(fsys vfs.FS, original *setFile, edits bool) overlap {
 }
 
 // copiedLater reports whether a person seems to have made s as a copy of the file current, which begins with the content
-// of s. One sign is that current has not changed after the copy, because a rotation would have truncated it. lone says
-// that no other file is named like s.
+// of s. One sign is that current has not changed since s was written. If a rotation program had made the copy, it would
+// have truncated current afterwards. lone says that no other file is named like s.
 func copiedLater(s, current *Sibling, lone bool) bool {
 	untouched := s.modified() > current.modified() && lineCount(s.head()) > 1
 	return (&listing{current: current}).copiesCurrent(s) && (lone || untouched || isVersion(s, current))

@@ -19,8 +19,8 @@ import (
 
 var errDiskDiffers = errors.New("data on disk differs from the data that was written and synced")
 
-// ensureOnDisk makes the disk match the cached bytes [from, to) of a records file that ends
-// at to. The caller has just synced them.
+// ensureOnDisk makes sure that the disk has the same bytes [from, to) as the page cache, in a records file that ends at
+// position to. The caller has just synced those bytes.
 func ensureOnDisk(fsys vfs.FS, f vfs.File, from, to int64) error {
 	d, err := openDirect(fsys, f)
 	if d == nil || err != nil {
@@ -40,8 +40,8 @@ func ensureOnDisk(fsys vfs.FS, f vfs.File, from, to int64) error {
 	return err
 }
 
-// isOnDisk reports whether the disk matches the cached bytes [from, to) of f. After a failed fsync it can fail with
-// EIO, and the caller should then write the bytes to a new file.
+// isOnDisk reports whether the disk has the same bytes [from, to) of f as the page cache. After a failed fsync,
+// isOnDisk can fail with EIO, and the caller should then write the bytes to a new file.
 func isOnDisk(fsys vfs.FS, f vfs.File, from, to int64) (bool, error) {
 	d, err := openDirect(fsys, f)
 	if d == nil || err != nil {
@@ -87,7 +87,8 @@ func alignDown(pos int64) int64 { return pos &^ (vfs.DirectAlign - 1) }
 
 func alignUp(pos int64) int64 { return alignDown(pos + vfs.DirectAlign - 1) }
 
-// matchesCache compares the bytes [from, to) on disk with those in the cache.
+// matchesCache compares the bytes [from, to) on disk with those in the page cache. d and cache are the same file,
+// opened for direct and for ordinary I/O.
 func matchesCache(d, cache io.ReaderAt, from, to int64) (bool, error) {
 	size := min(scanBlock, alignUp(to-alignDown(from)))
 	want, got := make([]byte, size), vfs.AlignedBytes(int(size))
@@ -110,9 +111,10 @@ func matchesCache(d, cache io.ReaderAt, from, to int64) (bool, error) {
 	return true, nil
 }
 
-// writeDirect writes the cached bytes [from, to) to the disk. It reads all of them first, because a direct write evicts
-// the pages around it. A direct write covers whole blocks, so it pads the file with NULs, which are then truncated. If
-// a crash leaves the NULs, recovery quarantines them.
+// writeDirect writes the bytes [from, to) of a file from the page cache to the disk. cache and d are that file, opened
+// for ordinary and for direct I/O. writeDirect reads all the bytes first, because a direct write evicts the pages
+// around it. A direct write covers whole blocks, so it pads the file with NULs, which are then truncated. If a crash
+// leaves the NULs, recovery quarantines them.
 func writeDirect(d, cache vfs.File, from, to int64) error {
 	start, end := alignDown(from), alignUp(to)
 	all := vfs.AlignedBytes(int(end - start))
@@ -135,8 +137,8 @@ func writeDirect(d, cache vfs.File, from, to int64) error {
 	return d.Sync()
 }
 
-// ensureIndexOnDisk makes the disk match the cached index, starting at position from. If they
-// differ it writes a new file, because other processes may be reading the old one.
+// ensureIndexOnDisk makes sure that the disk has the same bytes of the index file as the page cache, starting at
+// position from. If they differ it writes a new file, because other processes may be reading the old one.
 func ensureIndexOnDisk(fsys vfs.FS, name string, from int64, perm fs.FileMode, report *Report) error {
 	f, info, err := vfs.OpenRegular(fsys, name)
 	if err != nil {

@@ -40,9 +40,9 @@ const Unfinished = "an atomic batch was interrupted"
 
 var errUnfinished = errors.New(Unfinished)
 
-// Announce begins an atomic append of count lines from offset first on, and returns its intent. It marks the
-// index with the first byte of the next entry, which tells recovery that the intent still applies. With
-// durable, it syncs that byte. Publish completes the entry, and Withdraw removes the byte.
+// Announce begins an atomic append of count lines from offset first on, and returns the [Intent] that describes it. It
+// appends the first byte of the next entry to the index, which tells recovery that the intent still applies. If durable
+// is set, it syncs that byte. [Active.Publish] completes the entry, and [Active.Withdraw] removes the byte.
 func (a *Active) Announce(first uint64, lines []byte, count int, durable bool) (Intent, error) {
 	n, err := a.idx.Write(make([]byte, markBytes))
 	a.partial = n
@@ -65,8 +65,8 @@ func (a *Active) Announce(first uint64, lines []byte, count int, durable bool) (
 	return Intent{a.Base, first, a.end, a.end + int64(len(lines)), crc32.Checksum(lines, castagnoli)}, nil
 }
 
-// Withdraw removes the partial index entry that Announce wrote. The caller must first clear the intent in the
-// batch journal. An error matches [ErrUncertain].
+// Withdraw removes the partial index entry that Announce wrote. The caller must first clear the description of the
+// atomic append in the batch journal. An error matches [ErrUncertain].
 func (a *Active) Withdraw() error {
 	if err := cut(a.idx, a.idxEnd+int64(a.partial), a.idxEnd); err != nil {
 		return uncertain{err}
@@ -94,13 +94,13 @@ func (h *Handle) EndsInPartialEntry() (bool, error) {
 // Outcome is what recovery does about an atomic append that was in flight. It is zero if there was none, or if
 // all its records were written.
 type Outcome struct {
-	Dropped bool   // recovery drops the append's records, and clears its intent
+	Dropped bool   // recovery drops the append's records, and clears their description in the batch journal
 	Bytes   int64  // how many bytes that removes from the end of the records
 	Warning string // not empty if a part of the write may be kept
 }
 
-// Predict returns what recovery would do if h were the last segment, with records of this size.
-// meta is nil if partition.json is missing.
+// Predict returns what recovery would do about this atomic append if h were the last segment, with a records file of
+// recSize bytes. meta is nil if partition.json is missing.
 func (in Intent) Predict(h *Handle, recSize int64, meta *Meta) (o Outcome, err error) {
 	if in == (Intent{}) {
 		return o, nil
@@ -150,8 +150,8 @@ func (s *surveyor) checkIntent(published int64) error {
 	unrecovered := marked && s.synced() <= in.Start || s.meta != nil && s.synced() < in.Start
 	if unrecovered && startsLine && published <= in.Start && s.recSize <= in.End {
 		s.unfinished = !whole
-		// s.durable was estimated on the assumption that at most one ordinary batch is unacknowledged. An atomic append
-		// can be larger, so lower the estimate to its start.
+		// s.durable, the position up to which the records are on disk, was estimated on the assumption that at most one
+		// ordinary batch is unacknowledged. An atomic append can be larger, so lower the estimate to its start.
 		s.durable = min(s.durable, in.Start)
 	} else if !whole && s.recSize > in.Start {
 		s.keptPart = fmt.Sprintf("%s at offset %d, and the records from there on may include a part of it", Unfinished, in.First)
@@ -159,9 +159,9 @@ func (s *surveyor) checkIntent(published int64) error {
 	return nil
 }
 
-// voidIntent durably clears the intent of an atomic append that recovery has dropped. It must run before the
-// index is repaired: until then, the index's partial entry keeps shared writers from appending while the
-// intent is set.
+// voidIntent durably clears the intent, the batch journal's description of an atomic append in flight, if recovery has
+// dropped that append. It must run before the index is repaired. The repair removes the partial index entry that keeps
+// the writers of other processes from appending while the intent is set.
 func (r *recovery) voidIntent() error {
 	f := &r.found
 	if r.opts.Void != nil && r.opts.Intent == (Intent{}) && f.unclean {

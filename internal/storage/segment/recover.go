@@ -31,7 +31,7 @@ type RecoverOptions struct {
 // Recover prepares the partition in dir for appending. It returns the active segment, the offset
 // of the next record, and a report of what it did. The caller holds the writer's locks.
 //
-// found lists the segments to check, in order. The first is the one that partition.json names or,
+// The parameter found lists the segments to check, in order. The first is the one that partition.json names or,
 // without that file, the last that is not empty. Any others were left by interrupted rolls, or are
 // newer than partition.json.
 //
@@ -181,8 +181,9 @@ func (r *recovery) survey() error {
 	return err
 }
 
-// openRecords reopens the records file, and fails unless it is the surveyed file with the given size. Data that another
-// program saved or appended after the survey was not checked, and must not be truncated.
+// openRecords reopens the records file, and fails unless it has the given size and is the file that the survey, the
+// read-only first phase of recovery, inspected. Data that another program saved or appended after the survey was not
+// checked, and must not be truncated.
 func (r *recovery) openRecords(flag int, size int64) (vfs.File, error) {
 	f, err := r.fsys.Open(r.pair.Records, flag, 0)
 	if err != nil {
@@ -194,7 +195,8 @@ func (r *recovery) openRecords(flag int, size int64) (vfs.File, error) {
 	return f, nil
 }
 
-// unchanged returns an error unless f is the records file that the survey read, and has size bytes.
+// unchanged returns an error unless f is the records file that recovery inspected in its first phase, and has the given
+// size.
 func (r *recovery) unchanged(f vfs.File, size int64) error {
 	info, err := f.Stat()
 	switch {
@@ -208,9 +210,9 @@ func (r *recovery) unchanged(f vfs.File, size int64) error {
 	return nil
 }
 
-// repair changes the files of the segment as its survey requires. The order of the steps lets the
-// next recovery continue after a power loss at any point: records are durable before their index
-// entries, and both before the watermark.
+// repair changes the files of the segment according to r.found, the result of inspecting them. The order of the steps
+// lets the next recovery continue after a power loss at any point: records are durable before their index entries, and
+// both before the watermark.
 func (r *recovery) repair() error {
 	r.fillReport()
 	// The search index describes records by position. New records will take the positions of those
@@ -232,7 +234,7 @@ func (r *recovery) repair() error {
 	return nil
 }
 
-// fillReport adds the result of the survey to the report.
+// fillReport adds to r.report what the inspection of the segment's files has found.
 func (r *recovery) fillReport() {
 	f := &r.found
 	base := r.pair.Base
@@ -321,9 +323,9 @@ func unsyncedFrom(end int64, maxLine int) int64 {
 }
 
 // rewriteFrom returns the position from which the records must be written again, because a sync alone may not make them
-// durable. If partition.json exists (meta is not nil), that is durable, the position of the durable watermark.
-// Otherwise it is as far back as a writer's failed sync can reach. Earlier bytes, such as those of a copied file, need
-// only a sync.
+// durable. If partition.json exists (meta is not nil), the result is the parameter durable, which is the position of
+// the durable watermark. Otherwise it is as far back as a writer's failed sync can reach. Earlier bytes, such as those
+// of a copied file, need only a sync.
 func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 	if meta == nil {
 		return unsyncedFrom(end, maxLine)
@@ -331,7 +333,8 @@ func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 	return durable
 }
 
-// saveMeta writes the new modes and durable watermark to partition.json, if they changed.
+// saveMeta writes the new writer's sync and validation modes and the durable watermark to partition.json, if they
+// changed.
 func (r *recovery) saveMeta() error {
 	m := r.opts.Mode.Takeover(r.opts.Meta, Boundary{Base: r.pair.Base, Position: r.found.end.pos})
 	if old := r.opts.Meta; old == nil || m != *old {

@@ -31,7 +31,7 @@ type Line struct {
 	NULStart, NULEnd, AfterNUL int64
 }
 
-// NUL reports whether the line contains a NUL byte. Data must still be valid.
+// NUL reports whether the line contains a NUL byte. Call it before the scanner's next line, which invalidates l.Data.
 func (l *Line) NUL() bool {
 	l.noteNUL(l.Data, l.Start)
 	return l.AfterNUL > 0
@@ -126,7 +126,7 @@ func (s *Scanner) Scan(l *Line) error {
 	}
 }
 
-// read appends up to n bytes to the unconsumed ones.
+// read reads up to n more bytes of the file into s.buf, after those that are not consumed yet.
 func (s *Scanner) read(n int64) error {
 	kept := s.buf[s.lo:]
 	position := s.pos + int64(len(kept))

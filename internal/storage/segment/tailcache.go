@@ -75,8 +75,8 @@ func (r *tailCache) room(size int64, lines int) *chunk {
 	return c
 }
 
-// space evicts old chunks until a new one fits. c is an evicted chunk that can be
-// reused, or nil.
+// space evicts old chunks until there is room for a new one with the given numbers of bytes and line ends. ok is false
+// if it cannot evict enough. c is an evicted chunk that can be reused, or nil.
 func (r *tailCache) space(bytes, ends int64) (c *chunk, ok bool) {
 	for r.memory.Load()+bytes+4*ends > r.bound || r.newest.Load()+1-r.oldestChunk == cacheSlots {
 		c := r.slots[r.oldestChunk%cacheSlots].Load()
@@ -94,7 +94,7 @@ func (r *tailCache) space(bytes, ends int64) (c *chunk, ok bool) {
 	return nil, true
 }
 
-// evict removes the oldest chunk, c. free reports that no reader has it pinned.
+// evict removes the oldest chunk, c. free is true if no reader is using (has pinned) it.
 func (r *tailCache) evict(c *chunk) (free bool) {
 	r.oldestChunk++
 	oldest := uint64(math.MaxUint64)
@@ -104,15 +104,15 @@ func (r *tailCache) evict(c *chunk) (free bool) {
 	r.oldest.Store(oldest)
 	r.memory.Add(-c.memory())
 	// A reader raises pins and then loads number, so number must be cleared before pins is loaded.
-	// Store would do under Go's memory model, but QEMU 7.2 lets an atomic load pass an earlier atomic
-	// store. A pinned chunk is then reused, and TestRingConcurrent panics. Swap keeps the order there too.
+	// An atomic Store would suffice under Go's memory model, but QEMU 7.2 lets an atomic load pass an earlier atomic
+	// store. A pinned chunk is then reused, and TestRingConcurrent panics. Swap keeps the order under QEMU too.
 	c.number.Swap(0)
 	return c.pins.Load() == 0
 }
 
 // add publishes lines, starting at offset first. ends holds the position after each
-// newline in the segment with the given base. The lines are copied unless they were
-// encoded in the chunk that room returned.
+// newline in the segment with the given base. The lines are copied unless they were encoded directly in the chunk that
+// [tailCache.room] returned.
 func (r *tailCache) add(base, first uint64, ends []int64, lines []byte) {
 	start := ends[len(ends)-1] - int64(len(lines))
 	r.follow(base, first, start)
@@ -135,8 +135,9 @@ func (r *tailCache) add(base, first uint64, ends []int64, lines []byte) {
 	r.publish(c)
 }
 
-// follow prepares for lines that start at this offset and position. Unless they directly follow the lines of the open
-// chunk, it closes that chunk. That happens after a roll, and after lines that were not cached.
+// follow prepares the cache for lines that start at offset first and at position, in the segment that begins at offset
+// base. Unless they directly follow the lines of r.open, the chunk that is being filled, it closes that chunk. That
+// happens after a roll, and after lines that were not cached.
 func (r *tailCache) follow(base, first uint64, position int64) {
 	if r.open != nil && !r.open.joins(base, first, position) {
 		r.seal()
@@ -151,9 +152,9 @@ func (r *tailCache) seal() {
 	r.open = nil
 }
 
-// reserveSuffix reserves space for a suffix of a batch and returns the index of its first
-// line. It tries the whole batch, one chunk's worth, and the last line. It returns len(ends)
-// if none fits.
+// reserveSuffix reserves space in the cache for the last lines of a batch, and returns the index of the first of them.
+// The batch begins at position start, and ends holds the position after each line. It tries the whole batch, then as
+// many lines as one chunk holds, then only the last line. It returns len(ends) if none fits.
 func (r *tailCache) reserveSuffix(ends []int64, start int64) (k int) {
 	n := len(ends)
 	end := ends[n-1]
@@ -171,7 +172,7 @@ func (r *tailCache) reserveSuffix(ends []int64, start int64) (k int) {
 	return n
 }
 
-// publish gives a chunk its number once it has lines.
+// publish makes c, which has lines, visible to readers as the newest chunk. It does nothing if c is visible already.
 func (r *tailCache) publish(c *chunk) {
 	if c.number.Load() != 0 {
 		return

@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	defaultSlack = 2048     // default of Range.Slack
+	defaultSlack = 2048     // default of Range.Slack: by how many records a log may be out of time order
 	probeRecords = 256      // the number of records that are read at one point to find a timestamp
 	bisectBytes  = 64 << 10 // a byte range of this size is read instead of being halved
 	shortLine    = 4 << 10  // a length in bytes that most lines stay below
@@ -22,11 +22,11 @@ type probe struct {
 	Span
 	time    time.Time
 	timed   bool
-	rivaled bool
+	rivaled bool   // another field that could hold the time disagrees with the one that was used
 	data    []byte // the record; valid only until the callback that receives the probe returns
 }
 
-// NoTime returns ErrNoTime with an explanation that is based on the first JSON object.
+// NoTime returns ErrNoTime with an explanation that is based on the first record that is a JSON object.
 func (s *Search) NoTime() error {
 	var object []byte
 	left := probeRecords
@@ -102,8 +102,8 @@ func (s *Search) first(from, to, n uint64, since *time.Time) (found probe, err e
 	return found, err
 }
 
-// bisect returns the offset or byte position after a record that is older than t, or the start of the log. If timestamps
-// ascend, that is the last such record, to within s.grain offsets or bytes.
+// bisect returns the offset or byte position after a record that is older than t, or the start of the log. If
+// timestamps ascend, that record is the last one older than t, to within s.grain offsets or bytes.
 func (s *Search) bisect(t time.Time) (uint64, error) {
 	low, high := s.Start, s.End
 	for low+s.grain < high {
@@ -190,8 +190,9 @@ func (s *Search) search() (err error) {
 }
 
 // collect tests the records just after one end of the time range, t, and adds those in the range to s.found. boundary is
-// the first record at or after t, but older ones can follow it as far as the slack allows disorder. collect tests from
-// offset or byte position at up to that limit, and returns where it stopped.
+// the first record at or after t, but older ones can follow it, because records may be out of order by s.Slack records
+// or by s.SlackTime. collect starts at the offset or byte position at, tests as far as that disorder can reach, and
+// returns where it stopped.
 func (s *Search) collect(t time.Time, boundary, at uint64) (uint64, error) {
 	end, left, settled := s.End, s.Slack+1, t.Add(s.SlackTime)
 	if s.SlackTime <= 0 {
@@ -233,8 +234,8 @@ func (s *Search) add(span Span) {
 	}
 }
 
-// EndsBeforeLog reports whether the last readable record is later than the range. Records
-// that are lost after it then count as later too.
+// EndsBeforeLog reports whether the last readable record is later than the time range. If so, the caller may assume
+// that any records missing from the end of the log are outside the range too.
 func (s *Search) EndsBeforeLog() bool {
 	if s.Until.IsZero() || s.Start == s.End {
 		return false
@@ -261,8 +262,8 @@ func (s *Search) Spans() ([]Span, error) {
 	return s.found, nil
 }
 
-// Offset returns the offset or byte position of the first record at or after s.Since, or s.End. With verify, it tests
-// every readable record before the result. s.Until must be zero.
+// Offset returns the offset or byte position of the first record at or after s.Since, or s.End. If verify is set, it
+// tests every readable record before the result. s.Until must be zero.
 func (s *Search) Offset(verify bool) (key uint64, err error) {
 	err = s.find(1, verify, func() (err error) {
 		key, err = s.boundary(s.Since)

@@ -40,8 +40,8 @@ type File struct {
 	Progress func(position, size int64) // is called while lines are counted; may be nil
 }
 
-// Seek returns the line at offset, counting from the nearest known line. If the file has too few
-// lines before position end, it returns the one after the last newline.
+// Seek returns the line at offset. It counts newlines from the nearest earlier line whose position f.Table has. If the
+// file has too few lines before position end, it returns the one after the last newline.
 func (f File) Seek(ctx context.Context, offset uint64, end int64) (Line, error) {
 	if err := f.Table.Confirm(f.Data); err != nil {
 		return Line{}, err
@@ -85,8 +85,8 @@ func (f File) OffsetOf(ctx context.Context, position int64) (uint64, error) {
 	return offset, err
 }
 
-// Assume adds lines to the table without counting. starts yields their offsets and positions in
-// ascending order, and is iterated twice.
+// Assume adds lines whose positions the caller knows to f.Table, without counting the newlines before them. starts
+// yields their offsets and positions in ascending order, and is iterated twice.
 func (f File) Assume(starts iter.Seq2[uint64, int64]) error {
 	if err := f.Table.Confirm(f.Data); err != nil {
 		return err
