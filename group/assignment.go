@@ -67,7 +67,7 @@ func (s share) missing(held []int) (own, free []int, count int) {
 	return own, free, count
 }
 
-// without returns a copy of numbers with the elements of those removed.
+// without returns a copy of numbers with every element of the second slice removed.
 func without(numbers, those []int) []int {
 	return slices.DeleteFunc(slices.Clone(numbers), func(n int) bool { return slices.Contains(those, n) })
 }

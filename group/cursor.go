@@ -10,7 +10,7 @@ import (
 	"example.com/jlq/reader"
 )
 
-// cursor is the read position of a stream. A seek takes effect at the next read, because
+// cursor is a member's read position in a partition that it has claimed. A seek takes effect at the next read, because
 // the consumer may still use the reader's buffer until then.
 type cursor struct {
 	r        *reader.Reader
@@ -34,7 +34,7 @@ func (c *cursor) idle() bool { return !c.buffered && !c.seeking && len(c.acked) 
 
 func (c *cursor) seek(offset uint64) { c.target, c.seeking = offset, true }
 
-// unread makes next return rec again.
+// unread puts rec back, so that it is the next record that the cursor returns.
 func (c *cursor) unread(rec reader.Record) { c.record, c.buffered = rec, true }
 
 func (c *cursor) next() (reader.Record, error) {

@@ -56,8 +56,8 @@ func OpenOn(p *partition.Partition, name string, opts *Options) (*Group, error) 
 // Name returns the name of the group.
 func (g *Group) Name() string { return g.name }
 
-// holderFile returns the file that names the holder of a partition, and through which it is locked.
-// Like all files that the group creates, it gets the owner, group and mode of the log.
+// holderFile returns the file that names the process that has claimed a partition. Locking this file locks the
+// partition for the group. Like all files that the group creates, it gets the owner, group and mode of the log.
 func (g *Group) holderFile(number int) store.Location {
 	return g.src.paths.ClaimDir(g.name, number).Join(filename.Holder).Like(g.src.paths.Model())
 }

@@ -79,7 +79,7 @@ func (s *stream) checks(next, end uint64) (check, endCheck string, err error) {
 }
 
 // recheck reads the record before p from the open files, and returns its short hash. It fails if
-// the log ends before p, or if p has another hash. It costs one point read, which usually needs no
+// the log ends before p, or if the hash differs from a nonempty p.Check. It reads only that record, which usually needs no
 // system call.
 func (c *claim) recheck(p position.Position) (string, error) {
 	if p.Offset == 0 {
@@ -101,7 +101,7 @@ func (c *claim) recheck(p position.Position) (string, error) {
 
 // restorable reports whether the log could be restored from a backup without its readers noticing. That is so for
 // a local partition, whose old files stay readable while they are open. On a cluster, reads fail after a restore,
-// and the replacement of a plain file is detected as a rotation.
+// and a replaced plain file is detected in the same way as one that log rotation has renamed.
 func (s *source) restorable() bool { return s.loc.Can(store.Segments) && !s.paths.Plain }
 
 // confirm returns a [*TruncatedError] if the files at the log's path, which a restore may have

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// retryState tracks the records of a stream that have failed, by a nack or a crash.
+// retryState tracks the records of a claimed partition that have failed, by a nack or a crash.
 type retryState struct {
 	queue   retries
 	nacks   map[uint64]int // nack counts of unfinished records, by offset

@@ -12,12 +12,12 @@ import (
 // whether the committed offset is still valid in the new content.
 var errRewritten = errors.New("the file was truncated or rewritten")
 
-// errorState tracks the errors of a stream, such as failed reads.
+// errorState tracks the errors in delivering one partition, such as failed reads.
 type errorState struct {
 	streak     streak    // consecutive failures to read or deliver
 	resume     time.Time // when to retry after a failure
 	reported   string    // the last error reported to the consumer
-	unreported []error   // errors to report at the next pull
+	unreported []error   // errors to report when the consumer next asks for a message
 
 	// deadStreak tracks consecutive failures to write a dead letter. They are counted separately,
 	// because delivery continues meanwhile.

@@ -17,13 +17,13 @@ import (
 // overlap is the number of records that are compared before a copy resumes.
 const overlap = 1000
 
-// overlapObjects is the most objects that are read for the comparison before a copy resumes in
-// object storage. Each earlier run may have stored an object with only one record.
+// overlapObjects limits the objects that are read from object storage to compare the last records of both logs before a
+// copy resumes. The limit is needed because each earlier run may have stored an object with only one record.
 const overlapObjects = 4
 
 // compare loads the state of the destination into l, and checks that it is an earlier state of the
 // source. recovered means that the destination is open for writing, so that crash recovery has run.
-// Before that, compare accepts a destination that is empty or has lines without index entries.
+// If it is false, compare accepts a destination that is empty or has lines without index entries.
 func (l *link) compare(ctx context.Context, recovered bool) error {
 	dest, err := l.read(l.to, false)
 	if err != nil {

@@ -73,8 +73,8 @@ func (l *link) update(ctx context.Context) error {
 }
 
 // compareExpired compares the last record of a destination in object storage with the source, when
-// that record itself cannot be read. It uses the record's hash in the destination's catalog. start
-// and end are the bounds of the source.
+// that record itself cannot be read. It uses the record's hash in the destination's catalog, the object that lists the
+// log's contents. start and end are the bounds of the source.
 func (l *link) compareExpired(start, end uint64) error {
 	dest, ok := l.to.backend.(*objects)
 	if !ok || l.next <= start || l.next > end {
@@ -95,8 +95,8 @@ func (l *link) compareExpired(start, end uint64) error {
 	return err
 }
 
-// warnOfDeleted warns if a destination that does not exist was copied before. In a bucket without versions, the only
-// trace of the earlier copy is the mirror's consumer group in the source.
+// warnOfDeleted is called for a destination that does not exist, and warns if an earlier run had copied records to it.
+// In a bucket without versioning, the only trace of the earlier copy is the mirror's consumer group in the source.
 func (l *link) warnOfDeleted() {
 	for key, e := range l.earlierHold {
 		if _, number, err := offsets.ParseKey(key); err == nil && e.Next > 0 && (l.partitions == 0 || number == l.number) {
@@ -112,9 +112,9 @@ func (j *job) positions() map[int]progress {
 	return maps.Clone(j.at)
 }
 
-// renewTopic stores the catalogs of a topic in object storage again, including those of partitions
-// without new records. A lifecycle rule would otherwise delete them, and the topic cannot be read
-// without them. before holds each partition's progress at the previous call, and is updated.
+// renewTopic rewrites the catalogs of a topic in object storage, which are the objects that list its contents. That
+// includes those of partitions without new records. The bucket's lifecycle rule would otherwise delete them, and the
+// topic cannot be read without them. before holds each partition's progress at the previous call, and is updated.
 func (j *job) renewTopic(ctx context.Context, before map[int]progress) error {
 	if !j.to.Can(store.Archival) {
 		return nil
@@ -148,7 +148,8 @@ func (j *job) renewTopic(ctx context.Context, before map[int]progress) error {
 	return err
 }
 
-// keepRenewing calls renewTopic for a follower, until ctx ends.
+// keepRenewing periodically rewrites the catalogs of a topic in object storage while the mirror follows its source, so
+// that the bucket's lifecycle rule does not delete them. It returns when ctx ends.
 func (j *job) keepRenewing(ctx context.Context, before map[int]progress) {
 	for sleep(ctx, max(cmp.Or(j.MaxLag, DefaultMaxLag), poll)) == nil {
 		if err := j.renewTopic(ctx, before); err != nil && ctx.Err() == nil {

@@ -140,8 +140,8 @@ func (s *signing) signOpen() error {
 	return err
 }
 
-// signClosed signs the remaining records, and that the log was closed cleanly. If the disk is full
-// but every record is already signed, it calls warn and succeeds.
+// signClosed signs a checkpoint that covers the remaining records and says that the log was closed cleanly. If the disk
+// is full but every record is already signed, it calls warn and succeeds.
 func (s *signing) signClosed(warn func(string)) error {
 	err := s.signWith(func(signer *merkle.Signer) error {
 		signer.SetClosed(true)

@@ -79,7 +79,7 @@ func (o *fileOwner) lockShared(active *segment.Active) (taken hooks.Taken, err e
 }
 
 // refuseEmptied returns an error if Options.NoCreate is set and the files of the partition were
-// deleted while it was open. Recovery would begin a new log there, without the settings of the old
+// deleted while it was open. Recovery would otherwise begin a new log there, without the settings of the old
 // one.
 func (o *fileOwner) refuseEmptied() error {
 	if o.plain || !o.opts.NoCreate {

@@ -30,7 +30,7 @@ type oversized struct{ reader.Damage }
 
 func (e oversized) Error() string { return e.Err.Error() }
 
-// skipDamage applies the policy to unreadable records of the partition id at path.
+// skipDamage applies Query.OnBad to unreadable records of the partition id at path.
 // It returns nil if reading continues after them.
 func (b *badRecords) skipDamage(path string, id topic.ID, d reader.Damage) error {
 	e := damageEvent(path, id, d)
@@ -65,7 +65,7 @@ func damageEvent(path string, id topic.ID, d reader.Damage) Event {
 	return e
 }
 
-// skipInvalid applies the policy to a record that was rejected with err. It returns
+// skipInvalid applies Query.OnBad to a record that was rejected with err. It returns
 // nil if reading continues after it.
 func (b *badRecords) skipInvalid(rec *Record, err error) error {
 	if large, ok := err.(oversized); ok {
@@ -85,7 +85,7 @@ func (b *badRecords) skipInvalid(rec *Record, err error) error {
 	return nil
 }
 
-// blankOrNULError returns an error if the policy skips line because it is blank or has a NUL byte.
+// blankOrNULError returns an error if line is blank or has a NUL byte, and the query treats such lines as bad records.
 // It looks for NUL bytes only in plain files, because the reader of a partition reports them as damage.
 func (b *badRecords) blankOrNULError(line []byte) error {
 	switch {
@@ -98,7 +98,7 @@ func (b *badRecords) blankOrNULError(line []byte) error {
 	return nil
 }
 
-// screen applies the policy to the rows that carry an error, and drops the excluded rows. It runs after any merge,
+// screen applies Query.OnBad to the rows that carry an error, and drops the excluded rows. It runs after any merge,
 // not in the workers that read ahead, so that a query reports only the invalid lines that precede its last result.
 func (b *badRecords) screen(rows stream) stream {
 	return func(emit func(*row) error) error {

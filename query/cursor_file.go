@@ -46,8 +46,8 @@ func (c Cursor) file() (f fileCursor, err error) {
 	return f, err
 }
 
-// fileProgress is the progress of a cursor in a plain file and its rotated files. It also reads the
-// files, on the goroutine of the query, so that it never moves to the next file while records of the
+// fileProgress is the progress of a cursor in a plain file, and in the older files that log rotation has renamed. It
+// also reads the files, on the goroutine of the query, so that it never moves to the next file while records of the
 // current one are still to be delivered.
 type fileProgress struct {
 	growingFile
@@ -67,8 +67,8 @@ type lineEnd struct {
 	record []byte // the record before the boundary; set only if the file is decoded
 }
 
-// resumeFile opens the file in which saved lies, which may have been rotated since. For the zero
-// Cursor, it opens the current file.
+// resumeFile opens the file that the given cursor points into, even if log rotation has renamed that file
+// since. For the zero Cursor, it opens the current file.
 func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	p := &fileProgress{growingFile: growingFile{run: r, path: r.source.path}, tracker: t}
 	var from fileCursor
@@ -101,8 +101,8 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	return p, nil
 }
 
-// startInFile returns the offset in a plain file at which a query with the zero Cursor starts. Query.Range or Last
-// determines that offset.
+// startInFile returns the offset in a plain file at which a query with the zero Cursor starts. Query.Range or
+// Query.Take determines that offset.
 func (r *run) startInFile() (uint64, error) {
 	q, from := r.Query, r.Range.From
 	if q.Take.kind != takeLast {
@@ -215,9 +215,9 @@ func (p *fileProgress) arrivals(yield func(arrival, error) bool) {
 	}
 }
 
-// beginFile prepares to decode the file that the walker is in, and returns a source with the format of
-// that file. The format of the query's source may not apply, because a rotation leaves an empty file
-// at its path.
+// beginFile prepares to decode the file that p.walker has open, and returns a source with the format of that file. The
+// format of the query's source may not apply: it may have been detected in the empty file that log rotation leaves at
+// the path.
 func (p *fileProgress) beginFile() (*Source, error) {
 	p.tracker.mu.Lock()
 	defer p.tracker.mu.Unlock()
@@ -271,8 +271,8 @@ func (p *fileProgress) deliver(in *input, c chunk, yield func(arrival, error) bo
 	return nil
 }
 
-// endSkip stops skipping records. It fails if the last skipped record is not the one that the cursor
-// was saved after.
+// endSkip stops skipping the records that precede the query's start. It fails if the last skipped record is not the one
+// that the cursor was saved after.
 func (p *fileProgress) endSkip() error {
 	if p.skip.Offset == 0 {
 		return nil
@@ -289,7 +289,7 @@ func (p *fileProgress) endSkip() error {
 	return nil
 }
 
-// endOfFile moves to the next file, or ends a query that does not follow the log.
+// endOfFile moves to the next file of a rotated log. If there is none and Query.Follow is not set, it ends the query.
 func (p *fileProgress) endOfFile() (rotation.Step, error) {
 	step, err := p.nextWithCursor()
 	if step != rotation.End || err != nil {
@@ -311,7 +311,8 @@ func (p *fileProgress) nextWithCursor() (rotation.Step, error) {
 	}
 	step, err := p.next()
 	if err == nil && !p.left && p.skip.Offset == 0 {
-		// Drop the cached cursor. A cursor also records which notices the walker has sent, and p.next may have sent one.
+		// Drop the cached cursor. A cursor also records which warnings of missed records were sent, and p.next may have
+		// sent one.
 		p.known = Cursor{}
 	}
 	p.tracker.moved = true

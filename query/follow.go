@@ -19,18 +19,18 @@ import (
 	"example.com/jlq/topic"
 )
 
-// arrival is a new record of one member of the source.
+// arrival is a new record of a followed log. member is the index of the log's source in a [Union], or else 0.
 type arrival struct {
 	topic.Record
 	member     int
-	lineOrigin *jsonl.Origin // the name and time in the record's prefix or envelope, or nil
+	lineOrigin *jsonl.Origin // the name and time that a tool such as Docker put around the record, or nil
 }
 
 // arrivals is a sequence of new records that ends at its first error.
 type arrivals = iter.Seq2[arrival, error]
 
-// arrivals yields the records of live, which follows this input. If a trim overtakes it, arrivals
-// reports the loss and continues at the first retained record.
+// arrivals yields the records of live, a sequence that follows this input. If a trim deletes records before they are
+// read, arrivals reports the loss and continues at the first retained record.
 func (in *input) arrivals(live records) arrivals {
 	in.spans = nil // The spans no longer apply, because offsets restart if the file is replaced.
 	return func(yield func(arrival, error) bool) {
@@ -77,9 +77,9 @@ func (r *run) followStart(in *input) (records, error) {
 		return in.log.Follow(r.ctx, in.floating(offset)), err
 	}
 
-	// The start is "before" records ahead of the end of the log. If the last matches must be searched for, it is
-	// instead the context ahead of the earliest of them. The follower then reads those matches again, so that their
-	// context continues into the new records.
+	// Following starts from.N records before the end of the log. If the last matches must be searched for, it starts
+	// instead at the context records that precede the earliest of them. The follower then reads those matches again, so
+	// that their context continues into the new records.
 	before := from.N
 	if err := in.selectAll(); err != nil {
 		return nil, err
@@ -162,7 +162,7 @@ func (r *run) followTopic(emit func(*row) error) error {
 	return r.selected(r.follow(r.topicArrivals(0, from)))(emit)
 }
 
-// topicArrivals follows the topic that is the given member of the source. from has the first offset to
+// topicArrivals follows a topic. member is its index in a [Union], or else 0. from has the first offset to
 // read in each partition.
 func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 	s := r.source.sources()[member]
@@ -185,7 +185,7 @@ func (r *run) topicArrivals(member int, from map[int]uint64) arrivals {
 }
 
 // followProgressBytes is the amount that a following query reads between two Scanned events. It is
-// small, so that a Notify that sleeps can pace many queries smoothly.
+// small, so that a caller can throttle many queries smoothly by sleeping in Query.Notify.
 const followProgressBytes = 32 << 10
 
 // follow turns records into rows as they arrive. It applies Query.Times and Query.IdleTimeout.
@@ -227,8 +227,8 @@ func (r *run) follow(live arrivals) stream {
 					r.notices.warnOfUnusedTime(rec.member, timesearch.Unused, rec.Data)
 				}
 			}
-			// The query omits blank lines at the end of a file. Every new line is at the end when it arrives, so any blank one
-			// is omitted.
+			// Every new line is at the end of the file when it arrives, so a query that omits trailing blank lines
+			// omits every new blank line.
 			trailing := r.blank == omitTrailing && r.OnBad != Skip && r.source.plain && jsonl.IsBlank(rec.Data)
 			out.Origin = originOf(rec.lineOrigin, r.names[rec.member])
 			out.Source = rec.member
@@ -269,7 +269,8 @@ func (r *run) followSources(emit func(*row) error) error {
 			if r.frontEnd.feed != nil {
 				continue
 			}
-			// Start following before the stored records are read, so that the file is already open if it is rotated meanwhile.
+			// Start following before the stored records are read, so that the file is already open if log rotation
+			// renames it meanwhile.
 			follower := &input{run: r, source: in.source, member: in.member, path: in.path, id: in.id}
 			follower.openViews(in.log)
 			live.add(follower.arrivals(follower.log.Follow(r.ctx, in.next)))

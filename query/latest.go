@@ -11,8 +11,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// latest is the state of Query.Latest. A first pass finds the offset of the last record of each
-// value. Later passes omit the other records, mostly without parsing them.
+// latest is the state of Query.Latest. A first pass over the logs finds the offset of the last record with each value
+// of the field. Later passes omit the other records, mostly without parsing them.
 type latest struct {
 	field   string
 	order   Order // the order in which the first pass reads the logs; saved because Source.Count overwrites Query.Order
@@ -28,7 +28,7 @@ type survivors struct {
 	path    string
 	offsets []uint64 // the ascending offsets of the records that are the last with their value
 
-	// valueless is the smallest span that holds all records without a value. They are all kept, but a
+	// valueless is the smallest span that holds all records without a value in the field. They are all kept, but a
 	// list of them would grow with the log.
 	valueless reader.Span
 }
@@ -39,14 +39,14 @@ func newLatest(q *Query) *latest {
 		return nil
 	}
 	l := &latest{field: q.Latest, order: q.Order, numbers: map[logKey]uint32{}}
-	// Partition numbers do not show which record is the latest, so merge each topic's partitions by time.
+	// Partition numbers do not show which record is the latest. Use BySource, which merges each topic's partitions by time.
 	if l.order == ByPartition {
 		l.order = BySource
 	}
 	return l
 }
 
-// from returns the records to keep in the log of rec, starting at the offset of rec.
+// from returns the records that Query.Latest keeps in the log that holds rec, starting at the offset of rec.
 func (l *latest) from(rec *Record) survivors {
 	n, known := l.numbers[logKey{rec.Source, rec.ID.Partition}]
 	if !known {
@@ -59,7 +59,7 @@ func (l *latest) from(rec *Record) survivors {
 }
 
 // keeps reports whether Query.Latest keeps the line at offset. Successive calls must have consecutive
-// offsets. An invalid line is dropped silently, because the first pass has reported it.
+// offsets. An invalid line is dropped silently, because the earlier scan that found s.offsets has reported it.
 func (s *survivors) keeps(offset uint64, line []byte, origin Origin, v *valueReader) bool {
 	if len(s.offsets) > 0 && s.offsets[0] == offset {
 		s.offsets = s.offsets[1:]
@@ -166,7 +166,8 @@ func (r *run) findLatest() (err error) {
 	return nil
 }
 
-// collect stores in l.logs the offset of the last record of each value, from the finished table.
+// collect stores in l.logs the offset of the last record with each value of the field. table holds the result of
+// scanning all logs.
 func (l *latest) collect(table *latestTable) {
 	l.values = table.keys
 	counts := make([]int, len(l.logs)) // Count first, because growing a list leaves several times its size as garbage.
@@ -189,9 +190,9 @@ func (l *latest) collect(table *latestTable) {
 	}
 }
 
-// doubtOrder is called when a record of the log next replaces one with the same value in the log old.
-// It warns, and returns true, if the replacing record may be the older one. The times are in µs since
-// 1970, or 0 if they are unknown.
+// doubtOrder is called when a record replaces one from another log as the latest with its value. next is the log of the
+// replacing record, and old that of the replaced one. doubtOrder warns, and returns true, if the replacing record may
+// be the older one. The times are in µs since 1970, or 0 if they are unknown.
 func (l *latest) doubtOrder(notices *notifier, old, next *survivors, oldTime, nextTime int64) bool {
 	timed := oldTime != 0 && nextTime != 0
 	var text string

@@ -21,25 +21,25 @@ type pagingOptions struct {
 	// everything that is readable.
 	interactive bool
 
-	// keptPasses lets the copies of an interactive query share the results of the earlier passes
-	// that Query.Latest and Query.Related need. It is nil for other queries.
+	// keptPasses lets the copies of an interactive query share the results of the preliminary scans that Query.Latest
+	// and Query.Related need. It is nil for other queries.
 	keptPasses *atomic.Pointer[passResults]
 }
 
-// pageLimits returns the part of one log that a page covers. If bytes is not nil, it applies in place
-// of offsets.
+// pageLimits returns the part of one log that a page covers. member is the index of the log's source in a [Union], or
+// else 0. If bytes is not nil, it applies in place of offsets.
 type pageLimits = func(member, partition int) (offsets reader.Span, bytes *reader.Stretch)
 
 // SetPage limits q to a part of each log. Unlike Query.Spans, it also works for a [Union], and for a
 // file whose lines are not counted. The records of a byte range have positions, but no offsets.
 func (q *privateQuery) SetPage(limits pageLimits) { q.paging.page = limits }
 
-// gapFunc receives the event for unreadable records in a member of the source. If they lie in a byte
-// range, they start at position and take e.Bytes bytes.
+// gapFunc receives the event for unreadable records. member is the index of their source in a [Union], or else 0. If
+// the query reads a byte range, the records start at position and take e.Bytes bytes.
 type gapFunc = func(member int, position int64, e Event)
 
-// SetOnGap passes the records that the reader skips to f. In a serial read, the calls are in order
-// with the results of each log.
+// SetOnGap makes the query report to f the unreadable records that it skips. Unless a log is scanned in parallel, the
+// calls and that log's results arrive in the order of the log.
 func (q *privateQuery) SetOnGap(f gapFunc) { q.paging.onGap = f }
 
 // reportGap passes skipped records to the query's gapFunc, if it has one.
@@ -60,8 +60,8 @@ func (in *input) reportGap(d reader.Damage) (err error) {
 
 // SetInteractive prepares q and its copies for a viewer, which reads a log many times and shows all
 // that is readable. Such queries return blank lines and records with a wrong checksum, and report
-// other damage as events. They also share the results of the earlier passes for Latest and Related, so
-// the copies must keep the range and, with Related, the filter.
+// other damage as events. They also share the results of the preliminary scans for Latest and Related. The copies must
+// therefore not change the range or, with Related, the filter.
 func (q *privateQuery) SetInteractive() {
 	q.paging.interactive = true
 	q.paging.keptPasses = new(atomic.Pointer[passResults])
@@ -72,7 +72,7 @@ func (q *privateQuery) SetInteractive() {
 // AddGrep restricts q to the records that also match g.
 func (q *privateQuery) AddGrep(g *Grep) { q.Grep = &Grep{g.matcher, g.source, q.Grep} }
 
-// Pin returns a source that reads the plain files that s names now, even after they are rotated. The
+// Pin returns a source that reads the plain files that s names now, even after log rotation renames them. The
 // caller must close it.
 func (s *privateSource) Pin() (*Source, error) {
 	pinned, release, err := (*Source)(s).pin()
@@ -142,7 +142,8 @@ func (in *input) pageSpan() (span reader.Span, ok bool) {
 	return span, ok
 }
 
-// pageBytes returns the byte range that replaces Query.Range in this input, or nil.
+// pageBytes returns the byte range of this input that the current page covers, which replaces Query.Range. It returns
+// nil if the query is not paged by bytes.
 func (in *input) pageBytes() (bytes *reader.Stretch) {
 	if limits := in.run.paging.page; limits != nil {
 		_, bytes = limits(in.member, in.id.Partition)

@@ -17,8 +17,8 @@ import (
 // records is a sequence of stored records that ends at its first error.
 type records = iter.Seq2[reader.Record, error]
 
-// read returns the records or blocks of the resolved part of an input, in forward order. It reads
-// spans with byOffset, and byte ranges with byPosition.
+// read returns the records or blocks of the part of an input that the query selects, in forward order. It reads spans
+// of offsets with byOffset, and byte ranges with byPosition.
 func read[T any](in *input, byOffset func(from, to uint64) iter.Seq2[T, error], byPosition func(reader.Stretch) iter.Seq2[T, error]) iter.Seq2[T, error] {
 	return func(yield func(T, error) bool) {
 		for _, s := range in.byteRanges {
@@ -66,7 +66,7 @@ func (in *input) backward(yield func(reader.Record, error) bool) {
 // progressBytes is the amount read between two Scanned events of a serial read.
 const progressBytes = 256 << 10
 
-// rows matches the records of from one at a time, and returns a row for each.
+// rows tests the given records against the query one at a time, and returns a row for each.
 func (in *input) rows(from records) stream {
 	return func(emit func(*row) error) error {
 		out := row{Record: Record{Source: in.member}}
@@ -93,7 +93,7 @@ func (in *input) rows(from records) stream {
 	}
 }
 
-// emitRecord matches a record of this input and emits it as a row, reusing out.
+// emitRecord tests a record of this input against the query and emits it as a row, reusing out.
 func (in *input) emitRecord(out *row, rec reader.Record, emit func(*row) error) (err error) {
 	out.Origin, err = in.originAt(rec.Position)
 	if err != nil {
@@ -102,7 +102,7 @@ func (in *input) emitRecord(out *row, rec reader.Record, emit func(*row) error) 
 	return in.run.emitRecord(out, in.id, rec, emit)
 }
 
-// emitRecord matches a record of the partition id and emits it as a row, reusing out. The caller must
+// emitRecord tests a record of the partition id against the query and emits it as a row, reusing out. The caller must
 // have set out.Origin and out.Source.
 func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*row) error) error {
 	if r.ctx.Err() != nil {

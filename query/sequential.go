@@ -87,7 +87,8 @@ func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) boo
 	return w.started && !w.ended && w.inTime && (w.sampled == nil || w.sampled(offset))
 }
 
-// reached reports whether a time bound was reached earlier, or by a record at t.
+// reached reports whether the time bound b is reached by a record at time t, or was reached already, as the argument
+// earlier says. It warns once if a record goes back before a bound that was reached.
 func (w *window) reached(b Bound, earlier bool, t time.Time) bool {
 	if b.Kind == AtTime && earlier && t.Before(b.Time) && !w.in.disordered {
 		w.in.disordered = true
@@ -96,7 +97,7 @@ func (w *window) reached(b Bound, earlier bool, t time.Time) bool {
 	return earlier || b.Kind == AtTime && !t.Before(b.Time)
 }
 
-// done reports whether reading can stop. After a bound that is a time, reading normally continues to
+// done reports whether reading can stop. If the range ends at a time, reading normally continues to
 // find out whether the log is out of order. It stops if that is already known, or if reading on could
 // block.
 func (w *window) done() bool {
@@ -106,7 +107,7 @@ func (w *window) done() bool {
 	return w.ended || w.to.Kind == AtOffset && w.in.next >= w.to.N
 }
 
-// appendSelected appends the runs of selected lines of c to parts.
+// appendSelected appends to parts each run of consecutive lines of c that are within the query's range.
 func (w *window) appendSelected(parts []chunk, c chunk) []chunk {
 	all := w.started && w.to.Kind == AtEnd && !w.timed && w.sampled == nil
 	if all || c.Large != nil && w.keeps(c.First, nil, c.origins.at(c.position)) {

@@ -62,7 +62,7 @@ type Source struct {
 	plain   bool         // the log, or any member, is a plain file or a stream
 	format  frame.Format // the compression and framing of a regular file
 
-	origins *originFile // the origins of the records in a temporary copy of a stream; nil for any other source
+	origins *originFile // each record's Origin, in a temporary copy of a stream; nil for any other source
 
 	streamed bool         // the source, or any member, can only be read from its start
 	file     vfs.File     // the file of a stream, if it is a regular file

@@ -172,8 +172,8 @@ func (r *backendCursor) end() (uint64, error) {
 // The value is so low that those of all later lines stay negative too, which tells callers that they are not real.
 const noPosition = math.MinInt64 / 2
 
-// setBlock takes the results of a read from the backend. It makes b the current block, or notes
-// which records Skip would pass.
+// setBlock takes the results of a read from the backend. It makes b the current block, or notes the unreadable records
+// so that [Reader.Skip] can move past them.
 func (r *backendCursor) setBlock(b remote.Block, err error) error {
 	if u, ok := errors.AsType[*remote.Unreadable](err); ok {
 		r.bad = badRange{set: true, records: u.Records, end: u.Bytes}

@@ -143,9 +143,8 @@ func (r *fileCursor) indexError(seg *openSegment, offset uint64, err error) erro
 }
 
 // readLines reads the lines between positions into the block. The first is the record at r.next. If
-// the positions span more than blockBytes or do not increase, it reads only that record.
-// If the lines are exactly the checksum blocks of c, it compares them at once. A match saves the
-// later search for newlines and NUL bytes.
+// the positions span more than blockBytes or do not increase, it reads only that record. If c has the checksums of
+// exactly these lines, they are verified at once. A match saves the later search for newlines and NUL bytes.
 func (r *fileCursor) readLines(positions []int64, c coverage) error {
 	seg, offset := r.lease.seg, r.next
 	r.block = block{positions: positions, noNUL: r.log.opts.rejectsNUL()}
@@ -168,9 +167,9 @@ func (r *fileCursor) readLines(positions []int64, c coverage) error {
 }
 
 // readLinesBack reads the lines between positions into the block. The last is the record before
-// r.next. If the positions span more than blockBytes or do not increase, it reads only that record.
-// If the lines are exactly the checksum blocks of c, it compares them at once. A match saves the
-// later search for newlines and NUL bytes.
+// r.next. If the positions span more than blockBytes or do not increase, it reads only that record. If c has the
+// checksums of exactly these lines, they are verified at once. A match saves the later search for newlines and NUL
+// bytes.
 func (r *fileCursor) readLinesBack(positions []int64, c coverage) error {
 	seg, n := r.lease.seg, len(positions)-1
 	if positions[n]-positions[0] > blockBytes || positions[n] <= positions[0] {
@@ -251,8 +250,8 @@ func (r *fileCursor) withinLimitBack() error {
 }
 
 // withinLimit ends the block, which starts at offset, before its first oversized record. It returns the
-// error for that record if nothing remains. A limit of blockBytes or more needs no look at the block,
-// because a record of that size is checked before it is read.
+// error for that record if nothing remains. If the record size limit is blockBytes or more, there is nothing to do,
+// because the length of so large a record is checked before it is read.
 func (r *fileCursor) withinLimit(offset uint64) error {
 	limit := r.files.recordLimit()
 	if limit >= blockBytes {
@@ -287,8 +286,8 @@ func (r *fileCursor) checkLength(seg *openSegment, offset uint64, start, end int
 	return r.checkLimit(seg.Path(), offset, start, end-start-1)
 }
 
-// checkLimit returns a skippable error if the record at offset, of length bytes, is too large. It first
-// rereads partition.json, because a later writer may have raised the limit.
+// checkLimit returns an error if the record at offset, of length bytes, is too large. [Reader.Skip] can then move past
+// it. checkLimit first rereads partition.json, because a later writer may have raised the limit.
 func (r *fileCursor) checkLimit(path string, offset uint64, start, length int64) error {
 	if length <= r.files.recordLimit() {
 		return nil

@@ -126,9 +126,9 @@ func (l *Log) getWithReader(dst []byte, offset uint64, p purpose) ([]byte, error
 	return dst, nil
 }
 
-// loadOne loads a block of only the record at offset. r must be made for a point read, so that the
-// cursor of a partition uses loadRecord. loadOne tries again if the record was appended after the read
-// had missed it, because the error would then contradict the bounds that it states.
+// loadOne loads a block of only the record at offset. r.purpose.pointRead must be set, or a partition would load more
+// records. If the record is appended just after the read has missed it, loadOne tries again, because the error would
+// report bounds that include offset.
 func (r *Reader) loadOne(offset uint64) error {
 	for range maxAttempts {
 		r.next, r.limit = offset, offset+1

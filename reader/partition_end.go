@@ -93,7 +93,7 @@ func (r *partitionCursor) releaseIfMoved(seg *openSegment, offset uint64) (left 
 	return true, nil
 }
 
-// skippableLoss returns err, which reports a short index or a missing segment, and lets Skip pass the
+// skippableLoss returns err, which reports a short index or a missing segment, and lets [Reader.Skip] move past the
 // given number of lost records.
 func (r *partitionCursor) skippableLoss(err error, records uint64) error {
 	e, corrupt := errors.AsType[*segment.CorruptError](err)

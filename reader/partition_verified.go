@@ -29,13 +29,13 @@ type verifiedSet struct {
 }
 
 const (
-	spanBits = 17 // the bits for the length of a span, which is at most checksum.BlockBytes
+	spanBits = 17 // the bits of a verifiedSet cell that hold a number of records, which is at most checksum.BlockBytes
 
-	// maxCells limits the cells of the process to 32 MiB, which is enough for 64 GiB of records.
+	// maxCells limits the 8-byte cells of all verifiedSets in the process to 32 MiB, which is enough for 64 GiB of records.
 	// Beyond that, sets get fewer cells than they need and forget more, so checksums are compared more often.
 	maxCells = 4 << 20
 
-	// forgetAfter is the longest life of a set. It limits how long a Get can miss a change that leaves
+	// forgetAfter is the longest life of a verifiedSet. It limits how long a Get can miss a change that leaves
 	// the file's times alone, as a failing disk does.
 	forgetAfter = time.Minute
 
@@ -44,7 +44,7 @@ const (
 	recheckBytes = 64 << 20
 )
 
-// liveCells counts the cells that the garbage collector has not yet freed.
+// liveCells is the total length of verifiedSet.cells, over all sets that the garbage collector has not yet freed.
 var liveCells atomic.Int64
 
 // newVerifiedSet returns an empty set for the files that rec and idx describe.
@@ -129,7 +129,7 @@ func (r *fileCursor) verifiedRecords() *verifiedSet {
 	return v
 }
 
-// renewVerified returns the set of verified records for a segment that has no mapping. It replaces the set
+// renewVerified returns the set of verified records for a segment that is not memory-mapped. It replaces the set
 // with an empty one if there is none yet, or if the files may have changed.
 func (s *openSegment) renewVerified() (v *verifiedSet) {
 	rec, recErr := s.Rec.Stat()
@@ -141,7 +141,8 @@ func (s *openSegment) renewVerified() (v *verifiedSet) {
 	return v
 }
 
-// addVerified adds the records of c to v, if the Get of one of them has shown that all are intact. v may be nil.
+// addVerified adds the records [c.from, c.to), which share a checksum or have none, to v if the Get of one of them has
+// shown that all are intact. v may be nil.
 func (r *fileCursor) addVerified(v *verifiedSet, c coverage) {
 	if v == nil || c.unknown || r.wrongSize {
 		return

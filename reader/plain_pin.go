@@ -6,15 +6,15 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// pin holds a plain file open, so that a view keeps reading it after a rotation.
+// pin holds a plain file open, so that a view keeps reading it after log rotation renames it.
 type pin struct {
 	seg  *openSegment
 	size int64 // the size of the file when it was pinned
 }
 
-// Pin returns a view of a plain file that keeps reading the current file after a rotation, as
-// do the views of that view. They must not follow the log, nor be used after release. Any other
-// log is returned as it is.
+// Pin returns a view of a plain file that keeps reading the current file even after log rotation renames it. Views
+// derived from the result do so too. None of them may follow the log, or be used after release is called. Any other log
+// is returned as it is.
 func (l *privateLog) Pin() (view *Log, release func(), err error) {
 	plain, ok := l.source.(*plainSource)
 	if !ok || l.pin != nil {
@@ -29,7 +29,7 @@ func (l *privateLog) Pin() (view *Log, release func(), err error) {
 	return plain.view(base), seg.release, nil
 }
 
-// Rotated reports whether the path of a pinned file now names another file that is not empty.
+// Rotated reports whether the path of the file that Pin keeps open now names another file, which is not empty.
 func (l *privateLog) Rotated() (bool, error) {
 	if l.pin == nil {
 		return false, nil
@@ -38,7 +38,7 @@ func (l *privateLog) Rotated() (bool, error) {
 	return err == nil && info.Size > 0 && !info.Same(l.pin.seg.RecInfo), ignoreMissing(err)
 }
 
-// Unread returns the size and the first bytes of the last line of a pinned file, if that line
+// Unread returns the size and the first bytes of the last line of the file that Pin keeps open, if that line
 // is not a record because it has no newline. The size is 0 if the line is blank, or if the file
 // has changed in size since it was pinned, which shows that its writer is at work.
 func (l *privateLog) Unread() (size int64, start []byte, err error) {

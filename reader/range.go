@@ -148,8 +148,8 @@ func (r *Reader) floatToStart() error {
 	return nil
 }
 
-// floatTo moves the Reader forward to start, the first retained offset, if it has read nothing yet
-// and its caller accepts a later start.
+// floatTo moves the Reader forward to start, the first retained offset, if it has read nothing yet and its caller
+// accepts a later start, as one that asked for Earliest does.
 func (r *Reader) floatTo(start uint64) {
 	if r.floating && r.next < start {
 		r.next = start
@@ -188,7 +188,7 @@ func (r *Reader) seekTail(n uint64) error {
 	return err
 }
 
-// Backward yields the records before offset before, last first. An offset past the end of the log, such as
+// Backward yields the records below the given offset, last first. An offset past the end of the log, such as
 // [UnknownOffset], starts at that end.
 //
 // In a plain file, lines that the index does not cover are counted to find their

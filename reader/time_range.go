@@ -22,7 +22,7 @@ var ErrNoTime = timesearch.ErrNoTime
 // parallel, so the result is exact in any order. An open Log keeps a summary of about 0.2% of
 // that size, and later searches read only the new records and those around their bounds.
 //
-// In a larger log, a search checks that no record is further out of order than the slack allows.
+// In a larger log, a search checks that no record is further out of order than Slack or SlackTime allows.
 // It reads 1,024 records at each end, 64 evenly spaced samples, and more samples around each
 // boundary. It then uses binary search, or scans the log if the check fails, which is reported
 // as [ViewOptions].Unordered describes. Misplaced records that lie between the samples go
@@ -65,13 +65,13 @@ type Span struct{ From, To uint64 }
 // OffsetAt returns the offset of the first record whose timestamp is t or later, or the end of the log if there is
 // none. field is interpreted as in [TimeRange].
 //
-// The search is that of a TimeRange with the default slack. If older records follow the
+// The search is that of a TimeRange with the default Slack. If older records follow the
 // result, OffsetAt raises a [Notice]; [Log.Between] excludes such records. It also raises
 // one if the order was only sampled, or if records without a usable time could change the result.
 //
 // OffsetAt ignores records without a timestamp and, if Options.Skip is set, unreadable
 // records. It returns [ErrNoTime] if the check for order finds no timestamp. A missing
-// segment is an error only if the result could be in it or within the slack after it.
+// segment is an error only if the result could be in it or within Slack records after it.
 // The same holds for damaged records. If every record is older than t, OffsetAt calls [Log.CheckEnd].
 func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, error) {
 	return l.OffsetSince(ctx, TimeRange{Since: t, Field: field})
@@ -193,7 +193,7 @@ type LateRecord struct {
 const lateShown = 10
 
 // CheckOrder reads the whole log and measures how far its timestamps are out of
-// order. Use it to choose the slack of a [TimeRange]. field names the timestamp
+// order. Use it to choose the Slack or SlackTime of a [TimeRange]. field names the timestamp
 // field, as in TimeRange. progress, if not nil, is called periodically with record
 // counts.
 func (l *Log) CheckOrder(ctx context.Context, field string, progress func(done, total uint64)) (Order, error) {

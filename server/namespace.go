@@ -151,7 +151,7 @@ type filePin struct {
 	mu       sync.Mutex
 	info     fs.FileInfo
 	small    bool      // the log has so few files that every request can afford to check that none is a symbolic link
-	searched time.Time // the modification time of the directory at the last such search
+	searched time.Time // the modification time of the directory when it was last checked for symbolic links
 }
 
 func (p *filePin) check(info fs.FileInfo, _ *fileSet) error {

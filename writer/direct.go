@@ -23,7 +23,7 @@ const (
 	maxPending = 1 << 16
 )
 
-// appendDirect stores a batch with one write under mu. It serves the modes that do not wait for an
+// appendDirect stores a batch with one write under mu. It serves the sync modes in which an append does not wait for an
 // fsync.
 func (w *Writer) appendDirect(data [][]byte) result {
 	w.mu.Lock()

@@ -18,8 +18,8 @@ const (
 	retryDelay = 100 * time.Millisecond
 )
 
-// tasks are the writer's goroutines, which publish index entries, sync, save checksums and watch
-// for editors. They run until Close.
+// tasks are the writer's goroutines, which write index entries, sync, save checksums, and watch for edits of the files
+// by other programs. They run until Close.
 type tasks struct {
 	goroutines
 	publish          chan struct{} // wakes the goroutine that writes index entries
@@ -126,8 +126,8 @@ func (w *Writer) publishNow() bool {
 	return true
 }
 
-// syncer syncs on request and, with SyncInterval, after each interval. A failed sync poisons the
-// writer, so every later call reports it.
+// syncer syncs on request and, with SyncInterval, after each interval. A failed sync stops the writer permanently, so
+// every later call reports it.
 func (w *Writer) syncer() {
 	var tick <-chan time.Time
 	if w.opts.Sync == SyncInterval {

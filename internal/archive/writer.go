@@ -22,8 +22,8 @@ import (
 // ObjectBytes is the size of the lines at which a caller should start another object.
 const ObjectBytes = 16 << 20
 
-// Writer extends a log. It holds no resources, and belongs to one goroutine. If another writer was
-// first, an error matches [store.ErrConflict]. After any error, open another Writer.
+// Writer extends a log. It holds no resources, and belongs to one goroutine. If another writer has changed the log
+// meanwhile, the error matches [store.ErrConflict]. After any error, open another Writer.
 type Writer struct {
 	Original Original // the audit log that is being copied; may be nil
 

@@ -49,7 +49,7 @@ type criLines struct {
 	writing *[]byte   // the element of held whose record is partly written, or nil
 
 	found  *Format   // found.Unfinished is incremented for each record that the input cuts short
-	mark   marker    // reports the origin of each line that is written
+	mark   marker    // reports the time in the header of each line that is written
 	starts [3][]Mark // for each record that begins in held, its position there and its time
 }
 

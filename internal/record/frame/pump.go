@@ -36,7 +36,7 @@ type pump struct {
 	sent   int    // the bytes of out that Read has returned
 	before int64  // the bytes of output that precede out
 
-	marks []Mark // the origins of the output lines, until the caller collects them
+	marks []Mark // the name and time that were stripped from each output line, until the caller collects them
 }
 
 // marker gives an origin to the line that a converter is about to append to dst.

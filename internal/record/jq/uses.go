@@ -14,7 +14,7 @@ import (
 type uses struct {
 	variables []string   // the predefined variables, such as $offset, that the program uses
 	shapes    [][]string // constant keys of each object literal
-	names     []string   // all keys, in source order
+	names     []string   // the object keys that the program names, in source order
 	logs      bool       // the program calls debug or stderr
 	patterns  bool       // the program builds regular expressions at run time
 

@@ -25,7 +25,7 @@ type rowFormat struct {
 	fixed          bool // the user has chosen the columns
 	timed, leveled bool // some record so far had a time; some record had a level
 
-	nameWidth, sourceWidth int // the screen cells of the gutter for the offset or ID, and for the record's origin
+	nameWidth, sourceWidth int // the gutter's widths in screen cells: for the offset or ID, and for the record's origin
 }
 
 // column shows one field of each record in the list. Widths are in screen cells.

@@ -14,7 +14,7 @@ import (
 type decoder struct {
 	r       *frame.Reader
 	format  atomic.Pointer[frame.Format]
-	stamped atomic.Bool // some line had a timestamp in a prefix or envelope around its record
+	stamped atomic.Bool // some line had a timestamp outside its record, in text that a tool such as Docker added
 }
 
 func (d *decoder) Read(p []byte) (int, error) {

@@ -66,7 +66,7 @@ func (p Place) Counted() bool {
 // Snapshot is where the range of a query started and ended in each of its logs at one time. It does not
 // change, and is safe for concurrent use.
 type Snapshot struct {
-	Source     *query.Source // reads all members as one
+	Source     *query.Source // reads all the logs and topics as one
 	Start, End Place
 
 	members []*query.Source     // the logs and topics that the query reads

@@ -14,12 +14,12 @@ const (
 	format = 1
 )
 
-// header starts the journal. It has the size of an entry, and lies within one sector, so a power
-// loss leaves its old or its new content.
+// header starts the journal, in which each entry describes one appended batch. The header has the size of an entry, and
+// lies within one sector, so a power loss leaves its old or its new content.
 type header struct {
 	committed uint32         // the number of entries whose append has completed
 	pending   uint32         // the number of further entries, which belong to the write that intent describes
-	next      uint64         // an offset at or before which every entry ends, except those that are Lost
+	next      uint64         // an offset at or before which every entry ends, unless Entry.Lost is set
 	released  uint64         // entries below this offset were compared with their records before a trim
 	intent    segment.Intent // zero unless a write is in progress
 }

@@ -61,8 +61,7 @@ func (b Block) Matches(data []byte) bool { return Update(0, data) == b.CRC }
 // Update extends the checksum crc with data. The checksum of no bytes is 0.
 func Update(crc uint32, data []byte) uint32 { return crc32.Update(crc, castagnoli, data) }
 
-// accepts reports whether next can be joined to b: b has room, next follows it directly, and both are of one
-// kind.
+// accepts reports whether next can be joined to b: b has room, next follows it directly, and their JSON flags are equal.
 func (b Block) accepts(next Block) bool {
 	return b.Len() < BlockBytes && b.End == next.Start && b.Next == next.First && b.JSON == next.JSON
 }
@@ -121,7 +120,7 @@ func (bs Blocks) Ranges(isDamaged func(Block) bool) (damaged, others Blocks) {
 	return damaged, others
 }
 
-// Encode returns the entries of the blocks.
+// Encode returns the blocks as entries of a checksum file.
 func (bs Blocks) Encode() []byte {
 	out := make([]byte, 0, len(bs)*entrySize)
 	for _, b := range bs {

@@ -21,9 +21,9 @@ type Frontier struct {
 	roots []tlog.Hash
 }
 
-// LoadFrontier returns the frontier of the records of c below offset next. It reads every hash of level top, and from
-// each lower level the hashes after the last full group of 256. The hashes are not authenticated until the frontier
-// [Frontier.Matches] a checkpoint.
+// LoadFrontier returns the right edge of the Merkle tree of the records of c below offset next. It reads every hash of
+// level top, and from each lower level the hashes after the last full group of 256. The hashes are not authenticated
+// until [Frontier.Matches] has compared the result with a checkpoint.
 func LoadFrontier(read HashSource, c *Checkpoint, next uint64, top int) (*Frontier, error) {
 	f, size := &Frontier{next: next}, int64(next-c.First)
 	buf := make([]byte, tileBytes)
@@ -42,11 +42,11 @@ func LoadFrontier(read HashSource, c *Checkpoint, next uint64, top int) (*Fronti
 	return f, nil
 }
 
-// TopLevel returns the highest level that has a hash in a tree of size leaves.
+// TopLevel returns the highest stored level of a tree with the given number of leaves. Level 0 holds the leaves, and
+// each hash of a higher level is the root of 256 hashes of the level below.
 func TopLevel(size uint64) int { return max(bits.Len64(size)-1, 0) / TileHeight }
 
-// ParseFrontier returns the frontier that [Frontier.Bytes] encoded, or nil unless it is
-// that of c.
+// ParseFrontier decodes the result of [Frontier.Bytes]. It returns nil unless the data describes the tree that c signs.
 func ParseFrontier(data []byte, c *Checkpoint) *Frontier {
 	if len(data) != bits.OnesCount64(uint64(c.Size))*tlog.HashSize {
 		return nil
@@ -61,7 +61,7 @@ func ParseFrontier(data []byte, c *Checkpoint) *Frontier {
 	return f
 }
 
-// Bytes returns the concatenated roots.
+// Bytes encodes f by concatenating the root hashes of its full subtrees.
 func (f *Frontier) Bytes() (data []byte) {
 	for _, root := range f.roots {
 		data = append(data, root[:]...)

@@ -136,7 +136,7 @@ func (s *Signer) push(level int, hash tlog.Hash) {
 	}
 }
 
-// Join makes the next checkpoint state which partition of which topic the log is.
+// Join records in the next checkpoint that the log is the topic partition that m names.
 func (s *Signer) Join(m Member) { s.head.Member = m }
 
 // Adopt signs records that the writer found in the log instead of appending them, and
@@ -170,7 +170,7 @@ func (s *Signer) Rotate(next *Key) error {
 	return s.signEvent(Event{Kind: EventRotate, From: s.Next(), Key: next.public.text}, old.signer)
 }
 
-// signEvent sets the end of e's range to the end of the log, adds e to the history, and signs a checkpoint.
+// signEvent sets the end of e's range to the end of the log, adds e to the audit history, and signs a checkpoint.
 func (s *Signer) signEvent(e Event, cosigners ...note.Signer) error {
 	e.To = s.Next()
 	if err := s.addEvent(e); err != nil {
@@ -179,7 +179,7 @@ func (s *Signer) signEvent(e Event, cosigners ...note.Signer) error {
 	return s.sign(cosigners...)
 }
 
-// addEvent adds e to the history of the next checkpoint.
+// addEvent appends e to the audit history, the list of events whose hash the next checkpoint signs.
 func (s *Signer) addEvent(e Event) error {
 	e.Time = now()
 	line, err := json.Marshal(e)
@@ -217,7 +217,8 @@ func (s *Signer) Sign() error {
 
 func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	// Sync the index, or a power loss could hide signed records from readers, which looks like tampering. Records that
-	// the writer found at startup need no sync here: their hashes are flushed, and recovery has synced their index.
+	// the writer found at startup need no sync here: their hashes are already on disk, and recovery has synced their
+	// index.
 	if s.head.Size > s.flushed {
 		f, err := s.fs.Open(segment.PairAt(s.dir, s.base).Index, os.O_RDWR, 0)
 		if err == nil {

@@ -73,8 +73,8 @@ func (c *Committer) lock() (unlock func()) {
 }
 
 // Append durably stores the entries that change sets. It usually costs one write to the journal and one sync,
-// whatever the number of groups, and offsets.json is updated within a second. change may be called twice. It
-// may set only the entries of partitions that the caller has claimed, and must not alter their generation.
+// whatever the number of groups, and offsets.json is updated within a second. change may be called twice. It may set
+// only the entries of partitions that the caller has claimed, and must not alter Entry.Gen, which identifies the claim.
 // After an error, readers may find the old or the new entries.
 func (c *Committer) Append(change func(Entries) error) error {
 	defer c.lock()()

@@ -78,8 +78,9 @@ func readJournal(fsys vfs.FS, p Paths) (journalFile, error) {
 	return journalFile{exists: true, lines: lines, modified: base.ModTime}, err
 }
 
-// replay applies the last valid line of each entry to f, which was decoded from data, the bytes of offsets.json. Lines do
-// not depend on each other, so one that is incomplete or was written for another offsets.json is simply skipped.
+// replay applies the last valid line of each entry to f, which was decoded from data, the bytes of offsets.json.
+// Journal lines do not depend on each other, so one that is incomplete or was written for another offsets.json is
+// simply skipped.
 func (j journalFile) replay(data []byte, f *File) {
 	if len(j.lines) == 0 {
 		return

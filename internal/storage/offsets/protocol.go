@@ -29,8 +29,8 @@ func Read(p Paths) (File, *Fallback, error) { return p.protocol.read(p) }
 //
 // After any other error the file holds the old version, with one exception. If
 // the directory sync failed, it holds the new version, which a power loss may
-// revert. With compare-and-swap, change may be called again, even on its own result, and
-// after an error the file may hold either version.
+// revert. On a backend that uses compare-and-swap instead of a lock, change may be called again, even on its own
+// result, and after an error the file may hold either version.
 func Update(p Paths, perm fs.FileMode, change func(*File) error) (*Fallback, error) {
 	return p.protocol.update(p, perm, change)
 }
@@ -43,8 +43,8 @@ func Settle(p Paths) error { return p.protocol.settle(p) }
 // offsets.json, and keeps the previous version as a fallback.
 type lockAndRename struct{}
 
-// compareAndSwap is the protocol for a backend that protects its small files itself. It
-// has no lock and no previous version.
+// compareAndSwap is the protocol for a backend that itself updates a small file atomically. It takes no lock, and keeps
+// no previous version of the offsets file.
 type compareAndSwap struct{}
 
 func (compareAndSwap) settle(Paths) error { return nil }
@@ -78,13 +78,13 @@ func (compareAndSwap) update(p Paths, perm fs.FileMode, change func(*File) error
 		if err := change(&f); err != nil {
 			return nil, err
 		}
-		// Create no file without entries. If the real file was lost, a mirror could not tell that from a log without
-		// groups.
+		// Create no file without entries. It could hide that the real file was lost, and a mirror would then see a log
+		// without groups.
 		if old == nil && f.empty() {
 			return nil, errEmpty
 		}
-		// Discard the entries' Progress fields until the file fits, so that they never make a commit fail. Each pair of
-		// numbers in them takes up to 42 bytes.
+		// Discard the entries' Progress fields until the file fits, so that they never make a commit fail. Each
+		// acknowledged range or nack count in them is a pair of numbers, which takes up to 42 bytes.
 		for pairs := maxFilePairs; ; pairs = min(pairs/2, limit/42) {
 			f.limitProgress(pairs)
 			if data, err := encode(&f); err != nil || len(data) <= limit || pairs == 0 {

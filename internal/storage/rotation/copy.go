@@ -13,7 +13,7 @@ import (
 
 // IsCopy reports whether the file called original begins with the whole content of the file called name, so
 // that name adds no record. That holds for an empty file, and in both directions for equal files. Either may
-// be compressed, and an archive that is still being written counts as far as it goes.
+// be compressed, and an unfinished compressed file counts as far as it goes.
 func IsCopy(fsys vfs.FS, name, original string) (bool, error) {
 	a, errA := describeNamed(fsys, name)
 	b, errB := describeNamed(fsys, original)
@@ -61,7 +61,7 @@ func restMatches(fsys vfs.FS, s, original *Sibling) (bool, error) {
 	}
 }
 
-// ignoreEnd returns err, unless it only reports where a file or an unfinished archive ends.
+// ignoreEnd returns err, unless it only reports where a file or an unfinished compressed file ends.
 func ignoreEnd(err error) error {
 	if err == io.EOF || errors.Is(err, io.ErrUnexpectedEOF) {
 		return nil
@@ -69,11 +69,12 @@ func ignoreEnd(err error) error {
 	return err
 }
 
-// compareBytes limits the comparison of two listed files. Files that only share a header differ early.
+// compareBytes is how many leading bytes are compared to find copies among the rotated files of a log. That is enough,
+// because files that only share a header differ early.
 const compareBytes = 64 << 10
 
-// common returns the bytes with which both files begin, up to compareBytes, and whether a has no others within
-// that limit.
+// common returns the bytes with which both files begin, up to compareBytes. all reports that these are the whole
+// content of a, or its first compareBytes bytes.
 func common(a, b *Sibling) (text []byte, all bool) {
 	x, y := a.head(), b.head()
 	// hole counts a file's leading NULs, and each truncation of the log can add more. Files with different counts are
@@ -116,8 +117,8 @@ func (l *listing) copiesCurrent(s *Sibling) bool {
 	return l.isBackup(s) && cmp.Or(s.created, s.modified()) >= l.current.created
 }
 
-// hasOwnRecords reports whether s has records that the current file lacks, or may yet get some. A
-// program uses a renamed file until it opens the new one.
+// hasOwnRecords reports whether s has records that the current file lacks, or may yet get some. An empty s can still
+// get records, because a program keeps writing to a renamed file until it opens the new one.
 func (l *listing) hasOwnRecords(s *Sibling) bool {
 	if !s.isEmpty() {
 		return !l.copiesCurrent(s)
@@ -136,9 +137,9 @@ func (l *listing) distinct(files []*Sibling) (kept []*Sibling) {
 	return kept
 }
 
-// supersedes reports whether s seems to be a backup of o, so that only o should be read. If both are named in
-// the same way, s must have a date in its name, because people do not number their backups. It must also be a
-// proper prefix of o, and more than a header that all files share.
+// supersedes reports whether s seems to be a backup of o, so that only o should be read. If both names have the same
+// pattern, s must have a date in its name, because people do not number their backups. Its content must then also be a
+// proper prefix of that of o, and be more than a header that all files share.
 func (l *listing) supersedes(o, s *Sibling) bool {
 	if s.series == o.series {
 		return s.number() < 0 && resembles(s, o) && isPrefix(s, o) && (o.Compressed || s.Info.Size < o.Info.Size) && !repetitive(s) && !l.isHeader(s, o)
@@ -152,8 +153,8 @@ func (l *listing) supersedes(o, s *Sibling) bool {
 	return isPrefix(s, o) || rank > 0 && isVersion(s, o)
 }
 
-// oldestOriginal returns the first file that is no backup of another, or nil. The oldest is the safe
-// choice, because it skips no record.
+// oldestOriginal returns the first file that is no backup of another, or nil. files is ordered oldest first, and a
+// reader that continues in the oldest one skips no record.
 func (l *listing) oldestOriginal(files []*Sibling) *Sibling {
 	for _, s := range files {
 		if !slices.ContainsFunc(files, func(o *Sibling) bool { return o != s && l.supersedes(o, s) }) {

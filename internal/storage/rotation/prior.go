@@ -10,9 +10,9 @@ import (
 // This file finds, among a log's present files, the rotated files that existed when a fingerprint was taken. It trusts
 // their content more than their times, because an edit or a copy of the directory changes the times.
 
-// orient corrects the order of numbered files in l, such as app.log.1 and app.log.2, if p shows that they are sorted the
-// wrong way round. descending reports that the lowest number is known to be the newest. doubt describes an order that had
-// to be guessed.
+// orient corrects the order of numbered files in l, such as app.log.1 and app.log.2, if p, the point at which a reader
+// stopped, shows that they are sorted the wrong way round. descending reports that the lowest number is known to be the
+// newest. doubt describes an order that had to be guessed.
 func (l *listing) orient(p readPoint) (descending bool, doubt error) {
 	series := map[string][]*Sibling{}
 	for _, s := range filter(l.files, (*Sibling).counted) {
@@ -49,8 +49,8 @@ func (s *Sibling) counted() bool { return s.number() >= 0 && !s.stray && !s.disp
 
 func countsUp(series []*Sibling) bool { return series[0].number() < series[len(series)-1].number() }
 
-// direction reports whether higher numbers are newer in a series of files, and whether p proves that. The
-// files are in the order that their ages suggest.
+// direction reports whether higher numbers are newer among files such as app.log.1 and app.log.2. known reports that p,
+// the point at which a reader stopped, proves the answer. The files are in the order that their ages suggest.
 func (p readPoint) direction(files []*Sibling) (upward, known bool) {
 	if upward = countsUp(files); !upward && p.Before.Descending {
 		return false, true
@@ -70,8 +70,8 @@ func (p readPoint) direction(files []*Sibling) (upward, known bool) {
 		// would be left for that predecessor.
 		return false, false
 	}
-	// If higher numbers are newer, the files numbered below the reader's were finished before p was taken. A later write
-	// to one of them therefore proves that lower numbers are newer.
+	// If higher numbers are newer, the files numbered below the reader's were finished before the reader stopped. A
+	// later write to one of them therefore proves that lower numbers are newer.
 	lower := files[:max(0, slices.Index(files, cmp.Or(at, previous)))]
 	known = slices.ContainsFunc(lower, func(s *Sibling) bool { return s.modified() > max(p.Modified, p.Before.Modified) })
 	return !known, known
@@ -85,7 +85,8 @@ func only(files []*Sibling) *Sibling {
 	return files[0]
 }
 
-// predecessor returns the file that was the newest rotated one when m was taken, or nil.
+// predecessor returns the file that directly precedes the one that m identifies, or nil. That was the newest rotated
+// file when a reader saved m.
 func (l *listing) predecessor(m Fingerprint) *Sibling {
 	head := m.previousHead()
 	var alike []*Sibling
@@ -100,7 +101,7 @@ func (l *listing) predecessor(m Fingerprint) *Sibling {
 	if len(alike) == 0 && m.Before.Descending {
 		return l.editedPredecessor(m)
 	}
-	// The predecessor's time has changed. Its first bytes still identify it, unless other files share them as
+	// The predecessor's modification time has changed. Its first bytes still identify it, unless other files share them as
 	// a header.
 	s := only(prefer(alike, func(s *Sibling) bool { return !s.lone() }))
 	if s == nil || m.matches(s) || l.current != nil && head.matches(l.current) {
@@ -109,7 +110,7 @@ func (l *listing) predecessor(m Fingerprint) *Sibling {
 	return s
 }
 
-// editedPredecessor finds the file that was the newest rotated one when m was taken, if an edit has changed its first
+// editedPredecessor finds the file that was the newest rotated file when a reader saved m, if an edit has changed its first
 // bytes. Rotation deletes the oldest files first, so while an older, unchanged file exists, the wanted file should
 // directly follow the newest of those. The result is nil if there is no such file.
 func (l *listing) editedPredecessor(m Fingerprint) *Sibling {
@@ -126,19 +127,20 @@ func (l *listing) editedPredecessor(m Fingerprint) *Sibling {
 	return nil
 }
 
-// upTo reports whether s is the file last, or an older file with the same name pattern. It reports false if last is nil.
+// upTo reports whether s and last are the same file, or s is an older file with the same name pattern. It reports false
+// if last is nil.
 func (l *listing) upTo(last, s *Sibling) bool {
 	if last == nil || !s.continues(last) {
 		return false
 	}
-	// If someone decompressed last, rotations no longer renumber it. A newer archive can then get a higher number, and
-	// wrongly sort before last.
+	// If someone decompressed last, rotations no longer renumber it. A newer, compressed file can then get a higher
+	// number, and wrongly sort before last.
 	passed := last.number() > 1 && !last.Compressed && s.Compressed && s.modified() > last.modified()
 	return !passed && slices.Index(l.files, s) <= slices.Index(l.files, last)
 }
 
-// withoutBystanders returns l without the files that appeared after m was taken but do not continue the log. Those are
-// backups of older files, and other logs with names like app.2.log.
+// withoutBystanders returns l without the files that appeared after a reader saved m, but do not continue the log.
+// Those are backups of older files, and other logs with names like app.2.log.
 func (l *listing) withoutBystanders(m Fingerprint) *listing {
 	view := *l
 	view.files = filter(l.files, func(s *Sibling) bool {
@@ -159,8 +161,8 @@ func (l *listing) withoutBystanders(m Fingerprint) *listing {
 	return &view
 }
 
-// wentBack reports whether the current file is the one that preceded m's file, as after an older copy of the
-// directory was restored.
+// wentBack reports whether the current file is the one that preceded the file that m identifies, as after an older copy
+// of the directory was restored.
 func (l *listing) wentBack(m Fingerprint) bool {
 	head := m.previousHead()
 	return l.current != nil && head.matches(l.current) && m.First != "" && position.Check(firstLine(l.current.head())) != m.First &&

@@ -15,7 +15,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Walker reads the files of a log in order. It is not safe for concurrent use, but its [File] is.
+// Walker reads in order the files into which log rotation divides a log, such as app.log.1 and then app.log. It is not
+// safe for concurrent use, but its [File] is.
 //
 //	w, err := rotation.Resume(fsys, path, saved, rotation.Options{Notify: warn})
 //	for at := w.Start(); ; {
@@ -44,9 +45,9 @@ type Walker struct {
 
 // Options configures a [Walker].
 type Options struct {
-	// Notify receives a notice.RecordsMissed if files have expired, the evidence is ambiguous, or a
-	// program wrote to a file after the walker left it. A File never calls it. A position
-	// that is taken afterwards does not repeat the notice. It may be nil.
+	// Notify receives a notice.RecordsMissed if unread files were deleted, if it is uncertain which file to read, or if
+	// a program wrote to a file after the walker left it. A File never calls it. Resuming from a position that was
+	// saved after the notice does not repeat it. Notify may be nil.
 	Notify func(*notice.Notice)
 
 	// Settle makes Next stay in a rotated file while a program may still write to it. Followers set it.
@@ -89,8 +90,8 @@ func newWalker(f *File, opts Options) *Walker {
 
 // Resume opens the file of the log at path that holds p. If that file was rotated and deleted, it sends a notice and
 // opens the oldest later one. The error matches [ErrReplaced] if the log was rewritten and no rotated copy holds p, and
-// fs.ErrNotExist if there is no file to read. path itself need not exist if p is in a rotated file. For a log whose files
-// all have dates, pass its name without a date.
+// fs.ErrNotExist if there is no file to read. path itself need not exist if p is in a rotated file. If all files of the
+// log have a date in their names, path must be the name without the date.
 func Resume(fsys vfs.FS, path string, p Position, opts Options) (w *Walker, err error) {
 	err = examine(fsys, path, func(l *listing) (err error) {
 		w, err = resume(fsys, l, p, opts)
@@ -119,8 +120,9 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	}
 	r := l.route(readPoint{p.Fingerprint, fit})
 	if s := r.at; s != nil && !s.Compressed && p.Byte > 0 {
-		// The chosen file may have been edited in place, so compare the bytes before the position. A rotated copy may end
-		// before them, because it lacks the last lines before the truncation. The current file may not.
+		// The chosen file may have been edited in place, so compare the bytes before the position. A rotation that
+		// copies and then truncates the file can lose the last lines, so its copy may end before those bytes. The
+		// current file must have them.
 		if result := p.fit(s); result == Differs || result == Short && s == l.current {
 			r = route{err: s.err, later: r.later}
 		}
@@ -158,7 +160,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	w.start, w.left.Left = p.Byte, p.Left
 	w.skipped = r.at == nil
 	if p.Byte > 0 {
-		// Position reads the bytes before p.Byte. The File remembers them, and compares them later to detect a rewrite.
+		// w.Position reads the bytes before p.Byte. The File remembers them, and compares them later to detect a rewrite.
 		if _, err := w.Position(p.Byte); err != nil {
 			return nil, errors.Join(err, w.Close())
 		}
@@ -167,9 +169,9 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	return w, nil
 }
 
-// Adopt returns a walker for blob, a file that the caller has opened at path. On an error it closes blob. The caller must
-// read only forward and check State.Rewritten. If it finds by itself that bytes have changed, it must call
-// [File.Invalidate].
+// Adopt returns a [Walker] for blob, a file that the caller has opened at path. On an error it closes blob. The caller
+// must read only forward, and check the Rewritten field of [File.State]. If the caller finds by itself that bytes have
+// changed, it must call [File.Invalidate].
 func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker, err error) {
 	s := &Sibling{Path: path}
 	s.content = &content{load: func(off, n int64) ([]byte, int64, error) { return s.readFrom(blob, off, n) }}
@@ -190,8 +192,8 @@ func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker
 	return w, nil
 }
 
-// Remaining returns the rotated files that a walker would read, starting with m's file. It keeps none of them
-// open. found is false if m's file had lines and is gone.
+// Remaining returns the rotated files that a [Walker] would read, starting with the file that m identifies. It keeps
+// none of them open. found is false if that file had lines and is gone.
 func Remaining(fsys vfs.FS, path string, m Fingerprint) (files []*Sibling, found bool, err error) {
 	if s, err := describe(fsys, path, false); m.Head == "" || err == nil && s.modified() == m.Modified && m.sameInode(s) && m.matches(s) {
 		return nil, true, nil

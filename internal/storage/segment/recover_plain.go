@@ -121,8 +121,8 @@ func lastLine(f vfs.File, size int64, limit int) ([]byte, error) {
 	return line, readFull(f, line, start)
 }
 
-// lastLineStart returns the position after the last newline. The backward search ends at
-// lowest.
+// lastLineStart returns the position after the last newline. It searches backward, and gives up at the position lowest,
+// which it then returns.
 func lastLineStart(f io.ReaderAt, size, lowest int64) (int64, error) {
 	buf := make([]byte, 4096)
 	for end := size; end > max(0, lowest); {

@@ -132,7 +132,8 @@ func (s Set) Pairs() ([]Pair, error) {
 }
 
 // Stat returns the size, modification time and identity of a segment's records.
-// It reads the seek table of a compressed segment. A conversion changes the identity.
+// The size is that of the uncompressed lines, so Stat must open a compressed segment. Compression or decompression
+// changes the identity.
 func (s Set) Stat(p Pair) (vfs.Info, error) {
 	info, compressed, err := s.StatStored(p)
 	if err != nil || !compressed {
@@ -164,8 +165,8 @@ func (s Set) Lstat(p Pair) (vfs.Info, error) {
 func (s Set) StatIndex(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Index) }
 
 // OrphanRecords returns the number of records in an index whose records file is
-// missing, in a log that starts at offset start. It returns 0 if f shows no loss: a
-// crash during a trim leaves an index below start, and one during a roll an empty index.
+// missing, in a log that starts at offset start. It returns 0 if no records were lost. That is so for an index below
+// start, which a crash during a trim leaves, and for an empty index, which a crash during a roll leaves.
 func (s Set) OrphanRecords(f Files, start uint64) (uint64, error) {
 	if f.HasRecords || f.Base < start {
 		return 0, nil
@@ -273,7 +274,7 @@ func (s Set) RemoveOptional(p Pair) error {
 	return errors.Join(removeChecksums(s.FS, p), removeIfExists(s.FS, p.Search()))
 }
 
-// RemoveHashes removes the hash files of the segments that begin within dropped.
+// RemoveHashes removes the audit hash files of the segments that begin within dropped.
 func (s Set) RemoveHashes(dropped Span) error {
 	names, err := s.FS.List(s.Local.Path)
 	for _, name := range names {

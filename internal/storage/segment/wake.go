@@ -104,7 +104,7 @@ func (w *waitList) unlink(x *waiter) bool {
 	return true
 }
 
-// wakeNext wakes the successor of x, which was woken, and recycles x.
+// wakeNext wakes the successor of x, and recycles x. x itself must have been woken already.
 func (w *waitList) wakeNext(x *waiter) {
 	if x.next != nil {
 		x.next.woken <- struct{}{}

@@ -19,7 +19,7 @@ const (
 	endRecords    = 1024 // the number of records that are read at each end of the log
 )
 
-// unorderedError names two records that are further out of order than the slack allows.
+// unorderedError names two records that are further out of order than Range.Slack or Range.SlackTime allows.
 type unorderedError struct {
 	path, unit   string
 	newer, older stamp
@@ -43,7 +43,7 @@ type Checked struct {
 // orderKey holds the parameters of a check of time order. A saved check applies only to a search with the same
 // ones.
 type orderKey struct {
-	times   Range // the time field and the slack; Since and Until are zero
+	times   Range // the time field and the tolerance for disorder; Since and Until are zero
 	byBytes bool
 	small   bool
 	start   uint64
@@ -160,9 +160,9 @@ func (s *Search) checkBoundary(low, boundary uint64) error {
 	return s.checkSamples(&Order{peaks: make([]stamp, 0, len(chosen)*sampleRecords)}, chosen)
 }
 
-// samplesAround returns samples at growing distances from two offsets or byte positions: backward from before, and
-// forward from after. They start just beyond the disorder that the slack allows, and end where evenly spaced samples of
-// the log suffice.
+// samplesAround returns samples at growing distances from two offsets or byte positions: those of the first argument go
+// backward, and those of the second forward. They start just beyond the disorder that s.Slack tolerates, and end where
+// evenly spaced samples of the log suffice.
 //
 // The samples detect a clock that was set back. A step back by n records' worth of time misleads a search only within n
 // records of that step. No gap between samples exceeds their distance from the starting point, so at a steady rate of
@@ -192,8 +192,8 @@ func (s *Search) samplesAround(before, after uint64) ([]sample, error) {
 	return chosen, nil
 }
 
-// checkSamples adds the timestamps of the chosen samples to o. It returns an *unorderedError once two of them
-// are further out of order than the slack allows.
+// checkSamples adds the timestamps of the chosen samples to o. It returns an *unorderedError once two of them are
+// further out of order than s.Slack or s.SlackTime allows.
 func (s *Search) checkSamples(o *Order, chosen []sample) error {
 	sortSamples(chosen)
 	next := s.Start // the offset or byte position after the last record read
@@ -236,8 +236,8 @@ func (s *Search) checkSamples(o *Order, chosen []sample) error {
 	return nil
 }
 
-// checkPair returns an *unorderedError if older, the record with the earlier time, follows newer in the log by
-// more than the slack.
+// checkPair returns an *unorderedError if older, the record with the earlier time, follows newer in the log by more
+// than the search tolerates: s.SlackTime if that is set, and otherwise s.Slack records.
 func (s *Search) checkPair(newer, older stamp) error {
 	if s.SlackTime > 0 {
 		if newer.time.Sub(older.time) <= s.SlackTime {

@@ -58,7 +58,7 @@ func KindOf(line []byte, field string, t time.Time, timed, rivaled bool) Kind {
 	return Timeless
 }
 
-// group counts the lines of one kind, and keeps the first as an example.
+// group counts the lines of one kind, and keeps the first as an example. key is that line's offset or byte position.
 type group struct {
 	n, key uint64
 	line   []byte // the example; nil if it must be read from the log at key
@@ -85,13 +85,13 @@ type Tally struct {
 	all, run, open census
 	inRun          bool // run is not empty
 	calendar       bool // a bound of the query is a plausible date
-	// mixed counts the lines in those blocks of a search index that have a line without a usable time. unread counts how
-	// many of them the search did not read.
+	// A search index flags each block that has a line without a usable time. mixed counts all lines of those blocks,
+	// and unread counts how many of these lines the search did not read.
 	mixed, unread uint64
 }
 
-// NewTally returns a tally for a query whose time bounds are bounds, which may be zero. They divide time into intervals,
-// and side is the number of the interval in which the log starts.
+// NewTally returns a tally for a query with the given time bounds, of which any may be zero. The bounds divide time
+// into intervals, such as before, in and after a range. side is the number of the interval in which the log starts.
 func NewTally(side int, bounds ...time.Time) *Tally {
 	return &Tally{side: side, calendar: slices.ContainsFunc(bounds, jsonl.Plausible)}
 }
@@ -119,8 +119,9 @@ func (t *Tally) add(kind Kind, side int, g group) {
 	}
 }
 
-// Reach ends the current run of lines without a time, at a timestamp or at the end of the log. side says where that point
-// lies relative to the query's bounds. If it differs from the side before the run, the run could affect the result.
+// Reach ends the current run of lines without a time, at a timestamp or at the end of the log. The query's bounds
+// divide time into intervals, and side is the number of the one that holds that point. If the run began in another
+// interval, its lines could affect the result.
 func (t *Tally) Reach(side int) {
 	if t.inRun {
 		for kind := Unused; kind < blank && side != t.side; kind++ {
@@ -221,8 +222,8 @@ func Explain(line []byte, field string) string {
 }
 
 // sampleDoubt looks for records without a usable time, for a search that has not counted them already, and notes them in
-// s.Notes.Doubt. edges is the search's result. In a large log, it reads only both ends, evenly spaced samples, and the
-// records around the first and last span of edges.
+// s.Notes.Doubt. edges holds the spans that the search found. In a large log, sampleDoubt reads only both ends, evenly
+// spaced samples, and the records around the first and last span of edges.
 func (s *Search) sampleDoubt(edges []Span) error {
 	chosen := []sample{{s.Start, s.End - s.Start}}
 	whole := s.small || s.Scan
