@@ -141,6 +141,11 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 		}
 		renewal = s.untilDue()
 	}
+	// The locks are released first, because a goroutine of the writer may take them at once, to roll
+	// an expired segment.
+	if t.opts.Shared {
+		p.owner.unlockShared()
+	}
 	rolled := make(wakeup, 1)
 	opts := private.Of(new(t.opts.writer()))
 	opts.SetAllowEmpty(t.opts.mirror.on)
@@ -150,9 +155,6 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	p.trimmer.appender = p.appender
 	p.trimmer.writer = w
 	p.trimmer.live = live
-	if t.opts.Shared {
-		p.owner.unlockShared()
-	}
 
 	// Start the background jobs.
 	b := &p.background
