@@ -7,6 +7,7 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
 
@@ -38,6 +39,9 @@ func (v *privatePartition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpo
 	defer p.trimmer.mu.Unlock()
 	// Make the records and their index entries durable first. Otherwise a power loss could hide signed records from readers.
 	if err := p.Sync(); err != nil {
+		return err
+	}
+	if err := p.loc.Need("copy a checkpoint to", store.Signing); err != nil {
 		return err
 	}
 	return p.audit.copyCheckpoint(ctx, p.log, c, history)
