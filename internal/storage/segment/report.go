@@ -48,10 +48,20 @@ type Report struct {
 
 // warn records an error that recovery worked around.
 func (r *Report) warn(what string, err error) {
-	if r.Warning != "" {
-		r.Warning += "; "
+	r.Warning = joinWarnings(r.Warning, fmt.Sprintf("%s: %v", what, err))
+}
+
+// joinWarnings joins two warnings, either of which may be empty.
+func joinWarnings(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
 	}
-	r.Warning += fmt.Sprintf("%s: %v", what, err)
+	return a + "; " + b
+}
+
+// lostText describes the records from LostFrom to LostTo.
+func (r *Report) lostText() string {
+	return fmt.Sprintf("lost %s: listed in the index but missing from the records file", span(r.LostFrom, r.LostTo))
 }
 
 // Lines returns one sentence for each event, except routine ones (a new log,
@@ -72,7 +82,7 @@ func (r Report) Lines() []string {
 		add("a torn tail of %d bytes (%s) was moved to %s", r.TornBytes, r.TornWhy, r.TornPath)
 	}
 	if r.LostTo > r.LostFrom {
-		add("lost %s: listed in the index but missing from the records file", span(r.LostFrom, r.LostTo))
+		add("%s", r.lostText())
 	}
 	if r.Rolled {
 		add("an interrupted roll was completed")
@@ -126,4 +136,11 @@ func (r *Report) add(next Report) {
 	}
 	r.ZeroEntries += before.ZeroEntries
 	r.Rewritten += before.Rewritten
+	if next.LostTo == next.LostFrom {
+		r.LostFrom, r.LostTo = before.LostFrom, before.LostTo
+	} else if before.LostTo > before.LostFrom {
+		// One range cannot describe both losses, because intact records may lie between them.
+		before.Warning = joinWarnings(before.Warning, before.lostText())
+	}
+	r.Warning = joinWarnings(before.Warning, next.Warning)
 }
