@@ -248,14 +248,20 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 	} else if err != nil {
 		return err
 	}
-	wasAudited := a.audited.Swap(true)
-	if !wasAudited {
-		return a.meta.change(func(m *segment.Meta) { m.Audit = true })
-	}
-	if next > from {
+	if a.audited.Load() && next > from { // the first signature of a log adopts nothing
 		report.UnsignedFrom, report.UnsignedTo = from, next
 	}
-	return nil
+	return a.setAudited()
+}
+
+// setAudited records in memory and in partition.json that the log is an audit log, unless that is
+// already known. The log's checkpoint must be durable.
+func (a *auditor) setAudited() error {
+	wasAudited := a.audited.Swap(true)
+	if wasAudited {
+		return nil
+	}
+	return a.meta.change(func(m *segment.Meta) { m.Audit = true })
 }
 
 // countIsSigned reports whether the last partition of the topic in dir has a checkpoint, signed

@@ -6,7 +6,6 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
@@ -66,9 +65,5 @@ func (a *auditor) copyCheckpoint(ctx context.Context, log *reader.Log, c *merkle
 	if err := signer.Accept(c, history); err != nil {
 		return err
 	}
-	wasAudited := a.audited.Swap(true)
-	if wasAudited {
-		return nil
-	}
-	return a.meta.change(func(m *segment.Meta) { m.Audit = true })
+	return a.setAudited()
 }

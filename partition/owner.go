@@ -10,8 +10,12 @@ import (
 )
 
 // fileOwner holds the write locks of a local log, and makes the changes that go beyond appending to
-// the active segment: it recovers the log, rolls it, and shares the locks with other writers if Options.Shared is set.
-// Between Open and Close, only the writer uses it, through callbacks and one call at a time.
+// the active segment: it recovers the log, rolls it, and shares the locks with other writers if
+// Options.Shared is set.
+//
+// It has no mutex. Open uses it before the writer starts, the writer then calls it through callbacks,
+// and Close releases its locks after the writer has stopped. Only handoff.stop, which Close calls
+// first, is meant to interrupt a callback.
 type fileOwner struct {
 	*target
 	audit   *auditor
@@ -21,7 +25,7 @@ type fileOwner struct {
 	live    *segment.Live // the writer's progress in the active segment; nil until Open has recovered
 	log     *reader.Log   // the partition's reader, which is told of each roll; nil until Open has recovered
 	locks   segment.Locks
-	created bool // Open created the log
+	created bool // Open created the log; until Open has recovered, this only means that its path was missing
 
 	handoff  *handoff           // waits for the locks of a shared log
 	turnMeta segment.MetaReader // rereads partition.json before each batch of a shared writer

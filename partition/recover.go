@@ -34,11 +34,14 @@ func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
 	} else {
 		err = try()
 	}
-	// Recovery cannot tell that a plain file is new, because Open has created the file beforehand.
 	if o.plain {
+		// Recovery cannot tell that a plain file is new, because Open has created the file beforehand.
 		r.report.Created = o.created
+	} else {
+		// Only recovery can tell whether a partition is new. Its directory may have existed but been
+		// empty, or another process may have been first to fill the directory that Open created.
+		o.created = r.report.Created
 	}
-	o.created = r.report.Created
 	return r, err
 }
 

@@ -59,9 +59,11 @@ func (r *retainer) run(ctx context.Context) {
 		}
 		// Compression comes second, so that it spends no time on dropped segments.
 		if r.compressor != nil {
-			if more, retry := r.compressor.round(ctx); more && !r.compressor.closed.Load() {
+			more, retry := r.compressor.round(ctx)
+			if more && ctx.Err() == nil {
 				continue
-			} else if retry {
+			}
+			if retry {
 				wait = min(wait, retryRetention)
 			}
 		}

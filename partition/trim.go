@@ -85,7 +85,8 @@ type trimmer struct {
 	// a stat of every segment after each roll would dominate the cost of retention.
 	statCache sync.Map
 
-	logged trimNotices // what the last background trim had to report; stats.mu guards it
+	loggedMu sync.Mutex  // guards logged
+	logged   trimNotices // what the last background trim had to report
 }
 
 // checkTrimmable returns an error unless the log can be trimmed.

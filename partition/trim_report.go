@@ -66,10 +66,10 @@ func (t *trimmer) logTrim(plan *TrimPlan, err error) {
 		names = append(names, h.Name)
 	}
 	now := trimNotices{err: errorText(err), holders: strings.Join(names, ", "), misdated: plan.misdated, overruled: plan.overruled}
-	t.stats.mu.Lock()
+	t.loggedMu.Lock()
 	before := t.logged
 	t.logged = now
-	t.stats.mu.Unlock()
+	t.loggedMu.Unlock()
 	if now.overruled && !before.overruled {
 		logger.Warn("retention keeps segments, because its limits are stricter than the signed policy; run 'jlq config' for details", "log", t.path, "base", plan.NewStart)
 	}
