@@ -32,7 +32,7 @@ type Entry struct {
 	Next     uint64 `json:"next"`     // offset that is read next
 	Check    string `json:"check"`    // the [position.Check] of record Next-1; "" if unknown
 	Gen      uint64 `json:"gen"`      // the generation, which rises with each claim of the partition and each reset
-	Held     bool   `json:"held"`     // a member holds the claim, or died holding it
+	Held     bool   `json:"held"`     // a member has records in flight, or died with records in flight
 	Attempts int    `json:"attempts"` // the number of deliveries of record Next that ended in a crash
 
 	// Log is the ID of the log to which Next refers. Older releases drop this field, and then only Check
