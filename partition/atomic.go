@@ -187,7 +187,7 @@ type atomicLog interface {
 func (p *privatePartition) atomicLog() (atomicLog, error) {
 	switch a := p.appender.(type) {
 	case fileAppender:
-		if p.plain {
+		if p.local.Plain {
 			return nil, &BatchError{Err: p.loc.Error("append", batches.ErrPlainFile)}
 		}
 		return private.Of(a.Writer), nil

@@ -67,11 +67,11 @@ func (p *Partition) RotateKey(next *SigningKey) error {
 	}
 	switch {
 	case next == nil:
-		return fmt.Errorf("%s: %w: the new key is nil", p.path, fs.ErrInvalid)
+		return fmt.Errorf("%s: %w: the new key is nil", p.local.Path, fs.ErrInvalid)
 	case !p.audit.audited.Load():
-		return fmt.Errorf("%s: %w", p.path, ErrNotAudit)
+		return fmt.Errorf("%s: %w", p.local.Path, ErrNotAudit)
 	case p.audit.signing == nil:
-		return fmt.Errorf("%s: %w", p.path, ErrNoKey)
+		return fmt.Errorf("%s: %w", p.local.Path, ErrNoKey)
 	}
 	return p.Writer().Alone(func(writer.Turn) error { return p.audit.signing.rotate(next) })
 }
@@ -98,7 +98,7 @@ func (a *auditor) admit() error {
 		return a.signing.flush()
 	}
 	if (a.audited.Load() || a.inAuditTopic.Load()) && !a.opts.mirror.on {
-		return fmt.Errorf("%s: %w", a.path, ErrNoKey)
+		return fmt.Errorf("%s: %w", a.local.Path, ErrNoKey)
 	}
 	return nil
 }
@@ -110,10 +110,10 @@ func (a *auditor) detect(meta *segment.Meta) error {
 	if !a.audited.Load() && (meta == nil || !meta.Audit) {
 		// A crash, a repair or an older version may have left partition.json without its audit
 		// flag, so the presence of a checkpoint decides.
-		if _, err := a.opts.FS.Lstat(filepath.Join(a.path, filename.Checkpoint)); err != nil {
+		if _, err := a.opts.FS.Lstat(filepath.Join(a.local.Path, filename.Checkpoint)); err != nil {
 			// The partition has no checkpoint. Its topic may still require signatures, if making that an audit log was
 			// interrupted before it reached this partition.
-			if _, numbered := offsets.ParsePartition(filepath.Base(a.path)); numbered {
+			if _, numbered := offsets.ParsePartition(filepath.Base(a.local.Path)); numbered {
 				topic, err := offsets.Locate(a.loc)
 				if errors.Is(err, syscall.EIO) {
 					return err
@@ -124,7 +124,7 @@ func (a *auditor) detect(meta *segment.Meta) error {
 		}
 		// An interrupted InitAudit may not have synced the directory entry of the checkpoint. That
 		// entry must be durable before partition.json gets its audit flag.
-		if err := a.opts.FS.SyncDir(a.path); err != nil {
+		if err := a.opts.FS.SyncDir(a.local.Path); err != nil {
 			return err
 		}
 	}
@@ -139,7 +139,7 @@ func (a *auditor) detect(meta *segment.Meta) error {
 // have replaced. It fails if that checkpoint does not extend the last one that this writer saw. It
 // does nothing without a signing key. meta is the content of partition.json, or nil.
 func (a *auditor) loadSigner(meta *segment.Meta) error {
-	s, fsys, dir := a.signing, a.opts.FS, a.path
+	s, fsys, dir := a.signing, a.opts.FS, a.local.Path
 	if s == nil {
 		return nil
 	}
@@ -190,7 +190,7 @@ func (a *auditor) loadSigner(meta *segment.Meta) error {
 //	write the checkpoint  the hashes are ignored, and the next attempt overwrites them
 //	flag partition.json   the next writer finds the checkpoint and sets the audit flag
 func (a *auditor) recover(segments []segment.Pair, next uint64, report *RecoveryReport) (err error) {
-	s, dir, explicit := a.signing, a.path, a.opts.initAudit != nil
+	s, dir, explicit := a.signing, a.local.Path, a.opts.initAudit != nil
 	if s == nil {
 		return nil
 	}
@@ -277,7 +277,7 @@ func (a *auditor) countIsSigned(dir string, m merkle.Member) bool {
 // to signer. pairs lists the segments of the log.
 func (a *auditor) hashStored(ctx context.Context, signer *merkle.Signer, pairs []segment.Pair, next uint64) (err error) {
 	meta := a.meta.current()
-	log, err := reader.Open(a.path, &reader.Options{FS: a.opts.FS, MaxRecordBytes: a.lineLimit(&meta), Logger: a.opts.Logger})
+	log, err := reader.Open(a.local.Path, &reader.Options{FS: a.opts.FS, MaxRecordBytes: a.lineLimit(&meta), Logger: a.opts.Logger})
 	if err != nil {
 		return err
 	}
@@ -354,7 +354,7 @@ func (a *auditor) checkpoint() (*merkle.Checkpoint, error) {
 	if a.meta != nil && !a.audited.Load() { // recovery has found that this is an ordinary log
 		return nil, nil
 	}
-	c, err := merkle.ReadCheckpoint(a.opts.FS, a.path)
+	c, err := merkle.ReadCheckpoint(a.opts.FS, a.local.Path)
 	if errors.Is(err, ErrNotAudit) {
 		return nil, nil
 	}
@@ -368,7 +368,7 @@ func (a *auditor) withTree(do func(*merkle.Tree) error) error {
 	if c == nil {
 		return err
 	}
-	tree, err := merkle.OpenTree(a.opts.FS, a.path, c)
+	tree, err := merkle.OpenTree(a.opts.FS, a.local.Path, c)
 	if err != nil {
 		return err
 	}

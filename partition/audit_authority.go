@@ -38,7 +38,7 @@ func (v *privatePartition) AcceptChanges(changes []merkle.Event) error {
 // appending. The caller must not hold the locks of a shared log.
 func (a *auditor) signAlone(w *writer.Writer, change func(*merkle.Signer) error) error {
 	if a.signing == nil {
-		return fmt.Errorf("%s: %w", a.path, ErrNoKey)
+		return fmt.Errorf("%s: %w", a.local.Path, ErrNoKey)
 	}
 	return w.Alone(func(writer.Turn) error { return a.signing.signWith(change) })
 }

@@ -62,7 +62,7 @@ func Compress(ctx context.Context, path string, opts *Options, how CompressOptio
 	if err != nil {
 		return report, err
 	}
-	if t.plain {
+	if t.local.Plain {
 		return report, &fs.PathError{Op: "compress", Path: path, Err: ErrNoSegments}
 	}
 	if err := t.refuseNetwork(); err != nil {
@@ -125,9 +125,9 @@ func selectSegments(t *target, how CompressOptions, report *CompressReport) (pen
 	case meta != nil:
 		found = found[len(segment.FilesBelow(found, meta.Start)):]
 	case len(found) == 0:
-		return nil, &fs.PathError{Op: "compress", Path: t.path, Err: ErrNotLog}
+		return nil, &fs.PathError{Op: "compress", Path: t.local.Path, Err: ErrNotLog}
 	case !how.Undo:
-		return nil, &fs.PathError{Op: "compress", Path: t.path,
+		return nil, &fs.PathError{Op: "compress", Path: t.local.Path,
 			Err: errors.New("partition.json is missing, so it is unknown which segments are sealed; run 'jlq roll' to recreate it")}
 	}
 	for i, f := range found {
@@ -151,7 +151,7 @@ func selectSegments(t *target, how CompressOptions, report *CompressReport) (pen
 	}
 	// Sync the directory, because the writer may not yet have synced the roll that sealed a pending segment. A power
 	// loss could otherwise make a converted segment the active one again.
-	return pending, t.opts.FS.SyncDir(t.path)
+	return pending, t.opts.FS.SyncDir(t.local.Path)
 }
 
 // convert compresses one segment, or decompresses it if undo is set, and adds the outcome to

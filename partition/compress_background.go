@@ -89,10 +89,10 @@ func (c *compressor) round(ctx context.Context) (more, retry bool) {
 	}
 
 	for _, s := range report.Skipped {
-		c.opts.Logger.Warn("a sealed segment stays uncompressed", "log", c.path, "base", s.Base, "error", s.Reason)
+		c.opts.Logger.Warn("a sealed segment stays uncompressed", "log", c.local.Path, "base", s.Base, "error", s.Reason)
 	}
 	if err != nil && err.Error() != stats.Error {
-		c.opts.Logger.Warn("compression failed and will be retried", "log", c.path, "error", err)
+		c.opts.Logger.Warn("compression failed and will be retried", "log", c.local.Path, "error", err)
 	}
 	stats.Segments += uint64(report.Segments)
 	stats.Bytes += report.Bytes
@@ -110,7 +110,7 @@ func (c *compressor) round(ctx context.Context) (more, retry bool) {
 func (c *compressor) finish() {
 	more, _ := c.round(context.Background())
 	if more {
-		c.opts.Logger.Info("compressing the remaining sealed segments", "log", c.path)
+		c.opts.Logger.Info("compressing the remaining sealed segments", "log", c.local.Path)
 	}
 	for more {
 		more, _ = c.round(context.Background())

@@ -144,7 +144,7 @@ func TestCompressDuringOldTrim(t *testing.T) {
 func TestCompressDuringCompress(t *testing.T) {
 	eachConversionStep(t, func(t *testing.T, s conversionStep) {
 		r, err := s.run(t.Context(), func() error {
-			other := &target{opts: (&Options{FS: s.mem}).withDefaults(), path: "p"}
+			other := &target{opts: (&Options{FS: s.mem}).withDefaults(), local: segment.LocalLog{Path: "p"}}
 			require.NoError(t, other.segments().RemoveInterrupted())
 			for _, undo := range []bool{!s.undo, s.undo} {
 				if err := convert(t.Context(), other, firstPair, undo, func(int64) {}, new(CompressReport)); err != nil {

@@ -86,7 +86,7 @@ func fillOption[T comparable](o *Options, s Setting, option *T, stored T) Settin
 // applyConfig completes t.opts with the settings that are stored with a local log. It returns which
 // options it has set.
 func (t *target) applyConfig() (configured Setting, err error) {
-	if t.plain || t.opts.Override == AllSettings {
+	if t.local.Plain || t.opts.Override == AllSettings {
 		return 0, nil
 	}
 	c, _, err := readConfig(t.loc)

@@ -178,7 +178,7 @@ func WriteConfig(path string, opts *Options, c Config) error {
 //	sync the directory            the old or the new settings, complete
 func storeConfig(loc store.Location, opts Options, replace bool, change func(*Config) error) (err error) {
 	path := loc.Path()
-	t := &target{opts: opts, loc: loc, path: path}
+	t := &target{opts: opts, loc: loc, local: segment.LocalLog{Path: path}}
 	o := &t.opts
 	if err := loc.Need("configure", store.Retention); err != nil {
 		return err

@@ -17,7 +17,7 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// findOrCreate sets t.path and t.plain, and rejects a log that must not be written with t.opts.
+// findOrCreate sets t.local, and rejects a log that must not be written with t.opts.
 // If nothing exists at the path, it creates an empty log and reports that.
 func (t *target) findOrCreate() (created bool, err error) {
 	found, err := segment.Locate(t.opts.FS, t.loc.Path())
@@ -27,7 +27,7 @@ func (t *target) findOrCreate() (created bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	t.path, t.plain = found.Path, found.Plain
+	t.local = found
 	if err := t.checkOptions(); err != nil {
 		return false, err
 	}
@@ -42,14 +42,14 @@ func (t *target) create(path string) error {
 	if filepath.Ext(path) == filename.IndexExt {
 		return &fs.PathError{Op: "append", Path: path, Err: fmt.Errorf("%w: the .index extension is reserved for index files", ErrNotLog)}
 	}
-	t.path, t.plain = path, foreign.LinesName(path)
+	t.local = segment.LocalLog{Path: path, Plain: foreign.LinesName(path)}
 	if err := t.checkOptions(); err != nil {
 		return err
 	}
 	if err := t.refuseNetworkDir(vfs.Parent(path)); err != nil {
 		return err
 	}
-	if !t.plain {
+	if !t.local.Plain {
 		if err := t.refuseNewMember(); err != nil {
 			return err
 		}
@@ -82,8 +82,8 @@ func (t *target) create(path string) error {
 // checkOptions rejects options that conflict with the kind of the log or with each other.
 func (t *target) checkOptions() error {
 	o := &t.opts
-	if t.plain && (o.hasSegmentLimit() || o.Retention.any() || o.Compress) {
-		return &fs.PathError{Op: "open", Path: t.path, Err: ErrNoSegments}
+	if t.local.Plain && (o.hasSegmentLimit() || o.Retention.any() || o.Compress) {
+		return &fs.PathError{Op: "open", Path: t.local.Path, Err: ErrNoSegments}
 	}
 	if o.SigningKey != nil {
 		return t.checkAuditOptions()
@@ -93,11 +93,11 @@ func (t *target) checkOptions() error {
 
 // checkAuditOptions rejects options that an audit log cannot have.
 func (t *target) checkAuditOptions() error {
-	if t.plain {
-		return fmt.Errorf("%s: %w: a plain file cannot be signed; import it into a partition directory", t.path, ErrNotAudit)
+	if t.local.Plain {
+		return fmt.Errorf("%s: %w: a plain file cannot be signed; import it into a partition directory", t.local.Path, ErrNotAudit)
 	}
 	if t.opts.Sync != SyncAlways {
-		return fmt.Errorf("%s: %w: an audit log needs the sync mode always, not %s", t.path, fs.ErrInvalid, t.opts.Sync)
+		return fmt.Errorf("%s: %w: an audit log needs the sync mode always, not %s", t.local.Path, fs.ErrInvalid, t.opts.Sync)
 	}
 	return nil
 }
@@ -105,20 +105,20 @@ func (t *target) checkAuditOptions() error {
 // refuseSegment returns an error if the log is a plain file that is really a segment of a
 // partition. Writing to it would bypass the partition's lock and durable watermark.
 func (t *target) refuseSegment() error {
-	if !t.plain || !segment.OwnedByPartition(t.opts.FS, t.path) {
+	if !t.local.Plain || !segment.OwnedByPartition(t.opts.FS, t.local.Path) {
 		return nil
 	}
-	return &fs.PathError{Op: "open", Path: t.path,
+	return &fs.PathError{Op: "open", Path: t.local.Path,
 		Err: errors.New("is a file of a partition; use the partition directory instead")}
 }
 
 // refuseNetwork returns an error if the log is on a network file system, unless the options allow
 // that.
 func (t *target) refuseNetwork() error {
-	if t.plain {
-		return t.refuseNetworkDir(filepath.Dir(t.path))
+	if t.local.Plain {
+		return t.refuseNetworkDir(filepath.Dir(t.local.Path))
 	}
-	return t.refuseNetworkDir(t.path)
+	return t.refuseNetworkDir(t.local.Path)
 }
 
 // refuseNetworkDir returns an error if dir is on a network file system, unless the options allow
@@ -133,7 +133,7 @@ func (t *target) refuseNetworkDir(dir string) error {
 		return nil // creating the log gives a clearer error
 	}
 	if err == nil && kind != "" {
-		err = &fs.PathError{Op: "append", Path: t.path, Err: fmt.Errorf("%w (%s)", ErrNetwork, kind)}
+		err = &fs.PathError{Op: "append", Path: t.local.Path, Err: fmt.Errorf("%w (%s)", ErrNetwork, kind)}
 	}
 	return err
 }
@@ -143,19 +143,19 @@ func (t *target) refuseNetworkDir(dir string) error {
 // verify it. Package topic creates the directories of its own partitions, so this does not affect
 // them.
 func (t *target) refuseNewMember() error {
-	number, numbered := offsets.ParsePartition(filepath.Base(t.path))
+	number, numbered := offsets.ParsePartition(filepath.Base(t.local.Path))
 	if !numbered {
 		return nil
 	}
-	parent, err := offsets.Locate(store.Local(t.opts.FS, vfs.Parent(t.path)))
+	parent, err := offsets.Locate(store.Local(t.opts.FS, vfs.Parent(t.local.Path)))
 	if err != nil || parent.Partition >= 0 {
 		return nil // the parent is not a topic, or its topic.json is damaged, which does not block a partition
 	}
 	if parent.Audit || t.opts.SigningKey != nil {
-		return fmt.Errorf("%s: topic %s has no such partition; add one with 'jlq topic add-partition', or restore a lost one from a copy", t.path, parent.Topic)
+		return fmt.Errorf("%s: topic %s has no such partition; add one with 'jlq topic add-partition', or restore a lost one from a copy", t.local.Path, parent.Topic)
 	}
 	if slices.Contains(parent.Deleted, number) { // the topic's next change would delete the directory again
-		return fmt.Errorf("%s: partition %d of topic %s was deleted; add another with 'jlq topic add-partition'", t.path, number, parent.Topic)
+		return fmt.Errorf("%s: partition %d of topic %s was deleted; add another with 'jlq topic add-partition'", t.local.Path, number, parent.Topic)
 	}
 	return nil
 }
@@ -165,7 +165,7 @@ func (t *target) refuseNewMember() error {
 // would reuse record IDs. created reports that the directory was missing too.
 func (t *target) refuseLost(created bool) error {
 	topic, err := offsets.Locate(t.loc)
-	if number, numbered := offsets.ParsePartition(filepath.Base(t.path)); numbered && errors.Is(err, fs.ErrNotExist) {
+	if number, numbered := offsets.ParsePartition(filepath.Base(t.local.Path)); numbered && errors.Is(err, fs.ErrNotExist) {
 		// The partition's directory does not exist, so look for the topic in its parent.
 		topic, err = offsets.Locate(t.loc.Join().Dir())
 		if topic.Partition >= 0 {
@@ -189,7 +189,7 @@ func (t *target) refuseLost(created bool) error {
 		t.warn(fmt.Sprintf("partition %d of topic %s has lost its files, and is copied again; check that its disk is mounted", topic.Partition, topic.Topic))
 		return nil
 	}
-	return &fs.PathError{Op: "append", Path: t.path, Err: fmt.Errorf(
+	return &fs.PathError{Op: "append", Path: t.local.Path, Err: fmt.Errorf(
 		"%w: partition %d of topic %s has lost its files; mount its disk, or restore it from a copy; if the records are gone for good, see 'jlq help topic'",
 		ErrNotLog, topic.Partition, topic.Topic)}
 }

@@ -28,20 +28,20 @@ func (o *fileOwner) identifyNew() error {
 	// Remove what a deleted log has left. Its ID file would pass its owner and mode to the new one,
 	// and its batch journal holds idempotency keys that do not apply to this log.
 	for _, name := range []string{filename.ID, filename.Batches} {
-		if err := ignoreMissing(o.opts.FS.Remove(filepath.Join(o.path, name))); err != nil {
+		if err := ignoreMissing(o.opts.FS.Remove(filepath.Join(o.local.Path, name))); err != nil {
 			return err
 		}
 	}
-	return position.WriteID(o.opts.FS, o.path, id, o.opts.Mode.Perm())
+	return position.WriteID(o.opts.FS, o.local.Path, id, o.opts.Mode.Perm())
 }
 
 // identifyExisting gives a recovered log an ID if it has none. The ID is marked as provisional, because the log did
 // not get it at its creation. A failure is only a warning, because the log works without an ID, and a full disk must
 // not prevent a trim. After a failure or a crash, the next Open tries again.
 func (o *fileOwner) identifyExisting() {
-	id, err := position.ReadID(o.opts.FS, o.path)
+	id, err := position.ReadID(o.opts.FS, o.local.Path)
 	if id == "" && err == nil {
-		err = position.WriteID(o.opts.FS, o.path, position.NewProvisionalID(), o.opts.Mode.Perm())
+		err = position.WriteID(o.opts.FS, o.local.Path, position.NewProvisionalID(), o.opts.Mode.Perm())
 	}
 	if err != nil {
 		o.warn(fmt.Sprintf("cannot give the log an ID: %v", err))

@@ -56,7 +56,7 @@ func (j *batchJournal) settleAndClose(next uint64) error {
 // after the trim, and the idempotency keys of those entries must stay valid then. The caller must be inside a call of
 // w.Alone, which keeps other processes from appending.
 func (j *batchJournal) releaseKeys(w *writer.Writer, plan *TrimPlan) error {
-	if _, err := j.opts.FS.Lstat(filepath.Join(j.path, filename.Batches)); err != nil {
+	if _, err := j.opts.FS.Lstat(filepath.Join(j.local.Path, filename.Batches)); err != nil {
 		return ignoreMissing(err)
 	}
 	var ends []uint64
@@ -90,7 +90,7 @@ type batchFinder struct {
 // or damaged count as not found.
 func (f *batchFinder) find(e batches.Entry) (found bool, err error) {
 	if f.log == nil {
-		f.log, err = reader.Open(f.path, f.opts.reader())
+		f.log, err = reader.Open(f.local.Path, f.opts.reader())
 		if err != nil {
 			return false, err
 		}

@@ -77,8 +77,7 @@ func OpenReader(path string, opts *Options) (*Partition, error) {
 // initWithoutLocks completes a partition that owns no local files, because it is read-only or on
 // a cluster. p.log and p.appender must be set.
 func (p *Partition) initWithoutLocks() {
-	found := private.Of(p.log).Local()
-	p.path, p.plain = found.Path, found.Plain
+	p.local = private.Of(p.log).Local()
 	p.audit = &auditor{target: &p.target}
 	p.trimmer = &trimmer{target: &p.target, audit: p.audit, stats: &p.stats, log: p.log, appender: p.appender}
 }
@@ -99,10 +98,10 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	// Lock the log and recover it.
 	var meta *metaWriter
 	var journal *batchJournal
-	if !t.plain {
+	if !t.local.Plain {
 		perm := t.opts.Mode.Perm()
-		meta = &metaWriter{fs: t.opts.FS, dir: t.path, perm: perm}
-		journal = &batchJournal{target: t, file: batches.NewJournal(t.opts.FS, t.path, perm), meta: meta}
+		meta = &metaWriter{fs: t.opts.FS, dir: t.local.Path, perm: perm}
+		journal = &batchJournal{target: t, file: batches.NewJournal(t.opts.FS, t.local.Path, perm), meta: meta}
 	}
 	p.audit = &auditor{target: t, meta: meta}
 	if t.opts.SigningKey != nil {
@@ -126,7 +125,7 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	if t.opts.Shared {
 		readerLive, segments = nil, nil
 	}
-	p.log, err = private.Of(t.opts.reader()).Attach(t.loc, segment.LocalLog{Path: t.path, Plain: t.plain}, readerLive, segments)
+	p.log, err = private.Of(t.opts.reader()).Attach(t.loc, t.local, readerLive, segments)
 	if err != nil {
 		return errors.Join(err, r.active.Close())
 	}

@@ -43,7 +43,7 @@ func (o *fileOwner) hooks(rolled wakeup) hooks.Owner {
 		h.Leave = o.unlockShared
 		h.Retire = o.retire
 	}
-	if o.plain {
+	if o.local.Plain {
 		return h
 	}
 	h.Admit = o.audit.admit

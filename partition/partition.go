@@ -76,7 +76,7 @@ type Partition struct {
 }
 
 // Path returns the path of the log's directory or file.
-func (p *Partition) Path() string { return p.path }
+func (p *Partition) Path() string { return p.local.Path }
 
 // Recovery reports what [Open] found and repaired.
 func (p *Partition) Recovery() RecoveryReport { return p.recovery }

@@ -34,7 +34,7 @@ func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
 	} else {
 		err = try()
 	}
-	if o.plain {
+	if o.local.Plain {
 		// Recovery cannot tell that a plain file is new, because Open has created the file beforehand.
 		r.report.Created = o.created
 	} else {
@@ -49,7 +49,7 @@ func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
 // shared writer finds the log in a state from which it cannot simply continue. After an error, the
 // caller must release the locks.
 func (o *fileOwner) recover() (recovered, error) {
-	if o.plain {
+	if o.local.Plain {
 		return o.recoverPlain()
 	}
 	return o.recoverDir()
@@ -60,7 +60,7 @@ func (o *fileOwner) recover() (recovered, error) {
 // its signatures and an interrupted trim.
 func (o *fileOwner) recoverDir() (recovered, error) {
 	// Take the locks, and choose the segments to check.
-	if err := o.locks.Take(o.opts.FS, o.path); err != nil {
+	if err := o.locks.Take(o.opts.FS, o.local.Path); err != nil {
 		return recovered{}, err
 	}
 	meta, err := o.readMeta()
@@ -110,7 +110,7 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 	if err := o.journal.tolerateDamage(journal.Open()); err != nil {
 		return recovered{}, err
 	}
-	a, next, report, err := segment.Recover(o.opts.FS, o.path, chain, segment.RecoverOptions{
+	a, next, report, err := segment.Recover(o.opts.FS, o.local.Path, chain, segment.RecoverOptions{
 		Meta: meta, Mode: mode, MaxLine: limit, Perm: o.opts.Mode.Perm(),
 		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
 		Intent: journal.Intent(), Void: journal.Abort,
@@ -152,7 +152,7 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 // recoverPlain locks a plain file, checks that it has the right format, and brings its index up to
 // date.
 func (o *fileOwner) recoverPlain() (recovered, error) {
-	pair := segment.PlainPair(o.path)
+	pair := segment.PlainPair(o.local.Path)
 	// Lock the records and the index. A writer whose records file was replaced still holds the lock
 	// of the index, which must not be rebuilt while that writer runs.
 	if err := o.locks.Take(o.opts.FS, pair.Records); err != nil {
@@ -190,7 +190,7 @@ func (o *fileOwner) recoverPlain() (recovered, error) {
 // directory has files, because a user, a copy or a killed writer may have created the directory without a sync. If
 // partition.json exists, an earlier writer has passed this step, so an unreadable parent is not an error.
 func (o *fileOwner) syncDirEntry(meta *segment.Meta) error {
-	err := vfs.SyncParent(o.opts.FS, o.path)
+	err := vfs.SyncParent(o.opts.FS, o.local.Path)
 	if meta != nil && errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
@@ -205,6 +205,6 @@ func (o *fileOwner) logRecovery(report *RecoveryReport) {
 		if report.UnsignedTo > 0 || report.Warning != "" {
 			level = slog.LevelWarn
 		}
-		o.opts.Logger.Log(context.Background(), level, strings.Join(lines, "; "), "log", o.path)
+		o.opts.Logger.Log(context.Background(), level, strings.Join(lines, "; "), "log", o.local.Path)
 	}
 }

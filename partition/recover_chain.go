@@ -157,10 +157,10 @@ func (o *fileOwner) refuseForeign(meta *segment.Meta) error {
 	if meta != nil {
 		return nil
 	}
-	if err := segment.CheckTopicLost(o.opts.FS, o.path); err != nil {
+	if err := segment.CheckTopicLost(o.opts.FS, o.local.Path); err != nil {
 		return err
 	}
-	names, err := o.opts.FS.List(o.path)
+	names, err := o.opts.FS.List(o.local.Path)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func (o *fileOwner) refuseForeign(meta *segment.Meta) error {
 		if filename.Classify(name).BeforePartition() {
 			continue
 		}
-		return &fs.PathError{Op: "append", Path: o.path,
+		return &fs.PathError{Op: "append", Path: o.local.Path,
 			Err: fmt.Errorf("%w: the directory holds other files (%s); use an empty or new directory", ErrNotLog, name)}
 	}
 	return o.refuseLost(o.created)

@@ -16,7 +16,7 @@ func (o *privateOptions) Reopen(dir string) (*Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.plain {
+	if t.local.Plain {
 		return nil, fmt.Errorf("%s: %w", dir, ErrNoSegments)
 	}
 	opts, err := o.Inherit(dir)

@@ -96,7 +96,7 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 	r, err := checker.Repair(ctx, integrity.RepairOptions(how))
 	// The search index is repaired last, and only if no damage remains, because it is compared with
 	// the records. It has its own locks, so the writer's lock is not needed.
-	if err == nil && !t.plain && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
+	if err == nil && !t.local.Plain && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
 		err = repairSearch(ctx, t, r.Done, &derived)
 	}
 	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Missing: r.Missing, Begun: r.Begun || derived.Begun, Done: r.Done && err == nil}

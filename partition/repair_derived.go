@@ -53,7 +53,7 @@ func repairGroups(t *target, next uint64, execute bool, report *RepairReport) er
 			e.Gen++ // a new generation makes the commits of a still running consumer fail
 			f.Set(group, key, e)
 			actions = append(actions, RepairAction{Action: ActionGroup, Path: groupStore.File, Offset: e.Next, Done: execute,
-				Reason: fmt.Sprintf("group %s has consumed records up to %d, but %s ends at offset %d", group, reached-1, t.path, next)})
+				Reason: fmt.Sprintf("group %s has consumed records up to %d, but %s ends at offset %d", group, reached-1, t.local.Path, next)})
 		}
 		return nil
 	}
@@ -74,10 +74,10 @@ func repairSearch(ctx context.Context, t *target, execute bool, report *RepairRe
 	if t.opts.FS != vfs.OS { // queries use a search index only on the real file system
 		return nil
 	}
-	if names, err := t.opts.FS.List(t.path); err != nil || !slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }) {
+	if names, err := t.opts.FS.List(t.local.Path); err != nil || !slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }) {
 		return err
 	}
-	log, err := reader.Open(t.path, t.opts.reader())
+	log, err := reader.Open(t.local.Path, t.opts.reader())
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func (p *Partition) Roll() error {
 	}
 	err := p.Writer().Roll()
 	if errors.Is(err, ErrNoSegments) || errors.Is(err, ErrEmptySegment) {
-		return &fs.PathError{Op: "roll", Path: p.path, Err: err}
+		return &fs.PathError{Op: "roll", Path: p.local.Path, Err: err}
 	}
 	return err
 }
@@ -76,7 +76,7 @@ func (o *fileOwner) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 	}
 	// The old files are synced and sealed, so a failed close loses no record.
 	if err := errors.Join(o.locks.Unlock(old.Records), old.Close()); err != nil {
-		o.opts.Logger.Warn("the files of a sealed segment could not be closed", "log", o.path, "base", old.Base, "error", err)
+		o.opts.Logger.Warn("the files of a sealed segment could not be closed", "log", o.local.Path, "base", old.Base, "error", err)
 	}
 	o.rollError = ""
 	return next, nil
@@ -133,5 +133,5 @@ func (o *fileOwner) logDeferredRoll(err error) {
 		return
 	}
 	o.rollError = err.Error()
-	o.opts.Logger.Warn("cannot create the next segment; appends continue in the current one", "log", o.path, "error", err)
+	o.opts.Logger.Warn("cannot create the next segment; appends continue in the current one", "log", o.local.Path, "error", err)
 }

@@ -108,7 +108,7 @@ func (x *indexer) round(ctx context.Context, workers int) (interrupted error) {
 	// Each round opens its own reader, because the final round runs after the partition's reader is
 	// closed.
 	var report skipindex.Report
-	log, err := reader.Open(x.path, &reader.Options{FS: x.opts.FS, Logger: x.opts.Logger})
+	log, err := reader.Open(x.local.Path, &reader.Options{FS: x.opts.FS, Logger: x.opts.Logger})
 	if err == nil {
 		report, err = skipindex.Update(ctx, log, &skipindex.Options{
 			TimeField: skipindex.TimeField(x.opts.FS, log), WholeBlocks: true, Workers: workers, FS: x.opts.FS,
@@ -120,14 +120,14 @@ func (x *indexer) round(ctx context.Context, workers int) (interrupted error) {
 		interrupted, err = err, nil
 	}
 	if report.Rebuilt != "" {
-		x.opts.Logger.Info("replaced a search index", "log", x.path, "reason", report.Rebuilt)
+		x.opts.Logger.Info("replaced a search index", "log", x.local.Path, "reason", report.Rebuilt)
 	}
 	x.stats.mu.Lock()
 	logged := x.stats.search.Error
 	x.stats.search = SearchIndexStats{Records: x.stats.search.Records + report.Added, Error: errorText(err)}
 	x.stats.mu.Unlock()
 	if err != nil && err.Error() != logged {
-		x.opts.Logger.Warn("cannot update the search index; queries read the new records in full", "log", x.path, "error", err)
+		x.opts.Logger.Warn("cannot update the search index; queries read the new records in full", "log", x.local.Path, "error", err)
 	}
 	return interrupted
 }
@@ -141,6 +141,6 @@ func (x *indexer) finish() {
 	ctx, cancel := context.WithTimeout(context.Background(), searchAtClose)
 	defer cancel()
 	if x.round(ctx, 2) != nil {
-		x.opts.Logger.Info("the search index is incomplete; later writers continue it, or run 'jlq index --search'", "log", x.path)
+		x.opts.Logger.Info("the search index is incomplete; later writers continue it, or run 'jlq index --search'", "log", x.local.Path)
 	}
 }

@@ -82,7 +82,7 @@ func (o *fileOwner) lockShared(active *segment.Active) (taken hooks.Taken, err e
 // deleted while it was open. Recovery would otherwise begin a new log there, without the settings of the old
 // one.
 func (o *fileOwner) refuseEmptied() error {
-	if o.plain || !o.opts.NoCreate {
+	if o.local.Plain || !o.opts.NoCreate {
 		return nil
 	}
 	if meta, err := o.readMeta(); err != nil || meta != nil && meta.Synced != (segment.Boundary{}) {
@@ -97,7 +97,7 @@ func (o *fileOwner) refuseEmptied() error {
 // saveChecksums saves the checksums that a shared writer holds in memory, unless
 // another process has sealed or repaired the segment.
 func (o *fileOwner) saveChecksums(active *segment.Active) error {
-	if o.plain || active.End() == 0 || active.CheckIndexName() != nil {
+	if o.local.Plain || active.End() == 0 || active.CheckIndexName() != nil {
 		return nil
 	}
 	if meta, err := o.readMeta(); meta == nil || meta.Synced.Base != active.Base {
@@ -123,7 +123,7 @@ func (o *fileOwner) unlockShared() {
 	}
 	if err := o.locks.Release(); err != nil {
 		// Even a failed close releases the lock, and no record depends on it.
-		o.opts.Logger.Warn("cannot release a lock cleanly", "log", o.path, "error", err)
+		o.opts.Logger.Warn("cannot release a lock cleanly", "log", o.local.Path, "error", err)
 	}
 	o.handoff.released = time.Now()
 }
@@ -131,7 +131,7 @@ func (o *fileOwner) unlockShared() {
 // retire closes a segment that another process has sealed or replaced.
 func (o *fileOwner) retire(old *segment.Active) {
 	if err := old.Close(); err != nil {
-		o.opts.Logger.Warn("the files of a segment could not be closed", "log", o.path, "base", old.Base, "error", err)
+		o.opts.Logger.Warn("the files of a segment could not be closed", "log", o.local.Path, "base", old.Base, "error", err)
 	}
 }
 
@@ -140,7 +140,7 @@ func (o *fileOwner) retire(old *segment.Active) {
 // records other guarantees, or a writer crashed while it held the lock.
 func (o *fileOwner) catchUp(active *segment.Active) (taken hooks.Taken, ok bool, err error) {
 	taken = hooks.Taken{Active: active}
-	if o.plain {
+	if o.local.Plain {
 		ok, err = o.lockPlain(active)
 	} else {
 		ok, err = o.lockDir(active, &taken)
@@ -158,7 +158,7 @@ func (o *fileOwner) catchUp(active *segment.Active) (taken hooks.Taken, ok bool,
 		o.unlistedRolls = 0
 	}
 	taken.Next = o.live.Next() + records
-	if o.plain {
+	if o.local.Plain {
 		return taken, true, nil
 	}
 	if s := o.audit.signing; s != nil && (s.needsRecovery || s.signer.Next() != taken.Next) {
@@ -167,7 +167,7 @@ func (o *fileOwner) catchUp(active *segment.Active) (taken hooks.Taken, ok bool,
 	}
 	// A roll may have been interrupted before partition.json named the next segment.
 	// Records appended to active would overlap that segment, so recovery must finish the roll first.
-	begun, err := active.RollStarted(o.path, taken.Next)
+	begun, err := active.RollStarted(o.local.Path, taken.Next)
 	return taken, !begun, err
 }
 
@@ -188,10 +188,10 @@ func (o *fileOwner) lockPlain(active *segment.Active) (ok bool, err error) {
 // that other writers have saved, and stores the durable watermark and the segment's creation time
 // in taken.
 func (o *fileOwner) lockDir(active *segment.Active, taken *hooks.Taken) (ok bool, err error) {
-	if err := o.locks.Take(o.opts.FS, o.path); err != nil {
+	if err := o.locks.Take(o.opts.FS, o.local.Path); err != nil {
 		return false, err
 	}
-	meta, exists, err := o.turnMeta.Read(o.opts.FS, o.path)
+	meta, exists, err := o.turnMeta.Read(o.opts.FS, o.local.Path)
 	if err != nil || !exists || !o.metaMatches(&meta, active) {
 		return false, err
 	}

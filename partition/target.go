@@ -15,8 +15,7 @@ import (
 type target struct {
 	opts  Options
 	loc   store.Location
-	path  string // the log's directory or file, as the caller named it
-	plain bool   // the log is a plain file, not a partition directory
+	local segment.LocalLog // the log's path as the caller gave it, and whether it is a plain file
 }
 
 // locate returns the target for an existing local log.
@@ -29,21 +28,21 @@ func locate(loc store.Location, opts Options) (*target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.path, t.plain = found.Path, found.Plain
+	t.local = found
 	return t, nil
 }
 
 // segments returns access to the segment files of a local log.
 func (t *target) segments() segment.Set {
-	return segment.LocalLog{Path: t.path, Plain: t.plain}.Segments(t.opts.FS)
+	return t.local.Segments(t.opts.FS)
 }
 
 // warn logs a problem that does not make any call fail.
-func (t *target) warn(message string) { t.opts.Logger.Warn(message, "log", t.path) }
+func (t *target) warn(message string) { t.opts.Logger.Warn(message, "log", t.local.Path) }
 
 // readMeta returns the content of partition.json, or nil if that file does not exist.
 func (t *target) readMeta() (*segment.Meta, error) {
-	meta, ok, err := segment.ReadMeta(t.opts.FS, t.path)
+	meta, ok, err := segment.ReadMeta(t.opts.FS, t.local.Path)
 	if err != nil || !ok {
 		return nil, err
 	}

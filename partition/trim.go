@@ -91,8 +91,8 @@ type trimmer struct {
 
 // checkTrimmable returns an error unless the log can be trimmed.
 func (t *trimmer) checkTrimmable() error {
-	if t.plain {
-		return &fs.PathError{Op: "trim", Path: t.path, Err: ErrNoSegments}
+	if t.local.Plain {
+		return &fs.PathError{Op: "trim", Path: t.local.Path, Err: ErrNoSegments}
 	}
 	return t.loc.Need("trim", store.Retention)
 }

@@ -119,7 +119,7 @@ func (t *trimmer) removeDropped() (removed int, err error) {
 	if err := errors.Join(err, t.segments().RemoveHashes(meta.Dropping)); err != nil {
 		return removed, err
 	}
-	if err := t.opts.FS.SyncDir(t.path); err != nil {
+	if err := t.opts.FS.SyncDir(t.local.Path); err != nil {
 		return removed, err
 	}
 	return removed, t.meta.change(func(m *segment.Meta) { m.Dropping = segment.Span{} })

@@ -54,10 +54,10 @@ func (t *trimmer) logTrim(plan *TrimPlan, err error) {
 	logger := t.opts.Logger
 	if plan.Done {
 		segments, records, bytes := plan.Dropped()
-		logger.Debug("retention dropped segments", "log", t.path,
+		logger.Debug("retention dropped segments", "log", t.local.Path,
 			"segments", segments, "records", records, "bytes", bytes, "start", plan.NewStart)
 		for _, l := range plan.Lost {
-			logger.Warn("retention dropped records that were still needed", "log", t.path,
+			logger.Warn("retention dropped records that were still needed", "log", t.local.Path,
 				"by", l.Name, "offset", l.Offset, "records", l.Records)
 		}
 	}
@@ -71,16 +71,16 @@ func (t *trimmer) logTrim(plan *TrimPlan, err error) {
 	t.logged = now
 	t.loggedMu.Unlock()
 	if now.overruled && !before.overruled {
-		logger.Warn("retention keeps segments, because its limits are stricter than the signed policy; run 'jlq config' for details", "log", t.path, "base", plan.NewStart)
+		logger.Warn("retention keeps segments, because its limits are stricter than the signed policy; run 'jlq config' for details", "log", t.local.Path, "base", plan.NewStart)
 	}
 	if now.misdated && !before.misdated {
 		logger.Warn("retention keeps expired segments, because an earlier segment has newer files; run 'jlq trim' for details",
-			"log", t.path, "base", plan.NewStart)
+			"log", t.local.Path, "base", plan.NewStart)
 	}
 	if now.holders != before.holders && now.holders != "" {
-		logger.Info("retention keeps segments that are still needed", "log", t.path, "by", now.holders)
+		logger.Info("retention keeps segments that are still needed", "log", t.local.Path, "by", now.holders)
 	}
 	if now.err != before.err && err != nil {
-		logger.Warn("retention could not drop segments and will retry", "log", t.path, "error", err)
+		logger.Warn("retention could not drop segments and will retry", "log", t.local.Path, "error", err)
 	}
 }

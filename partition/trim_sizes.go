@@ -151,7 +151,7 @@ func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPo
 		err = file.Update(0, func([]byte) ([]byte, error) { return append(data, '\n'), nil })
 	}
 	if err != nil { // only warn, because full storage must not stop the trim that frees it
-		t.opts.Logger.Warn("cannot save the sizes of the records, so the next trim reads them again", "log", t.path, "error", err)
+		t.opts.Logger.Warn("cannot save the sizes of the records, so the next trim reads them again", "log", t.local.Path, "error", err)
 	}
 	return measured, nil
 }
