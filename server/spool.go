@@ -57,11 +57,12 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 				return countErr
 			}
 		}
-		err := cmp.Or(countErr, f.Read(0, s.copy)) // the last file is copied even if an earlier one is malformed
-		if errors.Is(err, query.ErrMalformed) {
+		copyErr := f.Read(0, s.copy) // the last file is copied even if an earlier one is malformed
+		if copyErr != nil && !errors.Is(copyErr, query.ErrMalformed) {
+			return copyErr
+		}
+		if err := cmp.Or(countErr, copyErr); err != nil {
 			l.set.warnings = append(l.set.warnings, warningEvent(notice.InputIncomplete, "%s: %v; skipping the rest", filepath.Base(f.Path), err))
-		} else if err != nil {
-			return err
 		}
 	}
 	if err := s.dropUnfinished(); err != nil {
