@@ -21,6 +21,10 @@ import (
 // To make a recovery detectable, the writer first appends a partial entry to the index: the first byte of the next
 // entry, which is always 0. It syncs that byte if the watermark is already at the end, and so would not move. The byte
 // also makes the next writer of a shared log run recovery, even if no record was written.
+//
+// If release 0.3.0 recovers the log first, the complete lines of the interrupted batch can stay, and so do the records
+// that it then acknowledges. Those can be quarantined only if its recovery was itself killed or out of space, and
+// another crash follows.
 type Intent struct {
 	Base       uint64 // the first offset of the segment
 	First      uint64 // the offset of the first record
