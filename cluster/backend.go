@@ -57,8 +57,10 @@ type backend struct {
 
 	timedOut   atomic.Pointer[time.Time] // when an operation last timed out
 	failedOver atomic.Pointer[time.Time] // when the connection was last moved to another server because no leader answered
-	cutOff     sync.Map                  // maps a NATS stream and its leader to when that leader last lacked a majority (time.Time)
-	denied     sync.Map                  // maps a subject to the error with which the server refused permission for it
+	// cutOff holds the time.Time at which the leader of a NATS stream last lacked a majority, keyed by stream and
+	// leader.
+	cutOff sync.Map
+	denied sync.Map // maps a subject to the error with which the server refused permission for it
 }
 
 func (*backend) Capabilities() store.Capability { return store.Replication | store.Retention }

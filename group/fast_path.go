@@ -19,8 +19,9 @@ func (s *stream) idle() bool {
 }
 
 // fastNext finishes the current message, which was acked, and reuses it for the next record. No other record is in
-// flight, so Options.MaxInFlightBytes does not apply. The caller holds the stream's lock throughout, so a commit always
-// sees one of the two records in flight, and never clears the flag in the offsets file that says so.
+// flight, so Options.MaxInFlightBytes does not apply. The caller holds s.mu throughout, so a commit always sees one of
+// the two records in flight. It therefore never clears the flag in the offsets file that says that records are in
+// flight.
 func (s *stream) fastNext() (*Message, deferred, error) {
 	rec, err := s.cursor.read()
 	if err != nil {

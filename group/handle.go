@@ -130,8 +130,8 @@ func (c *handlerContext) end() {
 	}
 }
 
-// crash leaves m unfinished after its handler panicked. The partition keeps its Held flag in the
-// offsets file, so the next holder treats the panic as a consumer crash.
+// crash leaves m unfinished after its handler panicked. The offsets file keeps the partition's Held flag, which says
+// that records are in flight, so the next member to claim the partition treats the panic as a consumer crash.
 func (s *stream) crash(m *Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -86,7 +86,7 @@ type loop struct {
 
 	s      *stream          // the partition that is being served
 	i      int              // its index in Member.list, modulo the length
-	seen   map[*stream]bool // the streams that have this loop's settings
+	seen   map[*stream]bool // the partitions that have been given this loop's settings
 	tails  []reader.Place   // the next offset of each log that has no more records, to wait on
 	due    time.Time        // when to wake up at the latest
 	waiter reader.Waiter
@@ -194,8 +194,8 @@ func (m *Member) noneExpected() bool {
 	return failed > 0 || err == nil && len(numbers) == 0
 }
 
-// attach gives a stream the loop's settings and its end offset, unless it has them. It returns
-// errBlocked if the partition was just released.
+// attach gives s, which delivers one partition, the loop's settings and the offset at which to stop, unless it has them
+// already. It returns errBlocked if the partition was just released.
 func (p *loop) attach(s *stream) error {
 	if p.seen[s] {
 		return nil
@@ -258,8 +258,8 @@ func (s *stream) due(before time.Time) time.Time {
 	return before
 }
 
-// caughtUp reports whether all records of the iteration were delivered and no retry or
-// redrive is pending. If finish is set, the records must also be acked or nacked. A stopped, paused or failing
+// caughtUp reports whether the partition has delivered all records of the iteration, and no retry or redelivery of a
+// dead letter is pending. If finish is set, the records must also be acked or nacked. A stopped, paused or failing
 // partition counts as caught up.
 func (s *stream) caughtUp(finish bool) bool {
 	s.mu.Lock()

@@ -18,9 +18,9 @@ import (
 // rotates reports whether the log is a plain file that another program may rotate.
 func (s *source) rotates() bool { return s.paths.Plain && s.shared == nil }
 
-// inCopy reports whether the claim reads a rotated file or a copy of the original file. Such a file may end before
-// the committed offset: if the original was copied and then truncated, a consumer can have read records that were
-// appended between those two steps.
+// inCopy reports whether the file being read is one that log rotation has renamed, or a copy of the original file. Such
+// a file may end before the committed offset: if the original was copied and then truncated, a consumer can have read
+// records that were appended between those two steps.
 func (c *claim) inCopy() bool { return c.file != nil && (c.rotated || c.file.State().Copied) }
 
 // followsHole reports whether the last committed record is the first of its file and comes after a run of NULs,
@@ -39,9 +39,9 @@ func (c *claim) identify(e *offsets.Entry) {
 	}
 }
 
-// atCurrent converts the entry e of a plain file so that it refers to the file that is at the log's
-// path now. If e refers to a rotated file, the new offset is 0, because nothing of the current file
-// has been consumed.
+// atCurrent converts e, the group's entry in the offsets file for a plain file, so that it refers to the file that is
+// at the log's path now. If e refers to an older file, which log rotation has renamed or copied away, the new offset is
+// 0, because nothing of the current file has been consumed.
 func (g *Group) atCurrent(e offsets.Entry) (offsets.Entry, error) {
 	if !g.src.rotates() {
 		return e, nil

@@ -11,9 +11,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// stream delivers the records of one claimed partition: new records, retries that are
-// due, and redriven dead letters. One goroutine at a time pulls, and any goroutine may
-// ack or nack.
+// stream delivers the records of one claimed partition: new records, retries that are due, and dead letters that are to
+// be delivered again (redriven). One goroutine at a time takes messages from it, and any goroutine may ack or nack.
 //
 // Its lock is held while the log is read, and never during writes. Records that are already in
 // memory may be delivered without it.
@@ -27,13 +26,15 @@ type stream struct {
 	jitter  float64 // random factor in [0, 1) that shortens this stream's retry delays
 	burst   burst   // the records that are being delivered without the lock
 
-	mu        streamLock
-	changed   chan struct{} // signaled by an ack or nack once delivery has stopped
-	window    window        // the records in flight
-	cur       *Message      // the most recently delivered message
-	spare     *Message      // reused for the next message
-	unacked   int           // delivered messages awaiting an ack or nack
-	session   *session      // shared by the valid messages; replaced by a seek or a release
+	mu      streamLock
+	changed chan struct{} // signaled by an ack or nack once delivery has stopped
+	window  window        // the records in flight
+	cur     *Message      // the most recently delivered message
+	spare   *Message      // reused for the next message
+	unacked int           // delivered messages awaiting an ack or nack
+	// session is shared by the messages whose acks and nacks still count. Seeking or releasing the partition replaces
+	// it, which invalidates them.
+	session   *session
 	paused    bool
 	stopped   bool   // delivery has ended
 	crashed   bool   // a handler panicked, which counts as a consumer crash
@@ -48,8 +49,10 @@ type stream struct {
 	redrive redrive
 	errs    errorState
 
-	tail    tailState        // progress of a rotation at the end of a plain file
-	notices []*reader.Notice // notices about unfinished records that may be wrong
+	// tail is the state of delivery at the end of a plain file, which another program may rename and replace.
+	tail tailState
+	// notices holds the reader's warnings that records may be wrong, for records that the consumer has not finished.
+	notices []*reader.Notice
 
 	stuckAt uint64    // the offset of the first unfinished record when it was last sampled
 	stuck   time.Time // when stuckAt was first seen to have this value
@@ -89,7 +92,8 @@ func (s *stream) position() uint64 {
 	return s.window.next
 }
 
-// finishAcked finishes the current message if it was acked.
+// finishAcked records the ack of s.cur, the most recently delivered message, if the consumer has acked it. The message
+// is then no longer in flight.
 func (s *stream) finishAcked() {
 	if m := s.cur; m != nil && m.state.Load() == acked {
 		s.cur = nil
@@ -113,8 +117,8 @@ func (s *stream) finish(m *Message) {
 	s.wakeDrain()
 }
 
-// wakeDrain wakes the goroutine that waits to release a stopped stream, after the number of
-// unacknowledged messages has dropped.
+// wakeDrain is called after the number of unacknowledged messages has dropped. If delivery from the partition has
+// stopped, it wakes the goroutine that waits for those messages before it releases the partition.
 func (s *stream) wakeDrain() {
 	if s.stopped {
 		notify(s.changed)
@@ -144,8 +148,9 @@ func (s *stream) seek(offset uint64) {
 	notify(s.m.wake)
 }
 
-// invalidate makes the stream ignore the acks and nacks of all messages in flight, and cancels their context with the
-// cause why. It leaves s.cur for the next pull to clear, because the consumer may use its Data until then.
+// invalidate causes the acks and nacks of the partition's messages in flight to be ignored. It cancels their context,
+// with the parameter why as the cause. It does not clear s.cur, the most recently delivered message, because the
+// consumer may use its Data until it asks for the next one.
 func (s *stream) invalidate(why error) {
 	s.cursor.buffered = false
 	s.retry.queue = nil

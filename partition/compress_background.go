@@ -105,7 +105,7 @@ func (c *compressor) round(ctx context.Context) (more, retry bool) {
 	return more, retry || err != nil
 }
 
-// finish compresses the segments that remain at Close. It runs after the
+// finish compresses the sealed segments that are still uncompressed when the partition is closed. It runs after the
 // writer's lock is released, so it delays neither the last sync nor the next writer.
 func (c *compressor) finish() {
 	more, _ := c.round(context.Background())

@@ -178,8 +178,9 @@ type Options struct {
 
 	// These fields are set only while InitAudit opens the log.
 	initAudit context.Context // the context of that call; nil for any other Open
-	member    merkle.Member   // the topic and number of a partition that its topic does not list yet
-	policy    *merkle.Policy  // the policy to sign; may be nil
+	// member gives the partition's topic and its number there, for a partition that the topic does not list yet.
+	member merkle.Member
+	policy *merkle.Policy // the policy to sign; may be nil
 
 	// mirror holds the arguments of the OpenMirror call that opens the log, if any.
 	mirror mirrorOptions

@@ -33,7 +33,8 @@ type trimSeg struct {
 	indexed    uint64    // the number of records in the index if that is complete, otherwise 0
 	active     bool      // the writer appends to this segment
 	missing    bool      // there is no records file
-	cached     bool      // the sizes, last and indexed come from the trimmer's cache, and may be stale
+	// cached means that the fields bytes, compressed, last and indexed come from the trimmer's cache, and may be stale.
+	cached bool
 }
 
 // snapshot lists the segments of a local log with their offsets, sizes and times. It uses cached

@@ -61,13 +61,15 @@ func digest(values ...any) tally.Digest { return sha256.Sum256(fmt.Appendf(nil, 
 // cacheable is a block of the search index whose counts may be cached.
 type cacheable struct {
 	reader.Span
-	key   tally.Key
-	stamp tally.Digest  // changes with any file of the block's segment; zero if that cannot be relied on
+	key tally.Key
+	// stamp changes whenever a file of the block's segment does. It is zero if a change could go unnoticed.
+	stamp tally.Digest
 	tick  time.Duration // the resolution in time at which the block's counts are cached
 }
 
-// cacheableBlocks returns the blocks of the search index that lie within spans, have only valid
-// records, and are cached at a resolution that divides the buckets of the count.
+// cacheableBlocks returns the blocks of the search index whose counts may be cached. Such a block lies within spans and
+// has only valid records. Its counts are cached for intervals of time, whose length must evenly divide that of the
+// query's time buckets.
 func (in *input) cacheableBlocks(spans []reader.Span) (blocks []cacheable) {
 	r, log := in.run, private.Of(in.log)
 	if len(spans) == 0 || !log.Location().Can(store.Segments) || !skipindex.Exists(in.log) {
@@ -128,8 +130,10 @@ func stampOf(file segment.Pair) tally.Digest {
 // cachedTask is a task whose counts for one block come from the cache, or were just added to it.
 type cachedTask struct {
 	task
-	span    reader.Span
-	counted bool // task has the counts of span; false if their resolution does not fit the buckets
+	span reader.Span
+	// counted means that task has the counts of span. It is false if the time intervals of the cached counts do not fit
+	// into the query's time buckets.
+	counted bool
 	intact  bool // the block is readable, and is what the search index describes
 }
 

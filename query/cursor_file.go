@@ -56,15 +56,21 @@ type fileProgress struct {
 	at    lineEnd // the end of the last record that was delivered or skipped
 	known Cursor  // caches the encoded cursor; zero if it must be computed from at
 
-	skip    position.Position // the records before this offset are skipped, because an earlier query delivered them or they precede Range
-	decoded bool              // the current file must be decoded, so its records are not its stored lines
+	// skip is where delivery begins. Earlier records are read but not delivered, because an earlier query delivered
+	// them or they precede Query.Range.
+	skip position.Position
+	// decoded means that the current file is not plain JSON lines, so its records come from converting it and are not
+	// its stored lines.
+	decoded bool
 }
 
 // lineEnd is the boundary after a record in the file that is being read.
 type lineEnd struct {
 	byte   int64  // the position of the boundary
 	offset uint64 // the offset of the next record
-	record []byte // the record before the boundary; set only if the file is decoded
+	// record is the record before the boundary. It is set only if the file is not plain JSON lines, and so must be
+	// decoded.
+	record []byte
 }
 
 // resumeFile opens the file that the given cursor points into, even if log rotation has renamed that file
@@ -215,9 +221,9 @@ func (p *fileProgress) arrivals(yield func(arrival, error) bool) {
 	}
 }
 
-// beginFile prepares to decode the file that p.walker has open, and returns a source with the format of that file. The
-// format of the query's source may not apply: it may have been detected in the empty file that log rotation leaves at
-// the path.
+// beginFile prepares to decode the file that p.walker has open, and returns a copy of the query's source with the
+// format of that file. It detects the format again, because the source's format may have been detected in a different
+// file, such as the empty one that log rotation leaves at the path.
 func (p *fileProgress) beginFile() (*Source, error) {
 	p.tracker.mu.Lock()
 	defer p.tracker.mu.Unlock()
@@ -311,8 +317,8 @@ func (p *fileProgress) nextWithCursor() (rotation.Step, error) {
 	}
 	step, err := p.next()
 	if err == nil && !p.left && p.skip.Offset == 0 {
-		// Drop the cached cursor. A cursor also records which warnings of missed records were sent, and p.next may have
-		// sent one.
+		// Drop the cached cursor, because a cursor also records which warnings of missed records were sent, and p.next
+		// may have sent one.
 		p.known = Cursor{}
 	}
 	p.tracker.moved = true

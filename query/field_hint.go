@@ -47,9 +47,9 @@ func (s *Source) reportOtherNames(ctx context.Context, field string, notify func
 			}
 			return nil
 		})
-		// A similar name counts only if it differs just in case and punctuation, or if the log is a member of a union and
-		// no sampled record has the field. Otherwise it probably means something else. An error of the sample is ignored,
-		// because the main query reports any that affects it.
+		// A similar name counts only if it differs just in case and punctuation, or if the query reads several logs and
+		// no sampled record of this one has the field. Otherwise the name probably means something else. An error in
+		// reading the sample is ignored, because the main query reports any that affects it.
 		similar := filter.Suggest(field, lacking.records)
 		if err == nil && similar != "" && (s.members != nil && v.fields.Unmet() != nil || strings.EqualFold(letters(similar), letters(field))) {
 			others, example = others+1, cmp.Or(example, log.path+" has "+human.Excerpt([]byte(similar)))

@@ -20,8 +20,8 @@ import (
 	"example.com/jlq/reader"
 )
 
-// A stream calls emit for each of its rows, in order, and returns the first error.
-// A row is valid only during the call.
+// A stream is a sequence of rows, unrelated to the kind of log with the same name. It calls emit for each row, in
+// order, and returns the first error. A row is valid only during that call of emit.
 type stream func(emit func(*row) error) error
 
 // row is the unit that flows through a query. It is either one record or a bulk row, which stands for
@@ -50,7 +50,7 @@ type rowKind uint8
 const (
 	match     rowKind = iota // the record matches the query
 	candidate                // the record does not match, but may be context for one that does
-	excluded                 // the row is not a result; it carries an error, or the time that a merge has reached
+	excluded                 // the row is not a result; it carries an error, or tells a merge what time its input has reached
 	omitted                  // the row stands for records that are too far from any match to be context
 )
 
@@ -80,16 +80,22 @@ type run struct {
 	relation *relation // nil without Query.Related
 	latest   *latest   // nil without Query.Latest
 
-	names     []string               // the default Origin.Name of each source in a union, or of the only source
-	envelopes []*envelopeWatch       // indexed like names; each warns of records wrapped as by Docker, or is nil
-	ends      map[logKey]reader.Span // the offsets that each log had when the first of several passes began; nil for a single pass
-	words     func() *words.Need     // returns the words that every match contains, and computes them only once
+	names []string // the default Origin.Name of each source in a union, or of the only source
+	// envelopes has an element for each of names, which may be nil. It warns if the records of that source are wrapped
+	// in another format, such as Docker's.
+	envelopes []*envelopeWatch
+	// ends is set if the query reads its logs more than once. It holds the range of offsets that each log had when the
+	// first pass began.
+	ends  map[logKey]reader.Span
+	words func() *words.Need // returns the words that every match contains, and computes them only once
 
 	sequential bool // at least one input cannot be searched, so each of its records is tested against the range
 
-	busy       atomic.Int32   // the number of readers in a wait that does not count toward IdleTimeout, such as for a remote log
+	// busy counts the readers whose current wait does not count toward Query.IdleTimeout, such as a wait for a remote
+	// log to answer.
+	busy       atomic.Int32
 	background sync.WaitGroup // the goroutines that exit when ctx ends
-	cleanup    closers        // releases the pinned files and the temporary copies
+	cleanup    closers        // releases the plain files that the run holds open, and its temporary copies
 
 	// results is written for every result. It is last so that it shares no cache line with the fields that workers read.
 	results results
@@ -106,11 +112,11 @@ func newRun(q *Query) *run {
 	return r
 }
 
-// execute runs the query on s and passes each result to each. A run can be executed only once.
+// execute runs the query on s, and calls the function each with every result. A run can be executed only once.
 func (r *run) execute(ctx context.Context, s *Source, each func(*row) error) (stats Stats, err error) {
 	defer func() { stats.Cursor, err = r.close(err) }()
 
-	// Step 1: open the inputs. Latest and Related then read them once in advance.
+	// Step 1: open the inputs. If Query.Latest or Query.Related is set, read them once in advance.
 	if err := r.open(ctx, s); err != nil {
 		return Stats{}, err
 	}
@@ -234,8 +240,8 @@ func (r *run) bind(ctx context.Context, s *Source) {
 	}
 }
 
-// conclude stops the readers after the last result, and reports the problems that show only then.
-// err is the error of the read. conclude returns the error of the query.
+// conclude stops the readers after the last result, and reports the problems that are known only once reading has
+// ended. err is the error of the read. conclude returns the error of the query.
 func (r *run) conclude(err error) error {
 	if err == nil && !r.Follow {
 		if r.results.matched == 0 {
@@ -281,7 +287,7 @@ func (r *run) close(err error) (Cursor, error) {
 	}
 	var next Cursor
 	if r.tracker != nil {
-		r.background.Wait() // Wait for the goroutine that saves checkpoints, which also uses the progress.
+		r.background.Wait() // Wait for the goroutine that saves checkpoints, which also uses r.tracker.progress.
 		var failed error
 		next, failed = r.tracker.progress.cursor(nil)
 		err = cmp.Or(err, failed)

@@ -12,12 +12,14 @@ import (
 // block is a run of whole lines that was read at once. Line i is the bytes from positions[i] up
 // to positions[i+1], the last of which is its newline.
 type block struct {
-	n            int     // the number of lines; 0 if there is no block
-	positions    []int64 // n+1 positions, increasing
-	buf          []byte  // the bytes of the file from position at on
-	at           int64   // the position of buf[0]; for lines from a file, this is before the first line unless that starts the file
-	noNUL        bool    // a line with a NUL byte does not pass validation
-	unterminated bool    // the last line has no newline, so its end position is one past the bytes
+	n         int     // the number of lines; 0 if there is no block
+	positions []int64 // n+1 positions, increasing
+	buf       []byte  // the bytes of the file from position at on
+	// at is the position of buf[0]. For lines that were read from a file, buf begins before the first line, unless that
+	// line starts the file.
+	at           int64
+	noNUL        bool // a line with a NUL byte does not pass validation
+	unterminated bool // the last line has no newline, so its end position is one past the bytes
 
 	// The remaining fields hold the results of checks.
 	verified bool // the lines match their checksums
@@ -57,8 +59,8 @@ func (b *block) valid() bool {
 		prev = end
 	}
 	body := b.buf[b.positions[0]-b.at : prev]
-	// The count finds stray newlines and NUL bytes. Lines with b.json have neither: they match their checksums, which
-	// also fix the number of lines, and they were valid JSON when written.
+	// The count finds stray newlines and NUL bytes. It is not needed if b.json is set: the lines then match their
+	// checksums, which also determine the number of lines, and they were valid JSON when written.
 	b.nulFree = b.json || rare.CountEither(body, '\n', 0) == b.n
 	return b.nulFree || !b.noNUL && bytes.Count(body, newline) == b.n
 }
@@ -73,7 +75,8 @@ func (b *block) startsLine(i int) bool {
 	return before < int64(len(b.buf)) && (b.buf[before] == '\n' || b.noNUL && b.buf[before] == 0)
 }
 
-// defect returns why line i fails validation, or "" if it passes.
+// defect returns why the bytes at the positions of line i are not exactly one whole line, or "" if they are. A NUL byte
+// is a defect too if b.noNUL is set.
 func (b *block) defect(i int) string {
 	start, end := b.positions[i]-b.at, b.positions[i+1]-b.at
 	switch {
@@ -93,7 +96,7 @@ func (b *block) defect(i int) string {
 	return ""
 }
 
-// validPrefix returns the number of leading lines that pass validation.
+// validPrefix returns the number of leading lines in which b.defect finds nothing wrong.
 func (b *block) validPrefix() int {
 	for i := range b.n {
 		if b.defect(i) != "" {
@@ -194,6 +197,7 @@ func poison(p []byte) {
 	}
 }
 
-// poisonBytes overwrites the data of records that the caller may no longer use, if the constant invariants is true. It
-// is long, because the race detector slows down each copy by the same amount, whatever its size.
+// poisonBytes is copied over the data of records that the caller may no longer use, if the debugging constant
+// invariants is true. The slice is long so that few copies are needed: the race detector adds the same cost to each
+// copy, whatever its size.
 var poisonBytes = bytes.Repeat([]byte{0xCC}, 4<<10)

@@ -127,8 +127,9 @@ func slotsOf(pairs []segment.Pair, old *layout) (slots, gone []*slot) {
 	return slots, append(gone, known...)
 }
 
-// readLayout returns a new layout that has no slots yet, and the segments for them. It reads
-// partition.json before the directory, so that the listing includes every segment that the file mentions.
+// readLayout returns a new layout, and the segments with which the caller must fill its slots field. pairs lists the
+// segments on disk; if it is nil, readLayout lists the directory. It reads partition.json first, so that the listing
+// includes every segment that partition.json mentions.
 func (l *fileSource) readLayout(pairs []segment.Pair) (*layout, []segment.Pair, error) {
 	if l.isPlain {
 		return &layout{limit: l.opts.limit(0)}, []segment.Pair{l.store.Pair(0)}, nil
@@ -338,9 +339,9 @@ func (l *fileSource) withoutLeftovers(pairs []segment.Pair, meta segment.Meta, k
 	return kept, nil
 }
 
-// overlaps reports whether pair.Base lies among the offsets of the preceding segment, given as before. If so, pair is
-// not a real segment. If pair has data, the size of the preceding segment's index is not proof enough: that segment
-// must also have a valid record at pair.Base.
+// overlaps reports whether the segment pair starts at an offset that belongs to the preceding segment, which is the
+// parameter before. If so, pair is not a real segment. If pair is empty, it is enough that the index of the preceding
+// segment is long enough to include that offset. Otherwise the preceding segment must also have a valid record there.
 func (l *fileSource) overlaps(before, pair segment.Pair) (bool, error) {
 	info, err := l.store.Stat(pair)
 	if err != nil {
@@ -358,7 +359,7 @@ func (l *fileSource) overlaps(before, pair segment.Pair) (bool, error) {
 	return l.hasRecord(before, pair.Base-before.Base)
 }
 
-// hasRecord reports whether record k of a segment passes validation.
+// hasRecord reports whether the index entries of record k of a segment point to a valid record.
 func (l *fileSource) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 	h, err := l.store.Open(pair)
 	if err != nil {
@@ -379,8 +380,8 @@ func (l *fileSource) hasRecord(pair segment.Pair, k uint64) (bool, error) {
 	return s.isRecord(start, end)
 }
 
-// endsWithLeftover reports whether the empty last segment of ly starts inside the previous segment. It is
-// then only the files of a roll that the writer gave up.
+// endsWithLeftover reports whether the last segment of ly, which is empty, starts at an offset that belongs to the
+// previous segment. If so, its files are merely left over from a roll that the writer gave up.
 func (l *partitionSource) endsWithLeftover(ly *layout) (bool, error) {
 	last := len(ly.slots) - 1
 	if last < 1 || ly.known && ly.slots[last].Base <= ly.synced.Base {

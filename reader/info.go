@@ -28,8 +28,11 @@ type SegmentInfo struct {
 	Bytes      int64     // size of the records, before any compression
 	IndexBytes int64     // size of the index, or 0 if it is missing
 	ModTime    time.Time // modification time of the records file
-	LastAppend time.Time // time from which its age counts; unlike ModTime, not changed by an editor's save
-	Count      uint64    // indexed records up to the last readable one; 0 if the index is unused
+	// LastAppend is when the segment was last appended to, which determines its age. Unlike ModTime, it does not change
+	// when an editor saves the records file.
+	LastAppend time.Time
+	// Count is the number of records in the index, up to its last valid entry. It is 0 if the index is not used.
+	Count uint64
 
 	Compressed  bool  // Records is a .jsonl.zst file
 	StoredBytes int64 // size of that file; 0 for a plain segment

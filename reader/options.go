@@ -125,10 +125,12 @@ type Options struct {
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 
-	name          string        // replaces the path of a temporary copy in messages; takes precedence over Name
-	unmappedScans bool          // scans never map a segment into memory
-	smallBlocks   bool          // every read uses the small blocks of a follower
-	origins       jsonl.Origins // for a decoded stream, finds the time in the prefix or wrapper that each record had
+	name          string // replaces the path of a temporary copy in messages; takes precedence over Name
+	unmappedScans bool   // scans never map a segment into memory
+	smallBlocks   bool   // every read uses the small blocks of a follower
+	// origins supplies timestamps that decoding removed from the records of a stream, because they were in a text
+	// prefix or in a wrapper such as Docker's. It may be nil.
+	origins jsonl.Origins
 }
 
 // filled returns a copy of o with its defaults; o may be nil.

@@ -36,8 +36,10 @@ type Reader struct {
 	clamp   bool   // offsets outside the log are ignored instead of being an error
 	lostEnd error  // the error that follows the last record, if the log has lost requested records at its end
 
-	floating   bool               // nothing was read yet, so a trim moves the start instead of failing the read
-	tail       *uint64            // the number of records passed to Log.Tail; nil after the first read
+	floating bool // nothing was read yet, so a trim moves the start instead of failing the read
+	// tail, if not nil, is how many records before the end of the log the read is to start. It is cleared once that
+	// starting point has been found.
+	tail       *uint64
 	bad        badRange           // the records that caused the last error
 	skip       func(Damage) error // decides whether to continue after damage; nil fails the read
 	onMismatch MismatchPolicy
@@ -45,8 +47,8 @@ type Reader struct {
 	ctx        context.Context
 }
 
-// init resets the Reader for a read of l, and keeps its buffers. c is the cursor that embeds r, and goes back to pool
-// when the read ends.
+// init resets the Reader for a read of l, and keeps its buffers. c is the cursor that embeds r. When the read ends, c
+// is put back into pool.
 func (r *Reader) init(l *Log, c cursor, pool *sync.Pool, p purpose) {
 	*r = Reader{
 		log: l, cursor: c, pool: pool, purpose: p, buffers: r.buffers,

@@ -86,8 +86,9 @@ func (r *fileCursor) blockSize() (entries uint64, size int64) {
 	return blockEntries, blockBytes
 }
 
-// blockSizeAt is like blockSize, but covers at least the checksum block of record k, which is the run of records that
-// share its checksum. A smaller read would save nothing, because verifying the checksum reads all of those records.
+// blockSizeAt returns how many index entries and bytes to read at once for record k of the segment. It raises the
+// results of blockSize to cover the run of records that share the checksum of record k, which it looks up in c. A
+// smaller read would save nothing, because verifying the checksum reads all of those records.
 func (r *fileCursor) blockSizeAt(c coverage, k uint64) (entries uint64, size int64) {
 	entries, size = r.blockSize()
 	if len(c.sums) == 0 {

@@ -121,9 +121,9 @@ func (t *timeLog) SkippedBefore(key uint64) (uint64, error) {
 	return private.Of(t.log).DamageBefore(t.ctx, key, t.log.opts.RejectNUL)
 }
 
-// DamageBefore returns the start of the run of damaged records that ends at offset, or offset
-// if there is none. A search by time ignores such records. They may be in its range, so the read
-// that follows must include and report them.
+// DamageBefore returns the start of the run of damaged records that ends at offset, or offset if there is none. A
+// search by time skips damaged records, although they may belong to the time range that it looks for. The read that
+// follows the search must therefore include and report them.
 func (l *privateLog) DamageBefore(ctx context.Context, offset uint64, rejectNUL bool) (uint64, error) {
 	skip := func(d Damage) error {
 		if errors.Is(d.Err, jsonl.ErrTooLarge) {

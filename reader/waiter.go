@@ -46,10 +46,9 @@ type Waiter struct {
 	acquired bool                    // Close must call filewatch.Release
 }
 
-// Wait returns nil when there may be records after one of the places, when it
-// has received from wake, or after limit. It returns the cause of ctx when that
-// ends. It may return early. Records appended between the caller's last read and
-// the call also end the wait.
+// Wait returns nil when one of the logs in the list at may have new records, when it has received from the channel
+// wake, or when the duration limit has passed. If ctx ends, it returns the cause. It may return early. Records appended
+// between the caller's last read and the call also end the wait.
 //
 // Writers in this process wake it directly. Other logs are watched and also
 // checked once a second. They are checked every Options.Poll if they cannot be
@@ -74,8 +73,8 @@ func (w *Waiter) Wait(ctx context.Context, wake <-chan struct{}, limit time.Dura
 	return w.sleep(ctx, wake, limit)
 }
 
-// WaitFile is like Wait for one plain file that is not open as a [Log]. If the file cannot be
-// watched, the caller polls it every limit.
+// WaitFile is like Wait for one plain file that is not open as a [Log]. It waits for at most the duration limit, which
+// therefore is the polling interval if the file cannot be watched.
 func (p *privateWaiter) WaitFile(ctx context.Context, path string, limit time.Duration) error {
 	w := (*Waiter)(p)
 	w.init()

@@ -33,8 +33,8 @@ type call struct {
 		cleanups [8]func()
 	}
 
-	// turnedAway means that the request is a fetch that was refused, so it does not extend the server's membership of the
-	// consumer group.
+	// turnedAway means that the request asked for records of a consumer group and was refused. Such a request does not
+	// prolong the time for which the server stays a member of that group.
 	turnedAway bool
 
 	shipper  bool  // the client has an append token, or uses the route of a log shipper

@@ -137,8 +137,8 @@ func (o Options) BatchBytes() int64 {
 	return max(batch, min(int64(o.maxRecord()), math.MaxInt64-1)+1)
 }
 
-// minBufferedTail is the smallest tail cache for SyncBuffered, in bytes. That mode keeps its
-// unwritten records in the cache.
+// minBufferedTail is the minimum size in bytes of the cache of recent records in the mode SyncBuffered. That mode keeps
+// its unwritten records in the cache.
 const minBufferedTail = 2 * bufferBytes
 
 // tail returns the effective size of the cache of recent records, in bytes.

@@ -82,7 +82,9 @@ func (r *ration) Open(name string, flag int, perm fs.FileMode) (File, error) {
 // rationedFile is a read-only file that either has its own descriptor, or shares one with other files
 // and is reopened for a read if another file has used that descriptor since.
 type rationedFile struct {
-	File   // the original handle, which may be closed; it only serves Name and refuses writes
+	// File is the handle with which the file was first opened, and may be closed by now. It is used only for its Name
+	// method and to refuse writes.
+	File
 	ration *ration
 	own    atomic.Pointer[File] // the file's own descriptor; nil if it uses the shared one
 	closed atomic.Bool

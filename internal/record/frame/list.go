@@ -22,7 +22,9 @@ type list struct {
 	at    int    // the position of the opening bracket
 	depth int    // the number of objects around the array
 	rank  int    // how likely the array is to hold the records; the highest rank wins, and 0 never does
-	weak  bool   // the array is never chosen, but another array of equal rank is then an ambiguous choice
+	// weak means that this array is never chosen as the one that holds the records. It still makes the choice of
+	// another array of the same rank ambiguous.
+	weak bool
 }
 
 const (

@@ -41,7 +41,9 @@ type Status struct {
 	Bucket     *Bucket     `json:"bucket,omitempty"`  // where a cluster stores topics, groups and settings; nil if there is no such store
 	Archive    *Archive    `json:"archive,omitempty"` // the total of the partitions; nil unless they are in object storage
 	Errors     []error     `json:"-"`                 // why partitions or groups of a topic are omitted
-	Streams    bool        `json:"-"`                 // the log is on a cluster, so partitions have Log.Stream instead of segments
+	// Streams means that the log is on a cluster. Each partition then describes its NATS stream in Log.Stream, and has
+	// no segments.
+	Streams bool `json:"-"`
 
 	SearchBytes int64 `json:"search_bytes,omitempty"` // size of the search index
 	Compression

@@ -228,8 +228,8 @@ func number[T int | uint64](d decoder, low, high uint64) (T, error) {
 	return T(n), nil
 }
 
-// check reads a string that is empty or has 16 hex digits, which is the form of a record's check and of a
-// log's ID.
+// check reads a string that is empty or has 16 hex digits. The hash of a record and the ID of a log both have that
+// form.
 func (d decoder) check() (string, error) {
 	text, err := value[string](d)
 	if err == nil && text != "" && !position.ID(text).Valid() {

@@ -28,9 +28,9 @@ const (
 	lineEnd        = `"}` + "\n"
 )
 
-// version identifies the offsets.json that a journal line extends, by a hash and its modification time. The
-// time distinguishes it from a file with the same bytes that was restored or written again. The time is in
-// whole seconds, because tar keeps no more.
+// version identifies the offsets.json that a journal line extends. It consists of a hash of that file and the file's
+// modification time. The time distinguishes the file from one with the same bytes that was restored or written again.
+// The time is in whole seconds, because tar does not preserve fractions.
 type version string
 
 func versionOf(data []byte, modified time.Time) version {
@@ -78,9 +78,9 @@ func readJournal(fsys vfs.FS, p Paths) (journalFile, error) {
 	return journalFile{exists: true, lines: lines, modified: base.ModTime}, err
 }
 
-// replay applies the last valid line of each entry to f, which was decoded from data, the bytes of offsets.json.
-// Journal lines do not depend on each other, so one that is incomplete or was written for another offsets.json is
-// simply skipped.
+// replay applies to f the last valid journal line for each group and partition. f was decoded from data, the bytes of
+// offsets.json. Journal lines do not depend on each other, so one that is incomplete or was written for another
+// offsets.json is simply skipped.
 func (j journalFile) replay(data []byte, f *File) {
 	if len(j.lines) == 0 {
 		return

@@ -134,8 +134,9 @@ func (s Sibling) continues(o *Sibling) bool {
 	return s.series == o.series || strings.HasSuffix(s.tag, ".backup") || strings.HasSuffix(o.tag, ".backup") && !s.stray
 }
 
-// inOrder returns files from oldest to newest, with their series and peers fields set. A displaced file is one whose
-// number a newer file has taken. It is inserted among the files with the same name pattern by its modification time.
+// inOrder returns the rotated files from oldest to newest, with their series and peers fields set. A file whose number,
+// such as the 1 of app.log.1, has been taken by a newer file is called displaced. Its modification time decides where
+// it goes among the files that are named in the same way.
 func inOrder(files []*Sibling) (sorted []*Sibling) {
 	var set []Sibling
 	for _, s := range files {

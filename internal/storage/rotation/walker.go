@@ -60,7 +60,8 @@ type Options struct {
 	// Restart replaces [ErrReplaced] with a notice. The walker then reads the new content from its start.
 	Restart bool
 
-	// Whole keeps the bytes before the position readable, which takes temporary space in a compressed file.
+	// Whole keeps the whole file readable, including the bytes before the position at which reading resumes. For a
+	// compressed file, that takes temporary space.
 	Whole bool
 
 	// Fit, if not nil, reports whether a file holds the reader's position. It serves a reader that saves a line number
@@ -193,7 +194,7 @@ func Adopt(fsys vfs.FS, path string, blob segment.Blob, opts Options) (w *Walker
 }
 
 // Remaining returns the rotated files that a [Walker] would read, starting with the file that m identifies. It keeps
-// none of them open. found is false if that file had lines and is gone.
+// none of them open. found is false if the file that m identifies is gone and was not empty.
 func Remaining(fsys vfs.FS, path string, m Fingerprint) (files []*Sibling, found bool, err error) {
 	if s, err := describe(fsys, path, false); m.Head == "" || err == nil && s.modified() == m.Modified && m.sameInode(s) && m.matches(s) {
 		return nil, true, nil

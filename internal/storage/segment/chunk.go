@@ -31,8 +31,9 @@ func (c *chunk) fits(size int64, lines int) bool {
 	return int64(len(c.bytes)-c.used) >= size && int64(len(c.ends))-c.lines.Load() >= int64(lines)
 }
 
-// joins reports whether a line directly follows the chunk's last one, or the chunk is empty. The line has the offset
-// first and the given position, in the segment that starts at offset base.
+// joins reports whether a new line directly follows the chunk's last line, or the chunk is empty. The parameters
+// describe the new line: base is the first offset of its segment, first is its own offset, and position is where it
+// starts.
 func (c *chunk) joins(base, first uint64, position int64) bool {
 	n := c.lines.Load()
 	return n == 0 || c.base == base && c.first+uint64(n) == first && c.at+int64(c.used) == position
@@ -43,8 +44,8 @@ func (c *chunk) encoded(lines []byte) bool {
 	return c.used < len(c.bytes) && &lines[0] == &c.bytes[c.used]
 }
 
-// add makes readable the lines that were just placed in the chunk's free space. ends holds the position after each. add
-// stores these positions before the new line count, so a reader that sees the count also sees the ends.
+// add lets readers see the lines that were just placed in the chunk's free space. ends holds the position after each
+// line. The positions are stored before the new line count, so a reader that sees the count also sees them.
 func (c *chunk) add(ends []int64) {
 	n := c.lines.Load()
 	for i, end := range ends {

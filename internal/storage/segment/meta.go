@@ -123,8 +123,9 @@ func (m Meta) Takeover(old *Meta, end Boundary) Meta {
 	if old.Synced.Base == end.Base {
 		m.Created = old.Created
 	}
-	// Batch also limits the size of a record, so it must not shrink, or earlier records could become unreadable. A
-	// larger value is safe: recovery then only treats more bytes at the end of the file as possibly unacknowledged.
+	// Batch, the size limit of a batch, also limits the size of a record. It must not shrink, or earlier records could
+	// become unreadable. A larger value is safe: its only effect on recovery is that more bytes at the end of the file
+	// count as possibly unacknowledged.
 	m.Batch = max(m.Batch, old.Batch)
 	if m.Validate == ValidateStrictName && old.Validate == ValidateStrictName {
 		m.Unchecked = old.Unchecked.UpTo(end)

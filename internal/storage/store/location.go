@@ -51,7 +51,8 @@ func Local(fsys vfs.FS, path string) Location {
 	return Location{backend: local{cmp.Or(fsys, vfs.OS)}, name: vfs.LocalPath(path)}
 }
 
-// At returns the location of a name in b, which need not be mounted. address is its URL.
+// At returns the location of a name in the backend b, whose URL is address. Unlike [Resolve], it works even if b has
+// not been registered (mounted) for that URL.
 func At(address string, b Backend, name string) Location {
 	return Location{backend: b, address: address, name: name}
 }

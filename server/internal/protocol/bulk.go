@@ -14,8 +14,8 @@ type bulk struct {
 	merger
 	req     *http.Request
 	actions []string // the action name of each event, as a JSON string such as "index"
-	index   pair     // the _index member for actions that name no index
-	extra   []pair   // the metadata members of the current action
+	index   pair     // the key "_index" and the index named in the URL, for actions that name none
+	extra   []pair   // the keys and values of the current action's metadata
 	longest int      // the size of the longest document so far, for which memory is already reserved
 }
 
