@@ -65,8 +65,10 @@ type claim struct {
 	heldFlag  bool
 
 	// Member.commitMu also guards these.
-	confirmedAt uint64 // Committer.Loads when a commit last checked that the log was not restored from a backup
-	abandoned   bool   // the log was replaced or restored, so nothing more is committed
+	// confirmedAt is the value of the counter Committer.Loads when a commit last checked that the log was not restored
+	// from a backup.
+	confirmedAt uint64
+	abandoned   bool // the log was replaced or restored, so nothing more is committed
 
 	// mayDeliver means that the offsets file has the Held flag and no commit is about to clear it,
 	// so records may be delivered without writing that file first.

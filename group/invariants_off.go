@@ -2,5 +2,6 @@
 
 package group
 
-// invariants is false in ordinary builds, which reuse a [Message] after its ack.
+// invariants is true only in builds with the race or invariants tag, where acking a stale [Message] panics. Ordinary
+// builds reuse a Message after its ack.
 const invariants = false

@@ -33,8 +33,8 @@ func (s *stream) progress() (next uint64, p offsets.Progress, idle bool) {
 	return next, p, s.unacked == 0 && s.redrive.inFlight == 0 && !s.crashed
 }
 
-// finished returns the offsets of the finished records, which need no further delivery, after the first unfinished one.
-// It includes those that earlier holders of the partition finished.
+// finished returns the offsets after the first unfinished record whose records are finished, which means that they need
+// no further delivery. It includes the records that earlier holders of the partition finished.
 func (s *stream) finished() ranges {
 	all := s.window.finished()
 	for _, r := range s.cursor.acked {

@@ -116,7 +116,8 @@ func (s *stream) blocked() bool {
 	return s.stopped || s.paused || s.serial && s.unacked > 0 || s.claim.expired()
 }
 
-// nextRedelivery returns a retry that is due, or else a redriven dead letter.
+// nextRedelivery returns a retry that is due, or else a step that delivers a dead letter whose redelivery was
+// requested.
 func (s *stream) nextRedelivery() (*Message, deferred) {
 	if len(s.retry.queue) > 0 {
 		if m := s.retry.queue.take(time.Now()); m != nil {
@@ -200,10 +201,9 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 	return nil, nil, errYield
 }
 
-// admit returns why a record cannot be delivered now, or a step that must come first. After
-// a consumer crash, a record is delivered only when nothing is in flight and all earlier
-// records are committed. If the consumer crashes again, the committed offset then identifies
-// the record that caused it.
+// admit returns why a record cannot be delivered now, or a step that must come first. For the first records after a
+// consumer crash, each is delivered only when nothing is in flight and all earlier records are committed. If the
+// consumer crashes again, the committed offset then identifies the record that caused the crash.
 func (s *stream) admit(rec reader.Record) (work deferred, err error) {
 	// Wait if the lease on the partition ran out while rec was read, or if too much is in flight.
 	if s.claim.expired() || !s.window.admits(int64(len(rec.Data)), s.opts.MaxInFlight, s.opts.MaxInFlightBytes) {
@@ -250,9 +250,9 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 	s.unacked++
 	if s.retry.crashes > 0 && rec.Offset == s.claim.next {
 		m.Attempts += s.retry.crashes
-		// Dead-letter the record if crashes have used up its attempts. One crash is not enough, unless the limit
-		// is 1, because other records were in flight then and may have caused it. After a crash, records are
-		// delivered alone.
+		// Dead-letter the record if crashes have used up its attempts. One crash is not enough, unless the limit is 1,
+		// because other records were in flight then and may have caused it. A second crash does point to this record,
+		// because records are delivered one at a time after the first.
 		if limit := s.opts.MaxAttempts; limit > 0 && m.Attempts > limit && s.retry.crashes >= min(limit, 2) {
 			m.Attempts--
 			rejected = crashCountError(s.retry.crashes)

@@ -152,9 +152,10 @@ func (c *claim) resumeEdited(ctx context.Context, e offsets.Entry) error {
 	return err
 }
 
-// guessFile guesses to which of a log's rotated files the offset in e refers, and returns a fingerprint that identifies
-// that file. Older releases stored no fingerprint in e until the second record was consumed. The guess is the first
-// file that was modified after the offsets file, because the group cannot have finished that one.
+// guessFile guesses to which file of a rotated log the committed offset in e refers, and returns a fingerprint, the
+// data by which that file is recognized after a rename. Older releases stored no fingerprint in e until the second
+// record was consumed. The guess is the first file that was modified later than the offsets file, because the group
+// cannot have finished that one.
 func (c *claim) guessFile(e offsets.Entry) (file rotation.Fingerprint, err error) {
 	src := c.g.src
 	if set, err := rotation.Siblings(src.fs, src.paths.Path); len(set) == 0 {

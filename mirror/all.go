@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// maxLogs is the number of logs that Options.All copies or checks at once, unless it follows
-	// them. Together they still work on at most maxCopying partitions.
+	// maxLogs is the number of logs that Options.All copies or checks at once, unless Options.Follow is set. Across all
+	// of those logs, at most maxCopying partitions are worked on at once.
 	maxLogs = 8
 
 	// maxFollowing is the most partitions that Options.All follows at once. Each stays open and
@@ -57,7 +57,7 @@ func (j *job) logJob(e entry) *job {
 	return c
 }
 
-// done counts a log that was copied without an error, and passes its outcome to Options.LogDone.
+// done passes the outcome of copying the log e to Options.LogDone. If err is nil, it also counts the log in j.result.
 func (j *job) done(e entry, r Result, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -67,7 +67,8 @@ type goal struct {
 	signed *merkle.Checkpoint // the checkpoint of the source; nil unless it is an audit log
 }
 
-// covered reports whether c is at least as recent as g.signed, the checkpoint that the source had when the check began.
+// covered reports whether the checkpoint c, which may be nil, is at least as recent as g.signed, the checkpoint that
+// the source had when the check began.
 func (g goal) covered(c *merkle.Checkpoint) bool {
 	return g.signed == nil || c != nil && c.Size >= g.signed.Size && c.HistoryBytes >= g.signed.HistoryBytes &&
 		c.Member.Partitions >= g.signed.Member.Partitions
@@ -303,7 +304,7 @@ const (
 )
 
 // noteTrimmedCopy reports the records [first, next), which the copy has dropped, as a difference unless the source has
-// dropped them too. It waits briefly for the source to drop them, because two streams of a cluster with the same
+// dropped them too. It waits briefly for the source to drop them, because two logs on a cluster with the same
 // max_age drop records at slightly different times.
 func (c *checker) noteTrimmedCopy(ctx context.Context, l *link, first, next uint64) error {
 	for began := time.Now(); first < next; {

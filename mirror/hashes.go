@@ -25,9 +25,9 @@ func (l *link) parts(c *merkle.Checkpoint) *merkle.Parts {
 	return &merkle.Parts{Dir: l.to.Location, First: c.First}
 }
 
-// destinationTree returns the Merkle tree of the destination's records, as far as c, the checkpoint of the source,
-// covers them. An empty destination is first moved to start at offset. The return value named first is the offset from
-// which records were read and hashed. Stored hashes stand in for the earlier ones.
+// destinationTree returns the Merkle tree of those records of the destination that c, the source's checkpoint, covers.
+// If the destination is empty, its start is first moved to the given offset. The result named first is the offset from
+// which records were read and hashed. Stored hashes stand in for the earlier records.
 func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint, offset uint64) (tree *merkle.Frontier, first uint64, err error) {
 	if old := l.signed; old != nil && offset > max(l.next, old.Next()) && old.Size >= merkle.TileWidth {
 		// The destination skips ahead, so the source's hashes will replace its own. Check that they yield the root that
@@ -138,9 +138,9 @@ func (l *link) copyTrimmed(ctx context.Context, c *merkle.Checkpoint, start uint
 		if first == end {
 			continue
 		}
-		// Skip a level that the destination already has. Hashes are stored in order, so it is enough to look for the
-		// last one. But if no checkpoint of the destination confirms the level yet, copy it again as long as the source
-		// has it.
+		// Skip a level of the tree whose hashes the destination already has. Hashes are stored in order, so it is
+		// enough to look for the last one. But if no checkpoint of the destination covers those hashes yet, copy them
+		// again, provided that the source still has them.
 		last := buf[:tlog.HashSize]
 		err := stored(level, end-1, last)
 		complete := err == nil

@@ -26,16 +26,20 @@ type link struct {
 	number     int // the partition's number in its topic
 	partitions int // number of partitions in the destination's topic.json; 0 outside a topic
 
-	source  *openLog
-	rotated map[rotatedVersion]bool // rotated files of the source that were examined; nil at first
+	source *openLog
+	// rotated holds the older files of a plain-file source that another program has renamed, and that were already
+	// examined for a warning. It is nil before the first examination.
+	rotated map[rotatedVersion]bool
 
 	// These fields describe the destination.
 	start, next uint64             // its first and next offsets
 	destID      position.ID        // its ID
 	lastCheck   string             // short hash of its last record; "" if that was never read
 	signed      *merkle.Checkpoint // its checkpoint, or nil
-	frontier    *merkle.Frontier   // the right edge of that checkpoint's Merkle tree; nil until this link stores one
-	hashless    bool               // some of its Merkle tree hashes are lost, so no more are stored
+	// frontier is the right edge of the Merkle tree of signed, which is enough to extend that tree. It is nil until
+	// this link stores a checkpoint.
+	frontier *merkle.Frontier
+	hashless bool // some of its Merkle tree hashes are lost, so no more are stored
 
 	sourceNext    uint64         // the next offset of the source at the last update
 	readable      uint64         // with Options.SkipExpired, the first offset of the source that can be read

@@ -22,8 +22,8 @@ const (
 	batchRecords = 32 << 10
 )
 
-// batch holds consecutive records that are stored together. Its limits depend only on the records,
-// so reading them twice gives the same batches.
+// batch holds consecutive records that are stored together. Where a batch ends depends only on the records, so reading
+// them twice gives the same batches.
 type batch struct {
 	first   uint64   // the offset of the first record
 	lines   []byte   // the records, each with its newline
@@ -71,7 +71,8 @@ func (l *link) batches(ctx context.Context, end uint64, digests []batchDigest, d
 }
 
 // readBatches takes empty batches from the channel free, fills them with the records in [from, end), and sends them to
-// the channel full. If skip is set, it passes over trimmed records until it has sent a batch.
+// the channel full. If skip is set, it passes over trimmed records until it has sent a batch. digests describes the
+// batches of an earlier pass, if any, and a new batch ends wherever one of those ended.
 func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, digests []batchDigest, free <-chan *batch, full chan<- *batch) (err error) {
 	log, limit := l.source, l.to.MaxBytes()
 	most, fullBytes := l.to.batchLimits()

@@ -17,9 +17,11 @@ import (
 type settingsPlan struct {
 	all            partition.Config // all settings of the source, even those that have no effect there
 	usable, unused partition.Config // those that do and do not have an effect in the destination
-	own            bool             // the destination has other settings that no mirror stored
-	stale          bool             // the destination's settings must be replaced by the field usable
-	err            error            // why the settings of either log are unknown
+	// own means that the destination's settings differ from usable and are left alone, because someone other than a
+	// mirror chose them.
+	own   bool
+	stale bool  // the destination's settings must be replaced by the field usable
+	err   error // why the settings of either log are unknown
 }
 
 // settingsDigest returns a short hash of c, or "" if it has no settings.
@@ -102,8 +104,8 @@ func (j *job) storeSettings(p settingsPlan, dest *snapshot, l *ledger) error {
 	case p.all == p.usable:
 		l.Copied[filename.Config] = []string{settingsDigest(p.all)}
 	default:
-		// Also list the digest of the source's full settings, so that a later copy in the opposite direction may
-		// replace them.
+		// Also list the digest of the source's full settings, including those that the destination cannot use. A later
+		// mirror from the destination back to the source may then replace the source's settings.
 		l.Copied[filename.Config] = []string{settingsDigest(p.usable), settingsDigest(p.all)}
 	}
 	if p.stale {

@@ -62,8 +62,9 @@ func (j *job) copyTopic(ctx context.Context) error {
 			}
 			err = j.each(pass, &m, m.All(), (*link).run)
 			if !j.Follow && (err == nil || isDamage(err)) {
-				// In object storage, rewrite the partitions' catalogs even if one partition is damaged, or the bucket's
-				// lifecycle rule could delete those of the others.
+				// In object storage, rewrite each partition's catalog, the list of its objects, even if one partition
+				// is damaged. Otherwise the bucket's lifecycle rule, which deletes old objects, could delete the
+				// catalogs of the others.
 				err = cmp.Or(err, j.renewTopic(ctx, before))
 			}
 			if j.Follow && err == nil { // there are no partitions to follow, so wait for topic.json to change

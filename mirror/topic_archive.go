@@ -38,8 +38,8 @@ func (j *job) wanted(old, m *topic.Meta) (*topic.Meta, error) {
 }
 
 // claimArchive copies one partition before all others if the destination is a topic in object storage that has no
-// records yet. If mirrors of two different topics start at once with this destination, each could otherwise fill some
-// of its partitions.
+// records yet. Otherwise, if mirrors of two different topics started at once with this destination, each could fill
+// some of its partitions.
 func (j *job) claimArchive(ctx context.Context, m *topic.Meta) error {
 	if !j.to.Can(store.Archival) || j.hasRecords.Load() {
 		return nil

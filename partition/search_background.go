@@ -14,13 +14,12 @@ import (
 // SearchIndexStats counts the work of [Options.SearchIndex] since the partition was opened.
 type SearchIndexStats struct {
 	Records uint64 `json:"records"`         // records added to the search index
-	Error   string `json:"error,omitempty"` // error of the last round, if any
+	Error   string `json:"error,omitempty"` // error of the last update of the search index, if any
 }
 
 const (
-	// searchPoll is the shortest time between two updates of the search index. The indexer polls
-	// the size of the active segment, so it adds no work to appends, and also notices the records
-	// of other shared writers.
+	// searchPoll is the shortest time between two updates of the search index. The indexer polls the size of the active
+	// segment, so it adds no work to appends, and also notices the records of other processes that share the log.
 	searchPoll = time.Second
 
 	// searchAtClose is the longest time that Close spends on the search index.
@@ -32,14 +31,15 @@ const (
 // long first build of an index does not delay it.
 var indexerSlots = make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))
 
-// indexer implements [Options.SearchIndex]. Only its loop uses it, and Close after the loop has ended.
+// indexer implements [Options.SearchIndex]. Only its background goroutine uses it, and then [Partition.Close] after
+// that goroutine has ended.
 type indexer struct {
 	*target
 	live  *segment.Live // names the active segment
 	stats *jobStats
 
-	lastEnd    roundedEnd // the end of the log when the last round began, or at Open
-	unfinished bool       // the last round failed or was interrupted
+	lastEnd    roundedEnd // the end of the log when the last update began, or at Open
+	unfinished bool       // the last update failed or was interrupted
 }
 
 // roundedEnd is the end of the log, rounded down to a multiple of skipindex.BlockBytes. The indexer

@@ -60,8 +60,8 @@ type Summary struct {
 	Sum, Min, Mean, Max, P50, P95, P99 json.Number
 }
 
-// describe fills dst with consecutive groups, beginning with number start. It reuses the Values slices
-// in dst.
+// describe fills dst with consecutive elements of groups, beginning at the index start. It reuses the Values slices in
+// dst.
 func (c *Counts) describe(dst []Group, groups tally.Sorted, start int) {
 	var space []string
 	for i, from := range groups.Range(start, start+len(dst)) {

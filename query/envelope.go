@@ -40,7 +40,9 @@ type envelopeWatch struct {
 	found    atomic.Bool  // some line was an envelope
 	journal  atomic.Bool  // the first envelope that was found is a journal entry
 	warned   atomic.Bool
-	list     string // a warning that the only record may be a list of records; dropped if a second block follows
+	// list is a pending warning that the input is a single JSON value that may hold an array of records, or "". It is
+	// dropped if a second block of lines follows.
+	list string
 }
 
 // watchEnvelopes prepares r.envelopes, which warn if records are wrapped in another format, such as Docker's. It
@@ -143,8 +145,8 @@ func (w *envelopeWatch) probe(in *input) {
 		}
 		return
 	}
-	// The flag all lets the probe continue past the first block. An unfiltered count examines no record itself, and
-	// without an index it reads the whole file anyway, so a full probe adds little.
+	// If the variable all is set, the probe continues past the first block. An unfiltered count examines no record
+	// itself. Without an index it reads the whole file anyway, so probing all of the file adds little time.
 	r := in.run
 	all := r.form.countOnly && r.everyRecord() && r.wholeRange() && !r.timed() && !in.indexed()
 	first := true
@@ -189,8 +191,8 @@ func (w *envelopeWatch) block(lines reader.Lines, first bool) {
 	}
 }
 
-// end is called after the last block. It warns if the only record may be a list of records, unless format
-// detection has already suggested another framing in f.Maybe. w may be nil.
+// end is called after the last block of the input. If the input was a single JSON value that may hold an array of
+// records, end warns of that, unless format detection has already suggested another framing in f.Maybe. w may be nil.
 func (w *envelopeWatch) end(f frame.Format) {
 	if w != nil && w.list != "" && f.Maybe == frame.Auto {
 		w.warn(frame.Array, w.list)

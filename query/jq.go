@@ -158,8 +158,8 @@ func (j *jqStage) project(rows stream, first uint64) stream {
 	}
 }
 
-// counted drops the rows that do not count toward First or Last: those that are not matches and, if j.countsResults is
-// set, those for which the jq program has no result. j is nil without a program.
+// counted drops the rows that do not count toward the limit of [First] or [Last]: those that are not matches and, if
+// j.countsResults is set, those for which the jq program has no result. j is nil if the query has no jq program.
 func (j *jqStage) counted(rows stream) stream {
 	var runner *jq.Runner
 	if j != nil && j.countsResults {

@@ -86,7 +86,8 @@ func (t *latestTable) prefetch(data []byte) {
 // put stores the entry s, which comes from the log with the given number. It returns the log and the
 // time of the entry that s replaces, or log and 0 if the key is new.
 func (t *latestTable) put(s keyEntry, log uint32) (oldLog uint32, oldTime int64) {
-	// Both are in bytes. slotOverhead is six 12-byte slots, the number per key while the table is being doubled.
+	// Both constants are in bytes. slotOverhead is the size of six 12-byte slots, which is how many exist for each key
+	// while the table is being doubled.
 	const chunkSize, slotOverhead = 64 << 10, 72
 	if 2*t.keys >= len(t.slots) {
 		t.double()

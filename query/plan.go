@@ -38,8 +38,9 @@ func (p *plan) rows() stream {
 
 // accessPath is a way to read the matches, and the neighboring records that Query.Context may need.
 type accessPath struct {
-	name  string
-	needs need   // how far the range must be resolved before rows is called
+	name string
+	// needs says how much must be known about the query's range, such as its start or its end, before rows is called.
+	needs need
 	rows  stream // reads the inputs
 	does  duties
 }
@@ -48,9 +49,9 @@ type accessPath struct {
 type duties uint8
 
 const (
-	doesContext duties = 1 << iota // the path applies Query.Context
-	doesStep                       // the path applies Query.Step
-	doesScan                       // the path reads each input forward once, in the way that scanMethod chooses
+	doesContext duties = 1 << iota // the accessPath applies Query.Context
+	doesStep                       // the accessPath applies Query.Step
+	doesScan                       // the accessPath reads each input forward once, in the way that scanMethod chooses
 )
 
 // stage transforms the rows of the step before it.

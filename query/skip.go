@@ -202,8 +202,9 @@ func (in *input) skipBlocks() {
 	}
 	parts := in.parts(whole)
 	if in.wordsUnusable() == "" {
-		// For an invalid line, the search index lacks the words with their escapes decoded. A query that decodes escapes,
-		// or that reports invalid lines, must therefore read every block that has one.
+		// The search index has the words of an invalid line only as they are stored, without decoding JSON escapes. A
+		// query that decodes escapes, or that reports invalid lines, must therefore read every block that has an
+		// invalid line.
 		readsInvalid := r.reportsInvalid() || r.Grep != nil && r.Grep.source.opts.Decoded
 		for i, p := range parts {
 			parts[i].skip = p.block != nil && p.block.Lacks && !(readsInvalid && p.block.Flags&skipindex.Invalid != 0)
@@ -237,8 +238,8 @@ func (in *input) skipBlocks() {
 	}
 }
 
-// sampleFields runs the filter on the first records that will be skipped, only so that it can warn.
-// Otherwise a misspelled field would go unnoticed when every block is skipped.
+// sampleFields runs the filter on the first records that will be skipped, only so that the filter can warn of fields
+// that no record has. Otherwise a misspelled field would go unnoticed when every block is skipped.
 func (in *input) sampleFields(parts []part) {
 	const sampleRecords = 128
 	f := in.run.Filter
@@ -257,10 +258,10 @@ func (in *input) sampleFields(parts []part) {
 	}
 }
 
-// keepMergeKeys clears skip in the parts that determine the order of a merge. A merge of logs orders each record by the
-// latest timestamp among it and the earlier records of its log. A reverse merge uses the earliest timestamp among it
-// and the later records. Any record can supply that timestamp, whether it matches the query or not. In reverse, a last
-// record without a timestamp counts as the earliest, so the last block is kept too.
+// keepMergeKeys marks the parts that determine the order of a merge as not to be skipped. A merge of logs orders each
+// record by the latest timestamp among it and the earlier records of its log. A reverse merge uses the earliest
+// timestamp among it and the later records. Any record can supply that timestamp, whether it matches the query or not.
+// In reverse, a last record without a timestamp counts as the earliest, so the last block is kept too.
 func keepMergeKeys(parts []part, reverse bool) {
 	order := slices.All(parts)
 	if reverse {

@@ -163,9 +163,9 @@ func (s *sorter) sort(rows stream) stream {
 	}
 }
 
-// dropOutranked excludes the matches in t, the result of a worker's scan, except the best s.keep and their ties.
-// Comparing keys with s.bound is not enough, because that drops nothing when later records always rank higher, as in a
-// sort for the newest records of a log.
+// dropOutranked marks the matches in t, the result of a worker's scan, as excluded, except the best s.keep and their
+// ties. Comparing keys with s.bound, the worst key that can still be a result, is not enough. That drops nothing when
+// later records always rank higher, as in a sort for the newest records of a log.
 func (s *sorter) dropOutranked(t *task) {
 	if s.keep > 256 || s.keep == 0 || t.matches <= s.keep || s.run.countsResults() {
 		return

@@ -173,8 +173,8 @@ func (s *Source) single() bool { return s.topic == nil && s.members == nil }
 
 var errSeveralLogs = errors.New("an offset is ambiguous in several logs; name one log, or select records by time")
 
-// narrow returns the partition of s that r names, or else s itself. It fails if r names another log,
-// or has an offset that could refer to several.
+// narrow returns the partition of s that r names, or else s itself. It fails if r names another log, or has an offset
+// that could refer to several logs.
 func (s *Source) narrow(r Range) (*Source, error) {
 	id := r.Partition
 	switch {

@@ -58,8 +58,8 @@ type quota struct {
 
 func (q *quota) spent() bool { return *q == quota{} }
 
-// pass emits the row next if the quota allows it. Once the quota of matches is used up, a further match is emitted only
-// as context of the last one.
+// pass calls emit with the given row if the quota allows it. Once the quota of matches is used up, a further match is
+// emitted only as context of the last match that was allowed.
 func (q *quota) pass(next *row, emit func(*row) error) error {
 	switch {
 	case q.spent():

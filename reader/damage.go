@@ -37,8 +37,9 @@ func (r *Reader) skippable(err error) error {
 	return err
 }
 
-// warnOfNUL raises a notice if the block, which starts at offset, has records with a NUL byte. It stays silent if the
-// options ignore or reject such records, or if a checksum mismatch was reported for the block.
+// warnOfNUL raises a notice if r.block, the lines that were just read from the given offset, has records with a NUL
+// byte. It stays silent if the options ignore or reject such records, or if a checksum mismatch was reported for those
+// lines.
 func (r *Reader) warnOfNUL(offset uint64) {
 	b := &r.block
 	if b.nulFree || b.changed || r.onMismatch == MismatchIgnore || r.log.opts.RejectNUL {

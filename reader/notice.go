@@ -49,8 +49,8 @@ func (l *privateLog) WithNotices(policy MismatchPolicy, notify func(*Notice)) *L
 	}
 	view := l.source.view(v)
 	if partition, ok := view.source.(*partitionSource); ok {
-		// A view's first Get normally compares the checksum afresh. Skip that, because some callers make a view for
-		// each Get.
+		// A view's first Get normally compares the record's checksum again, even if an earlier read has verified it.
+		// Skip that, because some callers make a view for each Get.
 		partition.hasRead.Store(true)
 	}
 	return view

@@ -16,8 +16,8 @@ import (
 // partition's files passes through it. The cursor cuts each read so that its records share one
 // result. A read covers whole checksum blocks, a part of one, or records without a checksum.
 
-// verifyWhole sets b.verified if the lines of b, which start with record k, are exactly the checksum
-// blocks of c and match them. The positions of b need not be valid.
+// verifyWhole sets b.verified if the checksums in c cover exactly the lines of b, and match them. The first line is
+// record k of its segment. b.positions need not have been validated.
 func (b *block) verifyWhole(c coverage, k uint64) {
 	if len(c.sums) == 0 || c.from != k || c.to != k+uint64(b.n) {
 		return
@@ -33,9 +33,9 @@ func (b *block) verifyWhole(c coverage, k uint64) {
 	b.verified, b.json = true, json
 }
 
-// compareChecksum compares the block, whose lines agree with the index and start at offset, with its
-// checksum in c. It does nothing if the block is verified already. After a mismatch, it returns
-// segment.ErrChecksum itself, unwrapped.
+// compareChecksum compares r.block, the lines that were just read, with their checksum in c. The lines start at the
+// given offset, and are known to agree with the index. If they are verified already, it does nothing. After a mismatch,
+// it returns segment.ErrChecksum itself, unwrapped.
 func (r *fileCursor) compareChecksum(c coverage, offset uint64) error {
 	b, seg := &r.block, r.lease.seg
 	if len(c.sums) == 0 && r.wrongSize && r.onMismatch == MismatchFail {
@@ -74,8 +74,9 @@ func (r *fileCursor) compareChecksum(c coverage, offset uint64) error {
 	return segment.ErrChecksum
 }
 
-// applyMismatchPolicy handles a block that starts at offset and does not match its checksum in c,
-// although the files were read again. It returns an error, or raises a notice and lets the block pass.
+// applyMismatchPolicy handles r.block, the lines that start at the given offset, when they still do not match their
+// checksum in c after the files were read again. It returns an error, or raises a notice and lets the lines be
+// delivered.
 func (r *fileCursor) applyMismatchPolicy(c coverage, offset uint64) error {
 	seg := r.lease.seg
 	sum := c.sums[c.find(offset-seg.Base)]
@@ -111,8 +112,9 @@ var checksumBuffers = sync.Pool{New: func() any { return new([blockBytes]byte) }
 // errMisplaced reports intact lines that the index lists under the wrong offsets.
 var errMisplaced = mismatch("the index entries point to other lines")
 
-// matchesPart reports whether the checksum block of sum is intact, and contains the lines of b, the first of which must
-// be record k of the segment. It returns errMisplaced if the block is intact, but those lines are other records of it.
+// matchesPart reports whether the bytes that sum covers match it, and contain the lines of b, the first of which must
+// be record k of the segment. It returns errMisplaced if the bytes match, but the lines of b are other records among
+// them.
 func (s *openSegment) matchesPart(sum checksum.Block, k uint64, b *block) (bool, error) {
 	if matches, err := s.matchesAt(sum, sum.Start, k, b); matches || err != nil || s.Idx == nil {
 		return matches, err
@@ -172,8 +174,9 @@ func (r *fileCursor) precedesRecords(sum checksum.Block) (bool, error) {
 	return err == nil && size < sum.End && seg.count.Load() < sum.Next, err
 }
 
-// isTorn reports whether the checksum block of sum has a NUL byte, or is cut off within a line. Disks and
-// copies leave such damage, which moves no line. An editor does not leave it.
+// isTorn reports whether the bytes that sum covers include a NUL, or the file ends among them in the middle of a line.
+// A failing disk or an incomplete copy leaves such damage, and every line stays at its position. An editor does not
+// leave such damage.
 func (r *fileCursor) isTorn(sum checksum.Block) (bool, error) {
 	s, err := r.files.newResync(r.ctx, r.lease.seg, 0, false)
 	if err != nil {

@@ -31,8 +31,9 @@ type mapping struct {
 	count    uint64 // the number of records that the mapped index lists
 	limit    int64  // the size in bytes of the largest record that may be read
 	reads    *mappedCount
-	trusted  atomic.Bool                 // the files were at their paths less than recheckAfter ago
-	used     atomic.Bool                 // read since the last periodic check that frees unused mappings
+	trusted  atomic.Bool // the files were at their paths less than recheckAfter ago
+	// used is set if the mapping was used since the last periodic check, which frees the mappings that were not.
+	used     atomic.Bool
 	verified atomic.Pointer[verifiedSet] // the records that are known to match their checksum
 	files    *segment.Handle             // identifies the mapped files; may be closed
 }
@@ -83,8 +84,8 @@ func (l *fileSource) getMapped(s *slot, dst []byte, k uint64) (data []byte, ok b
 	return data, ok
 }
 
-// recheck reports whether the files of m are still at their paths, and then lets reads use m for another recheckAfter.
-// Otherwise it drops m from s.
+// recheck reports whether the files of the mapping m are still at their paths. If so, reads may use m without this
+// check for the duration recheckAfter. Otherwise recheck removes m from the segment s.
 func (l *fileSource) recheck(s *slot, m *mapping) bool {
 	rec, _, recErr := l.store.StatStored(s.Pair)
 	idx, idxErr := l.store.StatIndex(s.Pair)
@@ -100,8 +101,8 @@ func (l *fileSource) recheck(s *slot, m *mapping) bool {
 	return false
 }
 
-// trust lets reads use m for the next recheckAfter without examining its files. A timer clears the flag, so that a
-// read need not consult the clock.
+// trust lets reads use m for the duration recheckAfter without checking that its files are still at their paths. A
+// timer then clears m.trusted, so that a read need not consult the clock.
 func (m *mapping) trust() {
 	m.used.Store(true)
 	if !m.trusted.Swap(true) {
@@ -241,7 +242,7 @@ func (r *fileCursor) readRecords(seg *openSegment, p []byte, at int64) (int, err
 	return n, err
 }
 
-// read fills p from the mapping and reports whether it succeeded.
+// read fills p from position at of the mapped records file, and reports whether it succeeded.
 func (m *mapping) read(p []byte, at int64) bool {
 	if size := m.rec.Len(); at+int64(len(p)) > size || size > scanMapped {
 		return false
@@ -253,8 +254,8 @@ func (m *mapping) read(p []byte, at int64) bool {
 	return true
 }
 
-// mapScanned counts bytes scanned without a mapping, and maps the segment once they exceed its size, which shows that
-// it is being scanned again.
+// mapScanned adds to the count of bytes of seg that were scanned without a memory mapping. It maps the segment once the
+// count exceeds the segment's size, which shows that the segment is being scanned a second time.
 func (l *fileSource) mapScanned(seg *openSegment, bytes int) {
 	if seg.scanned.Add(int64(bytes)) <= max(seg.RecInfo.Size, bytesPerMiss) || !l.mayMap(seg) {
 		return

@@ -24,12 +24,15 @@ var errShifted = &apiError{
 
 // fileSet is the files of a read-only log, such as a file and its rotated predecessors.
 type fileSet struct {
-	files   []*discover.File // oldest first
-	last    *discover.File   // the newest of files
-	copied  bool             // queries read a temporary copy, because the log is not one file of plain JSON lines
-	version uint32           // a checksum of warnings and of the state of the files; appends to the last file do not change it
-	// partition is the partition number in the log's cursors and record IDs. A rotation shifts the offsets, so it
-	// also changes this number, which makes earlier cursors invalid.
+	files  []*discover.File // oldest first
+	last   *discover.File   // the newest of files
+	copied bool             // queries read a temporary copy, because the log is not one file of plain JSON lines
+	// version is a checksum of the warnings field and of the first line, size and modification time of each file. It
+	// leaves out the last file unless that is compressed, so appends do not change it.
+	version uint32
+	// partition is the partition number in the log's cursors and record IDs. Offsets count from the oldest file, so
+	// they can shift when another program rotates the files. This number then changes too, which makes earlier cursors
+	// invalid.
 	partition         int
 	warnings          []query.Event
 	recordsBeforeLast uint64 // the number of records before the last file; set when the temporary copy is made

@@ -137,7 +137,7 @@ type remains struct {
 	standalone  bool   // the log is a partition outside a topic, which counts as partition 0
 	partitions  []int  // unless standalone is set, the partitions that exist, in ascending order
 	objection   string // why the deletion needs Force, or ""
-	interrupted bool   // an interrupted deletion on a cluster left only the stream by which the topic is found
+	interrupted bool   // an interrupted deletion on a cluster left only the NATS stream by which the topic is found
 }
 
 // onlyCopy returns the objection to deleting the partitions of a topic without topic.json.

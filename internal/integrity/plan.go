@@ -54,8 +54,10 @@ type plan struct {
 
 	stalePlain *vfs.Info // an incomplete uncompressed copy beside the compressed file, to be removed; nil if there is none
 
-	resaved       *vfs.Info // the compressed file as it is stored, if it lacks the seek table that locates its frames; otherwise nil
-	tableRestored bool      // the missing seek table has been written
+	// resaved is the state of the compressed records file if that lacks its seek table, which locates the compressed
+	// frames. Otherwise it is nil.
+	resaved       *vfs.Info
+	tableRestored bool // the missing seek table has been written
 
 	damages     []damage // the ranges whose lost records are replaced by blank lines
 	tail        *damage  // the damaged end of the log, to be truncated; nil if there is none
@@ -81,7 +83,9 @@ type plan struct {
 	renumberFrom uint64 // the number, within the segment, of the first record whose offset may change
 	ambiguous    string // a warning that what looks like a truncation may be a deleted line, or ""
 	unrepairable string // why the segment cannot be repaired; if it is set, the segment is left unchanged
-	missingNext  uint64 // the base offset of a missing segment that would explain unrepairable, or 0
+	// missingNext is the first offset of a segment that seems to be missing after this one, which would explain why
+	// this one cannot be repaired. It is 0 if there is no such sign.
+	missingNext uint64
 }
 
 func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != nil || p.newline }
@@ -104,13 +108,14 @@ type planner struct {
 	breaks  uint64 // the number of entries that do not exceed their predecessor
 	found   uint64 // the entry that the last search found, at which the next one starts
 
-	open        *damage // the damaged range that the next invalid line extends, or nil
-	cause       finding // the finding that best explains why the index and the lines disagree
-	edits       int     // the number of findings in which a line changed its size
-	moved       bool    // a finding shows that records changed their offsets
-	stale       bool    // a record does not end where its index entry says
-	staleFrom   uint64  // the number of the first such record in the segment
-	staleAtLast bool    // of the records read so far that have index entries, the last does not end where its entry says
+	open      *damage // the damaged range that the next invalid line extends, or nil
+	cause     finding // the finding that best explains why the index and the lines disagree
+	edits     int     // the number of findings in which a line changed its size
+	moved     bool    // a finding shows that records changed their offsets
+	stale     bool    // a record does not end where its index entry says
+	staleFrom uint64  // the number of the first such record in the segment
+	// staleAtLast is set if the latest record that was read and has an index entry does not end where that entry says.
+	staleAtLast bool
 }
 
 // planSegment plans the repair of a segment. next is the base of the following segment,

@@ -21,8 +21,10 @@ type absence struct {
 // AbsentError is the warning that no record has some fields of the filter.
 type AbsentError struct {
 	error
-	Fields  []string
-	Matched error // the warning to give instead if other logs of the query have the fields; may be nil
+	Fields []string
+	// Matched warns that records matched only because a field is missing, or is nil if none did. It replaces this
+	// warning if other logs of the query have the fields.
+	Matched error
 }
 
 // excused returns the absent fields that are only tested with exists and resemble no

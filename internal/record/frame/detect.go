@@ -54,7 +54,7 @@ type detector struct {
 
 	// These fields describe unfinished input while the detector waits for more.
 	likely Kind // the kind that the input at pos suggests, or Auto
-	lone   int  // the end of a complete first record that nothing follows yet, or 0
+	lone   int  // the position after the first record, if it is complete and nothing follows it yet; otherwise 0
 }
 
 // scan continues with data, which extends that of earlier calls, and reports whether

@@ -12,9 +12,10 @@ type scanned struct {
 	record    []byte // line without the white space around it
 	structure jsonl.Structure
 
-	listed     []member // the top-level members; filled on first use
-	plain      bool     // the record has no backslash; false until listed is filled
-	escapedKey bool     // a key in listed has an escape in the record
+	listed []member // the top-level members; filled on first use
+	// plain is set if the record has no backslash. It stays false until the field listed is filled.
+	plain      bool
+	escapedKey bool // a key in listed has an escape in the record
 }
 
 // scan replaces the record. It returns the error of [jsonl.CheckStrict].

@@ -20,7 +20,7 @@ type Reader struct {
 
 	scopes, records       []byte      // the unread parts of the current ResourceLogs and ScopeLogs
 	scope, shared         []byte      // the current scope and resource, as JSON objects
-	resource              [][2][]byte // the key and value of each member of shared
+	resource              [][2][]byte // the key and value of each member of the JSON object in shared
 	service               string      // the service or pod name of the current resource
 	line, body, unescaped []byte
 	keys                  keySet // the keys already written to line

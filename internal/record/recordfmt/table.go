@@ -21,8 +21,8 @@ type table struct {
 
 	walker    walker
 	visitor   func(key, value []byte) // the method value t.visit, kept to avoid an allocation for each record
-	columnOf  map[string]int          // the index of the column for each key, unless given is set
-	next      int                     // the column that the next member probably has
+	columnOf  map[string]int          // each key's column; unused if the user named the columns
+	next      int                     // the probable column of the record's next key
 	values    [][]byte
 	omitted   []string // the keys that had no column, in order of appearance
 	isOmitted map[string]bool

@@ -10,11 +10,12 @@ import (
 
 // Findings counts the records that were added to a [Table], and describes those that did not fit its [Options].
 type Findings struct {
-	Records     uint64
-	Empty       uint64  // records that are in no group, because the array to count has no elements
-	Untimed     uint64  // records that are in a group but have no time
-	Ignored     Misfits // values of the field Options.Stats that are neither null nor a usable number
-	RivalLevels Misfits // records whose level() is ambiguous
+	Records uint64
+	Empty   uint64  // records that are in no group, because the array to count has no elements
+	Untimed uint64  // records that are in a group but have no time
+	Ignored Misfits // values of the field Options.Stats that are neither null nor a usable number
+	// RivalLevels counts the records that have two fields that give different log levels.
+	RivalLevels Misfits
 	// NotArrays counts values to which a [] was applied although they are neither null nor an array; at most one for each
 	// record.
 	NotArrays     Misfits

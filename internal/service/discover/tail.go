@@ -35,8 +35,10 @@ type tail struct {
 
 	// vanished means that the log disappeared after some records were read; if it returns, it is read from the start with a
 	// warning.
-	vanished             bool
-	whole                bool  // the log is opened by its path alone, and not as a set of rotated files
+	vanished bool
+	// whole is set for a partition, a topic, or a log that the caller has named. Such a log is opened by its path
+	// alone, and not as a set of rotated files.
+	whole                bool
 	hadFiles             bool  // the log existed on the local disk, so a missing path means that it was deleted
 	moved                *File // the log's file as found after a rename; a later file with that name is another log
 	former               *File // the file that had the log's path before the last rotation

@@ -37,17 +37,19 @@ type history struct {
 // describes a batch that an earlier append with that key stored. The entry's From and To are the range of record
 // numbers, in the input, that the batch covers.
 type share struct {
-	spans    []span        // the entries that the input has not reached yet, ordered by From
-	open     []span        // the entries that cover the partition's next record, newest first
-	intact   uint64        // the highest To among the entries whose records the log still has
-	refilled uint64        // the highest To among the entries of retries that rewrote records which the log had lost
+	spans  []span // the entries that the input has not reached yet, ordered by From
+	open   []span // the entries that cover the partition's next record, newest first
+	intact uint64 // the highest To among the entries whose records the log still has
+	// refilled is the highest To among the entries that overlap an earlier entry. A retry creates such an entry when it
+	// stores records again that the log had lost.
+	refilled uint64
 	last     batches.Entry // the key's newest entry; the next write fails if another process has added a newer one
 
 	skipped bool // the partition's previous record was stored already, and so was skipped
 	warned  bool // the warning that lost records were stored again has been given
 
 	records [][]byte // the records of the write that is being prepared
-	slots   []int    // the index of each of records in sequence.held
+	slots   []int    // for each element of records, its index in sequence.held
 }
 
 // span is a batch that an earlier append with the same idempotency key stored, and how far the repeated input

@@ -11,9 +11,9 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Repair makes a journal agree with the records that a repair of the log will leave. A later lookup of a key could not
-// notice the changes if a trim had deleted the records by then. The caller holds the writer's lock, and calls Compare
-// for each segment, then Finish, and then Apply.
+// Repair makes a journal of batches agree with the records that a repair of the log will leave. That cannot wait for a
+// later lookup of an idempotency key, because a trim may by then have deleted the records that show the changes. The
+// caller holds the writer's lock, and calls Compare for each segment, then Finish, and then Apply.
 //
 // A Repair keeps the entries of an interrupted append, because [Journal.Settle] later commits or removes them. The zero
 // value is the repair of a log without a journal.

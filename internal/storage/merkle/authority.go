@@ -33,10 +33,11 @@ type AgeMark struct {
 	Time time.Time
 }
 
-// ageMarks returns the age marks for c, which is about to be signed. Each one states that the records below an offset
-// existed at a time. The result allows every trim that c.Marks allow under p. A new mark is dated at the end of the
-// current period, a fraction of p.MaxAge. Later records of that period can then be added to the mark without changing its
-// time, which would delay the trim of its earlier records.
+// ageMarks returns the age marks for the checkpoint c, which is about to be signed. Each one states that the records
+// below an offset existed at a time. The result allows every trim that c.Marks allow under p. Time is divided into
+// periods that are a fraction of p.MaxAge long, and a new mark is dated at the end of the current one. The mark can
+// then be extended to later records of that period without a later date, which would delay the trim of its earlier
+// records.
 func (p *Policy) ageMarks(c *Checkpoint) []AgeMark {
 	marks := slices.Clone(c.Marks)
 	if p == nil || p.MaxAge == 0 {
@@ -59,13 +60,16 @@ func (p *Policy) ageMarks(c *Checkpoint) []AgeMark {
 // Authority is the state that results from replaying an audit log's signed history. It says which records may
 // be absent, and which changes were made without the key.
 type Authority struct {
-	Policy    *Policy // the latest signed policy; nil if there is none
-	Adoptions []Event // records that a writer found unsigned and signed, until the key holder accepts them; oldest first
+	Policy *Policy // the latest signed policy; nil if there is none
+	// Adoptions lists, oldest first, the ranges of records that a writer found without a signature and then signed. A
+	// range is removed when the key holder accepts it.
+	Adoptions []Event
 	Accepted  []Event // the key holder's approvals of partitions that were deleted, or that consumers may no longer read
 	Breach    *Event  // the first unauthorized trim that a writer found, until the key holder accepts it
 
 	trimmed uint64 // the key holder has authorized the absence of the records below this offset
-	away    Event  // the latest report of missing segments; the policy allows no trim past their start
+	// away is the latest event in which a writer reported missing segments. The policy allows no trim past their start.
+	away Event
 }
 
 // AuthorityAt replays the history that c signs. The result is as trustworthy as c. If the file
@@ -147,8 +151,8 @@ func (a *Authority) released(c *Checkpoint, now time.Time) (limit uint64) {
 // those records or later ones.
 func (a *Authority) Away(end uint64) bool { return a.away.From < min(a.away.To, end) }
 
-// MustKeep returns the offset from which absent records are a fault. Unlike [Authority.MayTrim],
-// it does not move past a trim that a writer has found to be unauthorized.
+// MustKeep returns the offset from which the log must still have its records. Unlike the result of [Authority.MayTrim],
+// it is never past the start of a trim that a writer has found to be unauthorized.
 func (a *Authority) MustKeep(c *Checkpoint, now time.Time) uint64 {
 	if a.Breach != nil {
 		return min(a.Breach.From, a.MayTrim(c, now))

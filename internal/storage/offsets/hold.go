@@ -19,7 +19,7 @@ type Hold struct {
 	Group string
 	Next  uint64
 	Log   position.ID // the ID of the log to which Next refers; "" if unknown
-	Check string
+	Check string      // the short hash of the record before Next; "" if unknown
 }
 
 // From returns the first offset that the group still needs. resume compares the group's position with the log.
@@ -135,8 +135,8 @@ var ErrNewHold = errors.New("a consumer group needs records that the trim would 
 // the offset of each group when the trim was planned. If a group now needs other records below start, Announce
 // changes nothing and returns [ErrNewHold].
 //
-// Every later change of the file sees the announcement in [File.Trims], so it can avoid the
-// offsets below start. An announcement does not prove that the records are gone.
+// Every later update of the offsets file sees the announcement in [File.Trims], so it can avoid the offsets below
+// start. An announcement does not prove that the records are gone.
 func Announce(p Paths, start, next uint64, known map[string]uint64) error {
 	key := p.Key(p.Partition)
 	check := func(f *File) error {

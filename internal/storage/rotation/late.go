@@ -17,7 +17,7 @@ type Left struct {
 // one.
 type LateError struct {
 	Log, Name string // the paths of the log and of the file
-	Size      int64  // where the records begin
+	Size      int64  // the position in the file at which the missed records begin
 }
 
 // Error describes the records.
@@ -42,7 +42,8 @@ func (w *Walker) CheckLeft(now bool) (Left, error) {
 	}
 	left.due = time.Now().Add(time.Second)
 	if left.file == nil {
-		// Report a failure only as a notice, because a damaged archive must not stop the reader.
+		// Report a failure only as a notice, because a damaged compressed file among the rotated ones must not stop the
+		// reader.
 		if err := examine(w.fsys, w.path, w.openLeft); err != nil {
 			w.notify(doubtf("%s: cannot check the previous file for late records: %w", w.path, err))
 		}

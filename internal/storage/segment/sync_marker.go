@@ -16,8 +16,8 @@ import (
 // marker is an extended attribute, which many file systems lack, so recovery ignores its errors, except that it warns
 // of EIO.
 
-// markerTail is a number of bytes. The position up to which a plain file is synced is saved with a checksum of that
-// many bytes before it. The checksum detects a file that was truncated and has grown again.
+// The position up to which a plain file is synced is saved with a checksum of the markerTail bytes before that
+// position. The checksum detects a file that was truncated and has grown again.
 const markerTail = 4096
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

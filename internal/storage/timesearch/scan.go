@@ -146,8 +146,8 @@ func (s *Search) scan(firstOnly bool) error {
 	return err
 }
 
-// WarnOfOlder raises a notice if a record older than s.Since follows offset, because
-// then no offset separates the older records from the newer ones.
+// WarnOfOlder raises a notice if a record older than s.Since comes after the given offset, which is that of the first
+// record at or after s.Since. No single offset then separates the older records from the newer ones.
 func (s *Search) WarnOfOlder(offset uint64) error {
 	from, end := offset, s.End
 	if s.surveyed && len(s.found) > 0 {
