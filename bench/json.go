@@ -40,10 +40,11 @@ func JSON(n int) *Set {
 // generator produces the same pseudo-random records in every run. It calls only Uint64 of its source, because
 // only that sequence is the same in every release of Go.
 type generator struct {
-	src    *rand.PCG
-	at     time.Time // the timestamp of the current record
-	count  int       // the number of records begun so far
-	spread int       // how many bytes longer than the mean the current standard record is
+	src   *rand.PCG
+	at    time.Time // the timestamp of the current record
+	count int       // the number of records begun so far
+	// spread is the length of the current record of the method standard, minus MeanRecord. It may be negative.
+	spread int
 }
 
 func newGenerator() *generator {

@@ -14,7 +14,9 @@ import (
 type mounted struct {
 	address string
 	backend *backend
-	prefix  string // the start of the URLs that it serves: address, plus a label if another connection serves the same address
+	// prefix is how the URLs that this connection serves begin. It is the address, plus a label if another connection
+	// has the same address.
+	prefix  string
 	unmount func()
 	users   int // the number of open Clusters that share the connection
 }

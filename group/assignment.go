@@ -4,9 +4,11 @@ import "slices"
 
 // share is the assignment of one member: all partitions in Own, plus a number of those in Free.
 type share struct {
-	Own  []int // the one partition that this member asked for, unless an older member asked for it too
-	Any  int   // number of partitions to claim from Free
-	Free []int // partitions that no member asked for by number; the members of the whole topic share them
+	Own []int // the one partition that this member asked for, unless an older member asked for it too
+	Any int   // number of partitions to claim from Free
+	// Free lists the partitions that no member asked for by number. The members that consume the whole topic divide
+	// them among themselves.
+	Free []int
 }
 
 // shareOf returns the partitions that the member with the ID self should hold. members must be sorted oldest
@@ -41,8 +43,8 @@ func shareOf(self string, numbers []int, members []MemberInfo) share {
 	return s
 }
 
-// surplus returns the held partitions that the member must release, because they are not in its
-// share or exceed the number that it may take from s.Free.
+// surplus returns the partitions in held that the member must release. It keeps those in s.Own, and up to s.Any of
+// those in s.Free.
 func (s share) surplus(held []int) []int {
 	var out []int
 	kept := 0

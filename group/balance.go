@@ -57,8 +57,8 @@ func (m *Member) run() {
 	}
 }
 
-// rebalance adjusts the member's partitions to its share once, and returns the delay until the next
-// time. The delay is short when partitions are missing, and grows while they stay missing.
+// rebalance adjusts the member's partitions to its share once, and returns the delay until the next time. The delay is
+// short when the member could not claim its whole share, and grows while that lasts.
 func (m *Member) rebalance() time.Duration {
 	if m.g.opts.NoCommit {
 		m.reportOnce(taskBalance, m.dropDeleted())
@@ -164,9 +164,8 @@ func (m *Member) balance(ctx context.Context) error {
 	return err
 }
 
-// liveMembers returns the live members, including this one. If the group's lock directory
-// was removed, the member announces itself again, and releases the partitions that others
-// could now claim.
+// liveMembers returns the live members, including this one. If the group's lock directory was removed, the member
+// registers itself there again, and releases the partitions that others could now claim.
 //
 // If the group is not in the offsets file, as when the log was deleted and created again, liveMembers fails
 // without creating directories. Lock directories without an offsets file would be taken to mean that the file was

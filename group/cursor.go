@@ -23,13 +23,16 @@ type cursor struct {
 	// A commit stores the hash of a delivered record, which the files no longer have if a backup was restored over
 	// them. In a local partition, the cursor therefore keeps a copy of the last record of each block that it
 	// reads.
-	claim     *claim // nil unless the log is a local partition
-	lastEnd   uint64 // the offset after last; 0 before the first read
-	last      []byte // copy of the last record of the latest block
-	connected bool   // no seek has happened since last was read, so the reader itself would detect a restore
+	claim   *claim // nil unless the log is a local partition
+	lastEnd uint64 // the offset after the record in last; 0 before the first read
+	last    []byte // copy of the last record of the latest block
+	// connected is set if c.r has not been moved by a seek since it read the record in last. The reader then detects a
+	// restored backup by itself.
+	connected bool
 }
 
-// idle reports whether the next record to deliver is the reader's next record.
+// idle reports whether the next record to deliver is simply the next one of c.r: no record was put back, no seek is
+// pending, and no finished record must be skipped.
 func (c *cursor) idle() bool { return !c.buffered && !c.seeking && len(c.acked) == 0 }
 
 func (c *cursor) seek(offset uint64) { c.target, c.seeking = offset, true }

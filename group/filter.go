@@ -12,8 +12,9 @@ import (
 	"example.com/jlq/reader"
 )
 
-// omits reports whether line is a blank line of a plain file, which is not delivered. A blank line of a partition
-// is delivered, because it is either a real record, which writer.Frame accepts, or stands in for a lost one.
+// omits reports whether line is a blank line of a plain file, which is not delivered. A blank line of a partition is
+// delivered, because it is either a real record, which the validation mode writer.Frame allows, or stands in for a lost
+// one.
 func (s *stream) omits(line []byte) bool { return s.plain && jsonl.IsBlank(line) }
 
 // beforeBlank returns how many records in the reader's buffer can be delivered in a row, starting with the one that was

@@ -145,9 +145,9 @@ func (g *Group) registerIn(ctx context.Context, file offsets.File, numbers []int
 	})
 }
 
-// startEntry returns the group's initial entry for a partition, at the offset that the argument to selects.
-// announced is the offset to which a running trim on a cluster will move the start, or 0.
-// startEntry waits for that trim.
+// startEntry returns the group's initial entry for a partition, with the offset that the [To] value selects. If a trim
+// is running on a cluster, announced is the offset at which the log will then start, and startEntry waits for that
+// trim. Otherwise announced is 0.
 func (g *Group) startEntry(ctx context.Context, number int, to To, announced uint64) (e offsets.Entry, err error) {
 	log, own, err := g.src.open(number, &g.opts)
 	if err != nil {

@@ -44,9 +44,9 @@ func checkBefore(log *reader.Log, next uint64) (string, error) {
 	return private.Of(log).CheckBefore(next)
 }
 
-// checks returns the short hashes of the records before the offsets next and end, for a commit. If
-// the log was rewritten since they were delivered, it returns an error that ends the claim, because
-// a hash of a new record would make the new records count as consumed.
+// checks returns the short hashes of the records before the offsets next and end, for a commit. If the log was
+// rewritten since those records were delivered, it returns an error, which makes the member give up the partition.
+// Committing the hash of a new record would make the new records count as consumed.
 func (s *stream) checks(next, end uint64) (check, endCheck string, err error) {
 	c := s.claim
 	s.mu.Lock()

@@ -75,9 +75,9 @@ func (s *source) log(number int) store.Location {
 // key returns the key of a partition in the offsets file.
 func (s *source) key(number int) string { return s.paths.Key(number) }
 
-// open opens a partition for reading. own reports whether the caller must close it. A last line
-// without a newline is not a record here: it may still grow, and its rest would never be delivered.
-// The returned log verifies no checksums, so delivery must read through a [reader.Log.View] that does.
+// open opens a partition for reading. own reports whether the caller must close it. A last line without a newline is
+// not a record here. It may still grow, and if it were delivered now, the rest of it never would be. The returned log
+// verifies no checksums, so delivery must read through a [reader.Log.View] that does.
 func (s *source) open(number int, o *Options) (log *reader.Log, own bool, err error) {
 	if s.shared != nil {
 		return s.shared, false, nil

@@ -8,8 +8,8 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// errRewritten ends a claim whose plain file was truncated or rewritten while it was read. The next claim checks
-// whether the committed offset is still valid in the new content.
+// errRewritten ends a member's claim of a plain file that was truncated or rewritten while it was read. The next claim
+// checks whether the committed offset is still valid in the new content.
 var errRewritten = errors.New("the file was truncated or rewritten")
 
 // errorState tracks the errors in delivering one partition, such as failed reads.

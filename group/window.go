@@ -10,7 +10,7 @@ import (
 type window struct {
 	next  uint64 // every record below it was delivered or skipped
 	slots []slot // delivered records, in order
-	head  int    // index of the first unfinished slot
+	head  int    // the index in slots of the first unfinished record
 	open  int    // number of unfinished records
 	bytes int64  // their total size
 }
@@ -39,7 +39,7 @@ func (w *window) tracked() int { return len(w.slots) - w.head }
 // pass records that every record below offset was delivered or skipped.
 func (w *window) pass(offset uint64) { w.next = max(w.next, offset) }
 
-// deliver adds a record after all earlier ones.
+// deliver starts tracking a delivered record as unfinished. Its offset must be above those of all earlier calls.
 func (w *window) deliver(offset uint64, size int64) {
 	if w.head == len(w.slots) {
 		w.slots, w.head = w.slots[:0], 0
@@ -107,12 +107,12 @@ func (w *window) extend(n uint64) {
 	w.next += n
 }
 
-// admits reports whether another record of size bytes may be in flight, if the number in flight is limited to records
-// and their total size to bytes. A record above the size limit is admitted alone.
+// admits reports whether another record of the given size may be put in flight. The parameters records and bytes limit
+// the number and the total size of the records in flight. A record above the size limit is admitted alone.
 func (w *window) admits(size int64, records int, bytes int64) bool {
 	return w.open == 0 || w.open < records && w.bytes+size <= bytes && w.tracked() < records*spanFactor
 }
 
-// spanFactor bounds the window's memory: delivery waits once spanFactor*Options.MaxInFlight records have been delivered
-// from the first unfinished one on.
+// spanFactor bounds the memory for tracking delivered records. Every record from the first unfinished one on is
+// tracked, and delivery waits once there are spanFactor*Options.MaxInFlight of them.
 const spanFactor = 64

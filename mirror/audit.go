@@ -8,8 +8,8 @@ import (
 )
 
 // sourceCheckpoint returns the checkpoint and the audit history of the source, and checks that they continue those of
-// the destination. It returns nil if the destination already has the source's checkpoint and its records, or if neither
-// is an audit log.
+// the destination. The checkpoint is nil if the destination already has the source's checkpoint and its records, or if
+// neither is an audit log.
 func (l *link) sourceCheckpoint() (c *merkle.Checkpoint, history []byte, err error) {
 	old := l.signed
 	switch c, err = l.from.checkpoint(); {

@@ -14,16 +14,16 @@ import (
 	"example.com/jlq/partition"
 )
 
-// overlap is the number of records that are compared before a copy resumes.
+// overlap is how many of the destination's last records are compared with the source before a copy resumes.
 const overlap = 1000
 
 // overlapObjects limits the objects that are read from object storage to compare the last records of both logs before a
 // copy resumes. The limit is needed because each earlier run may have stored an object with only one record.
 const overlapObjects = 4
 
-// compare loads the state of the destination into l, and checks that it is an earlier state of the
-// source. recovered means that the destination is open for writing, so that crash recovery has run.
-// If it is false, compare accepts a destination that is empty or has lines without index entries.
+// compare loads the state of the destination into l, and checks that it is an earlier state of the source. The
+// parameter recovered says that the destination is open for writing, and has therefore been through crash recovery. If
+// it is false, compare accepts a destination that is empty or has lines without index entries.
 func (l *link) compare(ctx context.Context, recovered bool) error {
 	dest, err := l.read(l.to, false)
 	if err != nil {
@@ -207,8 +207,8 @@ func (l *link) explainShortSource(ctx context.Context, end uint64) error {
 		return l.source.damaged(err)
 	}
 	if l.source.plain {
-		// A follower does not count a last line that lacks its newline, but an earlier run without Options.Follow may
-		// have copied that line. So count the records again, including such a line.
+		// With Options.Follow, the source does not count a last line that lacks its newline, but an earlier run without
+		// Options.Follow may have copied that line. So count the records again, including such a line.
 		all, err := l.read(l.from, false)
 		if err != nil {
 			return err

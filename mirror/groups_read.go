@@ -40,7 +40,8 @@ type snapshot struct {
 	groups      map[string]groupState
 	settings    partition.Config
 	settingsErr error // why the settings are unknown
-	ledger      ledger
+	// ledger records which offsets and settings a mirror has stored in this log.
+	ledger ledger
 
 	// These report whether the offsets file and the settings file exist. Removing the last group or
 	// setting leaves its file, so a missing file never existed or was lost.
@@ -64,9 +65,9 @@ type deadState struct {
 	redrive     []byte // content of redrive.json; nil without redrives
 }
 
-// portable returns a group's entries without the fields that apply only to the source's own consumers and files: Gen,
-// Held and the identity of a plain file. The count of that file's rotations stays, because dead letters refer to it.
-// The result is nil if entries is nil.
+// portable returns a group's entries without the fields that apply only to the source's own consumers and files: Gen
+// and Held, which describe a claim of the partition, and the identity of a plain file. The count of how often that file
+// was rotated stays, because dead letters refer to it. The result is nil if entries is nil.
 func portable(entries map[string]offsets.Entry) map[string]offsets.Entry {
 	entries = maps.Clone(entries)
 	for key, e := range entries {

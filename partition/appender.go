@@ -45,7 +45,8 @@ func (a fileAppender) append(_ context.Context, expect *uint64, data [][]byte, _
 	return storedRun(run{head.first, len(data)}, err), nil, err
 }
 
-// storedRun returns the part of the run all that was stored by an append that returned err.
+// storedRun returns the records that an append stored. The parameter all is the records that it tried to store, and err
+// is its error.
 func storedRun(all run, err error) run {
 	if err == nil {
 		return all

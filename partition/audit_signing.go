@@ -25,8 +25,9 @@ const (
 // signing passes the appended records to a signer. It hashes a copy of the bytes that
 // the writer stored, so an edit of the file before the next checkpoint is not signed.
 //
-// An exclusive writer hashes and signs in the background. A shared writer signs before it releases
-// the log's locks, or the next writer would take its records for the remains of a crash.
+// An exclusive writer, which has the log to itself, hashes and signs in the background. A shared writer, which takes
+// turns with other processes, signs before it releases the log's locks, or the next writer would take its records for
+// the remains of a crash.
 //
 // A checkpoint also says whether the log was closed cleanly. The effect of a power loss before each
 // step:
@@ -125,9 +126,9 @@ func (s *signing) signWith(change func(*merkle.Signer) error) error {
 	return s.err
 }
 
-// signOpen signs a checkpoint that no longer says that the log is closed. The writer calls it
-// before it stores records. An exclusive writer signs only the first time. A shared writer checks
-// each time, because another may have closed the log since.
+// signOpen signs a checkpoint that no longer says that the log is closed. The writer calls it before it stores records.
+// A writer that has the log to itself signs only the first time. One that shares it with other processes checks each
+// time, because one of those may have closed the log since.
 func (s *signing) signOpen() error {
 	if exclusive := s.quit != nil; exclusive && s.appending.Load() {
 		return nil
@@ -158,8 +159,8 @@ func (s *signing) signClosed(warn func(string)) error {
 	return err
 }
 
-// onlyFull reports whether the last signature failed because the disk was full, while every record
-// is already signed. The caller holds s.mu.
+// onlyFull reports whether the last attempt to sign failed on a full disk, but left no record unsigned. The caller
+// holds s.mu.
 func (s *signing) onlyFull() bool {
 	return vfs.IsDiskFull(s.err) && !s.stopped() && s.signer.Signed().Next() == s.signer.Next()
 }
@@ -206,9 +207,9 @@ func (s *signing) rotate(next *SigningKey) error {
 	return nil
 }
 
-// flush signs the pending records of an exclusive writer. It does nothing if s is nil or the log is
-// shared. A shared writer has signed each batch already, and could sign again only under the log's locks, which the
-// caller might not hold.
+// flush signs the records that are not signed yet. It does nothing if s is nil, or if the log is shared with writers in
+// other processes. A shared writer has signed each batch already, and could sign again only under the log's locks,
+// which the caller might not hold.
 func (s *signing) flush() error {
 	if s == nil || s.quit == nil {
 		return nil
@@ -216,8 +217,8 @@ func (s *signing) flush() error {
 	return s.sign()
 }
 
-// start starts the background loop of an exclusive writer, which runs until s is closed. The loop
-// hashes records as they arrive, and signs them after signDelay. It passes each new error to warn.
+// start starts the background loop for a writer that does not share its log. The loop runs until s is closed. It hashes
+// records as they arrive, and signs them after signDelay. It passes each new error to warn.
 func (s *signing) start(warn func(string)) {
 	s.wake, s.quit = make(chan struct{}, 1), make(chan struct{})
 	s.running.Go(func() {

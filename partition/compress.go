@@ -18,8 +18,7 @@ type CompressOptions struct {
 	// this offset.
 	Before *uint64
 
-	// Undo restores the plain files, byte for byte. A writer with
-	// [Options.Compress] compresses them again.
+	// Undo restores the uncompressed files, byte for byte. A writer with [Options.Compress] compresses them again.
 	Undo bool
 }
 

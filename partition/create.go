@@ -138,10 +138,9 @@ func (t *target) refuseNetworkDir(dir string) error {
 	return err
 }
 
-// refuseNewMember returns an error if a new numbered directory would lie in a topic that cannot
-// accept it: the topic has deleted that partition, or signing is involved and the topic could not
-// verify it. Package topic creates the directories of its own partitions, so this does not affect
-// them.
+// refuseNewMember returns an error if a new numbered directory would lie in a topic that cannot accept it: the topic
+// has deleted that partition, or the topic or the new partition is signed, and the topic could not verify that
+// partition. Package topic creates the directories of its own partitions, so this does not affect them.
 func (t *target) refuseNewMember() error {
 	number, numbered := offsets.ParsePartition(filepath.Base(t.local.Path))
 	if !numbered {

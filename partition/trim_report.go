@@ -42,10 +42,13 @@ func (s *jobStats) countTrim(plan *TrimPlan, err error) {
 // trimNotices lists the lasting conditions that keep a background trim from dropping segments. They are saved so that
 // each is logged only when it changes.
 type trimNotices struct {
-	err       string // the error of the trim; "" if it succeeded
-	holders   string // the names of the consumers that hold segments
-	misdated  bool   // a segment with recently modified files keeps a later, expired one from being dropped
-	overruled bool   // the signed policy of an audit log keeps more than the limits do
+	err     string // the error of the trim; "" if it succeeded
+	holders string // the names of the consumers that hold segments
+	// misdated is set if a segment is kept because its files were modified recently, although a later segment has
+	// expired.
+	misdated bool
+	// overruled is set if the signed policy of an audit log keeps segments that the retention limits would drop.
+	overruled bool
 }
 
 // logTrim logs the outcome of a background trim. It logs a lasting condition, such as an error or a consumer that still

@@ -82,7 +82,7 @@ func (in *input) reportFraming(f frame.Format) {
 	}
 }
 
-// trimmed returns err as a RangeError if retention removed the requested records.
+// trimmed returns the RangeError in err if it says that the requested records were trimmed, and otherwise nil.
 func trimmed(err error) *partition.RangeError {
 	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Gone() > 0 {
 		return e

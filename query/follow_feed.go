@@ -30,8 +30,8 @@ type feed interface {
 	Joined(path string, s *Source)
 }
 
-// final reports whether q follows a changing set of logs, and s is an old file that log rotation has left among them.
-// Such a file gets no more records.
+// final reports whether q follows a changing set of logs, and s is an old file among them that another program has
+// rotated (renamed). Such a file gets no more records.
 func (q *Query) final(s *Source) bool {
 	return q.frontEnd.feed != nil && q.frontEnd.feed.Rotated(s.path)
 }

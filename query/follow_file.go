@@ -26,7 +26,8 @@ type growingFile struct {
 	atEnd  func() (rotation.Step, error) // called at the end of the current file; normally calls growingFile.next
 	read   int64                         // the position of the next Read
 	limit  int64                         // the position at which reading stops, unless the file has a successor
-	left   bool                          // reading has moved to another file; Read returns io.EOF until this is cleared
+	// left is set when reading has moved on to another file. Read returns io.EOF until the caller clears it.
+	left   bool
 	waiter reader.Waiter
 }
 
@@ -40,7 +41,7 @@ func (g *growingFile) open(from rotation.Position, opts rotation.Options) (err e
 	return err
 }
 
-// openGrowing opens the file that d follows, for a query without a cursor.
+// openGrowing opens the file that d follows. It is for a query that has no Query.Cursor to resume from.
 func openGrowing(d *decoder) (*growingFile, error) {
 	g := &growingFile{run: d.query, path: d.source.path}
 	g.atEnd = func() (rotation.Step, error) {

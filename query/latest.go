@@ -24,9 +24,12 @@ type latest struct {
 
 // survivors describes the records of one log that Query.Latest keeps.
 type survivors struct {
-	member  int
-	path    string
-	offsets []uint64 // the ascending offsets of the records that are the last with their value
+	// member is the Record.Source of the log's records: its index among the logs that the query reads.
+	member int
+	path   string
+	// offsets lists, in ascending order, each record that is the last with its value in the field that Query.Latest
+	// names.
+	offsets []uint64
 
 	// valueless is the smallest span that holds all records without a value in the field. They are all kept, but a
 	// list of them would grow with the log.
@@ -78,7 +81,7 @@ func (l *latest) keeps(rec *Record) bool {
 	return s.keeps(rec.ID.Offset, rec.Data, rec.Origin, l.serial)
 }
 
-// name describes the stage for Query.Explain.
+// name describes Query.Latest in the plan that Query.Explain reports. It returns "" if l is nil.
 func (l *latest) name() string {
 	if l == nil {
 		return ""
@@ -86,8 +89,8 @@ func (l *latest) name() string {
 	return fmt.Sprintf("latest by %s (values: %d)", l.field, l.values)
 }
 
-// appendEntryOf appends to dst a keyEntry with the value that v reads from rec, for the first pass of
-// Query.Latest. It fails if rec is not valid JSON.
+// appendEntryOf appends to dst a keyEntry with the value that v reads from rec, for the scan in which Query.Latest
+// finds the last record with each value. It fails if rec is not valid JSON.
 func (r *run) appendEntryOf(dst []byte, rec *Record, v *valueReader) ([]byte, error) {
 	if _, err := v.read(rec, false); err != nil {
 		return dst, err

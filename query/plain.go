@@ -39,8 +39,8 @@ func (s *Source) pin() (_ *Source, release func(), err error) {
 	return Union(members...), release, nil
 }
 
-// reportUnread warns of each plain file that ends with an unfinished line within the range. Such a line is not an
-// error, because a query on a live log would then fail or succeed depending on when the writer flushes.
+// reportUnread warns of each plain file that ends with an unfinished line within the query's range. Such a line is not
+// an error, because a query on a live log would then fail or succeed depending on when the writer flushes.
 func reportUnread(inputs []*input) error {
 	for _, in := range inputs {
 		// A temporary copy of a stream needs no warning, because an unfinished line there is still being copied.
@@ -59,8 +59,8 @@ func reportUnread(inputs []*input) error {
 	return nil
 }
 
-// includesEnd reports whether the range could include the unfinished last line of a plain file, if
-// that line became a record. unread is its size in bytes.
+// includesEnd reports whether the range that the query selects could include the unfinished last line of a plain file,
+// if that line became a record. unread is the size of that line in bytes.
 func (in *input) includesEnd(unread int64) bool {
 	r := in.run
 	missing := func(offset uint64) bool {

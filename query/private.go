@@ -47,8 +47,8 @@ func (q *privateQuery) SetFeed(f feed) { q.frontEnd.feed = f }
 // can reuse them.
 func (q *privateQuery) SetCache(c *tally.Cache) { q.frontEnd.cache = c }
 
-// DeferGroups lets [Source.CountBy] leave Counts.Groups empty, for a caller that reads a few groups
-// at a time with [privateCounts.Slice]. A Group takes several times the memory of its key and count.
+// DeferGroups lets [Source.CountBy] leave Counts.Groups empty, for a caller that reads a few groups at a time with
+// [privateCounts.Slice]. That saves memory, because a Group takes several times the memory of its key and count.
 func (q *privateQuery) DeferGroups() { q.frontEnd.defersGroups = true }
 
 // SetPartition sets the partition number that s, a single file, has in record IDs and in Query.Spans.
@@ -58,7 +58,7 @@ func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
 // without a filter reads the records.
 func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.frontEnd.onMismatch = policy }
 
-// PassOverBlankLines makes the query omit the blank lines between records too, if it omits those at the end of a file.
-// It is for a caller that parses the results itself, or that sets Query.OnBad to [Fail] although the user did not ask
-// for that.
+// PassOverBlankLines makes a query that omits the blank lines at the end of a file also omit those between records. A
+// query that parses its records does so anyway, unless Query.OnBad is [Fail]. The method is therefore for a caller that
+// parses the results itself, or that chose Fail without being asked by the user.
 func (q *privateQuery) PassOverBlankLines() { q.frontEnd.passBlank = true }

@@ -20,8 +20,8 @@ const maxUncovered = 32 << 20
 // timesIndexed reports whether the search index has the timestamps that the query uses.
 func (in *input) timesIndexed() bool { return in.hasTimes(in.index) }
 
-// hasTimes reports whether index, which may be nil, has a usable block with times from the field that
-// the query uses.
+// hasTimes reports whether index, which may be nil, has the timestamps of the query's time field for at least one
+// usable block. A block is usable if none of its records was trimmed, or may be damaged or oversized.
 func (r *resolver) hasTimes(index *skipindex.Index) bool {
 	timed := func(b skipindex.Block) bool {
 		return b.Flags&skipindex.Timed != 0 && b.From >= r.start && !r.mustRead(b)
@@ -76,7 +76,8 @@ func (r *resolver) zonesOf(index *skipindex.Index) (zones []timesearch.Zone) {
 }
 
 // loadZones sets r.notes.Zones to the earliest and latest time of each block of the search index, if there is one, as a
-// search for the range times needs them. It does nothing if the loaded zones are valid for every range.
+// search for the range times needs them. It does nothing if they were loaded before, in a form that suits any time
+// range.
 func (r *resolver) loadZones(times reader.TimeRange) error {
 	if r.notes.Zones != nil && !r.zonesVary || r.noSearchIndex || !skipindex.Exists(r.log) {
 		return nil
@@ -105,9 +106,9 @@ func (in *input) between() ([]reader.Span, error) {
 				}
 			}
 		}
-		// If too many bytes would be read twice, test each record in a single pass instead. in.notes.Scattered is set only
-		// if the query allows that. The log must also have no damaged or oversized records, because such a pass would meet
-		// those outside the range too.
+		// If too many bytes would be read twice, test each record in a single pass instead. The query allows that if
+		// in.notes.Scattered is not nil. The log must also have no damaged or oversized records, because such a pass
+		// would meet those outside the range too.
 		if mixed > maxMixed && in.notes.Scattered != nil && !slices.ContainsFunc(in.index.Blocks, in.mustRead) {
 			return nil, errSequential
 		}

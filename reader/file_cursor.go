@@ -33,7 +33,7 @@ type fileCursor struct {
 	before []byte // the extra bytes that the last read returned
 }
 
-// init prepares the cursor for a read of l. c is the cursor that embeds r, and pool takes c back.
+// init prepares the cursor for a read of l. c is the cursor that embeds r, and is returned to pool after the read.
 func (r *fileCursor) init(l *fileSource, c cursor, pool *sync.Pool, p purpose) {
 	r.Reader.init(&l.Log, c, pool, p)
 	r.files = l
@@ -83,11 +83,11 @@ func (r *fileCursor) mayBeSaving(err error) bool {
 	return errors.Is(err, segment.ErrIndexMismatch) || isMissingSegment(err)
 }
 
-// entriesAhead returns the positions of up to n records from record k of the current segment, and
-// the end of the last one. It stops at the limit of the read. If it fails, the positions are nil.
+// entriesAhead returns the positions of up to n records from record k of the current segment, and the end of the last
+// one. It stops at the offset r.limit. If it fails, the positions are nil.
 //
-// The caller must have brought r.indexed up to date, and the n records must all be on one side of it.
-// Records beyond r.indexed are allowed only if r.log.live, the writer in this process, has written them.
+// The caller must have updated r.indexed, the number of records in the segment's index. Either all n records are in
+// the index, or none is. In the second case, r.log.live, the writer in this process, must have written them.
 func (r *fileCursor) entriesAhead(k, n uint64) ([]int64, error) {
 	n = min(n, r.limit-r.next)
 	if k >= r.indexed {
@@ -103,8 +103,8 @@ func (r *fileCursor) entriesAhead(k, n uint64) ([]int64, error) {
 // entriesBehind returns the positions of up to n records before record k of the current segment, and
 // the end of the last one. If it fails, the positions are nil.
 //
-// The caller must have brought r.indexed up to date, and the n records must all be on one side of it.
-// Records beyond r.indexed are allowed only if r.log.live, the writer in this process, has written them.
+// The caller must have updated r.indexed, the number of records in the segment's index. Either all n records are in
+// the index, or none is. In the second case, r.log.live, the writer in this process, must have written them.
 func (r *fileCursor) entriesBehind(k, n uint64) ([]int64, error) {
 	if k > r.indexed {
 		return r.unpublishedEntries(r.next-n, n), nil
@@ -188,8 +188,9 @@ func (r *fileCursor) readLinesBack(positions []int64, c coverage) error {
 	return nil
 }
 
-// readBytes reads the bytes [start, end) of seg into the block's buffer, with the byte before them.
-// For a small block, the same read also fills r.before with up to r.lead earlier bytes.
+// readBytes reads the bytes [start, end) of seg into r.block, with the byte before them, which should be a newline. For
+// a small block, the same read also fills r.before with up to r.lead earlier bytes, so that the cursor can check that
+// its previous record is unchanged.
 func (r *fileCursor) readBytes(seg *openSegment, start, end int64) (err error) {
 	at := max(start-1, 0)
 	var lead int64
@@ -226,8 +227,8 @@ func (r *fileCursor) checkLines() error {
 	return r.withinLimit(r.next)
 }
 
-// withinLimitBack drops the last oversized record of the block and all records before it. It returns
-// the error for that record if nothing remains.
+// withinLimitBack prepares r.block for a backward read. It drops the last record that exceeds the size limit, and all
+// records before it. It returns the error for that record if nothing remains.
 func (r *fileCursor) withinLimitBack() error {
 	limit := r.files.recordLimit()
 	if limit >= blockBytes {

@@ -43,7 +43,8 @@ func (l *Log) GetInto(dst []byte, offset uint64) ([]byte, error) {
 	if !ok {
 		return l.getWithReader(dst[:0], offset, forLookup)
 	}
-	// The first Get of a view relies on no earlier check, so that it notices an edit at once.
+	// The first Get of a view (see [Log.View]) relies on no earlier comparison of checksums, so that it notices an edit
+	// at once.
 	if l.isView && !partition.hasRead.Load() {
 		partition.hasRead.Store(true)
 		return l.getWithReader(dst[:0], offset, forLookup)
@@ -75,8 +76,8 @@ func (r *partitionCursor) loadRecord() error {
 	k := r.next - r.lease.seg.Base
 
 	// Look up the checksum now, unless an earlier Get has verified the record. A trim during the read could delete the
-	// checksum file. The set of verified records is fetched before the read too, so that a check of old bytes is never
-	// added to a set that was made for changed files.
+	// checksum file. Fetch the set of verified records before the read too. That set is replaced when the files change,
+	// and a check of the old bytes must not be added to the new set.
 	verified := r.verifiedRecords()
 	c := unchecked
 	if !verified.has(k) {
@@ -126,9 +127,9 @@ func (l *Log) getWithReader(dst []byte, offset uint64, p purpose) ([]byte, error
 	return dst, nil
 }
 
-// loadOne loads a block of only the record at offset. r.purpose.pointRead must be set, or a partition would load more
-// records. If the record is appended just after the read has missed it, loadOne tries again, because the error would
-// report bounds that include offset.
+// loadOne loads a block of only the record at offset. The caller must have set r.purpose.pointRead, or the cursor of a
+// partition would load more records. If the record is appended just after the read has missed it, loadOne tries again,
+// because the error would report bounds that include offset.
 func (r *Reader) loadOne(offset uint64) error {
 	for range maxAttempts {
 		r.next, r.limit = offset, offset+1

@@ -42,8 +42,8 @@ func (r *partitionCursor) leaveSealed(seg *openSegment) error {
 		return err
 	}
 	if n > r.segEnd-seg.Base {
-		// The next segment may be only the empty files of an abandoned roll. A new listing omits those, and seg then
-		// ends later.
+		// The next segment may be only the empty files of an abandoned roll. Listing the segments again omits those
+		// files, which moves the end of seg.
 		if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 			return err
 		}
@@ -163,8 +163,8 @@ type idleChecks struct {
 // missingFor is how long the active segment may be missing, as it is while an editor saves it.
 const missingFor = 3 * time.Second
 
-// checkFiles returns an error if the partition was removed, emptied or cut short while the reader
-// was at its end, because the open files would never grow. It checks once a second.
+// checkFiles returns an error if the partition was removed, emptied or cut short while the reader was at its end,
+// because the open files would never grow. It checks at most once a second.
 func (r *partitionCursor) checkFiles() error {
 	l, seg, idle := r.files, r.lease.seg, &r.idle
 	if idle.checked.IsZero() {

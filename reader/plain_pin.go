@@ -6,7 +6,8 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// pin holds a plain file open, so that a view keeps reading it after log rotation renames it.
+// pin holds a plain file open, so that a view of the log keeps reading that file after another program renames
+// (rotates) it.
 type pin struct {
 	seg  *openSegment
 	size int64 // the size of the file when it was pinned

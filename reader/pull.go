@@ -9,11 +9,12 @@ import (
 // turn. It is much cheaper than [iter.Pull2]. A Pull is not safe for concurrent use
 // and must be closed.
 type Pull struct {
-	r       *Reader
-	to      uint64 // the offset at which a forward read ends, or before which a backward read starts
-	back    bool   // the read goes backwards
-	started bool   // Next has resolved the range
-	err     error  // the error that ended the iteration
+	r    *Reader
+	to   uint64 // the offset at which a forward read ends, or before which a backward read starts
+	back bool   // the read goes backwards
+	// started is set by the first call to Next, which looks up the bounds of the range.
+	started bool
+	err     error // the error that ended the iteration
 }
 
 // Pull returns the records of [Log.Range] one call at a time. The range is resolved

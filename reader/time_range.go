@@ -69,10 +69,10 @@ type Span struct{ From, To uint64 }
 // result, OffsetAt raises a [Notice]; [Log.Between] excludes such records. It also raises
 // one if the order was only sampled, or if records without a usable time could change the result.
 //
-// OffsetAt ignores records without a timestamp and, if Options.Skip is set, unreadable
-// records. It returns [ErrNoTime] if the check for order finds no timestamp. A missing
-// segment is an error only if the result could be in it or within Slack records after it.
-// The same holds for damaged records. If every record is older than t, OffsetAt calls [Log.CheckEnd].
+// OffsetAt ignores records without a timestamp and, if Options.Skip is set, unreadable records. It returns [ErrNoTime]
+// if the check for order finds no timestamp. A missing segment is an error only if the result could be in it or within
+// Slack records after it. The same holds for damaged records. If every record is older than t, OffsetAt calls
+// [Log.CheckEnd] to check for records lost from the end of the log.
 func (l *Log) OffsetAt(ctx context.Context, t time.Time, field string) (uint64, error) {
 	return l.OffsetSince(ctx, TimeRange{Since: t, Field: field})
 }
@@ -129,9 +129,9 @@ func (l *Log) offsetSince(ctx context.Context, r TimeRange, verify bool) (uint64
 // of its predecessor, but damaged records just before the range are included. Records
 // before the first timestamp count as older than any time.
 //
-// The errors are those of [Log.OffsetAt]. A scan also fails if the result would have more
-// than 4,194,304 spans, and raises a [Notice] of unreadable records that it omits.
-// Between calls [Log.CheckEnd] unless the last record of a sorted log is later than r.
+// The errors are those of [Log.OffsetAt]. A scan also fails if the result would have more than 4,194,304 spans, and
+// raises a [Notice] of unreadable records that it omits. Between checks for records lost from the end of the log, as
+// [Log.CheckEnd] does, unless the log is sorted and its last record is later than r.
 func (l *Log) Between(ctx context.Context, r *TimeRange) ([]Span, error) {
 	start, next, err := l.Bounds(ctx)
 	if err != nil {

@@ -182,9 +182,10 @@ type hit struct {
 
 // newest keeps the newest matches of a search, as many as fit in a response.
 type newest struct {
-	limit     int // the most hits to keep
-	truncate  int // the most bytes of each record to send
-	added     int // the bytes added to the field hits since it was last cut down to what fits in a response
+	limit    int // the most hits to keep
+	truncate int // the most bytes of each record to send
+	// added is the number of bytes that were added to hits since that list was last shortened to fit in a response.
+	added     int
 	timeField string
 	hits      []*hit
 }

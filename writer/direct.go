@@ -123,7 +123,8 @@ func (w *Writer) afterWrite(records int) error {
 	return w.err // publish may have detected a change by another program
 }
 
-// syncIfDue requests a background sync if enough data is unsynced, or a roll is near.
+// syncIfDue requests a background sync if enough data is unsynced, or if the segment is nearly full, so that the roll
+// has little left to sync.
 func (w *Writer) syncIfDue() {
 	plain := w.owner.Save == nil
 	if w.end()-w.synced.position >= syncBytes || plain && w.live.Next()-w.synced.next >= syncEntries {

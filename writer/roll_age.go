@@ -37,7 +37,8 @@ func (w *Writer) createdAt() time.Time {
 	return w.rolling.created
 }
 
-// startRoller starts the goroutine that rolls an expired segment when no append does.
+// startRoller starts the goroutine that rolls the active segment at Options.SegmentAge, in case no append comes to do
+// so.
 func (w *Writer) startRoller() {
 	r := &w.rolling
 	r.timer.quit = make(chan struct{})
@@ -69,7 +70,8 @@ func (w *Writer) rollByAge() {
 	}
 }
 
-// rollIfExpired rolls an expired segment, and returns the delay until the next check.
+// rollIfExpired rolls the active segment if it has reached Options.SegmentAge, and returns the delay until the next
+// check.
 func (w *Writer) rollIfExpired() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

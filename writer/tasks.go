@@ -219,8 +219,8 @@ func (w *Writer) syncRecords() error {
 	return nil
 }
 
-// beginSync writes the pending index entries and returns the end of the records that a sync will
-// cover. It must precede the fdatasync, which may miss later writes.
+// beginSync writes the pending index entries and returns the end of the records that a sync will cover. It must be
+// called before the fdatasync starts, because that may miss later writes.
 //
 // unpublished is the error that left the index incomplete, such as a full disk. The caller must
 // then still sync the records, as the sync mode promises, but no other file.
@@ -244,8 +244,8 @@ func (w *Writer) syncedTo() syncPoint {
 	return w.synced
 }
 
-// syncFiles syncs the records, which end at to. If they are all published in the index, it then
-// syncs the index and the checksums, and saves the synced position.
+// syncFiles syncs the records, which end at to. If published is set, which says that they all have their index entries,
+// it then syncs the index and the checksums, and saves the synced position.
 func (w *Writer) syncFiles(to syncPoint, published bool) error {
 	if err := w.fsync(); err != nil {
 		return err

@@ -41,14 +41,16 @@ type Writer struct {
 	blockedAppends int           // number of appends that wait for exclusive access to end
 	atomics        []*atomicCall // the queue of atomic appends
 	leading        bool          // one of the callers is committing a group of appends
-	forming        *group        // the group that appends join; nil if there is none
+	forming        *group        // the appends that are gathering for the next commit; nil if there are none
 	spare          groupBuffers  // memory for the next group
 	buf            []byte        // the lines of an ungrouped batch that does not fit in the cache of recent records
 	ends           []int64       // the end position of each record of an ungrouped batch
 	synced         syncPoint     // the records and the index are durable up to here
 	dirty          dirty         // the age of the unsynced writes
-	bursts         idle.Bursts   // tells an append after an idle moment from one in a quick succession
-	rolling        rolling
+	// bursts detects the first append after a pause, which writes its index entries at once instead of waiting for
+	// others.
+	bursts  idle.Bursts
+	rolling rolling
 
 	tasks tasks
 }
@@ -218,8 +220,8 @@ func (w *Writer) Close() error {
 	return errors.Join(err, w.active.Close())
 }
 
-// tickets grant exclusive access to a Writer, which blocks all other appends, in the order of arrival. Otherwise a
-// goroutine that asks for it in a loop could starve Close.
+// tickets is the queue for exclusive access to a Writer, during which no other append runs. Callers are served in the
+// order of arrival. Otherwise a goroutine that asks for access in a loop could starve Close.
 type tickets struct {
 	next    uint64 // the ticket of the next caller
 	serving uint64 // the ticket that has exclusive access, or gets it next

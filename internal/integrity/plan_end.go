@@ -140,7 +140,8 @@ func (p *planner) canHold(size, records uint64) bool {
 type slot struct {
 	start, end int64
 	record     []byte // the record that survives in it, if any; valid until the next slot
-	continued  bool   // this line exists only because the previous one reached the length limit
+	// continued is set if a damaged line was too long for a record and was split, and this is not its first part.
+	continued bool
 }
 
 // slots divides a damaged range into lines. It stops early if p.err is set.

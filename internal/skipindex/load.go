@@ -24,8 +24,9 @@ type Index struct {
 	Blocks []Block
 	// Uncovered is the size of those records, in bytes.
 	Uncovered int64
-	// OtherTimeField reports that some time bounds are those of TimeField, not of the requested field,
-	// or that they follow the rules of an earlier release. OldTimes reports the second case.
+	// OtherTimeField reports that the earliest and latest times of some blocks do not suit the query. Either they come
+	// from the field that TimeField names, which is not the requested one, or an earlier release computed them by other
+	// rules. OldTimes reports the second case.
 	OtherTimeField bool
 	OldTimes       bool
 	TimeField      string
@@ -127,7 +128,9 @@ type Status struct {
 	Behind int64      // bytes of whole lines that no usable sidecar covers
 	Wrong  []*Problem // sidecars that are stale or damaged
 
-	OldTimes bool // an earlier release built a sidecar, whose time bounds are unusable until it is rebuilt
+	// OldTimes reports that an earlier release built a sidecar. The times in that sidecar are unusable until it is
+	// rebuilt.
+	OldTimes bool
 }
 
 // Check compares the whole search index with the records, so it also finds the edits

@@ -23,11 +23,13 @@ const MaxPathBytes = 1 << 10
 // work in parallel, profile parts of a log and combine them in order with
 // [Profile.Merge].
 type Profile struct {
-	records  uint64
-	most     int    // the limit on the number of paths
-	used     int    // the number of paths seen since Reset
-	kept     int    // the number of allocated nodes, including unused ones from before Reset
-	unpathed uint64 // the number of values skipped because there were too many paths, or theirs was too long
+	records uint64
+	most    int // the limit on the number of paths
+	used    int // the number of paths seen since Reset
+	kept    int // the number of allocated nodes, including unused ones from before Reset
+	// unpathed counts the values that were skipped because the profile had too many paths, or their own path was too
+	// long.
+	unpathed uint64
 	root     *node
 	escapes  bool   // the current record has a backslash
 	key      []byte // a buffer for an unescaped key

@@ -68,13 +68,17 @@ var valueDoubts = [...]fact{stringDoubts: stringAsNumber, textDoubts: textOrder,
 // field is a distinct path in a filter expression, or level(). The warnings about a filter refer to
 // fields.
 type field struct {
-	name     string
-	path     []step
-	bit      fieldSet // the set that contains only this field
-	word     anchored // the last key of path that is an ASCII word, in quotes, for a quick search; may be empty
-	uses     []use    // the field's occurrences in the expression
-	optional bool     // the expression tests the field with exists(), or it is level(), so no warning is given if records lack it
-	parent   bool     // the path of another field starts with this one
+	name string
+	path []step
+	bit  fieldSet // the set that contains only this field
+	// word is text to search for, as a quick test of whether a record may have the field. It is the last key of path
+	// that is an ASCII word, with its quotes, and may be empty.
+	word anchored
+	uses []use // the field's occurrences in the expression
+	// optional suppresses the warning that records lack the field. It is set for level(), and if the expression tests
+	// the field with exists().
+	optional bool
+	parent   bool // the path of another field starts with this one
 }
 
 // use is one occurrence of a field.

@@ -45,12 +45,16 @@ type criLines struct {
 	header  criHeader // the header of the current line
 	midLine bool      // the current line is being converted in pieces, and its header has been read
 	held    [3][]byte // the content that has not been written yet
-	split   [3]bool   // the stream's last line was partial and did not end in "}", so its record is unfinished
-	writing *[]byte   // the element of held whose record is partly written, or nil
+	// split is set for a stream whose record is unfinished: its last line was marked as partial, and did not end in
+	// "}".
+	split   [3]bool
+	writing *[]byte // the element of held whose record is partly written, or nil
 
-	found  *Format   // found.Unfinished is incremented for each record that the input cuts short
-	mark   marker    // reports the time in the header of each line that is written
-	starts [3][]Mark // for each record that begins in held, its position there and its time
+	found *Format // found.Unfinished is incremented for each record that the input cuts short
+	mark  marker  // reports the time in the header of each line that is written
+	// starts has an element for each record that begins in the field held, with its position in that buffer and its
+	// time.
+	starts [3][]Mark
 }
 
 func (l *criLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {

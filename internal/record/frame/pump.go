@@ -36,7 +36,9 @@ type pump struct {
 	sent   int    // the bytes of out that Read has returned
 	before int64  // the bytes of output that precede out
 
-	marks []Mark // the name and time that were stripped from each output line, until the caller collects them
+	// marks holds the source name and the time that the converter removed from each line, such as those in a prefix
+	// that Docker added. They stay here until the caller collects them.
+	marks []Mark
 }
 
 // marker gives an origin to the line that a converter is about to append to dst.

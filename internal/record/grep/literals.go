@@ -19,7 +19,9 @@ type literal struct {
 	fold     bool   // ignore case
 	nonASCII bool   // fold is set, and an occurrence may contain non-ASCII bytes
 	at       int    // the index of the anchor in text, or -1 to search for the whole string
-	partner  int    // if fold is set, the index of a second byte that is tested with the anchor; may equal at
+	// partner is used only if fold is set. It is the index in text of a second byte that the search tests together with
+	// the anchor. It may be the anchor itself.
+	partner int
 }
 
 // requiredLiterals returns sets of literals such that every match of re contains

@@ -28,8 +28,10 @@ type evaluator struct {
 	built    []byte   // the memory of the values that are not part of the record
 	computed computedRing
 	scratch  []byte
-	pushed   int   // the number of outputs for this record, which is limited
-	credit   int64 // the bytes of output that steps may still produce for this record, which bounds their time
+	pushed   int // the number of outputs for this record, which is limited
+	// credit is how many more bytes of output the steps may produce for this record. The limit bounds their running
+	// time.
+	credit int64
 
 	unsure  bool
 	failed  bool // the evaluator is unsure, and gojq must run the whole program

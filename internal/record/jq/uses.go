@@ -13,7 +13,7 @@ import (
 // uses is the result of a static analysis of a program.
 type uses struct {
 	variables []string   // the predefined variables, such as $offset, that the program uses
-	shapes    [][]string // constant keys of each object literal
+	shapes    [][]string // for each object literal in the program, its constant keys
 	names     []string   // the object keys that the program names, in source order
 	logs      bool       // the program calls debug or stderr
 	patterns  bool       // the program builds regular expressions at run time

@@ -102,9 +102,11 @@ const (
 // fieldRow lists field names that have the same role.
 type fieldRow struct {
 	role  role
-	under string // a prefix of every name
+	under string // a path, ending in a dot, to put before each name; may be empty
 	names string // the field names, separated by white space
-	scale scale  // for a level field, how its levels are numbered; for another field, the numbering that its presence implies
+	// scale says how log levels are numbered. For a level field, it applies to that field. Any other field with a scale
+	// identifies a logger, and scale applies to the level field of that logger.
+	scale scale
 }
 
 // knownField is a node in a tree of the field names that loggers write.

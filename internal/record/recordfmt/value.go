@@ -20,8 +20,10 @@ const (
 type value struct {
 	opts  *Options
 	style style
-	log   *logView // replaces this format if the first record looks like a service's log; nil once that is ruled out
-	buf   []byte
+	// log is the format that is used instead of this one if the first record looks like a log message of a service. It
+	// is nil once that is ruled out.
+	log *logView
+	buf []byte
 }
 
 func (v *value) append(dst []byte, rec *Record) ([]byte, error) {

@@ -40,11 +40,13 @@ type member struct {
 
 	// The remaining fields describe the temporary copy, and apply only if copied is set.
 	copied  bool
-	endless bool                  // the copy reads a pipe or follows a file, so it may never be complete
-	frozen  bool                  // the file can grow, but the copy does not follow it
-	stamp   vfs.Stamp             // the state of the file before it was copied, to detect later changes
-	stop    func(cause error)     // ends the copy early
-	outcome atomic.Pointer[error] // nil until the copy ends; it then points to the copy's error, which is nil on success
+	endless bool              // the copy reads a pipe or follows a file, so it may never be complete
+	frozen  bool              // the file can grow, but the copy does not follow it
+	stamp   vfs.Stamp         // the state of the file before it was copied, to detect later changes
+	stop    func(cause error) // ends the copy early
+	// outcome is nil while the copy is being made. It then points to the error that ended the copying, which is nil on
+	// success.
+	outcome atomic.Pointer[error]
 }
 
 func newLogSet(ctx context.Context, c *Config, notices *noticeLog, changed, onPanic func()) *logSet {

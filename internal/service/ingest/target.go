@@ -75,7 +75,9 @@ func (l *logTarget) append(ctx context.Context, b *Batch, total *Result) (stored
 // topicTarget appends to an open topic.
 type topicTarget struct {
 	*topic.Topic
-	refresh bool // reload the topic's list of partitions before each append; otherwise a change may go unnoticed for a second
+	// refresh makes each append reload the topic's list of partitions first. Without it, a change to that list may go
+	// unnoticed for a second.
+	refresh bool
 }
 
 func (t *topicTarget) route(r Routing) (target, error) {

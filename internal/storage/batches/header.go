@@ -17,11 +17,16 @@ const (
 // header starts the journal, in which each entry describes one appended batch. The header has the size of an entry, and
 // lies within one sector, so a power loss leaves its old or its new content.
 type header struct {
-	committed uint32         // the number of entries whose append has completed
-	pending   uint32         // the number of further entries, which belong to the write that intent describes
-	next      uint64         // an offset at or before which every entry ends, unless Entry.Lost is set
-	released  uint64         // entries below this offset were compared with their records before a trim
-	intent    segment.Intent // zero unless a write is in progress
+	committed uint32 // the number of entries whose append has completed
+	// pending is the number of entries after the committed ones. They belong to the unfinished write in the field
+	// intent.
+	pending uint32
+	// next is an offset that no batch extends beyond, except those whose Entry.Lost is set.
+	next uint64
+	// released is the offset below which the entries have been compared with their records. That is done before a trim
+	// deletes the records.
+	released uint64
+	intent   segment.Intent // zero unless a write is in progress
 }
 
 func (h header) encode() []byte {

@@ -44,9 +44,11 @@ type Event struct {
 	To   uint64    `json:"to"`            // end offset, exclusive
 	Key  string    `json:"key,omitempty"` // the public key from this event on
 
-	Policy    *Policy `json:"policy,omitempty"`    // the policy from this event on
-	Change    string  `json:"change,omitempty"`    // what was accepted; in an EventAdopt, ChangeAfterClose or empty
-	Partition *int    `json:"partition,omitempty"` // the partition whose change was accepted
+	Policy *Policy `json:"policy,omitempty"` // the policy from this event on
+	// Change is one of the Change constants. In an EventAccept, it says what the key holder accepted. In an EventAdopt,
+	// it is ChangeAfterClose or empty.
+	Change    string `json:"change,omitempty"`
+	Partition *int   `json:"partition,omitempty"` // the partition whose change was accepted
 }
 
 // currentKey returns the public key that is in use after events.
@@ -64,7 +66,7 @@ func ReadHistory(fsys vfs.FS, dir string, c *Checkpoint) ([]Event, error) {
 	return events, err
 }
 
-// HistoryAt is [ReadHistory] for a log in any backend. It also returns the signed text.
+// HistoryAt is [ReadHistory] for a log in any backend. It also returns the part of the history file that c signs.
 func HistoryAt(dir store.Location, c *Checkpoint) (events []Event, data []byte, err error) {
 	file := dir.Join(filename.History)
 	path := file.String()

@@ -129,7 +129,7 @@ func (p Parts) update(level int, end int64, hashes []byte) error {
 	})
 }
 
-// Add hashes lines, the next records, into the tree whose right edge is f, and durably stores the new hashes. It writes
+// Add adds the records in lines to the Merkle tree whose right edge is f, and durably stores the new hashes. It writes
 // the lowest level first, so a stored hash shows that those beneath it are stored too. Discard f after an error.
 func (p Parts) Add(f *Frontier, lines []byte) error {
 	size := f.size
@@ -161,9 +161,9 @@ func (p Parts) writeLevels(size int64, added *levels) error {
 	return nil
 }
 
-// CheckTrimAt checks that a log without segments can still be verified after a trim. The trim would move the log's
-// first offset from the parameter from to start. It returns nil if the trim is safe, or if dir is not an audit log.
-// Otherwise the error matches [ErrMismatch] and names the remedy.
+// CheckTrimAt checks that a log without segments can still be verified after a trim. The parameter from is the log's
+// first offset now, and start is its first offset after the trim. It returns nil if the trim is safe, or if dir is not
+// an audit log. Otherwise the error matches [ErrMismatch] and names the remedy.
 func CheckTrimAt(dir store.Location, from, start uint64) error {
 	c, err := CheckpointAt(dir)
 	switch {

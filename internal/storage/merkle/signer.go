@@ -139,8 +139,8 @@ func (s *Signer) push(level int, hash tlog.Hash) {
 // Join records in the next checkpoint that the log is the topic partition that m names.
 func (s *Signer) Join(m Member) { s.head.Member = m }
 
-// Adopt signs records that the writer found in the log instead of appending them, and
-// lists them in the history.
+// Adopt signs records that the writer did not append itself, but found unsigned in the log. It lists them in the audit
+// history.
 func (s *Signer) Adopt() error {
 	if s.signed == nil {
 		return s.signEvent(Event{Kind: EventInit, From: s.head.First, Key: s.key.public.text})
@@ -197,7 +197,8 @@ func (s *Signer) addEvent(e Event) error {
 
 func now() time.Time { return time.Now().UTC().Truncate(time.Second) }
 
-// Sign durably replaces the checkpoint, unless nothing has changed and no renewal is due.
+// Sign durably replaces the checkpoint, unless nothing has changed and Policy.SignInterval does not yet ask for a new
+// signature.
 //
 // The effect of a power loss before each step:
 //
@@ -269,8 +270,8 @@ func (s *Signer) sign(cosigners ...note.Signer) (err error) {
 	return writeSpare(fsys, s.dir, c.Note, s.perm)
 }
 
-// root returns the root of the first size leaves. All leaves must be flushed. size must not be below the last multiple of
-// 256 leaves, because earlier leaves are no longer in memory.
+// root returns the root hash that the tree had when it had the given number of leaves. That number must not be below
+// the last multiple of 256 leaves, because earlier leaves are no longer in memory. All leaves must have been flushed.
 func (s *Signer) root(size int64) (tlog.Hash, error) {
 	return tlog.TreeHash(size, tlog.HashReaderFunc(func(indexes []int64) (hashes []tlog.Hash, err error) {
 		hashes = make([]tlog.Hash, len(indexes))

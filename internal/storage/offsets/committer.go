@@ -72,10 +72,10 @@ func (c *Committer) lock() (unlock func()) {
 	return func() { <-c.turn }
 }
 
-// Append durably stores the entries that change sets. It usually costs one write to the journal and one sync,
-// whatever the number of groups, and offsets.json is updated within a second. change may be called twice. It may set
-// only the entries of partitions that the caller has claimed, and must not alter Entry.Gen, which identifies the claim.
-// After an error, readers may find the old or the new entries.
+// Append calls change, and durably stores the entries that it sets. It usually costs one write to the journal and one
+// sync, whatever the number of groups, and offsets.json is updated within a second. change may be called twice. It may
+// set only the entries of partitions that the caller has claimed, and must not alter Entry.Gen, which identifies the
+// claim. After an error, readers may find the old or the new entries.
 func (c *Committer) Append(change func(Entries) error) error {
 	defer c.lock()()
 	if _, local := c.paths.protocol.(lockAndRename); !local || c.mustReplace || c.closed {
@@ -101,9 +101,9 @@ func (c *Committer) Append(change func(Entries) error) error {
 	return c.replaceLocked(change)
 }
 
-// write locks offsets.json, and appends the entries that change sets to the journal without a sync. It reads offsets.json
-// again only if that file has changed. That is enough, because another process must claim a partition before it changes
-// the entry, and every claim replaces offsets.json.
+// write locks offsets.json, calls change, and appends the entries that it has set to the journal, without a sync. It
+// reads offsets.json again only if that file has changed. That is enough, because another process must claim a
+// partition before it changes the entry, and every claim replaces offsets.json.
 func (c *Committer) write(changed batch, change func(Entries) error) (err error) {
 	fsys := c.paths.inherit()
 	lock, err := takeLock(fsys, c.paths, c.perm)
@@ -172,8 +172,8 @@ func (c *Committer) reopen(fsys vfs.FS) error {
 	if err != nil {
 		return err
 	}
-	// Make the names of offsets.json and the journal durable. The process that created one of them may have been killed
-	// before it synced the directory.
+	// Make the directory entries of offsets.json and the journal durable. The process that created one of them may have
+	// been killed before it synced the directory.
 	return fsys.SyncDir(c.paths.Dir.Path())
 }
 
@@ -273,9 +273,9 @@ type openJournal struct {
 	version               version
 }
 
-// current returns the size of the journal, and reports whether both paths still name the open files, with
-// offsets.json unchanged. It reports false if the journal is a link, because an append would then change
-// another file.
+// current returns the size of the journal, and reports whether the paths of the journal and offsets.json still name the
+// open files, with offsets.json unchanged. It reports false if the journal is a link, because an append would then
+// change another file.
 func (o *openJournal) current(fsys vfs.FS, p Paths) (size int64, ok bool) {
 	if o == nil {
 		return 0, false

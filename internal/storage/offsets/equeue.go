@@ -116,8 +116,8 @@ func EncodeFlat(f *File, topic string) ([]byte, error) {
 }
 
 // Import registers the groups of the entries in the slice all, on the log at p. It converts their names to lower case,
-// and ignores their topics. check returns the [Entry.Check] of the record before next, or an error if the log is too
-// short.
+// and ignores their topics. The callback check returns the short hash ([Entry.Check]) of the record before offset next,
+// or an error if the log is too short.
 //
 // Import is idempotent. If an existing entry has a different offset, nothing is
 // imported and the error matches [ErrRegistered].

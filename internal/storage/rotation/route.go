@@ -11,8 +11,8 @@ import (
 // This file decides which file a reader was in, and which files follow it. It uses only a listing, and neither
 // the file system nor the clock.
 
-// copySlack is how much older a rotated copy may be than the last write to its original. A program keeps
-// writing between the copy and the truncation.
+// copySlack applies to a log that is rotated by copying its file and then truncating it. It is how much older the copy
+// may be than the last write to the original, which goes on receiving writes between the two steps.
 const copySlack = time.Minute
 
 // readPoint is the evidence of where a reader stopped: the [Fingerprint] that identifies its file, and a test of the
@@ -25,14 +25,16 @@ type readPoint struct {
 // route lists the files of a log that a reader has yet to read. For a route r, they are r.at, then r.later, and then the
 // current file.
 type route struct {
-	at       *Sibling   // the file in which the reader stopped, or nil if it is gone
-	later    []*Sibling // the rotated files that follow, without empty files and copies
-	rotated  bool       // the log was rotated since the reader stopped
-	noSeries bool       // the reader's file is not named like a rotated one, so r.later may be incomplete
+	at      *Sibling   // the file in which the reader stopped, or nil if it is gone
+	later   []*Sibling // the rotated files that follow, without empty files and copies
+	rotated bool       // the log was rotated since the reader stopped
+	// noSeries is set if the file in which the reader stopped is not among those that are named like rotated files. The
+	// list in later may then be incomplete.
+	noSeries bool
 
 	lost  error // records may be missing before the file r.at
 	gap   error // records may be missing between r.at and the next file
-	doubt error // r.at is one of two plausible files
+	doubt error // a warning that r.at may be the wrong file
 	err   error // a file on which the route depends cannot be read
 }
 
@@ -249,8 +251,9 @@ func (l *listing) outsideSeries(p readPoint, versions []*Sibling) route {
 	return r
 }
 
-// mayHaveExpired reports whether files that were rotated after m was recorded may have been deleted. Rotation deletes
-// the oldest first, so none is missing while the file that m identifies, or the one before it, exists.
+// mayHaveExpired reports whether the program that rotates the log may have deleted files that it rotated after a reader
+// saved m. That program deletes the oldest first, so none is missing while the file that m identifies, or the one
+// before it, exists.
 func (l *listing) mayHaveExpired(m Fingerprint) bool {
 	newer := filter(l.files, func(s *Sibling) bool { return s.modified() > m.Modified && !s.stray })
 	if len(newer) == 0 || m.Before == (priorFiles{}) && m.previousHead().HeadBytes == 0 || slices.ContainsFunc(l.files, m.sameFile) {

@@ -34,7 +34,7 @@ func (f *indexMatch) next() error {
 	return err
 }
 
-// line compares the end of l with the index, in which it should be entry n.
+// line compares the position at which l ends with the index, whose entry n should hold that position.
 func (f *indexMatch) line(n uint64, l *Line) error {
 	for !f.ended && f.entry < uint64(l.End) {
 		if err := f.next(); err != nil {
@@ -53,10 +53,10 @@ func (f *indexMatch) line(n uint64, l *Line) error {
 	return nil
 }
 
-// checkCount compares the end of the line l with the index. When the scan reaches the index entry s.countAt, the file
-// must have as many lines up to there as the index lists. If it does not, although at least half of the entries are
-// line ends, the index belongs to this file, and newlines were lost or added in durable records. checkCount reports
-// that as corruption, because a rebuilt index would give the records other offsets.
+// checkCount is called for each line l of a scan, and compares its end with the index. When the scan reaches the index
+// entry s.countAt, the file must have as many lines up to there as the index lists. If it does not, although at least
+// half of the entries are line ends, the index belongs to this file, and newlines were lost or added in durable
+// records. checkCount reports that as corruption, because a rebuilt index would give the records other offsets.
 func (s *surveyor) checkCount(l *Line) error {
 	if l.End > s.countAt.pos {
 		return nil

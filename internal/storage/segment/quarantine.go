@@ -161,9 +161,9 @@ func tornPosition(name, stem string) (position int64, ok bool) {
 	return position, err == nil
 }
 
-// Gap returns the quarantine file for the line [start, end) if a repair wrote that line to stand for a lost
-// record, and "" otherwise. Such a line is blank and lies in a quarantined range. data is the line without its
-// newline. If several files cover it, Gap picks the nearest start, and then the newest file.
+// Gap returns the quarantine file for the line [start, end) if a repair wrote that line to stand for a lost record, and
+// "" otherwise. Such a line is blank and lies in a quarantined range. data is the line without its newline. If several
+// files cover it, Gap picks the one whose range starts last, and among those the newest.
 func (a Quarantined) Gap(data []byte, start, end int64) string {
 	if len(a) == 0 || len(bytes.Trim(data, " ")) > 0 {
 		return ""

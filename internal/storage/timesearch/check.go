@@ -36,17 +36,18 @@ func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339Nano) }
 type Checked struct {
 	orderKey
 	basis
-	latest  time.Time
-	untimed bool
+	latest  time.Time // the latest timestamp that the check read
+	untimed bool      // a record that was read may have no usable time
 }
 
 // orderKey holds the parameters of a check of time order. A saved check applies only to a search with the same
 // ones.
 type orderKey struct {
-	times   Range // the time field and the tolerance for disorder; Since and Until are zero
+	times Range // the time field and the tolerance for disorder; Since and Until are zero
+	// byBytes is set if the search uses byte positions instead of offsets.
 	byBytes bool
-	small   bool
-	start   uint64
+	small   bool   // the log is small enough to check every record
+	start   uint64 // the offset or byte position at which the search starts
 }
 
 // checkLog checks that the log is ordered well enough for a binary search. It returns an *unorderedError if it
@@ -160,9 +161,9 @@ func (s *Search) checkBoundary(low, boundary uint64) error {
 	return s.checkSamples(&Order{peaks: make([]stamp, 0, len(chosen)*sampleRecords)}, chosen)
 }
 
-// samplesAround returns samples at growing distances from two offsets or byte positions: those of the first argument go
-// backward, and those of the second forward. They start just beyond the disorder that s.Slack tolerates, and end where
-// evenly spaced samples of the log suffice.
+// samplesAround chooses short runs of records to check, at growing distances backward from its first argument and
+// forward from its second. Both are offsets or byte positions. The samples start just beyond the disorder that s.Slack
+// tolerates, and end where evenly spaced samples of the log suffice.
 //
 // The samples detect a clock that was set back. A step back by n records' worth of time misleads a search only within n
 // records of that step. No gap between samples exceeds their distance from the starting point, so at a steady rate of
@@ -236,8 +237,8 @@ func (s *Search) checkSamples(o *Order, chosen []sample) error {
 	return nil
 }
 
-// checkPair returns an *unorderedError if older, the record with the earlier time, follows newer in the log by more
-// than the search tolerates: s.SlackTime if that is set, and otherwise s.Slack records.
+// checkPair takes two records that are out of order: older has the earlier time, but comes later in the log. It returns
+// an *unorderedError if they are further apart than s.SlackTime or, if that is not set, than s.Slack records.
 func (s *Search) checkPair(newer, older stamp) error {
 	if s.SlackTime > 0 {
 		if newer.time.Sub(older.time) <= s.SlackTime {
