@@ -133,8 +133,10 @@ func foreignText(c *merkle.Checkpoint, m *topic.Meta) string {
 // comparer is the state with which a verifier compares a partition with checkpoints that the auditor
 // saved earlier.
 type comparer struct {
-	stored  merkle.HashSource
-	agreed  int64  // the number of leading leaves whose stored hashes all equal those computed from the records
+	stored merkle.HashSource
+	// agreed is the number of records, from the start of the Merkle tree, whose stored hashes all equal the computed
+	// ones.
+	agreed  int64
 	matched uint64 // the records below this offset match the log's own checkpoint
 
 	// These fields describe the finding about the first record that is not as signed, if that record could only be
@@ -142,8 +144,9 @@ type comparer struct {
 	vague       int    // the index of that finding among the partition's problems
 	vagueFormat string // the finding's reason, with %s for the range; empty if there is no such finding
 
-	failures  map[string]int    // the number of findings about saved checkpoints, by kind
-	histories map[int]tlog.Hash // the hash of each prefix of the history, by its length
+	failures map[string]int // the number of findings about saved checkpoints, by kind
+	// histories maps a length n to the hash of the first n bytes of the audit log's signed history.
+	histories map[int]tlog.Hash
 }
 
 // failWithin reports records that contain the first difference, or that hide it.

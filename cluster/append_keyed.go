@@ -18,12 +18,14 @@ const guardedAttempts = 3
 // in the key's intent, from which any client can later find out whether it was stored.
 type keyedBatch struct {
 	batch
-	want      batches.Request
-	entry     keyEntry  // what the key will remember if this write is stored
-	key       *keyState // the key's state after the latest attempt
-	announced bool      // this write may already be in the key's intent, its list of appends that are about to be sent
-	conflicts int       // the number of attempts whose condition failed
-	refused   error     // the server's refusal, which is returned unless the log shows that records were stored
+	want  batches.Request
+	entry keyEntry  // what the key will remember if this write is stored
+	key   *keyState // the key's state after the latest attempt
+	// announced means that this append may already be in the key's intent, a stored list of appends about to be sent.
+	announced bool
+	// conflicts counts the attempts that the server rejected because the log was not in the state that they expected.
+	conflicts int
+	refused   error // the server's refusal, which is returned unless the log shows that records were stored
 }
 
 func (l *log) appendKeyed(r batches.Request) (batches.Entry, error) {

@@ -30,9 +30,9 @@ func (v *commitEntry) revert() {
 	v.next, v.check, v.progress = c.committed, c.check, c.progress
 }
 
-// commit stores which records are finished, in one replacement of the offsets file. Each of the streams delivers one
-// partition, and ends with an error if another member has taken that partition or its log was replaced. A partition
-// that cannot be read does not keep the others from being committed.
+// commit stores which records are finished, in one replacement of the offsets file. Each element of streams delivers
+// the records of one partition. Its delivery ends with an error if another member has taken that partition or its log
+// was replaced. A partition that cannot be read does not keep the others from being committed.
 func (m *Member) commit(streams []*stream) error { return m.commitWith(m.committer.Replace, streams) }
 
 // commitToJournal commits the partitions that the streams deliver, by appending to the journal of the
@@ -208,8 +208,8 @@ func (m *Member) drop(s *stream) error {
 	return s.release()
 }
 
-// updateEntry changes the entry of a claim. With Options.NoCommit, it changes a copy in memory.
-// The caller holds m.commitMu.
+// updateEntry applies change to the group's entry in the offsets file for the claimed partition c. With
+// Options.NoCommit, it changes a copy in memory instead. The caller holds m.commitMu.
 func (m *Member) updateEntry(c *claim, change func(*offsets.Entry)) error {
 	if m.g.opts.NoCommit {
 		change(&m.unsaved)

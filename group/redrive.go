@@ -16,9 +16,10 @@ import (
 // redrive is one partition's state for redriving dead letters, which means delivering them again on an operator's
 // request. The file redrive.json stores the requests and their outcomes.
 type redrive struct {
-	wanted     []uint64   // dead letters to deliver, by offset in the dead-letter partition
-	inFlight   int        // number of dead letters that are delivered and not finished
-	done       []uint64   // finished dead letters that redrive.json does not list as settled yet
+	wanted   []uint64 // dead letters to deliver, by offset in the dead-letter partition
+	inFlight int      // number of dead letters that are delivered and not finished
+	// done holds the redelivered dead letters that are finished, but not yet recorded as such in redrive.json.
+	done       []uint64
 	nextPoll   time.Time  // when to poll again
 	seen       store.Info // version of redrive.json that wanted was read from
 	failed     string     // last delivery error reported to the consumer
@@ -30,7 +31,7 @@ type redrive struct {
 // idle reports whether no dead letter is waiting for delivery.
 func (r *redrive) idle() bool { return len(r.wanted) == 0 }
 
-// redrivePoll is the polling interval for redrive requests.
+// redrivePoll is the interval at which a member looks for requests to deliver dead letters again.
 const redrivePoll = time.Second
 
 // pollRedrive updates redrive.json with the dead letters that were redelivered and finished, and loads new
@@ -83,7 +84,7 @@ func (s *stream) saveRedrive() error {
 	return nil
 }
 
-// loadRedrive reads the redrive requests if redrive.json has changed.
+// loadRedrive reads the requests to deliver dead letters again from redrive.json, if that file has changed.
 func (s *stream) loadRedrive() error {
 	info, err := s.dead.redriveFile().Stat()
 	if err != nil {

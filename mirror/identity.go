@@ -146,7 +146,8 @@ func (l *link) confirmSource(ctx context.Context) error {
 	return err
 }
 
-// noteID reports a destination that began as another log. start and end are the bounds of the source.
+// noteID checks a destination whose log ID conflicts with that of the source. It adds a finding, or logs a warning, if
+// the destination may not be a copy of the source. The source holds the offsets [start, end).
 func (c *checker) noteID(ctx context.Context, l *link, dest *openLog, start, end uint64) (err error) {
 	l.destID, err = private.Of(dest.Log).ID(ctx)
 	if err != nil || !replaced(l.destID, l.identity.Log) {

@@ -24,7 +24,8 @@ type Report struct {
 	Verdict  Verdict   // the worst of the findings, or Identical; 0 if the check failed
 	Compared uint64    // records that were read from both logs
 	Findings []Finding // in the order of partitions; at most 1,000 for each verdict
-	Omitted  int       // further findings
+	// Omitted is the number of findings that were left out of Findings because of its limit.
+	Omitted int
 }
 
 // Finding is a difference, damage, or a range that could not be compared. A range that is not compared because the

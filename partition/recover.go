@@ -22,8 +22,8 @@ type recovered struct {
 	report   RecoveryReport
 }
 
-// recoverAtOpen locks and recovers the log for Open. A shared writer waits for the locks, and any
-// other writer fails if they are taken.
+// recoverAtOpen locks and recovers the log for Open. If another process holds the locks, it waits if Options.Shared is
+// set, and otherwise fails.
 func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
 	try := func() (err error) {
 		r, err = o.recover()
@@ -45,9 +45,9 @@ func (o *fileOwner) recoverAtOpen() (r recovered, err error) {
 	return r, err
 }
 
-// recover locks the log and recovers it from any crash. It runs in Open, and again whenever a
-// shared writer finds the log in a state from which it cannot simply continue. After an error, the
-// caller must release the locks.
+// recover locks the log and recovers it from any crash. It runs in Open. If several processes write the log
+// (Options.Shared), it runs again whenever this one finds the log in a state from which it cannot simply continue.
+// After an error, the caller must release the locks.
 func (o *fileOwner) recover() (recovered, error) {
 	if o.local.Plain {
 		return o.recoverPlain()

@@ -114,8 +114,9 @@ type TrimPolicy struct {
 	// Do not sign limits that others can edit, such as those of [ReadConfig].
 	Sign bool
 
-	routine    bool            // the trim must stay within the signed policy of an audit log
-	brief      bool            // the plan omits the reasons for keeping segments that are within the limits
+	routine bool // the trim must stay within the signed policy of an audit log
+	// brief makes the TrimPlan omit its reasons for keeping the segments that exceed no limit.
+	brief      bool
 	background bool            // this is background retention on a cluster, which may drop less to save reads
 	ctx        context.Context // interrupts the trim of a log without segments; nil means never
 }

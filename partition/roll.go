@@ -85,9 +85,9 @@ func (o *fileOwner) nextSegment(old *segment.Active, base uint64) (*segment.Acti
 // errOverlappingFile reports a file that is not part of the log, but is named like a segment.
 var errOverlappingFile = errors.New("the file is named like a segment that overlaps the active segment; move it out of the directory")
 
-// listedPerRoll is the average number of segments that a roll may list when it checks the directory
-// for overlapping files. A larger directory is listed only every few rolls, so that n rolls take
-// O(n) time.
+// listedPerRoll limits the cost of checking, at a roll, that no stray file is named like a segment that overlaps the
+// active one. The check lists the directory. If that has more segments than this, some rolls skip the check, so that n
+// rolls take O(n) time.
 const listedPerRoll = 64
 
 // checkNoOverlap makes sure that no file is named like a segment between the offsets

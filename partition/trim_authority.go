@@ -18,10 +18,11 @@ const (
 
 // trimAuthority describes how far an audit log may be trimmed without the signing key.
 type trimAuthority struct {
-	limit    uint64 // dropping a record from this offset on is unauthorized
-	binds    bool   // the trim must stop at limit; otherwise passing it is only reported
-	away     bool   // the policy stops at limit because a writer found signed records missing there
-	stricter bool   // the limits of the trim are stricter than those of the signed policy
+	limit uint64 // dropping a record from this offset on is unauthorized
+	binds bool   // the trim must stop at limit; otherwise passing it is only reported
+	// away means that the signed policy allows no trim past limit, because a writer found signed records missing there.
+	away     bool
+	stricter bool // the limits of the trim are stricter than those of the signed policy
 }
 
 // trimAuthority returns how far a trim with policy may go in the audit log whose checkpoint is c.

@@ -99,9 +99,9 @@ func (t *trimmer) planStore(policy *TrimPolicy, holds []Hold, save bool) (TrimPl
 		}
 	}
 
-	// Find the offsets at which to divide the log. The retention limits select the records below the offset limit. Held
-	// records are those that a consumer group still needs. They are kept, except those below the offset override, which
-	// exceed MaxHeldBytes or MaxHeldAge.
+	// Find the offsets at which to divide the log. The variable limit is the offset below which retention wants to drop
+	// records. Those that a consumer group still needs are kept, unless they exceed MaxHeldBytes or MaxHeldAge. The
+	// variable override is the offset below which they do.
 	d.log.sizes, err = t.measure(ctx, state, policy, save)
 	if err != nil {
 		return TrimPlan{}, err

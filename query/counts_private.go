@@ -15,7 +15,7 @@ type (
 
 func (*privateCounts) Bind(c *Counts) *privateCounts { return (*privateCounts)(c) }
 
-// Len returns the number of groups.
+// Len returns the number of groups of records that were counted, including those that are built only on demand.
 func (c *privateCounts) Len() int {
 	if c.deferred == nil {
 		return len(c.Groups)

@@ -12,9 +12,9 @@ func (r *run) projectsInScan() bool {
 	return r.form.format != nil && r.Take.kind == takeAll && !r.JQ.program.Speaks() && r.JQ.maxScanWorkers() >= 2
 }
 
-// maxScanWorkers returns the most workers for a scan that runs the jq program. The text that they hold
-// counts against JQOptions.MaxMemory, which measures the whole heap. A scan holds two tasks for each
-// worker, and two more.
+// maxScanWorkers returns the most workers for a scan that runs the jq program. Their buffered output counts against
+// JQOptions.MaxMemory, which measures the whole heap. A scan holds the output of two tasks (batches of records) for
+// each worker, and of two more.
 func (j *JQ) maxScanWorkers() int {
 	const taskMemory = maxTaskText * 3 / 2 // A task holds its text, spare capacity and entries.
 	tasks := cmp.Or(j.opts.MaxMemory, jq.DefaultMemory) / taskMemory
@@ -30,9 +30,10 @@ type jqOutcome struct {
 // maxScanResults is the most jq results that a scan's worker formats for one record.
 const maxScanResults = 16 << 10
 
-// addResults runs the jq program on t.rec, and adds the formatted results to a bulk row, which stands for many
-// matches. It returns false if the record must instead go to the jq stage as a row of its own. If it also returns
-// an error, the program failed before any result, and that stage only has to report it.
+// addResults runs the jq program on t.rec, and adds the formatted results to a bulk row, which holds the output of many
+// matches. It returns false if the record must instead become a row of its own, on which a later stage of the query
+// runs the program. If it also returns an error, the program failed before any result, and that stage only has to
+// report the error.
 func (t *task) addResults() (added bool, err error) {
 	r := t.run
 	// A program that is not Direct is interpreted by gojq, which is slow. Leave it to the parallel jq stage if this

@@ -26,8 +26,8 @@ func (q *Query) timeOf(rec *Record) (time.Time, bool) {
 	return (*jsonl.Origin)(&rec.Origin).TimeOf(rec.Data, q.Times.Field)
 }
 
-// names returns, for each log that s combines, the Origin.Name of records whose line names no pod or service. That is
-// the name of the log's topic or file, or its path if another of the logs has the same name.
+// names returns a name for each log that s combines: that of its topic or file, or its path if another of the logs has
+// the same name. A record gets it as Origin.Name, unless its line names a pod or service.
 func (s *Source) names() []string {
 	sources := s.sources()
 	names, paths := make([]string, len(sources)), map[string]string{}
@@ -59,7 +59,7 @@ func (s *Source) names() []string {
 // position.
 type lineOrigins []frame.Mark
 
-// at returns the origin of the line at position, or nil. It drops those of earlier lines.
+// at returns the origin of the line at position, or nil. It removes the origins of earlier lines from m.
 func (m *lineOrigins) at(position int64) *jsonl.Origin {
 	for ; len(*m) > 0 && (*m)[0].Position <= position; *m = (*m)[1:] {
 		if (*m)[0].Position == position {

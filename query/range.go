@@ -222,8 +222,10 @@ type resolver struct {
 	start, next uint64 // the first retained offset, and the offset after the last record
 
 	noSearchIndex bool
-	zonesVary     bool             // the time bounds in notes.Zones suit only one search, so each must reload them
-	notes         timesearch.Notes // the settings for searches by time in log, and what they had to assume
+	// zonesVary means that notes.Zones, the earliest and latest time of each block of the search index, may have been
+	// merged to suit one time range. Each search by time must then load them again.
+	zonesVary bool
+	notes     timesearch.Notes // the settings for searches by time in log, and what they had to assume
 }
 
 // loadBounds sets r.start and r.next, unless they are already known.
@@ -316,7 +318,7 @@ func (s *Source) Spans(ctx context.Context, q *Query) (map[int]reader.Span, erro
 		} else {
 			timed = timed || span.To > 0
 		}
-		// A viewer's pages stop at the last readable record, so check here for records that are lost after it.
+		// An interactive viewer reads no further than the last readable record, so check here for lost records after it.
 		if err == nil && r.paging.interactive {
 			err = bounds.log.CheckEnd()
 		}

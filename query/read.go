@@ -63,7 +63,7 @@ func (in *input) backward(yield func(reader.Record, error) bool) {
 	}
 }
 
-// progressBytes is the amount read between two Scanned events of a serial read.
+// progressBytes is the number of bytes between two progress events (Scanned) when records are read one at a time.
 const progressBytes = 256 << 10
 
 // rows tests the given records against the query one at a time, and returns a row for each.
@@ -131,7 +131,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	return emit(out)
 }
 
-// copyBlocks emits each stored block of an input as one row that stands for all its lines.
+// copyBlocks reads an input in blocks of lines, and emits each block unchanged as one row.
 func (in *input) copyBlocks(emit func(*row) error) error {
 	var out row
 	for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {

@@ -171,7 +171,7 @@ func (r *run) chooseOffsets() map[*input]iter.Seq[uint64] {
 	return chosen
 }
 
-// dense reports whether a scan costs less than a point read for each sampled record.
+// dense reports whether scanning the input costs less than a point read (a separate read) of each sampled record.
 func (r *run) dense(in *input) bool {
 	const (
 		pointReadRecords = 8         // With an index, a point read costs as much as scanning this many records.

@@ -48,8 +48,8 @@ const (
 
 var le = binary.LittleEndian
 
-// add copies a record and its key into the pile. Of records with equal keys, the one with the lower
-// number sorts first.
+// add copies a record and its sort key into the pile. The argument number breaks ties: of records with equal keys, the
+// one with the lower number sorts first.
 func (p *pile) add(rec *Record, key []byte, number uint64) {
 	const rankBytes, labelBytes = 2 * 24, 160
 	if at := (label{rec.ID.Topic, rec.Origin.Name, rec.ID.Partition, rec.Source}); p.labels == nil || at != p.labels[p.lastLabel] {
@@ -90,8 +90,9 @@ func (p *pile) add(rec *Record, key []byte, number uint64) {
 	p.ranks = append(p.ranks, rank{headOf(key, number, 0), uint32(last), uint32(at)})
 }
 
-// headOf returns headSize bytes, starting at depth, of the concatenation of key and number. No key is
-// a prefix of another, so the number matters only among equal keys.
+// headOf returns the headSize bytes that start at byte index depth in a record's sort key followed by number, which
+// breaks ties. Missing bytes are zero. No sort key is a prefix of another, so two different keys always differ before
+// number is reached.
 func headOf(key []byte, number uint64, depth int) (head [headSize]byte) {
 	var tie [8]byte
 	// The shift keeps the low 40 bits, which are enough to number the records of any scan.
@@ -145,8 +146,8 @@ func (p *pile) compare(a, b rank) int {
 	return cmp.Or(bytes.Compare(aKey, bKey), cmp.Compare(aNumber, bNumber))
 }
 
-// A part with fewer than minRadixSort records is sorted by comparisons. One with fewer than
-// minParallelSort gets no goroutine of its own.
+// The radix sort divides the records into ever smaller parts. A part with fewer than minRadixSort records is sorted by
+// comparisons instead. One with fewer than minParallelSort gets no goroutine of its own.
 const minRadixSort, minParallelSort = 32, 8 << 10
 
 // sort sorts p.ranks in place, with a radix sort on up to workers goroutines. Each rank caches headSize bytes of its
@@ -210,7 +211,8 @@ func (p *pile) sort(workers int) {
 	others.Wait()
 }
 
-// prefetchBatch is the number of records whose cache misses can overlap.
+// prefetchBatch is the number of records that are loaded into the processor's cache together, so that their cache
+// misses overlap.
 const prefetchBatch = 32
 
 // prefetch loads the first n bytes of each record into the processor's cache. Sorted records are scattered in

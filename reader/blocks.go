@@ -34,8 +34,8 @@ func (l *Log) Blocks(from, to uint64) iter.Seq2[Lines, error] {
 	}
 }
 
-// blocks yields the blocks up to the limit of the read. err is the result of the caller's attempt to set that limit. If
-// it is not nil, blocks yields only that error, or nothing for io.EOF.
+// blocks yields blocks of lines up to the offset at which r is set to stop. err is the result of the caller's attempt
+// to set that offset. If err is not nil, blocks yields only that error, or nothing for io.EOF.
 func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 	if o := &r.log.opts; o.Skip == nil && o.SkipLarge != nil {
 		r.skip = onlyLarge(func(d Damage) error {

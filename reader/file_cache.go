@@ -121,7 +121,8 @@ func (c *fileCache) appendSegments(open []*openSegment, l *fileSet) []*openSegme
 	return open
 }
 
-// retain returns a reference to the slot's segment, or nil if it is not open.
+// retain returns the open files of the segment that s stands for, or nil if they are not open. It adds a reference to
+// them, which the caller must release.
 func (s *slot) retain() *openSegment {
 	for seg := s.seg.Load(); seg != nil; seg = s.seg.Load() {
 		if n := seg.refs.Load(); n > 0 && seg.refs.CompareAndSwap(n, n+1) {
@@ -154,13 +155,13 @@ func (l *lease) set(seg *openSegment) {
 // readable, but its disk space is not freed until it is closed.
 const sweepInterval = time.Minute
 
-// sweeper periodically frees the mappings that a log no longer reads, and closes files that were deleted or replaced.
+// sweeper periodically frees the memory mappings that a log no longer reads, and closes deleted or replaced files.
 type sweeper struct {
 	mu    sync.Mutex // held during a sweep, so that Close waits for it
 	timer *time.Timer
 }
 
-// start starts the sweeps unless they are running.
+// start begins to release the unused memory mappings and stale files of l periodically, unless that has already begun.
 func (s *sweeper) start(l *fileSource) {
 	if !s.mu.TryLock() {
 		return // Whoever holds the lock is starting the sweeps, sweeping, or closing the log, so no start is needed.
@@ -188,7 +189,7 @@ func (s *sweeper) stop() {
 	}
 }
 
-// releaseIdle drops the mappings of segments that are not open and were not read since its previous call.
+// releaseIdle drops the memory mappings of segments that are not open and were not read since releaseIdle last ran.
 func (l *fileSource) releaseIdle() {
 	for _, s := range l.layout.Load().slots {
 		if m := s.mapping.Load(); m != nil && !m.used.Swap(false) && s.seg.Load() == nil {

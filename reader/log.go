@@ -22,7 +22,9 @@ type Log struct {
 	opts   Options
 	ctx    context.Context // ends when the log is closed; in a view, it is the view's context
 	isView bool
-	pin    *pin // the open plain file that a view reads even after a rotation; nil to follow the path
+	// pin is the open plain file that a view keeps reading even after another program has renamed or replaced it. If
+	// pin is nil, reads use the file that is now at the path.
+	pin *pin
 
 	unordered  func(reason error) error // is told that a large log is not in time order; nil raises a notice
 	onMissed   func(reason error)       // is told that a follower may have missed records; nil raises a notice

@@ -81,9 +81,9 @@ func (s *openSegment) cachedCoverage(k uint64) coverage {
 	return coverage{}
 }
 
-// cachePage caches a page of checksums that was just read, and returns those around record k. If that
-// read failed with err, the records are read without checksums after a notice. Only a lack of file
-// descriptors is an error.
+// cachePage caches page, a run of checksums that was just read from the checksum file, and returns those around record
+// k. err is the error of that read. It causes only a notice, and the records are then read without checksums, unless it
+// reports a lack of file descriptors.
 func (r *fileCursor) cachePage(k uint64, page checksum.Blocks, err error) (coverage, error) {
 	seg := r.lease.seg
 	if vfs.Exhausted(err) {
@@ -154,7 +154,7 @@ func (c *keptChecksums) set(f *checksum.File) error {
 	return f.Close()
 }
 
-// page returns the checksums around record k from the kept file, or nil if there is none.
+// page returns the checksums around record k from the checksum file that c keeps open, or nil if c has no file.
 func (c *keptChecksums) page(k uint64) (checksum.Blocks, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,13 +199,14 @@ func (c coverage) find(k uint64) int {
 	return sort.Search(len(c.sums), func(i int) bool { return c.sums[i].Next > k })
 }
 
-// only returns the coverage of c.sums[first] through c.sums[last].
+// only returns c narrowed to the checksums c.sums[first] through c.sums[last], and to the records that they cover.
 func (c coverage) only(first, last int) coverage {
 	return coverage{from: c.sums[first].First, to: c.sums[last].Next, sums: c.sums[first : last+1]}
 }
 
-// ahead narrows c for a read that starts with record from and ends before record to, or earlier. The
-// result has the whole checksum blocks in that range, or else the one that holds record from.
+// ahead narrows the checksums c for a forward read of at most the records [from, to). The result has the whole checksum
+// blocks in that range. If there are none, or the range starts inside a block, it has only the block that holds the
+// first record.
 func (c coverage) ahead(from, to uint64) coverage {
 	if len(c.sums) == 0 {
 		return c
@@ -217,8 +218,9 @@ func (c coverage) ahead(from, to uint64) coverage {
 	return c.only(first, max(first, c.find(to)-1))
 }
 
-// behind narrows c for a read that ends before record to and starts with record from, or later. The
-// result has the whole checksum blocks in that range, or else the one that holds record to-1.
+// behind narrows the checksums c for a backward read of at most the records [from, to). The result has the whole
+// checksum blocks in that range. If there are none, or the range ends inside a block, it has only the block that holds
+// record to-1.
 func (c coverage) behind(from, to uint64) coverage {
 	if len(c.sums) == 0 {
 		return c

@@ -134,7 +134,8 @@ func (l *Log) truncated() error {
 			segment.ErrIndexMismatch, ErrTruncated, cause, meta.Synced.Position, min(end, size))}
 }
 
-// skipEnd calls CheckEnd. If the number of lost records is known and skip is not nil, skip decides whether their loss is an error.
+// skipEnd returns an error if records are lost at the end of the log. If their number is known and skip is not nil,
+// skip decides whether the loss is an error.
 func (l *Log) skipEnd(skip func(Damage) error) error {
 	err := l.CheckEnd()
 	if e, ok := errors.AsType[*segment.CorruptError](err); ok && e.Records > 0 && skip != nil {
@@ -231,7 +232,8 @@ func (l *Log) Ahead() (uint64, error) {
 	return claimed - min(claimed, n), nil
 }
 
-// validRecords returns the number of records up to the segment's last valid entry.
+// validRecords returns the number of records in the segment's index, less any at its end whose entries are invalid. An
+// index entry is valid if it is greater than its predecessor and follows a newline in the records file.
 func (l *fileSource) validRecords(seg *openSegment) (uint64, error) {
 	n, err := seg.recount()
 	if err != nil {
@@ -243,12 +245,12 @@ func (l *fileSource) validRecords(seg *openSegment) (uint64, error) {
 // BehindLimit is the maximum number of bytes that [Log.Behind] reads.
 const BehindLimit = 64 << 20
 
-// settle is how long lines must remain unindexed to be counted. It is well above the 2
-// ms for which a writer may defer their index entries.
+// settle is how long lines at the end of a segment must remain outside the index before Log.Behind reports them. It is
+// well above the 2 ms for which a running writer may defer their index entries.
 const settle = 20 * time.Millisecond
 
-// settleAtomic is how long the lines of an atomic append must remain unindexed to be counted. Its writer
-// may have to sync 32 MiB first.
+// settleAtomic is how long the lines of an atomic append must remain outside the index before Log.Behind assumes that
+// their writer has crashed. A running writer may have to sync 32 MiB before it indexes them.
 const settleAtomic = 2 * time.Second
 
 // Behind returns the number and total size of the complete lines after the end of
@@ -264,7 +266,8 @@ func (l *Log) Behind() (lines uint64, size int64, err error) {
 	return lines, size, err
 }
 
-// Unpublished is [Log.Behind], and also returns the size of a partly written atomic batch.
+// Unpublished counts the complete lines after the end of a partition's index and their bytes, as [Log.Behind] does. It
+// also returns unfinished, the size of a partly written atomic batch.
 func (l *privateLog) Unpublished() (lines uint64, size, unfinished int64, err error) {
 	files, ok := (*Log)(l).externalPartition()
 	if !ok {

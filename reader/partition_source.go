@@ -11,8 +11,9 @@ import (
 type partitionSource struct {
 	fileSource
 
-	// hasRead is set by the first Get of this Log; copies of a Log that share its files each have their own flag. That
-	// Get relies on no earlier check of a checksum, so that a request for one record notices an edit at once.
+	// hasRead is set by the first call of Get on this Log. Each copy of a Log that shares its files has its own flag.
+	// The first Get compares the record's checksum even if an earlier read has done so, so that a request for one
+	// record notices an edit at once.
 	hasRead atomic.Bool
 }
 
@@ -129,9 +130,9 @@ func (l *partitionSource) lastSegmentEnd(ly *layout) (next uint64, more bool, er
 	return next, more, err
 }
 
-// metaAhead reports whether partition.json has a later segment or a later start than ly. The segment files alone do not
-// show that if the next segment is missing, compressed or trimmed, or if a trim was killed before it deleted a segment.
-// partition.json is read only if it has changed.
+// metaAhead reports whether partition.json names a later segment or a later start offset than ly, the cached list of
+// segments. Looking for segment files would miss such a change if the next segment is missing, compressed or trimmed,
+// or if a trim was killed before it deleted a segment. partition.json is read only if it has changed.
 func (l *partitionSource) metaAhead(ly *layout) (bool, error) {
 	info, err := l.opts.FS.Stat(l.metaPath)
 	if err != nil {

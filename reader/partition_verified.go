@@ -25,7 +25,8 @@ type verifiedSet struct {
 	created  time.Time
 	rec, idx vfs.Stamp
 
-	confirmed atomic.Int64 // the age of the set when the files were last examined
+	// confirmed is the time from created until the files were last checked for changes, in nanoseconds.
+	confirmed atomic.Int64
 }
 
 const (
@@ -39,8 +40,9 @@ const (
 	// the file's times alone, as a failing disk does.
 	forgetAfter = time.Minute
 
-	// recheckBytes limits the cost of forgetting the set of a growing file. The set lives for one period of
-	// recheckAfter for each recheckBytes of the file, so the work of refilling it does not grow with the file.
+	// recheckBytes sets how long the verifiedSet of a growing file lives: one period of recheckAfter for each
+	// recheckBytes of the file. A larger set takes more work to refill, but expires less often, so the work per second
+	// stays the same.
 	recheckBytes = 64 << 20
 )
 
@@ -141,8 +143,9 @@ func (s *openSegment) renewVerified() (v *verifiedSet) {
 	return v
 }
 
-// addVerified adds the records [c.from, c.to), which share a checksum or have none, to v if the Get of one of them has
-// shown that all are intact. v may be nil.
+// addVerified is called after Get has read one of the records [c.from, c.to), which share a checksum or have none. If
+// that read has shown that all of them are intact, it adds them to v, the set of records that need no further check. v
+// may be nil.
 func (r *fileCursor) addVerified(v *verifiedSet, c coverage) {
 	if v == nil || c.unknown || r.wrongSize {
 		return

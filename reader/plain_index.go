@@ -15,8 +15,9 @@ import (
 
 // This file decides whether the index next to a plain file can be trusted.
 
-// checkIndex decides whether to use the index of a newly opened segment. The index of a partition, or
-// of a writer in this process, is always used. That of another program's file may predate a rewrite.
+// checkIndex decides whether to use the index of a newly opened segment. It always trusts the index of a partition, or
+// of a log that this process writes. It checks the index of a plain file that another program writes, because that
+// program may have rewritten the file since it was indexed.
 func (l *fileSource) checkIndex(seg *openSegment) error {
 	seg.useIndex = seg.Idx != nil
 	n, err := seg.recount()

@@ -245,8 +245,8 @@ type attempts struct {
 	start, last uint64 // the first offset of the log and the base of its last segment, at the previous attempt
 }
 
-// another counts an attempt, and reports whether the count is still within the limit most. It restarts the count if ly,
-// the current list of segments, shows a roll or a trim since the previous attempt.
+// another counts an attempt, and reports whether the count is still no greater than the argument most. It restarts the
+// count if ly, the current list of segments, shows a roll or a trim since the previous attempt.
 func (t *attempts) another(ly *layout, most int) bool {
 	start, last := ly.start, uint64(0)
 	if s := ly.last(); s != nil {

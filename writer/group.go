@@ -27,7 +27,7 @@ type group struct {
 	lead chan struct{} // the caller that receives from it becomes the leader
 }
 
-// groupBuffers is the memory of a finished group, for reuse.
+// groupBuffers holds the buffers of a batch that has been committed, for reuse by the next batch.
 type groupBuffers struct {
 	buf  []byte
 	ends []int64
@@ -107,14 +107,14 @@ func (w *Writer) join(data [][]byte) (g *group, at int, err error) {
 	return g, at, nil
 }
 
-// fits reports whether a group has room for a number of records of size bytes in total.
+// fits reports whether one batch can hold this many records, whose lines have size bytes in total.
 func (w *Writer) fits(records int, size int64) bool {
 	limit := w.opts.SegmentRecords
 	return size <= w.batchLimit && (limit == 0 || uint64(records) <= limit)
 }
 
-// commitForming closes g to further callers and commits it. It then wakes one of the callers that wait in the next
-// group, which commits that group.
+// commitForming stops further appends from joining the batch g, and commits it. If appends are waiting in the next
+// batch, it then wakes one of their callers to commit that batch.
 func (w *Writer) commitForming(g *group) {
 	lockErr := w.lockShared() // other callers can still add records to g during this wait
 	w.mu.Lock()
@@ -142,8 +142,9 @@ func (w *Writer) commitForming(g *group) {
 	}
 }
 
-// commit stores a group, after a roll if one is due, and sets its result. The caller was chosen to commit for the whole
-// group, or has exclusive access, so one commit runs at a time. The caller does not hold mu.
+// commit stores g, a batch of records from concurrent appends, after a roll if one is due, and sets g.result. The
+// caller was chosen to commit for all those appends, or has exclusive access, so one commit runs at a time. The caller
+// does not hold mu.
 func (w *Writer) commit(g *group) {
 	err := w.checkOwner()
 	if err == nil && w.owner.Storing != nil {
@@ -282,8 +283,8 @@ func (w *Writer) syncBatch(g *group) error {
 	return nil
 }
 
-// syncRollback syncs the truncation that has undone a failed write, and returns that failure, err.
-// Otherwise a power loss could restore the failed write after records that were acknowledged later.
+// syncRollback syncs the truncation that has undone a failed write, and returns err, the error of that write. Without
+// the sync, a power loss could bring back the failed write after records that were acknowledged later.
 func (w *Writer) syncRollback(g *group, err error) error {
 	if errors.Is(err, segment.ErrUncertain) || !w.syncs(g) {
 		return err

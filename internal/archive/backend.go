@@ -21,12 +21,14 @@ import (
 // backend presents the logs of a bucket under the names of the local layout. topic.json and
 // audit.checkpoint are not objects, but fields of a log's catalog.
 type backend struct {
-	address     string
-	objects     Objects
-	cache       cache
-	hidden      func(key, fault string) // if not nil, is called when an earlier version of an object stands in for a faulty current one
-	scanning    atomic.Int64            // the number of active cursors, which share the memory for reading ahead
-	conditional atomic.Bool             // the store has been shown to enforce conditional writes
+	address string
+	objects Objects
+	cache   cache
+	// hidden, if not nil, is called when the current version of an object is faulty and an earlier version is read
+	// instead.
+	hidden      func(key, fault string)
+	scanning    atomic.Int64 // the number of active cursors, which share the memory for reading ahead
+	conditional atomic.Bool  // the store has been shown to enforce conditional writes
 }
 
 // Mount makes objects serve the URLs that start with address, such as s3://bucket. See [store.Mount].

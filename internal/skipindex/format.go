@@ -75,14 +75,18 @@ type header struct {
 	end       int64 // the position in the file at which the committed blocks end
 	stamp     stamp
 	timeField string
-	oldTimes  bool // an earlier release computed the time bounds, so only the words can be used
+	// oldTimes means that an earlier release computed the blocks' earliest and latest times. Those are ignored, and
+	// only the index of words is used.
+	oldTimes bool
 }
 
 // stamp describes a records file as it was just before the latest update of its search index read it. A query compares
 // the stamp with the file to detect a stale search index.
 type stamp struct {
 	size, modTime int64
-	identity      uint64 // the inode number; for a plain file, XORed with its creation time, because inode numbers are reused
+	// identity is the file's inode number. For a plain file it is XORed with the creation time, because inode numbers
+	// are reused.
+	identity uint64
 }
 
 // unicodeVersion identifies the tables that define words.
@@ -154,8 +158,10 @@ type Block struct {
 	sum     uint32 // checksum of the lines
 	buckets int    // the size of the block's Bloom filter, in buckets
 	probes  int    // the number of bits that each word sets in the filter
-	seed    uint32 // the checksum of the block's stored entry; it seeds each bucket's checksum, so another block's bucket fails
-	filter  int64  // the position of the filter in the search index file
+	// seed is the checksum of the block's entry in the search index file. The checksum of each bucket of the Bloom
+	// filter starts from it, so a bucket that belongs to another block fails its check.
+	seed   uint32
+	filter int64 // the position of the filter in the search index file
 }
 
 // encode returns the entry of a block in the segment at base, and sets b.seed.

@@ -34,9 +34,11 @@ func (e *expr) startsWithLevel() bool {
 	return e.left.convert == toLevel
 }
 
-// levelResult is the result of a condition for all records of one level.
+// levelResult is the result of a filter expression for all records of one log level, such as error.
 type levelResult struct {
-	known   bool // the level alone decides the condition, so matches is valid
+	// known means that the level alone decides whether a record matches. If it is false, the field matches means
+	// nothing.
+	known   bool
 	matches bool
 }
 

@@ -50,7 +50,8 @@ type Matcher struct {
 	whole    bool        // finding a required literal proves a match
 	set      *literalSet // used instead of re, rest and nfa if all patterns are literals; otherwise nil
 	re       *regexp.Regexp
-	rest     *regexp.Regexp // for whole words, the expression that finds the matches after the first in a line
+	// rest finds the second and later matches in a line, if matches must be whole words.
+	rest     *regexp.Regexp
 	word     bool
 	nfa      *nfa // the source of each search's DFA; nil if the pattern is too large for one
 	never    bool // there are no patterns

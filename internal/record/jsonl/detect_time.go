@@ -186,8 +186,9 @@ type timeDetector struct {
 	guesses    int           // the number of fields that could have been stored in guess
 	unreadable []byte        // a value in a logger's time field that has a time of day but cannot be parsed
 	rival      []byte        // the value of another field that could be the time, and disagrees with known
-	contested  bool          // a field other than known may hold the time that the logger wrote
-	done       bool          // no later field can win
+	// contested means that the time which the logger wrote may be in another field than the one stored in known.
+	contested bool
+	done      bool // no later field can be a better choice for the time
 }
 
 // walk collects the times in obj. It returns false if it finds that obj is not an object.

@@ -19,7 +19,8 @@ type Roles struct {
 	Rival                             Level // a different level that the record may mean instead, or 0
 	RawLevel, Message, Logger, Caller int8
 	HasRaw                            bool // the record has a level field, even if its value is unknown
-	// HasOther means that Rival comes from a second level field, not from another logger's meaning of a numeric level.
+	// HasOther means that Rival comes from a second level field. Otherwise any Rival is what the same numeric level
+	// means in another logging library.
 	HasOther bool
 }
 
@@ -36,7 +37,9 @@ type rolePlan struct {
 // outcome is the cached answer to which fields hold a record's level, message, logger and caller, for one combination
 // of their values.
 type outcome struct {
-	strings uint64 // a bit for each member that could be a message or a name, set if its value is a string
+	// strings has a bit for each member of the JSON object that could be the message or a name, such as that of the
+	// logger. The bit is set if the value is a string.
+	strings uint64
 	levels  levelWords
 	roles   Roles
 }

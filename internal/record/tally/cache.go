@@ -99,7 +99,9 @@ type Key struct {
 type Counted struct {
 	Ticks *Ticks
 	Notes filter.Notes // the filter's findings, from which a later query repeats its warnings
-	Stamp Digest       // a hash of the metadata of the block's files, to detect changes; zero if the metadata might not show one
+	// Stamp is a hash of the metadata of the block's files, used to detect changes. It is zero if the files could
+	// change without a change to their metadata.
+	Stamp Digest
 
 	size int // estimated memory in bytes
 }

@@ -48,13 +48,14 @@ type Table struct {
 	clock  Clock
 	names  []string // the fields to extract: opts.By, then opts.Stats and opts.Distinct if they are set
 	fields *filter.Elements
-	share  *filter.Watch // the filter opts.Share, with source() set for the current records
-	notes  filter.Notes  // that filter's findings that have not been reported yet
-	bytes  int64         // estimated memory, which opts.MaxBytes limits
+	// share is the filter opts.Share, in which the filter function source() returns the name of the current input.
+	share  *filter.Watch
+	notes  filter.Notes // that filter's findings that have not been reported yet
+	bytes  int64        // estimated memory, which opts.MaxBytes limits
 	failed bool
 
-	// The first numbers of each group wait in pending. For a small group, passing them on
-	// in Merge costs much less than building a Stats and merging it.
+	// pending holds the first values of the field opts.Stats in each group. For a small group, passing them on in Merge
+	// costs much less than building a Stats and merging it.
 	pending []pendingNumber
 	spare   [][]float64 // buffers for Stats.values, kept by Reset for reuse
 
@@ -63,7 +64,9 @@ type Table struct {
 	pendingValues []pendingValue
 	budget, quota int // the most distinct values to keep in the whole table, and in one group
 	claimed       int // the sum of the groups' distinct values, counting at most quota for each
-	charged       int // the peak of claimed, but at most budget; bytes includes the memory of this many values
+	// charged is the highest value that the field claimed has had, but at most budget. The field bytes includes the
+	// memory of this many distinct values.
+	charged int
 
 	// Scratch space.
 	bucket, value []byte

@@ -15,10 +15,14 @@ type Waits map[string]wait
 
 // wait records since when the unconsumed records of one consumer group in one partition have existed.
 type wait struct {
-	First   int64      `json:"first"`             // the lowest offset that may be unconsumed
-	Rotated bool       `json:"rotated,omitempty"` // the group's offsets refer to a file that has since been rotated
-	Seen    [][2]int64 `json:"seen"`              // ascending pairs {offset, time}: the records below offset existed at that time, in Unix milliseconds
-	End     string     `json:"end,omitempty"`     // a cursor after the records that were seen, to detect a replaced log; "" for a plain file
+	First int64 `json:"first"` // the lowest offset that may be unconsumed
+	// Rotated means that the group's offsets refer to a plain file that another program has since rotated away.
+	Rotated bool `json:"rotated,omitempty"`
+	// Seen holds ascending pairs {offset, time}. The records below each offset existed at that time, which is in Unix
+	// milliseconds.
+	Seen [][2]int64 `json:"seen"`
+	// End is a cursor after the records that were seen, used to detect a replaced log. It is "" for a plain file.
+	End string `json:"end,omitempty"`
 }
 
 func waitKey(r GroupLag) string { return fmt.Sprint(r.Group, "/", r.Partition) }

@@ -14,10 +14,12 @@ import (
 
 // FieldsReport is the output of stat --fields. Its JSON form is that of --json.
 type FieldsReport struct {
-	Log      string        `json:"log"`
-	Records  uint64        `json:"records"`
-	Invalid  uint64        `json:"invalid,omitempty"`  // lines that are not JSON; not included in Records
-	Unpathed uint64        `json:"unpathed,omitempty"` // values that are not described, because there were too many field paths or theirs was too long
+	Log     string `json:"log"`
+	Records uint64 `json:"records"`
+	Invalid uint64 `json:"invalid,omitempty"` // lines that are not JSON; not included in Records
+	// Unpathed counts the values that the report omits, because the log has too many different fields, or the path of
+	// their field is too long.
+	Unpathed uint64        `json:"unpathed,omitempty"`
 	Fields   []fieldReport `json:"fields"`
 }
 

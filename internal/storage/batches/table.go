@@ -12,7 +12,8 @@ type table struct {
 	newest   map[uint32]uint32 // the number of the newest entry of each chain, by key prefix
 	previous []uint32          // for each entry, the one before it in its chain, or 0
 	last     Entry             // the entry that was added last
-	current  bool              // the table has every committed entry of the open journal
+	// current means that the table has every committed entry of the open journal file.
+	current bool
 }
 
 func (k Key) prefix() uint32 { return binary.BigEndian.Uint32(k[:]) }

@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// The tree is stored in tiles, which are subtrees of height 8. The roots of one level's tiles are the hashes
-// of the next level.
+// The Merkle tree is stored in tiles, which are subtrees of height 8. The roots of one level's tiles are the leaves of
+// the next level's tiles.
 const (
 	TileHeight = 8
 	TileWidth  = 1 << TileHeight // hashes in a full tile

@@ -36,7 +36,7 @@ func Check(record []byte) string {
 	return hex.EncodeToString(sum[:CheckDigits/2])
 }
 
-// Verdict says what has become of a position.
+// Verdict says whether reading can continue at a saved [Position], given the current state of the log.
 type Verdict uint8
 
 const (
@@ -48,7 +48,7 @@ const (
 	Trimmed
 	// Truncated means that the log has lost or changed records before the position, as after a restore.
 	Truncated
-	// Replaced means that another log has taken the name.
+	// Replaced means that a different log is now at the same path or URL.
 	Replaced
 )
 

@@ -107,18 +107,20 @@ func resembles(s, o *Sibling) bool {
 	return !s.Compressed && lineCount(sharedLines(s, o)) > 1
 }
 
-// isBackup reports whether the current file still begins with the content of s. Then s is either a backup that a person
-// made, or the copy of a rotation that has not truncated the current file yet.
+// isBackup reports whether the file that now has the log's name begins with the content of s. Then s is either a backup
+// that a person made, or a copy that a tool such as logrotate has made before it truncates the log.
 func (l *listing) isBackup(s *Sibling) bool { return l.current != nil && isPrefix(s, l.current) }
 
-// copiesCurrent reports whether s, a file that has not been read, is a copy of the start of the current file.
-// If s is older than the current file, it is no copy: the program has only written the same lines again.
+// copiesCurrent reports whether s, a rotated file that has not been read, is a copy of the start of the file that now
+// has the log's name. If s is older than that file, it is no copy: the logging program has merely written the same
+// lines again.
 func (l *listing) copiesCurrent(s *Sibling) bool {
 	return l.isBackup(s) && cmp.Or(s.created, s.modified()) >= l.current.created
 }
 
-// hasOwnRecords reports whether s has records that the current file lacks, or may yet get some. An empty s can still
-// get records, because a program keeps writing to a renamed file until it opens the new one.
+// hasOwnRecords reports whether the rotated file s has records that the file now at the log's path lacks, or may yet
+// get some. An empty s can still get records, because a program keeps writing to a renamed file until it opens the new
+// one.
 func (l *listing) hasOwnRecords(s *Sibling) bool {
 	if !s.isEmpty() {
 		return !l.copiesCurrent(s)
@@ -153,8 +155,8 @@ func (l *listing) supersedes(o, s *Sibling) bool {
 	return isPrefix(s, o) || rank > 0 && isVersion(s, o)
 }
 
-// oldestOriginal returns the first file that is no backup of another, or nil. files is ordered oldest first, and a
-// reader that continues in the oldest one skips no record.
+// oldestOriginal returns the first of files that is not a backup of another one, or nil. files is ordered oldest first,
+// so a reader that continues in the result skips no record.
 func (l *listing) oldestOriginal(files []*Sibling) *Sibling {
 	for _, s := range files {
 		if !slices.ContainsFunc(files, func(o *Sibling) bool { return o != s && l.supersedes(o, s) }) {

@@ -18,11 +18,13 @@ type Sibling struct {
 	Info       vfs.Info
 	Compressed bool
 
-	tag     string // the number or date in its name
-	infix   bool   // the tag precedes the extension, as in app.1.log
-	series  string // the naming pattern; equal for files that are named in the same way
-	stray   bool   // the numbers of its series start high, so it may not come from log rotation
-	created int64  // creation time in Unix nanoseconds; 0 if unknown
+	tag    string // the number or date in its name
+	infix  bool   // the tag precedes the extension, as in app.1.log
+	series string // the naming pattern; equal for files that are named in the same way
+	// stray means that the number in the file's name belongs to a run of numbers that starts far above 1, so the file
+	// may not come from log rotation.
+	stray   bool
+	created int64 // creation time in Unix nanoseconds; 0 if unknown
 
 	peers     int  // the number of files with the same naming pattern
 	displaced bool // another file has taken its number or date, so only its time orders it
@@ -67,7 +69,8 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 	})
 }
 
-// moved returns [ErrMoved] if a file was no longer there when it was read. The listing is then out of date.
+// moved returns [ErrMoved] if one of the listed files was no longer at its path when it was read. The listing is then
+// out of date.
 func (l *listing) moved() error {
 	for _, s := range append([]*Sibling{l.current}, l.files...) {
 		if s != nil && errors.Is(s.err, ErrMoved) {

@@ -243,8 +243,8 @@ func (a *Active) SyncRecords() error {
 	return a.rec.Sync()
 }
 
-// SyncIndex makes the published entries durable. Call it after SyncRecords. The index is
-// derived data, so this only saves work in recovery.
+// SyncIndex makes the index durable. Call it after SyncRecords. The index can be rebuilt from the records, so this sync
+// merely saves work in recovery.
 func (a *Active) SyncIndex() error { return a.idx.Sync() }
 
 // Close closes both files.

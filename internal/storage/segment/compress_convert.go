@@ -120,8 +120,8 @@ func (c Conversion) Run() (compressedSize int64, err error) {
 	return compressedSize, c.FS.SyncDir(filepath.Dir(from))
 }
 
-// lockCopies locks and describes each file that holds the records of a segment. It
-// removes the temporary file of an interrupted conversion.
+// lockCopies locks the plain and the compressed records file of a segment, and returns the metadata of those that
+// exist, by path. It also removes any temporary file that an interrupted compression or decompression has left.
 func lockCopies(fsys vfs.FS, p Pair, locks *Locks) (map[string]vfs.Info, error) {
 	names := []string{p.Records, p.Compressed(), p.temp()}
 	for _, name := range names {
@@ -218,7 +218,7 @@ func (c Conversion) unchanged(name string, before vfs.Info) error {
 	return err
 }
 
-// RemoveInterrupted removes the temporary files of conversions that crashed.
+// RemoveInterrupted removes the temporary files that a crash has left while segments were compressed or decompressed.
 func (s Set) RemoveInterrupted() error {
 	names, err := s.FS.List(s.Local.Path)
 	if err != nil {

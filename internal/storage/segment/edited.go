@@ -28,9 +28,10 @@ import (
 //	the next acknowledgement      the whole log
 
 const (
-	savePoll  = 50 * time.Millisecond // a file that an editor saves is examined once unchanged for this long
-	saveQuiet = time.Second           // how long to wait for an editor to complete a missing or short file
-	saveLimit = 30 * time.Second      // the longest wait for a file that keeps changing
+	// savePoll is how long a file that an editor is saving must stay unchanged before it is examined.
+	savePoll  = 50 * time.Millisecond
+	saveQuiet = time.Second      // how long to wait for an editor to complete a missing or short file
+	saveLimit = 30 * time.Second // the longest wait for a file that keeps changing
 
 	// overlapBytes is how much of a file that was overwritten must match what the writer has in memory.
 	// Otherwise a file with a deleted line could pass for an earlier state of the log.
@@ -141,18 +142,22 @@ type edit struct {
 	next uint64 // the offset after them
 	size int64  // the size of the log in bytes, including unacknowledged lines
 
-	memory   []byte // the last bytes of the log
-	recentAt int64  // the position at which the whole lines in memory begin
-	checked  int64  // the size of the log when the file was last known to be intact
+	memory []byte // the last bytes of the log
+	// recentAt is the file position of the first line that the field memory is known to hold whole.
+	recentAt int64
+	checked  int64 // the size of the log when the file was last known to be intact
 
 	// The compare method sets these fields.
-	log    io.ReaderAt // the original content
-	known  int64       // the position of the first line from which log is reliable
-	common int64       // position of the first difference
+	log io.ReaderAt // the original content
+	// known is the position of the first line from which the field log really holds the original content.
+	known int64
+	// common is the position of the first difference between the saved file and the original content.
+	common int64
 }
 
-// resolve waits for the editor to finish. It then restores the file, or saves the
-// original records and returns an error that wraps cause.
+// resolve waits until an editor has finished saving the records file. If the saved file is the log or an earlier state
+// of it, resolve restores the whole log. Otherwise it copies the original records to another file if it can, and
+// returns an error that wraps cause.
 func (e *edit) resolve(cause error) (report string, err error) {
 	a := e.a
 	var saved, compared vfs.Info // Both are zero while the file is missing.

@@ -24,9 +24,10 @@ type Live struct {
 
 // tail holds the positions of the records that are not in the index file yet.
 type tail struct {
-	mu        sync.Mutex
-	first     uint64  // offset of the record at positions[0]
-	positions []int64 // one more than there are records in the tail
+	mu    sync.Mutex
+	first uint64 // offset of the record at positions[0]
+	// positions holds the start of each of those records, and the end of the last.
+	positions []int64
 }
 
 // NewLive returns a Live in which all records before next are in the index file. The active segment has the given base,
@@ -177,8 +178,8 @@ func (l *Live) SetPublished(n int) {
 	l.tail.positions = l.tail.positions[:kept]
 }
 
-// Roll switches to a new segment that begins at [Live.Next]. All records must be in the index file. Those of the old
-// segment stay cached.
+// Roll switches to a new segment that begins at [Live.Next]. All records must already be in the index file. The cached
+// lines of the old segment stay cached.
 func (l *Live) Roll() {
 	l.tail.mu.Lock()
 	defer l.tail.mu.Unlock()
@@ -187,8 +188,8 @@ func (l *Live) Roll() {
 	l.base.Store(l.tail.first)
 }
 
-// Restart resets l to the state that NewLive gives for these arguments. It is for a Live
-// without readers, which only tracks a writer's position.
+// Restart resets l to the state that NewLive gives for these arguments. It is for a Live that has no readers, and
+// merely tracks where a writer appends.
 func (l *Live) Restart(base, next uint64, end int64) {
 	l.tail.mu.Lock()
 	l.tail.first = next

@@ -25,8 +25,8 @@ type Archive interface {
 
 	// Extents returns the units in which the log can be trimmed, in order.
 	Extents(ctx context.Context) ([]Extent, error)
-	// Expired describes the oldest records if the bucket has deleted the current versions of their objects.
-	// Otherwise it returns nil.
+	// Expired describes the oldest records of the log if the bucket has deleted the current versions of the objects
+	// that hold them. Otherwise it returns nil.
 	Expired(ctx context.Context) (*Damage, error)
 	// Missing describes the loss if no version of an object holds the record at offset, or returns nil. It
 	// usually makes one request. An object in an archival storage class is not missing.

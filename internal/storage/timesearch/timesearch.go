@@ -24,8 +24,8 @@ import (
 // ErrNoTime reports that no record has a timestamp.
 var ErrNoTime = errors.New("no record has a timestamp")
 
-// SmallBytes is the size up to which every record of a local log is checked. It applies to the
-// logs that are opened later. Tests lower it.
+// SmallBytes is the size of a local log up to which a search by time tests every record. A change affects only the logs
+// that are opened afterwards. Tests lower it.
 var SmallBytes int64 = 256 << 20
 
 // Never is later than the time of any record.
@@ -37,8 +37,10 @@ type Notes struct {
 	Workers   int    // the most goroutines that read the log at once; 0 means GOMAXPROCS
 	Scattered error  // if not nil, a search may stop with this error when the matches form very many separate spans
 
-	Zoned   bool // a search has used Zones
-	Assumed bool // a result relies on a time order that was only sampled, and the caller set neither Slack nor SlackTime
+	Zoned bool // a search has used Zones
+	// Assumed reports that a search took the log to be in time order after checking only a sample, and that the caller
+	// had not said how far records may be out of order (Range.Slack or Range.SlackTime).
+	Assumed bool
 	Doubt   Doubt
 }
 
@@ -119,7 +121,7 @@ type Config struct {
 	Surveyed   *atomic.Pointer[Surveyed] // the saved summaries of the records' times, shared in the same way
 	Notes      *Notes                    // must not be nil
 	Plain      bool                      // the log is one file, which another program may rewrite
-	Damaged    bool                      // the log is known to be damaged, so no summaries are used or made
+	Damaged    bool                      // the log is known to be damaged, so no summaries of times are used or made
 
 	// Unordered is called before a large log is scanned because it is out of order. Its error
 	// ends the search. If it is nil, the reason goes to Notify.
@@ -130,17 +132,20 @@ type Config struct {
 type Search struct {
 	Range
 	Config
-	ctx      context.Context
-	grain    uint64 // the binary search stops at a range of this many offsets or bytes
-	small    bool   // the log is small enough to check every record
-	stated   bool   // the caller set Slack or SlackTime
-	untimed  bool   // a record that was read may have no usable time
-	surveyed bool   // s.found is exact: it came from a pass over the whole log or its summaries
+	ctx     context.Context
+	grain   uint64 // the binary search stops at a range of this many offsets or bytes
+	small   bool   // the log is small enough to check every record
+	stated  bool   // the caller said how far records may be out of order, in Slack or SlackTime
+	untimed bool   // a record that was read may have no usable time
+	// surveyed means that found is exact, because it came from a pass over all records or over summaries of their
+	// times.
+	surveyed bool
 
 	unreadable unreadable
-	inRange    bool      // s.last is in the time range
-	last       time.Time // the latest timestamp that was read while testing the records at a boundary
-	found      []Span
+	inRange    bool // s.last is in the time range
+	// last is the timestamp that was read most recently while testing the records near one end of the time range.
+	last  time.Time
+	found []Span
 }
 
 // New prepares a search for r, which ctx cancels. It does no I/O.
@@ -196,7 +201,8 @@ func (s *Search) walk(from, to uint64, lenient bool, visit func(probe) bool) err
 	return err
 }
 
-// skip moves c past the records that caused err if walk may omit them, and otherwise returns err.
+// skip moves c past the damaged records that caused err, if the caller's damage policy allows that or lenient is set.
+// Otherwise it returns err. If lenient is set, it adds the records to s.unreadable.
 func (s *Search) skip(c Cursor, err error, lenient bool) error {
 	records, ok := c.Damaged()
 	tolerated := ok && s.Log.Tolerates(err)
