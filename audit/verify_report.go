@@ -88,8 +88,9 @@ type PartitionReport struct {
 type Comparison struct {
 	Time    time.Time `json:"time,omitzero"` // when the saved checkpoint was signed; zero if it is in the form of [PlainCheckpoint]
 	Matched Range     `json:"matched"`       // the records that are the same in both checkpoints
-	// Uncompared holds the last records of the saved checkpoint if their hashes were trimmed. They are
-	// at most 255 records, or all of them for a result of [PlainCheckpoint].
+	// Uncompared is the range of records at the end of the saved checkpoint that could not be compared, because their
+	// hashes were trimmed. It has at most 255 records, unless the saved checkpoint came from [PlainCheckpoint], in which
+	// case it can have all of them.
 	Uncompared Range `json:"uncompared"`
 }
 

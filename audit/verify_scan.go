@@ -36,7 +36,9 @@ type scanner struct {
 	done     bool // the scan has run
 	err      error
 	problems []Problem
-	gap      Range   // the first records of want that are missing or misplaced; if there are none, empty and at want.To
+	// gap is the first run of records in want that are missing or misplaced. If there is none, it is the empty range at
+	// want.To.
+	gap      Range
 	end      uint64  // offset after the last line of the log
 	segments []Range // offsets of the hashed lines of each segment
 	indexed  uint64  // offset after the last entry of the current segment's index

@@ -27,8 +27,8 @@ const (
 	keyStreamBytes = 64 << 20
 )
 
-// keyState is what a log remembers about one idempotency key. It is stored as one message in a
-// separate stream.
+// keyState is what a log remembers about one idempotency key. It is stored as one message in a NATS stream that is
+// separate from that of the records.
 type keyState struct {
 	Entries []keyEntry `json:"entries,omitempty"`
 	Write   string     `json:"write,omitempty"` // the ID of the write that stored the last entry
@@ -42,9 +42,11 @@ type keyState struct {
 // first message above the sequence number Floor on the subject that ends in Lane. At most one is
 // therefore stored, and none can be stored anywhere else.
 type intent struct {
-	Lane   string              `json:"lane"`
-	Floor  uint64              `json:"floor"`
-	Writes map[string]keyEntry `json:"writes"` // the entry that each write would add, by its ID; First is not known yet
+	Lane  string `json:"lane"`
+	Floor uint64 `json:"floor"`
+	// Writes holds the entry that each write would add to keyState.Entries, by the ID of the write. The entries' First
+	// fields are not known yet.
+	Writes map[string]keyEntry `json:"writes"`
 }
 
 // keyEntry is stored as in a local journal, in base64.

@@ -24,19 +24,26 @@ const (
 	maxReadRecords = 8192
 )
 
-// log implements store.Log on one stream. The record at offset n has the sequence number n+1.
+// log implements store.Log on one NATS JetStream stream. The record at offset n is the message with the sequence number
+// n+1.
 type log struct {
 	*backend
 	name, stream string
-	subject      string    // the subject on which readers are told of appends; the records are on subjects one level below it
-	home         string    // the JetStream domain of the stream
-	inlet        string    // the prefix under which records are published: subject, or a form of it that names the domain
-	created      time.Time // the stream's time of creation, which tells it from a later one with the same name
-	replicas     int       // the number of replicas when the log was opened
-	appends      chan lane // the idle lanes (subjects for records); each append takes one, which limits concurrent appends
+	subject      string // the subject on which readers are told of appends; the records are on subjects one level below it
+	home         string // the JetStream domain of the stream
+	// inlet is the start of the subjects on which records are published. It equals the field subject, or is a form of it
+	// that includes the JetStream domain.
+	inlet    string
+	created  time.Time // the stream's time of creation, which tells it from a later one with the same name
+	replicas int       // the number of replicas when the log was opened
+	// appends holds the idle lanes. A lane is a subject on which records are published. Each append takes one, which
+	// limits the number of concurrent appends.
+	appends chan lane
 
-	seen     atomic.Uint64 // the highest end offset seen so far
-	seenTime atomic.Uint64 // the latest message time seen in this stream, in Unix nanoseconds; no later stream has older ones
+	seen atomic.Uint64 // the highest end offset seen so far
+	// seenTime is the latest message time seen in this stream, in Unix nanoseconds. A stream that replaces this one has
+	// no message older than that.
+	seenTime atomic.Uint64
 	// settled is a sequence number in the separate stream of idempotency keys. SettleKeys, which finds out whether
 	// interrupted appends were stored, has handled the messages up to it.
 	settled atomic.Uint64

@@ -42,8 +42,8 @@ func (g *Group) Commit(ctx context.Context, to To, partitions ...int) (moved []M
 	return g.move(ctx, to, partitions, true)
 }
 
-// move sets the committed offsets of the partitions to the offsets that to selects. With
-// forwardOnly, no offset moves back and later acks are kept.
+// move sets the committed offset of each of the partitions to the one that the argument to selects. If forwardOnly is
+// set, no offset moves back, and the acks of records from the new offset on are kept.
 func (g *Group) move(ctx context.Context, to To, partitions []int, forwardOnly bool) (moved []Moved, err error) {
 	if forwardOnly || g.opts.CreateOnReset {
 		// Validate the move before registering the group. A refused move would otherwise leave a new group behind,
@@ -145,8 +145,8 @@ func (g *Group) preview(ctx context.Context, to To, partitions []int, create boo
 	return g.plan(ctx, to, claims, create)
 }
 
-// plan returns the committed offset of each claim's partition, and the offset that to selects
-// there. With create, an unknown group is taken to be at Options.Start.
+// plan returns, for the partition of each claim, its committed offset and the new offset that the argument to selects.
+// If create is set, an unregistered group is taken to be at Options.Start.
 func (g *Group) plan(ctx context.Context, to To, claims []*claim, create bool) ([]Moved, error) {
 	file, err := g.readOffsets()
 	if err != nil {
@@ -248,7 +248,8 @@ func (g *Group) withClaims(ctx context.Context, numbers []int, do func([]*claim)
 	return do(claims)
 }
 
-// acquireWaiting waits up to adminWait for a claim, and then returns a [*HeldError].
+// acquireWaiting locks the partition of c. If another holder still has the lock after adminWait, it returns a
+// [*HeldError].
 func (g *Group) acquireWaiting(ctx context.Context, c *claim) error {
 	for end := time.Now().Add(adminWait); ; {
 		busy := c.acquire("")

@@ -148,7 +148,9 @@ type extra struct {
 	lost       uint64 // number of unreadable records that the message represents
 	deadReason error  // if set, dead-letter the message instead of delivering it
 	unprepared bool   // writing the offsets file before delivery failed, so the consumer never got the message
-	rejected   error  // with unprepared, the reason to dead-letter the message once that write succeeds, or nil
+	// rejected is used only if unprepared is set. If it is not nil, the message becomes a dead letter with this reason
+	// once the offsets file has been written.
+	rejected error
 
 	notice *reader.Notice // why the record of a redriven message may be wrong, or nil
 }
@@ -193,7 +195,8 @@ func newSession(s *stream) *session {
 	return x
 }
 
-// resolve records that m was answered, and reports whether this is its first ack or nack. The caller holds m.stream.mu.
+// resolve marks m as finished with by the consumer. It returns false if m had already been acked, nacked, dead-lettered
+// or released. The caller holds m.stream.mu.
 func (m *Message) resolve() bool {
 	return m.state.CompareAndSwap(current, resolved) || m.state.CompareAndSwap(kept, resolved)
 }

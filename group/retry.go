@@ -7,9 +7,11 @@ import (
 
 // retryState tracks the records of a claimed partition that have failed, by a nack or a crash.
 type retryState struct {
-	queue   retries
-	nacks   map[uint64]int // nack counts of unfinished records, by offset
-	crashes int            // consumer crashes that the first record of this claim may have caused
+	queue retries
+	nacks map[uint64]int // nack counts of unfinished records, by offset
+	// crashes is the number of times that a consumer crashed while it was handling the record at which this member began
+	// to deliver the partition.
+	crashes int
 
 	// After a crash, the records below isolateTo are delivered and committed one at a time.
 	isolateTo uint64

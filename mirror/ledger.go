@@ -17,9 +17,9 @@ const (
 	maxLedgerBytes = 64 << 20
 )
 
-// ledger is the content of jlq-mirror.json, in which a destination records the offsets and settings
-// that a mirror stored. Those can change in any direction, so only this record tells a stale copy
-// from one that others have changed.
+// ledger is the content of jlq-mirror.json, in which a destination notes the group offsets and settings that a mirror
+// stored there. Offsets and settings can go down as well as up, so their values do not show which side is newer. Only
+// the ledger tells an outdated copy from one that someone else has changed.
 type ledger struct {
 	Format int `json:"format"`
 	// Copied holds the digests of the versions of each item that mirror stored. An item is

@@ -171,7 +171,8 @@ func (o *fileOwner) catchUp(active *segment.Active) (taken hooks.Taken, ok bool,
 	return taken, !begun, err
 }
 
-// lockPlain locks a plain file, and reports whether it is still the open one.
+// lockPlain locks a plain file and its index, and reports whether their paths still name the files that this writer has
+// open.
 func (o *fileOwner) lockPlain(active *segment.Active) (ok bool, err error) {
 	for _, name := range []string{active.Index, active.Records} {
 		// The index is locked first, because the records file may be missing while an editor saves

@@ -20,8 +20,9 @@ type trimPlanner struct {
 	now    time.Time
 	seal   bool // the active segment may be dropped too
 
-	signed    *merkle.Checkpoint // the checkpoint of an audit log, whose later, unsigned records are kept; may be nil
-	authority *trimAuthority     // how far an audit log may be trimmed without its key; nil if no such limit applies
+	// signed is the checkpoint of an audit log, or nil. The records after it are not signed yet, and must be kept.
+	signed    *merkle.Checkpoint
+	authority *trimAuthority // how far an audit log may be trimmed without its key; nil if no such limit applies
 }
 
 // trimCandidate is a segment with the values that retention limits are compared with: how much of
@@ -122,8 +123,9 @@ func (d *trimPlanner) plan() TrimPlan {
 	return plan
 }
 
-// dropReason describes the limit that c exceeds, or returns "" if there is none.
-// If holds keep c despite that limit, it returns and describes them instead.
+// dropReason describes the retention limit that the segment c exceeds, or returns "" if there is none. If consumers
+// still hold records of c, so that it is kept despite that limit, dropReason returns their holds and describes the
+// earliest instead.
 func (d *trimPlanner) dropReason(c trimCandidate) (reason string, holds []Hold) {
 	p := d.policy
 	switch {

@@ -243,11 +243,13 @@ func (r *run) follow(live arrivals) stream {
 	})
 }
 
-// followSources follows a stream or the members of a union. It first emits the stored records in the
-// requested order, and then the new ones as they arrive.
+// followSources follows a stream, or all the sources in a [Union]. It first emits the stored records in the requested
+// order, and then the new ones as they arrive.
 func (r *run) followSources(emit func(*row) error) error {
 	live := &fanIn{ctx: r.ctx, readers: &r.background, messages: make(chan message, 8)}
-	ends := map[int]map[int]uint64{} // the next offset of each topic's partitions, by member and partition
+	// ends holds the next offset of each partition of each topic, by the topic's index in the union and then by
+	// partition.
+	ends := map[int]map[int]uint64{}
 	var streams []*input
 	for i, s := range r.source.sources() {
 		if s.topic != nil {

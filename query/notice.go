@@ -32,10 +32,12 @@ type notifier struct {
 	afterPass bool        // an earlier pass has already reported every invalid, blank or oversized line
 	quiet     atomic.Bool // skipped records are not reported, because another read of them does that
 
-	seen            notice.Collector   // the problems that were reported
-	escapesReported atomic.Bool        // the warning about matches that JSON escapes hide was sent
-	timesReported   sync.Map           // the indexes, in a union of sources, of those whose unusable timestamps were reported
-	mergeDoubts     []timesearch.Doubt // for each source in a merge by time, the unusable timestamps in its first records
+	seen            notice.Collector // the problems that were reported
+	escapesReported atomic.Bool      // the warning about matches that JSON escapes hide was sent
+	// timesReported is the set of sources whose unusable timestamps were reported. Its keys are their indexes in a
+	// [Union].
+	timesReported sync.Map
+	mergeDoubts   []timesearch.Doubt // for each source in a merge by time, the unusable timestamps in its first records
 
 	mu      sync.Mutex // serializes the calls of callback, and the changes of skipped and failed
 	skipped uint64     // becomes Stats.Skipped

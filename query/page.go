@@ -129,7 +129,7 @@ func (in *input) inheritedTime(rec *Record) (at time.Time, known bool) {
 	return time.Time{}, true
 }
 
-// paged reports whether the caller has given the part to read separately for each log.
+// paged reports whether the caller has specified, for each log separately, which part of it to read.
 func (q *Query) paged() bool { return q.Spans != nil || q.paging.page != nil }
 
 // pageSpan returns the offsets that replace Query.Range in this input, if any.

@@ -30,8 +30,10 @@ type task struct {
 	values  *valueReader // reads the field of Query.Related; created on first use
 	latest  *valueReader // reads the field of Query.Latest; created on first use
 	runner  *jq.Runner   // runs Query.JQ; created on first use
-	jqEnded bool         // the worker leaves Query.JQ for this task's remaining matches to a later stage
-	hidden  bool         // Grep would treat some line differently if its JSON escapes were decoded
+	// jqEnded means that the worker has stopped running Query.JQ in this task. A later stage of the query runs it on the
+	// remaining matches.
+	jqEnded bool
+	hidden  bool // Grep would treat some line differently if its JSON escapes were decoded
 	matches uint64
 	scanned int64 // the number of bytes that were read
 	err     error // the error that ended the read, after the last entry
@@ -60,8 +62,9 @@ type task struct {
 // entry is a row in compact form, whose text is in task.data. Fields without a comment mean the same
 // as in a row.
 type entry struct {
-	kind          rowKind
-	valid, first  bool   // first is set if the record starts the file with a byte order mark
+	kind rowKind
+	// first is set if the record is the first in its file and begins with a byte order mark.
+	valid, first  bool
 	sortKey       uint32 // the length of the sort key, which follows the record's text
 	end           int    // where the entry's text ends in task.data; it starts where the previous one ends
 	offset, count uint64
@@ -245,7 +248,8 @@ func (t *task) seekOrigin(start int) {
 	}
 }
 
-// full reports whether the query is certain to end within the entries of t.
+// full reports whether t needs no more entries, because those that it has will end the query: they include an error that
+// stops it, or as many matches as it asks for.
 func (t *task) full() bool {
 	r := t.run
 	if r.merged {

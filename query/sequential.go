@@ -17,8 +17,10 @@ type window struct {
 	in       *input
 	from, to Bound
 	times    reader.TimeRange
-	timed    bool                     // a record's timestamp can affect the result
-	sampled  func(offset uint64) bool // reports whether a Fraction takes an offset; nil without one
+	timed    bool // a record's timestamp can affect the result
+	// sampled reports whether the record at offset is in the sample that a [Fraction] selects. It is nil if the query
+	// takes no such sample.
+	sampled func(offset uint64) bool
 
 	started, ended bool   // from and to, respectively, have been reached
 	inTime         bool   // the latest timestamp satisfies times
@@ -38,7 +40,7 @@ func newWindow(in *input) *window {
 	return w
 }
 
-// side returns a number for the interval that holds t, when time is divided at each time bound of the query.
+// side divides time into intervals at the query's time bounds, and returns the number of the interval that holds t.
 func (w *window) side(t time.Time) int {
 	side := (*timesearch.Range)(&w.times).Side(t)
 	if w.from.Kind == AtTime && !t.Before(w.from.Time) {
@@ -87,8 +89,9 @@ func (w *window) keeps(offset uint64, line []byte, lineOrigin *jsonl.Origin) boo
 	return w.started && !w.ended && w.inTime && (w.sampled == nil || w.sampled(offset))
 }
 
-// reached reports whether the time bound b is reached by a record at time t, or was reached already, as the argument
-// earlier says. It warns once if a record goes back before a bound that was reached.
+// reached reports whether the input has reached the time bound b, now that it has a record at time t. The argument
+// earlier is true if a previous record had reached b. If so, and t is before b, reached warns once that the log is out
+// of order.
 func (w *window) reached(b Bound, earlier bool, t time.Time) bool {
 	if b.Kind == AtTime && earlier && t.Before(b.Time) && !w.in.disordered {
 		w.in.disordered = true

@@ -15,13 +15,17 @@ import (
 // keyProfile describes the values of one sort key, so that the query can warn of an order that the
 // user probably does not mean.
 type keyProfile struct {
-	values, numbers uint64                     // how many records have a value, and how many of those are JSON numbers
-	types           filter.Types               // the JSON types of the values that are sorted without a function
-	units           uint8                      // one bit for each unit, such as ms, in which such a value could be a Unix time
-	blanks          uint64                     // the number of strings that only stand for a missing value, such as "-"
-	unread          stringProfile              // values or records that the key's function, such as time(), cannot read
-	rivaled         stringProfile              // records with two fields that give different times or levels
-	strings         [asLevel + 1]stringProfile // the strings, by the kind of value that they hold; asStored is any other text
+	values, numbers uint64       // how many records have a value, and how many of those are JSON numbers
+	types           filter.Types // the JSON types of the values that are sorted without a function
+	// units has a bit for each unit, such as ms, in which a value that is sorted without a function could be a Unix
+	// time.
+	units   uint8
+	blanks  uint64        // the number of strings that only stand for a missing value, such as "-"
+	unread  stringProfile // values or records that the key's function, such as time(), cannot read
+	rivaled stringProfile // records with two fields that give different times or levels
+	// strings has a profile for each kind of value that a string can hold, such as a number or a time. The one at index
+	// asStored is for all other text.
+	strings [asLevel + 1]stringProfile
 
 	previous []byte  // the string that was last classified
 	how      reading // the kind of value that previous holds
@@ -29,10 +33,14 @@ type keyProfile struct {
 
 // stringProfile describes strings that hold the same kind of value.
 type stringProfile struct {
-	count   uint64
-	example []byte // the least string, so that the example does not depend on how the work was divided
-	shape   string // the pattern of digits in the first string; strings with one pattern sort correctly as text
-	mixed   bool   // sorting these strings as text may give the wrong order
+	count uint64
+	// example is the string that sorts first. Unlike the first one seen, it does not depend on how the records were
+	// divided among the workers.
+	example []byte
+	// shape is roughly the first string with each digit replaced by 0. Strings of different shapes, such as "9" and
+	// "10", may be in the wrong order if they are sorted as text.
+	shape string
+	mixed bool // sorting these strings as text may give the wrong order
 }
 
 // add adds the value that c has just read from rec to the profile.

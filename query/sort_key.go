@@ -80,8 +80,8 @@ func (k SortKey) reading() (_ reading, field string) {
 	return asStored, k.Field
 }
 
-// append appends a key for a JSON value that is not null. It appends nothing if the value
-// cannot be read in this way.
+// append interprets raw, a JSON value other than null, as how says, and appends its sort key to dst. It appends nothing
+// if the value cannot be interpreted in that way.
 func (how reading) append(dst, raw []byte) []byte {
 	switch how {
 	case asStored:

@@ -41,7 +41,9 @@ type openSegment struct {
 	dropping    sync.Mutex       // held while deciding whether to read on without the index
 	dropped     atomic.Bool      // the index was found to be wrong, and is no longer used
 	miscounts   bool             // the index has the wrong number of lines; guarded by dropping
-	stale       atomic.Bool      // miscounts is blamed on an edit, as no NUL byte points to a crash or disk fault
+	// stale means that the index has the wrong number of lines, probably because the file was edited: no NUL byte was
+	// found that would point to a crash or a disk fault.
+	stale atomic.Bool
 
 	// The cache of open files uses these fields.
 	used           atomic.Bool   // the segment was read since the last eviction pass
@@ -128,9 +130,9 @@ func (s *openSegment) recount() (uint64, error) {
 	return n, nil
 }
 
-// withoutGarbage takes an index of n records whose last entry is invalid. It returns the number of records
-// up to the last entry that increases. If that entry does not end a line, the whole index is suspect and
-// readers must get errors, so only trailing zeros are left out.
+// withoutGarbage returns how many records to use of an index that lists n, but whose last entry is invalid. It counts up
+// to the last entry that is greater than the one before. If that entry is not the end of a line, the whole index is
+// suspect and readers must get errors, so it leaves out only the trailing entries that are zero.
 func (s *openSegment) withoutGarbage(n uint64) (uint64, error) {
 	entries := index.NewCursor(s.Idx)
 	m, err := s.findLast(entries, 0, n, func(_, start, end uint64) (bool, error) { return start < end && end <= math.MaxInt64, nil })
@@ -157,7 +159,7 @@ func (s *openSegment) lineEnds(position uint64) (bool, error) {
 	return n == 1 && b[0] == '\n', err
 }
 
-// indexEnd returns the last index entry, which is the position at which the published records end.
+// indexEnd returns the last index entry, which is the position at which the indexed records end.
 func (s *openSegment) indexEnd() (int64, error) {
 	n, err := s.recount()
 	if err != nil || n == 0 {

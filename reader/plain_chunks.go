@@ -30,9 +30,11 @@ var chunkBuffers = sync.Pool{New: func() any { return new(chunkBuffer) }}
 // relay is the state that the goroutines of a parallel scan pass on in file order. Each reads one chunk (a fixed-size
 // byte range), and then advances the cursor past it, one goroutine at a time.
 type relay struct {
-	cursor  *plainCursor
-	seen    []byte       // the end of the last whole line, and the unfinished line after it
-	stopped atomic.Bool  // a chunk has met something that only the cursor can handle
+	cursor *plainCursor
+	seen   []byte // the end of the last whole line, and the unfinished line after it
+	// stopped is set once a chunk could not be read in parallel, for example because the file changed. The cursor reads
+	// on from there by itself.
+	stopped atomic.Bool
 	guess   atomic.Int64 // a likely upper limit for the length of seen
 }
 
@@ -73,8 +75,8 @@ func (r *plainCursor) yieldChunks(yield func(Piece) bool) bool {
 }
 
 // read reads the chunk at position at into buf, and returns the lines that end in it. It returns no lines, and sets
-// c.stopped, if the chunk has anything but ordinary lines. All later chunks then return none either. The function
-// previous must block until the preceding chunk has been read.
+// c.stopped, if the read fails or is short, the file has changed, or the chunk has no newline or too many. All later
+// chunks then return none either. The function previous must block until the preceding chunk has been read.
 func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	r := c.cursor
 	start := overlapBytes + chunkBytes + int(at%cacheLine)

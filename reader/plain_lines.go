@@ -202,8 +202,8 @@ func (r *plainCursor) lineLimit() int {
 	return int(min(maxLines, r.limit-r.next))
 }
 
-// advanceLines moves r.line to the end of the block, and saves the last bytes to compare them with the next
-// read. open reports that the last line of the block has no newline.
+// advanceLines moves r.line to the end of the block, and saves the block's last bytes to compare them with the next
+// read. The argument open is true if the last line of the block has no newline.
 func (r *plainCursor) advanceLines(open bool) {
 	end := r.block.positions[r.block.n]
 	read := r.block.buf[:min(end-r.block.at, int64(len(r.block.buf)))]
@@ -230,8 +230,8 @@ func (r *plainCursor) loadUnterminated(tail []byte) error {
 	return nil
 }
 
-// skipped moves past an oversized line that the index does not cover. Forwards, it returns
-// io.EOF if the line has no newline yet.
+// skipped moves the cursor past an oversized line that the index does not cover. If the cursor reads forwards and the
+// line has no newline yet, it returns io.EOF.
 func (r *plainCursor) skipped(backward bool) error {
 	if !r.byLine || !r.bad.oversized {
 		return nil

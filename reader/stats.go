@@ -212,8 +212,8 @@ func (ly *layout) touched() (n int) {
 	return n
 }
 
-// slotStats returns the statistics of one segment. If the segment is not open, it gets the size
-// from the file system only if the segment may grow or was read only from memory.
+// slotStats returns the statistics of one segment. If the segment is not open, it uses the last known size. It asks the
+// file system only if none is known, or if this is the last segment, which may have grown.
 func (l *fileSource) slotStats(s *slot, c *segmentCounts, last bool) SegmentStats {
 	st := SegmentStats{Base: s.Base, Disk: c.disk.load(), Tail: c.tail.load()}
 	if m := c.mapped.Load(); m != nil {

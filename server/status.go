@@ -26,7 +26,8 @@ type logStatus struct {
 
 	uncounted bool // the number of records is not known yet
 	measured  time.Time
-	// stamp is a checksum of the metadata of the log's files; the status is reused until it changes, but never if it is 0.
+	// stamp is a checksum of the metadata of the log's files. This status is reused while the checksum stays the same.
+	// If stamp is 0, the status is never reused.
 	stamp       uint64
 	destination *ingest.Destination // appends to the log; nil if the log cannot be opened
 }

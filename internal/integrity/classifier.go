@@ -43,9 +43,11 @@ type classifier struct {
 	locked  bool // the caller holds the writer's lock
 	anyLine bool // every line without a NUL byte counts as a record, because the validation mode is unknown
 
-	onFinding  func(finding) error
-	onLine     func(start, end int64, bad *flaggedLine) // optional; bad is nil for a record or a blank line left by a repair
-	onProgress func(position int64)                     // optional
+	onFinding func(finding) error
+	// onLine, if not nil, is called with the byte range of each line. bad describes what is wrong with the line. It is
+	// nil if the line is a valid record, or a blank line that a repair left.
+	onLine     func(start, end int64, bad *flaggedLine)
+	onProgress func(position int64) // optional
 
 	// The goroutines that validate lines read these fields and those above.
 	size, block int64     // bytes of records to check, and bytes in one goroutine's task
@@ -69,7 +71,9 @@ type classifier struct {
 	pending   []finding // findings whose offsets are unknown until the current index mismatch is explained
 	unindexed Problem   // describes the complete lines after the last index entry
 	recovery  recovery
-	outcome   segment.Outcome // what recovery would do with an interrupted atomic append; the size field excludes its bytes
+	// outcome is what crash recovery would do with an interrupted atomic append. The size field above does not count the
+	// bytes of that append.
+	outcome segment.Outcome
 
 	hiddenEdit bool // only the checksums show that lines were inserted or deleted
 }

@@ -35,7 +35,9 @@ type Fields struct {
 
 	structure jsonl.Structure
 	sequences jsonl.Sequences
-	sequence  *jsonl.Sequence // the top-level keys of the latest record, or nil; its Data is a []wantedMember
+	// sequence is what is cached about records with the same top-level keys as the latest one, or nil. Its Data field
+	// holds a []wantedMember.
+	sequence *jsonl.Sequence
 
 	// A single key near the start of a large record is found sooner by skipping to it than by scanning
 	// the whole record. One record in 256 is sampled to choose between the two.
@@ -52,10 +54,13 @@ type wantedMember struct {
 // take says where the value of one field comes from: a key or a path in the record, a function, or the
 // detected level. A name such as a.b is both a key and a path, and the key wins.
 type take struct {
-	literal, path int // the indexes of the extracted values for the key and for the path, or -1
+	// literal and path are indexes in Fields.paths, for the field's name read as a single key and as a path. Each is -1
+	// if the name is not read in that way.
+	literal, path int
 	function      function
-	level         bool   // the field is level()
-	computed      []byte // the latest value of the function or level, as JSON
+	// level is set if the requested field is the function level(), which gives the record's detected log level.
+	level    bool
+	computed []byte // the latest value of the function or level, as JSON
 }
 
 // function appends the JSON value that it computes from a valid record to dst. It

@@ -36,14 +36,17 @@ func (l *crLines) convert(dst, data []byte, _ bool) ([]byte, int, error) {
 	return dst, len(data), nil
 }
 
-// prefixedLines removes the text before each line's JSON object. Other lines keep their
-// prefix, which shows where they came from.
+// prefixedLines removes each line's prefix, the text before its JSON object. A line without such an object keeps its
+// prefix, which shows where it came from.
 type prefixedLines struct {
-	mark    marker // reports the name and time in each prefix
-	anyText bool   // remove any text before an object, not only the prefixes of Docker and kubectl
-	midLine bool   // the current line is too long to buffer, and its start has been converted
-	last    []byte // the latest recognized prefix followed by {"; a line that starts the same way skips the regular expression
-	name    string // the name in the latest prefix, reused to avoid an allocation
+	// mark is called with the source name and the time that a line's prefix holds, before that line is output.
+	mark    marker
+	anyText bool // remove any text before an object, not only the prefixes of Docker and kubectl
+	midLine bool // the current line is too long to buffer, and its start has been converted
+	// last is the latest recognized prefix, followed by the two bytes {". A line that starts with the same bytes has the
+	// same prefix, so it need not be matched against the regular expression for prefixes.
+	last []byte
+	name string // the name in the latest prefix, reused to avoid an allocation
 }
 
 func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {

@@ -158,12 +158,14 @@ type detector struct {
 	python  bool             // a field suggests Python's scale
 	batch   bool             // the record has an array of several log entries, and takes the highest of their levels
 
-	unknown   []byte // the first value of a level field that is not a known level
-	rival     Level  // a different level that the record may mean instead, or 0
-	rivalRaw  []byte // the raw value from which rival comes; nil if rival is the field number read on Python's scale
-	names     uint8  // a bit for each level that a field names
-	numbered  Level  // the level that number stands for
-	verbosity Level  // the level that Kubernetes' verbosity key "v" implies; 0 if a level field precedes that key
+	unknown []byte // the first value of a level field that is not a known level
+	rival   Level  // a different level that the record may mean instead, or 0
+	// rivalRaw is the raw value from which rival comes. It is nil if rival comes from reading the numeric level on
+	// Python's scale.
+	rivalRaw  []byte
+	names     uint8 // a bit for each level that a field names
+	numbered  Level // the level that number stands for
+	verbosity Level // the level that Kubernetes' verbosity key "v" implies; 0 if a level field precedes that key
 
 	levels, messages int        // the number of level fields and of message fields
 	seen             keySet     // the record's keys that help to identify a logger

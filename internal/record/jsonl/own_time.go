@@ -47,11 +47,12 @@ func (f *knownField) mayBeOwn() bool {
 	return f.role == timeRole && !f.secondary || f.key == "created"
 }
 
-// timeMember is a top-level member of a record that has several times.
+// timeMember is one top-level key and value of a record in which several fields hold a time.
 type timeMember struct {
-	key           []byte
-	timeCandidate      // zero unless the value resembles a time, and a logger may write its time under key
-	readable      bool // the value was parsed as a timestamp
+	key []byte
+	// timeCandidate is set only if the value resembles a time and key is one that loggers use for their timestamp.
+	timeCandidate
+	readable bool // the value was parsed as a timestamp
 }
 
 func (m timeMember) is(key string) bool { return string(m.key) == key }

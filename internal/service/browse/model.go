@@ -76,8 +76,10 @@ type Model struct {
 	stale      atomic.Bool // the logs may have changed since snap was taken
 	refreshed  time.Time
 	unreadable bool // the last attempt to take a snapshot failed
-	reread     bool // the next snapshot must make a new temporary copy of each file that has changed or was copied only in part
-	counted    bool // the lines of all files have been counted, so offsets are known
+	// reread makes the next snapshot renew the temporary copy through which a file is read, if the file has changed or
+	// was copied only in part.
+	reread  bool
+	counted bool // the lines of all files have been counted, so offsets are known
 
 	selection *selection
 	earlier   []*selection // the previous filters, oldest first; Esc returns to the last one

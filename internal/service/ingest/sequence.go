@@ -22,12 +22,13 @@ var maxHeldBytes = 64 << 20
 // ErrSpread reports an atomic append to several partitions.
 var ErrSpread = fmt.Errorf("%w: they go to several partitions of the topic", partition.ErrNotAtomic)
 
-// sequence is one attempt to store an input that is atomic or has an idempotency key. It numbers
-// the valid records, because the boundaries of batches differ between attempts. Each partition
-// stores its share in order, so it lacks only the end of that share, and any records that it has lost.
+// sequence is one attempt to store an input that is atomic or has an idempotency key. It identifies the valid records by
+// their number in the input, because each attempt may divide them into different batches. A partition stores the records
+// that are routed to it in order. After an interrupted attempt it therefore lacks only the last of them, and any that it
+// has since lost.
 //
-// A record passes through add, flush and release. It is held between those until the input is known
-// to be that of the earlier attempts, or until an atomic input ends. Any error ends the attempt.
+// A record passes through the methods add, flush and release. It is held in memory until the input is known to be the
+// same as in the earlier attempts, or until an atomic input ends. Any error ends the attempt.
 type sequence struct {
 	Routing
 	to      *Destination

@@ -9,9 +9,9 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// HistoryText returns the part of the history file that c signs, and checks the signature
-// of c with the last key in it. That finds damage, but does not prove who signed. If either
-// file is damaged, the error matches [ErrMismatch].
+// HistoryText returns the part of an audit log's history file that the checkpoint c signs. It verifies the signature of
+// c with the last public key in that history. That finds damage, but does not prove who signed. If the history or the
+// checkpoint is damaged, the error matches [ErrMismatch].
 func HistoryText(dir store.Location, c *Checkpoint) ([]byte, error) {
 	events, text, err := HistoryAt(dir, c)
 	if err != nil {

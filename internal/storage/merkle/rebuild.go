@@ -27,11 +27,12 @@ const rebuildBytes = 256 * tileBytes
 // Rebuild derives the hash files of a partition from its records. The caller holds the
 // writer's lock.
 type Rebuild struct {
-	FS     vfs.FS
-	Dir    string
-	Perm   fs.FileMode // 0 means the log's mode
-	Head   *Checkpoint
-	Start  uint64                      // the first offset of the log, from Head.First to Head.Next()
+	FS   vfs.FS
+	Dir  string
+	Perm fs.FileMode // 0 means the log's mode
+	Head *Checkpoint
+	// Start is the first offset of the log. It is at least Head.First and at most Head.Next().
+	Start  uint64
 	Bases  []uint64                    // the first offsets of the retained segments, ascending
 	Leaves iter.Seq2[tlog.Hash, error] // the hashes of the records from Start on; each method iterates them once
 }
@@ -155,7 +156,7 @@ func (r *Rebuild) Replace(files []HashFile) (err error) {
 	return r.FS.SyncDir(r.Dir)
 }
 
-// files lists the hash files that proofs, the writer and a verifier can read.
+// files lists the hash files that may be read to make a proof, to append to the log or to verify it.
 func (r *Rebuild) files(tree *Tree) (files []HashFile, err error) {
 	first, size, edge := r.Head.First, r.Head.Size, tree.tileStart(r.Start)
 	addLeaves := func(path string, base, end uint64) {
@@ -191,8 +192,9 @@ func (r *Rebuild) files(tree *Tree) (files []HashFile, err error) {
 	return files, nil
 }
 
-// derive recomputes the tree from the records. It calls use with the hashes that belong in each of files, and
-// with the number within that file of the first one. The hashes are authentic only if derive returns nil.
+// derive recomputes the Merkle tree from the records. For each of files, it calls use with runs of the hashes that
+// belong in that file. entry is the index in the file of a run's first hash. The hashes are authentic only if derive
+// returns nil.
 func (r *Rebuild) derive(tree *Tree, files []HashFile, use func(f HashFile, entry int64, hashes []byte) error) error {
 	s, start := new(Signer), int64(r.Start-r.Head.First)
 	first := [len(s.levels)]int64{start - start%TileWidth} // index of each level's first hash in memory

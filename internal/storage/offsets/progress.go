@@ -27,7 +27,9 @@ const (
 type Progress struct {
 	Acked [][2]uint64 `json:"acked,omitempty"` // finished ranges [from, to), ascending, with gaps between them
 	Nacks [][2]uint64 `json:"nacks,omitempty"` // offset and nack count of unfinished records, ascending
-	Check string      `json:"check"`           // the check of record End()-1; "" if it was unreadable
+	// Check is a hash of the record at offset End()-1, which reveals whether it was replaced. It is "" if that record
+	// was unreadable.
+	Check string `json:"check"`
 }
 
 // End returns the offset after the last record that p describes, or 0 if p is

@@ -27,8 +27,8 @@ type Fingerprint struct {
 	// of them is a copy of the identified file, even if it has the same first bytes.
 	Before priorFiles `json:"before,omitzero"`
 
-	// Empty reports that the file had no line yet. Head then describes the newest rotated
-	// file of that time, if there was one.
+	// Empty reports that the file had no line yet. Head then describes the file that had most recently been rotated
+	// away, if there was one.
 	Empty bool `json:"empty,omitempty"`
 }
 
@@ -65,8 +65,8 @@ func (m *Fingerprint) setHead(head []byte) {
 
 func firstLine(head []byte) []byte { return head[:bytes.IndexByte(head, '\n')+1] }
 
-// wholeLines returns head without a final incomplete line, which its writer may still roll back. A head of the
-// maximum length is returned whole.
+// wholeLines takes the first bytes of a file, and removes an incomplete last line, because the program that writes the
+// file may still undo that write. If there are MaxHeadBytes bytes, it returns them all.
 func wholeLines(head []byte) []byte {
 	if len(head) == MaxHeadBytes {
 		return head
@@ -117,7 +117,8 @@ func EmptyAt(current vfs.Info, t time.Time) Fingerprint {
 	return Fingerprint{Inode: current.Ino, Head: position.Check(nil), Modified: t.UnixNano(), Empty: true}
 }
 
-// fingerprint returns what identifies s, a file of the listing, and the rotated files before it.
+// fingerprint returns a Fingerprint that identifies s, one of the files in l. It also describes the rotated files that
+// are older than s.
 func (l *listing) fingerprint(s *Sibling) Fingerprint {
 	m := EmptyAt(s.Info, s.Info.ModTime)
 	head, older := wholeLines(s.head()), l.files
@@ -147,7 +148,8 @@ func (l *listing) fingerprint(s *Sibling) Fingerprint {
 		}
 	}
 	if s != l.current {
-		// Keep the older files' time below that of s, even if one of them was written to later.
+		// Keep the modification time stored for the older files below that of s, even if one of them was written to
+		// later.
 		b.Modified = min(b.Modified, m.Modified-1)
 	}
 	if len(head) > 0 {

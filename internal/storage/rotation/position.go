@@ -18,14 +18,16 @@ const (
 	overwritten = "-"
 )
 
-// Position is a byte position in one file of a rotated log, with what identifies that file. It is comparable,
-// and is stored as JSON. The zero value is the start of the file at the log's path. Check and Left are
-// optional, because an older release did not store them.
+// Position is a byte position in one file of a log that another program rotates, together with the Fingerprint that
+// identifies that file. It is comparable, and is stored as JSON. The zero value is the start of the file at the log's
+// path. The fields Check and Left may be empty, because an older release did not store them.
 type Position struct {
 	Fingerprint
-	Byte  int64  `json:"byte,omitempty"`
-	Check string `json:"check,omitempty"` // a hash of the bytes before Byte
-	Left  Left   `json:"left,omitzero"`   // the file that was finished last, to which a program may still write
+	Byte int64 `json:"byte,omitempty"`
+	// Check is a hash of the bytes just before Byte, which reveals whether they have been rewritten.
+	Check string `json:"check,omitempty"`
+	// Left describes the rotated file that the reader last read to its end. A program may still write to that file.
+	Left Left `json:"left,omitzero"`
 }
 
 // Fit is the result of comparing a file with what a reader read last.
@@ -40,7 +42,7 @@ const (
 
 func anyFits(*Sibling) Fit { return Fits }
 
-// fitOf compares text, which should have n bytes, with the hash check. An empty check matches any bytes.
+// fitOf compares the hash of text, which should have n bytes, with the argument check. An empty check matches any bytes.
 func fitOf(text []byte, n int64, check string) Fit {
 	switch {
 	case int64(len(text)) < n:
@@ -51,8 +53,9 @@ func fitOf(text []byte, n int64, check string) Fit {
 	return Differs
 }
 
-// byteIn returns p.Byte as a position in s that does not count leading NULs. An older release counted them,
-// both in the position and in the hash of the first bytes.
+// byteIn returns p.Byte, counted from the end of any NUL bytes at the start of the file s. An older release of jlq
+// included those NULs both in p.Byte and in p's hash of the file's first bytes. If that hash matches only with the NULs,
+// byteIn therefore subtracts their number.
 func (p Position) byteIn(s *Sibling) int64 {
 	if p.matches(s) && !p.matchesHead(s.head()) {
 		p.Byte -= s.hole

@@ -8,12 +8,12 @@ import (
 // Two files that begin alike are either versions of one file before and after an edit, or successive log files with the
 // same header. This file tells them apart.
 
-// maxHeaderLines is the most distinct lines that a header may have. Two files that begin with more lines in common are
-// taken for versions of one file.
+// maxHeaderLines is the most distinct lines in a header, the text with which a program begins each of its log files. Two
+// files that begin with more lines in common are taken for versions of one file.
 const maxHeaderLines = 50
 
-// lone reports whether s has a date in its name and no other file is named in the same way. A person may then
-// have made it as a backup.
+// lone reports whether the file s has a date in its name, and no other file of the log has a name of the same pattern.
+// In that case s may be a backup that a person made, rather than a rotated file.
 func (s *Sibling) lone() bool { return s.number() < 0 && s.peers <= 1 }
 
 // sharedLines returns the whole lines with which both files begin.

@@ -8,9 +8,9 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// Locks holds the locks of a writer, which cover every name of its log. The lock on the
-// directory excludes writers that open the partition. Those on the files exclude writers that
-// open a segment as a plain file or through another path.
+// Locks holds the locks of a writer, which exclude other writers by whatever path they open the log. The lock on the
+// directory excludes writers that open the partition. Those on the files exclude writers that open a segment as a plain
+// file or through another path.
 type Locks struct {
 	held []heldLock
 }

@@ -32,9 +32,9 @@ func (r *recovery) repairIndex() error {
 	return ensureIndexOnDisk(r.fsys, r.pair.Index, int64(f.anchor.n)*index.EntrySize, r.opts.Perm, &r.report)
 }
 
-// syncIndex makes an index that needs no repair durable. That must precede the move of the durable
-// watermark, because the next recovery starts at the watermark's entry. syncIndex reports whether
-// the watermark was already at the end of the records.
+// syncIndex syncs an index that needs no repair. The index must be durable before the durable watermark advances,
+// because the next recovery starts at the index entry for the watermark. syncIndex reports whether the watermark was
+// already at the end of the records.
 func (r *recovery) syncIndex() (wasDurable bool, err error) {
 	m := r.opts.Meta
 	wasDurable = m != nil && m.Synced == (Boundary{r.pair.Base, r.found.end.pos})

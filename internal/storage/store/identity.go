@@ -13,8 +13,9 @@ import (
 type Identity struct {
 	// Log is the ID that a log shares with its copies. It is "" for a topic and for a plain file.
 	Log position.ID
-	// Instance names the directory, file, stream or catalog. A handle that was opened on one instance is not valid for
-	// another. A file system can reuse the value after a deletion.
+	// Instance identifies one copy of the log: a directory, a file, a NATS stream or a catalog in object storage. A
+	// handle that was opened on one instance is not valid for another. A file system can reuse the value after a
+	// deletion.
 	Instance string
 }
 

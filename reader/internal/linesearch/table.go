@@ -64,7 +64,8 @@ func (t *Table) Last() Line {
 	return t.last
 }
 
-// Add records a line, unless a later one is known. before holds bytes that directly precede it.
+// Add records a line, unless a later one is known. The argument before holds bytes that directly precede the line in the
+// file.
 func (t *Table) Add(line Line, before []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -127,7 +128,7 @@ func (t *Table) beforePosition(pos int64) Line {
 	return Line{}
 }
 
-// Confirm empties the table if the bytes before its last line have changed in data.
+// Confirm empties the table if the file, read through data, no longer has the same bytes before the furthest known line.
 func (t *Table) Confirm(data Data) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -67,11 +67,13 @@ type watch struct {
 	notify   func(query.Event) // receives the events of the queries that the rule runs
 	alerts   map[groupID]entry
 	measured time.Time // when the rule last measured all logs; zero for a new rule
-	live     bool      // the rule measured all logs in this Manager's previous update, with no restart or failure since
-	warned   bool      // the warning that the rule matches no log or group has been logged
+	// live is set if this Manager's previous update measured all logs for the rule. It is false after a restart or a
+	// failed update.
+	live   bool
+	warned bool // the warning that the rule matches no log or group has been logged
 }
 
-// entry is an alert with what its next measurement needs.
+// entry is an alert, together with the state that is needed to evaluate it at the next measurement.
 type entry struct {
 	Alert
 	Progress progress `json:"progress,omitzero"`
