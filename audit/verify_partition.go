@@ -29,13 +29,17 @@ type verifier struct {
 	source source
 
 	PartitionReport
-	head     *merkle.Checkpoint // the partition's checkpoint; nil if it is missing or malformed
-	meta     *segment.Meta      // partition.json; nil if it is missing or malformed
-	history  []byte             // the text of the signed history; nil unless it matches head
-	keys     []*PublicKey       // the keys that are accepted for a checkpoint that the auditor saved earlier
-	trusted  *merkle.Trusted    // the stored hashes, authenticated by head; nil until the records have been compared
-	intact   bool               // all signed records are present or trimmed, and hash to the root of head
-	ordinary int                // the index in Problems at which audit findings end and those of the checks for any log begin
+	head    *merkle.Checkpoint // the partition's checkpoint; nil if it is missing or malformed
+	meta    *segment.Meta      // partition.json; nil if it is missing or malformed
+	history []byte             // the text of the signed history; nil unless it matches head
+	keys    []*PublicKey       // the keys that are accepted for a checkpoint that the auditor saved earlier
+	// trusted holds the stored Merkle tree hashes, once they are verified against the checkpoint in the field head. It is
+	// nil until the records have been compared.
+	trusted *merkle.Trusted
+	intact  bool // all signed records are present or trimmed, and hash to the root of head
+	// ordinary divides Problems. Those before this index are specific to audit logs, and the rest come from the checks
+	// that any log gets.
+	ordinary int
 	saved    comparer
 	stray    bool // bytes that are not a record follow the signed records, although the writer closed the log cleanly
 }

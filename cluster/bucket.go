@@ -23,8 +23,9 @@ const (
 // bucket is what a connection knows about the key-value bucket that holds the small files of all logs
 // in an account.
 type bucket struct {
-	known  atomic.Pointer[bucketState] // the latest confirmed description; nil if the bucket may not exist
-	needed atomic.Uint64               // the replicas that the bucket should have, which is the most of any log that was opened
+	known atomic.Pointer[bucketState] // the latest confirmed description; nil if the bucket may not exist
+	// needed is how many replicas the bucket should have: as many as the most replicated log that was opened.
+	needed atomic.Uint64
 
 	raising sync.Mutex // guards raised, and is held while replicas are added
 	raised  uint64     // the highest number of replicas that this connection has tried to set
@@ -34,9 +35,11 @@ type bucket struct {
 // majority.
 type bucketState struct {
 	replicas  int
-	contested bool      // a former leader may not have stepped down yet, and may still answer with stale data
-	socket    *socket   // the description holds only for this connection, because another server may reach another leader
-	until     time.Time // no other leader can be elected before this time
+	contested bool // a former leader may not have stepped down yet, and may still answer with stale data
+	// socket is the connection over which the description was obtained. It holds only for that one, because a connection
+	// to another server may reach another leader.
+	socket *socket
+	until  time.Time // no other leader can be elected before this time
 }
 
 func (s *backend) bucketConfig() jetstream.StreamConfig {

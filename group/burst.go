@@ -6,9 +6,9 @@ import (
 	"example.com/jlq/internal/base/private"
 )
 
-// A burst delivers consecutive records to a consumer that acks each one in order, without taking
-// the stream's lock. That lock costs as much as reading a record. A burst covers only records that
-// the reader has in memory, so it cannot block or fail.
+// A burst delivers consecutive records to a consumer that acks each one in order, without taking the lock of the stream,
+// which is the delivery state of one partition. That lock costs as much as reading a record. A burst covers only records
+// that the reader has in memory, so it cannot block or fail.
 //
 // During a burst, the stream's reader and its window (the list of unfinished records) stay at the first record, and the
 // upper bits of Message.state count the records delivered. One compare-and-swap on Message.state thus finishes a record
@@ -39,8 +39,8 @@ func (b *burst) data(i uint32) []byte {
 	return b.lines[start:end:end]
 }
 
-// startBurst starts a burst: the buffered records after the one that m has just received are delivered without s.mu,
-// each by reusing m. The call must be the last step under the lock.
+// startBurst starts a burst: m has just been filled with a record, and the buffered records after it will be delivered by
+// refilling m, without locking s.mu. The call must be the last step under the lock.
 func (s *stream) startBurst(m *Message) {
 	lines, positions := private.Of(s.cursor.r).Buffered()
 	records := s.beforeBlank(s.until - m.Offset)
@@ -53,8 +53,9 @@ func (s *stream) startBurst(m *Message) {
 	m.state.Store(1 << countShift) // the upper bits count one delivered record; the low bits, 0, mean not acked yet
 }
 
-// next reuses the burst's message for the following record, and returns it. It returns nil if the previous record
-// was not acked, or the burst has ended or has no more records. The caller does not hold the stream's lock.
+// next returns the following record of b, a series of records that one reused Message carries in turn. It returns nil if
+// the previous record was not acked, or the series was interrupted or has no more records. The caller does not hold the
+// lock of the partition's delivery state.
 func (b *burst) next() *Message {
 	m := b.msg
 	if m == nil {
@@ -69,8 +70,8 @@ func (b *burst) next() *Message {
 	return m
 }
 
-// streamLock is the mutex of a stream. Locking it also ends any delivery that runs without the
-// lock.
+// streamLock is the mutex of a stream, which is the delivery state of one partition. Locking it also ends any delivery
+// that runs without the lock.
 type streamLock struct {
 	mutex  sync.Mutex
 	stream *stream

@@ -52,7 +52,8 @@ type Letter struct {
 // origin identifies the record of a dead letter. Its offset alone does not, because offsets
 // repeat after a restore or a repair, and after another program has rotated a plain file.
 type origin struct {
-	rotation uint64            // number of rotated files that the group had finished
+	// rotation is how many times the group had moved on to a new file, after a rotation, before it read the record.
+	rotation uint64
 	after    position.Position // the log's ID, the offset after the record, and the record's hash
 }
 
@@ -77,11 +78,12 @@ const (
 	maxLetter = 64 << 20 // limit on an encoded dead letter, in bytes
 )
 
-// deadLetters stores the dead letters of one partition. It opens their partition on first
-// use. It is safe for concurrent use.
+// deadLetters stores the dead letters of one partition. They go to a separate partition, which is opened on first use. It
+// is safe for concurrent use.
 type deadLetters struct {
-	dir    store.Location
-	model  string // the file of the log whose owner, group and mode new files get
+	dir store.Location
+	// model is the path of a file of the consumed log. New dead-letter files get its owner, group and mode.
+	model  string
 	opts   *Options
 	mu     sync.Mutex
 	p      *partition.Partition

@@ -13,9 +13,9 @@ import (
 // been delivered. To keep that from dead-lettering a record, the flag is set early only if no crash was charged to
 // the record yet, and Options.MaxAttempts would leave it two more attempts.
 
-// enoughAttempts is the lowest Options.MaxAttempts at which the offsets file may say in advance that a partition has
-// records in flight. A crash then counts as an attempt for a record that may never have been delivered, and this limit
-// leaves that record two more.
+// enoughAttempts is the lowest Options.MaxAttempts at which a member may store that a partition has records in flight
+// before it delivers any. After a crash, that costs the next record one attempt, although it may never have been
+// delivered. This limit leaves such a record at least two real attempts.
 const enoughAttempts = 3
 
 // hold durably sets the partition's Held flag in the offsets file, from which the next member to claim the partition
@@ -69,7 +69,8 @@ func (m *Member) saveHeld(c *claim) error {
 	return nil
 }
 
-// setHeld sets the Held flag of the claim's entry in f, or returns [ErrFenced].
+// setHeld notes in the offsets f that the claimed partition has records in flight. It returns [ErrFenced] if the member
+// has lost the partition.
 func (c *claim) setHeld(f offsets.Entries) error {
 	e, err := c.entry(f)
 	if err != nil {
@@ -109,7 +110,7 @@ func (s *stream) readAhead() bool {
 	}
 	rec, err := s.cursor.read()
 	if err != nil {
-		return false // the stream's next read reports the error
+		return false // the next read of this partition reports the error
 	}
 	s.cursor.unread(rec)
 	return true

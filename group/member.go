@@ -33,20 +33,25 @@ type Member struct {
 	claimRequest  chan struct{} // signaled when a rotated or edited plain file must be claimed again
 	iterating     atomic.Bool   // an iteration or Puller is active
 	wake          chan struct{} // wakes the delivery loop
-	quota         int           // records that the current partition may deliver before delivery moves to another
-	closeOnce     sync.Once
-	closeErr      error
+	// quota is how many more records the current partition may deliver before delivery moves to another partition.
+	quota     int
+	closeOnce sync.Once
+	closeErr  error
 
 	roundTurn chan struct{}               // held during each commit of CommitSync; taken before commitMu
 	nextRound atomic.Pointer[commitRound] // the commit that new calls of CommitSync share, or nil
 
-	journaling atomic.Bool // the member has committed through the journal
+	// journaling is set once the member has committed by appending to the journal of the offsets file, instead of
+	// replacing that file.
+	journaling atomic.Bool
 	committer  *offsets.Committer
-	commitMu   sync.Mutex    // serializes commits; taken before mu
-	unsaved    offsets.Entry // with Options.NoCommit, where to continue in a plain file; guarded by commitMu
+	commitMu   sync.Mutex // serializes commits; taken before mu
+	// unsaved is where to continue in a plain file after reopening it, if Options.NoCommit keeps that from being stored on
+	// disk. commitMu guards it.
+	unsaved offsets.Entry
 
 	mu      sync.Mutex
-	streams map[int]*stream // held partitions, by number
+	streams map[int]*stream // the delivery state of each partition that the member holds, by number
 	reports []error         // errors for Messages to yield
 	failed  map[int]failure // partitions that could not be claimed
 
@@ -55,14 +60,16 @@ type Member struct {
 	list atomic.Pointer[[]*stream] // sorted snapshot of streams for the delivery loop
 
 	// These fields need no lock. Join uses them, then the background goroutine, and then Close.
-	presence      store.Lock // the lock that shows that the member is alive; nil with Options.NoCommit
-	roster        *roster
-	lastError     [taskCount]string // text of the last error of each periodic task
-	registered    []int             // partitions known to be in the offsets file
-	floating      bool              // during Join: the group is new, so a trim of its first records is no loss
-	limitReported bool              // a CrowdedError was reported
-	missing       int               // number of partitions that are assigned to the member but not held by it
-	pollDelay     time.Duration     // the wait before the next attempt to claim the missing partitions
+	presence   store.Lock // the lock that shows that the member is alive; nil with Options.NoCommit
+	roster     *roster
+	lastError  [taskCount]string // text of the last error of each periodic task
+	registered []int             // partitions known to be in the offsets file
+	// floating is set only during Join, if the group is new and starts at the oldest record of a log on a cluster. Records
+	// that are trimmed before the first read are then not reported as lost.
+	floating      bool
+	limitReported bool          // the member has reported that the open-file limit keeps it from claiming more
+	missing       int           // number of partitions that are assigned to the member but not held by it
+	pollDelay     time.Duration // the wait before the next attempt to claim the missing partitions
 }
 
 // failure records why a partition could not be claimed, and when to retry.
@@ -165,7 +172,7 @@ func (m *Member) Partitions() []int {
 // Commit requests a background commit of the finished records. It does not wait.
 func (m *Member) Commit() { notify(m.commitRequest) }
 
-// CommitSync commits the finished records, including redriven ones, and returns once
+// CommitSync commits the finished records, including dead letters that were delivered again (redriven), and returns once
 // the commit is durable. Concurrent calls share one commit, and its error.
 func (m *Member) CommitSync() error {
 	round := &commitRound{done: make(chan struct{}), err: errCommitPanicked}

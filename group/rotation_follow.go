@@ -13,12 +13,14 @@ import (
 type tailState struct {
 	rotating bool  // the file was rotated or replaced, and the group has yet to move to the new one
 	size     int64 // the file's size before the last read; -1 if unknown
-	leaving  bool  // the file before this one was checked a final time for records appended after the group left it
+	// leaving is set once the final check for late records in the previous file is done. Those are records that were
+	// appended to that file after the group had moved on to this one.
+	leaving bool
 }
 
-// atEnd handles the end of the claim's log. If another program has rotated (renamed or copied away) a plain file, its
-// records must be finished before the group moves to the next file. changed reports that the file no longer has the
-// last record that was read.
+// atEnd decides what to do when delivery reaches the end of the log. If another program has rotated (renamed or copied
+// away) a plain file, all its records must be finished before the group moves to the next file. The parameter changed says
+// that the file no longer has the last record that was read.
 func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	c := s.claim
 	s.tail.rotating = false
@@ -80,9 +82,9 @@ func (s *stream) atEnd(changed bool) (work deferred, _ error) {
 	return func() (*Message, error) { return nil, s.m.rotate(s, next) }, nil
 }
 
-// checkLateWrites reports records that were appended to the previous file after the group left it,
-// and any other records that a rotation made the group miss. It checks at most once a second,
-// unless now is set. The returned step stores in the offsets file that they were reported.
+// checkLateWrites reports records that the group has missed because another program rotated (renamed or copied away) the
+// plain file, such as those appended to the old file after the group left it. It checks at most once a second, unless the
+// parameter now is set. The returned function stores in the offsets file that they were reported.
 func (s *stream) checkLateWrites(now bool) (work deferred, _ error) {
 	c := s.claim
 	left, err := c.walker.CheckLeft(now)
@@ -129,7 +131,8 @@ func (s *source) checkLink() error {
 	return fmt.Errorf("%s: the link now leads to %s, which has its own offsets; start the consumer again to continue there", s.loc, now.Path)
 }
 
-// rotate moves the group from a finished file to the start of the next one.
+// rotate moves the group to the start of the next file, after another program has rotated (renamed or copied away) a plain
+// file and the group has finished its records.
 func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	c := s.claim
 	// Commit first, because the consumer's results may be buffered until Options.BeforeCommit runs.
@@ -173,9 +176,9 @@ func (m *Member) rotate(s *stream, next *rotation.Successor) error {
 	return m.drop(s)
 }
 
-// reclaim commits and releases a plain file that was edited. The member that claims it next continues in the edited
-// file, if that still has the consumed records. If it does not, the release lets the user reset the group's offset,
-// which requires that no member holds the partition.
+// reclaim commits the offset of a plain file that was edited, and releases the member's claim on it. The member that
+// claims it next continues in the edited file, if that still has the consumed records. Otherwise the user must reset the
+// group's offset, which is possible only while no member has a claim.
 func (m *Member) reclaim(s *stream) error {
 	if m.g.opts.NoCommit {
 		c, next := s.claim, s.position()

@@ -14,8 +14,8 @@ import (
 // drops the records. A group that chooses an offset reads that file first. awaitTrim handles an
 // announcement that it finds there, and avoidTrim one that arrives before the offset is stored.
 
-// trimWait limits the wait for a trim that the offsets file announces, because the trimming process may have been
-// killed.
+// trimWait limits the wait for a trim that another process has announced in the offsets file. That process may have been
+// killed, so the trim may never happen.
 const trimWait = 3 * time.Second
 
 // awaitTrim waits until log starts at or after announced, the offset to which a trim on a cluster
@@ -44,9 +44,9 @@ func (g *Group) floats(file offsets.File) bool {
 	return file.Groups[g.name] == nil && g.opts.Start.kind == toStart && g.src.loc.Can(store.Replication)
 }
 
-// avoidTrim advances e.Next, the offset that was selected for this To, if a trim that began meanwhile will delete that
-// record. earlier and announced are the log's planned start according to the offsets file, before and after the
-// selection. If the To names an exact offset, avoidTrim fails instead of advancing.
+// avoidTrim checks e.Next, the offset that was just computed for the target to. If a trim that began meanwhile will delete
+// that record, it advances e.Next to the new start, or fails if the target is an exact offset. earlier and announced are
+// the log's planned start according to the offsets file, before and after e.Next was computed.
 func (to To) avoidTrim(e *offsets.Entry, earlier, announced uint64) error {
 	switch {
 	case announced == earlier || announced <= e.Next:

@@ -92,9 +92,9 @@ func (e endpoint) isTopic() (bool, error) {
 	return err == nil, ignore(ignore(err, fs.ErrNotExist), syscall.ENOTDIR)
 }
 
-// pin returns a function that fails if the log on a cluster or in object storage was deleted or
-// created again after this call. For local files the function always succeeds, because an editor
-// may replace them harmlessly, and the mirror then compares their records again.
+// pin notes the identity of the log, and returns a function that checks it later. That function fails if a log on a
+// cluster or in object storage has since been deleted or created again. For local files the function always succeeds,
+// because an editor may replace them harmlessly, and the mirror then compares their records again.
 func (e endpoint) pin() (check func() error, err error) {
 	if e.Can(store.Segments) {
 		return func() error { return nil }, nil

@@ -17,8 +17,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// original gives the writer of an audit log in object storage access to the history and hashes of
-// the source. It implements [archive.Original].
+// original gives the writer of an audit log in object storage access to the source's signed history and Merkle tree
+// hashes. It implements [archive.Original].
 type original struct{ endpoint }
 
 func (o original) History(c *merkle.Checkpoint) ([]byte, error) {
@@ -95,8 +95,9 @@ func (l *link) compareExpired(start, end uint64) error {
 	return err
 }
 
-// warnOfDeleted is called for a destination that does not exist, and warns if an earlier run had copied records to it.
-// In a bucket without versioning, the only trace of the earlier copy is the mirror's consumer group in the source.
+// warnOfDeleted is called for a destination that does not exist, and warns if an earlier run had copied records to it. It
+// detects that by the offsets that the mirror has committed as a consumer group of the source, because a bucket without
+// versioning keeps no trace of a deleted copy.
 func (l *link) warnOfDeleted() {
 	for key, e := range l.earlierHold {
 		if _, number, err := offsets.ParseKey(key); err == nil && e.Next > 0 && (l.partitions == 0 || number == l.number) {
@@ -158,8 +159,8 @@ func (j *job) keepRenewing(ctx context.Context, before map[int]progress) {
 	}
 }
 
-// skipUnreadable lets an empty destination start after the source's expired or archived records, if Options.SkipExpired
-// is set.
+// skipUnreadable lets an empty destination start after the source's expired or archived records, if Options.SkipExpired is
+// set. Archived records are in a storage class that cannot be read directly.
 func (l *link) skipUnreadable(ctx context.Context) error {
 	if !l.SkipExpired || !l.from.Can(store.Archival) || !l.empty() {
 		return nil
@@ -216,10 +217,9 @@ func (c *checker) noteSkipped(ctx context.Context, l *link, start uint64) (uint6
 	return first, nil
 }
 
-// noteExpired reports the oldest records of a destination in object storage if they have expired,
-// even if earlier versions of their objects remain. It returns the offset from which to read the
-// destination. That offset also skips records in an archival storage class that lie below start,
-// the first offset of the source.
+// noteExpired reports the oldest records of a destination in object storage if they have expired, even if earlier versions
+// of their objects remain. It returns the offset from which to read the destination, which is after those records. It is
+// also after any records in an archival storage class that precede start, the first offset of the source.
 func (c *checker) noteExpired(ctx context.Context, l *link, start uint64) (kept uint64, err error) {
 	kept = l.start
 	if !l.to.Can(store.Archival) {

@@ -14,9 +14,8 @@ import (
 // DefaultMaxLag is the default of [Options].MaxLag.
 const DefaultMaxLag = 10 * time.Minute
 
-// followInRounds follows a source into object storage. It copies only as often as Options.MaxLag
-// requires, because each update creates objects that stay for years. began is when the previous
-// update started.
+// followInRounds keeps copying a source's new records to object storage. It copies only as often as Options.MaxLag
+// requires, because each update creates objects that stay for years. began is when the previous update started.
 func (l *link) followInRounds(ctx context.Context, began time.Time) error {
 	maxLag := cmp.Or(l.MaxLag, DefaultMaxLag)
 	// Each iteration is one round of copying. The first gives no warning about lag, because the initial copy can take

@@ -17,8 +17,8 @@ const (
 	// pollLock is the interval between attempts to lock. Writers poll because a
 	// blocking lock call cannot be canceled.
 	pollLock = 500 * time.Microsecond
-	// pollLong replaces pollLock after longWait, when the holder is probably not a
-	// shared writer.
+	// pollLong replaces pollLock after longWait, because by then the holder is probably a writer that keeps the lock, not
+	// one that takes it for each batch.
 	pollLong = 5 * time.Millisecond
 	longWait = time.Second
 
@@ -46,9 +46,11 @@ type handoff struct {
 	quit       chan struct{} // is closed by stop
 	stop       func()        // ends current and future waits
 
-	released  time.Time // when this process last released the lock
-	paused    time.Time // when it last left the lock free for a poll interval
-	contended time.Time // when it last found the lock taken, or another writer's records
+	released time.Time // when this process last released the lock
+	paused   time.Time // when it last left the lock free for a poll interval
+	// contended is when this process last noticed another writer, by finding the lock taken or records that it had not
+	// written.
+	contended time.Time
 }
 
 func newHandoff(timeout time.Duration, onLongWait func(error)) *handoff {

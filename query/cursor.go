@@ -65,8 +65,8 @@ func (r Record) Cursor() (Cursor, error) {
 	return t.progress.cursor(t.current)
 }
 
-// progress is how far a query has come in a partition, in a topic, or in a plain file and its rotated
-// files.
+// progress tracks how far a query has read a partition, a topic, or a plain file together with the older files that log
+// rotation made of it.
 type progress interface {
 	// pass moves past a record that was delivered.
 	pass(*Record) error
@@ -97,7 +97,8 @@ func (r *run) resumeCursor() (err error) {
 		return fmt.Errorf("%s: %w: only one of the two is a plain file", s.path, position.ErrDiverged)
 	}
 	if saved.text != "" {
-		// The cursor alone decides the start. A Since such as "an hour ago" could lie after it, and would skip unread records.
+		// The cursor alone decides the start. A Times.Since such as "an hour ago" could be later than the cursor, and
+		// would skip unread records.
 		r.Times.Since = time.Time{}
 	} else if r.timed() {
 		r.Range.From = Bound{Kind: AtTime, Time: r.Times.Since}
@@ -145,8 +146,8 @@ func (r *run) firstOffsets(q Query) (map[int]uint64, error) {
 	return first, err
 }
 
-// track returns rows unchanged, and advances the progress past each row once the later stages and the
-// caller have accepted it. t is nil if the query has no cursor.
+// track returns rows unchanged, and moves the query's cursor past each row once the later stages of the query and its
+// caller have accepted that row. t is nil if the query has no cursor.
 func (t *tracker) track(rows stream) stream {
 	if t == nil {
 		return rows

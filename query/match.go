@@ -58,8 +58,8 @@ type Grep struct {
 	and     *Grep       // further patterns that a record must also match, or nil
 }
 
-// grepSource holds the arguments of CompileGrep. A query derives the words to look up from them only
-// if it finds a search index.
+// grepSource holds the arguments of CompileGrep. They are kept so that a query that finds a search index can derive from
+// them the words to look up there.
 type grepSource struct {
 	patterns []string
 	opts     grep.Options
@@ -128,8 +128,8 @@ func (r *run) classify(line []byte, source string, valid bool, notes *filter.Not
 // Lines that Query.Filter rejects do not count. Once the query has warned of such a line, hidesMatch returns false
 // without looking.
 func (r *run) hidesMatch(lines []byte, source string) bool {
-	// A count that caches its results keeps looking after the warning. If it cached a block with such a line, later
-	// queries would not warn.
+	// A Source.CountBy that caches its counts keeps looking even after the warning. It must not cache a block with such a
+	// line, because later queries would skip that block and give no warning.
 	if r.Grep == nil || r.notices.unheard || r.notices.escapesReported.Load() && r.parent.histogram == nil {
 		return false
 	}
@@ -144,8 +144,8 @@ func (r *run) hidesMatch(lines []byte, source string) bool {
 	return false
 }
 
-// watchFilter replaces r.Filter by a copy that warns if the filter does not fit the records. It
-// makes a copy because other queries may share the original.
+// watchFilter replaces r.Filter by a copy that warns if the filter does not fit the records, for example if it names a
+// field that none has. It makes a copy because other queries may share the original.
 func (r *run) watchFilter() {
 	if r.Filter == nil || r.Notify == nil {
 		return
@@ -220,8 +220,8 @@ func (r *run) observe(member int, notes *filter.Notes) {
 	}
 }
 
-// match reports whether one line matches. valid says that the line is known to be JSON. If f.watch is set, match adds
-// to notes what is needed to warn that the filter does not fit the records.
+// match reports whether one line matches. valid says that the line is known to be JSON. If f.watch is set, match adds to
+// notes the evidence for warnings about the filter, such as that no record has a field that it names.
 func (f *Filter) match(line []byte, valid bool, notes *filter.Notes) (bool, error) {
 	switch {
 	case f.watch != nil:

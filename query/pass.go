@@ -78,8 +78,8 @@ func (r *run) reusePasses(earlier *passResults) {
 	}
 }
 
-// checkOfEnd returns a hash of the record of a plain file at which every pass of the query ends. It returns "" for
-// any other log, or if that record cannot be read.
+// checkOfEnd returns a hash of the last record that the query reads from a plain file, so that a query that reads the file
+// twice can detect a change in between. It returns "" for any other log, or if that record cannot be read.
 func (in *input) checkOfEnd() string {
 	end := in.run.ends[logKey{in.member, in.id.Partition}].To
 	if !in.source.plain || end == 0 {
@@ -136,8 +136,8 @@ func (r *run) runPass(pass *run, deliver func(*row) error) (Stats, error) {
 	return stats, err
 }
 
-// resolveToEnds finds the part of each input to read. If the query has several passes, it leaves out
-// the records that were appended since the first one began.
+// resolveToEnds finds the part of each input to read. If the query reads its logs more than once, every pass leaves out
+// the records that were appended since the first pass began.
 func (r *run) resolveToEnds(n need) error {
 	if r.ends == nil {
 		return r.resolve(n)

@@ -69,11 +69,11 @@ type Query struct {
 	Spans map[int]reader.Span
 
 	// Cursor, if not nil, starts the query where an earlier one stopped, and makes [Record.Cursor] and Stats.Cursor
-	// available. Range.From, Times.Since or [Last] selects the start only if Cursor points to the zero Cursor. If the
-	// log was replaced or restored after the cursor was saved, the error matches [reader.ErrDiverged]. Unread records
-	// that were trimmed or rotated away give a [Trimmed] or [Warning] event. The source must be a partition, a topic,
-	// or an uncompressed file, which is then read together with the older files that log rotation made of it. The
-	// range must have no end, and the results must keep their order.
+	// available. If it points to the zero Cursor, Range.From, Times.Since or [Last] selects the start; otherwise they are
+	// ignored. If the log was replaced or restored after the cursor was saved, the error matches [reader.ErrDiverged].
+	// Unread records that were trimmed or rotated away give a [Trimmed] or [Warning] event. The source must be a
+	// partition, a topic, or an uncompressed file, which is then read together with the older files that log rotation made
+	// of it. The range must have no end, and the results must keep their order.
 	Cursor *Cursor
 
 	// Times selects records by their timestamps, if Since or Until is set. Its
@@ -139,8 +139,8 @@ type Query struct {
 	// Grep, context records match Filter too.
 	Context *Context
 
-	// Step keeps the first of every Step records. 0 and 1 keep all. It applies
-	// after Take and Context, except that [First] without Context counts the kept records.
+	// Step, if it is n, keeps the first of every n records. 0 and 1 keep all. It applies after Take and Context, except
+	// that [First] without Context counts the kept records.
 	Step uint64
 
 	// Take limits the number of matches. The zero value takes all.
@@ -195,10 +195,13 @@ type Query struct {
 // parentOptions holds the settings that this package chooses when it runs a query as a part of
 // another query or of [Source.CountBy], which is then its parent.
 type parentOptions struct {
-	parsedLater bool       // the parent parses the results, so this query skips oversized records, as a parsing query does
-	forFeed     bool       // the query follows one of the logs that a parent follows in a directory
-	unheard     bool       // the parent's caller set no Query.Notify, so events reach nobody
-	histogram   *histogram // set if the parent is a CountBy that can use cached counts
+	// parsedLater says that the parent parses the results. This query then skips oversized records, as it would if it
+	// parsed them itself.
+	parsedLater bool
+	// forFeed says that the parent follows all logs in a directory, and this query follows one of them.
+	forFeed   bool
+	unheard   bool       // the parent's caller set no Query.Notify, so events reach nobody
+	histogram *histogram // set if the parent is a CountBy that can use cached counts
 }
 
 // Order is a way to combine the partitions of a topic and the members of a [Union].
@@ -365,7 +368,8 @@ func (q *Query) reportsInvalid() bool { return q.parses() || q.skipsFiller() }
 // skipsFiller reports whether blank lines and lines with NUL bytes are bad records.
 func (q *Query) skipsFiller() bool { return q.OnBad == Skip && (!q.paging.interactive || q.parses()) }
 
-// wholeRange reports whether neither Range nor a page limits the query. Range must be normalized.
+// wholeRange reports whether the query reads whole logs: Range is unbounded, and the caller has not given a part (a page)
+// to read of each log. Range must be normalized.
 func (q *Query) wholeRange() bool {
 	return q.Range.From.Kind == AtStart && q.Range.To.Kind == AtEnd && !q.paged()
 }

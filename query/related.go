@@ -13,9 +13,9 @@ import (
 	"example.com/jlq/internal/record/words"
 )
 
-// maxIndexedValues and maxIndexedBytes limit the values that Query.Related looks up in a search index.
-// With more, false positives leave hardly a block to skip, and the words take far more memory than the
-// values.
+// maxIndexedValues and maxIndexedBytes limit the values that Query.Related looks up in a search index. With more values,
+// nearly every block would seem to contain one, so few could be skipped. The words to look up would also take far more
+// memory than the values themselves.
 const maxIndexedValues, maxIndexedBytes = 5000, 1 << 20
 
 // relation is the state of Query.Related. An earlier pass over the logs collects the values that the matching records
@@ -23,10 +23,12 @@ const maxIndexedValues, maxIndexedBytes = 5000, 1 << 20
 type relation struct {
 	values map[string]struct{} // the values of the matches, encoded by filter.AppendOrder
 	need   *words.Need         // the words to look up in a search index; nil if the values cannot be looked up
-	serial *valueReader        // reads the field of records that are read one at a time
+	// serial reads the field when the query does not run in parallel. Each parallel worker makes its own copy.
+	serial *valueReader
 
-	types   filter.Types // the JSON types among the values
-	doubted atomic.Bool  // a warning was sent that only some of the values are arrays or objects
+	types filter.Types // the JSON types among the values
+	// doubted is set once the query has warned that the field is an array or object in some records but not in others.
+	doubted atomic.Bool
 }
 
 // valueReader reads the field of Query.Related or Query.Latest. It is not safe for concurrent use.
@@ -48,8 +50,8 @@ func (v *valueReader) fork() *valueReader {
 	return other
 }
 
-// find returns the value in a record. It returns nil for a missing field, null and "", which
-// loggers write for an absent ID. It validates rec unless checked is set.
+// find returns the value of v.field in a record. It returns nil for a missing field, null and "", which loggers write for
+// an absent ID. It validates rec unless checked is set.
 func (v *valueReader) find(rec *Record, checked bool) ([]byte, error) {
 	v.fields.Origin = jsonl.Origin(rec.Origin)
 	found, err := v.fields.Find(rec.Data, checked)
@@ -59,9 +61,9 @@ func (v *valueReader) find(rec *Record, checked bool) ([]byte, error) {
 	return found[0], nil
 }
 
-// read returns the value in a record, or nil if it is missing, null or "". It also sets v.key to an
-// encoding of the value in which equal values have equal bytes, or empties v.key if there is no value.
-// It validates rec unless checked is set.
+// read returns the value of v.field in a record, or nil if it is missing, null or "". It also sets v.key to an encoding of
+// the value in which equal values have equal bytes, or empties v.key if there is no value. It validates rec unless checked
+// is set.
 func (v *valueReader) read(rec *Record, checked bool) ([]byte, error) {
 	v.key = v.key[:0]
 	value, err := v.find(rec, checked)

@@ -12,15 +12,15 @@ import (
 	"example.com/jlq/reader"
 )
 
-// need says how much must be known about the query's range before an access path, which is one way to read the matches,
-// can start.
+// need says how much must be known about the query's range before reading can start. That depends on the way in which the
+// query reads its matches.
 type need uint8
 
 const (
 	needStart    need = iota // only the start is needed, and the range may extend beyond the log
 	needEnd                  // the range must lie within the log
 	needOffsets              // the range must lie within the log, and be given in offsets, not bytes
-	needFollower             // the only input must have a follower that begins at the start of the range
+	needFollower             // the query follows a single log, whose reader must be opened at the start of the range
 	needNothing              // nothing is resolved in advance, because the read finds its own start
 )
 

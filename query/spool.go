@@ -109,15 +109,16 @@ func (f *spoolFile) Source() *Source {
 	return &Source{path: f.from.path, plain: true, opts: f.from.opts, origins: f.origins, log: Input{Log: f.log, ID: f.from.log.ID}}
 }
 
-// Piped reports whether Fill may wait for another program, even if it does not follow a file.
+// Piped reports whether the stream comes from a pipe. Fill may then wait for another program even if its parameter follow
+// is false.
 func (f *spoolFile) Piped() bool { return f.from.pipe() }
 
 // Grows reports whether the stream is an uncompressed file, which Fill can follow as it grows.
 func (f *spoolFile) Grows() bool { return f.from.grows() }
 
-// Fill copies the stream for a viewer, and keeps following it if follow is set and it can grow. An
-// oversized record is reported to notify, and is replaced by a blank line if another record follows.
-// The function wrote receives the size of each write, on any goroutine, and an error from it ends the copy.
+// Fill copies the stream to the temporary file, for an interactive viewer. If follow is set and the stream can grow, it
+// keeps copying new records. An oversized record is reported to notify, and is replaced by a blank line if another record
+// follows. The function wrote receives the size of each write, on any goroutine, and an error from it ends the copy.
 func (f *spoolFile) Fill(ctx context.Context, follow bool, notify func(Event), wrote func(bytes int) error) error {
 	f.wrote = wrote
 	err := f.fill(ctx, &Query{Follow: follow && f.Grows(), Notify: notify, parent: parentOptions{parsedLater: true}})
@@ -157,8 +158,8 @@ func (f *spoolFile) fill(ctx context.Context, q *Query) (err error) {
 			f.lines = append(f.lines, '\n') // A blank line replaces each skipped record, so that later ones keep their offsets.
 		}
 		if rec.Origin.Name == name {
-			// Do not store the log's default name, because a union of several logs may later name this one by its path
-			// instead.
+			// Do not store the log's default name, because a union of several logs may later use this log's path as its
+			// name instead.
 			rec.Origin.Name = ""
 		}
 		if rec.Origin != (Origin{}) {

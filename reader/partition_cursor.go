@@ -167,8 +167,8 @@ func (r *partitionCursor) openFailed(s *slot, offset uint64, err error) error {
 	return r.files.missingSegment(s.Base)
 }
 
-// allowSkipOfMissing notes the missing records [base, end), so that the reader can skip them. A forward read can do so
-// only if their end is known. offset is the record that the read wanted.
+// allowSkipOfMissing notes the missing records [base, end), so that the reader can skip them. A forward read can skip them
+// only if end is known, that is, not math.MaxUint64. offset is the record that the read wanted.
 func (r *partitionCursor) allowSkipOfMissing(base, offset, end uint64) {
 	end = min(end, r.limit)
 	switch {

@@ -79,7 +79,7 @@ func (r *plainCursor) unlimit() {
 	r.bounded = false
 }
 
-// floatToStart has no trimmed records to move past, because a plain file is never trimmed.
+// floatToStart does nothing. Other cursors move past trimmed records here, but a plain file is never trimmed.
 func (r *plainCursor) floatToStart() error { return nil }
 
 func (r *plainCursor) seek() {
@@ -153,7 +153,8 @@ func (r *plainCursor) retry(load func(indexedLoad) error, normal, careful indexe
 	return nil
 }
 
-// load loads the block at r.next. It calls throughIndex as far as the index reaches, and then searches for newlines.
+// load loads the block at r.next. In the indexed part of the file, it calls throughIndex. Beyond that, it searches for
+// newlines.
 func (r *plainCursor) load(throughIndex indexedLoad) (err error) {
 	if r.byLine {
 		return r.loadLines()
@@ -174,8 +175,8 @@ func (r *plainCursor) load(throughIndex indexedLoad) (err error) {
 	return err
 }
 
-// loadBack loads the block that ends before r.next. It searches for newlines until it reaches the indexed
-// records, and then calls throughIndex.
+// loadBack loads the block that ends before r.next. In the part of the file that the index does not cover, it searches for
+// newlines. In the indexed part, it calls throughIndex.
 func (r *plainCursor) loadBack(throughIndex indexedLoad) error {
 	switch {
 	case r.byLine && (r.step == 0 || r.line.pos > r.lease.seg.lines.First().Position):
@@ -186,8 +187,8 @@ func (r *plainCursor) loadBack(throughIndex indexedLoad) error {
 	return throughIndex(&r.fileCursor, r.next)
 }
 
-// maxCounted is the most bytes of a plain file that are counted to find the offsets of its last
-// records. A larger file is read from its end without offsets, so that its size does not matter.
+// maxCounted is the most bytes of a plain file whose lines are counted to find the offsets of its last records. If more
+// remain, the file is read from its end without offsets, so that the time does not depend on its size.
 const maxCounted = 64 << 20
 
 func (r *plainCursor) seekTail(n uint64) error {
@@ -214,9 +215,9 @@ func (r *plainCursor) startBack(before uint64) error {
 	return err
 }
 
-// seekBefore moves to offset before, or to the end of the file if that is lower. If before is
-// UnknownOffset and more than maxCounted bytes would have to be counted, it moves to the end by position.
-// The records then have no offsets.
+// seekBefore moves to the offset in the parameter before, or to the end of the file if that comes first. If the parameter
+// is UnknownOffset and the lines of more than maxCounted bytes would have to be counted, the cursor moves to the end by
+// byte position instead. The records that it then reads have no offsets.
 func (r *plainCursor) seekBefore(before uint64) error {
 	seg, size, err := r.openFile()
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 // has none.
 func (l *privateLog) ID(ctx context.Context) (position.ID, error) { return l.source.id(ctx) }
 
-// PositionAt returns a position that a caller can save, to continue later at offset. The offset may be the end of the log.
+// PositionAt returns a position (an offset with the log's ID and a check of the preceding record) that a caller can save,
+// to continue later at offset. The offset may be the end of the log.
 func (l *privateLog) PositionAt(ctx context.Context, offset uint64) (at position.Position, err error) {
 	at.Log, err = l.ID(ctx)
 	if err != nil {
@@ -28,8 +29,8 @@ func (l *privateLog) PositionAt(ctx context.Context, offset uint64) (at position
 	return at, err
 }
 
-// Resume reports whether a read can continue at a saved position, or else what has happened to the log. An
-// error means that the log could not be examined.
+// Resume compares a saved position with the log. The result says that a read can continue there, or else what has happened
+// to the log. An error means that the log could not be examined.
 func (l *privateLog) Resume(ctx context.Context, saved position.Position) (position.Result, error) {
 	log := (*Log)(l)
 	if err := log.reopenAt(math.MaxInt64); err != nil {

@@ -33,9 +33,10 @@ type catalog struct {
 	// The embedded root is the first served directory, in which new logs are created. If the server has no
 	// directory, it is the first served log.
 	*root
-	others  map[string]*root // every served path, including the embedded root, by its label
-	life    context.Context  // ends when the server closes
-	spooled atomic.Int64     // the total size of the temporary copies of logs, in bytes
+	// others holds every served path, including the embedded root, by root.label, the name that clients use for it.
+	others  map[string]*root
+	life    context.Context // ends when the server closes
+	spooled atomic.Int64    // the total size of the temporary copies of logs, in bytes
 	// copying has the locks that guard the temporary copies. A hash of a log's name selects its lock, so
 	// concurrent requests for one log make only one copy.
 	copying [16]sync.Mutex
@@ -52,12 +53,15 @@ type openLog struct {
 	loc         store.Location
 	source      *query.Source
 	destination *ingest.Destination
-	pin         pin      // detects that the name now refers to another log
-	set         *fileSet // the log's files when it was opened; empty unless Options.Discover found it or its file must be decoded
-	copy        string   // the path of the temporary file that joins those files, or ""
-	readOnly    error    // why the log cannot be changed, or nil
+	pin         pin // detects that the name now refers to another log
+	// set lists the log's files as they were when it was opened. It is empty unless the log was found through
+	// Options.Discover, or its file must be decoded.
+	set      *fileSet
+	copy     string // the path of the temporary file that joins those files, or ""
+	readOnly error  // why the log cannot be changed, or nil
 
-	weight    int          // how many partitions the log counts for in the limit on partitions that stay open while unused
+	// weight is how much this log counts toward the limit on the number of unused partitions that stay open.
+	weight    int
 	used      time.Time    // when a request last used the log; guarded by catalog.mu
 	consumers atomic.Int32 // the number of consumer groups for which the server reads the log; they keep it open
 

@@ -136,9 +136,11 @@ type Server struct {
 	counts    tally.Cache
 
 	queries, statuses, waiting quota
-	bodyBytes, commandBytes    quota // memory for appends and for other bodies; separate, so that appends cannot block acks
-	tailPace                   pacer
-	decoders                   chan *zstd.Decoder // the idle decoders of request bodies; each is nil until its first use
+	// bodyBytes limits the memory for the bodies of appends, and commandBytes that for other request bodies. They are
+	// separate so that appends cannot block acks.
+	bodyBytes, commandBytes quota
+	tailPace                pacer
+	decoders                chan *zstd.Decoder // the idle decoders of request bodies; each is nil until its first use
 
 	life       context.Context // ends with errShutdown when Close begins
 	end        context.CancelCauseFunc

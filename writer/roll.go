@@ -13,8 +13,8 @@ import (
 // rollRetry is the delay after a failed roll.
 const rollRetry = time.Second
 
-// syncAheadDivisor sets when a segment is synced in advance of its roll: when 1/8 of SegmentBytes
-// remains.
+// A segment is synced when only 1/syncAheadDivisor of Options.SegmentBytes is still free, so that the roll has little left
+// to sync.
 const syncAheadDivisor = 8
 
 // ErrEmpty is returned by [Writer.Roll] when the active segment holds no
@@ -100,8 +100,8 @@ func (w *Writer) lockAndRollIfDue(records int, size int64) {
 	w.rollIfDue(records, size)
 }
 
-// roll starts a new segment, or defers the roll if that fails. The caller excludes all other
-// appends and holds mu, which roll releases while it works.
+// roll starts a new segment, or, if that fails, keeps the old one and sets a time to try again. The caller excludes all
+// other appends and holds mu, which roll releases while it works.
 func (w *Writer) roll() error {
 	w.mu.Unlock()
 	defer w.mu.Lock()
@@ -180,8 +180,8 @@ func (w *Writer) seal() error {
 	return unpublished
 }
 
-// sealFiles checks the files of the active segment, and then syncs its records, its checksums and
-// its index. to is the end of the segment.
+// sealFiles checks the files of the active segment, and then syncs its records, its checksums and its index. The parameter
+// to is the end of the segment.
 func (w *Writer) sealFiles(to syncPoint) error {
 	if err := w.checkFiles(); err != nil {
 		return err

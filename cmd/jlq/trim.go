@@ -78,11 +78,13 @@ The exit code is 1 if there is nothing to drop, and 6 if a writer holds the lock
 type trimCommand struct {
 	*app
 	readFlags
-	keep    settingFlags
-	before  beforeFlags
-	key     signingKeyFlag
-	stored  bool // no flag sets a limit, so the limits come from jlq-config.json
-	expired bool // the log is in object storage and no flag sets a limit, so trim drops only the objects that have expired
+	keep   settingFlags
+	before beforeFlags
+	key    signingKeyFlag
+	stored bool // no flag sets a limit, so the limits come from jlq-config.json
+	// expired is set if the log is in object storage and no flag sets a limit. The command then drops only the objects
+	// that have expired.
+	expired bool
 	execute bool
 	force   bool
 	json    bool

@@ -21,8 +21,9 @@ import (
 // besides a log's catalog, that change.
 type partFiles struct {
 	*backend
-	ctx  context.Context
-	seen *head // if not nil, reads are cached for as long as this is the log's current catalog
+	ctx context.Context
+	// seen, if not nil, is a version of the log's catalog. Reads are cached until the catalog changes from that version.
+	seen *head
 }
 
 // partKey is the key of such a file in the cache.

@@ -33,8 +33,10 @@ type head struct {
 	ID uint32 `json:"id"` // a random number that tells a log from an earlier one with the same name
 	// Renewed is the day on which the log's shared objects, which all its records depend on, were last rewritten.
 	// Rewriting keeps a lifecycle rule of the bucket from deleting them.
-	Renewed string          `json:"renewed,omitempty"`
-	Topic   json.RawMessage `json:"topic,omitempty"` // the content of topic.json; if it is set, the fields below are not
+	Renewed string `json:"renewed,omitempty"`
+	// Topic is the content of topic.json in the catalog of a topic. The fields below it are used only in the catalog of a
+	// log.
+	Topic json.RawMessage `json:"topic,omitempty"`
 
 	LogID      position.ID `json:"log_id,omitempty"` // the ID of the source log; releases up to 0.3.0 drop it when they write
 	InTopic    bool        `json:"in_topic,omitempty"`

@@ -44,8 +44,9 @@ type mismatch struct {
 	lines     int64 // the number of lines added between the two points; negative if lines were removed
 	bytes     int64 // the number of bytes added between them; negative if bytes were removed
 
-	unindexed      uint64 // the number of lines beyond the end of the index that were read while explained was false
-	unindexedStart int64  // the position of the first of them
+	// unindexed counts the lines beyond the end of the index that were read while the mismatch was still unexplained.
+	unindexed      uint64
+	unindexedStart int64 // the position of the first of them
 }
 
 // hypothesis is one possible explanation of a mismatch between lines and index entries. It assumes
@@ -55,7 +56,8 @@ type hypothesis struct {
 	next    uint64
 	shift   int64
 	inPlace bool // only entries are wrong, so lines and entries pair one to one and no entry is skipped
-	nonzero bool // inPlace is set, and a wrong entry was not zero
+	// nonzero is set if inPlace is set and at least one of the wrong entries is not zero.
+	nonzero bool
 
 	run  uint64 // the number of consecutive matches up to the current line
 	from point  // the first of those matches

@@ -25,7 +25,9 @@ type auditPlan struct {
 	rebuild merkle.Rebuild
 	damaged []merkle.HashFile
 	ahead   *merkle.Checkpoint // the current checkpoint, if the repair rewinds the log to an earlier one; otherwise nil
-	left    string             // why the log will still fail verification; if it is set, nothing is changed
+	// left explains a problem that the repair cannot fix, so that the log will still fail verification. If it is not "",
+	// the plan changes nothing.
+	left string
 }
 
 // planAudit compares the records of an audit log with its checkpoint. The stored hashes are rebuilt

@@ -97,9 +97,11 @@ func DirPerm(perm fs.FileMode) fs.FileMode { return perm | perm&0o444>>2 }
 // ownership selects the owner and group of new files. With the zero value, only
 // root changes them, to those of the parent directory.
 type ownership struct {
-	model        *Info // the file whose owner and group are copied; may be nil
-	fromParent   bool  // without a model, copy them from the parent directory even if the user is not root
-	inheritsMode bool  // the mode is copied from model, so its group permissions are dropped if the model's group cannot be set
+	model      *Info // the file whose owner and group are copied; may be nil
+	fromParent bool  // without a model, copy them from the parent directory even if the user is not root
+	// inheritsMode says that the new file's mode is copied from model too. If the file cannot be given the model's group,
+	// its group then gets no more permissions than everyone has.
+	inheritsMode bool
 }
 
 // on returns fsys with this ownership. Only [OS] has owners.

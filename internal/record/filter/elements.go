@@ -29,10 +29,11 @@ type Elements struct {
 
 // innerField is a field whose name contains [], so that its values are inside an array.
 type innerField struct {
-	index    int    // the field's position among all fields
-	depth    int    // the number of [] in its name
-	rest     []step // the path after the last []
-	mayBeKey bool   // the name has no leading dot, so a record may have all of it as a key
+	index int    // the field's position among all fields
+	depth int    // the number of [] in its name
+	rest  []step // the path after the last []
+	// mayBeKey is set if the name has no leading dot. The whole name, brackets included, may then be a key of the record.
+	mayBeKey bool
 }
 
 // NewElements prepares to find fields that are named as for [Fields.Add]. Arrays may be

@@ -8,7 +8,8 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// step is one part of a path. It selects the member named key or, if element is set, from an array.
+// step is one part of a path. It selects from an array if the field element is set, and otherwise the object member named
+// by the field key.
 type step struct {
 	key     string
 	index   int // the element to select; a negative index counts from the end
@@ -71,7 +72,8 @@ func KeyPath(key string) string {
 // node is a prefix of a filter's paths. The nodes form a tree, so that one walk over a
 // record finds all values.
 type node struct {
-	slot    int  // where the value at this path is stored, as an index among the extracted values
+	// slot is the index at which a record's value for this path is stored in the list of extracted values.
+	slot    int
 	wanted  bool // a path ends here, so slot is valid
 	keys    []keyNode
 	indexes []indexNode

@@ -13,16 +13,20 @@ type doc struct {
 	plain  bool     // the line has no backslash, so each key has only one encoding
 	broken bool     // a value that was evaluated is not valid JSON
 
-	doubts  facts      // the doubts that evaluation has met
-	example []byte     // the record's value in the latest doubtful comparison that was treated as false
-	without doubtClass // which doubtful comparisons to treat as false, to test whether the result depends on them; 0 for none
+	doubts  facts  // the doubts that evaluation has met
+	example []byte // the record's value in the latest doubtful comparison that was treated as false
+	// without selects doubtful comparisons to treat as false, in order to test whether the filter's result depends on
+	// them. 0 selects none.
+	without doubtClass
 
-	scanner       *lineScanner // detects the level for level()
-	levelRead     bool         // the level has been detected, so the fields below are valid
-	found         jsonl.Level  // 0 if the record has no known level
-	rival         jsonl.Level  // a different level that the record may mean instead, or 0
-	hasRawLevel   bool         // the record has a level field, even if its value is unknown
-	hasOtherLevel bool         // rival comes from a second level field, not from another logger's meaning of a numeric level
+	scanner     *lineScanner // detects the level for level()
+	levelRead   bool         // the level has been detected, so the fields below are valid
+	found       jsonl.Level  // 0 if the record has no known level
+	rival       jsonl.Level  // a different level that the record may mean instead, or 0
+	hasRawLevel bool         // the record has a level field, even if its value is unknown
+	// hasOtherLevel says that rival comes from a second level field. Otherwise it is what another logging library would
+	// mean by the same numeric level.
+	hasOtherLevel bool
 }
 
 // line returns the whole record. It is kept in the last slot, because a field of its

@@ -45,13 +45,15 @@ func nextRecord(data []byte, bad, indent int) int {
 // roughValue compacts a value that is invalid or too large to validate. It never makes
 // an invalid value valid. The value ends where its brackets close or another record starts.
 type roughValue struct {
-	indent  int  // the indentation of the value's first line, in bytes
-	invalid bool // the value is known to be invalid, so indentation shows its end better than brackets do
+	indent int // the indentation of the value's first line, in bytes
+	// invalid says that the value is known to be invalid. Its brackets may then be unbalanced, so indentation is a better
+	// guide to where it ends.
+	invalid bool
 
 	brackets jsonl.Brackets
 	arrays   int  // the number of open arrays; only inside one can an object follow a comma
 	last     byte // the last byte that was copied
-	spaced   bool // whitespace was dropped after last
+	spaced   bool // whitespace was dropped after that byte
 }
 
 // copy consumes n bytes of data and reports whether the value ends there.

@@ -16,13 +16,15 @@ type prefilter struct {
 	cursors  [maxLiterals]literalCursor
 }
 
-// literalCursor caches the search for one literal. A position is stale once the
+// literalCursor caches the search for one literal. A cached position is stale once the
 // search has passed it.
 type literalCursor struct {
-	next  int  // the position of the next possible occurrence
-	sure  bool // next is a confirmed occurrence
-	lower int  // the next position of the literal's rare byte, in lower case if it is a letter
-	upper int  // the next position of that letter in upper case
+	next int  // the position of the next possible occurrence
+	sure bool // next is a confirmed occurrence
+	// lower is the next position of the byte that the search looks for first, which is a rare byte of the literal. If that
+	// is a letter, lower is for its lower case.
+	lower int
+	upper int // the next position of that letter in upper case
 }
 
 func (h *prefilter) begin(literals []literal, block []byte) {

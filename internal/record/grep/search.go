@@ -17,10 +17,11 @@ type search struct {
 	counting  bool      // matching lines are only counted, so their starts need not be found
 	since     int       // bytes searched since the literals were chosen
 	prefilter prefilter
-	common    rare.Tally // detects that the prefilter skips too few lines to be useful
-	scan      setScan    // the search of the current block, if the patterns are all literals
-	folded    []byte     // a buffer for one case-folded line
-	decoded   []byte     // a buffer for a line or block without its JSON escapes
+	// common detects that the literals occur in so many lines that searching for them first does not pay.
+	common  rare.Tally
+	scan    setScan // the search of the current block, if the patterns are all literals
+	folded  []byte  // a buffer for one case-folded line
+	decoded []byte  // a buffer for a line or block without its JSON escapes
 }
 
 func (m *Matcher) newSearch() *search {

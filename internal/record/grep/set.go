@@ -15,19 +15,22 @@ import (
 // a binary search verifies each, so the cost barely depends on the number of
 // patterns. At worst, in repetitive text, every position costs a binary search.
 type literalSet struct {
-	members []member      // sorted by text, without duplicates
-	filters []*gramFilter // the filters that propose positions, one for each range of pattern lengths; nil tries every position
-	folder  folder        // nil unless case is ignored
-	longest int           // bytes in the longest pattern
-	word    bool          // a match must be whole words
-	line    bool          // a match must be the whole line
+	members []member // sorted by text, without duplicates
+	// filters find the positions at which a pattern may start. Each handles one range of pattern lengths. If there are
+	// none, every position is tried.
+	filters []*gramFilter
+	folder  folder // nil unless case is ignored
+	longest int    // bytes in the longest pattern
+	word    bool   // a match must be whole words
+	line    bool   // a match must be the whole line
 }
 
 // member is one string of a literalSet.
 type member struct {
-	text   string // case-folded, if case is ignored
-	rank   int32  // the index among the patterns; of matches that start together, the lowest rank wins
-	parent int32  // the index of the longest other member that is a prefix of text, or -1
+	text string // case-folded, if case is ignored
+	// rank is the string's index in the list of patterns. If several strings match at one position, the lowest rank wins.
+	rank   int32
+	parent int32 // the index of the longest other member that is a prefix of text, or -1
 }
 
 // literalTexts returns the string that each pattern matches, or nil if one of
@@ -102,7 +105,8 @@ func (set *literalSet) spansLines() bool { return set.filters != nil && set.fold
 type setScan struct {
 	set  *literalSet
 	text []byte
-	done [maxFilters]int // for each filter, the position after its last candidate
+	// done holds, for each of set.filters, 1 plus the position of the possible match that it proposed last, or 0 at first.
+	done [maxFilters]int
 }
 
 // candidate returns the first candidate at or after from, or len(text). Each filter

@@ -30,8 +30,12 @@ const (
 // fingerprint identifies a value by 96 bits. The chance that any two of four million are
 // equal is 1 in 10^16. The zero value marks a free slot.
 type fingerprint struct {
-	rank      uint32 // a hash that decides whether the value is sampled; it is unseeded, so that estimates are reproducible
-	high, low uint32 // a randomly seeded hash, so that no input can force collisions; high is odd, so it is never 0
+	// rank is a hash that decides whether the value is in the sample that is kept when there are too many values. It is
+	// unseeded, so that estimates are reproducible.
+	rank uint32
+	// high and low are a randomly seeded hash, so that no input can force collisions. high is made odd, so that no value
+	// has the zero fingerprint.
+	high, low uint32
 }
 
 func fingerprintOf(value []byte) fingerprint {
@@ -48,7 +52,9 @@ type pendingValue struct {
 type valueSet struct {
 	slots []fingerprint // a hash table with linear probing; its length is a power of two
 	n     int
-	zeros int // only values whose rank starts with this many zero bits are kept, which is one in 2^zeros
+	// zeros sets the size of the sample. A value is kept only if its hash, fingerprint.rank, starts with this many zero
+	// bits, as one in 2^zeros does.
+	zeros int
 }
 
 func (s *valueSet) add(f fingerprint) (added bool) {

@@ -16,10 +16,13 @@ import (
 // goal is a jump, search or edit that the user has asked for. It waits for the next snapshot of the logs, so
 // that it covers the newest records.
 type goal struct {
-	start     func() // begins the work; it must set Model.goal to nil, at once or when its task ends
-	needs     need   // how much of a stream, such as a pipe, must have been read before start is called
-	relative  bool   // the goal starts from the selected row
-	refreshed bool   // a snapshot has been taken since the goal was set
+	start func() // begins the work; it must set Model.goal to nil, at once or when its task ends
+	// needs says how much of the input must have been read before start is called, if the input is a stream such as a
+	// pipe.
+	needs need
+	// relative says that the result depends on which row is selected, as in a search for the next match.
+	relative  bool
+	refreshed bool // a snapshot has been taken since the goal was set
 }
 
 // need is how much of the streams a goal must wait for.

@@ -17,8 +17,8 @@ const (
 	partItems = 1000
 )
 
-// node is a JSON value in the foldable tree that shows one record. A large value has children that are parts,
-// each with a run of its members, elements or text.
+// node is a JSON value in the foldable tree that shows one record. A large value is split into parts: child nodes that
+// each hold some consecutive members, elements or text of it.
 type node struct {
 	parent *node
 	label  string

@@ -53,7 +53,9 @@ type Destination struct {
 	keys   sync.Map // the idempotency keys in use, each with a channel that is closed when its append ends
 	counts counts
 	recent atomic.Pointer[recentConfig] // caches the log's stored settings, so that an append need not read them
-	expiry atomic.Int64                 // when to trim old records if the log is still closed, in Unix nanoseconds; 0 is never
+	// expiry is the time, in Unix nanoseconds, at which old records must be trimmed even if no append has reopened the
+	// log. 0 means never.
+	expiry atomic.Int64
 }
 
 // session is a log or topic from when it is opened for appending until it is closed.

@@ -31,16 +31,17 @@ var newline = []byte{'\n'}
 
 // item is one record of the input, or one fragment of a record that is too large.
 type item struct {
-	data      []byte // the record to store
-	raw       []byte // the input bytes, including a newline
-	line      int    // the line of the input at which raw begins, counted from 1
-	err       error  // why the record is invalid, if that is known; every fragment has one unless wrapped is set
-	continued bool   // the item is a fragment, and not the first of its record
-	more      bool   // the item is a fragment, and not the last of its record
-	wrapped   bool   // raw is not JSON, and data is a record that holds all or part of it as text
-	cut       bool   // the input failed before the end of the line
-	blank     bool   // the line is blank, and is ignored
-	valid     bool   // data has passed the validation of the log
+	data []byte // the record to store
+	raw  []byte // the input bytes, including a newline
+	line int    // the line of the input at which raw begins, counted from 1
+	// err says why the record is invalid, if that is known. It is set for every fragment, unless the field wrapped is set.
+	err       error
+	continued bool // the item is a fragment, and not the first of its record
+	more      bool // the item is a fragment, and not the last of its record
+	wrapped   bool // raw is not JSON, and data is a record that holds all or part of it as text
+	cut       bool // the input failed before the end of the line
+	blank     bool // the line is blank, and is ignored
+	valid     bool // data has passed the validation of the log
 }
 
 // withoutBlank returns the items that are not blank. It leaves items unchanged.
@@ -63,11 +64,13 @@ type block struct {
 // and one record, or twice that for a file.
 type scanner struct {
 	split       jsonl.Splitter
-	limit       int                    // the most input bytes that are buffered for one record
-	batch       int                    // the number of buffered bytes that completes a batch
-	fullBatches bool                   // the input never pauses, so it costs no delay to wait for a full batch
-	mayBeCut    bool                   // the input may end within a record, so a last line without a newline must be a whole object or array
-	blank       func(line []byte) bool // reports whether a line is ignored as blank; nil ignores none
+	limit       int  // the most input bytes that are buffered for one record
+	batch       int  // the number of buffered bytes that completes a batch
+	fullBatches bool // the input never pauses, so it costs no delay to wait for a full batch
+	// mayBeCut says that the input may end in the middle of a record. A last line without a newline is then accepted only
+	// if it is a whole object or array.
+	mayBeCut bool
+	blank    func(line []byte) bool // reports whether a line is ignored as blank; nil ignores none
 
 	blocks  chan block
 	free    chan []byte

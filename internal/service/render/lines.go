@@ -28,7 +28,8 @@ type logFiles struct {
 
 	mu    sync.Mutex
 	files []segment.Pair
-	known uint64 // files has the segment of every offset below this one
+	// known is the offset up to which the list in the field files is complete.
+	known uint64
 
 	named segment.Pair // the segment of the record that was looked up last
 	name  string       // the path of that segment's records file, or of its compressed form

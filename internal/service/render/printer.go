@@ -41,8 +41,10 @@ type Printer struct {
 	buf      []byte
 	rejected int
 	printed  bool
-	named    int // how many of the keys that have no CSV or TSV column have been named in a warning
-	// fields holds the fields of the first records, from which a name is suggested if a requested field is absent; may be nil.
+	// named counts the keys that a warning has named because the CSV or TSV output has no column for them.
+	named int
+	// fields, if not nil, lists the fields of the first records. It is used to suggest a similar name if the user asks for
+	// a field that is absent.
 	fields *fieldstats.Profile
 
 	settled atomic.Bool         // later records affect neither Layout nor fields, so workers may format them in parallel

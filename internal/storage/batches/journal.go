@@ -45,8 +45,8 @@ func NewJournal(fsys vfs.FS, dir string, perm fs.FileMode) *Journal {
 	return &Journal{fsys: vfs.Like(fsys, filepath.Join(dir, filename.Partition)), path: filepath.Join(dir, filename.Batches), perm: perm}
 }
 
-// Open reads the header. A missing file is an empty journal. After an error, the journal is closed
-// and has no intent.
+// Open reads the header. A missing file is an empty journal. After an error, the journal is closed, and [Journal.Intent]
+// returns the zero value.
 func (j *Journal) Open() error {
 	if err := j.open(os.O_RDWR); err != nil || j.file == nil || j.regular {
 		return err
@@ -92,7 +92,7 @@ func (j *Journal) Close() error {
 	return file.Close()
 }
 
-// Intent returns the write that was begun and neither committed nor aborted, or the zero value.
+// Intent returns the description of the atomic append that was begun and neither committed nor aborted, or the zero value.
 func (j *Journal) Intent() segment.Intent { return j.header.intent }
 
 // Begin durably stores intent, which describes an append that will end at offset next, and the entries of that append's

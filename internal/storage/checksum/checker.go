@@ -92,9 +92,10 @@ func (c *Checker) Advance(position int64) (err error) {
 	}
 }
 
-// Resized looks for edits that changed the length of blocks, and so moved later records. The arguments from and to are
-// the distances in bytes by which the records before and after those edits have moved. It returns the range that
-// contains the edits. It reports false if c is nil, or if the blocks checked so far show no such edits before position.
+// Resized looks for edits that changed the length of blocks, and so moved later records. The argument from is how many
+// bytes the records before those edits have moved, and the argument to is how many the records after them have moved. It
+// returns the range that contains the edits. It reports false if c is nil, or if the blocks checked so far show no such
+// edits before position.
 func (c *Checker) Resized(from, to, position int64) (span Block, ok bool) {
 	if c == nil || from == to {
 		return span, false

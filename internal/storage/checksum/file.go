@@ -93,8 +93,8 @@ func (f *File) Last() (Block, error) {
 	return Block{}, nil
 }
 
-// Append adds blocks to the file. last must be the result of [File.Last], and is extended if it has room. The records
-// of the blocks must be durable.
+// Append adds blocks to the file. last must be the result of [File.Last], and that block is extended first if it is not
+// full. The records of the blocks must be durable.
 func (f *File) Append(last Block, blocks Blocks) error {
 	if len(blocks) == 0 {
 		return nil

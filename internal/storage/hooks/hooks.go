@@ -69,9 +69,10 @@ type Owner struct {
 
 // Taken is the state of a log that several writers share, as one of them finds it after acquiring the locks.
 type Taken struct {
-	Active    *segment.Active // the segment passed to Enter, or its replacement
-	Next      uint64          // offset of the next record
-	Position  int64           // synced byte position, according to partition.json
-	Created   time.Time       // the time of the first append to Active, or zero if unknown
-	Recovered bool            // recovery ran, so all records are durable
+	// Active is the active segment: the one that was passed to Owner.Enter, or its replacement if that is out of date.
+	Active    *segment.Active
+	Next      uint64    // offset of the next record
+	Position  int64     // synced byte position, according to partition.json
+	Created   time.Time // the time of the first append to Active, or zero if unknown
+	Recovered bool      // recovery ran, so all records are durable
 }

@@ -23,31 +23,37 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// File reads the records that a log received between two rotations. If their file is copied and truncated, reads continue
-// in the copy. The copy lacks what was written just before the truncation, so it can end before a position that was
-// already read. Positions and sizes do not count leading NULs, which a truncation can leave.
+// File reads one file of a log that another program rotates, by renaming the file or by copying and truncating it. In the
+// second case, reads continue in the copy. The copy lacks what was written just before the truncation, so it can end
+// before a position that was already read. Positions and sizes do not count leading NULs, which a truncation can leave.
 //
 // A File is safe for concurrent use.
 type File struct {
-	fsys    vfs.FS
-	path    string   // the path of the log, which may name a newer file by now
-	opened  vfs.Info // the file as it was opened; its identity is reported even after a move to a copy
-	forward bool     // no read starts before the previous one
-	checked bool     // the caller itself detects changes after the file's first kilobyte
+	fsys vfs.FS
+	path string // the path of the log, which may name a newer file by now
+	// opened describes the file as it was opened. Stat keeps reporting this identity even after reads have switched to a
+	// copy.
+	opened  vfs.Info
+	forward bool // no read starts before the previous one
+	// checked says that the caller itself detects changes to the content after the first kilobyte, so File need not report
+	// them.
+	checked bool
 
-	mu       sync.Mutex
-	blob     segment.Blob
-	state    State
-	floor    int64  // the lowest position that may be read; earlier bytes of a compressed file are not kept
-	tail     []byte // the last bytes of the furthest whole line that was read, which ends at tailEnd
+	mu    sync.Mutex
+	blob  segment.Blob
+	state State
+	floor int64 // the lowest position that may be read; earlier bytes of a compressed file are not kept
+	// tail holds the bytes just before tailEnd, which is the end of the furthest whole line that was read. They are
+	// compared with the file to detect that it was rewritten.
+	tail     []byte
 	tailEnd  int64
 	size     int64     // the size of blob at the last check of its content
 	verified time.Time // the time of that check
 	notices  []error   // problems that the Walker that reads this file has yet to report
 }
 
-// Open opens one of the [Siblings] of the log at path. The result must be read forward: no read may start at a lower
-// position than the previous read.
+// Open opens s, the current or a rotated file of the log at path, as [Siblings] lists them. The result must be read
+// forward: no read may start at a lower position than the previous read.
 func Open(fsys vfs.FS, path string, s Sibling) (*File, error) {
 	f, err := openFile(fsys, path, &s, new(listing).fingerprint(&s), 0)
 	if err == nil {
@@ -56,8 +62,8 @@ func Open(fsys vfs.FS, path string, s Sibling) (*File, error) {
 	return f, err
 }
 
-// openFile opens s, the current or a rotated file of the log at path. No read may start before the position floor. If
-// its content no longer matches fingerprint, the first read detects that.
+// openFile opens s, the current or a rotated file of the log at path. No read may start before the position floor.
+// fingerprint identifies the expected content, and the first read detects if the file no longer has it.
 func openFile(fsys vfs.FS, path string, s *Sibling, fingerprint Fingerprint, floor int64) (*File, error) {
 	blob, hole, err := s.openContent(fsys, floor)
 	if err != nil {
@@ -164,7 +170,8 @@ func (f *File) isCurrent() bool {
 	return err == nil && named.Same(f.opened)
 }
 
-// fit reports whether s has the bytes f.tail, which end the furthest line that was read from f, at the same position.
+// fit checks whether the file s could be a copy of f. It does so by comparing f.tail, the last bytes of the furthest line
+// that was read from f, with the bytes at the same position in s.
 func (f *File) fit(s *Sibling) Fit {
 	n := int64(len(f.tail))
 	return fitOf(s.read(f.tailEnd-n, n), n, position.Check(f.tail))
@@ -195,7 +202,8 @@ func (f *File) useCopy(replaced bool) error {
 			f.state.Rewritten = replaced
 			if !replaced && r.at != nil && r.at.Info.Same(f.opened) && cmp.Or(r.lost, r.doubt) != nil {
 				f.notices = append(f.notices, r.lost, r.doubt)
-				// Add the rotated files that caused the notices to the fingerprint, so that they are not reported again.
+				// Note in the fingerprint, which identifies the file, the rotated files that caused these notices, so that
+				// they are not reported again.
 				f.state.Fingerprint.Before = l.fingerprint(r.at).Before
 			}
 			return nil
@@ -212,9 +220,9 @@ func (f *File) useCopy(replaced bool) error {
 	})
 }
 
-// Invalidate tells f that bytes which were read have changed. If the log's path still names f, then f switches
-// to its rotated copy, or sets State.Rewritten if there is none. switched reports that the caller should read
-// again.
+// Invalidate tells f that bytes which were read have changed. If the log's path still names f, another program may have
+// copied and truncated the file. f then switches to that copy, or sets State.Rewritten if there is none. switched reports
+// that the caller should read again.
 func (f *File) Invalidate() (switched bool, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -269,7 +277,7 @@ func (f *File) Opened() vfs.Info { return f.opened }
 type State struct {
 	Fingerprint Fingerprint
 	Name        string // the last known path
-	Hole        int64  // the leading NULs that reads omit
+	Hole        int64  // the number of NUL bytes at the start of the file, which reads omit
 	Copied      bool   // a rotation copied and truncated the file, so reads use the copy, which does not grow
 	Rewritten   bool   // the content was replaced, and there is no copy
 }

@@ -23,8 +23,8 @@ import (
 // also makes the next writer of a shared log run recovery, even if no record was written.
 //
 // If release 0.3.0 recovers the log first, the complete lines of the interrupted batch can stay, and so do the records
-// that it then acknowledges. Those can be quarantined only if its recovery was itself killed or out of space, and
-// another crash follows.
+// that it then acknowledges. A later recovery can wrongly quarantine those records only if the recovery by 0.3.0 was
+// itself killed or ran out of space, and another crash follows.
 type Intent struct {
 	Base       uint64 // the first offset of the segment
 	First      uint64 // the offset of the first record
@@ -39,7 +39,7 @@ const markBytes = 1
 // file needs no new space.
 const minBlockBytes = 1024
 
-// Unfinished is the reason that reports give when recovery drops an incomplete atomic append.
+// Unfinished is the explanation that the user sees when recovery drops an incomplete atomic append.
 const Unfinished = "an atomic batch was interrupted"
 
 var errUnfinished = errors.New(Unfinished)

@@ -88,8 +88,8 @@ func (s *surveyor) highestValid() (lineEnd, error) {
 // maxBadEntries is the most consecutive index entries that recovery examines in a search for a valid one.
 const maxBadEntries = 1 << 16
 
-// validEntry reports whether entry i is within the file and follows a newline. If so, m is that entry, unless a valid
-// entry just before it has a higher position. m is then the highest of those.
+// validEntry reports whether entry i is within the file and follows a newline. If so, m is normally entry i. If a damaged
+// index has valid entries with higher positions just before it, m is the highest of those instead.
 func (s *surveyor) validEntry(i uint64) (m lineEnd, ok bool, err error) {
 	if i == 0 {
 		return lineEnd{}, false, nil

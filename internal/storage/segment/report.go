@@ -38,7 +38,7 @@ type Report struct {
 	// then signed, with a note in the signed history that they were found so.
 	UnsignedFrom, UnsignedTo uint64
 
-	WasChecked string // the previous validation mode, if the new one is stricter
+	WasChecked string // the mode in which the existing records were validated, if the new mode is stricter
 
 	NewlineAdded   bool // a newline was added to the last line of a plain file
 	IncompleteTail bool // the line that got the newline is not complete JSON

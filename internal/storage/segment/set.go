@@ -15,8 +15,8 @@ import (
 // the bytes of the JSON lines. If a segment has both an uncompressed and a compressed
 // file, the uncompressed one is used.
 //
-// A Set holds no resources and is safe for concurrent use. Methods that are
-// given a segment need only FS. Errors about missing files match [fs.ErrNotExist].
+// A Set holds no resources and is safe for concurrent use. Methods that are given a segment work without the field Local.
+// Errors about missing files match [fs.ErrNotExist].
 type Set struct {
 	FS    vfs.FS
 	Local LocalLog
@@ -96,9 +96,9 @@ func isDownload(names []string) bool {
 }
 
 // eitherForm calls try for the uncompressed and the compressed records file in turn, until one exists. A concurrent
-// compression or decompression can make a try miss. It creates one file before it removes the other, so each further
-// miss takes another whole conversion, and a few tries suffice. The error for a missing segment names the uncompressed
-// file.
+// compression or decompression can remove a file just before it is tried. Such a conversion creates the other file first,
+// so the next try fails only if another whole conversion has run, and a few tries suffice. The error for a missing segment
+// names the uncompressed file.
 func (s Set) eitherForm(try func(compressed bool) error) error {
 	const tries = 5
 	for i := 1; ; i++ {

@@ -28,19 +28,23 @@ type survey struct {
 	indexed uint64 // the number of records that the index lists
 	zeros   uint64 // the number of zero entries after those
 
-	durable   int64   // records before this position must not be truncated
-	anchor    lineEnd // the last index entry that is trusted unchecked; the scan of the records starts there
-	countAt   lineEnd // the entry at which the number of scanned lines is compared with the index
-	checkFrom int64   // lines that begin here or later are validated
+	durable int64   // records before this position must not be truncated
+	anchor  lineEnd // the last index entry that is trusted unchecked; the scan of the records starts there
+	// countAt is an index entry that serves to detect lost or added newlines: when the scan reaches its position, it must
+	// have seen as many lines as the index lists up to there.
+	countAt   lineEnd
+	checkFrom int64 // lines that begin here or later are validated
 
 	verified lineEnd // the last index entry up to which all entries match the newlines
 	end      lineEnd // the end of the valid records
 	rebuild  string  // why the index must be rebuilt, or ""
 	bad      error   // what is wrong with the line after end, or nil
 
-	unclean    bool   // the index ends in a partial entry, or the durable watermark is before the end
-	unfinished bool   // an atomic append is incomplete, and must be dropped
-	keptPart   string // a warning if an incomplete atomic append must stay, because its lines may have been acknowledged
+	unclean    bool // the index ends in a partial entry, or the durable watermark is before the end
+	unfinished bool // an atomic append is incomplete, and must be dropped
+	// keptPart is a warning for the user, or "". It is set if recovery must keep an incomplete atomic append, because its
+	// lines may have been acknowledged.
+	keptPart string
 }
 
 // lineEnd is the end of a line in a segment: the number of records up to it, and its byte position.
@@ -302,8 +306,9 @@ func (s *surveyor) checkAcknowledged() error {
 	return &CorruptError{Path: s.pair.Records, Offset: s.pair.Base + s.end.n, Records: s.indexed - s.end.n, Position: s.end.pos, Err: errLost}
 }
 
-// checkExcessEntries requests a rebuild if the index has more entries than there are records, but its last one does not
-// point past them. Entries of lost records would point past the remaining ones, so these entries are simply wrong.
+// checkExcessEntries requests a rebuild if the index has more entries than there are records, but its last entry does not
+// point past the end of the records. If records had been lost, their entries would point past that end, so the extra
+// entries must be wrong.
 func (s *surveyor) checkExcessEntries() error {
 	if s.rebuild != "" || s.indexed <= s.end.n {
 		return nil

@@ -18,8 +18,10 @@ import (
 // locking steps must not change.
 
 const (
-	lockDepth    = 3 // the number of parent directories that Lock creates if they are missing
-	lockAttempts = 8 // Lock retries because another process may remove those directories while they are empty
+	lockDepth = 3 // the number of parent directories that Lock creates if they are missing
+	// lockAttempts limits how often Lock tries. It retries because another process may remove those parent directories
+	// while they are empty.
+	lockAttempts = 8
 	lockTimeout  = 10 * time.Second
 	lockPoll     = 2 * time.Millisecond
 )
@@ -60,7 +62,7 @@ func (b local) Lock(name string, kind LockKind, perm fs.FileMode, data []byte) (
 	return l, nil
 }
 
-// mkdirs creates the last depth directories of dir if they are missing.
+// mkdirs creates dir and up to depth-1 levels of its parents, if they are missing.
 func (l *fileLock) mkdirs(dir string, depth int) error {
 	if depth > 1 {
 		if err := l.mkdirs(filepath.Dir(dir), depth-1); err != nil {

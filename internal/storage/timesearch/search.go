@@ -190,9 +190,9 @@ func (s *Search) search() (err error) {
 }
 
 // collect tests the records just after one end of the time range, t, and adds those in the range to s.found. boundary is
-// the first record at or after t, but older ones can follow it, because records may be out of order by s.Slack records
-// or by s.SlackTime. collect starts at the offset or byte position at, tests as far as that disorder can reach, and
-// returns where it stopped.
+// the first record at or after t, but older ones can follow it, because records may be out of order by s.Slack records or
+// by s.SlackTime. collect starts at the parameter at, an offset or byte position, tests as far as that disorder can reach,
+// and returns where it stopped.
 func (s *Search) collect(t time.Time, boundary, at uint64) (uint64, error) {
 	end, left, settled := s.End, s.Slack+1, t.Add(s.SlackTime)
 	if s.SlackTime <= 0 {
@@ -223,7 +223,7 @@ func (s *Search) collect(t time.Time, boundary, at uint64) (uint64, error) {
 	return at, err
 }
 
-// add appends span to the result, merging it with an adjacent predecessor.
+// add appends span to s.found, merging it with an adjacent predecessor.
 func (s *Search) add(span Span) {
 	switch last := len(s.found) - 1; {
 	case span.From >= span.To:

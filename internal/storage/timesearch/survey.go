@@ -31,7 +31,9 @@ type Zone struct {
 	Timed    bool // at least one record has a time
 	Min, Max time.Time
 	Dated    bool // every record has a usable timestamp that no other field contradicts
-	Read     bool // the search should read the records, to count those without a time
+	// Read makes the search read the records even if Min and Max would suffice, in order to count those without a usable
+	// time.
+	Read bool
 
 	lines census // the number of lines of each kind; empty in the zones of a search index
 }
@@ -45,7 +47,7 @@ type Surveyed struct {
 }
 
 // piece is a range of records that one worker handles in a parallel pass over the log. The worker reads the records if
-// read is set. Otherwise their summary, known, is enough.
+// read is set. Otherwise the summary in the field known is enough.
 type piece struct {
 	Span
 	known *Zone // the zone that summarizes the records; nil if there is none
@@ -172,8 +174,9 @@ func (s *Search) savedZones(now *Surveyed) []Zone {
 	return zones
 }
 
-// pieces divides the log into ranges for the workers: one for each of zones, which summarize the times of their records,
-// and others for the records between them. A zone is read only if its summary is not enough.
+// pieces divides the log into ranges for parallel workers. Each element of zones, a summary of the times of consecutive
+// records, becomes one range. The records between the zones become further ranges. A zone is read only if its summary is
+// not enough.
 func (s *Search) pieces(zones []Zone) (pieces []piece) {
 	size := min(max((s.End-s.Start)/32, probeRecords), pieceRecords)
 	if s.File != nil {

@@ -84,7 +84,9 @@ type Tally struct {
 	// time that lay between two timestamps with different sides.
 	all, run, open census
 	inRun          bool // run is not empty
-	calendar       bool // a bound of the query is a plausible date
+	// calendar is set if a bound of the query is a plausible date. Times that are small numbers then count as unusable,
+	// even if the log has no others.
+	calendar bool
 	// A search index flags each block that has a line without a usable time. mixed counts all lines of those blocks,
 	// and unread counts how many of these lines the search did not read.
 	mixed, unread uint64
@@ -119,9 +121,9 @@ func (t *Tally) add(kind Kind, side int, g group) {
 	}
 }
 
-// Reach ends the current run of lines without a time, at a timestamp or at the end of the log. The query's bounds
-// divide time into intervals, and side is the number of the one that holds that point. If the run began in another
-// interval, its lines could affect the result.
+// Reach tells t that the read has reached a timestamp or the end of the log. The query's bounds divide time into
+// intervals, and side is the number of the interval that was reached. If the previous timestamp was in another interval,
+// any lines without a time since then could belong to either, so they could affect the result.
 func (t *Tally) Reach(side int) {
 	if t.inRun {
 		for kind := Unused; kind < blank && side != t.side; kind++ {
@@ -137,15 +139,16 @@ type Doubt struct {
 	Records, Of uint64 // the number of such records, and of all nonblank lines that were seen
 	Rivaled     uint64 // the number of records with conflicting times, which Records does not include
 	Sampled     bool   // only a part of the log was seen
-	Matters     bool   // they could change the answer; Kind and Example then describe one
-	Kind        Kind
-	Example     []byte
+	// Matters reports that such records could change the query's result. Kind and Example then describe one of them.
+	Matters bool
+	Kind    Kind
+	Example []byte
 
 	key uint64 // the offset or byte position of Example
 }
 
-// Doubt summarizes the lines so far. If none has a time, Matters is false, because the search reports that as
-// an error.
+// Doubt summarizes the lines without a usable time among those counted so far. If no line has a time, d.Matters is false,
+// because the search then fails with an error and needs no warning.
 func (t *Tally) Doubt() (d Doubt) {
 	all := t.all
 	for _, g := range all {
@@ -174,7 +177,7 @@ func (t *Tally) Doubt() (d Doubt) {
 	return d
 }
 
-// Describe returns a message for the user. If d.Of is 0, it gives no count.
+// Describe returns a message for the user. If d.Of, the number of lines seen, is 0, the message gives no count.
 func (d Doubt) Describe(field string) string {
 	if d.Kind == Day {
 		_, raw := jsonl.FindTime(d.Example, field)

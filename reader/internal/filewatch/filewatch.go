@@ -105,7 +105,8 @@ func Release() error {
 	return err
 }
 
-// Subscribe signals changed, which must have a buffer, whenever t changes. The caller must have called Acquire.
+// Subscribe arranges for a signal on the channel changed whenever t changes. The channel must have a buffer. The caller
+// must have called Acquire.
 func Subscribe(t Target, changed chan<- struct{}) (*Subscription, error) {
 	n := &shared
 	// Resolve the path, because all names of a file share one watch in the kernel and must share one entry in n.subs.
@@ -199,7 +200,8 @@ func (n *notifier) forward(ev fsnotify.Event) {
 	}
 }
 
-// Signal makes a channel with a buffer of one ready to receive from. It never blocks.
+// Signal wakes the receiver of c, which must have a buffer of one. It never blocks: if a signal is already pending, it
+// does nothing.
 func Signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -14,8 +14,8 @@ import (
 	"example.com/jlq/internal/storage/store"
 )
 
-// slowPoll is the time after which a request for a log's bounds is a sign of trouble. Until then, the request counts
-// toward the idle timeout of a reader that follows the log, like any wait for records.
+// slowPoll is how long a request for a log's bounds may take and still count as idle time, like any wait for records, for
+// a reader that follows the log with an idle timeout. A slower request is a sign of trouble, not of an idle log.
 const slowPoll = 500 * time.Millisecond
 
 // Log is a [store.Log] with its last known state. It is safe for concurrent use.

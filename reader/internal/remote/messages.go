@@ -32,9 +32,9 @@ func (c *Cursor) messagesForward(ctx context.Context, from, to uint64, size int)
 	return c.join(records[:n]), nil
 }
 
-// messagesBackward returns records that end before offset to. A cluster can only be read forwards, so it starts
-// c.backStep records earlier. It then adjusts c.backStep, up to maxRecords, so that the next block has about size
-// bytes.
+// messagesBackward returns a block of consecutive records whose last offset is to-1. A cluster can only be read forwards,
+// so it starts c.backStep records earlier. It then adjusts c.backStep, up to maxRecords, so that the next block has about
+// size bytes.
 func (c *Cursor) messagesBackward(ctx context.Context, to, size, maxRecords uint64) (Block, error) {
 	for {
 		start := c.log.KnownStart()
