@@ -30,8 +30,9 @@ type differ struct {
 	want  Range  // the signed records that were not trimmed
 	named uint64 // differences below this offset have been reported already
 
-	base  uint64      // the base offset of the current segment
-	line  uint64      // the offset that lines[0] has by its position in the segment
+	base uint64 // the base offset of the current segment
+	// line is the offset that lines[0] gets by counting lines from the start of the segment.
+	line  uint64
 	lines []tlog.Hash // the hashes of the lines that are not aligned yet
 	next  uint64      // the offset of the signed record that lines[0] should match
 

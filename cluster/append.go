@@ -43,7 +43,9 @@ const (
 // lane's last message is still the expected one, so a retry cannot store it twice. Producers in
 // different lanes do not invalidate each other's batches.
 type lane struct {
-	suffix string    // the end of the subject, with its dot; "" if a lane must be chosen
+	// suffix is the last part of the lane's NATS subject, including the dot before it. It is "" if a lane has yet to be
+	// chosen.
+	suffix string
 	last   uint64    // the expected sequence number of the subject's last message
 	stored time.Time // when this writer stored that message; zero if another did
 }
@@ -56,17 +58,20 @@ func randomLane() string { return "." + strconv.Itoa(mathrand.N(lanes)) }
 type batch struct {
 	*log
 	lane
-	exact    bool    // lane.last is the expected last sequence number of the whole stream, not of one subject
+	// exact means that lane.last is the expected last sequence number of the log's whole NATS stream, not of one subject.
+	exact    bool
 	whole    bool    // the records must not be divided into parts
 	end      *uint64 // if not nil, the stream's last sequence number must also equal this
 	id       string  // a random ID by which this call recognizes its own messages
 	records  [][]byte
 	stored   int            // the number of leading records that are known to be stored; they end at lane.last
 	attempts map[string]int // for the NATS batch ID of each attempt, the index of the first record that it sent
-	sent     bool           // records were sent under the current condition, and it is not yet known whether they were stored
-	floor    uint64         // if the records that were sent are stored, their sequence numbers are above this
-	unknown  bool           // the server may have stored more records, or may still store them
-	verbose  bool           // ask for a reply to each record, to learn which one the server refuses
+	// sent means that records were sent with the currently expected sequence number, and it is not yet known whether they
+	// were stored.
+	sent    bool
+	floor   uint64 // if the records that were sent are stored, their sequence numbers are above this
+	unknown bool   // the server may have stored more records, or may still store them
+	verbose bool   // ask for a reply to each record, to learn which one the server refuses
 }
 
 var errUntraceable = errors.New("the reply was lost, and retention has dropped the records that would show whether the batch was stored")

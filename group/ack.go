@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// ack finishes m under s.mu, unless m was already acked or nacked. It is the slow path of
-// Message.Ack, whose lock-free path serves only the most recently delivered message.
+// ack locks s.mu and marks m as done, unless m was already acked or nacked. It is the slow path of Message.Ack, whose
+// lock-free path serves only the most recently delivered message.
 func (s *stream) ack(m *Message) {
 	s.mu.Lock()
 	ok := m.resolve()
@@ -21,8 +21,8 @@ func (s *stream) ack(m *Message) {
 	}
 }
 
-// clearCurrent forgets m if it is the most recently delivered message, so that the next read does
-// not finish or copy it again. The caller holds s.mu.
+// clearCurrent forgets m if it is the most recently delivered message. The next read would otherwise process the ack of m,
+// or copy its data, a second time. The caller holds s.mu.
 func (s *stream) clearCurrent(m *Message) {
 	if s.cur == m {
 		s.cur = nil

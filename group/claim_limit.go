@@ -6,9 +6,10 @@ import (
 	"example.com/jlq/internal/base/vfs"
 )
 
-// claimable returns how many more partitions the member may claim, up to count. numbers lists the candidates in order.
-// Each claim keeps a lock file open, so claims may use only half of the open-file limit, which leaves descriptors for
-// reads and commits. It reports a shortfall once, as an error of the first partition left out.
+// claimable returns how many more partitions the member may claim, up to count. numbers lists the candidate partitions in
+// order. Each claim keeps a lock file open, so claims may use only half of the open-file limit, which leaves descriptors
+// for reads and commits. The first time that the limit excludes partitions, claimable reports an error for the first of
+// them.
 func (m *Member) claimable(numbers []int, count int) int {
 	most, held := m.g.fileLimit/2, len(m.Partitions()) // 0 means no limit
 	if count == 0 || most == 0 || held+count <= most {

@@ -31,7 +31,8 @@ func (g *Group) forDelivery(log *reader.Log, suspect func(*reader.Notice)) *read
 	})
 }
 
-// unchecked returns a view for reads that deliver nothing. It compares no checksums.
+// unchecked returns a view of log that compares no checksums. It is for reads whose records are not delivered to a
+// consumer.
 func unchecked(log *reader.Log) *reader.Log {
 	return private.Of(log).WithNotices(reader.MismatchIgnore, nil)
 }
@@ -73,8 +74,8 @@ func withRemedy(err error, path string) error {
 	return fmt.Errorf("%w; restore the file from a copy, or accept the change with 'jlq repair %s'", err, human.ShellPath(path))
 }
 
-// keepNotice remembers a notice about records that may be wrong, until those records are finished.
-// It is called during a read, which holds s.mu.
+// keepNotice remembers a notice about records that may be wrong, until those records are acked or dead-lettered. It is
+// called during a read, which holds s.mu.
 func (s *stream) keepNotice(n *reader.Notice) {
 	s.notices = slices.DeleteFunc(s.notices, func(old *reader.Notice) bool {
 		return old.To <= s.window.frontier() || n.From <= old.From && old.To <= n.To
@@ -82,7 +83,7 @@ func (s *stream) keepNotice(n *reader.Notice) {
 	s.notices = append(s.notices, n)
 }
 
-// Notice returns the reason why the record of an unfinished message may be wrong, or nil.
+// Notice returns the reason why the record of msg may be wrong, or nil. msg must not have been acked or dead-lettered yet.
 func (*privatePuller) Notice(msg *Message) *reader.Notice {
 	if _, redriven := msg.redriven(); redriven {
 		if msg.extra.notice == nil {

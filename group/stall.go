@@ -53,7 +53,8 @@ func (m *Member) Stalled() error {
 	return m.firstFailure(func(k streak) error { return k.stalled })
 }
 
-// Failing is like [Member.Stalled], but returns any error whose retry is still to come.
+// Failing is like [Member.Stalled], but returns the last error of any partition that has failed and has not been tried
+// again yet, even if that error may be temporary.
 func (m *privateMember) Failing() error {
 	return (*Member)(m).firstFailure(func(k streak) error { return k.last })
 }

@@ -107,7 +107,7 @@ func (f *files) setID(_ context.Context, id position.ID) error {
 	return position.WriteID(f.FS(), f.Path(), id, 0)
 }
 
-// check does nothing, because the writer holds the lock, and checks its files at each append.
+// check does nothing, because f.writer holds the log's lock and itself checks the log's files at each append.
 func (*files) check(context.Context) error { return nil }
 
 // moveStart makes an empty log begin at start, by removing partition.json and renaming the empty

@@ -20,8 +20,9 @@ import (
 )
 
 // withGroups reads the groups and settings of the source, calls copyRecords, and then stores the groups and settings in
-// the destination. In that order, no copied offset lies beyond the copied records. A follower instead copies the groups
-// repeatedly while copyRecords runs. A group that cannot be copied stops neither the records nor the other groups.
+// the destination. In that order, no copied offset lies beyond the copied records. If j.Follow is set, it instead copies
+// the groups repeatedly while copyRecords runs. A group that cannot be copied stops neither the records nor the other
+// groups.
 func (j *job) withGroups(ctx context.Context, copyRecords func(context.Context) error) error {
 	if !j.Follow {
 		source, readErr := j.snapshot(ctx, j.from)
@@ -57,9 +58,9 @@ func (j *job) withGroups(ctx context.Context, copyRecords func(context.Context) 
 	return copyRecords(ctx)
 }
 
-// storeGroups gives the destination the groups and settings of source. It stores dead letters
-// before the offsets that have passed their records, and the settings last, so that the next call
-// can continue after a crash at any step.
+// storeGroups gives the destination the groups and settings of source. It stores the dead letters first, then the offsets,
+// which may lie past the dead-lettered records, and the settings last. The next call can thus continue after a crash at
+// any step.
 func (j *job) storeGroups(ctx context.Context, source *snapshot) error {
 	refused := map[string]error{}
 	for name, g := range source.groups {
@@ -163,7 +164,8 @@ func groupNames(a, b *snapshot) []string {
 	return slices.Compact(names)
 }
 
-// awaitRecords returns when the destination holds every record that the entries describe.
+// awaitRecords waits until the destination holds every record that a consumer group has reached. entries holds the group's
+// committed offsets in the source.
 func (j *job) awaitRecords(ctx context.Context, entries map[string]offsets.Entry) error {
 	for key, e := range entries {
 		topicName, number, err := offsets.ParseKey(key)
@@ -261,8 +263,9 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 	return true, err
 }
 
-// storeDead copies the dead letters of one partition, and then their redrive state. want describes
-// those of the source, and have those of the destination, whose group files are at paths.
+// storeDead copies the dead letters of one group and partition, and then the file that says which of them were redriven
+// (delivered again) or dropped. The parameter want describes the dead letters of the source. The parameter have describes
+// those of the destination, whose group files are at paths.
 func (j *job) storeDead(ctx context.Context, paths offsets.Paths, name string, number int, want, have deadState) (err error) {
 	to := paths.DeadDir(name, number).Like(paths.Model())
 	if !sameLetters(want, have) {

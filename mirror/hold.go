@@ -211,9 +211,10 @@ func (j *job) sourcePresent(copied map[int]progress) (bool, error) {
 	return false, nil
 }
 
-// withOthers returns the offsets for the mirror's group when only one partition of a topic is
-// copied. That partition gets the progress given in own. Each other partition gets its next offset, so that the group
-// does not keep retention from dropping its records. Partitions that cannot be read are omitted, so their records stay.
+// withOthers returns the offsets for the mirror's consumer group in the source, when only one partition of a topic is
+// copied. That partition gets the progress given in own. Each other partition gets the offset of its end, so that the
+// group does not keep retention from dropping its records. Partitions that cannot be read are omitted, so their records
+// stay.
 func (j *job) withOthers(paths offsets.Paths, own progress) map[int]progress {
 	at := map[int]progress{}
 	if own != (progress{}) {

@@ -33,10 +33,10 @@ import (
 //	String() string     // its name and short hash, never the secret
 type SigningKey = merkle.Key
 
-// InitAudit makes a new or existing partition an audit log, and signs the records that it has with
-// [Options.SigningKey]. It opens the log as [Open] does, and reports to [Options.Progress]. It is
-// safe to interrupt, and to repeat with the same key. member gives the topic and number of a new
-// partition that its topic does not list yet. It is zero for any other log.
+// InitAudit makes a new or existing partition an audit log, and signs its existing records with [Options.SigningKey]. It
+// opens the log as [Open] does, and reports to [Options.Progress]. It is safe to interrupt, and to repeat with the same
+// key. The parameter member gives the topic and number of a new partition that its topic does not list yet, and is zero
+// for any other log.
 func (v *privateOptions) InitAudit(ctx context.Context, path string, member merkle.Member) error {
 	o := (*Options)(v).withDefaults()
 	if o.SigningKey == nil {
@@ -217,8 +217,8 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 		s.signer.Join(member)
 	} else if was := s.signer.Signed().Member; explicit && was.Topic == "" ||
 		was.Topic == member.Topic && was.Partition == member.Partition && was.Partitions < member.Partitions && a.countIsSigned(topic.Path, member) {
-		// Only two changes of the log's signed place in a topic are accepted: joining one, and a higher count of
-		// partitions. Signing any other would approve a moved or removed partition.
+		// A checkpoint states the log's topic, partition number and partition count. Only two changes of these are
+		// accepted: joining a topic, and a higher count. Signing any other would approve a moved or removed partition.
 		s.signer.Join(member)
 	}
 
@@ -237,7 +237,8 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 			return fmt.Errorf("cannot sign the records from offset %d: %w", from, err)
 		}
 	}
-	// The new checkpoint says that the log is closed. This writer signs that it is open before its first append.
+	// The new checkpoint says that the log is closed. Before its first append, this writer signs another, which says that
+	// the log is open.
 	s.signer.SetClosed(true)
 	err = s.signer.Adopt()
 	if vfs.IsDiskFull(err) && next == from && a.audited.Load() && !explicit {
@@ -264,9 +265,9 @@ func (a *auditor) setAudited() error {
 	return a.meta.change(func(m *segment.Meta) { m.Audit = true })
 }
 
-// countIsSigned reports whether the last partition of the topic in dir has a checkpoint, signed
-// with this writer's key, that states the partition count m.Partitions. Anyone can raise the count
-// in topic.json, and signing it unchecked would let a forged partition pass as part of the topic.
+// countIsSigned reports whether the last partition of the topic in dir has a checkpoint, signed with this writer's key,
+// that states the partition count m.Partitions. Anyone can raise the count in topic.json, and signing that count unchecked
+// would let a forged partition pass as part of the topic.
 func (a *auditor) countIsSigned(dir string, m merkle.Member) bool {
 	m.Partition = m.Partitions - 1
 	c, err := merkle.ReadCheckpoint(a.opts.FS, filepath.Join(dir, strconv.Itoa(m.Partition)))

@@ -70,8 +70,8 @@ func (o *fileOwner) mode() segment.Meta {
 	}
 }
 
-// save records in partition.json that the active segment is durable up to the byte position. It
-// also records created, the time of that segment's first record, unless that is zero.
+// save writes to partition.json that the active segment is durable up to the given byte position. It also stores created,
+// the time of that segment's first record, unless that is zero.
 func (o *fileOwner) save(position int64, created time.Time) error {
 	return o.meta.change(func(m *segment.Meta) {
 		m.Synced.Position = position

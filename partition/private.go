@@ -41,9 +41,9 @@ func (o *privateOptions) Valid(records [][]byte) bool {
 	return private.Of(&opts).Valid(records)
 }
 
-// AppendValid stores records that the caller has already validated with the options of p, so a
-// local log does not validate them again. It calls stored for each run of consecutive offsets, even if the append then
-// fails.
+// AppendValid stores records that the caller has already validated with the options of p, so a local log does not validate
+// them again. It calls the function stored for each run of consecutive offsets that were appended, even if the rest of the
+// append fails.
 func (p *privatePartition) AppendValid(ctx context.Context, data [][]byte, stored func(first uint64, n int)) error {
 	local, ok := p.appender.(fileAppender)
 	if !ok {

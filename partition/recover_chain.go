@@ -10,9 +10,9 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// chain returns the segments of found that recovery must check: the one that partition.json names,
-// and any later ones. Earlier segments are sealed and are not read. For a new log, it returns the
-// segment to create. meta is the content of partition.json, or nil if that is missing.
+// chain selects from the slice found the segments that recovery must check: the one that partition.json names, and any
+// later ones. Earlier segments are sealed and are not read. For a new log, it returns the segment to create. meta is the
+// content of partition.json, or nil if that is missing.
 func (o *fileOwner) chain(meta *segment.Meta, found []segment.Files) ([]segment.Files, error) {
 	if len(found) == 0 && (meta == nil || meta.Synced == segment.Boundary{} && meta.Start == 0) {
 		// The log is new, or its files never reached the disk.
@@ -43,8 +43,8 @@ func (o *fileOwner) chain(meta *segment.Meta, found []segment.Files) ([]segment.
 	return found[from:], o.checkOverlap(found[:from], found[from].Base, inMeta)
 }
 
-// chainFrom returns the index in found of the segment that partition.json names. If meta is nil
-// because that file is missing, it returns that of the last segment that has records.
+// chainFrom returns the index, in the slice found, of the segment that partition.json names. If meta is nil because that
+// file is missing, it returns the index of the last segment that has records.
 func (o *fileOwner) chainFrom(meta *segment.Meta, found []segment.Files) (int, error) {
 	if meta == nil {
 		// Segments after the last one with records can only be left over from an interrupted roll.
@@ -75,9 +75,9 @@ func (o *fileOwner) chainFrom(meta *segment.Meta, found []segment.Files) (int, e
 	return 0, o.missingSegment(meta.Synced.Base)
 }
 
-// checkOverlap returns an error if the segment at base begins before the last of the sealed
-// segments ends, because offsets would be assigned twice. A gap between them is an error too,
-// unless inMeta reports that partition.json names the segment at base.
+// checkOverlap returns an error if the segment at base begins before the last of the sealed segments ends, because offsets
+// would be assigned twice. A gap between them is an error too, unless inMeta is set, which means that partition.json names
+// the segment at base.
 func (o *fileOwner) checkOverlap(sealed []segment.Files, base uint64, inMeta bool) error {
 	for len(sealed) > 0 && !sealed[len(sealed)-1].HasRecords {
 		sealed = sealed[:len(sealed)-1]
@@ -111,8 +111,8 @@ func (o *fileOwner) checkOverlap(sealed []segment.Files, base uint64, inMeta boo
 	return o.missingSegment(next)
 }
 
-// lockRecords locks the last two records files of chain that exist. After an interrupted roll,
-// either may become the active segment.
+// lockRecords locks the last two existing records files among the segments in chain. After an interrupted roll, either may
+// become the active segment.
 func (o *fileOwner) lockRecords(chain []segment.Files) error {
 	locked := 0
 	for i := len(chain) - 1; i >= 0 && locked < 2; i-- {
@@ -127,9 +127,8 @@ func (o *fileOwner) lockRecords(chain []segment.Files) error {
 	return nil
 }
 
-// lockActive makes the active segment a the only segment of chain whose records file is locked. It
-// takes that lock if recovery has just created the file, and checks that the locked file is the
-// open one.
+// lockActive unlocks the records files of all segments in chain except a, the active one. It locks the records file of a
+// if recovery has just created it, and checks that the locked file is the one that a has open.
 func (o *fileOwner) lockActive(chain []segment.Files, a *segment.Active) error {
 	created := true
 	for _, f := range chain {

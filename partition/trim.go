@@ -67,7 +67,7 @@ type trimmer struct {
 	audit *auditor
 	stats *jobStats
 
-	// Recovery finishes an interrupted trim before these fields are set.
+	// These fields are still nil while Open recovers the log, which may include finishing an interrupted trim.
 	log      *reader.Log
 	appender appender
 	writer   *writer.Writer // nil if the partition is read-only or on a cluster
@@ -251,8 +251,8 @@ func (t *trimmer) raiseStart(turn writer.Turn, policy *TrimPolicy, holds []Hold,
 		}
 		return plan, sealErr
 	}
-	// The limits drop old records because newer ones exist, so a power loss must not take the newer ones. Only the
-	// active segment needs a sync, because sealed ones are durable already.
+	// A retention limit drops old records because newer ones exist. Sync the newer ones first, or a power loss could leave
+	// neither. Only the active segment needs a sync, because sealed ones are durable already.
 	if t.writer.Durable() < plan.Next {
 		if err := turn.SyncRecords(); err != nil {
 			return plan, errors.Join(sealErr, err)

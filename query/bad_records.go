@@ -15,8 +15,9 @@ import (
 // badRecords applies Query.OnBad. For each record that cannot be read or parsed, it either reports
 // that the record is skipped or returns the error that ends the query. It is safe for concurrent use.
 type badRecords struct {
-	policy      BadPolicy
-	skipsLarge  bool // oversized records are skipped although the policy is Report
+	policy BadPolicy
+	// skipsLarge is set if records that are too large to read are skipped, although policy is the constant Report.
+	skipsLarge  bool
 	skipsFiller bool // blank lines and lines with NUL bytes are bad records
 	source      *Source
 	notices     *notifier
@@ -30,8 +31,8 @@ type oversized struct{ reader.Damage }
 
 func (e oversized) Error() string { return e.Err.Error() }
 
-// skipDamage applies Query.OnBad to unreadable records of the partition id at path.
-// It returns nil if reading continues after them.
+// skipDamage applies Query.OnBad to the unreadable records d. path and id identify their partition. The result is nil if
+// reading continues after those records.
 func (b *badRecords) skipDamage(path string, id topic.ID, d reader.Damage) error {
 	e := damageEvent(path, id, d)
 	if b.policy != Skip && !(e.Kind == TooLarge && b.skipsLarge) {
@@ -44,7 +45,7 @@ func (b *badRecords) skipDamage(path string, id topic.ID, d reader.Damage) error
 	return nil
 }
 
-// damageEvent returns the event for unreadable records of the partition id at path.
+// damageEvent returns the event for the unreadable records d. path and id identify their partition.
 func damageEvent(path string, id topic.ID, d reader.Damage) Event {
 	kind := Damaged
 	if _, ok := errors.AsType[*partition.SegmentAwayError](d.Err); ok {
@@ -98,8 +99,9 @@ func (b *badRecords) blankOrNULError(line []byte) error {
 	return nil
 }
 
-// screen applies Query.OnBad to the rows that carry an error, and drops the excluded rows. It runs after any merge,
-// not in the workers that read ahead, so that a query reports only the invalid lines that precede its last result.
+// screen applies Query.OnBad to the rows that carry an error, and drops those of the kind excluded. It runs after any
+// merge of several logs, not in the workers that read ahead, so that a query reports only the invalid lines that precede
+// its last result.
 func (b *badRecords) screen(rows stream) stream {
 	return func(emit func(*row) error) error {
 		return rows(func(row *row) error {

@@ -21,12 +21,14 @@ import (
 // input is one log of a running query, with the part of it to read.
 type input struct {
 	resolver
-	run     *run
-	source  *Source // the log, topic or stream that this input belongs to; never a union
-	member  int     // the index of source in a union
-	path    string
-	id      topic.ID
-	name    string      // the Origin.Name of a record, unless text around it in its line names another origin
+	run    *run
+	source *Source // the log, topic or stream that this input belongs to; never a union
+	member int     // the index of source in a union
+	path   string
+	id     topic.ID
+	// name is the default Origin.Name of the records. A name that a tool such as Docker added to a record's line replaces
+	// it.
+	name    string
 	origins lineOrigins // the origins of the remaining lines, while a stream is read record by record
 	begins  time.Time   // the timestamp of the first record of source; zero if it is unknown
 
@@ -40,26 +42,35 @@ type input struct {
 	skipped      []reader.Span    // ascending spans that the search index proves need not be read
 	timedByIndex bool             // the search index has applied Query.Times
 
-	live       records  // the new records of a single log that is followed
-	window     *window  // tests each record against the range; nil if a search finds the range instead
+	live records // the new records of a single log that is followed
+	// window tests whether each record is in the query's range of offsets and times. It is nil if a search finds that
+	// range before the read.
+	window     *window
 	decoder    *decoder // set once a stream is being read
 	readBytes  int      // the size of the decoder's reads in a merge of many inputs; 0 means the default
 	disordered bool     // the log was found not to be in time order
 	noTime     error    // set if the query selects by time, but no record has a timestamp
 
-	fileStart *rotation.Position // identifies a followed plain file even after a rename; nil without run.frontEnd.feed
+	// fileStart identifies a followed plain file, even after another program renames it. It is nil unless
+	// run.frontEnd.feed is set.
+	fileStart *rotation.Position
 
-	lost     atomic.Pointer[reader.Damage] // records of the range that are lost at the end of the log
-	endCheck string                        // a hash of the last record of a plain file, to detect a change between passes; may be empty
-	stopped  bool                          // set when a forward read begins, and cleared once it reaches the end of the range
+	lost atomic.Pointer[reader.Damage] // records of the range that are lost at the end of the log
+	// endCheck is a hash of the last record of a plain file, or empty. A query that reads the file twice uses it to detect
+	// a change in between.
+	endCheck string
+	// stopped means that a forward read has begun, but has not reached the end of the range.
+	stopped bool
 }
 
-// logKey identifies one log of a query by the index of its source in a union, and by its partition number.
+// logKey identifies one log of a query. member is the index of its Source among those that the query combines in a union,
+// and partition is its partition number.
 type logKey struct{ member, partition int }
 
 // openInputs gives the query its own view of each log.
 func (r *run) openInputs() error {
-	// A temporary copy of a stream finds each record's Origin by its position, so it needs Query.Positions.
+	// If a source is a temporary copy of a stream, each record's Origin is looked up by its byte position, so the query
+	// needs Query.Positions.
 	r.Positions = r.Positions || slices.ContainsFunc(r.source.sources(), func(s *Source) bool { return !s.origins.empty() })
 	r.names = r.source.names()
 	logs, err := r.source.Inputs()
@@ -194,13 +205,13 @@ func (in *input) checkRetained(i int, s reader.Span) error {
 // the gaps between them.
 var maxSeeks = 500
 
-// scattered reports whether it costs less to read the records between the spans than
-// to seek to each span.
+// scattered reports whether in.spans, the ranges of offsets to read, are so many that reading through the gaps between
+// them costs less than seeking to each.
 func (in *input) scattered() bool { return len(in.spans) > maxSeeks }
 
-// readSpans returns the spans to read, without those that the search index rules out. It includes the gaps between
-// in.spans if there are too many to seek over, or if the input is merged. The timestamps in the gaps affect a
-// merge, whose order must not depend on the time range.
+// readSpans returns the spans of offsets to read, without those that the search index rules out. It includes the gaps
+// between in.spans if there are too many to seek over, or if the query merges this log with others by time. The timestamps
+// in the gaps affect such a merge, whose order must not depend on the query's time range.
 func (in *input) readSpans() []reader.Span {
 	spans := in.spans
 	if n := len(spans); n > 1 && in.run.merged || in.scattered() {
@@ -216,7 +227,7 @@ func (in *input) betweenSpans(offset uint64) bool {
 	return i > 0 && offset < in.spans[i].From
 }
 
-// clip removes everything outside a span from in.spans.
+// clip narrows in.spans to the offsets that lie within the given span.
 func (in *input) clip(to reader.Span) {
 	for i, s := range in.spans {
 		in.spans[i] = reader.Span{From: max(s.From, to.From), To: min(s.To, to.To)}
@@ -224,7 +235,7 @@ func (in *input) clip(to reader.Span) {
 	in.spans = slices.DeleteFunc(in.spans, func(s reader.Span) bool { return s.From >= s.To })
 }
 
-// clipBytes removes everything outside a range from in.byteRanges.
+// clipBytes narrows in.byteRanges to the bytes that lie within the given range.
 func (in *input) clipBytes(to reader.Stretch) {
 	for i, s := range in.byteRanges {
 		in.byteRanges[i] = reader.Stretch{From: max(s.From, to.From), To: min(s.To, to.To)}

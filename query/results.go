@@ -18,11 +18,14 @@ import (
 // By default, a bulk row holds the matching lines.
 type resultForm struct {
 	acceptsBulk bool
-	countOnly   bool             // a bulk row holds only the number of its matches
-	format      func() Formatter // if set, a bulk row holds the text that a Formatter from it made
-	newPartial  func() partial   // if set, a bulk row holds a summary that this function created
-	keyReader   *valueReader     // if set, a bulk row holds a keyEntry with this field of each match
-	prints      bool             // the caller is Source.Print, whose text can be much longer than the records
+	countOnly   bool // a bulk row holds only the number of its matches
+	// If format is set, each bulk row holds formatted text. format returns the Formatter that makes the text.
+	format     func() Formatter
+	newPartial func() partial // if set, a bulk row holds a summary that this function created
+	// If keyReader is set, a bulk row holds one keyEntry for each match, with the value of the field that keyReader
+	// extracts.
+	keyReader *valueReader
+	prints    bool // the caller is Source.Print, whose text can be much longer than the records
 }
 
 // summarizes reports whether the caller takes only a count or an aggregate.
@@ -32,8 +35,8 @@ func (f *resultForm) summarizes() bool { return f.countOnly || f.newPartial != n
 type results struct {
 	each func(*row) error // the caller's function
 
-	// countedByJQ is set if the jq stage updates the counts, because only it sees the matches
-	// that have no result.
+	// countedByJQ is set if the stage that runs Query.JQ updates the counts below. Only that stage sees the matching
+	// records for which the jq program outputs nothing.
 	countedByJQ bool
 
 	matched   uint64 // becomes Stats.Matched

@@ -13,8 +13,8 @@ import (
 
 // This file warns of what a selection by time had to assume.
 
-// reportTimes warns once if the order of any log was assumed, and once for each log or topic
-// in which records without a usable time could change the answer.
+// reportTimes warns once if a search by time assumed, without checking, that any of the logs is in time order. It also
+// warns once for each log or topic in which records without a usable time could change the answer.
 func (n *notifier) reportTimes(q *Query, inputs []*input) {
 	var assumed []*Source
 	doubts := make([]timesearch.Doubt, len(n.source.sources()))
@@ -67,16 +67,16 @@ func (n *notifier) reportTimes(q *Query, inputs []*input) {
 	}
 }
 
-// firstTimeWarning reports whether no warning about unusable timestamps has been sent for a log, and notes that one is
-// being sent now. member is the log's index in a union.
+// firstTimeWarning reports whether no warning about unusable timestamps has been sent for a Source yet, and notes that one
+// is being sent now. member is the index of that Source among those of the query.
 func (n *notifier) firstTimeWarning(member int) bool {
 	_, repeated := n.timesReported.LoadOrStore(member, true)
 	return !repeated
 }
 
-// warnOfUnusedTime warns that the time in line cannot be used, for the reason kind. It is for a log
-// that may never end, where the warning cannot wait. member is the log's index in a union, and each log gets at most
-// one warning.
+// warnOfUnusedTime warns that the timestamp in line cannot be used. kind says why. It is for a log that may never end,
+// where the warning cannot wait for the end of the query. member is the index of the log's Source among those of the
+// query. Each Source gets at most one warning.
 func (n *notifier) warnOfUnusedTime(member int, kind timesearch.Kind, line []byte) {
 	if n.firstTimeWarning(member) {
 		n.warn(notice.TimeUncertain, n.source.sources()[member].path, timesearch.Doubt{Kind: kind, Example: line}.Describe(n.timeField))

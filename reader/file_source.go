@@ -31,7 +31,8 @@ type fileSet struct {
 	foreign bool // the log is a plain file that another program writes, so its index may be outdated
 
 	layoutMu sync.Mutex // serializes changes of layout
-	rolled   uint64     // the base of the last segment that this process created; guarded by layoutMu
+	// rolled is the first offset of the last segment that the writer in this process created. layoutMu guards it.
+	rolled   uint64
 	layout   atomic.Pointer[layout]
 	open     list.List // every *openSegment of the log; guarded by openFiles.mu
 	sweeper  sweeper

@@ -5,9 +5,9 @@ import "slices"
 // A compressed segment is a series of frames, which segment.Set presents as the original bytes. This file
 // only avoids needless decoding, and confines damage to the records of its frame.
 
-// readFrames fills p from position at of a compressed segment. at is either start, where a block of lines begins, or
-// the byte before it. Compressed frames hold whole lines, so the byte before a frame is a newline. If a frame begins at
-// start, readFrames supplies that newline without decoding the previous frame.
+// readFrames fills p from position at of a compressed segment. start is the position at which a block of lines begins, and
+// at is either start or start-1. Compressed frames hold whole lines, so the byte before a frame is a newline. If a frame
+// begins at start, readFrames supplies that newline without decoding the previous frame.
 func (s *openSegment) readFrames(p []byte, at, start int64) (int, error) {
 	if at == start || !s.Frames.StartsFrame(start) {
 		return s.ReadUpTo(p, at)

@@ -17,8 +17,9 @@ import (
 // Large records thus cost no more than small ones.
 const lastRecordBytes = 4 << 10
 
-// lastRecord is the last record that a cursor has loaded. If the log no longer has that record at that
-// offset, it was replaced, restored or edited. The bytes are kept instead of a hash, so that most blocks need no hashing.
+// lastRecord is the last record that a partitionCursor has loaded. If the log no longer has that record at that offset,
+// the log was replaced, restored or edited. The record's bytes are kept instead of a hash, so that loading a block of
+// records usually needs no hashing.
 type lastRecord struct {
 	identified bool        // the log's ID has been read
 	log        position.ID // that ID
@@ -121,7 +122,8 @@ func (r *partitionCursor) resume() (_ position.Result, err error) {
 	return position.Position{Log: m.log, Offset: m.offset, Check: checkOfStored(m.record)}.Resume(now), nil
 }
 
-// seek forgets the last record, because the caller no longer continues after it.
+// seek forgets the record that was loaded last, because the caller is moving to another offset and no longer continues
+// after that record.
 func (r *partitionCursor) seek() {
 	r.fileCursor.seek()
 	r.lastRecord.offset, r.lastRecord.record = 0, r.lastRecord.record[:0]

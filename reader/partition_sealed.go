@@ -30,9 +30,9 @@ func (s *openSegment) measure(size int64) (records uint64, fits bool, err error)
 	return records, end == size && (!s.IsCompressed || s.Frames != nil), nil
 }
 
-// checkSealed raises a notice if r has entered a sealed segment whose record count or file size is
-// wrong. A read of only some records may not notice that, because after an edit their index entries can
-// match other lines. checkSealed releases the segment if it finds that the files were replaced.
+// checkSealed raises a notice if r has entered a sealed segment whose record count or file size is wrong. A read of only
+// some records could otherwise miss an edit of the file, because their index entries may happen to fit other lines.
+// checkSealed releases the segment if it finds that the files were replaced.
 func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	if r.segEnd == math.MaxUint64 || r.verifiedRecords().has(r.next-seg.Base) {
 		return nil
@@ -57,8 +57,8 @@ func (r *partitionCursor) checkSealed(seg *openSegment) error {
 	if err != nil || n == want && fits {
 		return err
 	}
-	// The next segment may be only the empty files of an abandoned roll. A new listing of the directory omits those,
-	// and seg is then expected to hold more records.
+	// The expected count comes from the name of the next segment, which may be only the empty files of an abandoned roll.
+	// A new listing of the directory omits those, and seg is then expected to hold more records.
 	if left, err := r.releaseIfMoved(seg, seg.Base); left || err != nil {
 		return err
 	}

@@ -14,14 +14,13 @@ const (
 	pieceBytes   = 2 << 20
 )
 
-// Piece is one part of a parallel scan. It may be iterated once, on any goroutine.
-// Data is valid until the next iteration.
+// Piece is one part of a parallel scan. It may be iterated once, on any goroutine. The Data of each [Lines] that it yields
+// is valid until the next step of that loop.
 type Piece = iter.Seq2[Lines, error]
 
-// Pieces splits [Log.Blocks] into pieces that can be read concurrently. A piece of a
-// partition does its own I/O, as do most pieces of a plain file without an index. Otherwise, or
-// for a partition with Options.Skip, the loop over Pieces reads and copies the data. A piece
-// may be empty.
+// Pieces splits [Log.Blocks] into pieces that can be read concurrently. A piece of a partition does its own I/O unless
+// Options.Skip is set, and so do most pieces of a plain file without an index. In all other cases, the loop over Pieces
+// reads the data, and the piece holds a copy. A piece may be empty.
 //
 // An error is yielded by the piece in which it occurs. A piece that is trimmed
 // before it is read is an error if an earlier piece has yielded records, and is

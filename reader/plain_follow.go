@@ -29,10 +29,11 @@ const (
 // fileFollower follows a plain file that another program writes and rotates.
 type fileFollower struct {
 	log     *fileSource
-	current *generation   // the newest file that the follower has reached
-	rotated []*generation // older files that stay open for late writers, oldest first
-	reading *generation   // the file whose block was loaded last, or nil
-	removed bool          // the file is missing, and the logger has been told
+	current *generation // the newest file that the follower has reached
+	// rotated holds the older files, oldest first. They stay open because a program may still write to them.
+	rotated []*generation
+	reading *generation // the file whose block was loaded last, or nil
+	removed bool        // the file is missing, and the logger has been told
 }
 
 // generation is one file of a rotating log, which has or once had the log's name, together with r, which reads it.
@@ -40,9 +41,10 @@ type generation struct {
 	r      *plainCursor
 	walker *rotation.Walker // finds the file that follows this one; nil until r has opened the file
 	file   *rotation.File   // the walker's open file, which detects copies and rewrites
-	size   int64            // the size when r last reached the end; -1 just after the rotation
-	grown  time.Time        // when that size was first seen
-	late   bool             // the file has grown since the follower moved on to a newer one
+	// size is the file's size when r last reached its end. It is -1 just after the follower has moved on to a newer file.
+	size  int64
+	grown time.Time // when that size was first seen
+	late  bool      // the file has grown since the follower moved on to a newer one
 }
 
 // read returns the next record of any of the files. It returns io.EOF if the caller should wait, and
@@ -95,8 +97,8 @@ func (f *fileFollower) read() (Record, error) {
 	return Record{}, f.advance()
 }
 
-// adopt prepares the follower for another program renaming g, its first file, and starting a new one. It sets g.walker,
-// which finds the successor of the file that g.r has open.
+// adopt sets g.walker for g, the first file that the follower reads. If another program renames that file and starts a new
+// one, the walker finds the new one.
 func (f *fileFollower) adopt(g *generation) (err error) {
 	// resolveTail may reopen the file, so it must run before the file is given to the walker.
 	if err := g.r.resolveTail(); err != nil {
@@ -117,8 +119,8 @@ func (f *fileFollower) adopt(g *generation) (err error) {
 		return err
 	}
 	g.file = g.walker.File()
-	// A file that was truncated under its writer starts with NUL bytes. The position of g.r counts them, but
-	// positions in g.file do not, so subtract them.
+	// If a file is truncated while a program goes on writing at its old position, the file starts with NUL bytes. The
+	// position of g.r counts them, but positions in g.file do not, so subtract them.
 	if r, hole := g.r, g.file.State().Hole; hole > 0 {
 		next, pos := r.next, r.line.pos
 		g.detach()

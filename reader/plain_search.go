@@ -49,8 +49,8 @@ func (p *privateLog) OffsetOf(ctx context.Context, position int64) (uint64, erro
 	return files.search(seg).OffsetOf(ctx, position)
 }
 
-// LineEnd returns the position after the line of a plain file that contains a position, or
-// io.EOF if that line has no newline.
+// LineEnd returns the end of the line of a plain file that contains the given byte position. That end is the position
+// after the line's newline. If the line has none, the error is io.EOF.
 func (p *privateLog) LineEnd(ctx context.Context, position int64) (int64, error) {
 	files, seg, size, err := (*Log)(p).openPlain()
 	if err != nil {
@@ -60,9 +60,9 @@ func (p *privateLog) LineEnd(ctx context.Context, position int64) (int64, error)
 	return files.search(seg).LineEnd(ctx, position, size)
 }
 
-// AssumeLines records the offsets and positions of some lines of a plain file, in ascending
-// order, so that reads need not count the lines before them. It fails with [ErrChanged] if the open file is not the one
-// that info describes.
+// AssumeLines tells the log where some lines of a plain file start, so that reads need not count the lines before them.
+// starts yields their offsets and positions in ascending order. AssumeLines fails with [ErrChanged] if the open file is
+// not the one that info describes.
 func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64]) error {
 	files, seg, _, err := (*Log)(p).openPlain()
 	if err != nil {
@@ -75,9 +75,9 @@ func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64])
 	return files.search(seg).Assume(starts)
 }
 
-// BlankLines returns the number of blank lines in spans of a plain file. The first call reads the whole
-// file and counts its lines, so that Bounds need not. A span is read again only if the file has blank lines.
-// The result is 0 for any other log, and for a large file with an index.
+// BlankLines returns the number of blank lines of a plain file within the given spans of offsets. The first call reads the
+// whole file and also counts its lines, which saves [Log.Bounds] that work. A span is read again only if the file has
+// blank lines. The result is 0 for any other log, and for a large file with an index.
 func (p *privateLog) BlankLines(spans []Span) (uint64, error) {
 	l, ok := p.source.(*plainSource)
 	if !ok {

@@ -150,9 +150,9 @@ type privateReader Reader
 // Bind implements [private.Of].
 func (*privateReader) Bind(r *Reader) *privateReader { return (*privateReader)(r) }
 
-// Extend consumes up to limit more records that are already in memory, and returns their number. It must
-// follow a successful Next, and does no I/O. lines holds the record of that Next and these records, with
-// newlines between them. It is valid until the next read.
+// Extend consumes up to limit more records that are already in memory, and returns their number. It must follow a
+// successful Next, and does no I/O. lines holds the record that Next returned and then the consumed ones, with newlines
+// between them. It is valid until the next read.
 func (r *privateReader) Extend(limit int) (lines []byte, n int) {
 	b := &r.block
 	n = min(limit, b.n-r.i)
@@ -162,8 +162,8 @@ func (r *privateReader) Extend(limit int) (lines []byte, n int) {
 	return lines, n
 }
 
-// Buffered returns the lines in memory, from the record that Next has just returned. Line i is
-// at [positions[i], positions[i+1]) in its file. Both slices are valid until the next read.
+// Buffered returns the lines that r has in memory, starting with the record that Next has just returned. Line i is at
+// [positions[i], positions[i+1]) in its file. Both slices are valid until the next read.
 func (r *privateReader) Buffered() (lines []byte, positions []int64) {
 	b := &r.block
 	positions = b.positions[r.i-1 : b.n+1]

@@ -98,8 +98,8 @@ func (r *Reader) bound(to uint64) error {
 	return r.cursor.limitTo(to)
 }
 
-// limitTo ends the read at offset to or at the current end of the log, whichever is lower. If the log is
-// truncated before to, the read will end with that error.
+// limitTo ends the read at offset to or at the current end of the log, whichever is lower. If the log has lost records at
+// its end, and the requested range extends past that end, the read will end with an error that reports the loss.
 func (r *Reader) limitTo(to uint64) error {
 	start, next, err := r.log.source.watermark()
 	if isMissingSegment(err) {
@@ -131,7 +131,7 @@ func (r *Reader) unlimit() {
 	r.lostEnd = nil
 }
 
-// begin finds the offset of the first record, if the caller asked for Earliest or for the last n records.
+// begin finds the offset at which r starts, if the caller asked for Earliest or used Log.Tail instead of giving an offset.
 func (r *Reader) begin() error {
 	if r.tail == nil && r.floating && !r.bounded {
 		return r.cursor.floatToStart()
@@ -157,9 +157,8 @@ func (r *Reader) floatTo(start uint64) {
 	}
 }
 
-// Tail returns a cursor at the n-th record from the end, or at the first record if
-// there are fewer. The end is determined when the cursor is first used. If
-// [Log.Uncounted] is true, the file is read backwards and the records have
+// Tail returns a Reader at the n-th record from the end, or at the first record if there are fewer. The end is determined
+// when the Reader is first used. If [Log.Uncounted] is true, the file is read backwards and the records have
 // [UnknownOffset].
 func (l *Log) Tail(n uint64) *Reader {
 	r := l.Reader(0)

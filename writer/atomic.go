@@ -18,8 +18,10 @@ import (
 // only looks up its idempotency key in the batch journal.
 type atomicCall struct {
 	batches.Request
-	size int64     // bytes of the records, including their newlines
-	lead chan bool // receives true if the caller must commit the queue, or false once it has a result
+	size int64 // bytes of the records, including their newlines
+	// lead wakes the goroutine that waits for this call. It receives true if that goroutine must store the queued calls
+	// itself, or false if another has set this call's result.
+	lead chan bool
 
 	stored  batches.Entry   // the offsets and the key of the stored records
 	entries []batches.Entry // the journal's entries for the key
@@ -46,7 +48,7 @@ func (w *privateWriter) Entries(key batches.Key) ([]batches.Entry, error) {
 // Prepare validates records, and returns them as they are to be stored.
 func (w *privateWriter) Prepare(data [][]byte) ([][]byte, error) { return w.opts.prepare(data) }
 
-// Fit returns how many leading records of data fit in one write and one segment. That is at least one.
+// Fit returns how many leading records of data fit in one write and one segment. The result is at least 1.
 func (w *privateWriter) Fit(data [][]byte) int { return (*Writer)(w).fit(data) }
 
 // Paused blocks appends and calls do with the next offset. do may then use the batch journal, the file that
@@ -59,8 +61,8 @@ func (v *privateWriter) Paused(do func(next uint64) error) error {
 		w.beginExclusive()
 		defer w.endExclusive()
 	}
-	// A stopped writer may have left an unfinished append in the journal. Recovery needs that entry, so do must
-	// not get to change it.
+	// A stopped writer may have left an unfinished append in the journal. Recovery needs that entry, so return without
+	// calling the callback, which could change it.
 	if w.err != nil {
 		return w.err
 	}

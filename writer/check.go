@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// parallelBytes is the least input that is validated in parallel. Less takes about as long as
+	// parallelBytes is the smallest input that is validated in parallel. Validating a smaller one takes about as long as
 	// waking the other processors.
 	parallelBytes = 256 << 10
 	// partsPerWorker is the number of parts into which each goroutine's share of a parallel

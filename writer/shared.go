@@ -146,9 +146,8 @@ func (w *Writer) loadShared(t hooks.Taken) {
 	}
 }
 
-// syncInBackground makes the accepted records durable for the background goroutine. In a shared
-// log, it syncs most of the data before it takes the locks, so that other writers wait only for the
-// rest.
+// syncInBackground, which the background goroutine calls, makes the accepted records durable. If other processes also
+// append to the log, it syncs most of the data before it takes the log's locks, so that they wait only for the rest.
 func (w *Writer) syncInBackground() error {
 	if !w.shared() {
 		return w.syncAll()
@@ -167,8 +166,8 @@ func (w *Writer) syncInBackground() error {
 	return w.syncAll()
 }
 
-// presync syncs the records file without the locks of a shared log, so that a later sync under those locks has
-// little left to do. It does not advance [Writer.Durable]. It holds syncMu, so that the file is not closed
+// presync syncs the records file without taking the locks that exclude other writing processes, so that a later sync under
+// those locks has little left to do. It does not advance [Writer.Durable]. It holds syncMu, so that the file is not closed
 // meanwhile.
 func (w *Writer) presync() error {
 	w.tasks.syncMu.Lock()

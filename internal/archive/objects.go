@@ -53,6 +53,8 @@ type Object struct {
 
 // Condition restricts a [Objects.Put]. The zero value always holds.
 type Condition struct {
-	Absent bool   // the key must have no current version
-	ETag   string // if not "", the current version must have this ETag; some stores also accept an absent key
+	Absent bool // the key must have no current version
+	// If ETag is not "", the object's current version must have this ETag. Some stores also allow the put if the object
+	// does not exist.
+	ETag string
 }

@@ -28,9 +28,10 @@ type Writer struct {
 	Original Original // the audit log that is being copied; may be nil
 
 	*log
-	published *stored          // the catalog that readers see
-	next      head             // the next catalog to publish, which also lists the objects stored after published
-	tree      *merkle.Frontier // the right edge of the Merkle tree of the records that have hashes; nil until it is needed
+	published *stored // the catalog that readers see
+	// next is the catalog to publish next. It also lists the objects that were stored since the last one was published.
+	next head
+	tree *merkle.Frontier // the right edge of the Merkle tree of the records that have hashes; nil until it is needed
 }
 
 // TakenError reports a records object that is not published, and holds other records than the

@@ -31,7 +31,9 @@ type verifier struct {
 	totals  *Totals
 	yield   func(Problem) bool
 	stopped bool
-	gap     Problem // a note about blank lines left by a repair, held back so that adjacent ones can be joined to it
+	// gap is a note about blank lines that a repair has left. It is not reported yet, so that adjacent blank lines can be
+	// added to it.
+	gap Problem
 
 	// The offset after the previous segment, according to its lines and to its index. If they differ, the difference
 	// has already been reported, and the next segment may start at either.

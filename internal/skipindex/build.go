@@ -26,7 +26,8 @@ const (
 
 // chunk is the input and the result of indexing one block.
 type chunk struct {
-	Block         // From is 0 and To is the number of lines, until the block's offset is known
+	// Until the offset of the block's first record is known, Block.From is 0 and Block.To is the number of lines.
+	Block
 	lines  []byte // the block's bytes; empty if it is one line that is too long to index
 	filter []byte
 	err    error

@@ -78,8 +78,8 @@ const (
 	staged // the temporary name of a file that jlq makes
 )
 
-// row is a rule that classifies file names. It matches a name that consists of text and a remainder
-// that tail accepts, and gives it the properties from kind on.
+// row is a rule that classifies file names. It matches a name that consists of the field text and a remainder that the
+// function tail accepts. The remaining fields, starting with kind, are the properties of such a name.
 type row struct {
 	based bool // the name starts with a segment's base offset, and text follows that
 	text  string

@@ -40,9 +40,11 @@ type expr struct {
 	pattern     *regexp.Regexp // the regular expression of opMatch
 	text        []byte         // the string that opPrefix, opSuffix and opContains search for
 	start       int            // the position of a single condition in the filter's text
-	indirect    bool           // an operand has [] or is level()
-	numeric     bool           // left is compared only with number literals
-	readings    []reading      // what right may stand for, such as a level, a number or a time, likeliest first
+	// indirect is set if an operand is a path that contains [], or is the function level().
+	indirect bool
+	numeric  bool // left is compared only with number literals
+	// readings lists the possible meanings of the right operand, such as a level, a number or a time, likeliest first.
+	readings []reading
 	// plainKinds has a bit for each kind of JSON value that is unsurprising on the left of this condition. If a value
 	// of such a kind fails an equality or a search, the filter does not warn about its type.
 	plainKinds uint8
@@ -53,10 +55,12 @@ type expr struct {
 // operand is one side of a condition: a path into the record, or a literal. level() counts as a path
 // without steps.
 type operand struct {
-	isPath     bool
-	computed   bool // the value comes from a function such as source(), not from the record
-	path       []step
-	slot       int        // the index, among the values extracted from a record, of the value of path up to its first []
+	isPath   bool
+	computed bool // the value comes from a function such as source(), not from the record
+	path     []step
+	// slot is an index into the values that are extracted from each record. It selects the value at path or, if path
+	// contains [], at the part before the first [].
+	slot       int
 	rest       []step     // the steps of path from its first [] on
 	convert    conversion // the function, such as number(), that is applied to the value
 	start, end int        // the operand's byte range in the filter's text

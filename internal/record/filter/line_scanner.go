@@ -6,12 +6,14 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// lineScanner analyzes one line at a time, on demand. Its cache of key sequences lasts from line to
-// line.
+// lineScanner analyzes one line at a time, on demand. From line to line, it keeps a cache of the sequences of object keys
+// that it has seen.
 type lineScanner struct {
 	structure jsonl.Structure
 	sequences jsonl.Sequences
-	roles     *jsonl.Roles // which members hold the line's level, message, logger and caller; nil if the cache cannot tell
+	// roles says which members of the line's JSON object hold its level, message, logger and caller. It is nil if the
+	// cache in sequences cannot tell.
+	roles *jsonl.Roles
 
 	scanned  bool // structure describes the current line
 	hasRoles bool // roles describes the current line

@@ -34,9 +34,11 @@ type findings struct {
 
 	probes []*Filter // for each field of the filter, a filter that tests whether it exists
 	all    fieldSet  // the set of all fields of the filter
-	given  facts     // the initial value of known; it lists as present the fields whose absence needs no warning
-	live   bool      // the input may never end, so warnings are given as soon as possible
-	warn   func(error)
+	// given is the initial value of the field known below. It marks as present those fields of the filter whose absence
+	// needs no warning.
+	given facts
+	live  bool // the input may never end, so warnings are given as soon as possible
+	warn  func(error)
 
 	// Workers read these without the lock, to skip work that is no longer needed.
 	known   atomic.Pointer[facts] // what the records so far have shown about each field

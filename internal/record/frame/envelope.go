@@ -20,14 +20,16 @@ type Batches interface {
 	Next() ([]byte, jsonl.Origin)
 }
 
-// envelopes converts lines of the kinds Docker, Journald, OTLP and Logfmt to the records
-// that they hold. It omits blank lines, and copies those that are not envelopes.
+// envelopes unwraps lines of the kinds Docker, Journald, OTLP and Logfmt. Such a line is an envelope: a wrapper that a
+// logging tool has put around the records. Blank lines are omitted, and other lines that are not envelopes are copied.
 type envelopes struct {
 	kind    Kind
-	mark    marker  // reports the origin of each line that is written
-	addTime bool    // add the envelope's time to a record that has none
-	limit   int     // the most bytes in one line, and in all unfinished messages together
-	found   *Format // its fields Opaque and Unfinished count the envelopes kept whole and the messages cut short
+	mark    marker // reports the origin of each line that is written
+	addTime bool   // add the envelope's time to a record that has none
+	limit   int    // the most bytes in one line, and in all unfinished messages together
+	// found receives two counts. Opaque counts the envelopes that were not unwrapped, and Unfinished counts the split
+	// messages that were cut short.
+	found *Format
 
 	line       []byte     // the part of the current line that has arrived
 	text       []byte     // scratch space

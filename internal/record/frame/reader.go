@@ -19,15 +19,20 @@ const grace = 100 * time.Millisecond
 
 // Options configure a [Reader].
 type Options struct {
-	Kind         Kind // how records are delimited; the encoding is always detected
-	KeepPrefixes bool // if Kind is Auto, the prefixes of Prefixed and CRI input stay in the lines
-	Detected     bool // Kind was detected, not chosen by the user, so the kind Prefixed strips only known prefixes
-	Stored       bool // the input never pauses, unlike a pipe, so detection waits for slow reads instead of timing out
-	Growing      bool // the input is a followed file; Kind Python then assumes one record per line instead of detecting that
-	Text         bool // the lines may hold any bytes, such as NUL, so UTF-16 and UTF-32 are detected only on stronger evidence
-	Origins      bool // collect each line's source name and time; the caller must call [Reader.Marks] after each Read
-	AddTime      bool // give a record without a time the time of its envelope, which is a wrapper such as Docker's
-	MaxBytes     int  // the size limit of an envelope; it is raised to jsonl.DefaultMaxBytes, and negative means no limit
+	Kind Kind // how records are delimited; the encoding is always detected
+	// KeepPrefixes keeps the text before each record, if Kind is Auto and the input turns out to be Prefixed or CRI.
+	KeepPrefixes bool
+	// Detected means that Kind was detected, not chosen by the user. If Kind is Prefixed, the text before a record is then
+	// removed only if it has a known format.
+	Detected bool
+	Stored   bool // the input never pauses, unlike a pipe, so detection waits for slow reads instead of timing out
+	Growing  bool // the input is a followed file; Kind Python then assumes one record per line instead of detecting that
+	Text     bool // the lines may hold any bytes, such as NUL, so UTF-16 and UTF-32 are detected only on stronger evidence
+	Origins  bool // collect each line's source name and time; the caller must call [Reader.Marks] after each Read
+	AddTime  bool // give a record without a time the time of its envelope, which is a wrapper such as Docker's
+	// MaxBytes limits the size of such a wrapper. A negative value means no limit, and any other value below
+	// jsonl.DefaultMaxBytes is raised to that.
+	MaxBytes int
 
 	// MayBeCut says that the input may end within a record. A last record without its delimiter then fails with ErrCut,
 	// unless it is a whole object or array. The kinds Lines and CR do not check this, so their caller must.
@@ -36,8 +41,8 @@ type Options struct {
 	Batches Batches // required if Kind is OTLP; one Reader owns it
 }
 
-// Mark attaches an origin, which is the name and time from a prefix or envelope, to one line of the
-// output.
+// Mark gives the origin of one line of the output: the name and time that a tool such as Docker had put before or around
+// its record.
 type Mark struct {
 	Position int64 // the byte position in the output at which the line starts
 	jsonl.Origin
@@ -53,8 +58,10 @@ type Reader struct {
 	opts     Options
 	encoding string
 	detector detector
-	found    Format // holds the counts Opaque and Unfinished and the list Omitted, which conversion fills in
-	// deadline fires when the Kind must be chosen, so that a complete record is delayed no longer; nil if none is waiting.
+	// found collects what the conversion reports about the input, in its fields Opaque, Unfinished and Omitted.
+	found Format
+	// deadline limits how long a complete record waits while the Kind of the input is being detected. When it fires, the
+	// Kind must be chosen. It is nil if no record is waiting.
 	deadline <-chan time.Time
 
 	started      bool // Read has been called

@@ -12,11 +12,13 @@ import (
 
 // values converts a sequence of JSON values, putting each on its own line.
 type values struct {
-	unwrap     bool     // the elements of top-level arrays are the records
-	inArray    bool     // the input is inside such an array
-	around     listTail // skips the other members of the objects that enclose such an array
-	unenclosed bool     // an array of records stood alone, so later objects are records, not wrappers of such an array
-	found      *Format  // found.Opaque counts the objects that had no array of records; must be set if unwrap is
+	unwrap  bool     // the elements of top-level arrays are the records
+	inArray bool     // the input is inside such an array
+	around  listTail // skips the other members of the objects that enclose such an array
+	// unenclosed is set once an array of records has appeared outside any object. Later objects are then records
+	// themselves, and are not searched for such an array.
+	unenclosed bool
+	found      *Format // found.Opaque counts the objects that had no array of records; must be set if unwrap is
 
 	midLine bool // the indentation of the current line has been passed
 	indent  int  // the indentation of the current line, in bytes

@@ -20,12 +20,14 @@ import (
 //  3. keys contains the text at one of those offsets and lengths. This rejects IDs
 //     that only share a prefix with the members.
 type gramFilter struct {
-	stride  int
-	factor  uint64 // the multiplier that hashes a little-endian word; it is shifted so that bytes after the gram have no effect
-	grams   hashBits
-	hints   []hint
-	keys    hashBits
-	lengths []int // the lengths of the keys, ascending; a member's key is its longest prefix of such a length
+	stride int
+	factor uint64 // the multiplier that hashes a little-endian word; it is shifted so that bytes after the gram have no effect
+	grams  hashBits
+	hints  []hint
+	keys   hashBits
+	// lengths holds the lengths of the keys, in ascending order. The key of a string in the set is its longest prefix that
+	// has one of these lengths.
+	lengths []int
 }
 
 // hint has a bit for each offset, followed by a bit for each of gramFilter.lengths.

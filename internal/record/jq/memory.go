@@ -58,13 +58,15 @@ type meter struct {
 	due    atomic.Bool        // the timer has requested a measurement that has not started
 
 	// Only the runner's goroutine uses these fields. Sizes are in bytes.
-	err      error // why the program must stop, or nil
-	fresh    bool  // nothing has run on this record yet
-	last     int64 // heap size at the last measurement
-	base     int64 // the part of the heap that is not charged to this record
-	slack    int64 // garbage that is tolerated before the next forced collection
-	hasToken bool  // the runner holds the budget's token, which permits large growth
-	measured bool  // the program ran long enough to be measured, so gojq may hold much memory afterwards
+	err   error // why the program must stop, or nil
+	fresh bool  // nothing has run on this record yet
+	last  int64 // heap size at the last measurement
+	base  int64 // the part of the heap that is not charged to this record
+	// slack is how far the heap may exceed the limit, since the excess may be garbage, before the next garbage collection
+	// is forced.
+	slack    int64
+	hasToken bool // the runner holds the budget's token, which permits large growth
+	measured bool // the program ran long enough to be measured, so gojq may hold much memory afterwards
 
 	mu        sync.Mutex // guards the fields below, which the timer also uses
 	record    Record

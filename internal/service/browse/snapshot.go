@@ -17,19 +17,23 @@ import (
 
 // snapshot is the state of the logs at one time. It does not change.
 type snapshot struct {
-	*paging.Snapshot // nil if bounds counts from the end of a stream, and that end has not been read yet
+	// Snapshot is nil if the field bounds is relative to the end of a stream, and that end has not been read yet.
+	*paging.Snapshot
 
 	bounds     query.Range
 	boundsText string // bounds as an argument of the -o flag
 
-	members  []*member
-	rotated  []*member       // the members whose file was rotated, but is still shown before its successor
-	sources  []*query.Source // sources[i] reads members[i]
-	inputs   map[paging.Log]query.Input
-	ends     map[paging.Log]position.Position // a cursor at the end of each log, to detect later that it was truncated or replaced
-	copying  bool                             // the temporary copy of some stream may still grow
-	decoding bool                             // one of the growing copies is of a finite file, so it will end
-	cut      bool                             // records are missing, because a temporary copy ended early or a log was deleted
+	members []*member
+	// rotated lists the elements of members whose file another program has renamed. Such a file is still shown, before the
+	// one that replaced it.
+	rotated []*member
+	sources []*query.Source // sources[i] reads members[i]
+	inputs  map[paging.Log]query.Input
+	ends    map[paging.Log]position.Position // a cursor at the end of each log, to detect later that it was truncated or replaced
+	copying bool                             // the temporary copy of some stream may still grow
+	// decoding is set if one of those growing copies is made from a file of finite size, and so will be completed.
+	decoding bool
+	cut      bool // records are missing, because a temporary copy ended early or a log was deleted
 	// outdated means that a file has changed since it was opened, and the old content is shown until the user presses G.
 	outdated bool
 	remote   bool         // a log is read over the network

@@ -41,8 +41,10 @@ type Options struct {
 
 	// The remaining fields accept more files as logs. Commands set them. The server does not, because it shows the
 	// files to other people.
-	datasets bool       // accept extensions in upper case, and a .json file with several records
-	input    frame.Kind // the framing to try on a file that is not a log with the detected framing
+	datasets bool // accept extensions in upper case, and a .json file with several records
+	// input is another way of delimiting records. It is tried on a file that does not look like a log when read in the
+	// detected way.
+	input frame.Kind
 }
 
 // Tree remembers what it has found beneath a directory. It is safe for concurrent use.
@@ -262,7 +264,9 @@ type Listing struct {
 	Logs       []*Log           // sorted by name; it includes entries whose files were all left out
 	Unreadable map[string]error // the error for each directory or log that could not be listed, by path
 	Links      []string         // the paths of symbolic links, which are not followed
-	Beyond     string           // the first directory left out by the limits on depth and directories, or ""
+	// Beyond is the first directory that was not searched, because it is too deep or there are too many directories. It is
+	// "" if there is none.
+	Beyond string
 }
 
 // List searches the tree. It fails only if the top directory cannot be read.

@@ -182,7 +182,9 @@ func (w *Watcher) track(path string, err error, replaced bool) error {
 // watchedLog measures the growth of one partition or plain file.
 type watchedLog struct {
 	sampler
-	idle *Growth // its last known size and append time, used in a topic's total while it cannot be sampled
+	// idle holds the log's last known size and time of append. They count in the total of its topic while the log cannot
+	// be sampled.
+	idle *Growth
 }
 
 // sampler returns the growth of one log since the previous sample, without rates. It returns

@@ -8,7 +8,7 @@ import (
 	"example.com/jlq/internal/storage/segment"
 )
 
-// Finder reports whether a log has the records of an entry now.
+// Finder reports whether the log still holds the records that an entry of the journal describes.
 type Finder func(Entry) (bool, error)
 
 // Settle makes the journal agree with a recovered log that ends at offset next. If a crash has left entries that were

@@ -22,8 +22,8 @@ const (
 	maxSize            = 1 << 56 // the most leaves in a tree, which keeps tlog's indexes and file positions from overflowing
 )
 
-// Checkpoint is a tree head in the C2SP tlog-checkpoint format. Its fields can be
-// trusted only after [Checkpoint.Verify].
+// Checkpoint is the signed size and root hash of a log's Merkle tree, whose leaves are the records. It has the C2SP
+// tlog-checkpoint format. Its fields can be trusted only after [Checkpoint.Verify].
 type Checkpoint struct {
 	Origin string // identifies the log
 	Size   int64  // number of leaves
@@ -35,11 +35,14 @@ type Checkpoint struct {
 	PlainSignature string
 
 	// The remaining fields are jlq's own. They are stored as extension lines, which the format allows after the root.
-	Time         time.Time // the time of signing, by the writer's clock
-	First        uint64    // offset of leaf 0
-	TileRoot     tlog.Hash // root of the leaves up to the last multiple of 256; checkable after any trim; zero if none
-	Member       Member
-	HistoryBytes int       // the length of the signed part of the history file, which lists changes other than appends
+	Time  time.Time // the time of signing, by the writer's clock
+	First uint64    // offset of leaf 0
+	// TileRoot is the root hash of the first n leaves, where n is Size rounded down to a multiple of 256. It can be
+	// checked after any trim. It is zero if n is 0.
+	TileRoot tlog.Hash
+	Member   Member
+	// HistoryBytes is the length of the signed part of the log's history file, which lists changes other than appends.
+	HistoryBytes int
 	HistoryHash  tlog.Hash // SHA-256 of those bytes
 	Adopted      Adopted
 	Marks        []AgeMark // the evidence of the records' ages, oldest first

@@ -21,9 +21,10 @@ type Frontier struct {
 	roots []tlog.Hash
 }
 
-// LoadFrontier returns the right edge of the Merkle tree of the records of c below offset next. It reads every hash of
-// level top, and from each lower level the hashes after the last full group of 256. The hashes are not authenticated
-// until [Frontier.Matches] has compared the result with a checkpoint.
+// LoadFrontier returns the right edge of the Merkle tree of the records of c below offset next. top is the highest stored
+// level of the tree to use. LoadFrontier reads every hash of that level, and from each lower level the hashes after the
+// last full group of 256. The hashes are not authenticated until [Frontier.Matches] has compared the result with a
+// checkpoint.
 func LoadFrontier(read HashSource, c *Checkpoint, next uint64, top int) (*Frontier, error) {
 	f, size := &Frontier{next: next}, int64(next-c.First)
 	buf := make([]byte, tileBytes)
@@ -82,8 +83,8 @@ func (f *Frontier) Add(lines []byte) { f.add(lines, nil) }
 // hash of a higher level is the root of 256 hashes below it.
 type levels [64 / TileHeight][]byte
 
-// add hashes the next records, whose lines each end in a newline. Unless added is nil, it receives the new hashes that
-// must be stored, by level.
+// add hashes the next records, whose lines each end in a newline. If the parameter added is not nil, the new hashes that
+// must be stored are appended to it, by level of the tree.
 func (f *Frontier) add(lines []byte, added *levels) {
 	for line := range bytes.Lines(lines) {
 		f.push(tlog.RecordHash(line[:len(line)-1]), 0, added)

@@ -26,8 +26,8 @@ func trimLine(line []byte) []byte {
 	return bytes.TrimRight(bytes.TrimPrefix(line, []byte("\ufeff")), " \t\r\n")
 }
 
-// CheckEncoding returns an error if text is UTF-16 or UTF-32. Converting it would not
-// help, because a shell that writes UTF-16 can also change non-ASCII characters.
+// CheckEncoding returns an error if text is UTF-16 or UTF-32. Converting the text to UTF-8 would not help: a shell that
+// saved it as UTF-16 may also have changed its non-ASCII characters.
 func CheckEncoding(text []byte) error {
 	format, err := frame.Detect(bytes.NewReader(text), int64(len(text)))
 	if err == nil && format.Encoding != "" {

@@ -53,9 +53,9 @@ func (p Paths) Prev() string { return p.File + filename.PrevExt }
 // Journal returns the path of the journal of the offsets file.
 func (p Paths) Journal() string { return p.File + filename.JournalExt }
 
-// Model returns the file of the log from which the files of its consumer groups inherit their owner, group and
-// mode. They cannot inherit from the log's directory: its mode often admits users who must not read the records, and
-// dead letters contain records.
+// Model returns the path of the file whose owner, group and mode are given to the files of the log's consumer groups. The
+// log's directory cannot serve as that model: its mode often admits users who must not read the records, and dead letters
+// contain records.
 func (p Paths) Model() string {
 	switch {
 	case p.Plain:
@@ -190,8 +190,8 @@ func plainAt(fsys vfs.FS, path string) Paths {
 	}
 }
 
-// partitionByAnyName returns the paths for dir if it is a partition of a topic. It resolves "." and a symbolic
-// link, so that a trim through such a name sees the topic's consumer groups.
+// partitionByAnyName returns the paths for dir if it is a partition of a topic. It also recognizes one if dir is "." or a
+// symbolic link, so that a trim of the log under such a name sees the topic's consumer groups.
 func partitionByAnyName(dir store.Location) (Paths, bool, error) {
 	fsys, path := dir.FS(), dir.Path()
 	paths, ok, err := partitionOf(dir)
@@ -215,7 +215,7 @@ func partitionByAnyName(dir store.Location) (Paths, bool, error) {
 }
 
 // followLink returns the target of path if it is a symbolic link, and path otherwise.
-// Links in earlier elements need no resolving, because they reach the same directory.
+// Links in the parent directories of path need no resolving, because the same directory is reached either way.
 func followLink(fsys vfs.FS, path string) (string, error) {
 	info, err := fsys.Lstat(path)
 	if err != nil || info.Mode&fs.ModeSymlink == 0 {

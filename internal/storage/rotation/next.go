@@ -26,14 +26,17 @@ const (
 // watch is what a [Walker] remembers between its checks for whether another program has started a new file after the
 // one that is being read.
 type watch struct {
-	checked       time.Time  // the time of the last check
-	mayHaveMissed bool       // a whole file may have been created and removed between two checks
-	other         *vfs.Info  // the other file that was last seen at the log's path
-	listed        time.Time  // when the directory was last listed
-	next          *Successor // the successor in that listing, or nil
-	noticed       time.Time  // when a successor was first found
-	size          int64      // the size of the walker's own file
-	grown         time.Time  // when that size was first seen
+	checked       time.Time // the time of the last check
+	mayHaveMissed bool      // a whole file may have been created and removed between two checks
+	// other is the file that had the log's path at the last check, if that was not the file being read.
+	other  *vfs.Info
+	listed time.Time // when the directory was last listed
+	// next is the file in that listing that follows the one being read, or nil.
+	next    *Successor
+	noticed time.Time // when a successor was first found
+	// size is the last known size of the file being read.
+	size  int64
+	grown time.Time // when that size was first seen
 }
 
 // Step is the result of [Walker.Next].
@@ -41,10 +44,12 @@ type Step int
 
 // These are the results of [Walker.Next].
 const (
-	End      Step = iota // no file follows yet
-	Again                // a file follows, but Walker.File may have grown: read it again first
-	Settling             // with Options.Settle, a file follows soon: sleep, and read Walker.File again
-	Moved                // Walker.File is now another file: read it from Walker.Start
+	End   Step = iota // no file follows yet
+	Again             // a file follows, but Walker.File may have grown: read it again first
+	// Settling means that a file follows, but a program may still write to Walker.File: sleep, and read that again. It
+	// occurs only if Options.Settle is set.
+	Settling
+	Moved // Walker.File is now another file: read it from Walker.Start
 )
 
 // Next moves to the following file, if there is one. Call it when a read of [Walker.File] has returned io.EOF. at is
@@ -131,8 +136,9 @@ func (w *Walker) Open(next *Successor) (*Walker, error) {
 	return newWalker(file, w.opts), nil
 }
 
-// Leave returns the position at the start of next, for a reader that has read size bytes of [Walker.File]. Unless that
-// old file was copied or rewritten, the position also names it, so that later writes to it can be detected.
+// Leave returns the Position at the start of the file next, for a reader that has read size bytes of the old file,
+// [Walker.File]. Unless the old file was copied or rewritten, the result also identifies that file, so that later writes
+// to it can be detected.
 func (w *Walker) Leave(next *Successor, size int64) Position {
 	p := Position{Fingerprint: next.fingerprint}
 	if state := w.file.State(); !state.Copied && !state.Rewritten {
@@ -207,7 +213,8 @@ func (w *watch) peek(f *File) (*Successor, error) {
 	return &next, nil
 }
 
-// quiet reports whether the wait for late writes to the old file is over.
+// quiet reports whether a reader may stop waiting for more writes to old, a file that another program has replaced with a
+// new one. It may once old has not grown for quietFor, or lingerFor after the new file was found.
 func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 	if w.noticed.IsZero() {
 		// Count the quiet time from the last write to either file, so that a rotation long ago causes no wait. A file

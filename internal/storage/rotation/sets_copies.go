@@ -20,12 +20,16 @@ type Copies struct {
 
 // setFile caches what was read from one file of a rotated set. It is valid while stamp is unchanged.
 type setFile struct {
-	path     string
-	plain    string  // path without the extension of a compression format
-	name     Sibling // the number or date and the series that were parsed from the file's name
-	stamp    vfs.Stamp
-	head     []byte                // the first decompressed bytes, which rule out most pairs
-	compared map[string]comparison // by the path of the other file
+	path  string
+	plain string // path without the extension of a compression format
+	// name holds what was parsed from the file's name: its number or date, and its naming pattern.
+	name  Sibling
+	stamp vfs.Stamp
+	// head holds the first bytes of the file, decompressed. They suffice to show that most other files are not copies of
+	// it.
+	head []byte
+	// compared holds the results of comparing this file with others, by the path of the other file.
+	compared map[string]comparison
 }
 
 // overlap is what a file has in common with another.
@@ -45,8 +49,9 @@ type comparison struct {
 
 // Finding describes a file whose records may be in another file too.
 type Finding struct {
-	Omit   bool           // the file is certainly a copy, and should not be read
-	Notice *notice.Notice // nil for the compressed or decompressed form of another file
+	Omit bool // the file is certainly a copy, and should not be read
+	// Notice is the warning for the user. It is nil if the file is only the compressed or decompressed form of another.
+	Notice *notice.Notice
 }
 
 // Find returns a finding, by path, for each file of set that overlaps another. set lists the files of the log
@@ -170,7 +175,8 @@ func (f *setFile) compare(fsys vfs.FS, original *setFile, edits bool) overlap {
 
 // copiedLater reports whether a person seems to have made s as a copy of the file current, which begins with the content
 // of s. One sign is that current has not changed since s was written. If a rotation program had made the copy, it would
-// have truncated current afterwards. lone says that no other file is named like s.
+// have truncated current afterwards. lone is set if s has a date in its name, and no other file has the same naming
+// pattern.
 func copiedLater(s, current *Sibling, lone bool) bool {
 	untouched := s.modified() > current.modified() && lineCount(s.head()) > 1
 	return (&listing{current: current}).copiesCurrent(s) && (lone || untouched || isVersion(s, current))

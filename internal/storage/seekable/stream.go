@@ -8,8 +8,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// maxStreamWindow is the largest zstd window that a Stream accepts, in bytes. The highest preset of zstd uses
-// it.
+// maxStreamWindow is the largest zstd window that a Stream accepts, in bytes. The highest compression preset of zstd uses
+// a window of this size.
 const maxStreamWindow = 128 << 20
 
 // Stream decodes a zstd file from its start, and needs no seek table. Its owner must close it.

@@ -24,8 +24,9 @@ type RecoverOptions struct {
 	MaxLine int                // the size limit of a record, in bytes
 	Perm    fs.FileMode        // the permission of new files; 0 means that of the log's files
 
-	Intent Intent       // the atomic append that was in flight; zero if there was none
-	Void   func() error // durably clears Intent in the batch journal
+	Intent Intent // the atomic append that was in flight; zero if there was none
+	// Void durably clears Intent in the batch journal, the file that describes atomic appends.
+	Void func() error
 }
 
 // Recover prepares the partition in dir for appending. It returns the active segment, the offset
@@ -130,8 +131,9 @@ func (r *recovery) create() error {
 	return r.fsys.SyncDir(r.dir)
 }
 
-// checkNotLost fails if a segment's records file was moved or lost. A segment that was only
-// half created has an empty index and no durable records.
+// checkNotLost is called if the segment has no records file. It fails if that file was moved or lost, but not if the
+// segment was only half created. In that case the index is empty, and partition.json lists no durable records in the
+// segment.
 func (r *recovery) checkNotLost() error {
 	missing := &SegmentAwayError{Path: r.pair.Records, Base: r.pair.Base}
 	if m := r.opts.Meta; m != nil && m.Synced.Base == r.pair.Base && m.Synced.Position > 0 {
@@ -322,10 +324,10 @@ func unsyncedFrom(end int64, maxLine int) int64 {
 	return max(0, end-MaxUnsynced-max(defaultBatch, int64(maxLine)+1))
 }
 
-// rewriteFrom returns the position from which the records must be written again, because a sync alone may not make them
-// durable. If partition.json exists (meta is not nil), the result is the parameter durable, which is the position of
-// the durable watermark. Otherwise it is as far back as a writer's failed sync can reach. Earlier bytes, such as those
-// of a copied file, need only a sync.
+// rewriteFrom returns the position from which the records must be written again, because after a failed sync another sync
+// alone may not make them durable. If partition.json exists (meta is not nil), the result is the parameter durable, which
+// is the position of the durable watermark. Otherwise it is the lowest position that a writer can have left unsynced.
+// Earlier bytes, such as those of a copied file, need only a sync.
 func rewriteFrom(meta *Meta, durable, end int64, maxLine int) int64 {
 	if meta == nil {
 		return unsyncedFrom(end, maxLine)

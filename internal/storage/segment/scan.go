@@ -31,13 +31,15 @@ type Line struct {
 	NULStart, NULEnd, AfterNUL int64
 }
 
-// NUL reports whether the line contains a NUL byte. Call it before the scanner's next line, which invalidates l.Data.
+// NUL reports whether the line contains a NUL byte. Call it before the Scanner reads the next line, which invalidates
+// l.Data.
 func (l *Line) NUL() bool {
 	l.noteNUL(l.Data, l.Start)
 	return l.AfterNUL > 0
 }
 
-// noteNUL records the NUL bytes in data, the part of the line at position.
+// noteNUL updates NULStart, NULEnd and AfterNUL for the NUL bytes in data. data is a part of the line, and starts at the
+// given position of the file.
 func (l *Line) noteNUL(data []byte, position int64) {
 	i := bytes.IndexByte(data, 0)
 	if i < 0 {

@@ -41,8 +41,9 @@ type tailCache struct {
 	open        *chunk // the chunk that receives the next lines; it has no number until it is published
 	oldestChunk uint64 // number of the oldest chunk
 	size        int64  // size of the last chunk allocated
-	unwritten   []run
-	waiting     int // the total size of unwritten, in bytes
+	unwritten   []run  // the cached lines that are not in the records file yet
+	// waiting is the total size of the lines in unwritten, in bytes.
+	waiting int
 }
 
 func (r *tailCache) init(bound int64) {
@@ -110,9 +111,9 @@ func (r *tailCache) evict(c *chunk) (free bool) {
 	return c.pins.Load() == 0
 }
 
-// add publishes lines, starting at offset first. ends holds the position after each
-// newline in the segment with the given base. The lines are copied unless they were encoded directly in the chunk that
-// [tailCache.room] returned.
+// add makes lines visible to readers. They start at offset first, in the segment that begins at offset base. ends holds
+// the position after each of them in that segment. The lines are copied unless they were encoded directly in the chunk
+// that [tailCache.room] returned.
 func (r *tailCache) add(base, first uint64, ends []int64, lines []byte) {
 	start := ends[len(ends)-1] - int64(len(lines))
 	r.follow(base, first, start)
@@ -144,7 +145,7 @@ func (r *tailCache) follow(base, first uint64, position int64) {
 	}
 }
 
-// seal closes the open chunk to further lines, and discards it if it is empty.
+// seal stops adding lines to r.open, the chunk that is being filled, and discards that chunk if it is empty.
 func (r *tailCache) seal() {
 	if r.open != nil && r.open.number.Load() == 0 {
 		r.memory.Add(-r.open.memory())
@@ -186,7 +187,7 @@ func (r *tailCache) publish(c *chunk) {
 	}
 }
 
-// hold pins the chunk that contains offset, or returns nil.
+// hold returns the chunk that contains offset, or nil. It pins the chunk, which keeps the writer from reusing its memory.
 func (r *tailCache) hold(offset uint64) *chunk {
 	if offset < r.oldest.Load() {
 		return nil

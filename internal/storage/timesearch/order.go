@@ -17,13 +17,15 @@ type stamp struct {
 
 // Order measures how far timestamps are out of order. The zero value is ready for use.
 type Order struct {
-	Last        time.Time     // latest timestamp
-	MostRecords uint64        // the greatest distance from a record back to the first one with a later timestamp
+	Last time.Time // latest timestamp
+	// MostRecords is the greatest distance from a record back to the first one with a later timestamp. It has the unit of
+	// the keys that are passed to Add: records or bytes.
+	MostRecords uint64
 	MostTime    time.Duration // the greatest time by which a record is older than one before it
 	peaks       []stamp       // records that set a new latest timestamp, in order
 }
 
-// Add adds the next record, which has the offset or byte position key and the time t. If an earlier record has a later
+// Add adds the next record. key is its offset or byte position, and t is its timestamp. If an earlier record has a later
 // timestamp, late is true and distance is how far key is from the first such record.
 func (o *Order) Add(key uint64, t time.Time) (distance uint64, late bool) {
 	switch {
