@@ -79,7 +79,7 @@ func requireCounts(t *testing.T, d *duckdb, src *query.Source, q *query.Query, g
 func TestCountByAgreesWithDuckDB(t *testing.T) {
 	d, r := startDuckDB(t), testplan.Rand(t)
 	var data []byte
-	for range testplan.Count(6000, 100_000, 100_000) {
+	for range testplan.Count(6000, 20_000, 100_000) {
 		// Ten days around the start of 1970, and around both of Berlin's clock changes in 2026.
 		at := time.Unix([]int64{0, 1774746000, 1792890000}[r.IntN(3)]+r.Int64N(864000)-432000, 0).UTC()
 		data = fmt.Appendf(data, `{"ts":%q,"k":%s,"u":{"id":%d},"v":%v}`+"\n",

@@ -397,7 +397,7 @@ func TestDamage(t *testing.T) {
 					t.Errorf("%s fails on the intact log: %s", read, want.report)
 				}
 			}
-			for _, c := range testplan.Sample(t, damageCases(), 3, testplan.All) {
+			for _, c := range testplan.Sample(t, damageCases(), 3, 20) {
 				// The reader finds a change, so a topic need not repeat each in both kinds of segment.
 				if c.topicOnly && !shape.isTopic || c.changed && shape.isTopic && (shape.searchIndex || strings.HasPrefix(c.name, "active")) {
 					continue

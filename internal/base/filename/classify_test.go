@@ -103,7 +103,7 @@ func checkName(t *testing.T, name string) {
 
 func TestClassifyProperties(t *testing.T) {
 	rnd := testplan.Rand(t)
-	for range testplan.Count(3000, 300_000, 300_000) {
+	for range testplan.Count(3000, 30_000, 300_000) {
 		base := rnd.Uint64() >> (1 + rnd.IntN(63))
 		for _, name := range SegmentFiles(base) {
 			n := Classify(name)

@@ -31,6 +31,7 @@ func run(t *testing.T, binary, dir string, args []string) result {
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &stdout, &stderr
 	cmd.Env = slices.DeleteFunc(cmd.Environ(), func(v string) bool { return strings.HasPrefix(v, "JLQ_") })
+	cmd.Env = append(cmd.Env, "GOGC=off") // the logs are tiny, and collecting takes a fifth of each of thousands of runs
 	err := cmd.Run()
 	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || !exit.Exited() {
 		require.NoError(t, err, "%s\n%s", cmd, &stderr)

@@ -93,9 +93,6 @@ func Concurrent(t testing.TB) {
 func named(t testing.TB) bool {
 	name, _, _ := strings.Cut(t.Name(), "/")
 	pattern := flag.Lookup("test.run").Value.String()
-	if pattern == "." { // TEMPORARY
-		return true
-	}
 	words := strings.FieldsFunc(pattern, func(r rune) bool { return strings.ContainsRune("^$|()/", r) })
 	return slices.Contains(words, name)
 }

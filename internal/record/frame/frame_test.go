@@ -343,7 +343,7 @@ func checkAnyInput(t *testing.T, in string, kind, size uint8) {
 func TestRandomInput(t *testing.T) {
 	rng := testplan.Rand(t)
 	tokens := append(strings.Split("{}[]\",: \n\n\r\x1e\x00\\1xé\ufeff", ""), rec, rec, `{"a":`, "web | ", stamp+"stdout P ", stamp+"stderr F ")
-	for range testplan.Count(2000, 100000, 100000) {
+	for range testplan.Count(2000, 10_000, 100_000) {
 		var in string
 		for range rng.IntN(14) {
 			in += tokens[rng.IntN(len(tokens))]

@@ -19,7 +19,7 @@ func requireLeadingTimeAgrees(t *testing.T, rec []byte) {
 func TestLeadingTime(t *testing.T) {
 	rng := testplan.Rand(t)
 	pick := func(from ...string) string { return from[rng.IntN(len(from))] }
-	for range testplan.Count(5000, 500_000, 500_000) {
+	for range testplan.Count(5000, 50_000, 500_000) {
 		rec := "{"
 		for range 1 + rng.IntN(4) {
 			rec += `"` + pick("ts", "ts", "time", "time", "timestamp", "@timestamp", "level", "msg", "created", "a") + `":` +

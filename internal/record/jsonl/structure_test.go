@@ -135,7 +135,7 @@ func TestVectorStrings(t *testing.T) {
 		}
 		return pick("", "", " ", "\t\r") + `"` + s + `"` + pick("", "", "", " \t")
 	}
-	for range testplan.Count(10_000, 500_000, 500_000) {
+	for range testplan.Count(10_000, 50_000, 500_000) {
 		checkVector(t, fmt.Appendf(nil, pick(`{%s:%s,%s:1}`, `[{%s:%s},%s]`, `{%s:[%s,%s]}`), text(), text(), text()))
 	}
 }

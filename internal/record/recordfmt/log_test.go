@@ -139,7 +139,7 @@ func randomObject(keys, rng *rand.Rand, members int) string {
 
 func TestLogMatchesPlainLog(t *testing.T) {
 	rng, check := testplan.Rand(t), logChecker(t)
-	for i := range testplan.Count(500, 20_000, 20_000) {
+	for i := range testplan.Count(500, 2000, 20_000) {
 		seed, members := rng.Uint64(), rng.IntN(8)
 		if i%50 == 0 {
 			members += 60 // around the limit of a jsonl.Structure

@@ -30,7 +30,7 @@ func TestSortAgreesWithComparisons(t *testing.T) {
 		},
 		func() string { return fmt.Sprintf(`"https://example.com/%x"`, rng.IntN(500)) },
 	}
-	for range testplan.Count(40, 1000, 1000) {
+	for range testplan.Count(40, 200, 1000) {
 		opts := &Options{By: []string{"a", "b"}[:rng.IntN(3)], MaxGroups: 1 << 20, MaxBytes: 1 << 30, Abort: func(err error) { t.Fatal(err) }}
 		if rng.IntN(2) == 0 {
 			opts.Clock = NewClock(700*time.Millisecond, time.UTC)

@@ -68,7 +68,7 @@ func inPieces(rng *rand.Rand, text string, err error) io.Reader {
 func TestInterruptedRuns(t *testing.T) {
 	rng := testplan.Rand(t)
 	defer func(limit int) { maxHeldBytes = limit }(maxHeldBytes)
-	for round := range testplan.Count(8, 150, 150) {
+	for round := range testplan.Count(8, 40, 150) {
 		open := []func(*testing.T) *Appender{toPartition, toTopic}[round%2]
 		a := *open(t)
 		a.IdempotencyKey, a.WrapText = fmt.Sprint("key", round), round&2 != 0

@@ -319,7 +319,7 @@ func TestModel(t *testing.T) {
 				m.grow(10)
 				m.agree(old, q, old.Start, before)
 				m.agree(must(Take(t.Context(), &q, m.members...)), q, old.End, m.merged(q.Order))
-				for range testplan.Count(5, 60, 60) {
+				for range testplan.Count(5, 15, 60) {
 					m.checkQuery()
 				}
 			})

@@ -427,7 +427,7 @@ func TestGoldenJournal(t *testing.T) {
 // Of lines that are whole, torn, changed, stale or of another generation, the last whole one counts.
 func TestReplayProperty(t *testing.T) {
 	rng, j := testplan.Rand(t), goldenJournal(t)
-	for range testplan.Count(200, 20_000, 20_000) {
+	for range testplan.Count(200, 2000, 20_000) {
 		j.lines = nil
 		want := uint64(89055)
 		for next := range uint64(6) {
