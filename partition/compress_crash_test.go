@@ -25,7 +25,7 @@ type conversionStep struct {
 	plain string // the records of segment 0
 }
 
-// eachConversionStep runs test for the operations of both directions. A quick run
+// eachConversionStep runs test for the operations of both directions. Below level full, it
 // omits those that only read.
 func eachConversionStep(t *testing.T, test func(*testing.T, conversionStep)) {
 	plain := fileText(t, oneSealed(t, false), firstPair.Records)
