@@ -99,9 +99,10 @@
 // # Restored and replaced logs
 //
 // A commit stores the log's ID and a check of the last consumed record. If the log contradicts them, the partition
-// fails with [ErrLogTruncated] until the group is reset, and retention keeps all its records. If the log is
-// restored or replaced under a running member, the member reports the same error, discards its uncommitted acks,
-// and claims the partition again. If the offsets were restored with the log, it continues at those.
+// fails with [ErrLogTruncated] until the group is reset, and retention keeps all its records. If a running member
+// finds that the log no longer has what it read, as after a restore, it reports the same error, discards its
+// uncommitted acks, and claims the partition again. If the offsets were restored with the log, it continues at
+// those.
 //
 // # Rotation
 //

@@ -11,7 +11,7 @@ import (
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
 
-// A bare file is replaced, as editors save it, while a member waits at its end:
+// A plain file is replaced, as editors save it, while a member waits at its end:
 // the member goes on in the new one, where that begins with what was consumed.
 func TestSavedByAnEditorWhileWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -20,7 +20,7 @@ import (
 // The crash matrix: every workload of up to three operations, crashed before
 // each operation on the file system that changes something, with each way to
 // lose what was not synced. What a crash left is opened and held against what
-// was promised (crashoracle_test.go).
+// was promised (crash_oracle_test.go).
 //
 // The workloads run on a false clock (synctest), so that the goroutines of the
 // weaker modes do the same each time. So a workload's crashes are those within

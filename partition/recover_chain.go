@@ -127,8 +127,8 @@ func (o *fileOwner) lockRecords(chain []segment.Files) error {
 	return nil
 }
 
-// lockActive unlocks the records files of all segments in chain except a, the active one. It locks the records file of a
-// if recovery has just created it, and checks that the locked file is the one that a has open.
+// lockActive unlocks the records files of all segments in chain except the active one, a. It locks the active segment's
+// records file if recovery has just created it, and checks that the locked file is the one that the segment has open.
 func (o *fileOwner) lockActive(chain []segment.Files, a *segment.Active) error {
 	created := true
 	for _, f := range chain {

@@ -10,7 +10,7 @@ type RetentionStats struct {
 	Rounds   uint64 `json:"rounds"`          // retention checks and trims
 	Segments uint64 `json:"segments"`        // segments dropped; 0 on a cluster
 	Records  uint64 `json:"records"`         // records dropped
-	Bytes    int64  `json:"bytes"`           // bytes of records dropped; an estimate on a cluster
+	Bytes    int64  `json:"bytes"`           // bytes of records dropped; an estimate if the log has no segments, as on a cluster
 	Held     []Hold `json:"held,omitempty"`  // consumers for which the last round kept segments
 	Lost     uint64 `json:"lost,omitempty"`  // records dropped although a consumer needed them
 	Error    string `json:"error,omitempty"` // error of the last round, if any

@@ -70,10 +70,11 @@ type Query struct {
 
 	// Cursor, if not nil, starts the query where an earlier one stopped, and makes [Record.Cursor] and Stats.Cursor
 	// available. If it points to the zero Cursor, Range.From, Times.Since or [Last] selects the start; otherwise they are
-	// ignored. If the log was replaced or restored after the cursor was saved, the error matches [reader.ErrDiverged].
-	// Unread records that were trimmed or rotated away give a [Trimmed] or [Warning] event. The source must be a
-	// partition, a topic, or an uncompressed file, which is then read together with the older files that log rotation made
-	// of it. The range must have no end, and the results must keep their order.
+	// ignored. If the log no longer has what was read, because it was truncated, rewritten, created again or restored
+	// to an earlier state, the error matches [reader.ErrDiverged]. Unread records that were trimmed or rotated away
+	// give a [Trimmed] or [Warning] event. The source must be a partition, a topic, or an uncompressed file, which is
+	// then read together with the older files that log rotation made of it. The range must have no end, and the
+	// results must keep their order.
 	Cursor *Cursor
 
 	// Times selects records by their timestamps, if Since or Until is set. Its

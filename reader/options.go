@@ -50,8 +50,8 @@ const (
 	// MismatchIgnore compares no checksums.
 	MismatchIgnore
 	// MismatchSalvage is MismatchFail, except in a block that has NUL bytes or is cut off within
-	// a line. Such damage comes from a crash or a disk and moves no line, so the block's other records are returned
-	// after a Notice.
+	// a line. Such damage comes from a failing disk or an incomplete copy and moves no line, so the block's other
+	// records are returned after a Notice.
 	MismatchSalvage
 )
 

@@ -84,8 +84,9 @@ type Options struct {
 	// AppendTokens or a log shipper's route, and other requests have no limit.
 	MaxLogs int
 
-	// MaxAttempts is how often a fetched message is tried before it becomes a dead letter, and RetryDelay is the
-	// wait before its first retry. Their defaults are those of [example.com/jlq/group.Options].
+	// MaxAttempts is the number of times that a fetched message is tried before it becomes a dead letter; a negative
+	// value means no limit. RetryDelay is the wait before the first retry, and doubles with each attempt until it
+	// reaches 30 seconds. Their defaults are those of [example.com/jlq/group.Options].
 	MaxAttempts int
 	RetryDelay  time.Duration
 

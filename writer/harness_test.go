@@ -62,7 +62,7 @@ func mustOpen(t testing.TB, fsys vfs.FS, opts Options) (*Writer, *segment.Live) 
 	return w, live
 }
 
-// mustOpenPlain makes the pair the files of a bare log, and begins to write to it.
+// mustOpenPlain treats the pair as a plain file and its index, and begins to write to it.
 func mustOpenPlain(t testing.TB, fsys vfs.FS, opts Options) (*Writer, *segment.Live) {
 	t.Helper()
 	if _, err := fsys.Lstat(pair.Records); err != nil {

@@ -85,7 +85,7 @@ func TestPoisonedWritesNothing(t *testing.T) {
 	})
 }
 
-// TestSyncByAmount: 64 MiB of records, or for a bare file 262,144 entries, are
+// TestSyncByAmount: 64 MiB of records, or for a plain file 262,144 entries, are
 // synced without being asked for.
 func TestSyncByAmount(t *testing.T) {
 	for name, unsync := range map[string]func(w *Writer){

@@ -75,7 +75,7 @@ func TestOrderOfSync(t *testing.T) {
 	})
 }
 
-// TestOrderOfVouching: a bare file's writer vouches for what is on the disk.
+// TestOrderOfVouching: a plain file's writer vouches for what is on the disk.
 func TestOrderOfVouching(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &switched{}

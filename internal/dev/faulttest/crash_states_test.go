@@ -115,7 +115,7 @@ func noIndex(path string, a *account) error {
 	return errors.Join(linesBehind(path, a), os.Remove(pairOf(path).Index))
 }
 
-// noNewline leaves the last line of a bare file without its newline. It stays,
+// noNewline leaves the last line of a plain file without its newline. It stays,
 // as it is.
 func noNewline(path string, a *account) error {
 	last := newSource("last").record(0)

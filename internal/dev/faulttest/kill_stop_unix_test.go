@@ -74,7 +74,7 @@ func (a *appender) end() (code int, said string) {
 // account is that of a log that nobody else wrote to.
 func (a *appender) account() *account { return &account{sources: []*source{a.s}} }
 
-// logs are a partition and a bare file.
+// logs are a partition and a plain file.
 func logs(t *testing.T, do func(t *testing.T, path string)) {
 	for _, name := range []string{"p", "f.jsonl"} {
 		t.Run(name, func(t *testing.T) { do(t, filepath.Join(t.TempDir(), name)) })

@@ -44,7 +44,7 @@ type account struct {
 	torn    string // bytes behind the records, which recovery must set aside
 	keep    int    // so many records retention has to leave; 0: nothing may be dropped
 
-	// halves are the offsets of lines in a bare file that a killed writer left
+	// halves are the offsets of lines in a plain file that a killed writer left
 	// half, and that are no records for ever.
 	halves []uint64
 
@@ -105,7 +105,7 @@ func (a *account) checkOpen(p *partition.Partition, before []string) ([]string, 
 	}
 	whole := got
 	if p.Recovery().IncompleteTail {
-		// Nothing is cut in a bare file: half a line that its writer left
+		// Nothing is cut in a plain file: half a line that its writer left
 		// stays, and is told.
 		if whole = got[:len(got)-1]; !a.begun(got[len(whole)]) {
 			return nil, fmt.Errorf("the last line %q is no beginning of what was sent", got[len(whole)])

@@ -13,7 +13,7 @@ import (
 	"example.com/jlq/partition"
 )
 
-// indexing is jlq index on a bare file.
+// indexing is jlq index on a plain file.
 type indexing struct {
 	name  string
 	spoil func(path string, a *account) error

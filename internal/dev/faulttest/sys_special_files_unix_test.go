@@ -46,7 +46,7 @@ func TestStrangers(t *testing.T) {
 		for _, place := range testplan.Sample(t, names, 1, 1) {
 			for kind, make := range strangers {
 				if place == "p" && kind == "hard link" {
-					continue // a directory has none, and a file there is a bare file
+					continue // a directory has none, and a file there is a plain file
 				}
 				t.Run(place+" "+kind, func(t *testing.T) { stranger(t, log, place, make) })
 			}

@@ -22,7 +22,7 @@ type workload struct {
 	name    string
 	mode    string   // --sync
 	flags   []string // others
-	log     string   // p: a partition; f.jsonl: a bare file
+	log     string   // p: a partition; f.jsonl: a plain file
 	prepare func(dir string) (*account, error)
 	batches []int
 	pause   time.Duration // between batches, so that background work falls in

@@ -195,7 +195,7 @@ func TestWatchCostsStats(t *testing.T) {
 	})
 }
 
-// writePlain makes the content of a bare file, and of its index where there is
+// writePlain makes the content of a plain file, and of its index where there is
 // one.
 func writePlain(t *testing.T, fsys vfs.FS, name string, lines, indexed int) {
 	t.Helper()

@@ -83,7 +83,7 @@ func TestLocateByOtherNames(t *testing.T) {
 	require.Equal(t, "orders", p.Topic)
 }
 
-// TestLocatePlainByOtherNames: the groups of a bare file are in one place under
+// TestLocatePlainByOtherNames: the groups of a plain file are in one place under
 // every name that leads to it.
 func TestLocatePlainByOtherNames(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())

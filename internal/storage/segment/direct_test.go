@@ -182,7 +182,7 @@ func TestSettleTorn(t *testing.T) {
 	}
 }
 
-// TestSettlePlain: of a bare file all is looked at that no writer vouched for,
+// TestSettlePlain: of a plain file all is looked at that no writer vouched for,
 // whatever its index says: entries are published before their records are
 // synced.
 func TestSettlePlain(t *testing.T) {

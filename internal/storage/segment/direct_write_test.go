@@ -73,7 +73,7 @@ func TestBringSparesOthers(t *testing.T) {
 	require.Equal(t, saved, read(t, fsys, records))
 }
 
-// TestPlainIndexIsSettled: entries of a bare file's index that the cache alone
+// TestPlainIndexIsSettled: entries of a plain file's index that the cache alone
 // holds come into a new one.
 func TestPlainIndexIsSettled(t *testing.T) {
 	pair := PlainPair("f.jsonl")

@@ -13,10 +13,10 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-// longPlain are the records of a bare file of several pages.
+// longPlain are the records of a plain file of several pages.
 var longPlain = strings.Repeat(`{"n":0}`+"\n", 2000)
 
-// putPlain makes a bare file of longPlain with an index of its first known
+// putPlain makes a plain file of longPlain with an index of its first known
 // records, and none where that is 0.
 func putPlain(t *testing.T, fsys vfs.FS, known int) Pair {
 	t.Helper()

@@ -56,7 +56,7 @@ type plug struct {
 	atomic []child // the writers of atomic batches since the last check
 }
 
-// newPlug makes a log, of a bare file sometimes, and one that rolls every few
+// newPlug makes a log, of a plain file sometimes, and one that rolls every few
 // records.
 func newPlug(v *volume, rnd *rand.Rand, tally *tally) *plug {
 	p := &plug{volume: v, rnd: rnd, h: newHistory(), path: filepath.Join(v.dir, "log"), tally: tally}

@@ -57,7 +57,7 @@ func open(t testing.TB, path string, opts *partition.Options) *partition.Partiti
 	return p
 }
 
-// logNames are those of a partition and of a bare file.
+// logNames are those of a partition and of a plain file.
 var logNames = []string{"p", "p.jsonl"}
 
 // TestFsyncFails: the disk refuses one write, and all is well again. The append
@@ -116,7 +116,7 @@ func requireGoesOn(t *testing.T, d *disk, path string, all []string) {
 	p := open(t, path, nil)
 	stored := records(t, p)
 	if len(stored) == len(all)+1 {
-		// It may be there, or not. Of a bare file nothing is cut, not even
+		// It may be there, or not. Of a plain file nothing is cut, not even
 		// the NULs that it left there.
 		remains := stored[len(all)]
 		require.True(t, remains == marked || p.Log().Info().Bare, "it is %s", brief(remains))

@@ -16,12 +16,12 @@ import (
 // it, what it read, and what was there when the log was last opened. Against
 // that a log is held after its power was cut.
 //
-// Of a bare file only what was acknowledged is held against it: readers go on
+// Of a plain file only what was acknowledged is held against it: readers go on
 // past its index and see lines that are not synced yet, and what a loss leaves
 // behind those that are stays there.
 type history struct {
 	kept []string // all records, when the log was last opened for appending
-	bare bool     // it is a bare file
+	bare bool     // it is a plain file
 	keep int      // records that retention has to leave; 0: nothing may be dropped
 
 	mu      sync.Mutex

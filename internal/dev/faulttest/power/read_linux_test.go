@@ -57,7 +57,7 @@ func TestReadFails(t *testing.T) {
 				d.fail(t, "read", -1, mark)
 				p, err := partition.OpenReader(path, nil)
 				if filepath.Ext(name) != "" {
-					// Samples of a bare file are read before its index is
+					// Samples of a plain file are read before its index is
 					// believed, and one of them lies there.
 					requireEIO(t, err)
 					d.heal(t)
