@@ -134,9 +134,9 @@ func (s Sibling) continues(o *Sibling) bool {
 	return s.series == o.series || strings.HasSuffix(s.tag, ".backup") || strings.HasSuffix(o.tag, ".backup") && !s.stray
 }
 
-// inOrder returns the rotated files from oldest to newest, with their series and peers fields set. A file whose number,
-// such as the 1 of app.log.1, has been taken by a newer file is called displaced. Its modification time decides where
-// it goes among the files that are named in the same way.
+// inOrder returns the rotated files from oldest to newest. It gives each its series, which is the pattern of
+// its name, and its peers, the number of files in that series. A file is displaced if a newer one has the same
+// number, as when a stale app.log.1.gz lies beside app.log.1. Its modification time then gives its order.
 func inOrder(files []*Sibling) (sorted []*Sibling) {
 	var set []Sibling
 	for _, s := range files {

@@ -32,9 +32,9 @@ type RecoverOptions struct {
 // Recover prepares the partition in dir for appending. It returns the active segment, the offset
 // of the next record, and a report of what it did. The caller holds the writer's locks.
 //
-// The parameter found lists the segments to check, in order. The first is the one that partition.json names or,
-// without that file, the last that is not empty. Any others were left by interrupted rolls, or are
-// newer than partition.json.
+// The parameter found lists the segments to check, in order. The first is the one that partition.json
+// names or, without that file, the last that is not empty. Any others were left by interrupted rolls,
+// or are newer than partition.json.
 //
 // Recover indexes complete lines after the last index entry, quarantines and truncates a torn tail (the remains of an
 // interrupted write), repairs or rebuilds the index, and completes an interrupted roll. Damage below the durable
@@ -50,7 +50,8 @@ type RecoverOptions struct {
 //	saving partition.json  an empty segment after the old one    saves partition.json
 //	an append              the same, named in partition.json     starts there; the old one is sealed
 //
-// Recover itself may be interrupted. It repairs each segment in these steps:
+// Recover itself may be interrupted. It repairs each segment in these steps. An intent is the batch
+// journal's entry for an atomic append in flight, and is voided (cleared) if that batch is dropped.
 //
 //	step                        effect of a power loss before it
 //	discard the search index    nothing has changed
