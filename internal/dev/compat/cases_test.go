@@ -18,7 +18,10 @@ const prose = "~"
 
 // volatile matches the --json keys that hold a clock reading or prose. Only the
 // type of their values is compared.
-var volatile = regexp.MustCompile(`\.(last_append|log_id|created|time|reason|age_seconds|problem|problems\[\d+\])$`)
+var volatile = regexp.MustCompile(`\.(last_append|created|time|reason|age_seconds|problem|problems\[\d+\])$`)
+
+// logID matches the random ID of a log, which differs between two logs with the same records.
+var logID = regexp.MustCompile(`^[0-9a-f]{16}$`)
 
 // The main read commands run once with each of these options.
 var (

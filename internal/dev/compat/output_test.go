@@ -140,7 +140,8 @@ func jsonChanges(path string, was, is any) (changes []string) {
 			changes = append(changes, jsonChanges(fmt.Sprintf("%s[%d]", path, i), was[i], is[i])...)
 		}
 	default:
-		if was != is && !volatile.MatchString(path) {
+		random := strings.HasSuffix(path, "id") && logID.MatchString(fmt.Sprint(was)) && logID.MatchString(fmt.Sprint(is))
+		if was != is && !random && !volatile.MatchString(path) {
 			return changed
 		}
 	}
@@ -165,6 +166,8 @@ func TestWhatCountsAsADifference(t *testing.T) {
 		{"stat --json", `{}`, `{} x`, false},
 		{"stat --json", `{"last_append":"a"}`, `{"last_append":"b"}`, true},
 		{"stat --json", `{"last_append":"a"}`, `{"last_append":1}`, false},
+		{"stat --json", `{"id":"480fdce162759e83"}`, `{"id":"c2cf4b0b0361a976"}`, true},
+		{"stat --json", `{"id":"log-0@5"}`, `{"id":"log-0@6"}`, false},
 	} {
 		require.Equal(t, c.compatible, differs(c.command, result{stdout: c.was}, result{stdout: c.is}) == "", "%+v", c)
 	}
