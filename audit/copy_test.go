@@ -133,7 +133,7 @@ func backup(rng *rand.Rand, history []moment, first int, sorted bool, dst files)
 
 // TestRestoreLiveCopy follows the procedure of the manual for copies that mix moments.
 func TestRestoreLiveCopy(t *testing.T) {
-	testplan.Concurrent(t)
+	testplan.From(t, testplan.CI)
 	rng, actions := testplan.Rand(t), map[string]int{}
 	for round := range testplan.Count(4, 4, 40) {
 		l := &ledger{T: t, opts: partition.Options{FS: vfstest.NewMem(), SegmentRecords: 300}}

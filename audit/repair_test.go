@@ -359,6 +359,7 @@ func TestRepairFlippedMeta(t *testing.T) {
 
 // The next writer signs what a rewind leaves unsigned, so any sign of a change prevents it.
 func TestRewindKeepsChangedRecordEvident(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	for name, tamper := range map[string]func(*ledger){
 		"record":          func(l *ledger) { l.edit(300, "400", "404", 0) },
 		"record and leaf": func(l *ledger) { l.edit(300, "400", "404", 1) },

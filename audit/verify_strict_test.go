@@ -122,6 +122,7 @@ func TestLongerPolicyProtectsWhatRemains(t *testing.T) {
 }
 
 func TestNothingLaundersATrim(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	for name, launder := range map[string]func(*ledger){
 		"appends": func(l *ledger) { l.append(40, 100) },
 		"policy":  func(l *ledger) { l.signPolicy(Policy{MaxRecords: 1}) },

@@ -335,7 +335,7 @@ func TestVerifyHashesLinesOverTheLimit(t *testing.T) {
 
 // Each file operation in turn fails, or is preceded by a change to the log.
 func TestVerifyRaisesNoFalseAlarm(t *testing.T) {
-	testplan.Concurrent(t)
+	testplan.From(t, testplan.CI)
 	changes := []func(*ledger){
 		(*ledger).compress,
 		func(l *ledger) { l.append(320, 620) },

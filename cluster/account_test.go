@@ -48,6 +48,7 @@ func editStream(t *testing.T, js jetstream.JetStream, name string, change func(*
 }
 
 func TestManagedAccount(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	servers := natstest.Start(t, 1, `jetstream {limits {batch {max_msgs: 70}}}`,
 		`accounts {A {users: [{user: u, password: p}], jetstream {max_file: 64MB, max_bytes_required: true}}}`, "no_auth_user: u")

@@ -232,6 +232,7 @@ func TestLogWithoutKeysNeedsNoKeyPermissions(t *testing.T) {
 }
 
 func TestLongInputTakesOneKey(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	servers := natstest.Start(t, 1,
 		`accounts {A {users: [{user: u, password: p}], jetstream {max_file: 100MB, max_bytes_required: true}}}`, "no_auth_user: u")

@@ -295,7 +295,7 @@ func (m *groupModel) finish(t *rapid.T) {
 // committed does not come again, no partition has two members, and in the end
 // each record was finished.
 func TestGroupModel(t *testing.T) {
-	testplan.Concurrent(t)
+	testplan.From(t, testplan.CI)
 	synctest.Test(t, func(t *testing.T) {
 		noDeadline := struct{ rapid.TB }{t} // which nobody may ask for here
 		rapid.Check(noDeadline, func(t *rapid.T) {

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // reference makes an index in the plainest way, to compare with.
@@ -84,6 +86,7 @@ var shapes = map[string]string{
 }
 
 func TestBuilder(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	for name, records := range shapes {
 		t.Run(name, func(t *testing.T) {
 			want := reference(records)
@@ -204,6 +207,7 @@ func TestBuilderRefuses(t *testing.T) {
 
 // Both ways to find newlines give the same entries, wherever the newlines are.
 func TestNewlinesAnywhere(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	for size := range 70 {
 		for i := range size {
 			for k := range size {

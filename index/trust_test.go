@@ -59,6 +59,7 @@ func spoil(idx []byte, i int, v uint64) []byte {
 
 // Up to trustAll records no entry can be wrong by anything.
 func TestTrustedSeesAllOfASmallIndex(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	records := numbered(trustAll)
 	idx := reference(records)
 	for i := 0; i <= trustAll; i += 1 + i%37 {

@@ -122,7 +122,7 @@ func warnings(t *testing.T, from, to string) string {
 }
 
 func TestRetention(t *testing.T) {
-	testplan.Concurrent(t)
+	testplan.From(t, testplan.CI)
 	address := natstest.Start(t, 1).Address()
 	c, err := cluster.Connect(address, nil)
 	require.NoError(t, err)

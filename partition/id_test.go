@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/position"
 )
 
@@ -83,6 +84,7 @@ func interruptAppend(t *testing.T, prepare func(*testing.T) *vfstest.Mem, check 
 }
 
 func TestIDOfNewLogCrash(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	for name, prepare := range map[string]func(*testing.T) *vfstest.Mem{
 		"no directory":  func(*testing.T) *vfstest.Mem { return vfstest.NewMem() },
 		"an earlier ID": deletedLog,

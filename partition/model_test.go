@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/frame"
 	"example.com/jlq/internal/storage/segment"
@@ -24,6 +25,7 @@ type machine struct{ *session }
 // appends and reads of every kind, openings in every mode, kills, power cuts,
 // and edits by hand.
 func TestModel(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	checkOnFalseClock(t, func(rt *rapid.T) {
 		open := trackOpened(rt)
 		log := rapid.SampledFrom([]crashLog{dirLog, plainLog}).Draw(rt, "log")

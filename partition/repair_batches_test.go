@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/segment"
 )
@@ -135,6 +136,7 @@ func TestRepairInterruptedBatch(t *testing.T) {
 }
 
 func TestRepairForgetsKeys(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	set := func(at int, to byte) func([]byte) []byte {
 		return func(b []byte) []byte { return slices.Replace(b, at, at+1, to) }
 	}

@@ -188,7 +188,7 @@ func settleQuickly(t *testing.T) {
 }
 
 func TestCachedCountsAreThoseOfAScan(t *testing.T) {
-	testplan.Concurrent(t)
+	testplan.From(t, testplan.CI)
 	settleQuickly(t)
 	for _, kind := range []string{"file", "partition", "topic"} {
 		t.Run(kind, func(t *testing.T) {

@@ -95,6 +95,7 @@ func (l *growingLog) read(from Cursor, q Query, failAt int) (numbers []int, last
 }
 
 func TestCursorDeliversEachRecordOnce(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	for _, kind := range cursorKinds {
 		for name, q := range map[string]Query{
 			"all":    {},

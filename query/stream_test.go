@@ -151,6 +151,7 @@ func TestPipeCancel(t *testing.T) {
 }
 
 func TestStreamMemoryIsConstant(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	for _, unit := range []string{`{"n":1,"pad":"` + strings.Repeat("x", 100) + "\"}\n", "one endless line"} {
 		block := strings.Repeat(unit, 1<<20/len(unit))
 		parts := []io.Reader{strings.NewReader("{}\n")}

@@ -213,8 +213,10 @@ func TestFollowRewritten(t *testing.T) {
 			} {
 				d.write(t, "live.jsonl", text(content...))
 				f.wants(0, content...)
+				// An empty file has no record to wait for, so only the warning shows that the follower has seen it.
+				warned := func() bool { return strings.Count(f.log.String(), "truncated or rewritten") >= min(i+1, 7) }
+				require.Eventually(t, warned, time.Minute, time.Millisecond)
 				f.quiet()
-				require.GreaterOrEqual(t, strings.Count(f.log.String(), "truncated or rewritten"), min(i+1, 7))
 			}
 		})
 	}

@@ -148,6 +148,7 @@ func TestBlankLinesChangeNoResult(t *testing.T) {
 }
 
 func TestExplicitFailAcceptsOnlyTrailingBlankLines(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	onClean, onTrailing, onInner := runnerOn(t, "{}\n{}\n"), runnerOn(t, "{}\n{}\n\n \r\n"), runnerOn(t, "{}\n\n{}\n")
 	for command, rejected := range map[string]int{
@@ -178,6 +179,7 @@ func TestExplicitFailAcceptsOnlyTrailingBlankLines(t *testing.T) {
 }
 
 func TestOutputForBlankLines(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	on := runnerOn(t, "\n[1]\n \n[2]\n\n")
 	for command, want := range map[string]string{
@@ -195,6 +197,7 @@ func TestOutputForBlankLines(t *testing.T) {
 
 // The edit keeps the file's size, and lies between the entries that are sampled.
 func TestEditedFileIsNotCorrupt(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	var text strings.Builder
 	for n := range 20_000 {

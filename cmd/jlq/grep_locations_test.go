@@ -9,10 +9,13 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // For every kind of input, a printed location leads to the match in the stored bytes, or comes with a notice.
 func TestLocationsLeadToTheMatchOrWarn(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	const (
 		first, second = `{"m":"a"}`, `{"m":"hit"}`
 		lines         = first + "\n" + second + "\n"

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 var updateReference = flag.Bool("update", false, "regenerate docs/commands.md and docs/browse.svg")
@@ -103,6 +104,7 @@ func TestSummaries(t *testing.T) {
 }
 
 func TestFullHelpKeepsItsColumns(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	for _, cmd := range help.Commands(newApp(nil, nil, nil).root()) {
 		for _, width := range []int{80, help.MaxWidth} {
 			text := help.Text(cmd, width)

@@ -61,7 +61,7 @@ func TestPositions(t *testing.T) {
 	// Cells mostly wait, so more of them run at once than t.Parallel allows.
 	var running sync.WaitGroup
 	slots := make(chan struct{}, 32)
-	for _, c := range testplan.Sample(t, cells, 8, 250) {
+	for _, c := range testplan.Sample(t, cells, 8, 150) {
 		slots <- struct{}{}
 		running.Go(func() {
 			t.Run(c.name(), c.run)

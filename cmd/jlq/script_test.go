@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"flag"
 	"fmt"
@@ -72,7 +71,7 @@ func (m withDefaultSignals) Run() int {
 // level of testplan or a higher one.
 //
 // A script has level ci, unless it declares another in a line such as "# level: default".
-// One that starts background processes is concurrent, so the race detector also gets it.
+// With "# level: concurrent", it has level ci and also runs under the race detector.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob(filepath.Join("testdata", "script", "*.txt"))
@@ -118,14 +117,15 @@ var scriptLevel = regexp.MustCompile(`(?m)^# level: (\w+)`)
 func declareLevel(t *testing.T, name string) {
 	text, err := os.ReadFile(filepath.Join("testdata", "script", name+".txt"))
 	require.NoError(t, err)
-	if declared := scriptLevel.FindSubmatch(text); declared != nil {
+	switch declared := scriptLevel.FindSubmatch(text); {
+	case declared == nil:
+		testplan.From(t, testplan.CI)
+	case string(declared[1]) == "concurrent":
+		testplan.Concurrent(t)
+	default:
 		level, err := testplan.ParseLevel(string(declared[1]))
 		require.NoError(t, err)
 		testplan.From(t, level)
-	} else if bytes.Contains(text, []byte("\nstart ")) {
-		testplan.Concurrent(t)
-	} else {
-		testplan.From(t, testplan.CI)
 	}
 }
 

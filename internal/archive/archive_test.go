@@ -99,6 +99,7 @@ func transferred(requests []archivetest.Request, suffix string) (count, size int
 }
 
 func TestReadsInBothDirections(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	t.Parallel()
 	const start, next = 1000, 30_000
 	_, url := archivetest.New(t)

@@ -191,6 +191,7 @@ func TestLiveEnvelopes(t *testing.T) {
 }
 
 func TestLargeEnvelopes(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	text := strings.Repeat("x", window*2/3)
 	record := `{"body":{"stringValue":"` + text + `"}}`
 	got, _, err := read(t, batch(record, record, record), Options{Kind: OTLP}, 60001)

@@ -305,6 +305,7 @@ func TestMalformed(t *testing.T) {
 }
 
 func TestRecordsLargerThanTheWindow(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	text := strings.Repeat("x {", testplan.Count(window/2, 2*window, 2*window))
 	huge := `{"a":"` + text + `"}`
 	for _, l := range testplan.Sample(t, layouts, 3, testplan.All) {

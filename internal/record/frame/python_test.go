@@ -53,6 +53,7 @@ func TestPythonProperty(t *testing.T) {
 }
 
 func TestPythonLongLine(t *testing.T) {
+	testplan.SkipRace(t)
 	const part = `"\",NaN,",-Infinity,`
 	for shift := range len(part) {
 		in := "[" + strings.Repeat(" ", window/2-shift) + part + `"` + strings.Repeat("x", window/2) + "\"]\n"

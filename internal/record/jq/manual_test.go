@@ -11,11 +11,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // TestManualExamples runs the examples in the manual page of the installed jq: on their own
 // inputs, and as parts of programs that read or edit one member of a record.
 func TestManualExamples(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	compressed, err := os.ReadFile("/usr/share/man/man1/jq.1.gz")
 	if os.IsNotExist(err) {
 		t.Skip("jq's manual page is not installed")

@@ -56,7 +56,7 @@ func TestMemoryLimitAllows(t *testing.T) {
 // TestMemoryLimitParallel checks that no runner waits forever for its turn, and
 // that the first record is the one reported.
 func TestMemoryLimitParallel(t *testing.T) {
-	testplan.Concurrent(t)
+	testplan.From(t, testplan.CI)
 	p := compileLimited(t, `[repeat(1)]`, 4<<20)
 	var errs [8]error
 	var wg sync.WaitGroup

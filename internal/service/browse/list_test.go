@@ -181,6 +181,7 @@ func TestLargeFileGetsItsOffsetsLater(t *testing.T) {
 // Keys arrive at any moment, also before the first snapshot. The seed fixes the keys, but not
 // the order of the updates.
 func TestRandomKeys(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	random := testplan.Rand(t)
 	keys := strings.Fields("j k b d u g G PgDn Left Right w e E n N F H Enter Enter Enter Esc Esc Tab Up f x a t r y v c h m /1 ?é &k1 &.user & :5 :50% :@08:01")
 	odd := "\ufeff{\"\\u001b\":[[],{}],\"\":\"\\n\",\"w\":\"世界👩‍👩‍👧\u202e\"}\r\n\n7\n\"\"\n{ }\n\x9b1m\n"

@@ -45,6 +45,7 @@ func TestActionsOnAField(t *testing.T) {
 }
 
 func TestLargeRecord(t *testing.T) {
+	testplan.From(t, testplan.CI)
 	size := testplan.Count(1<<20, 16<<20, 16<<20) - 100
 	text, numbers := strings.Repeat(`é\n`, size/8), strings.Repeat("1,", size/4)
 	v := view(t, newFile(t, `{"text":"`+text+`END","list":[`+numbers+`2],"level":"warn","msg":"big"}`+"\n"))
