@@ -37,7 +37,7 @@ func cut(t *testing.T, fsys vfs.FS, path string, content []byte) {
 	require.NoError(t, errors.Join(err, f.Close()))
 }
 
-// A plain file is rewritten while records of it are in hands: neither in its
+// A plain file is rewritten while records of it are in flight: neither in its
 // place nor by a rename does what was finished of the old one count in the new
 // one, also when that grows beyond it.
 func TestRewrittenWhileConsuming(t *testing.T) {

@@ -245,7 +245,7 @@ func TestStraySegment(t *testing.T) {
 	}
 }
 
-// TestReplacedUnderGet: a plain file that was replaced is read anew, also by
+// TestReplacedUnderGet: a plain file that was replaced is read again, also by
 // reads at random alone.
 func TestReplacedUnderGet(t *testing.T) {
 	path := writeFile(t, filepath.Join(t.TempDir(), "f.jsonl"), "\"old\"\n\"old\"\n")

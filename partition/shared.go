@@ -54,7 +54,7 @@ func (o *fileOwner) lockShared(active *segment.Active) (taken hooks.Taken, err e
 		} else if report != "" {
 			o.warn(report)
 		}
-		// Recovery opens the segment anew, which would lose the checksums that are only in memory.
+		// Recovery reopens the segment, which would lose the checksums that are only in memory.
 		if err := o.saveChecksums(active); err != nil {
 			return err
 		}

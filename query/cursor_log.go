@@ -24,7 +24,7 @@ type logProgress struct {
 	start, end position.Set // where the query started, and where each partition ended at that time
 
 	// last is the record that was delivered last. If pending is set, the field at has not been advanced past that
-	// record yet. Advancing hashes the record, so it is put off until a cursor is needed or the partition changes.
+	// record yet. Advancing hashes the record, so it is deferred until a cursor is needed or the partition changes.
 	last    Record
 	pending bool
 }

@@ -106,7 +106,7 @@ func (f *originFile) at(position int64) (*jsonl.Origin, error) {
 			data = data[size:]
 			return n
 		}
-		f.cached, f.origins = n, make(lineOrigins, 0, len(f.origins)) // Allocate anew, because callers may still point into the old slice.
+		f.cached, f.origins = n, make(lineOrigins, 0, len(f.origins)) // Allocate a new slice, because callers may still point into the old slice.
 		for len(data) > 0 {
 			at, seconds, nanos, size := next(), next(), next(), next()
 			f.origins = append(f.origins, frame.Mark{Position: at, Origin: jsonl.Origin{Name: string(data[:size]), Time: time.Unix(seconds, nanos).UTC()}})

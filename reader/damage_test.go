@@ -343,7 +343,7 @@ func TestPlainForeignIndex(t *testing.T) {
 	}
 }
 
-// TestPlainCut: a plain file that is cut or written anew in place, as
+// TestPlainCut: a plain file that is cut or rewritten in place, as
 // copytruncate does, has the bounds and records of what it is now.
 func TestPlainCut(t *testing.T) {
 	testplan.From(t, testplan.CI)

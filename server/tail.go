@@ -31,7 +31,7 @@ type tail struct {
 	pending []byte     // events that are not yet written to the client
 	at      tailPosition
 	delayed bool // the overdue timer is running
-	// overdue fires when the client must be sent the current cursor, which was put off because it is costly to compute.
+	// overdue fires when the client must be sent the current cursor, which was deferred because it is costly to compute.
 	overdue *time.Timer
 	wake    chan struct{}
 }
