@@ -201,6 +201,12 @@ func TestEmptiedLogGetsRetentionAgain(t *testing.T) {
 	require.Equal(t, time.Hour, config.MaxAge)
 }
 
+func TestDesktopFileDoesNotTakeAName(t *testing.T) {
+	f := serve(t, plant(t, map[string]string{"new/.DS_Store": "x", "._a.jsonl": "x"}))
+	f.post("new/records", "1")
+	require.Equal(t, map[string]int{"new": 1}, f.counts())
+}
+
 func TestReplacedLogWithoutRetentionIsReported(t *testing.T) {
 	var said bytes.Buffer
 	f := start(t, func(o *Options) { o.NewMaxAge, o.Logger = time.Hour, slog.New(slog.NewTextHandler(&said, nil)) })

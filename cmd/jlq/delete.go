@@ -23,8 +23,8 @@ With --execute, the exit code is 6 if a writer or group member is using the log,
 --force. A --shared writer is noticed only during an append. On a cluster, a writer is noticed
 only if it appends during the second before the deletion. Readers are never noticed.
 
-Files that jlq did not create are never removed. They are listed, and their directory stays.
-delete refuses a plain file.
+Files that jlq did not create are listed, and stay with their directory. Those of a desktop,
+such as .DS_Store, do not count. delete refuses a plain file.
 
 If a deletion is interrupted, run it again. With --force, delete also removes a topic that
 lost its topic.json, and what remains of a log whose streams were removed by other means.

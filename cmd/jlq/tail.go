@@ -111,10 +111,10 @@ func (c *tailCommand) run(cmd *cobra.Command, args []string) error {
 
 // awaitLog waits until path is a file, or a directory with the first file of a log.
 func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
-	isLogFile := func(e fs.DirEntry) bool {
+	isLogFile := func(name string) bool {
 		// Any records file ends the wait, so that a directory of plain files is reported.
-		kind := filename.Classify(e.Name()).Kind
-		return kind == filename.TopicMeta || kind == filename.PartitionMeta || filepath.Ext(strings.TrimSuffix(e.Name(), filename.ZstdExt)) == filename.RecordsExt
+		kind := filename.Classify(name).Kind
+		return kind == filename.TopicMeta || kind == filename.PartitionMeta || filepath.Ext(strings.TrimSuffix(name, filename.ZstdExt)) == filename.RecordsExt
 	}
 	hasFiles := store.Resolve(nil, path).Can(store.Segments)
 	for first := true; ; first = false {
@@ -127,7 +127,7 @@ func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
 				return err
 			}
 		} else if info, err := os.Stat(path); err == nil && info.IsDir() && !c.recursive {
-			if entries, err := os.ReadDir(path); err != nil || slices.ContainsFunc(entries, isLogFile) {
+			if names, err := store.Local(nil, path).List(); err != nil || slices.ContainsFunc(names, isLogFile) {
 				return err
 			}
 		} else if !errors.Is(err, fs.ErrNotExist) {

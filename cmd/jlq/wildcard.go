@@ -2,9 +2,11 @@ package main
 
 import (
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
@@ -12,15 +14,30 @@ import (
 
 // The shell expands a pattern such as app.log*, so any list of several LOGs may come from one.
 
-// withoutOwnFiles drops the files that jlq keeps beside a plain file, unless nothing else is named.
+// withoutOwnFiles drops the files that jlq keeps beside a plain file and those of a desktop, unless nothing
+// else is named.
 func withoutOwnFiles(logs []string) []string {
-	if len(logs) < 2 {
-		return logs
+	return without(without(logs, isDesktopFile), discover.IsOwnFile)
+}
+
+// without drops the unwanted paths, unless that would leave none.
+func without(paths []string, unwanted func(path string) bool) []string {
+	if len(paths) < 2 {
+		return paths
 	}
-	if rest := slices.DeleteFunc(slices.Clone(logs), discover.IsOwnFile); len(rest) > 0 {
+	if rest := slices.DeleteFunc(slices.Clone(paths), unwanted); len(rest) > 0 {
 		return rest
 	}
-	return logs
+	return paths
+}
+
+// isDesktopFile reports whether path is a file that a desktop left, such as Thumbs.db.
+func isDesktopFile(path string) bool {
+	if !filename.IsDesktop(filepath.Base(path)) {
+		return false
+	}
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
 }
 
 // withoutCopies drops each file of a rotated log whose records are all in another of the named files.

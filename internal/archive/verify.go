@@ -169,7 +169,7 @@ func (l *log) reportUnlisted(ctx context.Context, h *head, report func(*store.Da
 	var earlier, later int
 	err := l.objects.List(ctx, l.name, func(name string) error {
 		file := filename.Classify(name)
-		if !strings.HasSuffix(name, filename.CompressedExt) {
+		if !strings.HasSuffix(name, filename.CompressedExt) || filename.IsDesktop(name) {
 			return nil
 		}
 		if file.Kind == filename.Compressed && file.Base >= h.Next {

@@ -81,6 +81,12 @@ const (
 	LostAndFound     = "lost+found" // in the root of a file system
 )
 
+// IsDesktop reports whether a name is one that Finder or Explorer gives to the files that it leaves in
+// any directory. macOS keeps the attributes of NAME in ._NAME where the file system has no place for them.
+func IsDesktop(name string) bool {
+	return name == ".DS_Store" || strings.HasPrefix(name, "._") || strings.EqualFold(name, "desktop.ini") || strings.EqualFold(name, "Thumbs.db")
+}
+
 // BaseDigits is the number of digits of the base offset in the name of a segment's file.
 const BaseDigits = 20
 

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
+
+	"example.com/jlq/internal/base/filename"
 )
 
 // OS is the file system of the operating system. On Linux and macOS it is
@@ -131,15 +134,47 @@ func linkError(op, oldname, newname string, err error) error {
 // OpenDir opens a directory of [OS], for a caller that may not need all of its names.
 func OpenDir(dir string) (*os.File, error) { return openDir(dir) }
 
-func (osFS) List(dir string) ([]string, error) {
+func (o osFS) List(dir string) ([]string, error) {
+	names, err := listAll(dir)
+	slices.Sort(names)
+	return slices.DeleteFunc(names, func(name string) bool { return o.isDesktopFile(dir, name) }), err
+}
+
+func (o osFS) Remove(name string) error {
+	err := remove(name)
+	if !errors.Is(err, fs.ErrExist) { // that matches the error for a directory that is not empty
+		return err
+	}
+	left, listErr := listAll(name)
+	if listErr != nil || slices.ContainsFunc(left, func(entry string) bool { return !o.isDesktopFile(name, entry) }) {
+		return err
+	}
+	for _, entry := range left {
+		if err := remove(filepath.Join(name, entry)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return remove(name)
+}
+
+// listAll returns the names in a directory, including those of desktop files.
+func listAll(dir string) ([]string, error) {
 	d, err := openDir(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
-	names, err := d.Readdirnames(-1)
-	slices.Sort(names)
-	return names, err
+	return d.Readdirnames(-1)
+}
+
+// isDesktopFile reports whether a desktop left an entry of dir. The name is not enough, because a
+// consumer group called thumbs.db has directories of that name.
+func (o osFS) isDesktopFile(dir, name string) bool {
+	if !filename.IsDesktop(name) {
+		return false
+	}
+	info, err := o.Lstat(filepath.Join(dir, name))
+	return err == nil && info.Mode.IsRegular() || errors.Is(err, fs.ErrNotExist)
 }
 
 // osFile is an open file of the operating system.

@@ -67,7 +67,8 @@ func (osFS) Link(oldname, newname string) error {
 	})
 }
 
-func (osFS) Remove(name string) error {
+// remove unlinks a file or an empty directory.
+func remove(name string) error {
 	err := beneath(name, func(dir int, name string) error {
 		asFile := unix.Unlinkat(dir, name, 0)
 		if asFile == nil || asFile == unix.EINTR {

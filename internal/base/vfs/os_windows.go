@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -91,11 +92,20 @@ func (osFS) Mkdir(name string, perm fs.FileMode) error {
 	return explainCreate(name, os.Mkdir(name, perm))
 }
 
-func (osFS) Remove(name string) error {
+// remove deletes a file or an empty directory.
+func remove(name string) error {
 	if err := checkFences("remove", filepath.Dir(name)); err != nil {
 		return err
 	}
-	return os.Remove(name)
+	err := os.Remove(name)
+	// Explorer marks a directory that has a desktop.ini as read-only, which prevents only its removal.
+	if errors.Is(err, fs.ErrPermission) {
+		info, statErr := os.Lstat(name)
+		if statErr == nil && info.IsDir() && os.Chmod(name, 0o700) == nil {
+			return os.Remove(name)
+		}
+	}
+	return err
 }
 
 func (osFS) Link(oldname, newname string) error {

@@ -27,7 +27,7 @@ type FS interface {
 	// Mkdir creates one directory. The umask does not apply to perm.
 	Mkdir(name string, perm fs.FileMode) error
 
-	// Remove unlinks a file or an empty directory.
+	// Remove unlinks a file or an empty directory. A directory is empty if List returns no names.
 	Remove(name string) error
 
 	// Rename replaces newname by oldname, atomically.
@@ -42,7 +42,8 @@ type FS interface {
 	// Lstat describes name itself, not what a symbolic link points to.
 	Lstat(name string) (Info, error)
 
-	// List returns the names in a directory, sorted.
+	// List returns the names in a directory, sorted. [OS] omits the files that a desktop leaves, such
+	// as .DS_Store, so that no caller takes them for a log or for a user's data.
 	List(dir string) ([]string, error)
 
 	// SyncDir makes the completed creations, renames and removals in a directory durable.

@@ -129,6 +129,7 @@ func (t *Tree) folder(name string) (f *folder, err error) {
 	for _, entry := range entries {
 		switch name := entry.Name(); {
 		case !PlainName(name), name == filename.LostAndFound, filepath.Ext(name) == filename.IndexExt:
+		case filename.IsDesktop(name) && !entry.IsDir():
 		case mayBeOwn(name) && IsOwnFile(filepath.Join(f.path, name)):
 		case entry.Type()&fs.ModeSymlink != 0:
 			now.links = append(now.links, filepath.Join(f.path, name))

@@ -114,6 +114,6 @@ func likelyLogs(dir string) []os.DirEntry {
 		if entry.IsDir() {
 			return name[0] == '.' || ext == filename.Groups
 		}
-		return !slices.Contains(LogExtensions(), ext) || strings.HasSuffix(name, "."+filename.Offsets)
+		return !slices.Contains(LogExtensions(), ext) || filename.IsDesktop(name) || strings.HasSuffix(name, "."+filename.Offsets)
 	})
 }
