@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -27,14 +26,11 @@ type streak struct {
 }
 
 func (k *streak) add(err error) {
-	transient := []error{
-		store.ErrUnavailable, os.ErrDeadlineExceeded, context.DeadlineExceeded, vfs.ErrLocked, ErrFenced,
-		syscall.ENOSPC, syscall.EDQUOT,
-	}
+	transient := []error{store.ErrUnavailable, os.ErrDeadlineExceeded, context.DeadlineExceeded, vfs.ErrLocked, ErrFenced}
 	k.count++
 	k.last = err
 	switch {
-	case slices.ContainsFunc(transient, func(kind error) bool { return errors.Is(err, kind) }):
+	case vfs.NoSpace(err), slices.ContainsFunc(transient, func(kind error) bool { return errors.Is(err, kind) }):
 		k.since, k.stalled = time.Time{}, nil
 	case k.since.IsZero():
 		k.since = time.Now()

@@ -8,10 +8,10 @@ import (
 	"io/fs"
 	"math"
 	"slices"
-	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/store"
@@ -38,7 +38,7 @@ func (t *trimmer) trimStore(policy *TrimPolicy) (TrimPlan, error) {
 			// A trim must work even if the keys cannot be updated, because the storage is full or
 			// the user may access only the NATS stream that holds the records.
 			log := private.Of(t.log).Remote()
-			if err := log.SettleKeys(ctx); errors.Is(err, syscall.ENOSPC) || errors.Is(err, fs.ErrPermission) {
+			if err := log.SettleKeys(ctx); vfs.NoSpace(err) || errors.Is(err, fs.ErrPermission) {
 				t.warn(fmt.Sprintf("cannot update the idempotency keys before a trim, so the repeat of an interrupted append may be refused: %v", err))
 			} else if err != nil {
 				return plan, t.loc.Error("trim", err)

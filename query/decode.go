@@ -122,7 +122,7 @@ func (d *decoder) decode(raw io.Reader) error {
 		}
 		defer file.Close()
 		defer context.AfterFunc(d.ctx, func() { file.Close() })() // Closing interrupts a read from a FIFO.
-		raw = file
+		raw = vfs.Interruptible(file)
 	} else if file, ok := raw.(*os.File); ok {
 		switch info, err := file.Stat(); {
 		case err != nil:

@@ -119,6 +119,18 @@ func TestPositionOutsideTheLog(t *testing.T) {
 	f.refuses("app", decode[page](t, f.get("orders/page")).EndPosition, "replaced")
 }
 
+// On Windows, an open file can block a rotation, and the path can be mistaken for the file.
+func TestServedFileIsRotated(t *testing.T) {
+	for discover, first := range map[bool]int{false: 2, true: 0} {
+		f := serve(t, plant(t, map[string]string{"a.log": records(0, 2)}), func(o *Options) { o.Discover = discover })
+		require.Equal(t, records(0, 2), f.get("a.log/records"))
+		require.NoError(t, os.Rename(f.path("a.log"), f.path("a.log.1")))
+		f.write("a.log", records(2, 5))
+		require.Equal(t, records(first, 5), f.get("a.log/records"))
+		require.NoError(t, os.Remove(f.path("a.log")))
+	}
+}
+
 func TestPositionInRotatedFile(t *testing.T) {
 	f := start(t, discovering)
 	f.write("a.log", records(0, 2))

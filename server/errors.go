@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"net/http"
 	"strings"
-	"syscall"
 
 	"example.com/jlq/audit"
 	"example.com/jlq/group"
@@ -121,7 +120,7 @@ func classify(err error) *apiError {
 		errors.Is(err, group.ErrLogTruncated), errors.Is(err, group.ErrNoRecord), errors.Is(err, ingest.ErrHidden), errors.Is(err, errNameTaken),
 		errors.Is(err, errTooManyLogs), errors.Is(err, position.ErrDiverged):
 		e.status = http.StatusConflict
-	case errors.Is(err, syscall.ENOSPC):
+	case store.NoSpace(err):
 		e.status = http.StatusInsufficientStorage
 	}
 	return e

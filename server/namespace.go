@@ -138,7 +138,10 @@ func (n *fileNames) pin(l *openLog, info fs.FileInfo) (_ pin, err error) {
 			return nil, err
 		}
 	}
-	p.Closer, err = os.Open(l.loc.Path())
+	// On Windows, the first comparison looks up which file info describes, by its path. That must happen
+	// before a rotation gives the path to another file.
+	os.SameFile(info, info)
+	p.Closer, err = store.OpenFile(l.loc.Path())
 	return p, err
 }
 

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
@@ -145,7 +144,7 @@ func (d *deletion) markDeleted(m Meta) (bool, error) {
 	})
 	// A deletion is the remedy for full storage. If it is interrupted too, the log is damaged,
 	// and repeating it needs Force.
-	if d.what.Log && (vfs.IsDiskFull(err) || errors.Is(err, syscall.ENOSPC)) {
+	if d.what.Log && vfs.NoSpace(err) {
 		return false, nil
 	}
 	return err == nil, err

@@ -388,7 +388,7 @@ func (c *appendCommand) appendFile(ctx context.Context, name string, pipe *pipeI
 	} else if name == "-" {
 		name = "stdin"
 	} else {
-		f, err := os.Open(name)
+		f, err := store.OpenFile(name)
 		if err != nil {
 			return err
 		}

@@ -134,7 +134,7 @@ func refused(err error) bool {
 // brokenPipe reports whether err means that the reader of stdout has exited.
 func brokenPipe(err error) bool {
 	w, ok := errors.AsType[*ui.OutputError](err)
-	return ok && errors.Is(w, syscall.EPIPE)
+	return ok && w.BrokenPipe()
 }
 
 // complain reports an error and its hint, unless it is quiet or was just reported.

@@ -3,15 +3,19 @@ package vfs
 import (
 	"errors"
 	"io/fs"
-	"syscall"
+	"slices"
 )
+
+// NoSpace reports whether err means that a disk, a quota or the storage of a cluster is full.
+func NoSpace(err error) bool {
+	return slices.ContainsFunc(noSpaceErrors, func(kind error) bool { return errors.Is(err, kind) })
+}
 
 // IsDiskFull reports whether an open or write failed for lack of space. It is false
 // for a failed sync, which must never be retried.
 func IsDiskFull(err error) bool {
 	pe, ok := errors.AsType[*fs.PathError](err)
-	return ok && (pe.Op == "open" || pe.Op == "write" || pe.Op == "writeat") &&
-		(errors.Is(pe.Err, syscall.ENOSPC) || errors.Is(pe.Err, syscall.EDQUOT))
+	return ok && (pe.Op == "open" || pe.Op == "write" || pe.Op == "writeat") && NoSpace(pe.Err)
 }
 
 // Reserver is an open file that can claim disk space ahead of a write.

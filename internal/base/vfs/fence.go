@@ -73,10 +73,11 @@ func fenced(name string) (start int, ok bool) {
 	return 0, false
 }
 
-// OpenOS is [os.Open], for a caller that also reads FIFOs. Within a [Fence], it is like [FS.Open].
+// OpenOS is [os.Open], for a caller that needs an [os.File] or also reads FIFOs. Unlike os.Open, it lets
+// an application on Windows rotate the file while it is open. Within a [Fence], it is like [FS.Open].
 func OpenOS(name string) (*os.File, error) {
 	if _, ok := fenced(name); !ok {
-		return os.Open(name)
+		return openShared(name)
 	}
 	f, err := openExisting(name, os.O_RDONLY)
 	if err != nil {

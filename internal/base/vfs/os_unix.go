@@ -12,6 +12,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+var noSpaceErrors = []error{unix.ENOSPC, unix.EDQUOT}
+
+// openShared opens a file of any type for reading.
+func openShared(name string) (*os.File, error) { return os.Open(name) }
+
 // openHandle opens with O_NONBLOCK, so that it does not block on a FIFO that just replaced the
 // file. The flag has no effect on regular files.
 func openHandle(name string, flag int, perm fs.FileMode) (*osFile, error) {

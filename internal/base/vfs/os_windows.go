@@ -2,13 +2,32 @@ package vfs
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/windows"
 )
+
+// Windows never returns ENOSPC or EDQUOT, but a backend may.
+var noSpaceErrors = []error{
+	windows.ERROR_DISK_FULL, windows.ERROR_HANDLE_DISK_FULL, windows.ERROR_DISK_QUOTA_EXCEEDED, syscall.ENOSPC, syscall.EDQUOT,
+}
+
+// openShared opens a file of any type for reading, and lets other programs rename or delete it.
+func openShared(name string) (*os.File, error) {
+	f, err := openHandle(name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	return f.File, nil
+}
+
+// Interruptible returns f, because closing a pipe interrupts a read on Windows.
+func Interruptible(f *os.File) io.Reader { return f }
 
 // openHandle opens with FILE_SHARE_DELETE, which package os omits, so that a file can be replaced
 // or removed while readers have it open.

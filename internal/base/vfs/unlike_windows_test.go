@@ -3,6 +3,7 @@ package vfs_test
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -38,6 +39,25 @@ func TestFileForDirectory(t *testing.T) {
 	require.ErrorIs(t, err, windows.ERROR_DIRECTORY)
 	require.NotErrorIs(t, err, fs.ErrNotExist)
 	require.NotErrorIs(t, vfs.OS.SyncDir(name), fs.ErrNotExist)
+}
+
+// Wine shows the host's files on drive Z, including a device that is always full.
+func TestFullDiskUnderWine(t *testing.T) {
+	f, err := os.OpenFile(`Z:\dev\full`, os.O_WRONLY, 0)
+	if err != nil {
+		t.Skip("needs Wine on Linux:", err)
+	}
+	defer f.Close()
+	_, err = f.WriteString("1\n")
+	require.True(t, vfs.IsDiskFull(err), "%v", err)
+}
+
+func TestRemoveCustomizedDirectory(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "desktop.ini"), nil, 0o600))
+	require.NoError(t, os.Chmod(dir, 0o500)) // as Explorer does
+	require.NoError(t, vfs.OS.Remove(dir))
+	require.NoDirExists(t, dir)
 }
 
 // needPOSIXNames skips a test under a Wine that does not let go of the name of

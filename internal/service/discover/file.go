@@ -196,8 +196,10 @@ func (f *File) Read(from int64, use func(io.Reader) error) error {
 // openSame opens the file that Lstat has described. It returns ErrShifted if a link or another
 // file has taken its name.
 func openSame(path string, described fs.FileInfo) (*os.File, error) {
-	file, err := os.Open(path)
-	if err != nil {
+	file, err := store.OpenFile(path)
+	if errors.Is(err, store.ErrLink) {
+		return nil, ErrShifted
+	} else if err != nil {
 		return nil, err
 	}
 	if info, err := file.Stat(); err != nil || !os.SameFile(info, described) {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+
+	"example.com/jlq/internal/base/vfs"
 )
 
 // Place is a line of a text file, for [Console.Edit].
@@ -29,7 +31,7 @@ func (p Place) line() (uint64, error) {
 	if p.Line > 0 {
 		return p.Line, nil
 	}
-	file, err := os.Open(p.File)
+	file, err := vfs.OpenOS(p.File)
 	if err != nil {
 		return 0, err
 	}

@@ -8,6 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+var brokenPipeErrors = []error{unix.EPIPE}
+
 // watchHangup implements [Output.OnHangup].
 func watchHangup(w io.Writer, gone func()) {
 	f, ok := w.(*os.File)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -28,6 +29,11 @@ type OutputError struct{ err error }
 
 func (e *OutputError) Error() string { return e.err.Error() }
 func (e *OutputError) Unwrap() error { return e.err }
+
+// BrokenPipe reports whether the write failed because the reader of stdout has exited.
+func (e *OutputError) BrokenPipe() bool {
+	return slices.ContainsFunc(brokenPipeErrors, func(kind error) bool { return errors.Is(e.err, kind) })
+}
 
 // Output is buffered stdout. Its first error is sticky and is an [*OutputError]. It
 // is safe for concurrent use.
@@ -259,7 +265,7 @@ func (o *Output) IsFile() bool {
 
 // OnHangup calls gone with a broken-pipe error as soon as the reader of a pipe
 // exits, so that following an idle log ends without waiting for the next record.
-// It works on Linux only; elsewhere the next write fails.
+// On Windows it does nothing, and the next write fails.
 func (o *Output) OnHangup(gone func(error)) {
 	watchHangup(o.Raw, func() { gone(&OutputError{syscall.EPIPE}) })
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -157,10 +156,10 @@ type recordsFile interface {
 func openRecords(path string) (recordsFile, error) {
 	file := filename.Classify(filepath.Base(path))
 	if !file.IsSegment() {
-		return os.Open(path)
+		return vfs.OpenOS(path)
 	}
 	pair := segment.PairAt(filepath.Dir(path), file.Base)
-	if f, err := os.Open(pair.Records); !errors.Is(err, fs.ErrNotExist) {
+	if f, err := vfs.OpenOS(pair.Records); !errors.Is(err, fs.ErrNotExist) {
 		return f, err
 	}
 	h, err := segment.Set{FS: vfs.OS}.Open(pair)

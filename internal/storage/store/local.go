@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"math"
+	"os"
 
 	"example.com/jlq/internal/base/vfs"
 )
@@ -43,6 +44,13 @@ func (b local) Update(name string, perm fs.FileMode, change func(old []byte) ([]
 
 // OpenLimit returns how many local files this process may have open, or 0 if that is unknown.
 func OpenLimit() int { return vfs.OpenLimit() }
+
+// OpenFile opens a local file for reading. Unlike [os.Open], it honors a [Fence], and lets an application on
+// Windows rotate the file while it is open.
+func OpenFile(path string) (*os.File, error) { return vfs.OpenOS(path) }
+
+// NoSpace reports whether err means that a disk, a quota or the storage of a cluster is full.
+func NoSpace(err error) bool { return vfs.NoSpace(err) }
 
 // Stamp tells whether a local file has changed.
 type Stamp = vfs.Stamp

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"syscall"
 	"time"
 	"unsafe"
@@ -25,8 +26,21 @@ func (supervisor) close() {}
 // checkSyntax accepts everything, because cmd.exe cannot parse a command without running it.
 func checkSyntax(string) error { return nil }
 
-// outputFull is always false, so a full disk counts as a failure of the command.
-func outputFull(io.Writer) bool { return false }
+// outputFull reports whether w is a file on a disk that has no space left.
+func outputFull(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	buf := make([]uint16, windows.MAX_LONG_PATH)
+	if _, err := windows.GetFinalPathNameByHandle(windows.Handle(f.Fd()), &buf[0], uint32(len(buf)), 0); err != nil {
+		return false // a pipe or a console has no path
+	}
+	dir, _ := filepath.Split(windows.UTF16ToString(buf))
+	name, err := windows.UTF16PtrFromString(dir)
+	var available, total uint64
+	return err == nil && windows.GetDiskFreeSpaceEx(name, &available, &total, nil) == nil && total > 0 && available == 0
+}
 
 // stoppedBySignal is false, because Windows does not signal the processes of a service.
 func stoppedBySignal(error) bool { return false }
