@@ -3,6 +3,7 @@ package partition
 import (
 	"fmt"
 	"io/fs"
+	"path/filepath"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
@@ -38,7 +39,7 @@ func (o *fileOwner) chain(meta *segment.Meta, found []segment.Files) ([]segment.
 	if from == len(found) {
 		last := found[from-1]
 		return nil, &segment.CorruptError{Path: last.Compressed(), Offset: last.Base, Err: fmt.Errorf(
-			"the last segment is compressed; restore any later segments, or run: zstd -d --rm %s", human.ShellPath(last.Compressed()))}
+			"the last segment is compressed; restore any later segments, or run: jlq compress --undo %s", human.ShellPath(filepath.Dir(last.Records)))}
 	}
 	return found[from:], o.checkOverlap(found[:from], found[from].Base, inMeta)
 }

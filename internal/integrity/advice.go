@@ -124,14 +124,21 @@ func EditorHint(dir string, base uint64) string {
 	}
 	line, err := bufio.NewReaderSize(io.NewSectionReader(h.Rec, 0, h.RecInfo.Size), 64<<10).ReadSlice('\n')
 	if bytes.HasPrefix(line, []byte(jsonl.BOM)) {
-		return fmt.Sprintf(`an editor added a byte order mark, and repair would discard the first record; remove the mark with: sed -i '1s/^\xef\xbb\xbf//' %s`, h.Records)
+		return fmt.Sprintf(`an editor added a byte order mark, and repair would discard the first record; remove the mark with: %s`,
+			editCommand(`s/^\xef\xbb\xbf// if $. == 1`, h.Records))
 	}
 	if err == nil && h.Idx != nil && bytes.HasSuffix(line, []byte("\r\n")) {
 		if end, err := index.Entry(h.Idx, 1); err == nil && end == int64(len(line)-1) {
-			return fmt.Sprintf(`an editor added a carriage return to each line; remove them with: sed -i 's/\r$//' %s`, h.Records)
+			return fmt.Sprintf(`an editor added a carriage return to each line; remove them with: %s`, editCommand(`s/\r$//`, h.Records))
 		}
 	}
 	return ""
+}
+
+// editCommand returns a command that runs a Perl statement on each line of a file, and keeps the
+// file's permissions. No form of sed does that on both Linux and macOS without leaving a copy.
+func editCommand(statement, path string) string {
+	return "perl -pi -e " + human.ShellQuote(statement) + " " + human.ShellPath(path)
 }
 
 // UnsavedHints names the files in dir in which a writer kept records from before an edit.

@@ -37,7 +37,7 @@ func badCompressed(p segment.Pair) string {
 // tableAdvice returns the advice for a damaged seek table. A stream decoder does not need the
 // table, but may fail when it reaches it.
 func tableAdvice(p segment.Pair) string {
-	return fmt.Sprintf("restore the file from a copy, or extract its records and then repair the log: mv %s %s && zstd -dc < %[2]s > %s",
+	return fmt.Sprintf("restore the file from a copy, or extract its records and then repair the log: mv %s %s && jlq cat --input lines < %[2]s > %s",
 		human.ShellPath(p.Compressed()), human.ShellPath(badCompressed(p)), human.ShellPath(p.Records))
 }
 

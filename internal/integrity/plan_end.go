@@ -82,7 +82,7 @@ func (p *planner) markUnrepairable(count uint64, detail string) {
 	if p.cause.deleted > 0 && p.records < count {
 		p.unrepairable += ", or keep the later offsets: insert a blank line in place of each deleted line and repair again"
 		if p.cause.exact && p.edits == 1 && p.records+1 == count && !p.h.IsCompressed {
-			p.unrepairable += fmt.Sprintf(` (sed -i '%di\ ' %s)`, p.cause.Offset-p.Base+1, p.Records)
+			p.unrepairable += " (" + editCommand(fmt.Sprintf(`print "\n" if $. == %d`, p.cause.Offset-p.Base+1), p.Records) + ")"
 		}
 	}
 }
