@@ -11,15 +11,13 @@ import (
 const completionLong = `completion prints a script that makes a shell complete commands, flags, log names, offsets,
 field names and consumer groups.
 
-For bash, run the first line or add it to ~/.bashrc. If the bash-completion package is
-installed, the second line enables completion permanently:
+For bash, run this or add it to ~/.bashrc, which is ~/.bash_profile on macOS:
 
-  source <(jlq completion bash)
-  jlq completion bash > ~/.local/share/bash-completion/completions/jlq
+  eval "$(jlq completion bash)"
 
-For zsh, write the script to a directory in $fpath, and run compinit in ~/.zshrc:
+For zsh, run this or add it to ~/.zshrc:
 
-  jlq completion zsh > "${fpath[1]}/_jlq"
+  autoload -U compinit && compinit && eval "$(jlq completion zsh)"
 
 For fish:
 
@@ -38,7 +36,7 @@ func (a *app) completionCmd() *cobra.Command {
 		Use:   "completion bash|zsh|fish|powershell",
 		Short: "print a shell completion script",
 		Long:  completionLong,
-		Example: `  source <(jlq completion bash)
+		Example: `  eval "$(jlq completion bash)"
   jlq completion zsh > _jlq`,
 		Args:      wantArgs(1, 1, "a shell: bash, zsh, fish or powershell"),
 		ValidArgs: complete.Shells(),

@@ -21,9 +21,9 @@ func TestCompletionRunsNothing(t *testing.T) {
 	testplan.SkipRace(t)
 	const bashPackage = "/usr/share/bash-completion/bash_completion"
 	for name, shell := range map[string]struct{ program, flags, setup string }{
-		"bash":            {"bash", "--norc", "source <(jlq completion bash)"},
-		"bash-completion": {"bash", "--norc", "source " + bashPackage + "; source <(jlq completion bash)"},
-		"zsh":             {"zsh", "-f", "autoload compinit; compinit -uD; source <(jlq completion zsh)"},
+		"bash":            {"bash", "--norc", `eval "$(jlq completion bash)"`},
+		"bash-completion": {"bash", "--norc", "source " + bashPackage + `; eval "$(jlq completion bash)"`},
+		"zsh":             {"zsh", "-f", `autoload -U compinit && compinit -uD && eval "$(jlq completion zsh)"`},
 		"fish":            {"fish", "--no-config", "jlq completion fish | source"},
 	} {
 		t.Run(name, func(t *testing.T) {

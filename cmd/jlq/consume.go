@@ -56,9 +56,9 @@ After --max-attempts the record becomes a dead letter (see 'jlq help dead'), whi
 last line of the command's stderr.
 
 Commands run one at a time, in offset order within each partition. --parallel N runs up
-to N at once, in any order. To limit a command's run time, use "timeout 10 CMD". During a
-rebalance, a partition is handed over when its commands end. --timeout and --idle-timeout
-count only the time during which no command runs.
+to N at once, in any order. During a rebalance, a partition is handed over when its commands
+end. --timeout and --idle-timeout count only the time during which no command runs. To limit
+a command's run time, use "timeout 10 CMD" on Linux, or "perl -e 'alarm 10; exec @ARGV' CMD".
 
 consume does not pass a signal on to a command. A command that fails after the signal costs
 no attempt, and its record is delivered again after a restart. If consume is killed or gets a

@@ -71,7 +71,7 @@ func (a *app) getCmd() *cobra.Command {
   jlq get -C 3 app.jsonl 1000
   jlq get --jq '.items[].sku' orders 184467
   jlq get app.jsonl -1 --no-newline | wc -c
-  shuf -i 0-999999 -n 100 | jlq get app.jsonl -`,
+  seq 0 10 100 | jlq get app.jsonl -`,
 		Args: wantArgs(2, -1, "a LOG and at least one OFFSET"),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd, args[0], args[1:]) },
 	}

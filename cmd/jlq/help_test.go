@@ -128,7 +128,7 @@ func TestFullHelpKeepsItsColumns(t *testing.T) {
 func TestExamplesParse(t *testing.T) {
 	// A call of jlq ends at a shell operator. A nested call counts as one word of it.
 	const word = `'[^']*'|"[^"]*"|\$\([^)]*\)|[^\s|&;<>#)]+`
-	call, words := regexp.MustCompile(`(?:^ +(?:\w+=\S+ )?|[|&;] +|<\()jlq((?: +(?:`+word+`))+)`), regexp.MustCompile(word)
+	call, words := regexp.MustCompile(`(?:^ +(?:\w+=\S+ )?|[|&;] +|"\$\()jlq((?: +(?:`+word+`))+)`), regexp.MustCompile(word)
 	root := newApp(nil, nil, nil).root()
 	root.InitDefaultHelpCmd()
 	for _, about := range help.Commands(root) {

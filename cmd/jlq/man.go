@@ -21,7 +21,7 @@ func (a *app) manCmd() *cobra.Command {
 given. With --dir, it writes all pages to a directory: jlq.1, jlq-append.1 and so on.
 
 The output is reproducible. Pages have a date only if SOURCE_DATE_EPOCH is set.`,
-		Example: `  jlq man append | man -l -
+		Example: `  jlq man append > jlq-append.1 && man ./jlq-append.1
   jlq man --dir ~/.local/share/man/man1`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			source, date := "jlq", ""

@@ -13,14 +13,15 @@ import (
 )
 
 // rootExample is meant to be run in order.
-const rootExample = `  echo '{"hello":"world"}' | jlq append demo    # append to the log "demo"
-  jlq get demo 0                                # print record 0
-  jlq tail -f demo                              # print records as they arrive
-  jlq index app.jsonl && jlq get app.jsonl -1   # index a file of your own
-  jlq filter app.jsonl 'level() >= "error"'     # print the matching records`
+const rootExample = `  echo '{"hello":"world"}' | jlq append demo
+  jlq get demo 0
+  jlq tail -f demo
+  jlq index app.jsonl && jlq get app.jsonl -1
+  jlq filter app.jsonl 'level() >= "error"'`
 
 // firstSteps is printed when jlq is run without arguments.
-const firstSteps = `jlq stores logs as JSON lines that any tool can read. Five things to try:
+const firstSteps = `jlq stores logs as JSON lines that any tool can read. Try these to append to a
+log, print record 0, follow the log, and index and filter a file of your own:
 
 ` + rootExample + `
 
