@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/cmd/jlq/internal/help"
+	"example.com/jlq/internal/dev/macshell"
 	"example.com/jlq/internal/dev/testplan"
 )
 
@@ -50,7 +51,7 @@ jlq consume -g billing -n 1 --max-attempts 1 --exec false orders || true
 
 // exampleTools stand for the programs of others that examples name.
 var exampleTools = map[string]string{
-	"app": "cat app.jsonl", "mail": "cat >/dev/null", "consumer": "cat >/dev/null", "man": "cat >/dev/null",
+	"app": "cat app.jsonl", "kubectl": "cat app.jsonl", "mail": "cat >/dev/null", "consumer": "cat >/dev/null", "man": "cat >/dev/null",
 	"jq": "cat >/dev/null", "ops": "cat >/dev/null", "train": "cat >/dev/null",
 }
 
@@ -60,15 +61,11 @@ func TestExamples(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	t.Parallel()
 	testplan.SkipRace(t)
-	bash, err := exec.LookPath("bash")
-	if err != nil {
-		t.Skip("no bash")
-	}
-	bin := exampleBin(t)
+	path := examplePath(t)
 	worlds := map[string]string{}
 	for _, kind := range []string{"partition", "topic", "nothing", "audit"} {
 		worlds[kind] = t.TempDir()
-		out, code := runExample(bash, t.TempDir(), worlds[kind], exampleWorld, kind)
+		out, code := runExample(os.Getenv("PATH"), worlds[kind], "set -- "+kind+"\n"+exampleWorld, macshell.Bash)
 		require.Zero(t, code, "%s: %s", kind, out)
 	}
 	for _, cmd := range help.Commands(newApp(nil, nil, nil).root())[1:] { // TestFirstSteps runs those of the root
@@ -78,7 +75,7 @@ func TestExamples(t *testing.T) {
 		t.Run(strings.ReplaceAll(cmd.CommandPath(), " ", "-"), func(t *testing.T) {
 			t.Parallel()
 			for line := range strings.SplitSeq(strings.ReplaceAll(cmd.Example, "\\\n", " "), "\n") {
-				requireExample(t, bash, bin, worlds, strings.TrimSpace(line))
+				requireExample(t, path, worlds, strings.TrimSpace(line))
 			}
 		})
 	}
@@ -88,21 +85,19 @@ func TestExamples(t *testing.T) {
 func TestFirstSteps(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	t.Parallel()
-	bash, err := exec.LookPath("bash")
-	if err != nil {
-		t.Skip("no bash")
-	}
-	bin, dir := exampleBin(t), t.TempDir()
+	path, dir := examplePath(t), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "app.jsonl"), []byte(`{"level":"error"}`+"\n"), 0o600))
-	for line := range strings.SplitSeq(rootExample, "\n") {
-		command, _, _ := strings.Cut(line, " # ")
-		out, code := runExample(bash, bin, dir, command)
+	for command := range strings.SplitSeq(rootExample, "\n") {
+		out, code := runExample(path, dir, command, macshell.Paste)
 		require.Contains(t, []int{0, 124}, code, "%s: %s", command, out)
 	}
 }
 
-func exampleBin(t *testing.T) string {
+// examplePath returns a PATH with the programs of macOS, and stand-ins for the others that examples name.
+func examplePath(t *testing.T) string {
 	t.Helper()
+	testplan.Program(t, "bash")
+	timeout := testplan.Program(t, "timeout")
 	bin := t.TempDir()
 	jlq, err := exec.LookPath("jlq")
 	require.NoError(t, err)
@@ -111,23 +106,23 @@ func exampleBin(t *testing.T) string {
 	}
 	// Commands that would run for long are interrupted; the others run to completion.
 	tool("jlq", fmt.Sprintf(`case " $* " in
-*" -f"*|*" --follow "*|*watch*|*" --wait"*|" consume "*|" bench "*|" serve "*) exec timeout -s INT 1 '%s' "$@" ;;
+*" -f"*|*" --follow "*|*watch*|*" --wait"*|" consume "*|" bench "*|" serve "*) exec '%s' -s INT 1 '%s' "$@" ;;
 esac
-exec '%[1]s' "$@"`, jlq))
+exec '%[2]s' "$@"`, timeout, jlq))
 	for name, text := range exampleTools {
 		tool(name, text)
 	}
-	return bin
+	return bin + ":" + macshell.Path(t)
 }
 
 // runExample runs a script in dir and returns what it printed and its exit code.
-func runExample(bash, bin, dir, script string, args ...string) (string, int) {
+func runExample(path, dir, script string, shell func(context.Context, string) *exec.Cmd) (string, int) {
 	ctx, stop := context.WithTimeout(context.Background(), time.Minute)
 	defer stop()
-	cmd := exec.CommandContext(ctx, bash, append([]string{"-o", "pipefail", "-c", script, "bash"}, args...)...)
+	cmd := shell(ctx, script)
 	var out bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
-	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "HOME="+dir, "NO_COLOR=1", "VISUAL=true", "JLQ_LISTEN=127.0.0.1:0")
+	cmd.Env = append(os.Environ(), "PATH="+path, "HOME="+dir, "NO_COLOR=1", "VISUAL=true", "JLQ_LISTEN=127.0.0.1:0")
 	err := cmd.Run()
 	if exited, ok := errors.AsType[*exec.ExitError](err); ok {
 		return out.String(), exited.ExitCode()
@@ -143,7 +138,7 @@ var (
 	creates    = regexp.MustCompile(`^jlq (topic create|import (--wrap )?queue)`)
 )
 
-func requireExample(t *testing.T, bash, bin string, worlds map[string]string, line string) {
+func requireExample(t *testing.T, path string, worlds map[string]string, line string) {
 	if line == "" {
 		return
 	}
@@ -158,9 +153,12 @@ func requireExample(t *testing.T, bash, bin string, worlds map[string]string, li
 	}
 	dir := t.TempDir()
 	require.NoError(t, os.CopyFS(dir, os.DirFS(worlds[kind])))
-	out, code := runExample(bash, bin, dir, strings.ReplaceAll(line, "/var/", dir+"/var/"))
+	shell := macshell.Paste
+	if strings.Contains(line, "completion bash") {
+		shell = macshell.Bash
+	}
+	out, code := runExample(path, dir, strings.ReplaceAll(line, "/var/", dir+"/var/"), shell)
 	// 1: what it looks for is not there; 124: it followed; 141: who read it left.
 	require.Contains(t, []int{0, 1, 124, 141}, code, "%s\n%s", line, out)
-	require.NotContains(t, out, "unknown", line)
-	require.NotContains(t, out, "command not found", line)
+	require.NotRegexp(t, `unknown|command not found|zsh: |: on macOS, `, out, line)
 }

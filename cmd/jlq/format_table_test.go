@@ -66,11 +66,11 @@ func TestTableReaders(t *testing.T) {
 // pythonRows is what Python makes of text.
 func pythonRows(t *testing.T, text, reader string) (rows [][]string) {
 	t.Helper()
-	python, err := exec.LookPath("python3")
-	if err != nil {
+	// Without the developer tools, macOS has a python3 that only offers to install them.
+	if err := exec.Command("python3", "--version").Run(); err != nil {
 		t.Skip("there is no python3 to compare with")
 	}
-	cmd := exec.Command(python, "-c", "import csv, io, json, sys\nsys.stdin = io.TextIOWrapper(sys.stdin.buffer, 'utf-8', newline='')\nprint(json.dumps(list("+reader+")))")
+	cmd := exec.Command("python3", "-c", "import csv, io, json, sys\nsys.stdin = io.TextIOWrapper(sys.stdin.buffer, 'utf-8', newline='')\nprint(json.dumps(list("+reader+")))")
 	cmd.Stdin = strings.NewReader(text)
 	out, err := cmd.Output()
 	require.NoError(t, err)

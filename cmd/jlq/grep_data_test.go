@@ -25,8 +25,8 @@ var greps = [][]string{
 // TestGrepSampleData: of real files, what is printed and the exit code are those of
 // GNU grep.
 func TestGrepSampleData(t *testing.T) {
-	if out, err := exec.Command("grep", "--version").Output(); err != nil || !bytes.Contains(out, []byte("GNU")) {
-		t.Skip("needs GNU grep")
+	if out, err := exec.Command("grep", "--version").Output(); err != nil || !bytes.Contains(out, []byte("GNU grep")) {
+		t.Skip("needs GNU grep") // the grep of macOS calls itself "GNU compatible"
 	}
 	compared := 0
 	paths := slices.DeleteFunc(samplePaths(t), func(path string) bool {

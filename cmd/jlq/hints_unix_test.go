@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/macshell"
 )
 
 // hintCases provoke advice. The scripts find the log in $L, and the commands get it in place of LOG.
@@ -30,30 +32,35 @@ var hintCases = []struct{ name, setup, commands string }{
 	{"wrong index", `r a b >"$L"; jlq index "$L"; r aaa b >"$L"`, "index --check LOG, verify LOG"},
 	{"partition", `r a b | jlq append "$L"; jlq consume -g g "$L"`, "index LOG, consume --group=g --offset=0 LOG, compress LOG, delete LOG"},
 	{"edited", `r a b | jlq append "$L"; for f in "$L"/*.jsonl; do r a c >"$f"; done`, "cat LOG, verify LOG, repair LOG"},
+	{"byte order mark", `r a b | jlq append "$L"; perl -pi -e 'print "\xef\xbb\xbf" if $. == 1' "$L"/*.jsonl`, "verify LOG"},
+	{"CRLF", `r a b | jlq append "$L"; perl -pi -e 's/\n/\r\n/' "$L"/*.jsonl`, "verify LOG"},
+	{"last compressed", `r a b | jlq append --segment-records 1 "$L"; jlq compress "$L"; rm "$L"/*1.* "$L"/partition.json*`, "append LOG"},
 	{"lost segment", `r a b c | jlq append --segment-records 1 "$L"; rm "$L"/*1.jsonl`, "cat LOG"},
 	{"no topic", `:`, "append --key=n LOG"},
 	{"topic", `jlq topic create --name t "$L"`, "topic create --name=t LOG"},
 }
 
-// TestHintsWork pastes the suggested commands into a shell, and adds the suggested flags to the
-// command that printed them.
+// TestHintsWork pastes the suggested commands into the shell of a Mac, and adds the suggested flags
+// to the command that printed them.
 func TestHintsWork(t *testing.T) {
 	const log = `-it's "a" $log`
 	const word = `(?:'[^' ][^']*'(?:\\''[^']*')*|[^\s',;]+)`
-	suggestedCommand := regexp.MustCompile(`(?m)(?:'|: )(jlq(?: ` + word + `)+?)(?:'(?:[ ?;,]|$)|$)`)
+	suggestedCommand := regexp.MustCompile(`(?m)(?:'|: )((?:jlq|perl)(?: ` + word + `)+?)(?:'(?:[ ?;,]|$)|$)`)
 	suggestedFlag := regexp.MustCompile(`(?:use|add|try|or) --([a-z-]+)(?: (` + word + `))?`)
+	path := macshell.Path(t)
 	for _, c := range hintCases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			shell := func(script string) (output string, code int) {
-				cmd := shellIn(t, dir, script)
-				cmd.Env = append(cmd.Environ(), "L=./"+log, "ARG="+log)
+			result := func(cmd *exec.Cmd) (output string, code int) {
+				cmd.Dir = dir
+				cmd.Env = append(cmd.Environ(), "PATH="+path, "L=./"+log, "ARG="+log)
 				out, err := cmd.CombinedOutput()
 				require.True(t, err == nil || hasType[*exec.ExitError](err), err)
 				return string(bytes.TrimSpace(out)), cmd.ProcessState.ExitCode()
 			}
-			out, code := shell(c.setup)
+			shell := func(command string) (string, int) { return result(macshell.Paste(t.Context(), command)) }
+			out, code := result(shellIn(t, dir, path, c.setup))
 			require.Zero(t, code, out)
 			for command := range strings.SplitSeq(c.commands, ", ") {
 				command, helpless := strings.CutPrefix(command, "!")
@@ -81,6 +88,7 @@ func TestHintsWork(t *testing.T) {
 				for _, m := range commands {
 					out, code := shell(m[1])
 					require.Contains(t, []int{exitOK, exitInvalid}, code, "%s: %s", m[1], out) // verify finds the damage
+					require.NotContains(t, out, "Can't open", m[1])                            // perl still exits with 0
 				}
 			}
 		})

@@ -13,19 +13,24 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/macshell"
 )
 
-// shellIn returns a command that runs a script in dir. In it, "r A B" prints the records A and B.
-func shellIn(t *testing.T, dir, script string) *exec.Cmd {
+// shellIn returns a command that runs a script in dir, with path as its PATH. In the script,
+// "r A B" prints the records A and B.
+func shellIn(t *testing.T, dir, path, script string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, "sh", "-ec", `r() { printf '{"n":"%s"}\n' "$@"; }; `+script)
 	cmd.Dir = dir
+	cmd.Env = append(cmd.Environ(), "PATH="+path)
 	return cmd
 }
 
 func TestFollowRecursively(t *testing.T) {
 	const cri = "printf '2026-01-01T00:00:00Z stdout F '"
+	path := macshell.Path(t)
 	var many []string
 	for i := range 150 {
 		many = append(many, fmt.Sprint(i))
@@ -56,7 +61,7 @@ func TestFollowRecursively(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			tail := shellIn(t, dir, `ulimit -n 64; exec jlq tail -f --recursive -n 1000 --where 'exists(.n)' -F '%{n}\n' .`)
+			tail := shellIn(t, dir, path, `ulimit -n 64; exec jlq tail -f --recursive -n 1000 --where 'exists(.n)' -F '%{n}\n' .`)
 			var stderr bytes.Buffer
 			tail.Stderr = &stderr
 			stdout, err := tail.StdoutPipe()
@@ -64,7 +69,7 @@ func TestFollowRecursively(t *testing.T) {
 			lines := bufio.NewScanner(stdout)
 			// The last name is visited last, so a repeated record would precede this one.
 			for i, step := range append(steps, [2]string{"r end >z.jsonl", "end"}) {
-				out, err := shellIn(t, dir, step[0]).CombinedOutput()
+				out, err := shellIn(t, dir, path, step[0]).CombinedOutput()
 				require.NoError(t, err, "%s", out)
 				if i == 0 {
 					require.NoError(t, tail.Start())

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -19,6 +20,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/dev/macshell"
 	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/storage/timesearch"
 )
@@ -72,6 +74,7 @@ func (m withDefaultSignals) Run() int {
 //
 // A script has level ci, unless it declares another in a line such as "# level: default".
 // With "# level: concurrent", it has level ci and also runs under the race detector.
+// A default script finds only the programs of macOS, and those that its [exec:PROG] conditions name.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob(filepath.Join("testdata", "script", "*.txt"))
@@ -89,6 +92,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("INPUTS", inputs)
 			env.Setenv("NO_COLOR", "1")
 			env.Setenv("GORACE", os.Getenv("GORACE"))
+			limitToMacOS(env.T().(scriptT).T, env)
 			return nil
 		},
 		Condition: condition,
@@ -106,27 +110,57 @@ func (scriptT) Verbose() bool { return flag.Lookup("test.v").Value.String() == "
 
 func (t scriptT) Run(name string, f func(testscript.T)) {
 	t.T.Run(name, func(t *testing.T) {
-		declareLevel(t, name)
+		declareLevel(t)
 		f(scriptT{t})
 	})
 }
 
-var scriptLevel = regexp.MustCompile(`(?m)^# level: (\w+)`)
+var (
+	scriptLevel   = regexp.MustCompile(`(?m)^# level: (\w+)`)
+	execCondition = regexp.MustCompile(`\[!?exec:([^]]+)\]`)
+)
 
-// declareLevel skips t unless this run includes the script of that name.
-func declareLevel(t *testing.T, name string) {
-	text, err := os.ReadFile(filepath.Join("testdata", "script", name+".txt"))
+// scriptOf returns the text of the script that t runs.
+func scriptOf(t *testing.T) string {
+	text, err := os.ReadFile(filepath.Join("testdata", "script", filepath.Base(t.Name())+".txt"))
 	require.NoError(t, err)
-	switch declared := scriptLevel.FindSubmatch(text); {
+	return string(text)
+}
+
+// declareLevel skips t unless this run includes its script.
+func declareLevel(t *testing.T) {
+	switch declared := scriptLevel.FindStringSubmatch(scriptOf(t)); {
 	case declared == nil:
 		testplan.From(t, testplan.CI)
-	case string(declared[1]) == "concurrent":
+	case declared[1] == "concurrent":
 		testplan.Concurrent(t)
 	default:
-		level, err := testplan.ParseLevel(string(declared[1]))
+		level, err := testplan.ParseLevel(declared[1])
 		require.NoError(t, err)
 		testplan.From(t, level)
 	}
+}
+
+// limitToMacOS keeps a default script from using what a stock Mac lacks, unless it skips there.
+func limitToMacOS(t *testing.T, env *testscript.Env) {
+	script := scriptOf(t)
+	if !strings.Contains(script, "# level: default") || strings.Contains(script, "[!linux] skip") {
+		return
+	}
+	require.Empty(t, macshell.LinuxOnly(script), "macOS lacks this; avoid it, or add [!linux] skip")
+	var programs []string
+	for _, m := range execCondition.FindAllStringSubmatch(script, -1) {
+		programs = append(programs, m[1])
+	}
+	env.Setenv("PATH", macshell.Path(t, programs...))
+	env.Defer(func() {
+		seen := map[string]bool{}
+		require.NoError(t, filepath.WalkDir(env.WorkDir, func(path string, _ fs.DirEntry, err error) error {
+			require.False(t, seen[strings.ToLower(path)], "on macOS, %s is the same file as one whose name differs in case", path)
+			seen[strings.ToLower(path)] = true
+			return err
+		}))
+	})
 }
 
 // started is the key of the processes that a script started.
@@ -178,7 +212,7 @@ func start(ts *testscript.TestScript, neg bool, args []string) {
 	defer errs.Close()
 	cmd := exec.Command(lookPath(ts, args[2]), args[3:]...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = ts.MkAbs("."), out, errs
-	cmd.Env = append(os.Environ(), "NO_COLOR=1")
+	cmd.Env = append(os.Environ(), "NO_COLOR=1", "PATH="+ts.Getenv("PATH"))
 	ts.Check(cmd.Start())
 	ts.Setenv("PID", strconv.Itoa(cmd.Process.Pid))
 	ts.Value(started{}).(map[string]*exec.Cmd)[args[0]] = cmd

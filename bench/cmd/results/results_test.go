@@ -66,8 +66,8 @@ func TestNumber(t *testing.T) {
 }
 
 func TestFileSystemIn(t *testing.T) {
-	mounts := "/dev/vda / ext4 rw 0 0\ntmpfs /dev/shm tmpfs rw 0 0\n/dev/vdb /mnt xfs rw 0 0\nproc /mnt/a proc rw 0 0\n"
-	for dir, want := range map[string]string{"/": "ext4", "/dev/shm/x": "tmpfs", "/mnt": "xfs", "/mnt/ab": "xfs", "/mnt/a/b": "proc"} {
+	mounts := "/dev/vda / ext4 rw 0 0\ntmpfs /run/ram tmpfs rw 0 0\n/dev/vdb /mnt xfs rw 0 0\nproc /mnt/a proc rw 0 0\n"
+	for dir, want := range map[string]string{"/": "ext4", "/run/ram/x": "tmpfs", "/mnt": "xfs", "/mnt/ab": "xfs", "/mnt/a/b": "proc"} {
 		require.Equal(t, want, fileSystemIn(mounts, dir), dir)
 	}
 }

@@ -1,6 +1,7 @@
 package doctest
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -22,22 +23,26 @@ var (
 	// A log's ID is random. It appears in stat, in JSON, and with a check in a position.
 	logID = regexp.MustCompile(`(?m)(^id +|"(?:log_)?id": ?"|\d\.)[0-9a-f]{16}(?:\.[0-9a-f]{16})?\b`)
 	// A command that uses one of these is skipped if it is not installed.
-	optionalTool = regexp.MustCompile(`(?:^|[ |;(])(curl|jq|duckdb|python3|zstdcat|zstdgrep)\b`)
+	optionalTool = regexp.MustCompile(`(?:^|[ |;(])(` + strings.Join(optionalTools, "|") + `)\b`)
 )
 
-// shell runs commands with jlq on the path, in a directory that has the sample logs.
+// optionalTools lists the programs that examples may use besides those of macOS.
+var optionalTools = []string{"curl", "jq", "duckdb", "python3", "zstdcat", "zstdgrep"}
+
+// shell runs commands in a directory that has the sample logs.
 type shell struct {
-	dir string
-	env []string
+	dir     string
+	env     []string
+	process func(ctx context.Context, command string) *exec.Cmd
 }
 
-func newShell(t *testing.T, bin string) shell {
+func newShell(t *testing.T, path string, process func(context.Context, string) *exec.Cmd) shell {
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "shop.jsonl"), []byte(read(t, "testdata/sample/shop.jsonl")), 0o600))
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "inputs"), os.DirFS(filepath.Join(root, "testdata", "inputs"))))
 	// The developer's JLQ_ variables would act as flags.
 	env := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "JLQ_") })
-	return shell{dir, append(env, "PATH="+bin+":"+os.Getenv("PATH"), "TZ=UTC", "LC_ALL=C.UTF-8")}
+	return shell{dir, append(env, "PATH="+path, "TZ=UTC", "LC_ALL=C.UTF-8"), process}
 }
 
 // runBlock runs a console block and checks the output of each command. With
@@ -61,7 +66,7 @@ func (sh shell) runBlock(t *testing.T, text string) (updated string) {
 
 // output returns a command's stdout and stderr, followed by "[exit N]" if it fails.
 func (sh shell) output(command string) string {
-	cmd := exec.Command("bash", "-o", "pipefail", "-c", command)
+	cmd := sh.process(context.Background(), command)
 	cmd.Dir, cmd.Env = sh.dir, sh.env
 	out, err := cmd.CombinedOutput()
 	if err != nil {

@@ -2,6 +2,7 @@ package doctest
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/jlqtest"
+	"example.com/jlq/internal/dev/macshell"
 	"example.com/jlq/internal/dev/testplan"
 )
 
@@ -25,6 +27,8 @@ var update = flag.Bool("update", false, "rewrite the output of console examples 
 // generated lists the pages that a program writes. Their generators test them.
 var generated = []string{"docs/commands.md", "bench/RESULTS.md"}
 
+// TestExamples pastes the examples into a stand-in for the terminal of a Mac, which is stricter than
+// that of Linux. The README also runs in bash, and so do the other pages in a full run.
 func TestExamples(t *testing.T) {
 	if !*update {
 		testplan.From(t, testplan.CI)
@@ -33,6 +37,7 @@ func TestExamples(t *testing.T) {
 		t.Skip("the examples need bash on Unix")
 	}
 	bin := filepath.Dir(jlqtest.Binary(t))
+	path := bin + ":" + macshell.Path(t, optionalTools...)
 	if *update {
 		run(t, root, "go", "run", "./internal/dev/tools/picture")
 	}
@@ -40,14 +45,55 @@ func TestExamples(t *testing.T) {
 		if slices.Contains(generated, name) {
 			continue
 		}
-		t.Run(filepath.Base(name), func(t *testing.T) {
-			t.Parallel()
-			sh := newShell(t, bin)
-			if name == serverPage {
-				sh.env = append(sh.env, startServer(t, bin, sh.dir)...)
+		runIn := func(test string, process func(context.Context, string) *exec.Cmd) {
+			t.Run(test, func(t *testing.T) {
+				t.Parallel()
+				sh := newShell(t, path, process)
+				if name == serverPage {
+					sh.env = append(sh.env, startServer(t, bin, sh.dir)...)
+				}
+				runPage(t, name, sh)
+			})
+		}
+		runIn(filepath.Base(name), macshell.Paste)
+		if !*update && (name == "README.md" || testplan.Runs(testplan.Full)) {
+			runIn(filepath.Base(name)+" in bash", macshell.Bash)
+		}
+	}
+	t.Run("tour.sh", func(t *testing.T) {
+		t.Parallel()
+		run(t, root, "env", "PATH="+path, "JLQ="+jlqtest.Binary(t), "bash", "testdata/tour.sh")
+	})
+}
+
+// These match a command that calls jlq, in a line of a text block or in a code span.
+var (
+	jlqLine = regexp.MustCompile(`(?m)^(?:\$ |.*[|(] ?)?jlq .*`)
+	jlqSpan = regexp.MustCompile("`(jlq [^`\n]*)`")
+)
+
+// TestCommandsSuitMacOS reads the commands that TestExamples does not run. Through
+// docs/commands.md, that includes those of the help.
+func TestCommandsSuitMacOS(t *testing.T) {
+	for _, name := range pages(t) {
+		page := read(t, name)
+		var commands []string
+		for _, b := range blocks(page) {
+			switch b.language {
+			case "sh":
+				commands = append(commands, b.text)
+			case "text":
+				commands = append(commands, jlqLine.FindAllString(b.text, -1)...)
 			}
-			runPage(t, name, sh)
-		})
+		}
+		for _, m := range jlqSpan.FindAllStringSubmatch(page, -1) {
+			commands = append(commands, m[1])
+		}
+		for _, command := range commands {
+			if err := macshell.Check(command); err != nil {
+				t.Errorf("%s: %v\n%s", name, err, command)
+			}
+		}
 	}
 }
 

@@ -88,13 +88,11 @@ func TestSampleLog(t *testing.T) {
 	require.NoError(t, Compress(&file, bytes.NewReader(content)))
 	require.GreaterOrEqual(t, len(content), 8*file.Len())
 
-	cmd := exec.Command("zstdcat")
+	cmd := exec.Command(testplan.Program(t, "zstdcat"))
 	cmd.Stdin = &file
-	if cmd.Err == nil {
-		out, err := cmd.Output()
-		require.NoError(t, err)
-		require.True(t, bytes.Equal(content, out))
-	}
+	out, err := cmd.Output()
+	require.NoError(t, err)
+	require.True(t, bytes.Equal(content, out))
 }
 
 func TestRoundTrip(t *testing.T) {
