@@ -13,7 +13,6 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"example.com/jlq/internal/storage/batches"
 	"example.com/jlq/internal/storage/store"
 )
 
@@ -177,18 +176,6 @@ func (s *backend) lowerMaxBatch(err error, count int) bool {
 	return true
 }
 
-// checkBatches refuses an older server, which would ignore the headers of a batch, and could store part of one.
-func (b *batch) checkBatches(info *streamInfo) error {
-	if info.Config.AllowAtomicPublish || len(b.records) == 1 {
-		return nil
-	}
-	err := fmt.Errorf("stream %s does not allow atomic batches, which need nats-server 2.12 or later", b.stream)
-	if b.whole {
-		return fmt.Errorf("%w: %w", batches.ErrNotAtomic, err)
-	}
-	return err
-}
-
 // prepare chooses a condition if there is none, and checks that the stream is still the one that
 // was opened. A lane that this writer has just used needs no check, because its condition is
 // false in any other stream.
@@ -206,7 +193,7 @@ func (b *batch) prepare(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := b.checkBatches(info); err != nil {
+		if err := b.checkServer(info); err != nil {
 			return err
 		}
 		if b.exact && info.State.LastSeq > b.last {
@@ -308,6 +295,10 @@ func (b *batch) send(ctx context.Context) error {
 	if b.end != nil {
 		msg.Header.Set(jetstream.ExpectedLastSeqHeader, strconv.FormatUint(*b.end, 10))
 	}
+	// Other writes go without this header, because it takes room from a record of the largest size.
+	if b.checksWrongSubject() && !b.exact && len(part) > 1 {
+		msg.Header.Set(jetstream.ExpectedLastSubjSeqSubjHeader, b.subject+b.suffix)
+	}
 	var awaited int // the records that have asked for a reply and have none yet
 	publish := func(inbox string) error {
 		// The server may still hold part of an earlier attempt under that attempt's ID.
@@ -333,6 +324,7 @@ func (b *batch) send(ctx context.Context) error {
 			if i == 0 {
 				msg.Header.Del(writeHeader)
 				msg.Header.Del(jetstream.ExpectedLastSubjSeqHeader)
+				msg.Header.Del(jetstream.ExpectedLastSubjSeqSubjHeader)
 				msg.Header.Del(jetstream.ExpectedLastSeqHeader)
 			}
 		}

@@ -117,7 +117,7 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	case b.refused != nil:
 		return b.refused
 	}
-	if err := b.checkBatches(info); err != nil {
+	if err := b.checkServer(info); err != nil {
 		return err
 	}
 	if err := b.announce(ctx, end); err != nil {

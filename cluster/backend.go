@@ -54,6 +54,7 @@ type backend struct {
 	reads     chan struct{} // a semaphore that limits concurrent reads; a read takes an element
 	readBytes atomic.Int64  // the bytes to request in one read, adapted so that it takes a second or two
 	maxBatch  atomic.Int64  // the most records in an atomic batch
+	slowReads sync.Once     // warns that an old server needs a request for each record
 
 	timedOut   atomic.Pointer[time.Time] // when an operation last timed out
 	failedOver atomic.Pointer[time.Time] // when the connection was last moved to another server because no leader answered
@@ -152,6 +153,7 @@ func (s *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 	raise(&s.bucket.needed, uint64(info.Config.Replicas))
 	s.noteLimit(name, int(info.Config.MaxMsgSize))
 	l.created, l.replicas = info.Created, info.Config.Replicas
+	l.serverVersion.Store(info.serverVersion())
 	l.home, l.inlet = info.Domain, l.subject
 	if own := l.subjectIn(l.home); slices.Contains(info.Config.Subjects, own+".*") {
 		l.inlet = own

@@ -66,15 +66,12 @@ func (s *backend) connect(servers string) error {
 	if err != nil {
 		return explainConnect(err, s.opts.TLSCA != "" || strings.HasPrefix(servers, "tls:"))
 	}
-	var major, minor int
 	version := s.conn.ConnectedServerVersion()
 	enabled, _ := s.conn.ConnectedServerJetStream()
 	s.clustered, s.domain = s.conn.ConnectedClusterName() != "", cmp.Or(s.opts.Domain, s.conn.ConnectedDomain())
-	switch _, err = fmt.Sscanf(version, "%d.%d", &major, &minor); {
+	switch {
 	case s.opts.Domain != "": // another server may store the logs; an append checks their streams
-		err = nil
-	case err != nil || major == 2 && minor < 12:
-		// An older server ignores the headers of a batch, so it could store part of one.
+	case parseVersion(version) < versionAtomicBatches:
 		err = fmt.Errorf("the server has version %q; atomic batches need nats-server 2.12 or later", version)
 	case !enabled && !s.clustered:
 		err = errors.New("JetStream is not enabled; start the server with --jetstream, or name the JetStream domain that it is a leaf node of")

@@ -21,6 +21,7 @@ import (
 	"example.com/jlq/cluster"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
 	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -64,13 +65,18 @@ var conformance = map[string]func(*testing.T, newHost){
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	for place, nodes := range map[string]int{"local": 0, "server": 1, "cluster": 3} {
+	for place, nodes := range map[string]int{"local": 0, "server": 1, "cluster": 3, "domain-server": 1, "domain-cluster": 3} {
 		t.Run(place, func(t *testing.T) {
+			config := []string{"max_payload: 4MB"}
+			if strings.HasPrefix(place, "domain") {
+				testplan.From(t, testplan.Full)
+				config = append(config, inDomain)
+			}
 			t.Parallel()
 			dir := t.TempDir()
 			path := func(_ *testing.T, name string) string { return filepath.Join(dir, name) }
 			if nodes > 0 {
-				address := natstest.Start(t, nodes, "max_payload: 4MB").Address()
+				address := natstest.Start(t, nodes, config...).Address()
 				path = func(t *testing.T, name string) string { return connect(t, address, cluster.Options{}).Path(name) }
 			}
 			for name, test := range conformance {

@@ -1,5 +1,5 @@
 // Package cluster stores logs on a NATS JetStream cluster, which replicates them and lets
-// producers and consumers run on any host. It needs nats-server 2.12 or later.
+// producers and consumers run on any host. docs/cluster.md names the supported versions of nats-server.
 //
 // Start with [Connect], and then open a log with [Cluster.Open]:
 //

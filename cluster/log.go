@@ -40,6 +40,8 @@ type log struct {
 	// limits the number of concurrent appends.
 	appends chan lane
 
+	serverVersion atomic.Uint64 // the version of the server that last described the stream
+
 	seen atomic.Uint64 // the highest end offset seen so far
 	// seenTime is the latest message time seen in this stream, in Unix nanoseconds. A stream that replaces this one has
 	// no message older than that.
@@ -74,6 +76,7 @@ func (l *log) identify(ctx context.Context) (*streamInfo, error) {
 	if l.deleted(info.Config) {
 		return nil, errDeleted{}
 	}
+	l.serverVersion.Store(info.serverVersion())
 	raise(&l.seen, info.State.LastSeq)
 	if info.State.Msgs > 0 {
 		raise(&l.seenTime, uint64(info.State.LastTime.UnixNano()))
@@ -176,6 +179,9 @@ var errRepliesLost = errors.New("replies of the server were lost")
 // readBatch reads up to count messages after the sequence number from, from any replica. last is the
 // sequence number of the last one that the server sent. It returns errNoMessage if there are none.
 func (l *log) readBatch(ctx context.Context, stream string, from, count uint64, maxBytes int) (records [][]byte, last uint64, err error) {
+	if version := l.serverVersion.Load(); version >= versionAtomicBatches && version < versionBatchReads {
+		return l.readSingly(ctx, stream, from, count, maxBytes)
+	}
 	size := l.readBytes.Load()
 	// Headers would double the cost. The final message shows whether any record is missing. But a key
 	// stream has gaps, so it needs the header in which each reply names the one before it.

@@ -1,0 +1,94 @@
+package cluster_test
+
+import (
+	"errors"
+	"regexp"
+	"testing"
+
+	"github.com/nats-io/nats.go/jetstream"
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/cluster"
+	"example.com/jlq/internal/dev/natstest"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/partition"
+)
+
+// The tests in this file pass with every supported nats-server. '.ci/run full nats' runs them with the oldest ones.
+
+const inDomain = "jetstream {domain: hub}"
+
+func TestConditionsInDomain(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	t.Parallel()
+	servers := natstest.Start(t, 1, inDomain)
+	p := open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)
+	js := plainClient(t, servers)
+	sent, err := js.Conn().SubscribeSync("jlq.~hub.orders.0.*")
+	require.NoError(t, err)
+	require.NoError(t, js.Conn().FlushWithContext(deadline(t)))
+	fill(t, p, 0, 3)
+
+	// The network delivers that batch a second time.
+	for i := range 3 {
+		late, err := sent.NextMsgWithContext(deadline(t))
+		require.NoError(t, err)
+		late.Reply = ""
+		if i < 2 {
+			require.NoError(t, js.Conn().PublishMsg(late))
+			continue
+		}
+		_, err = js.PublishMsg(deadline(t), late)
+		require.Equal(t, jetstream.JSErrCodeStreamWrongLastSequence, as[*jetstream.APIError](t, err).ErrorCode)
+	}
+
+	// A writer has 16 lanes, so most of these appends use one that is not empty.
+	for n := 3; n < 123; n += 6 {
+		fill(t, p, n, n+3)
+		fill(t, p, n+3, n+4)
+		appendOnce(t, p, string(record(n)), records(n+4, n+6), n+4)
+	}
+	require.Equal(t, records(0, 123), contents(t, p))
+}
+
+func TestReplicatedLogInDomain(t *testing.T) {
+	testplan.From(t, testplan.Full)
+	t.Parallel()
+	servers := natstest.Start(t, 3, inDomain)
+	p := open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)
+	require.NoError(t, p.AppendAt(0, records(0, 3)...), "a mirror works with every version")
+	_, single := p.Append(record(3))
+	_, batch := p.AppendBatch(records(4, 7))
+	_, keyed := p.AppendAtomic(records(7, 10), &partition.AppendOptions{Key: "job"})
+	old := regexp.MustCompile(`^2\.12\.[0-7]$`).MatchString(plainClient(t, servers).Conn().ConnectedServerVersion())
+	if !old {
+		require.NoError(t, errors.Join(single, batch, keyed))
+		require.Equal(t, records(0, 10), contents(t, p))
+		return
+	}
+	for _, err := range []error{single, batch, keyed} {
+		require.ErrorContains(t, err, "upgrade the servers to 2.12.8")
+	}
+	require.Equal(t, records(0, 3), contents(t, p))
+}
+
+// A request for several records deadlocks nats-server 2.12.0 and 2.12.1 if an append arrives meanwhile.
+func TestReadsBesideAppends(t *testing.T) {
+	testplan.From(t, testplan.Full)
+	c, p, _ := singleLog(t, 1000)
+	reader := openReader(t, c.Path("orders"), nil)
+	appended := make(chan error, 1)
+	go func() {
+		var err error
+		for n := 1000; n < 3000 && err == nil; n++ {
+			_, err = p.Append(record(n))
+		}
+		appended <- err
+	}()
+	for done := false; !done; {
+		done = len(appended) > 0
+		got := contents(t, reader)
+		require.Equal(t, records(0, len(got)), got)
+	}
+	require.NoError(t, <-appended)
+}

@@ -1,0 +1,117 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"example.com/jlq/internal/storage/batches"
+)
+
+// These are the first versions of nats-server with a behavior that jlq relies on, as [parseVersion] returns them.
+const (
+	// An older server ignores the headers of a batch, so it could store part of one.
+	versionAtomicBatches = 2_012_000
+	// Versions 2.12.0 and 2.12.1 deadlock a stream if a write arrives while they answer a request for several messages.
+	versionBatchReads = 2_012_002
+	// In a JetStream domain, a stream stores a record under another subject than the one that it was published on. For
+	// a batch or a replicated stream, an older server looks for the expected sequence number on the published one.
+	versionDomainConditions = 2_012_008
+)
+
+// serverVersionKey is the key of a stream's metadata in which the server that describes the stream gives its version.
+// That need not be the server to which the client is connected.
+const serverVersionKey = "_nats.ver"
+
+// parseVersion converts a version such as 2.12.8 to the number 2_012_008. It returns 0 for other text.
+func parseVersion(text string) uint64 {
+	var major, minor, patch uint64
+	if _, err := fmt.Sscanf(text, "%d.%d.%d", &major, &minor, &patch); err != nil {
+		return 0
+	}
+	return major*1_000_000 + minor*1_000 + patch
+}
+
+func (info *streamInfo) serverVersion() uint64 {
+	return parseVersion(info.Config.Metadata[serverVersionKey])
+}
+
+// checksWrongSubject reports whether the server looks for the last message of a lane on a subject that is always empty.
+func (l *log) checksWrongSubject() bool {
+	return l.inlet != l.subject && l.serverVersion.Load() < versionDomainConditions
+}
+
+// checkServer refuses a batch that the server could store in part, or twice. info must be from [log.identify].
+func (b *batch) checkServer(info *streamInfo) error {
+	if !info.Config.AllowAtomicPublish && len(b.records) > 1 {
+		err := fmt.Errorf("stream %s does not allow atomic batches, which need nats-server 2.12 or later", b.stream)
+		if b.whole {
+			return fmt.Errorf("%w: %w", batches.ErrNotAtomic, err)
+		}
+		return err
+	}
+	// A header that names the right subject is enough only for one replica. While a batch is being replicated, such a
+	// server keeps that name in a buffer that it reuses, and so accepts a second batch with the same condition.
+	if b.checksWrongSubject() && info.Config.Replicas > 1 && !b.exact {
+		return fmt.Errorf("nats-server %s could store an append to a replicated log twice in the JetStream domain %q; upgrade the servers to 2.12.8 or later",
+			info.Config.Metadata[serverVersionKey], b.home)
+	}
+	return nil
+}
+
+// maxSingleReads limits the requests that [log.readSingly] has in flight, because they cannot limit the size of a reply.
+const maxSingleReads = 64
+
+// readSingly is [log.readBatch] for a server that must not be asked for several messages at once. It sends rounds of
+// requests for one message each, and stops before the first message that is missing.
+func (l *log) readSingly(ctx context.Context, stream string, from, count uint64, maxBytes int) (records [][]byte, last uint64, err error) {
+	l.slowReads.Do(func() {
+		l.opts.Logger.Warn("reads are slow, because fast ones can deadlock this version of nats-server; upgrade it to 2.12.2 or later")
+	})
+	subject, begun := l.apiPrefix()+"DIRECT.GET."+stream, time.Now()
+	last = from
+	round, size := uint64(1), 0
+	for {
+		send := func(inbox string) error {
+			for i := range round {
+				if err := l.conn.PublishRequest(subject, inbox, fmt.Appendf(nil, `{"seq":%d}`, last+1+i)); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		// The replicas share the requests, so the replies arrive in any order.
+		found, awaited := map[string][]byte{}, round
+		err := l.exchange(ctx, subject, int(round), send, func(m *nats.Msg) (done bool, _ error) {
+			// The server adds its header after those of the message. A reply without a message has none.
+			if sequences := m.Header.Values(jetstream.SequenceHeader); len(sequences) > 0 {
+				found[sequences[len(sequences)-1]] = m.Data
+			}
+			awaited--
+			return awaited == 0, nil
+		})
+		if err != nil {
+			return nil, 0, err
+		}
+		for range round {
+			data, ok := found[strconv.FormatUint(last+1, 10)]
+			if !ok && len(records) == 0 {
+				return nil, 0, errNoMessage
+			} else if !ok {
+				return records, last, nil
+			}
+			records = append(records, data)
+			size += len(data)
+			last++
+		}
+		average := size/len(records) + 1
+		round = min(count-(last-from), uint64(firstReadBytes/average+1), maxSingleReads)
+		if round == 0 || size >= maxBytes || time.Since(begun) > beat/2 {
+			return records, last, nil
+		}
+	}
+}
