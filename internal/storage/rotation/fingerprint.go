@@ -30,6 +30,10 @@ type Fingerprint struct {
 	// Empty reports that the file had no line yet. Head then describes the file that had most recently been rotated
 	// away, if there was one.
 	Empty bool `json:"empty,omitempty"`
+
+	// Name is the file's name without the extension of a compression format. It is set only in a dated log, whose files
+	// are never renamed.
+	Name string `json:"name,omitempty"`
 }
 
 // priorFiles summarizes some rotated files by their latest modification time. It also identifies
@@ -147,7 +151,9 @@ func (l *listing) fingerprint(s *Sibling) Fingerprint {
 			b.Inode, b.Head, b.HeadBytes = o.Info.Ino, position.Check(o.head()), len(o.head())
 		}
 	}
-	if s != l.current {
+	if isDated(l.path) {
+		m.Name = plainName(s.name())
+	} else if s != l.current {
 		// Keep the modification time stored for the older files below that of s, even if one of them was written to
 		// later.
 		b.Modified = min(b.Modified, m.Modified-1)

@@ -81,7 +81,7 @@ func (w *Walker) openLeft(l *listing) (err error) {
 	switch {
 	case s == nil, s == l.current, s.Info.Same(w.file.opened): // The previous file is gone.
 	case s.Compressed && s.modified() <= left.Modified: // The previous file has not grown.
-	case left.sameInode(s) || !left.Empty && !left.mayBeHeader(s):
+	case left.sameInode(s) || left.Name != "" || !left.Empty && !left.mayBeHeader(s):
 		left.file, err = openFile(w.fsys, w.path, s, l.fingerprint(s), left.Size)
 	case !w.file.State().Fingerprint.matches(s) && len(s.read(left.Size, 1)) > 0:
 		w.notify(doubtf("%s: %s begins like the previous file, and is longer; if they are the same file, its other lines were missed", w.path, s.name()))

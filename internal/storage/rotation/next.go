@@ -153,7 +153,7 @@ func (w *Walker) Leave(next *Successor, size int64) Position {
 func (w *Walker) Peek() (*Successor, error) {
 	f := w.file
 	f.mu.Lock()
-	next, err := w.watch.peek(f)
+	next, err := w.watch.peek(f, w.left.Left)
 	notices := f.notices
 	f.notices = nil
 	f.mu.Unlock()
@@ -161,7 +161,7 @@ func (w *Walker) Peek() (*Successor, error) {
 	return next, err
 }
 
-func (w *watch) peek(f *File) (*Successor, error) {
+func (w *watch) peek(f *File, left Left) (*Successor, error) {
 	now := time.Now()
 	paused := now.Sub(w.checked) > maxUnwatched
 	w.checked = now
@@ -193,6 +193,9 @@ func (w *watch) peek(f *File) (*Successor, error) {
 	}
 	if closed && !missing || w.next == nil && current.Size > 0 || now.Sub(w.listed) >= time.Second {
 		err := examine(f.fsys, f.path, func(l *listing) (err error) {
+			if warning := l.writtenBehind(&f.state.Fingerprint, left); warning != nil {
+				f.notices = append(f.notices, warning)
+			}
 			w.next, err = w.successor(f, info, l)
 			return cmp.Or(l.moved(), err)
 		})
@@ -209,7 +212,8 @@ func (w *watch) peek(f *File) (*Successor, error) {
 	next := *w.next
 	// If the successor was rotated too, do not wait for late writes, because unread files could be deleted
 	// meanwhile.
-	next.Settled = w.quiet(info, now) || closed || next.Path != f.path
+	overtaken := next.Path != f.path && !isDated(f.path)
+	next.Settled = w.quiet(info, now) || closed || overtaken
 	return &next, nil
 }
 
@@ -232,7 +236,7 @@ func (w *watch) quiet(old vfs.Info, now time.Time) bool {
 func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error) {
 	state := &f.state
 	r := l.route(readPoint{state.Fingerprint, func(s *Sibling) Fit {
-		if state.Rewritten || s != l.current && len(s.read(info.Size-state.Hole, 1)) > 0 {
+		if state.Rewritten || s != l.current && !s.Info.Same(info) && len(s.read(info.Size-state.Hole, 1)) > 0 {
 			return Differs // f has lost its content, or s is longer than f and so is no copy of it.
 		}
 		return f.fit(s)
@@ -254,7 +258,8 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 		return nil, nil
 	}
 	next.fingerprint = l.fingerprint(next.Sibling)
-	next.Rotated = !state.Rewritten && (r.rotated || state.Fingerprint.Empty || state.Name != f.path || r.at == nil && f.movedAway(info))
+	renamed := state.Name != f.path && !isDated(f.path)
+	next.Rotated = !state.Rewritten && (r.rotated || state.Fingerprint.Empty || renamed || r.at == nil && f.movedAway(info))
 	unwatched := w.mayHaveMissed || w.other != nil && l.current != nil && !w.other.Same(l.current.Info)
 	switch {
 	case state.Rewritten:

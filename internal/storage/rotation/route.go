@@ -60,6 +60,9 @@ type route struct {
 //     may have been restored from a copy. It is read from its start, with a warning of repeats. If the
 //     log has no other rotated file, only an edit or a next file without further lines causes the warning.
 func (l *listing) route(p readPoint) (r route) {
+	if isDated(l.path) {
+		return l.routeByName(p)
+	}
 	descending, doubt := l.orient(p)
 	l = l.withoutBystanders(p.Fingerprint)
 	var versions []*Sibling

@@ -39,6 +39,12 @@ func parseName(base, name string) (s Sibling, ok bool) {
 	if ext := filepath.Ext(name); compress.IsExt(ext) {
 		s.Compressed, name = true, strings.TrimSuffix(name, ext)
 	}
+	if isDated(base) {
+		var log string
+		log, s.tag = cutDate(name)
+		s.series = dateMark
+		return s, log == base
+	}
 	tag, ok := strings.CutPrefix(name, base)
 	if ext := filepath.Ext(base); !ok && strings.HasSuffix(name, ext) {
 		s.infix = true

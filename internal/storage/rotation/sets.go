@@ -12,6 +12,18 @@ import (
 // file is grouped under it. A compressed file is listed after the uncompressed file of the same name, and [Copies]
 // tells whether both hold the same records.
 func Sets(names []string, apart func(name string) bool) map[string][]string {
+	return divide(names, apart, false)
+}
+
+// Sequences is like [Sets], but also joins the files that a [Walker] reads in sequence although they may be separate logs.
+// Those are files such as worker.1.log beside worker.log, and the files of a dated log, which are listed under the name
+// that [Dated] returns.
+func Sequences(names []string) map[string][]string {
+	return divide(names, func(string) bool { return false }, true)
+}
+
+// divide implements [Sequences] if loosely is set, and otherwise [Sets].
+func divide(names []string, apart func(name string) bool, loosely bool) map[string][]string {
 	exists := func(name string) bool { _, ok := slices.BinarySearch(names, name); return ok }
 	sets, rotated := map[string][]string{}, map[string][]Sibling{}
 	archives := map[string][]string{} // the compressed files, by the name of their uncompressed form
@@ -20,7 +32,7 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 		for i := strings.LastIndexAny(plain, "._-"); i > 0; i = strings.LastIndexAny(plain[:i], "._-") {
 			for _, try := range []string{plain[:i] + filepath.Ext(plain), plain[:i]} {
 				found, ok := parseName(try, name)
-				if !ok || found.infix && found.number() >= 0 { // worker.1.log may be another log that is written beside worker.log.
+				if !ok || found.infix && found.number() >= 0 && !(loosely && exists(try)) {
 					continue
 				}
 				// Prefer a log name that exists as a file. Otherwise require a date, or a number after a name with an
@@ -29,6 +41,10 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 					base, s = try, found
 				}
 			}
+		}
+		if dated := Dated(name); loosely && dated != "" && dated != name && (!exists(base) || Dated(base) == dated) {
+			base = dated
+			s, _ = parseName(dated, name)
 		}
 		s.Path = name
 		if base == "" || apart(base) || apart(name) || apart(plain) {
@@ -45,7 +61,7 @@ func Sets(names []string, apart func(name string) bool) map[string][]string {
 			log := base
 			// List s under its own name if it may not be a rotated file. Otherwise use base, even if s is the only file,
 			// so that the log's name does not change at the next rotation.
-			if s.stray || len(set) == 1 && !exists(base) && !hasExtension(base) {
+			if s.stray || len(set) == 1 && !exists(base) && !hasExtension(base) && !isDated(base) {
 				log = s.Path
 			}
 			sets[log] = slices.Concat([]string{s.Path}, archives[s.Path], sets[log])

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"example.com/jlq/internal/base/vfs"
@@ -91,6 +92,35 @@ func Siblings(fsys vfs.FS, path string) (set []Sibling, err error) {
 	return set, err
 }
 
+// FilesFrom returns the paths of the files of the log at path, in the order in which a [Walker] reads them. It omits
+// backups, and the files that are older than all of the named ones.
+func FilesFrom(fsys vfs.FS, path string, named []string) (paths []string, err error) {
+	wanted := map[string]bool{}
+	for _, name := range named {
+		wanted[plainName(filepath.Base(name))] = true
+	}
+	err = examine(fsys, path, func(l *listing) error {
+		paths = nil
+		files := l.files
+		if !isDated(path) {
+			files = l.distinct(files)
+		}
+		for _, s := range files {
+			if paths != nil || wanted[plainName(s.name())] {
+				paths = append(paths, s.Path)
+			}
+		}
+		if l.current != nil {
+			paths = append(paths, path)
+		}
+		return l.moved()
+	})
+	if err == nil && paths == nil {
+		err = &fs.PathError{Op: "stat", Path: path, Err: syscall.ENOENT}
+	}
+	return paths, err
+}
+
 // list returns the files that are named like rotated files of path. If that is a symbolic link, they
 // include those of its target.
 func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
@@ -109,6 +139,7 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 			return nil, err
 		}
 		for _, name := range names {
+			name = respell(name, filepath.Base(path))
 			s, ok := parseName(filepath.Base(path), name)
 			if !ok {
 				continue
@@ -128,6 +159,24 @@ func list(fsys vfs.FS, path string) (all []*Sibling, err error) {
 		}
 	}
 	return all, nil
+}
+
+// respell gives the stem and the extension in name the case that they have in base, the name of a log. If the file system
+// ignores case, the result names the same file, and so App.log finds app.log.1. Otherwise it names no file, or one that
+// the directory lists anyway.
+func respell(name, base string) string {
+	ext := filepath.Ext(base)
+	stem, _, _ := strings.Cut(strings.TrimSuffix(base, ext), dateMark)
+	if len(name) < len(stem) || !strings.EqualFold(name[:len(stem)], stem) {
+		return name
+	}
+	rest := name[len(stem):]
+	for i := range len(rest) - len(ext) + 1 {
+		if strings.EqualFold(rest[i:i+len(ext)], ext) {
+			return stem + rest[:i] + ext + rest[i+len(ext):]
+		}
+	}
+	return stem + rest
 }
 
 // describe returns the file at path, with its first bytes already read.
@@ -160,7 +209,7 @@ func findInode(fsys vfs.FS, path string, inode uint64) *Sibling {
 		return nil // Treat the file as not found. A caller that needs it reports that.
 	}
 	for _, name := range names {
-		if suffix, ok := strings.CutPrefix(name, base); ok && (suffix == "" || slices.Contains(backupSuffixes, suffix)) {
+		if suffix, ok := strings.CutPrefix(respell(name, base), base); ok && (suffix == "" || slices.Contains(backupSuffixes, suffix)) {
 			continue
 		}
 		s := &Sibling{Path: filepath.Join(dir, name)}

@@ -1,6 +1,8 @@
 package rotation
 
 import (
+	"io/fs"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -9,6 +11,30 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 )
+
+// caseless is a file system that ignores case. Its files have names in lower case.
+type caseless struct{ vfs.FS }
+
+func (c caseless) Stat(name string) (vfs.Info, error)  { return c.FS.Stat(strings.ToLower(name)) }
+func (c caseless) Lstat(name string) (vfs.Info, error) { return c.FS.Lstat(strings.ToLower(name)) }
+func (c caseless) Open(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	return c.FS.Open(strings.ToLower(name), flag, perm)
+}
+
+func TestSiblingsInAnotherCase(t *testing.T) {
+	mem := vfstest.NewMem()
+	for _, name := range []string{"app.log", "app.log.1", "app-2026-03-01.log"} {
+		require.NoError(t, vfs.ReplaceFile(mem, name, nil, 0o600))
+	}
+	for _, log := range []string{"App.log", "app.LOG"} {
+		set, err := Siblings(caseless{mem}, log)
+		require.NoError(t, err)
+		require.Len(t, set, 2)
+		set, err = Siblings(mem, log)
+		require.NoError(t, err)
+		require.Empty(t, set)
+	}
+}
 
 func TestSiblings(t *testing.T) {
 	others := []string{

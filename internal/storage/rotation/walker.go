@@ -91,8 +91,8 @@ func newWalker(f *File, opts Options) *Walker {
 
 // Resume opens the file of the log at path that holds p. If that file was rotated and deleted, it sends a notice and
 // opens the oldest later one. The error matches [ErrReplaced] if the log was rewritten and no rotated copy holds p, and
-// fs.ErrNotExist if there is no file to read. path itself need not exist if p is in a rotated file. If all files of the
-// log have a date in their names, path must be the name without the date.
+// fs.ErrNotExist if there is no file to read. path itself need not exist if p is in a rotated file. It may also name a
+// dated log, as [Dated] does.
 func Resume(fsys vfs.FS, path string, p Position, opts Options) (w *Walker, err error) {
 	err = examine(fsys, path, func(l *listing) (err error) {
 		w, err = resume(fsys, l, p, opts)
@@ -132,7 +132,10 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 	if err := cmp.Or(l.moved(), r.err); err != nil {
 		return nil, err
 	}
+	behind := l.writtenBehind(&p.Fingerprint, p.Left)
 	switch {
+	case s == nil && p.Name != "":
+		return nil, fmt.Errorf("%s: %s, which was last read, is gone, and no later file exists yet: %w", l.path, p.Name, syscall.ENOENT)
 	case s == nil:
 		return nil, &fs.PathError{Op: "stat", Path: l.path, Err: syscall.ENOENT}
 	case r.at != nil:
@@ -166,7 +169,7 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 			return nil, errors.Join(err, w.Close())
 		}
 	}
-	w.notify(r.lost, r.doubt)
+	w.notify(behind, r.lost, r.doubt)
 	return w, nil
 }
 
