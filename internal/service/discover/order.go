@@ -2,12 +2,67 @@ package discover
 
 import (
 	"cmp"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"example.com/jlq/internal/storage/rotation"
 )
 
 const digits = "0123456789"
+
+// OldestFirst reorders paths in place, so that the files of each rotated log are in the order in which a [Search] lists
+// them. All other paths keep their places.
+func OldestFirst(paths []string) {
+	oldestFirst(paths, func(path string) *File { return Examine(path, true, nil, Options{datasets: true}) })
+}
+
+// oldestFirst implements [OldestFirst]. examine describes the file at a path, or returns nil if that must keep its place.
+func oldestFirst(paths []string, examine func(path string) *File) {
+	places := map[string]map[string]int{} // the index of each path, by directory and name
+	for i, path := range paths {
+		dir, name := filepath.Split(path)
+		if places[dir] == nil {
+			places[dir] = map[string]int{}
+		}
+		places[dir][name] = i
+	}
+	for dir, place := range places {
+		for log, names := range rotation.Sequences(slices.Sorted(maps.Keys(place))) {
+			if len(names) == 1 {
+				continue
+			}
+			var files []*File
+			var slots []int
+			for _, name := range names {
+				if f := examine(dir + name); f != nil && f.Info != nil && !f.Info.IsDir() {
+					files, slots = append(files, f), append(slots, place[name])
+				}
+			}
+			switch n := len(files); {
+			case n > 0 && files[n-1].Path == dir+log:
+				sortByFirstRecord(files[:n-1])
+			case slices.ContainsFunc(files, (*File).isShard):
+				slices.SortStableFunc(files, func(a, b *File) int { return compareNaturally(a.Path, b.Path) })
+			default:
+				sortByFirstRecord(files)
+			}
+			slices.Sort(slots)
+			for i, f := range files {
+				paths[slots[i]] = f.Path
+			}
+		}
+	}
+}
+
+// sortByFirstRecord sorts rotated files by the times of their first records, if all have one. The names alone can
+// mislead, because some programs number their files upward.
+func sortByFirstRecord(files []*File) {
+	if !slices.ContainsFunc(files, func(f *File) bool { return f.began.IsZero() }) {
+		slices.SortStableFunc(files, func(a, b *File) int { return a.began.Compare(b.began) })
+	}
+}
 
 // sortNaturally orders logs, and the shards within each, by the numbers in their names.
 func sortNaturally(logs []*Log) {

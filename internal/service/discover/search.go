@@ -56,6 +56,7 @@ func NewSearch(paths []string, input frame.Kind, follow bool, notify func(*notic
 	if err != nil {
 		return nil, err
 	}
+	files := map[string]*File{}
 	for _, log := range s.logs {
 		if log.Whole {
 			s.Paths = append(s.Paths, log.Path)
@@ -63,11 +64,13 @@ func NewSearch(paths []string, input frame.Kind, follow bool, notify func(*notic
 		for _, f := range log.Files {
 			if !f.isArchivedCopy() {
 				s.Paths = append(s.Paths, f.Path)
+				files[f.Path] = f
 				s.inSet[f.Path] = len(log.Files) > 1 || f.Path != log.Path
 				s.rotated[f.Path] = f.Path != log.Path && log.current() != nil
 			}
 		}
 	}
+	oldestFirst(s.Paths, func(path string) *File { return files[path] })
 	return s, nil
 }
 

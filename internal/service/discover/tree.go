@@ -236,11 +236,7 @@ func (t *Tree) findOnce(f *folder, name string) (*Log, error) {
 			log.Others = append(log.Others, file)
 		}
 	}
-	// Some programs number their files upward.
-	rotated := log.Files[:max(len(log.Files)-1, 0)]
-	if !slices.ContainsFunc(rotated, func(f *File) bool { return f.began.IsZero() }) {
-		slices.SortStableFunc(rotated, func(a, b *File) int { return a.began.Compare(b.began) })
-	}
+	sortByFirstRecord(log.Files[:max(len(log.Files)-1, 0)])
 	return log, nil
 }
 
