@@ -90,7 +90,7 @@ func (r *run) resumeCursor() (err error) {
 	s, saved := r.source, *r.Cursor
 	switch {
 	case s.members != nil:
-		return errors.New("a cursor belongs to one log; name one, and of a rotated set only the current file")
+		return errors.New("a cursor belongs to one log; name one, or only the files of one rotated set")
 	case s.streamed && !s.grows():
 		return fmt.Errorf("%s: a cursor cannot continue in a pipe or a compressed file; of a rotated set, name the current file", s.path)
 	case saved.text != "" && saved.inFile() != s.plain:
@@ -128,15 +128,16 @@ func (r *run) resumeCursor() (err error) {
 	return nil
 }
 
-// firstOffsets returns the offset of the first result of q in each partition that has one. It discards all events,
+// firstOffsets returns the offset of the first result of q in each log of s that has one. It discards all events,
 // because the main query reads those records again and reports their problems.
-func (r *run) firstOffsets(q Query) (map[int]uint64, error) {
+func (r *run) firstOffsets(s *Source, q Query) (map[logKey]uint64, error) {
 	q.Cursor, q.Follow, q.OptionalOffsets = nil, false, false
 	q.Notify = func(Event) {}
-	first := map[int]uint64{}
-	_, err := r.source.Run(r.ctx, &q, func(rec *Record) error {
-		if _, found := first[rec.ID.Partition]; !found {
-			first[rec.ID.Partition] = rec.ID.Offset
+	first := map[logKey]uint64{}
+	_, err := s.Run(r.ctx, &q, func(rec *Record) error {
+		log := logKey{rec.Source, rec.ID.Partition}
+		if _, found := first[log]; !found {
+			first[log] = rec.ID.Offset
 		}
 		return nil
 	})

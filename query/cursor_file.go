@@ -25,7 +25,7 @@ const fileCursorPrefix = "file:"
 
 // fileCursor is the content of a Cursor in a plain file.
 type fileCursor struct {
-	Log    string            `json:"log"` // the base name of the current file
+	Log    string            `json:"log"` // the base name of the current file, or of a dated log
 	File   rotation.Position `json:"file"`
 	Offset uint64            `json:"offset"` // the offset of the next record in the file that File identifies
 
@@ -78,16 +78,22 @@ type lineEnd struct {
 func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	p := &fileProgress{growingFile: growingFile{run: r, path: r.source.path}, tracker: t}
 	var from fileCursor
-	if saved.text != "" {
+	switch {
+	case saved.text != "":
 		from, err = saved.file()
-	} else {
-		p.skip.Offset, err = r.startInFile()
+		p.path = r.source.continuedLog(&from)
+	case r.source.rotated != nil:
+		from.File, p.skip.Offset, err = r.startInSet()
+	default:
+		_, p.skip.Offset, err = r.startInFiles(r.source)
 	}
 	if err != nil {
 		return nil, err
 	}
 	p.atEnd = p.endOfFile
-	if err := p.open(from.File, rotation.Options{Whole: true}); err != nil {
+	// If the command saves no cursor, it goes on in a truncated file as any follower does.
+	restart := r.source.rotated != nil && r.frontEnd.checkpoint == nil
+	if err := p.open(from.File, rotation.Options{Whole: true, Restart: restart}); err != nil {
 		return nil, err
 	}
 	// If the cursor was saved under another log name, accept it only if the very file that it identifies is found
@@ -107,31 +113,36 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	return p, nil
 }
 
-// startInFile returns the offset in a plain file at which a query with the zero Cursor starts. Query.Range or
-// Query.Take determines that offset.
-func (r *run) startInFile() (uint64, error) {
+// startInFiles returns where a query with the zero Cursor starts in s, which is a plain file or a union of them. member
+// is the index of the file. Query.Range or Query.Take determines the start.
+func (r *run) startInFiles(s *Source) (member int, offset uint64, err error) {
 	q, from := r.Query, r.Range.From
+	q.Order = BySource
 	if q.Take.kind != takeLast {
 		if from.Kind == AtStart {
-			return 0, nil
+			return 0, 0, nil
 		}
 		q = Query{Range: r.Range, Times: r.Times, Take: First(1)}
 	}
-	end, err := r.source.Count(r.ctx, &Query{Notify: func(Event) {}})
+	files := s.sources()
+	last := len(files) - 1
+	end, err := files[last].Count(r.ctx, &Query{Notify: func(Event) {}})
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	if from.Kind == AtOffset && from.N > end {
-		return 0, beyondEnd(r.source.path, from.N, end)
+	if from.Kind == AtOffset && from.N > end && last == 0 {
+		return 0, 0, beyondEnd(s.path, from.N, end)
 	}
-	first, err := r.firstOffsets(q)
+	first, err := r.firstOffsets(s, q)
 	if r.Follow && errors.Is(err, reader.ErrNoTime) {
 		err = nil // A file without timestamps is no error when it is followed, because later records may have them.
 	}
-	if offset, found := first[r.source.log.ID.Partition]; found {
-		return offset, err
+	for member, file := range files {
+		if offset, found := first[logKey{member, file.log.ID.Partition}]; found {
+			return member, offset, err
+		}
 	}
-	return end, err
+	return last, end, err
 }
 
 // after returns the boundary that follows a record. The result may refer to the record's data.

@@ -103,9 +103,9 @@ func (r *run) startPositions() (position.Set, error) {
 	if r.Take.kind != takeLast {
 		return start, nil
 	}
-	first, err := r.firstOffsets(r.Query)
-	for n, offset := range first {
-		start[n] = position.Position{Offset: offset}
+	first, err := r.firstOffsets(r.source, r.Query)
+	for log, offset := range first {
+		start[log.partition] = position.Position{Offset: offset}
 	}
 	return start, err
 }

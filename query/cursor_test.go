@@ -235,9 +235,12 @@ func TestCursorStopsAtTheEndThatItFound(t *testing.T) {
 
 func TestGoldenCursor(t *testing.T) {
 	dir := testplan.Path("testdata/cursor-v1")
-	for _, name := range []string{"lines.txt", "prefixed.txt"} {
+	for name, log := range map[string]string{
+		"lines.txt": "lines.txt", "prefixed.txt": "prefixed.txt",
+		"daily": "daily-2026-03-02.txt", "daily-2026-03-01.txt": "daily-2026-03-02.txt",
+	} {
 		saved := must(ParseCursor(strings.TrimSpace(string(must(os.ReadFile(filepath.Join(dir, name+".cursor")))))))
-		numbers, _, _, err := (&growingLog{t: t, path: filepath.Join(dir, name)}).read(saved, Query{}, 0)
+		numbers, _, _, err := (&growingLog{t: t, path: filepath.Join(dir, log)}).read(saved, Query{}, 0)
 		require.NoError(t, err)
 		require.Equal(t, []int{2, 3}, numbers, name)
 	}

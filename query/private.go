@@ -54,6 +54,13 @@ func (q *privateQuery) DeferGroups() { q.frontEnd.defersGroups = true }
 // SetPartition sets the partition number that s, a single file, has in record IDs and in Query.Spans.
 func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
 
+// RotatedSet returns a source for all files of the rotated or dated log at path, which need not exist. A query with the
+// zero Cursor starts no earlier than the oldest of the named files. Every query of the source has the limits of one with
+// Query.Cursor, except that it may have Query.Context.
+func (*privateQuery) RotatedSet(path string, named []string, opts *Options) *Source {
+	return &Source{path: path, opts: new(*opts), plain: true, streamed: true, rotated: &rotatedSet{named}}
+}
+
 // SetOnMismatch overrides what Query.OnBad implies for checksum mismatches. With reader.MismatchFail, even a count
 // without a filter reads the records.
 func (q *privateQuery) SetOnMismatch(policy reader.MismatchPolicy) { q.frontEnd.onMismatch = policy }

@@ -168,6 +168,9 @@ func (r *run) open(ctx context.Context, s *Source) error {
 	if r.frontEnd.feed != nil {
 		s = s.extensible()
 	}
+	if s.rotated != nil {
+		r.Cursor = cmp.Or(r.Cursor, &Cursor{})
+	}
 	path := s.path
 	s, err := s.narrow(r.Range)
 	if err != nil {

@@ -62,6 +62,10 @@ type Source struct {
 	plain   bool         // the log, or any member, is a plain file or a stream
 	format  frame.Format // the compression and framing of a regular file
 
+	// rotated is set if the source is all files of the log at path, which need not exist. Only a cursor can read such a
+	// source, so it counts as a stream.
+	rotated *rotatedSet
+
 	origins *originFile // each record's Origin, in a temporary copy of a stream; nil for any other source
 
 	streamed bool         // the source, or any member, can only be read from its start

@@ -89,7 +89,7 @@ func (s *Source) formatOf(file io.ReaderAt, size int64) (frame.Format, error) {
 	case f.Plain() && f.Maybe == frame.Auto:
 	case s.opts.KeepPrefixes && (f.Kind == frame.Prefixed || f.Kind == frame.CRI):
 		f.Kind = frame.Lines
-	case s.log.Log.Info().HasIndex:
+	case s.log.Log != nil && s.log.Log.Info().HasIndex:
 		// The file has an index of its stored lines, so read those as the records, whatever was detected.
 		f.Kind, f.Maybe, f.Binary = frame.Lines, frame.Auto, ""
 	}
@@ -100,7 +100,9 @@ func (s *Source) formatOf(file io.ReaderAt, size int64) (frame.Format, error) {
 func (s *Source) Streamed() bool { return s.streamed }
 
 // pipe reports whether s is a stream that can be read only once, and may block.
-func (s *Source) pipe() bool { return s.streamed && s.members == nil && s.log.Log == nil }
+func (s *Source) pipe() bool {
+	return s.streamed && s.members == nil && s.log.Log == nil && s.rotated == nil
+}
 
 // grows reports whether s is a stream that can be followed past its current end.
 func (s *Source) grows() bool { return s.streamed && !s.pipe() && s.format.Compression == "" }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +17,7 @@ import (
 )
 
 const cursorHelp = `--cursor-file FILE continues after the last record that an earlier run wrote out, and saves
-the new place in FILE. It works on a partition, a topic, or the current file of a rotated set,
+the new place in FILE. It works on a partition, a topic, or a rotated set such as app-*.log,
 and needs no write access to the log. -o, --since and tail's -n apply only if FILE is missing
 or empty. If the log was replaced, truncated or restored to an earlier state, the command prints
 nothing and exits with code 4. Trimmed records and expired files give a warning. The last line
@@ -76,6 +77,8 @@ func (s *source) printFromCursor(ctx context.Context, path string, q *query.Quer
 		err = failed
 	case failed != nil:
 		err = errors.Join(err, failed)
+	case errors.Is(err, fs.ErrNotExist):
+		err = noLog(s.path, err)
 	case errors.Is(err, reader.ErrDiverged):
 		err = &codeError{exitInvalid, &usageError{err, fmt.Sprintf(
 			"put the earlier log back, or run 'rm %s' to start again; -o or --since then selects the start", human.ShellPath(file.Path))}}

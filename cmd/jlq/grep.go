@@ -94,7 +94,7 @@ func (c *grepCommand) run(cmd *cobra.Command, logs []string) error {
 	if positional {
 		c.patterns, logs = logs[:1], logs[1:]
 	}
-	if logs = c.orStdin(logs); len(logs) == 0 || !positional && !given {
+	if logs = expandWildcards(c.orStdin(logs)); len(logs) == 0 || !positional && !given {
 		return &usageError{errors.New("grep: expected a PATTERN and a LOG, or -e PATTERN and a LOG"), seeHelp(cmd)}
 	}
 	patterns, err := query.CompileGrep(c.patterns, &c.options)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,7 +22,7 @@ import (
 // queryLogs opens the logs, or stdin if there are none, and calls do, which runs q. It reports
 // the events of the query on stderr. streaming is true if do prints results as it finds them.
 func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming bool, do func(*source) error) error {
-	s, err := a.openSelected(withoutOwnFiles(a.orStdin(logs)), f, q)
+	s, err := a.openSelected(a.orStdin(logs), f, q)
 	if err != nil {
 		return err
 	}
@@ -55,9 +56,19 @@ func (a *app) queryLogs(logs []string, f *selectFlags, q *query.Query, streaming
 	return s.finish(err)
 }
 
-// openSelected opens the logs of q, which with --recursive are those beneath paths.
-func (a *app) openSelected(paths []string, f *selectFlags, q *query.Query) (*source, error) {
+// openSelected opens the logs of q, which with --recursive are those beneath args.
+func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*source, error) {
+	paths := withoutOwnFiles(expandWildcards(args))
 	if !f.recursive {
+		wildcard := slices.IndexFunc(args, isWildcard)
+		if q.Cursor != nil || q.Follow && wildcard >= 0 {
+			if s := a.openRotatedSet(args, f.readFlags, q); s != nil {
+				return s, nil
+			}
+		}
+		if q.Follow && wildcard >= 0 && !slices.Contains(paths, args[wildcard]) {
+			a.report("%s: following only the logs that match now; for new ones, use --recursive with their directory", args[wildcard])
+		}
 		return a.openAll(a.withoutCopies(paths), q.Range.Partition, f.readFlags)
 	}
 	found, err := a.findLogs(paths, f.readFlags, q.Follow)
@@ -110,6 +121,7 @@ func (a *app) printQuery(cmd *cobra.Command, f *printFlags, lineNumbers bool) (*
 		q.Take = query.First(uint64(f.limit))
 	}
 	if f.cursorFile != "" { // a pager would take records that nobody reads
+		q.Cursor = new(query.Cursor)
 		return q, p, f.checkCursor(cmd)
 	}
 	a.out.Paginate(f.pager)

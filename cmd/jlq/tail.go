@@ -51,7 +51,7 @@ An interrupt ends -f with exit code 130. --idle-timeout and -e end it with exit 
 
 For a stream, tail reads to the end and holds N records in memory. With -f, it prints every
 record of a pipe as it arrives. New records of several LOGs are printed in order of arrival.
-Follow only the current file of a rotated set: each rotation replaces the others.
+To follow a rotated set, name only its current file, or quote a wildcard: 'app-*.log'.
 With --recursive, -f also prints each new log from its first record.`,
 		Example: `  jlq tail -n 3 orders
   jlq tail -f app.jsonl
@@ -118,7 +118,11 @@ func (c *tailCommand) awaitLog(ctx context.Context, path string) error {
 	}
 	hasFiles := store.Resolve(nil, path).Can(store.Segments)
 	for first := true; ; first = false {
-		if !hasFiles {
+		if isWildcard(path) {
+			if len(filesOfSet(path)) > 0 {
+				return nil
+			}
+		} else if !hasFiles {
 			log, err := query.Open(path, nil)
 			if err == nil {
 				return log.Close()

@@ -1,18 +1,128 @@
 package main
 
 import (
+	"cmp"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/storage/rotation"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/query"
 )
 
 // The shell expands a pattern such as app.log*, so any list of several LOGs may come from one.
+
+// isWildcard reports whether a LOG is a pattern that no shell has expanded. A name that exists is never a pattern.
+func isWildcard(arg string) bool { return strings.ContainsAny(arg, "*?[") && !exists(arg) }
+
+// expandWildcards replaces each wildcard by its matches, with the files of a rotated set oldest first. A wildcard without
+// a match stays, so that the command reports it as a missing log.
+func expandWildcards(args []string) (paths []string) {
+	for _, arg := range args {
+		matches := []string{arg}
+		if isWildcard(arg) {
+			if found := glob(arg); len(found) > 0 {
+				matches = found
+				discover.OldestFirst(matches)
+			}
+		}
+		paths = append(paths, matches...)
+	}
+	return paths
+}
+
+// glob returns the sorted paths that match pattern. Unlike filepath.Glob, it takes each part of the path that exists
+// literally, and a wildcard does not match a leading dot.
+func glob(pattern string) (matches []string) {
+	dir, base := filepath.Split(pattern)
+	dirs := []string{dir}
+	if parent := strings.TrimRight(dir, "/"+string(filepath.Separator)); parent != filepath.VolumeName(dir) && isWildcard(parent) {
+		dirs = glob(parent)
+		for i := range dirs {
+			dirs[i] += dir[len(parent):]
+		}
+	}
+	for _, dir := range dirs {
+		if exists(dir + base) {
+			matches = append(matches, dir+base)
+			continue
+		}
+		entries, _ := os.ReadDir(cmp.Or(dir, ".")) // As in a shell, what cannot be listed has no matches.
+		for _, entry := range entries {
+			hidden := strings.HasPrefix(entry.Name(), ".") && !strings.HasPrefix(base, ".")
+			if ok, _ := filepath.Match(base, entry.Name()); ok && !hidden { // A malformed pattern has no matches either.
+				matches = append(matches, dir+entry.Name())
+			}
+		}
+	}
+	return matches
+}
+
+// filesOfSet returns the files that a LOG names for a cursor or a follower. The wildcard app-*.log also stands for
+// app-2026-03-01.log.gz and app-2026-03-01.log.1, because at times a logger has only such files.
+func filesOfSet(arg string) []string {
+	if !isWildcard(arg) {
+		return []string{arg}
+	}
+	files := glob(arg)
+	for _, path := range glob(arg + ".*") {
+		ext := filepath.Ext(path)
+		if rotation.Dated(filepath.Base(path)) != "" && (compress.IsExt(ext) || strings.Trim(ext, ".0123456789") == "") {
+			files = append(files, path)
+		}
+	}
+	return files
+}
+
+// openRotatedSet returns a source that reads from file to file, if args name several files of one rotated set, a
+// wildcard for files with dates, or a current file that a rotation has not yet created again. Otherwise it returns nil.
+func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source {
+	var paths, names []string
+	for _, arg := range args {
+		paths = append(paths, filesOfSet(arg)...)
+	}
+	paths = withoutOwnFiles(paths)
+	if len(paths) == 0 || slices.Contains(paths, stdinArg) {
+		return nil
+	}
+	dir, _ := filepath.Split(paths[0])
+	for _, path := range paths {
+		in, name := filepath.Split(path)
+		if info, err := os.Stat(path); in != dir || len(paths) > 1 && err != nil || err == nil && !info.Mode().IsRegular() {
+			return nil
+		}
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	logs := slices.Collect(maps.Keys(rotation.Sequences(names)))
+	log := dir + logs[0]
+	switch only := paths[0]; {
+	case len(logs) > 1:
+		return nil
+	case len(names) > 1:
+	case !exists(only):
+		log = only
+		if older, err := rotation.Siblings(vfs.OS, log); err != nil || len(older) == 0 {
+			return nil // The attempt to open the file reports that it is missing.
+		}
+	case rotation.Dated(names[0]) == "", only == args[0] && !compress.IsExt(filepath.Ext(only)):
+		// A file that is named by itself is read by itself, unless the cursor comes from another file of its set.
+		return nil
+	}
+	opts := f.options()
+	opts.Logger = a.logger()
+	set := private.Of(q).RotatedSet(log, paths, opts)
+	return &source{Source: set, path: log, names: []string{log}, opened: []*query.Source{set}}
+}
 
 // withoutOwnFiles drops the files that jlq keeps beside a plain file and those of a desktop, unless nothing
 // else is named.

@@ -1,0 +1,165 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// logFolder is a directory of plain files whose records are numbers.
+type logFolder struct {
+	t   *testing.T
+	dir string
+}
+
+func (d logFolder) add(name string, lines ...string) {
+	f, err := os.OpenFile(filepath.Join(d.dir, name), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	require.NoError(d.t, err)
+	_, err = f.WriteString(strings.Join(lines, "\n") + "\n")
+	require.NoError(d.t, err)
+	require.NoError(d.t, f.Close())
+}
+
+// args splits a command line, in which @ stands for the directory.
+func (d logFolder) args(line string) []string {
+	args := strings.Fields(line)
+	for i := range args {
+		args[i] = strings.Replace(args[i], "@", d.dir+string(filepath.Separator), 1)
+	}
+	return args
+}
+
+// prints checks that a command succeeds with the given records and no message.
+func (d logFolder) prints(line, want string) {
+	d.t.Helper()
+	var stdout, stderr bytes.Buffer
+	code := run(d.args(line), nil, &stdout, &stderr)
+	require.Empty(d.t, stderr.String(), line)
+	require.Equal(d.t, exitOK, code, line)
+	require.Equal(d.t, strings.Fields(want), strings.Fields(stdout.String()), line)
+}
+
+func (d logFolder) fails(line, message string) {
+	d.t.Helper()
+	var stdout, stderr bytes.Buffer
+	require.Equal(d.t, exitUsage, run(d.args(line), nil, &stdout, &stderr), line)
+	require.Contains(d.t, stderr.String(), message)
+	require.Empty(d.t, stdout.String())
+}
+
+func TestCursorOverDailyFiles(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.fails("cat --cursor-file @quoted @app-*.log", "no such log")
+	d.add("app-2026-12-30.log", "1")
+	d.prints("cat --cursor-file @shell @app-2026-12-30.log", "1")
+	d.prints("cat --cursor-file @quoted @app-*.log", "1")
+
+	d.add("app-2026-12-30.log", "2")
+	d.add("app-2026-12-30.log.1", "3")
+	d.add("app-2026-12-31.log", "4")
+	d.prints("cat --cursor-file @shell @app-2026-12-30.log @app-2026-12-31.log", "2 3 4")
+	d.prints("cat --cursor-file @quoted @app-*.log", "2 3 4")
+	d.prints("tail -n 2 --cursor-file @last @app-*.log", "3 4")
+	d.prints("tail -n 0 --cursor-file @end @app-*.log", "")
+	for _, want := range []string{"1 2", ""} { // A cursor that has only ever seen one file stays in it.
+		d.prints("cat --cursor-file @single @app-2026-12-30.log", want)
+	}
+
+	require.NoError(t, os.Remove(filepath.Join(d.dir, "app-2026-12-30.log")))
+	d.add("app-2027-01-01.log", "5")
+	d.prints("cat --cursor-file @shell @app-2027-01-01.log", "5")
+	d.prints("cat --cursor-file @end @app-*.log", "5")
+
+	d.add("app-error-2027-01-01.log", "6")
+	d.fails("cat --cursor-file @quoted @app-*.log", "a cursor belongs to one log")
+}
+
+func TestCursorWithoutCurrentFile(t *testing.T) {
+	for _, rotated := range []string{"app.log.1", "app.log-20260301"} {
+		d := logFolder{t, t.TempDir()}
+		d.add("app.log", "1")
+		d.prints("cat --cursor-file @name @app.log", "1")
+		d.prints("cat --cursor-file @wildcard @app.log*", "1")
+		d.add("app.log", "2")
+		require.NoError(t, os.Rename(filepath.Join(d.dir, "app.log"), filepath.Join(d.dir, rotated)))
+		d.fails("cat --cursor-file @new @app.log", "no such log")
+		for _, want := range []string{"2", "", "3"} {
+			if want == "3" {
+				d.add("app.log", "3")
+			}
+			d.prints("cat --cursor-file @name @app.log", want)
+			d.prints("cat --cursor-file @wildcard @app.log*", want)
+		}
+	}
+}
+
+func TestRotatedSetHasOneOrder(t *testing.T) {
+	records := []string{`{"n":1}`, `{"n":2}`, `{"n":3}`}
+	for _, names := range [][]string{
+		{"app.2.log", "app.1.log", "app.log"},
+		{"app.log.2", "app.log.1", "app.log"},
+		{"app-2026-03-01.log", "app-2026-03-01.log.1", "app-2026-03-02.log"},
+		{"app20260301.log", "app20260301_001.log", "app20260302.log"},
+	} {
+		d := logFolder{t, t.TempDir()}
+		for i, name := range names {
+			d.add(name, records[i])
+		}
+		for _, line := range []string{"cat --recursive @", "cat @app*", "cat --cursor-file @cursor @app*"} {
+			d.prints(line, strings.Join(records, " "))
+		}
+	}
+}
+
+func TestExistingNameIsNoWildcard(t *testing.T) {
+	d := logFolder{t, filepath.Join(t.TempDir(), "logs[1]")}
+	require.NoError(t, os.Mkdir(d.dir, 0o700))
+	d.add("a1.log", "1")
+	d.add(".hidden.log", "0")
+	d.prints("cat @a[1].log", "1")
+	d.add("a[1].log", "2")
+	d.prints("cat @a[1].log", "2")
+	d.prints("cat @*.log", "1 2")
+}
+
+func TestFollowDailyFiles(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.add("app-2026-12-30.log", "1", "2")
+	d.add("app-2026-12-31.log", "3")
+	d.age("app-2026-12-30.log", "app-2026-12-31.log")
+	out, stdout := io.Pipe()
+	done := make(chan struct{})
+	go func() {
+		var stderr bytes.Buffer
+		run(d.args("tail -f -n 2 @app-*.log"), nil, stdout, &stderr)
+		stdout.CloseWithError(errors.New(stderr.String()))
+		close(done)
+	}()
+	expect := func(want string) {
+		got := make([]byte, len(want))
+		_, err := io.ReadFull(out, got)
+		require.NoError(t, err)
+		require.Equal(t, want, string(got))
+	}
+	expect("2\n3\n")
+	d.add("app-2027-01-01.log", "4")
+	d.age("app-2027-01-01.log")
+	expect("4\n")
+	require.NoError(t, out.Close())
+	d.add("app-2027-01-01.log", "5") // The failure to print this record ends the command.
+	<-done
+}
+
+// age makes files look old, so that a follower does not wait for late writes to them.
+func (d logFolder) age(names ...string) {
+	for _, name := range names {
+		require.NoError(d.t, os.Chtimes(filepath.Join(d.dir, name), time.Time{}, time.Now().Add(-time.Hour)))
+	}
+}
