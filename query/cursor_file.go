@@ -90,6 +90,14 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	if err != nil {
 		return nil, err
 	}
+	log := filepath.Base(p.path)
+	var foreign error
+	if saved.text != "" && from.Log != log {
+		foreign = fmt.Errorf("%s: %w: it was saved in %q", p.path, position.ErrDiverged, from.Log)
+	}
+	if foreign != nil && rotation.Dated(log) == log {
+		return nil, foreign
+	}
 	p.atEnd = p.endOfFile
 	// If the command saves no cursor, it goes on in a truncated file as any follower does.
 	restart := r.source.rotated != nil && r.frontEnd.checkpoint == nil
@@ -98,10 +106,10 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	}
 	// If the cursor was saved under another log name, accept it only if the very file that it identifies is found
 	// among this log's files. Otherwise an unrelated log would be read as if a rotation had created it.
-	if name := p.walker.File().State().Name; saved.text != "" && from.Log != filepath.Base(p.path) &&
-		(p.walker.Skipped() || name != p.path && !rotation.Holds(filepath.Base(name), filepath.Base(p.path))) {
+	name := p.walker.File().State().Name
+	if foreign != nil && (p.walker.Skipped() || name != p.path && !rotation.Holds(filepath.Base(name), log)) {
 		p.close()
-		return nil, fmt.Errorf("%s: %w: it was saved in %q", p.path, position.ErrDiverged, from.Log)
+		return nil, foreign
 	}
 	if start := p.walker.Start(); start > 0 && from.Check == "" {
 		p.at = lineEnd{byte: start, offset: from.Offset}

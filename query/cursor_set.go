@@ -21,6 +21,10 @@ func (r *run) startInSet() (start rotation.Position, offset uint64, err error) {
 	if err != nil {
 		return start, 0, err
 	}
+	if r.Take.kind != takeLast && r.Range.From.Kind == AtStart {
+		start, err = rotation.StartIn(vfs.OS, s.path, paths[0])
+		return start, 0, err
+	}
 	// The files are closed before reading begins, because an open file keeps its disk space after a deletion.
 	var opened closers
 	defer func() { err = cmp.Or(err, opened.Close()) }()

@@ -96,7 +96,8 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 	dir, _ := filepath.Split(paths[0])
 	for _, path := range paths {
 		in, name := filepath.Split(path)
-		if info, err := os.Stat(path); in != dir || len(paths) > 1 && err != nil || err == nil && !info.Mode().IsRegular() {
+		// A missing file is no error, because the logger may have compressed or deleted it since the shell listed it.
+		if info, err := os.Stat(path); in != dir || store.IsURL(path) || err == nil && !info.Mode().IsRegular() {
 			return nil
 		}
 		names = append(names, name)
@@ -114,7 +115,7 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 		if older, err := rotation.Siblings(vfs.OS, log); err != nil || len(older) == 0 {
 			return nil // The attempt to open the file reports that it is missing.
 		}
-	case rotation.Dated(names[0]) == "", only == args[0] && !compress.IsExt(filepath.Ext(only)):
+	case rotation.Dated(names[0]) == "", slices.Contains(args, only) && !compress.IsExt(filepath.Ext(only)):
 		// A file that is named by itself is read by itself, unless the cursor comes from another file of its set.
 		return nil
 	}

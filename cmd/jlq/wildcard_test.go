@@ -75,10 +75,12 @@ func TestCursorOverDailyFiles(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(d.dir, "app-2026-12-30.log")))
 	d.add("app-2027-01-01.log", "5")
 	d.prints("cat --cursor-file @shell @app-2027-01-01.log", "5")
+	d.prints("cat --cursor-file @quoted @app-2026-12-30.log @app-2026-12-31.log", "5") // The first is gone by now.
 	d.prints("cat --cursor-file @end @app-*.log", "5")
 
 	d.add("app-error-2027-01-01.log", "6")
 	d.fails("cat --cursor-file @quoted @app-*.log", "a cursor belongs to one log")
+	require.Equal(t, exitInvalid, run(d.args("cat --cursor-file @quoted @app-error-*.log"), nil, io.Discard, io.Discard))
 }
 
 func TestCursorWithoutCurrentFile(t *testing.T) {

@@ -115,6 +115,7 @@ type Successor struct {
 	*Sibling
 	fingerprint Fingerprint
 	noSeries    bool // the old file is not among the rotated files, so files may be missing in between
+	newest      bool // the successor is the file that the program now writes
 
 	// Rotated reports that the old file was kept, so that the successor continues the log.
 	// Otherwise the log may have been edited or written again.
@@ -212,8 +213,7 @@ func (w *watch) peek(f *File, left Left) (*Successor, error) {
 	next := *w.next
 	// If the successor was rotated too, do not wait for late writes, because unread files could be deleted
 	// meanwhile.
-	overtaken := next.Path != f.path && !isDated(f.path)
-	next.Settled = w.quiet(info, now) || closed || overtaken
+	next.Settled = w.quiet(info, now) || closed || !next.newest
 	return &next, nil
 }
 
@@ -252,6 +252,7 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 	if r.err != nil || next.Sibling == nil {
 		return nil, r.err
 	}
+	next.newest = next.Sibling == l.current || isDated(l.path) && len(r.later) == 1
 	// A program that has not written to the new file may still use the old one, unless that was rotated twice.
 	overtaken := r.noSeries && r.at == nil && r.rotated || slices.Contains(l.files, r.at) && len(l.after(r.at)) > 0
 	if next.Sibling == l.current && next.isEmpty() && !state.Copied && !state.Rewritten && !overtaken {
