@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
@@ -53,6 +54,8 @@ func (f *Filter) Match(record []byte) (bool, error) { return f.compiled.Match(re
 
 // Grep is a compiled set of text patterns. It is safe for concurrent use.
 type Grep struct {
+	privateGrepKey //lint:ignore U1000 private.Of uses it
+
 	matcher *grep.Matcher
 	source  *grepSource // the arguments of CompileGrep; a pointer, so that Grep stays comparable
 	and     *Grep       // further patterns that a record must also match, or nil
@@ -63,6 +66,22 @@ type Grep struct {
 type grepSource struct {
 	patterns []string
 	opts     grep.Options
+
+	ignoresColors bool
+}
+
+type (
+	privateGrepKey = private.Key[*privateGrep]
+	privateGrep    Grep
+)
+
+// Bind is for [private.Of].
+func (*privateGrep) Bind(g *Grep) *privateGrep { return (*privateGrep)(g) }
+
+// IgnoreColors makes g skip the color codes in a record. It must be called before g is used.
+func (g *privateGrep) IgnoreColors() {
+	g.matcher.IgnoreColors()
+	g.source.ignoresColors = true
 }
 
 // GrepOptions configures [CompileGrep]. Nil is the same as the zero value.
@@ -87,7 +106,8 @@ func CompileGrep(patterns []string, opts *GrepOptions) (*Grep, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Grep{matcher, &grepSource{slices.Clone(patterns), grep.Options(*cmp.Or(opts, &GrepOptions{}))}, nil}, nil
+	source := &grepSource{patterns: slices.Clone(patterns), opts: grep.Options(*cmp.Or(opts, &GrepOptions{}))}
+	return &Grep{matcher: matcher, source: source}, nil
 }
 
 // Find yields the start and end of each non-empty match in a record. It ignores Invert.

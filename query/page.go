@@ -70,7 +70,9 @@ func (q *privateQuery) SetInteractive() {
 }
 
 // AddGrep restricts q to the records that also match g.
-func (q *privateQuery) AddGrep(g *Grep) { q.Grep = &Grep{g.matcher, g.source, q.Grep} }
+func (q *privateQuery) AddGrep(g *Grep) {
+	q.Grep = &Grep{matcher: g.matcher, source: g.source, and: q.Grep}
+}
 
 // Pin returns a source that reads the plain files that s names now, even after log rotation renames them. The
 // caller must close it.

@@ -131,7 +131,11 @@ func (r *run) neededWords() *words.Need {
 		parts = append(parts, r.Filter.compiled.Words())
 	}
 	if r.Grep != nil {
-		parts = append(parts, grep.Words(r.Grep.source.patterns, r.Grep.source.opts))
+		need := grep.Words(r.Grep.source.patterns, r.Grep.source.opts)
+		if r.Grep.source.ignoresColors { // The index joins a word to the end of the color code before it, as in 31merror.
+			need = words.Any(need, words.Template(`\u001b`))
+		}
+		parts = append(parts, need)
 	}
 	return words.All(parts...)
 }

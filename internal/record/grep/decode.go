@@ -33,6 +33,11 @@ func appendDecoded(dst, text []byte) []byte {
 
 // decode returns text as the patterns see it. The result is valid until the next call.
 func (s *search) decode(text []byte) []byte {
+	if s.m.ignoresColors {
+		if plain := DropColors(s.plain, text); len(plain) < len(text) {
+			s.plain, text = plain, plain
+		}
+	}
 	if !s.m.decoded || !hasEscapes(text) {
 		return text
 	}

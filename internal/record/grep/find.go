@@ -5,6 +5,9 @@ import "unicode/utf8"
 // Find calls each for the non-empty, non-overlapping, leftmost-first matches in
 // line, until each returns false. line has no newline.
 func (m *Matcher) Find(line []byte, each func(start, end int) bool) {
+	if m.ignoresColors {
+		line, each = DropColors(nil, line), aroundColors(line, each)
+	}
 	if m.decoded && hasEscapes(line) {
 		m.findDecoded(line, each)
 	} else {

@@ -58,6 +58,8 @@ type Matcher struct {
 	decoded  bool
 	suspects *Matcher  // finds the lines in which JSON escapes may hide a match; nil if they cannot
 	idle     sync.Pool // unused values of type *search
+
+	ignoresColors bool
 }
 
 // notWord matches a character that delimits a word.

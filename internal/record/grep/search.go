@@ -22,6 +22,7 @@ type search struct {
 	scan    setScan // the search of the current block, if the patterns are all literals
 	folded  []byte  // a buffer for one case-folded line
 	decoded []byte  // a buffer for a line or block without its JSON escapes
+	plain   []byte  // a buffer for a line or block without its color codes
 }
 
 func (m *Matcher) newSearch() *search {
