@@ -38,10 +38,10 @@ The strip counts the selected records by time, with a separate scale for each li
 than 100,000 records at a URL it waits for H, because it downloads them all.
 
 A filter that starts with a dot, !, ( or a function is an expression (see 'jlq help filter').
-Any other filter is words that the stored record must all contain, ignoring case. FIELD=VALUE
-compares a field, double quotes make a phrase, and WORDS && EXPR combines both kinds. --where
-and --level are the first filter, and --related applies until that is replaced. In a prompt,
-the up arrow recalls earlier entries.
+Any other filter is words that the stored record must all contain, ignoring case. A pair as
+rows show it, such as http.method=GET, compares a field. Double quotes make a phrase, and
+WORDS && EXPR combines both kinds. --where and --level are the first filter, and --related
+applies until that is replaced. Prompts have readline's editing keys and a history.
 
 A large file without an index opens at once, and gets its offsets when its lines are counted.
 A pipe, a compressed file or an --input format is decoded to a private file in $TMPDIR, which
@@ -51,10 +51,11 @@ file continues the old one. A truncated or replaced log is opened again. G also 
 files, --latest and --related, which use memory as in cat. If merged logs are not in time order,
 their interleaving depends on the direction in which you scroll.
 
-y uses the escape sequence OSC 52 for up to 512 KiB. The terminal must allow it, and tmux needs
-'set -g set-clipboard on'. Hold Shift to select text with the mouse. NO_COLOR turns colors off.
+y copies up to 512 KiB with the escape sequence OSC 52 and, except over SSH, with pbcopy.
+tmux needs 'set -g set-clipboard on'. Hold Shift to select text with the mouse. NO_COLOR turns
+colors off. Color codes in records are neither shown nor searched.
 
-The exit code is 2 if stdout is not a terminal.`
+The exit code is 2 if stdout is not a terminal, and 130 if Ctrl-C ends a pipeline.`
 
 // browseHeap is the soft limit of the Go runtime's memory. It makes the buffers of large records short-lived.
 const browseHeap = 56 << 20

@@ -143,6 +143,22 @@ func TestBrowseExit(t *testing.T) {
 	}
 }
 
+// The shell waits for the writer of a pipe, which notices no closed pipe while it is silent.
+func TestBrowseInterruptsPipeline(t *testing.T) {
+	b := newBrowseTerminal(t)
+	b.run("sleep 600 & other=$!")
+	for _, flags := range []string{"", "-f"} {
+		b.typed("(cat app.jsonl; exec sleep 600) | jlq browse " + flags)
+		b.at(99)
+		b.press("/", "one two", "\x1bb", "\x1b\x7f", "\x1b[1;5C", "!") // Option-Left, Option-Backspace, Ctrl-Right
+		b.awaitText(`^/two!$`)
+		b.press("C-c", "C-c") // the first closes the prompt
+		b.restored(130)
+		require.True(t, b.tmpIsEmpty())
+	}
+	b.run("kill $other") // another job was not signaled
+}
+
 func TestBrowseClosedTerminal(t *testing.T) {
 	t.Parallel()
 	for key, shown := range map[string]string{"k": "at 98", "v": `"event 99"`, "C-z": "Stopped"} {

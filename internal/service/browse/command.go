@@ -3,6 +3,7 @@ package browse
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"example.com/jlq/internal/base/human"
@@ -18,8 +19,8 @@ func (s *selection) command(c *Config, offsets string) pipeline {
 	if offsets != "" {
 		cat = append(cat, "--offset", offsets)
 	}
-	if s.expr != "" {
-		cat = append(cat, "--where", s.expr)
+	if expr := s.condition(); expr != "" {
+		cat = append(cat, "--where", expr)
 	}
 	if s.related != "" {
 		cat = append(cat, "--related", s.related)
@@ -86,8 +87,13 @@ func shellWord(text string) string {
 
 func (m *Model) openCommand() {
 	command := m.selection.command(&m.config, m.snap.boundsText)
+	title := "This command prints the same records"
+	colored := func(r *row) bool { return len(r.shown()) < len(r.Data) }
+	if m.selection.words != nil && slices.ContainsFunc(m.window.rows, colored) {
+		title += ", unless a color code splits a word"
+	}
 	m.open(&panel{
-		title: Line{styled("This command prints the same records", strong)}, keys: "y copy, Esc back",
+		title: Line{styled(title, strong)}, keys: "y copy, Esc back",
 		layout: func(width int) []Line { return textLines("\n"+command.text(width), Style{}) },
 		press: func(key string) bool {
 			if key == "y" {

@@ -159,7 +159,10 @@ func (m *Model) copy(what string, text []byte) {
 		}
 		rest = rest[size:]
 	}
-	m.Host.Copy(safe)
+	if err := m.Host.Copy(safe); err != nil {
+		m.complain(fmt.Errorf("%s may not be on the clipboard: %w", what, err))
+		return
+	}
 	if len(safe) > len(text) {
 		what += ", with control characters escaped,"
 	}

@@ -94,7 +94,7 @@ func (f *rowFormat) choose(rows []*row) error {
 	for _, r := range rows {
 		f.timed, f.leveled = f.timed || !r.time.IsZero(), f.leveled || r.level != 0
 		if r.valid {
-			records = append(records, r.Data)
+			records = append(records, r.shown())
 		}
 		if r.logLike {
 			logLike++
@@ -157,7 +157,7 @@ func (f *rowFormat) cells(r *row) []Span {
 		return nil
 	}
 	f.fields.Origin = jsonl.Origin(r.Origin)
-	values, err := f.fields.Find(r.Data, true)
+	values, err := f.fields.Find(r.shown(), true)
 	if err != nil || !slices.ContainsFunc(values, func(v []byte) bool { return v != nil }) {
 		return nil // the row then shows the record itself
 	}
@@ -201,6 +201,7 @@ func (f *rowFormat) header() []Line {
 // content returns the lines of a row without the gutter, before they are wrapped or scrolled.
 func (f *rowFormat) content(r *row) []Line {
 	var first Line
+	record := r.shown()
 	if problem := r.problem(); r.Gap != nil || r.suspect {
 		first = Line{styled("["+problem+"] ", failure)}
 	} else if problem != "" {
@@ -210,21 +211,21 @@ func (f *rowFormat) content(r *row) []Line {
 	case r.Gap != nil:
 		return []Line{append(first, plain(r.Gap.Err.Error()))}
 	case !r.valid:
-		return []Line{append(first, textLines(string(r.Data), Style{})[0]...)}
+		return []Line{append(first, textLines(string(record), Style{})[0]...)}
 	case f.table && f.wrap:
-		if lines := fieldLines(r.Data); lines != nil {
+		if lines := fieldLines(record); lines != nil {
 			lines[0] = append(first, lines[0]...)
 			return lines
 		}
 	case !f.showsColumns(), f.table && cells == nil:
 	case f.table:
-		return []Line{slices.Concat(first, f.join(cells), f.otherFields(r.Data))}
+		return []Line{slices.Concat(first, f.join(cells), f.otherFields(record))}
 	case cells == nil:
 		first = append(f.join(make([]Span, len(f.columns))), first...)
 	default:
 		first = append(f.join(cells), first...)
 	}
-	text, err := f.log.Append(nil, &recordfmt.Record{Data: r.Data, Checked: true, Origin: jsonl.Origin(r.Origin)})
+	text, err := f.log.Append(nil, &recordfmt.Record{Data: record, Checked: true, Origin: jsonl.Origin(r.Origin)})
 	if err != nil {
 		return []Line{append(first, styled(err.Error(), failure))}
 	}

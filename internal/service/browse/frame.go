@@ -47,6 +47,8 @@ func (m *Model) messageLines() []Line {
 	switch {
 	case m.prompt != nil:
 		lines = m.prompt.advice(m.width)
+	case m.count != "":
+		return []Line{{styled(m.count, strong), styled("  then G to go to this offset, % to this percentage, or a key to repeat", faint)}}
 	case m.message != nil:
 		lines = m.message.wrap(m.width)
 	case m.panel() != nil:
@@ -101,6 +103,9 @@ func (m *Model) statusLine() Line {
 	}
 	if total := m.total(); total != "" {
 		states = append(states, total)
+	}
+	if n := m.survey.leftOut; n > 0 {
+		states = append(states, fmt.Sprintf("%d more as text", n))
 	}
 	if fraction, ok := m.fraction(); ok {
 		states = append(states, fmt.Sprintf("%d%%", int(100*fraction)))

@@ -189,6 +189,13 @@ func (m *Model) goTo(text string) error {
 	return nil
 }
 
+// goToOrComplain is goTo for a position that was not typed in a prompt.
+func (m *Model) goToOrComplain(text string) {
+	if err := m.goTo(text); err != nil {
+		m.complain(err)
+	}
+}
+
 // findOffset returns the place of a position within one log. own is the log that a bare offset refers to, or nil.
 func (t *task) findOffset(at query.Range, own *paging.Log) (paging.Place, error) {
 	if at.Partition != nil {

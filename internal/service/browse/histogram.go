@@ -152,6 +152,7 @@ type survey struct {
 	*histogram              // nil until the first scan ends
 	end        paging.Place // how far the logs have been counted
 	asked      bool         // the user has requested the histogram, so it is computed even for a large remote log
+	leftOut    uint64       // the number of records that show the pairs of the filter, but are not selected
 }
 
 // maxRemoteSurvey is the number of records above which a remote log is surveyed only on request,
@@ -177,7 +178,7 @@ func (m *Model) planSurvey() {
 		return
 	}
 	from, label := m.survey.end, ""
-	first := from == nil
+	first, chosen := from == nil, *m.selection
 	if first {
 		from, label = m.snap.Start, "histogram"
 	}
@@ -188,6 +189,10 @@ func (m *Model) planSurvey() {
 		}
 		t.query.Workers = max(1, t.query.Workers/2) // the others stay free for keys
 		h, _, err := query.Aggregate(t.ctx, t.snap.Source, &t.query, func() *histogram { return newHistogram(t.query.Times.Field) })
+		if err != nil {
+			return nil, err
+		}
+		others, err := t.findLeftOut(&chosen)
 		return func() {
 			m.fields.addAll(h.fields)
 			m.survey.end = t.snap.End
@@ -196,6 +201,7 @@ func (m *Model) planSurvey() {
 			} else {
 				m.survey.Merge(h)
 			}
+			m.noteLeftOut(others)
 		}, err
 	})
 }

@@ -13,9 +13,10 @@ import (
 // KeyHelp lists the keys, in lines of at most 80 columns.
 const KeyHelp = `  j k, arrows, wheel   move and scroll; click a row or the histogram
   Space b, d u, g G    move by a page, by half a page, to the start or end
+  20j, 3n, 42G, 50%    repeat a move; go to an offset (1G: the start) or a part
   :                    go to an offset, a record ID, @TIME or a percentage
   / ?, n N             search down or up for text or a regexp; repeat, reverse
-  &                    filter by words or an expression; empty clears it
+  &                    filter by words, pairs or an expression; empty clears it
   e E                  go to the next or previous error
   F                    follow new records, or stop; moving up pauses
   w                    wrap long records, and show their stack traces
@@ -36,16 +37,20 @@ On a field of an open record:
 var synonyms = map[string]string{
 	"Down": "j", "Ctrl-N": "j", "Ctrl-E": "j", "Up": "k", "Ctrl-P": "k", "Ctrl-Y": "k",
 	"PgDn": " ", "Ctrl-F": " ", "Ctrl-V": " ", "PgUp": "b", "Ctrl-B": "b", "Ctrl-D": "d", "Ctrl-U": "u",
-	"Home": "g", "<": "g", "End": "G", ">": "G", "Q": "q", "F1": "h",
+	"Home": "g", "<": "g", "End": "G", ">": "G", "Q": "q", "F1": "h", "Ctrl-J": "j", "Ctrl-K": "k", "p": "%",
+	"Alt-b": "b", "Alt-v": "b", "Alt-f": " ", "Alt-<": "g", "Alt->": "G",
+	"Ctrl-Left": "Left", "Ctrl-Right": "Right", "Alt-Left": "Left", "Alt-Right": "Right",
 }
 
 const (
 	wheelRows = 3
+	maxDigits = 19 // of a count; an offset has no more
+	maxRepeat = 1 << 28
 	// keyRefresh is the age at which a key replaces the snapshot. Without following, nothing else does.
 	keyRefresh = time.Second
 )
 
-// Press handles a key: one character, or a name such as Enter, PgDn, Ctrl-C or WheelUp.
+// Press handles a key: one character, or a name such as Enter, PgDn, Ctrl-C, Alt-b or WheelUp.
 func (m *Model) Press(key string) {
 	defer m.plan()
 	m.message = nil
@@ -58,13 +63,37 @@ func (m *Model) Press(key string) {
 	}
 	const searchHint = "Text or a regular expression, ignoring case. Empty repeats the last search."
 	key = cmp.Or(synonyms[key], key)
+	if next, ok := strings.CutPrefix(key, "Alt-"); ok { // a terminal sends the same for Esc and the next key
+		m.Press("Esc")
+		m.Press(next)
+		return
+	}
+	count := m.count
+	m.count = ""
+	switch {
+	case len(key) == 1 && key[0] >= '0' && key[0] <= '9':
+		m.count = count[:min(len(count), maxDigits-1)] + key
+		return
+	case count != "" && key == "Backspace":
+		m.count = count[:len(count)-1]
+		return
+	case count != "" && (key == "Esc" || key == "Ctrl-C"):
+		return
+	case count != "" && key == "Enter":
+		key = "j"
+	}
+	n := 0 // no count
+	for _, digit := range count {
+		n = int(min(10*int64(n)+int64(digit-'0'), maxRepeat))
+	}
+	times := max(n, 1)
 	switch key {
 	case "q":
 		m.quit = true
 	case "Esc":
 		m.back()
 	case "Ctrl-C":
-		m.quit = !m.interrupt()
+		m.interrupt()
 	case "h":
 		m.open(textPanel("Keys", KeyHelp))
 	case "m":
@@ -77,22 +106,18 @@ func (m *Model) Press(key string) {
 			m.setGoal(&goal{start: m.edit, relative: true}) // the file may no longer have the record
 		}
 	case "/":
-		m.ask(key, searchHint, func(text string) error { return m.searchFor(text, after) })
+		m.ask(key, searchHint, func(text string) error { return m.searchFor(text, after, times) })
 	case "?":
-		m.ask(key, searchHint, func(text string) error { return m.searchFor(text, before) })
+		m.ask(key, searchHint, func(text string) error { return m.searchFor(text, before, times) })
 	case "n", "N":
-		m.searchAgain(key == "N")
+		m.searchAgain(key == "N", times)
 	case "&":
 		m.askFilter()
 	default:
 		if p := m.panel(); p == nil {
-			m.pressInList(key)
+			m.pressInList(key, count, n)
 		} else if p.press == nil || !p.press(key) {
-			page := m.panelHeight()
-			p.move(map[string]int{
-				"j": 1, "k": -1, " ": page, "b": -page, "d": page / 2, "u": -page / 2,
-				"G": len(p.lines), "g": -len(p.lines), "WheelDown": wheelRows, "WheelUp": -wheelRows,
-			}[key])
+			p.pressMoveKey(key, n, m.panelHeight())
 		}
 	}
 }
@@ -100,14 +125,13 @@ func (m *Model) Press(key string) {
 // Click selects the line at a cell or, in the strip, goes to its time.
 func (m *Model) Click(x, y int) {
 	defer m.plan()
+	m.count = ""
 	switch p := m.panel(); {
 	case m.prompt != nil:
 	case p != nil:
 		p.cursor = min(max(p.top+y-1, 0), len(p.lines)-1)
 	case y < m.stripHeight():
-		if err := m.goTo(m.positionInStrip(x)); err != nil {
-			m.complain(err)
-		}
+		m.goToOrComplain(m.positionInStrip(x))
 	default:
 		y -= m.stripHeight() + len(m.format.header())
 		_, cursor := m.window.selected()
@@ -119,35 +143,44 @@ func (m *Model) Click(x, y int) {
 	}
 }
 
-func (m *Model) pressInList(key string) {
+// pressInList handles a key of the record list. count holds the digits before the key. n is their value up to
+// maxRepeat, or 0.
+func (m *Model) pressInList(key, count string, n int) {
 	switch key {
 	case "j":
-		m.move(1)
+		m.move(max(n, 1))
 	case "k":
-		m.move(-1)
+		m.move(-max(n, 1))
 	case " ", "f":
-		m.page(after)
+		m.page(after, n)
 	case "b":
-		m.page(before)
+		m.page(before, n)
 	case "d":
-		m.scroll((len(m.layout())+1)/2, m.selectedTop())
+		m.scroll(cmp.Or(n, (len(m.layout())+1)/2), m.selectedTop())
 	case "u":
-		m.scroll(-(len(m.layout())+1)/2, m.selectedTop())
+		m.scroll(-cmp.Or(n, (len(m.layout())+1)/2), m.selectedTop())
 	case "WheelDown":
 		m.scroll(wheelRows, m.selectedTop())
 	case "WheelUp":
 		m.scroll(-wheelRows, m.selectedTop())
 	case "Right":
-		m.shift(m.width / 3)
+		m.shift(cmp.Or(n, m.width/3))
 	case "Left":
-		m.shift(-m.width / 3)
+		m.shift(-cmp.Or(n, m.width/3))
 	case "w":
 		m.format.wrap, m.format.left = !m.format.wrap, 0
-	case "g":
-		m.goToStart()
-	case "G":
-		m.reread = true
-		m.goToEnd()
+	case "g", "G":
+		switch {
+		case count == "" && key == "G":
+			m.reread = true
+			m.goToEnd()
+		case n <= 1: // 1G is the first line in less, whichever offset that has here
+			m.goToStart()
+		default:
+			m.goToOrComplain(count)
+		}
+	case "%":
+		m.goToOrComplain(cmp.Or(count, "0") + "%")
 	case ":":
 		m.ask(key, "An offset, -N, a record ID, @TIME, @HH:MM on this record's date, or N%.", func(text string) error {
 			text = strings.TrimSpace(text)
@@ -158,9 +191,9 @@ func (m *Model) pressInList(key string) {
 			return m.goTo(text)
 		})
 	case "e":
-		m.findError(after)
+		m.findError(after, max(n, 1))
 	case "E":
-		m.findError(before)
+		m.findError(before, max(n, 1))
 	case "F":
 		m.toggleFollow()
 	case "H":
@@ -210,11 +243,17 @@ func (m *Model) back() {
 	}
 }
 
-// interrupt stops a scan or following, as Ctrl-C does in less. It reports whether there was either.
-func (m *Model) interrupt() bool {
-	following := m.follower.on
+// interrupt handles Ctrl-C. It stops a scan or following, as in less, or else quits. A pipe cannot be stopped
+// and resumed, so while the viewer follows one, Ctrl-C quits at once.
+func (m *Model) interrupt() {
+	piped, following := m.snap.pipeOpen(), m.follower.on
 	m.follower.on = false
-	return m.cancelTask() || following
+	if piped {
+		m.quit = m.follower.atEnd || !m.cancelTask()
+	} else {
+		m.quit = !m.cancelTask() && !following
+	}
+	m.interruptsJob = piped && m.quit
 }
 
 // edit opens the editor at the selected record.

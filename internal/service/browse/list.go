@@ -1,6 +1,7 @@
 package browse
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -92,7 +93,7 @@ func (m *Model) whyEmpty() string {
 		return "The read stopped before it found a record. Move up or down to continue it."
 	case len(m.selection.words) > 0:
 		return `No record has these words. To compare a field, start with a dot: .service == "web"`
-	case m.selection.expr != "":
+	case m.selection.query.Filter != nil:
 		return "No record matches the filter."
 	case m.live():
 		return "Waiting for records."
@@ -144,7 +145,7 @@ func (m *Model) scroll(n, above int) {
 // move moves the selection by n rows, and scrolls only as far as that requires.
 func (m *Model) move(n int) {
 	_, cursor := m.window.selected()
-	above := n * m.height
+	above := cmp.Compare(n, 0) * m.height
 	for _, p := range m.layout() {
 		if p.index == cursor+n {
 			above = p.top
@@ -153,8 +154,8 @@ func (m *Model) move(n int) {
 	m.scroll(n, above)
 }
 
-// page scrolls to the first row on one side that is not wholly visible.
-func (m *Model) page(s side) {
+// page scrolls by n rows toward one side. If n is 0, it scrolls to the first row there that is not wholly visible.
+func (m *Model) page(s side, n int) {
 	_, cursor := m.window.selected()
 	placed := m.layout()
 	first, last, height := cursor, cursor, m.listHeight()
@@ -163,9 +164,14 @@ func (m *Model) page(s side) {
 			first, last = min(first, p.index), max(last, p.index)
 		}
 	}
-	if s == after {
+	switch {
+	case n > 0 && s == after:
+		m.scroll(n, m.selectedTop())
+	case n > 0:
+		m.scroll(-n, m.selectedTop())
+	case s == after:
 		m.scroll(last+1-cursor, 0)
-	} else {
+	default:
 		m.scroll(first-1-cursor, m.height)
 	}
 }
@@ -177,6 +183,6 @@ func (m *Model) shift(n int) {
 		widest = max(widest, f.content(m.window.rows[p.index])[0].width())
 	}
 	if !f.wrap && (n < 0 || f.left+m.width-f.gutterWidth() < widest) {
-		f.left = max(0, f.left+n)
+		f.left = max(0, min(f.left+n, widest))
 	}
 }

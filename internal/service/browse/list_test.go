@@ -183,7 +183,7 @@ func TestLargeFileGetsItsOffsetsLater(t *testing.T) {
 func TestRandomKeys(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	random := testplan.Rand(t)
-	keys := strings.Fields("j k b d u g G PgDn Left Right w e E n N F H Enter Enter Enter Esc Esc Tab Up f x a t r y v c h m /1 ?é &k1 &.user & :5 :50% :@08:01")
+	keys := strings.Fields("j k b d u g G PgDn Left Right w e E n N F H Enter Enter Enter Esc Esc Tab Up f x a t r y v c h m 1 7 % Alt-b &user.id=1 /1 ?é &k1 &.user & :5 :50% :@08:01")
 	odd := "\ufeff{\"\\u001b\":[[],{}],\"\":\"\\n\",\"w\":\"世界👩‍👩‍👧\u202e\"}\r\n\n7\n\"\"\n{ }\n\x9b1m\n"
 	for range testplan.Count(4, 20, 20) {
 		logs := []string{newFile(t, odd+logLines(0, random.IntN(150))), "-"}

@@ -40,6 +40,7 @@ type member struct {
 
 	// The remaining fields describe the temporary copy, and apply only if copied is set.
 	copied  bool
+	piped   bool              // the copy reads a pipe
 	endless bool              // the copy reads a pipe or follows a file, so it may never be complete
 	frozen  bool              // the file can grow, but the copy does not follow it
 	stamp   vfs.Stamp         // the state of the file before it was copied, to detect later changes
@@ -101,7 +102,8 @@ func (l *logSet) spool(m *member, stream *query.Source, follow bool) error {
 	m.source, m.copied = file.Source(), true
 	m.frozen = file.Grows() && !follow
 	ctx, cancel := context.WithCancelCause(l.ctx)
-	m.endless = file.Piped() || file.Grows() && follow
+	m.piped = file.Piped()
+	m.endless = m.piped || file.Grows() && follow
 	m.stop = cancel
 	var copying sync.WaitGroup
 	var size int64

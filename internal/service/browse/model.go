@@ -47,7 +47,7 @@ type Config struct {
 // Host is the terminal, as far as a model acts on it.
 type Host interface {
 	// Copy puts text on the clipboard.
-	Copy(text []byte)
+	Copy(text []byte) error
 	// Release leaves the terminal to another program while run runs.
 	Release(run func() error) error
 }
@@ -59,6 +59,7 @@ type Model struct {
 	config        Config
 	width, height int
 	quit          bool
+	interruptsJob bool  // Ctrl-C made the viewer quit while a pipe was open
 	err           error // the failure that made the viewer quit, if any
 
 	ctx     context.Context
@@ -92,6 +93,7 @@ type Model struct {
 	format  *rowFormat
 	panels  []*panel // the open panels; the last one is shown in place of the record list
 	prompt  *prompt
+	count   string              // the digits that were typed before a key
 	history map[string][]string // the earlier inputs of each prompt, by the key that opens it
 	fields  fieldSet
 
@@ -156,6 +158,10 @@ func (m *Model) Resize(width, height int) {
 
 // Done reports whether the viewer must exit, and the error that causes that, if any.
 func (m *Model) Done() (bool, error) { return m.quit, m.err }
+
+// InterruptsJob reports whether Ctrl-C has ended the viewer while another program may still write to its input.
+// That program has not seen the key, and the shell waits for it.
+func (m *Model) InterruptsJob() bool { return m.interruptsJob }
 
 // Busy reports whether the result of a key is still being read.
 func (m *Model) Busy() bool {

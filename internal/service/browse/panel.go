@@ -1,6 +1,7 @@
 package browse
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -70,6 +71,19 @@ func (p *panel) view(width, height int, s *search) []Line {
 		lines[1+i] = line
 	}
 	return lines
+}
+
+// pressMoveKey handles the keys that move in a panel of the given height. n is the count before the key, or 0.
+func (p *panel) pressMoveKey(key string, n, height int) {
+	at := p.cursor
+	if !p.selects {
+		at = p.top
+	}
+	p.move(map[string]int{
+		"j": max(n, 1), "k": -max(n, 1), "WheelDown": wheelRows, "WheelUp": -wheelRows,
+		" ": cmp.Or(n, height), "b": -cmp.Or(n, height), "d": cmp.Or(n, height/2), "u": -cmp.Or(n, height/2),
+		"g": max(n, 1) - 1 - at, "G": cmp.Or(n, len(p.lines)) - 1 - at, "%": min(n, 100)*len(p.lines)/100 - at,
+	}[key])
 }
 
 // move moves by n lines. Only a step of the selection leaves the text in place.

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"example.com/jlq/internal/record/filter"
@@ -19,6 +20,9 @@ type prompt struct {
 
 	text   []rune
 	cursor int
+	killed string   // the text that the latest keys deleted by word or line, for Ctrl-Y
+	kills  bool     // the latest key was one of those
+	undo   []string // the earlier versions of text, oldest first
 
 	history  []string // the earlier inputs, oldest first, and then the one being typed
 	recalled int      // the index of the history entry that text shows
@@ -71,14 +75,22 @@ func (s fieldSet) addOf(record []byte) {
 	})
 }
 
-func (m *Model) askFilter() {
-	for _, r := range m.window.rows { // the survey may not have finished
+// knownFields returns the sorted paths of the fields that were seen.
+func (m *Model) knownFields() []string {
+	known := fieldSet{}
+	for _, r := range m.window.rows { // the survey may not have finished, or have found too many others
 		if r.valid {
-			m.fields.addOf(r.Data)
+			known.addOf(r.Data)
 		}
 	}
-	m.ask("&", `Words, or an expression such as .status >= 500. Tab completes. Empty clears.`, m.filterBy)
-	m.prompt.fields = append(slices.Sorted(maps.Keys(m.fields)), filter.Calls()...)
+	m.fields.addAll(known)
+	maps.Copy(known, m.fields)
+	return slices.Sorted(maps.Keys(known))
+}
+
+func (m *Model) askFilter() {
+	m.ask("&", `Words, KEY=VALUE, or an expression: .status >= 500. Tab completes. Empty clears.`, m.filterBy)
+	m.prompt.fields = append(m.knownFields(), filter.Calls()...)
 }
 
 // Paste inserts text into the prompt, if one is open. Pasted text never acts as keys.
@@ -93,9 +105,9 @@ func (m *Model) pressInPrompt(key string) {
 	p := m.prompt
 	p.err, p.candidates = nil, nil
 	switch text := string(p.text); {
-	case key == "Esc", key == "Ctrl-C", key == "Backspace" && text == "":
+	case slices.Contains([]string{"Esc", "Ctrl-C", "Ctrl-G"}, strings.TrimPrefix(key, "Alt-")), key == "Backspace" && text == "":
 		m.prompt = nil
-	case key != "Enter":
+	case key != "Enter" && key != "Ctrl-J":
 		p.edit(key)
 	default:
 		p.err = p.submit(text)
@@ -108,12 +120,19 @@ func (m *Model) pressInPrompt(key string) {
 	}
 }
 
+// edit handles the keys of readline. It ignores the others, so that a stray key cannot discard the text.
 func (p *prompt) edit(key string) {
+	continues := p.kills
+	p.kills = false
 	switch key {
 	case "Left", "Ctrl-B":
 		p.cursor = max(p.cursor-1, 0)
 	case "Right", "Ctrl-F":
 		p.cursor = min(p.cursor+1, len(p.text))
+	case "Alt-b", "Alt-B", "Alt-Left", "Ctrl-Left":
+		p.cursor = p.wordStart(isAlphanumeric)
+	case "Alt-f", "Alt-F", "Alt-Right", "Ctrl-Right":
+		p.cursor = p.wordEnd()
 	case "Home", "Ctrl-A":
 		p.cursor = 0
 	case "End", "Ctrl-E":
@@ -122,13 +141,27 @@ func (p *prompt) edit(key string) {
 		p.replace(max(p.cursor-1, 0), p.cursor, "")
 	case "Delete", "Ctrl-D":
 		p.replace(p.cursor, min(p.cursor+1, len(p.text)), "")
-	case "Ctrl-U":
-		p.replace(0, len(p.text), "")
+	case "Ctrl-U": // the whole line, as in less and zsh
+		p.kill(0, len(p.text), continues)
 	case "Ctrl-K":
-		p.replace(p.cursor, len(p.text), "")
+		p.kill(p.cursor, len(p.text), continues)
 	case "Ctrl-W":
-		head := strings.TrimRight(string(p.text[:p.cursor]), " ")
-		p.replace(0, p.cursor, head[:strings.LastIndexByte(head, ' ')+1])
+		p.kill(p.wordStart(func(r rune) bool { return r != ' ' }), p.cursor, continues)
+	case "Alt-Backspace", "Ctrl-Backspace", "Alt-Ctrl-H":
+		p.kill(p.wordStart(isAlphanumeric), p.cursor, continues)
+	case "Alt-d", "Alt-D", "Alt-Delete", "Ctrl-Delete":
+		p.kill(p.cursor, p.wordEnd(), continues)
+	case "Ctrl-Y":
+		p.replace(p.cursor, p.cursor, p.killed)
+	case "Ctrl-T":
+		if i := min(p.cursor, len(p.text)-1); i > 0 {
+			p.replace(i-1, i+1, string([]rune{p.text[i], p.text[i-1]}))
+		}
+	case "Ctrl-_":
+		if last := len(p.undo) - 1; last >= 0 {
+			p.text, p.undo = []rune(p.undo[last]), p.undo[:last]
+			p.cursor = len(p.text)
+		}
 	case "Up", "Ctrl-P":
 		p.recall(max(p.recalled-1, 0))
 	case "Down", "Ctrl-N":
@@ -142,8 +175,35 @@ func (p *prompt) edit(key string) {
 	}
 }
 
+func isAlphanumeric(r rune) bool { return unicode.In(r, unicode.L, unicode.M, unicode.N) }
+
+// wordStart returns where the word before the cursor starts.
+func (p *prompt) wordStart(inWord func(rune) bool) int {
+	head := strings.TrimRightFunc(string(p.text[:p.cursor]), func(r rune) bool { return !inWord(r) })
+	return utf8.RuneCountInString(strings.TrimRightFunc(head, inWord))
+}
+
+// wordEnd returns where the word after the cursor ends.
+func (p *prompt) wordEnd() int {
+	tail := strings.TrimLeftFunc(string(p.text[p.cursor:]), func(r rune) bool { return !isAlphanumeric(r) })
+	return len(p.text) - utf8.RuneCountInString(strings.TrimLeftFunc(tail, isAlphanumeric))
+}
+
+// kill deletes the characters [from, to) and keeps them for Ctrl-Y. If it continues an earlier kill, it adds to that text.
+func (p *prompt) kill(from, to int, continues bool) {
+	if !continues && from < to {
+		p.killed = ""
+	}
+	p.killed = string(p.text[from:p.cursor]) + p.killed + string(p.text[p.cursor:to])
+	p.kills = continues || from < to
+	p.replace(from, to, "")
+}
+
 // replace replaces the characters [from, to), and puts the cursor after the new ones.
 func (p *prompt) replace(from, to int, text string) {
+	if from < to || text != "" {
+		p.undo = append(p.undo[max(0, len(p.undo)-maxHistory):], string(p.text))
+	}
 	p.text = slices.Replace(p.text, from, to, []rune(text)...)
 	p.cursor = from + utf8.RuneCountInString(text)
 }

@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/internal/service/ui"
@@ -34,6 +35,9 @@ type row struct {
 }
 
 func (r *row) log() paging.Log { return paging.LogOf(&r.Record) }
+
+// shown returns the record without its color codes.
+func (r *row) shown() []byte { return grep.DropColors(nil, r.Data) }
 
 // edge returns the point on one side of r.
 func (r *row) edge(s side) paging.Point {

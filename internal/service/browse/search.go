@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/service/grammar"
@@ -18,13 +19,24 @@ import (
 // search is a text pattern that the user has entered with the key / or ?.
 type search struct {
 	text      string
-	grep      *query.Grep // matches stored records, whose JSON escapes it decodes
+	grep      *query.Grep // matches stored records, as compileShown does
 	highlight *query.Grep // matches text on the screen, which is already decoded
 	side      side
 }
 
-// searchFor starts a search. Empty text repeats the last one.
-func (m *Model) searchFor(text string, s side) error {
+// compileShown compiles patterns that match the text of a stored record as the viewer shows it: with its JSON escapes
+// decoded, and without color codes.
+func compileShown(patterns []string, opts query.GrepOptions) (*query.Grep, error) {
+	opts.Decoded = true
+	g, err := query.CompileGrep(patterns, &opts)
+	if err == nil {
+		private.Of(g).IgnoreColors()
+	}
+	return g, err
+}
+
+// searchFor starts a search, and goes to its nth match. Empty text repeats the last search.
+func (m *Model) searchFor(text string, s side, n int) error {
 	if text == "" && m.search != nil {
 		text = m.search.text
 	} else if text == "" {
@@ -35,7 +47,7 @@ func (m *Model) searchFor(text string, s side) error {
 	if _, err := regexp.Compile(text); err == nil && text != patterns[0] {
 		patterns = append(patterns, text)
 	}
-	grep, err := query.CompileGrep(patterns, &query.GrepOptions{IgnoreCase: true, Decoded: true})
+	stored, err := compileShown(patterns, query.GrepOptions{IgnoreCase: true})
 	if err != nil {
 		return err
 	}
@@ -43,13 +55,13 @@ func (m *Model) searchFor(text string, s side) error {
 	if err != nil {
 		return err
 	}
-	m.search = &search{text, grep, highlight, s}
-	m.searchAgain(false)
+	m.search = &search{text, stored, highlight, s}
+	m.searchAgain(false, n)
 	return nil
 }
 
-// searchAgain goes to the next match.
-func (m *Model) searchAgain(opposite bool) {
+// searchAgain goes to the nth match from the selection.
+func (m *Model) searchAgain(opposite bool, n int) {
 	pattern := m.search
 	if pattern == nil {
 		m.say("There is no search yet; press / or ?.")
@@ -60,12 +72,16 @@ func (m *Model) searchAgain(opposite bool) {
 		s = s.opposite()
 	}
 	if p := m.panel(); p != nil {
-		if !p.find(pattern, s) {
-			m.say("Nothing in this view matches %s.", pattern.text)
+		for range min(n, len(p.lines)) {
+			if !p.find(pattern, s) {
+				m.say("Nothing in this view matches %s.", pattern.text)
+				break
+			}
 		}
 		return
 	}
 	wanted := target{
+		nth:     n,
 		absent:  "No record matches " + pattern.text + ".",
 		narrow:  func(q *query.Query) { private.Of(q).AddGrep(pattern.grep) },
 		matches: func(rec *query.Record) (Line, bool) { return excerpt(rec.Data, pattern.grep) },
@@ -83,7 +99,7 @@ func (m *Model) searchAgain(opposite bool) {
 			if message, ok := excerpt(rec.Data, pattern.grep); ok || value == nil {
 				return message, ok
 			}
-			short = abridge(short[:0], value, rowBytes)
+			short = abridge(short[:0], grep.DropColors(nil, value), rowBytes)
 			if text, err = layout.Append(text[:0], &recordfmt.Record{Data: short, Checked: true, Origin: jsonl.Origin(rec.Origin)}); err != nil {
 				return Line{styled(err.Error(), failure)}, true
 			}
@@ -107,11 +123,11 @@ func firstMatch(pattern *query.Grep, text []byte) int {
 	return -1
 }
 
-// findError goes to the next record whose level is error or worse.
-func (m *Model) findError(s side) {
+// findError goes to the nth record on one side whose level is error or worse.
+func (m *Model) findError(s side, n int) {
 	where := grammar.Where{Level: jsonl.LevelError}
-	if m.selection.expr != "" {
-		where.Exprs = []string{m.selection.expr}
+	if expr := m.selection.condition(); expr != "" {
+		where.Exprs = []string{expr}
 	}
 	both, err := where.Compile(m.selection.now)
 	if err != nil {
@@ -119,6 +135,7 @@ func (m *Model) findError(s side) {
 		return
 	}
 	m.find(s, target{
+		nth:     n,
 		absent:  "No record has the level error or fatal.",
 		narrow:  func(q *query.Query) { q.Filter = both },
 		matches: func(rec *query.Record) (Line, bool) { return nil, jsonl.Detect(rec.Data).Level >= jsonl.LevelError },
@@ -127,12 +144,13 @@ func (m *Model) findError(s side) {
 
 // target describes the records that a search looks for.
 type target struct {
+	nth     int    // which of them to select; 1 is the nearest
 	absent  string // the message to show if there is no such record
 	matches func(*query.Record) (message Line, ok bool)
 	narrow  func(*query.Query) // restricts a query so that it skips other records, which is faster; may be nil
 }
 
-// find selects the nearest target on one side. At the end of the log, it continues at the other end.
+// find selects a target on one side. At the end of the log, it continues at the other end.
 func (m *Model) find(s side, wanted target) {
 	if m.window.edges[s] != nil {
 		m.pause()
@@ -155,15 +173,19 @@ func (m *Model) startFind(s side, wanted target) {
 		}
 		var hit *row
 		var message Line
+		found := 0
 		rows := t.newRowMaker()
 		read := func(within *paging.Snapshot, from paging.Place) (paging.Page, error) {
 			return within.Read(t.ctx, paging.Request{Query: t.query, At: from, Limit: math.MaxUint64}, func(item *paging.Item) bool {
 				var ok bool
 				message, ok = wanted.matches(&item.Record)
 				if ok {
+					found++
+				}
+				if found == wanted.nth {
 					hit = rows.make(item)
 				}
-				return !ok
+				return hit == nil
 			})
 		}
 		page, err := read(t.snap.Snapshot, at)
@@ -178,6 +200,9 @@ func (m *Model) startFind(s side, wanted target) {
 			}
 			page, err = read(&rest, from)
 			message = append(Line{styled(note, warning)}, message...)
+		}
+		if hit == nil && found > 0 {
+			return func() { m.say("Fewer than %d records match.", wanted.nth) }, err
 		}
 		if hit == nil {
 			return func() { m.say("%s", wanted.absent) }, err
@@ -220,6 +245,7 @@ func excerpt(record []byte, pattern *query.Grep) (Line, bool) {
 		}
 		return string(text)
 	}
+	record = grep.DropColors(nil, record)
 	for start, end := range pattern.Find(record) {
 		end = min(end, start+2*around)
 		return Line{styled("…"+part(start-around, start), faint), styled(part(start, end), matched), styled(part(end, end+around)+"…", faint)}, true

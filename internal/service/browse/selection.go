@@ -18,31 +18,36 @@ import (
 	"example.com/jlq/query"
 )
 
-// selection is the filter that the user can change. A record must have all words and match the expression.
+// selection is the filter that the user can change. A record must have all pairs and words, and match the expression.
 type selection struct {
+	pairs   []pair
 	words   []string
 	expr    string
 	related string // the field of --related: records that share its value with a match are selected too
 
 	now   time.Time // the time from which relative times in expr count
 	query query.Query
+	typed *query.Filter // expr without the pairs; nil if expr is empty
 	// passEnd is the end of the logs when the first rows were read. With --latest or --related, later records can
 	// change which earlier ones are selected, so the rows are outdated once the logs grow beyond it.
 	passEnd paging.Place
 }
 
-// parseSelection parses "WORDS", "EXPR" or "WORDS && EXPR". Double quotes make one word of a phrase.
-// The expression is the end of text.
-func parseSelection(text string) (*selection, error) {
+// parseSelection parses "TERMS", "EXPR" or "TERMS && EXPR". A term is a pair, a word, or a phrase in double quotes.
+// The expression is the end of text. known holds the sorted paths of fields that records have.
+func parseSelection(text string, known []string) (*selection, error) {
 	s := &selection{}
-	if isExpression(text) {
-		s.expr = strings.TrimLeft(text, " ")
-		return s, nil
-	}
 	for rest := strings.TrimLeft(text, " "); rest != ""; rest = strings.TrimLeft(rest, " ") {
 		at := len(text) - len(rest)
+		if p, ok := cutPair(rest, known); ok {
+			s.pairs, rest = append(s.pairs, p), rest[len(p.text):]
+			continue
+		}
 		word, following, _ := strings.Cut(rest, " ")
 		switch {
+		case rest == strings.TrimLeft(text, " ") && isExpression(rest):
+			s.expr = rest
+			return s, nil
 		case word == "&&" && isExpression(following):
 			s.expr = strings.TrimLeft(following, " ")
 			return s, nil
@@ -76,6 +81,9 @@ func isExpression(text string) bool {
 // text reverses parseSelection.
 func (s *selection) text() string {
 	var parts []string
+	for _, p := range s.pairs {
+		parts = append(parts, p.text)
+	}
 	for _, word := range s.words {
 		if strings.ContainsAny(word, ` "=`) || isExpression(word) || slices.Contains(operators, word) {
 			word = strconv.Quote(word)
@@ -93,6 +101,23 @@ func (s *selection) text() string {
 	return strings.Join(parts, " ")
 }
 
+// condition returns the expression with the conditions of the pairs, or "" if there are neither.
+func (s *selection) condition() string {
+	expr := s.expr
+	for _, p := range s.pairs {
+		expr = conjoin(expr, p.condition())
+	}
+	return expr
+}
+
+// learn extends the pairs to the way in which a valid record spells them. s must then be compiled.
+func (s *selection) learn(record []byte) {
+	s.pairs = slices.Clone(s.pairs) // a task may be reading them
+	for i := range s.pairs {
+		s.pairs[i].learn(record)
+	}
+}
+
 // maxWorkers bounds the memory of a scan on a large machine.
 const maxWorkers = 8
 
@@ -100,25 +125,29 @@ const maxWorkers = 8
 func (s *selection) compile(c *Config) (err error) {
 	s.now, s.query = time.Now().In(c.Zone), c.Query
 	q := &s.query
-	q.Filter, q.Related = nil, s.related
+	q.Filter, q.Grep, q.Related = nil, nil, s.related
 	q.Workers = min(runtime.GOMAXPROCS(0), maxWorkers)
 	private.Of(q).SetInteractive()
 	private.Of(q).SetReads([]string{filter.LevelField, "msg"})
 	for _, word := range s.words {
-		grep, err := query.CompileGrep([]string{word}, &query.GrepOptions{Fixed: true, IgnoreCase: true, Decoded: true})
+		grep, err := compileShown([]string{word}, query.GrepOptions{Fixed: true, IgnoreCase: true})
 		if err != nil {
 			return err
 		}
 		private.Of(q).AddGrep(grep)
 	}
 	if s.expr != "" {
-		q.Filter, err = query.CompileFilter(s.expr, s.now)
+		s.typed, err = query.CompileFilter(s.expr, s.now)
+		q.Filter = s.typed
+	}
+	if s.pairs != nil && err == nil {
+		q.Filter, err = query.CompileFilter(s.condition(), s.now)
 	}
 	return err
 }
 
 // all reports whether s selects every record of the range.
-func (s *selection) all() bool { return s.words == nil && s.expr == "" && !s.rereads() }
+func (s *selection) all() bool { return s.query.Grep == nil && s.query.Filter == nil && !s.rereads() }
 
 // rereads reports whether later records can change which of the earlier ones are selected.
 func (s *selection) rereads() bool { return s.query.Latest != "" || s.related != "" }
@@ -131,35 +160,28 @@ func (m *Model) outdated() bool {
 
 // filterBy applies the text of the & prompt.
 func (m *Model) filterBy(text string) error {
-	s, err := parseSelection(text)
+	s, err := parseSelection(text, m.knownFields())
 	if err != nil {
 		return err
+	}
+	for _, r := range m.window.rows {
+		if r.valid {
+			s.learn(r.Data)
+		}
 	}
 	err = s.compile(&m.config)
 	if e, ok := errors.AsType[*filter.Error](err); ok {
-		e.Expr, e.Position = text, e.Position+len(text)-len(s.expr)
+		e.Expr, e.Position = text, min(e.Position+len(text)-len(s.expr), len(text))
 	}
 	if err != nil {
 		return err
 	}
-	// Rows show pairs and levels, but words match the stored JSON.
-	var words []string
+	// Rows show levels, but words match the stored JSON.
 	for _, word := range s.words {
-		key, value, _ := strings.Cut(word, "=")
-		if _, err := filter.ParsePath("." + key); err == nil && key != "" && value != "" && slices.Contains(strings.Fields(text), word) { // a quoted word stays one
-			f := field{anyPath: "." + key, value: jsonValue([]byte(value))}
-			if f.value == nil {
-				f.value = jsonl.AppendQuoted(nil, value)
-			}
-			s.expr = conjoin(s.expr, f.looselyEqual())
-			continue
-		}
 		if level, err := jsonl.ParseLevel(word); err == nil {
 			m.say("This matches the text %q. To select by level, use: level() >= %q", word, level)
 		}
-		words = append(words, word)
 	}
-	s.words = words
 	return m.push(s)
 }
 
@@ -169,7 +191,7 @@ func (m *Model) narrow(condition string) error {
 	if old.related != "" {
 		return errors.New("the records of --related cannot be filtered further; press r or & to replace the filter")
 	}
-	return m.push(&selection{words: old.words, expr: conjoin(old.expr, condition)})
+	return m.push(&selection{pairs: old.pairs, words: old.words, expr: conjoin(old.expr, condition)})
 }
 
 // conjoin adds a condition to an expression, which may be empty.

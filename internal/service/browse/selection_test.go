@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,20 +15,25 @@ import (
 
 // checkSelection checks that the text of a selection gives that selection again.
 func checkSelection(t *testing.T, text string) {
-	s, err := parseSelection(text)
+	known := []string{`."!x"`, `."x x"`, `."x.x"`, ".x.x"}
+	s, err := parseSelection(text, known)
 	if e, ok := errors.AsType[*filter.Error](err); ok {
 		require.Less(t, e.Position, len(text))
 		return
 	}
 	require.NoError(t, err)
 	require.True(t, strings.HasSuffix(text, s.expr))
-	again, err := parseSelection(s.text())
+	again, err := parseSelection(s.text(), known)
 	require.NoError(t, err)
 	require.Equal(t, s, again, "%q", text)
+	for _, p := range s.pairs {
+		_, err := filter.CompileAt(p.condition(), time.Time{})
+		require.NoError(t, err, "%q", text)
+	}
 }
 
 func TestSelectionRoundTrip(t *testing.T) {
-	random, parts := testplan.Rand(t), []string{" ", " ", `"`, `\`, "&&", "==", ".a", "level()", "é", "!", "x"}
+	random, parts := testplan.Rand(t), []string{" ", " ", `"`, `\`, "&&", "==", ".a", "level()", "é", "!", "x", "x=", "x.", "[", "]", "1"}
 	for range 2000 {
 		var text string
 		for range random.IntN(10) {
@@ -39,11 +45,12 @@ func TestSelectionRoundTrip(t *testing.T) {
 
 func FuzzSelection(f *testing.F) {
 	f.Add(`timeout "no route" ".env" && .a == 1`)
+	f.Add(`x x="a b" x.x=[1, 2] !x=null`)
 	f.Fuzz(checkSelection)
 }
 
 func TestCommand(t *testing.T) {
-	s, err := parseSelection(`-x "$(a b)" && .name == "O'Neil"`)
+	s, err := parseSelection(`-x "$(a b)" && .name == "O'Neil"`, nil)
 	require.NoError(t, err)
 	require.Equal(t,
 		`jlq cat --order time --where '.name == "O'\''Neil"' ./-a $'b\033\047\012' | jlq grep --decoded -iFe -x | jlq grep --decoded -iFe '$(a b)'`,

@@ -154,6 +154,14 @@ func (s *snapshot) continues(old *snapshot) bool {
 
 var errStopped = errors.New("canceled; G reads the file again")
 
+// pipeOpen reports whether one of the logs is a pipe that has not been read to its end.
+func (s *snapshot) pipeOpen() bool {
+	return slices.ContainsFunc(s.members, func(m *member) bool {
+		outcome := m.outcome.Load()
+		return m.piped && (outcome == nil || *outcome != nil)
+	})
+}
+
 // stopCopies ends the decoding of files and, if the range waits for them, the reading of pipes.
 func (s *snapshot) stopCopies() {
 	for _, m := range s.members {

@@ -68,7 +68,11 @@ func cellOf(value []byte) Span {
 func (f *rowFormat) otherFields(record []byte) (line Line) {
 	eachLeaf(record, func(path string, value []byte) {
 		if !slices.ContainsFunc(f.columns, func(c column) bool { return c.shows(path) }) {
-			line = append(line, spaces(columnGap), styled(path[1:]+"=", keyword), cellOf(value))
+			cell := cellOf(value)
+			if value[0] == '"' && (len(value) == 2 || bytes.ContainsAny(value, ` \`)) { // the filter needs these quotes
+				cell = plain(string(value))
+			}
+			line = append(line, spaces(columnGap), styled(path[1:]+"=", keyword), cell)
 		}
 	})
 	return line

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/record/filter"
+	"example.com/jlq/internal/record/grep"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/service/ui"
 )
@@ -179,6 +180,7 @@ func (t *tree) add(n *node, depth, width int) {
 		style = styleOf(n.value)
 	}
 	decode := func(content []byte) string {
+		content = grep.DropColors(nil, content)
 		if n.isString() {
 			content = jsonl.AppendUnescaped(nil, content)
 		}

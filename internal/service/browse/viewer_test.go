@@ -32,7 +32,11 @@ type viewer struct {
 	edited    []string // the calls of Config.Edit
 }
 
-func (v *viewer) Copy(text []byte)               { v.clipboard = string(text) }
+func (v *viewer) Copy(text []byte) error {
+	v.clipboard = string(text)
+	return nil
+}
+
 func (v *viewer) Release(run func() error) error { return run() }
 
 // startViewer returns a viewer that has applied no update yet. The log "-" reads stdin.

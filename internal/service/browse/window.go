@@ -144,6 +144,7 @@ func (m *Model) fillWindow() {
 // haltLoading stops the loading of rows, and the histogram, which would repeat that scan.
 func (m *Model) haltLoading() {
 	m.reset(jobAfter, jobBefore, jobSurvey)
+	m.window.pending = 0
 	m.halted[jobAfter], m.halted[jobBefore] = !m.exhausted(after), !m.exhausted(before)
 	m.halted[jobSurvey] = m.survey.histogram == nil
 }

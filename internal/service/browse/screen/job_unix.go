@@ -16,6 +16,10 @@ const Keyboard = "/dev/tty"
 
 func notifyContinued(c chan<- os.Signal) { signal.Notify(c, syscall.SIGCONT) }
 
+// interruptJob signals this process group, as Ctrl-C does outside raw mode. The group has the terminal, because the
+// key was read from it.
+func interruptJob() error { return syscall.Kill(0, syscall.SIGINT) }
+
 // suspend stops the job, as Ctrl-Z does outside raw mode, and returns when it continues.
 func (t *terminal) suspend() error {
 	if err := syscall.Kill(0, syscall.SIGTSTP); err != nil {

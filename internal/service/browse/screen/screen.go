@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"reflect"
+	"strings"
 	"syscall"
 	"time"
 
@@ -46,7 +47,25 @@ type terminal struct {
 
 // Run shows m until the user quits or a signal arrives, which it returns. It restores the terminal
 // on every exit, also after a panic of the model.
-func Run(m *browse.Model, signals <-chan os.Signal) (_ os.Signal, err error) {
+func Run(m *browse.Model, signals <-chan os.Signal) (os.Signal, error) {
+	received, err := show(m, signals)
+	if err != nil || received != nil || !m.InterruptsJob() {
+		return received, err
+	}
+	// The terminal is restored first, because the signal can end a script that started the viewer.
+	if err := interruptJob(); err != nil {
+		return nil, fmt.Errorf("cannot interrupt the pipeline: %w", err)
+	}
+	// This process gets the signal too, and must not die of it before its temporary files are removed.
+	select {
+	case <-signals:
+	case <-time.After(time.Second):
+	}
+	return os.Interrupt, nil
+}
+
+// show is Run for as long as it needs the terminal.
+func show(m *browse.Model, signals <-chan os.Signal) (_ os.Signal, err error) {
 	t := &terminal{model: m, signals: signals, continued: make(chan os.Signal, 1)}
 	if err := t.awaitForeground(); err != nil || t.signal != nil {
 		return t.signal, err
@@ -152,18 +171,36 @@ func (t *terminal) handle(event tcell.Event) {
 		case e.Key() == tcell.KeyCtrlL:
 			t.screen.Sync()
 		default:
-			if e.Modifiers()&tcell.ModAlt != 0 { // Esc and the next key arrived together
-				t.press("Esc")
-			}
-			if e.Key() != tcell.KeyRune {
-				t.press(tcell.KeyNames[e.Key()])
-			} else if e.Modifiers()&tcell.ModCtrl == 0 {
-				for _, r := range e.Str() {
-					t.press(string(r))
-				}
+			for _, key := range keyNames(e) {
+				t.press(key)
 			}
 		}
 	}
+}
+
+// keyNames returns the keys of an event, as [browse.Model.Press] names them.
+func keyNames(e *tcell.EventKey) []string {
+	name, ctrl := tcell.KeyNames[e.Key()], e.Modifiers()&tcell.ModCtrl != 0
+	switch e.Key() {
+	case tcell.KeyRune:
+		name = e.Str()
+		if ctrl {
+			name = "Ctrl-" + strings.ToUpper(name)
+		}
+	case tcell.KeyLeft, tcell.KeyRight, tcell.KeyBackspace, tcell.KeyDelete:
+		if ctrl {
+			name = "Ctrl-" + name
+		}
+	}
+	switch alt := e.Modifiers()&(tcell.ModAlt|tcell.ModMeta) != 0; {
+	case alt && e.Key() == tcell.KeyEsc:
+		return []string{name, name}
+	case alt:
+		return []string{"Alt-" + name}
+	case e.Key() == tcell.KeyRune && !ctrl:
+		return strings.Split(name, "") // an input method can send several characters
+	}
+	return []string{name}
 }
 
 func (t *terminal) press(key string) {
@@ -193,9 +230,6 @@ func (t *terminal) draw() {
 	t.screen.ShowCursor(frame.CursorX, frame.CursorY)
 	t.screen.Show()
 }
-
-// Copy implements [browse.Host] with OSC 52, which also works over SSH.
-func (t *terminal) Copy(text []byte) { t.screen.SetClipboard(text) }
 
 // Release implements [browse.Host].
 func (t *terminal) Release(run func() error) error {
