@@ -13,7 +13,7 @@ import (
 // KeyHelp lists the keys, in lines of at most 80 columns.
 const KeyHelp = `  j k, arrows, wheel   move and scroll; click a row or the histogram
   Space b, d u, g G    move by a page, by half a page, to the start or end
-  20j, 3n, 42G, 50%    repeat a move; go to an offset (1G: the start) or a part
+  20j, 3n, 42G, 50%    repeat a key; go to an offset or percentage; 1G is g
   :                    go to an offset, a record ID, @TIME or a percentage
   / ?, n N             search down or up for text or a regexp; repeat, reverse
   &                    filter by words, pairs or an expression; empty clears it

@@ -28,6 +28,13 @@ func TestCounts(t *testing.T) {
 	require.Equal(t, 1, v.press("2", "G").panel().cursor)
 }
 
+func TestLargeCounts(t *testing.T) {
+	eachKind(t, 600, func(t *testing.T, v *viewer) {
+		v.typed("400").press("k").selects(199).typed("350").press("j").selects(549).typed("350").press("j").selects(599)
+		v.enter(`&.tags[0] != "k0"`).typed("302").press("k").selects(146).typed("302").press("k").selects(1)
+	})
+}
+
 func TestReadlineKeys(t *testing.T) {
 	v := view(t, newFile(t, logLines(0, 100)))
 	for keys, want := range map[string]string{

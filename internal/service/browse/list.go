@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/jlq/internal/service/paging"
 	"example.com/jlq/query"
 )
 
@@ -135,11 +136,29 @@ func (m *Model) scroll(n, above int) {
 	}
 	m.halted[toward.job()] = false
 	w := &m.window
+	const farRows = 300 // more are not loaded page by page
+	if distance := max(n, -n); distance > farRows && len(w.rows) > 0 {
+		m.skip(toward, distance, above)
+		return
+	}
 	if n*w.pending < 0 {
 		w.pending = 0
 	}
 	w.step(n)
 	w.above = above
+}
+
+// skip selects the nth row on one side, or the last one there, without loading those between.
+func (m *Model) skip(s side, n, above int) {
+	if s == after {
+		n-- // a jump selects the row after its place
+	}
+	at, all := m.window.placeOf(s), m.selection.all()
+	m.jump(anyPart, above, func(t *task) (paging.Place, error) {
+		t.query.Reverse = s == before
+		page, err := t.snap.Read(t.ctx, paging.Request{Query: t.query, At: at, Limit: uint64(n), Gaps: all}, func(*paging.Item) bool { return true })
+		return page.End, err
+	})
 }
 
 // move moves the selection by n rows, and scrolls only as far as that requires.
