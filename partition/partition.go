@@ -160,7 +160,8 @@ func (p *Partition) GetInto(dst []byte, offset uint64) ([]byte, error) {
 // an error, and can be reused.
 func (p *Partition) Records(from uint64) iter.Seq2[Record, error] { return p.log.Records(from) }
 
-// Backward yields the records below offset before, newest first.
+// Backward yields the records below offset before, newest first. If a trim overtakes
+// it, it yields a [*RangeError].
 func (p *Partition) Backward(before uint64) iter.Seq2[Record, error] { return p.log.Backward(before) }
 
 // Follow is like [Partition.Records], but waits for new records at the end of the

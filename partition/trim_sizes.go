@@ -124,6 +124,9 @@ func (t *trimmer) measure(ctx context.Context, state store.State, policy *TrimPo
 		}
 		from := at
 		for rec, err := range log.Backward(at) {
+			if errors.As(err, new(*RangeError)) {
+				break // Another process has trimmed the older records.
+			}
 			if err != nil {
 				return nil, err
 			}

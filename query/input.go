@@ -201,6 +201,37 @@ func (in *input) checkRetained(i int, s reader.Span) error {
 	return err
 }
 
+// overtaken returns a notice if a trim has removed records of unread since the query found the bounds of the log.
+func (in *input) overtaken(unread reader.Span) (*reader.Notice, error) {
+	unread.From = max(unread.From, in.start)
+	if in.source.plain || !in.known || unread.From >= unread.To {
+		return nil, nil
+	}
+	start, next, err := in.log.Bounds(in.ctx)
+	if err != nil || start <= unread.From {
+		return nil, err
+	}
+	return in.trimmedNotice(&partition.RangeError{Offset: unread.From, Start: start, Next: next}, unread.To), nil
+}
+
+// warnIfOvertaken warns if a trim has removed records of the range while the query was reading other logs, or was in an
+// earlier pass. A forward read would start after those records without an error, unless it continues from a cursor.
+func (in *input) warnIfOvertaken() {
+	if n := len(in.spans); n > 0 && in.run.Cursor == nil {
+		// If the bounds cannot be loaded, the read reports the cause.
+		if lost, _ := in.overtaken(reader.Span{From: in.spans[0].From, To: in.spans[n-1].To}); lost != nil {
+			in.notify(lost)
+		}
+	}
+}
+
+// trimmedNotice describes the records that gone reports, as far as they lie before offset end.
+func (in *input) trimmedNotice(gone *partition.RangeError, end uint64) *reader.Notice {
+	lost := notice.Newf(notice.RecordsTrimmed, in.path, "%w", gone)
+	lost.From, lost.To = gone.Offset, min(gone.Start, end)
+	return lost
+}
+
 // maxSeeks is the most separate parts of one log that a query seeks to. With more, it reads through
 // the gaps between them.
 var maxSeeks = 500

@@ -35,6 +35,11 @@ func (r *run) combine(open func(*input) stream, reverse bool, emit func(*row) er
 		slices.Reverse(groups)
 	}
 	for i := 0; i < len(groups) && err == nil; i++ {
+		if !reverse && (i > 0 || r.ends != nil) { // A backward read notices a trim when it ends early.
+			for _, in := range groups[i] {
+				in.warnIfOvertaken()
+			}
+		}
 		if r.merged {
 			err = r.merge(groups[i], open, reverse, emit)
 		} else {
@@ -93,6 +98,9 @@ func (r *run) merge(inputs []*input, open func(*input) stream, reverse bool, emi
 			active++
 			if wide {
 				inputs[i].shrinkBuffers(active)
+			}
+			if wide && !reverse {
+				inputs[i].warnIfOvertaken()
 			}
 			c.next, c.stop = iter.Pull(open(inputs[i]).all(&c.err))
 		}

@@ -145,8 +145,11 @@ func (e Event) Notice() *reader.Notice {
 func warning(n *reader.Notice) Event { return Event{Kind: Warning, Path: n.Log, Err: n} }
 
 // warn sends a Warning event about this input. The text of err must start with the input's path.
-func (in *input) warn(code notice.Code, err error) {
-	in.run.notices.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: notice.New(code, in.path, err)})
+func (in *input) warn(code notice.Code, err error) { in.notify(notice.New(code, in.path, err)) }
+
+// notify sends n as a Warning event about this input.
+func (in *input) notify(n *reader.Notice) {
+	in.run.notices.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: n})
 }
 
 // filterCode returns the code for a warning of a [filter.Watch].

@@ -29,10 +29,10 @@
 // Query.Shuffle and Query.MaxBytes. It stops promptly when its context ends and returns the context's
 // cause. No goroutine outlives it, except one that is blocked on a FIFO or io.Reader.
 //
-// Retention may trim a log during a query. Each partition is read from the first
-// record that is retained when the query reaches it, and a reverse query ends there.
-// If a trim overtakes a forward read, the query fails with a *partition.RangeError.
-// A query that follows the log reports a [Trimmed] event instead and continues.
+// If a trim overtakes a read, in either direction, the query fails with a
+// *partition.RangeError. A query that follows the log reports a [Trimmed] event instead and
+// continues. A [Warning] event reports a trim that came before a forward read reached the
+// partition, or that ended the search for [Last] or a reverse read of Query.Spans.
 //
 // Unless it follows them, a query reads the plain files that their paths name when it starts,
 // even if they are rotated meanwhile. A last line without a newline is a record only if it is a

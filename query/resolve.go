@@ -64,6 +64,10 @@ func (r *run) resolve(n need) (err error) {
 		if err == nil {
 			err = in.settleBlankLines()
 		}
+		if err == nil && len(r.inputs) > 1 && !in.source.plain {
+			// The start is needed to notice a trim before this log's turn. If it cannot be loaded, the read reports why.
+			_ = in.loadBounds()
+		}
 		switch {
 		case errors.Is(err, reader.ErrNoTime):
 			in.noTime = err
@@ -123,10 +127,7 @@ func reportTrimmed(inputs []*input) {
 		}
 		// If the bounds cannot be loaded, the read reports the cause.
 		if from.N < min(start, end) && (from.N > 0 || end <= start) && in.loadBounds() == nil {
-			gone := &partition.RangeError{Offset: from.N, Start: start, Next: in.next}
-			lost := notice.Newf(notice.RecordsTrimmed, in.path, "%w", gone)
-			lost.From, lost.To = from.N, min(start, end)
-			in.run.notices.notify(Event{Kind: Warning, Path: in.path, ID: in.id, Err: lost})
+			in.notify(in.trimmedNotice(&partition.RangeError{Offset: from.N, Start: start, Next: in.next}, end))
 		}
 	}
 }

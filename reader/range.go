@@ -5,6 +5,8 @@ import (
 	"io"
 	"iter"
 	"math"
+
+	"example.com/jlq/internal/base/private"
 )
 
 // Records yields the records from offset from up to the high watermark (the offset of the next append) at the start
@@ -188,7 +190,8 @@ func (r *Reader) seekTail(n uint64) error {
 }
 
 // Backward yields the records below the given offset, last first. An offset past the end of the log, such as
-// [UnknownOffset], starts at that end.
+// [UnknownOffset], starts at that end. If a trim removes records that the iteration has yet to reach, it ends with a
+// partition.RangeError.
 //
 // In a plain file, lines that the index does not cover are counted to find their
 // offsets. If that means more than 64 MiB and before is UnknownOffset, nothing is
@@ -231,8 +234,8 @@ func (r *Reader) prev() (Record, error) {
 }
 
 func (r *Reader) startBack(before uint64) error {
-	_, next, err := r.log.source.watermark()
-	r.next = min(before, next)
+	start, next, err := r.log.source.watermark()
+	r.first, r.next = start, min(before, next)
 	if err == nil && before > next {
 		err = r.log.reportEnd(r.log.truncated())
 	}
@@ -244,6 +247,9 @@ func (r *Reader) fillBack() error {
 	r.endBlock()
 	r.bad = badRange{}
 	err := r.cursor.backward()
+	if err == io.EOF && r.first < r.next && r.first < private.Of(r.log).KnownStart() {
+		return r.log.rangeError(r.first) // The log starts here only because a trim has overtaken the read.
+	}
 	if err == nil {
 		r.i = r.block.n
 		r.noteBlock(r.next - uint64(r.block.n))

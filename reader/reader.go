@@ -36,6 +36,8 @@ type Reader struct {
 	clamp   bool   // offsets outside the log are ignored instead of being an error
 	lostEnd error  // the error that follows the last record, if the log has lost requested records at its end
 
+	first uint64 // the first offset that the log had when a backward read began
+
 	floating bool // nothing was read yet, so a trim moves the start instead of failing the read
 	// tail, if not nil, is how many records before the end of the log the read is to start. It is cleared once that
 	// starting point has been found.

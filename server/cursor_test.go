@@ -110,6 +110,8 @@ func TestPositionOutsideTheLog(t *testing.T) {
 	appendLines(t, f.path("short"), &partition.Options{SegmentRecords: 2}, records(0, 5))
 	at := decode[page](t, f.get("short/page?limit=1")).EndPosition
 	trim(t, f.path("short"), 4)
+	require.Contains(t, f.get("short/page?reverse=true&cursor="+at), `"records_trimmed"`)
+	require.NotContains(t, f.get("short/page?reverse=true"), `"records_trimmed"`)
 	require.Contains(t, f.get("short/page?cursor="+at), `"records_trimmed"`)
 	require.Contains(t, f.get("short/records?follow=true&limit=1&cursor="+at), `"records_trimmed"`)
 

@@ -122,8 +122,14 @@ func (s *Server) readPage(c *call) error {
 		if from.Kind == query.AtOffset {
 			wanted, named = max(wanted, from.N), true
 		}
-		if named && wanted < span.From && !q.Reverse && (from.Kind == query.AtStart || from.Kind == query.AtOffset) {
-			q.Notify(trimmedEvent(n, wanted, span.From))
+		// The records that the request still wanted start at wanted. In reverse, they end at the cursor.
+		gone := reader.Span{From: wanted, To: span.From}
+		if q.Reverse {
+			gone = reader.Span{From: from.N, To: saved.Offset}
+			named = saved.Offset < span.From
+		}
+		if named && gone.From < gone.To && (from.Kind == query.AtStart || from.Kind == query.AtOffset) {
+			q.Notify(trimmedEvent(n, gone.From, gone.To))
 		}
 		spans[n], request.At[log] = span, paging.Point{Offset: saved.Offset}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/merge"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/partition"
@@ -88,7 +89,9 @@ func (o *ReadOptions) orDefault() ReadOptions {
 var errStopped = errors.New("iteration stopped")
 
 // Records yields the records of several partitions, up to their high watermarks at
-// the start of the iteration. The sequence can be reused. It ends after an error.
+// the start of the iteration. The sequence can be reused. It ends after an error, which
+// is a [*partition.RangeError] if a trim overtakes the read of a partition. A trim before
+// a partition's turn causes only a notice.
 //
 // The merge by time always takes the partition whose next record is the oldest; ties
 // go to the lowest partition. Each partition keeps its own order: a record without a
@@ -110,6 +113,7 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 	}
 	type input struct {
 		partition int
+		log       *reader.Log
 		from      uint64
 		records   *reader.Pull
 		head      partition.Record
@@ -124,7 +128,7 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 		if o.Skip != nil {
 			log = skipping(log, func(d partition.Damage) error { return o.Skip(i, d) })
 		}
-		in := &input{partition: i, from: s.From, head: partition.Record{Offset: s.To}}
+		in := &input{partition: i, log: log, from: s.From, head: partition.Record{Offset: s.To}}
 		if o.Backward {
 			in.records = log.PullBackward(s.To)
 		} else {
@@ -160,7 +164,11 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 		if o.Backward {
 			slices.Reverse(inputs)
 		}
-		for _, in := range inputs {
+		for k, in := range inputs {
+			// A reader ignores the records that were trimmed before it began, which may be long after the iteration did.
+			if s := spans[in.partition]; k > 0 && s.From < s.To {
+				warnIfTrimmed(in.log, s)
+			}
 			if err := drain(in); err != io.EOF {
 				return err
 			}
@@ -191,6 +199,16 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 		}
 		return nil
 	})
+}
+
+// warnIfTrimmed sends a notice if log no longer has the start of s.
+func warnIfTrimmed(log *reader.Log, s Span) {
+	start, next, err := log.Bounds(context.Background())
+	if err == nil && start > s.From { // The read that follows reports an error.
+		lost := notice.Newf(notice.RecordsTrimmed, log.Path(), "%w", &partition.RangeError{Offset: s.From, Start: start, Next: next})
+		lost.From, lost.To = s.From, min(start, s.To)
+		private.Of(log).Notify(lost)
+	}
 }
 
 // skipping returns a view of log that behaves as if skip were partition.Options.Skip.

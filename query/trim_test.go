@@ -1,0 +1,98 @@
+package query
+
+import (
+	"fmt"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+	"example.com/jlq/topic"
+)
+
+// trimmableTopic creates two partitions of 100 records, of which every tenth is out of time order. The function
+// trims one of them to offset 80, through another handle than those of the readers.
+func trimmableTopic(t *testing.T, trimmed int) (dir string, trim func()) {
+	dir = filepath.Join(t.TempDir(), "log")
+	require.NoError(t, topic.Create(dir, 2, nil))
+	tp := must(topic.Open(dir, &topic.Options{Partition: partition.Options{Sync: partition.SyncOS, SegmentRecords: 40}}))
+	t.Cleanup(func() { require.NoError(t, tp.Close()) })
+	for i := range 200 {
+		n := i % 100
+		must(must(tp.Partition(i / 100)).Append(fmt.Appendf(nil, `{"ts":%d,"n":%d}`, at(n*min(n%10, 1)).Unix(), i)))
+	}
+	return dir, sync.OnceFunc(func() { require.NoError(t, must(tp.Partition(trimmed)).Trim(80)) })
+}
+
+func TestOvertakenQuerySaysSo(t *testing.T) {
+	lastOfFirst := Range{Partition: &topic.ID{Topic: "log"}, From: Bound{Kind: AtOffset, N: 80}, To: Bound{Kind: AtEnd}}
+	for name, c := range map[string]struct {
+		q       Query
+		union   bool
+		trimmed int
+		want    string
+	}{
+		"reverse":                  {q: Query{Reverse: true, Order: ByPartition}, trimmed: 1, want: "error"},
+		"reverse merge":            {q: Query{Reverse: true}, want: "error"},
+		"reverse, later partition": {q: Query{Reverse: true, Order: ByPartition}, want: "error"},
+		"reverse, many spans":      {q: Query{Reverse: true, Order: ByPartition, Times: reader.TimeRange{Since: at(1)}}, trimmed: 1, want: "error"},
+		"reverse, retained range":  {q: Query{Reverse: true, Range: lastOfFirst}},
+		"reverse, limit":           {q: Query{Reverse: true, Take: First(5)}},
+		"reverse page":             {q: Query{Reverse: true, Spans: map[int]reader.Span{0: {To: 100}}}, want: "warning"},
+		"later partition":          {q: Query{Order: ByPartition}, trimmed: 1, want: "warning"},
+		"later log":                {q: Query{Order: BySource}, union: true, trimmed: 1, want: "warning"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir, trim := trimmableTopic(t, c.trimmed)
+			s := open(t, dir)
+			if c.union {
+				s = Union(open(t, topic.PartitionPath(dir, 0)), open(t, topic.PartitionPath(dir, 1)))
+			}
+			got := ""
+			c.q.Notify = func(e Event) {
+				if n := e.Notice(); n != nil && n.Code == notice.RecordsTrimmed {
+					require.EqualValues(t, []uint64{0, 80}, []uint64{n.From, n.To})
+					got += "warning"
+				}
+			}
+			_, err := s.Run(t.Context(), &c.q, func(*Record) error { trim(); return nil })
+			if trimmed(err) != nil {
+				got, err = got+"error", nil
+			}
+			require.NoError(t, err)
+			require.Equal(t, c.want, got)
+		})
+	}
+}
+
+func TestOvertakenIteratorSaysSo(t *testing.T) {
+	for _, opts := range []topic.ReadOptions{{Backward: true}, {Backward: true, ByPartition: true}, {ByPartition: true}} {
+		for i := range 2 {
+			dir, trim := trimmableTopic(t, i)
+			tp := must(topic.OpenReader(dir, nil))
+			var last error
+			warned := false
+			opts.Notify = func(_ int, n *reader.Notice) { warned = n.Code == notice.RecordsTrimmed }
+			for _, last = range tp.Records(&opts) {
+				trim()
+			}
+			later := opts.ByPartition && opts.Backward == (i == 0)
+			require.Equal(t, later, warned, "%+v, partition %d", opts, i)
+			require.Equal(t, !later, trimmed(last) != nil, "%+v, partition %d: %v", opts, i, last)
+			require.NoError(t, tp.Close())
+		}
+	}
+
+	// A trim before the read is no loss, even if the log was open by then.
+	dir, trim := trimmableTopic(t, 0)
+	p := must(partition.OpenReader(topic.PartitionPath(dir, 0), nil))
+	defer p.Close()
+	trim()
+	for _, err := range p.Backward(100) {
+		require.NoError(t, err)
+	}
+}
