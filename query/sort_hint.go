@@ -23,6 +23,7 @@ type keyProfile struct {
 	blanks  uint64        // the number of strings that only stand for a missing value, such as "-"
 	unread  stringProfile // values or records that the key's function, such as time(), cannot read
 	rivaled stringProfile // records with two fields that give different times or levels
+	dates   stringProfile // strings that are dates, but that only a time layout can read
 	// strings has a profile for each kind of value that a string can hold, such as a number or a time. The one at index
 	// asStored is for all other text.
 	strings [asLevel + 1]stringProfile
@@ -77,6 +78,10 @@ func (p *keyProfile) add(c *keyColumn, rec []byte) {
 		p.how, p.previous = asStored, p.previous[:0]
 	} else if !alike(raw, p.previous) {
 		p.classify(raw, rec)
+	}
+	// Only the first strings are tested, which is enough to tell a field of dates.
+	if p.values <= enoughText && filter.NeedsLayout(c.name, raw) {
+		p.dates.add(raw)
 	}
 	p.strings[p.how].add(raw[:min(len(raw), maxLength)])
 }
@@ -166,6 +171,7 @@ func (p *keyProfile) merge(other *keyProfile) {
 	p.units |= other.units
 	p.unread.merge(other.unread)
 	p.rivaled.merge(other.rivaled)
+	p.dates.merge(other.dates)
 	for how, from := range other.strings {
 		p.strings[how].merge(from)
 	}
@@ -176,17 +182,28 @@ func (p *keyProfile) merge(other *keyProfile) {
 func (p *keyProfile) doubt(key SortKey, timeField string, samples [][]byte) string {
 	how, field := key.reading()
 	unread := fmt.Sprintf("%d of %d records have no usable %s, and were sorted last", p.unread.count, p.unread.count+p.values, readingNames[how])
+	byLayout := func(example []byte) string {
+		better := "time()"
+		if key.Descending {
+			better += ":desc"
+		}
+		return fmt.Sprintf("to sort by time, use --sort %s %s", human.ShellQuote(better), jsonl.SuggestLayouts(field, example))
+	}
 	switch example := p.unread.example; {
 	case field == "" && p.unread.count > 0:
 		return unread + "; " + timesearch.Explain(example, timeField)
 	case field == filter.LevelField && p.unread.count > 0:
 		return fmt.Sprintf("%s (example: %s); to omit them, add the filter 'level() != null'", unread, human.Excerpt(example))
+	case how == asTime && filter.NeedsLayout(field, example):
+		return fmt.Sprintf("%s (example: %s is %s); %s", unread, field, human.Excerpt(example), byLayout(example))
 	case p.unread.count > 0:
 		return fmt.Sprintf("%s (example: %s is %s); to sort the values as they are, use --sort %s", unread, field, human.Excerpt(example), human.ShellQuote(field))
 	case field == "" && p.rivaled.count > 0:
 		return timesearch.Doubt{Kind: timesearch.Rivaled, Rivaled: p.rivaled.count, Of: p.values, Example: p.rivaled.example}.Describe(timeField)
 	case p.rivaled.count > 0:
 		return describeRivalLevels(p.rivaled.count, p.values, human.Excerpt(p.rivaled.example)) + ", as in --sort level"
+	case p.dates.count > 0 && p.values > 1:
+		return fmt.Sprintf("%s has dates, such as %s, that were sorted as text; %s", field, human.Excerpt(p.dates.example), byLayout(p.dates.example))
 	case p.values > 0, field == "":
 	default:
 		return fmt.Sprintf("no selected record has a value for %s, so it does not sort them%s", field, similarField(field, samples))

@@ -114,6 +114,7 @@ type keyReader struct {
 
 // keyColumn is one sort key, with its value in the record that was read last.
 type keyColumn struct {
+	name       string // the field; empty for time()
 	descending bool
 	rivaled    bool // the record has two fields that give different times or levels
 	detected   bool // the key is time() or level()
@@ -127,7 +128,7 @@ func newKeyReader(keys []SortKey, timeField string) (_ *keyReader, err error) {
 	k := &keyReader{timeField: timeField}
 	for _, key := range keys {
 		how, field := key.reading()
-		c := keyColumn{descending: key.Descending, detected: field == "" || field == filter.LevelField, how: how, field: -1}
+		c := keyColumn{name: field, descending: key.Descending, detected: field == "" || field == filter.LevelField, how: how, field: -1}
 		if field == "" && how != asTime {
 			return nil, errors.New("expected the name of a field, such as latency_ms or number(.status):desc")
 		} else if field != "" {

@@ -32,6 +32,7 @@ const (
 	notTime             // a value that is no time was compared with one
 	otherType           // a value's type decided a condition in any other way
 	unconverted         // number() or a like function could not read a value that has digits
+	dateOrder           // a date that only a layout can read was ordered as text
 	factCount
 )
 
@@ -47,7 +48,8 @@ func (f *facts) add(other *facts) {
 // beyond reports whether f has a doubt that known lacks.
 func (f *facts) beyond(known *facts) bool {
 	return f[stringAsNumber]&^known[stringAsNumber]|f[missingBelow]&^known[missingBelow]|f[nullBelow]&^known[nullBelow]|
-		f[textOrder]&^known[textOrder]|f[notTime]&^known[notTime]|f[otherType]&^known[otherType]|f[unconverted]&^known[unconverted] != 0
+		f[textOrder]&^known[textOrder]|f[notTime]&^known[notTime]|f[otherType]&^known[otherType]|f[unconverted]&^known[unconverted]|
+		f[dateOrder]&^known[dateOrder] != 0
 }
 
 // doubtClass is a group of doubts that one kind of correction removes.
@@ -60,10 +62,14 @@ const (
 	timeDoubts
 	typeDoubts
 	conversionDoubts
+	dateDoubts
 )
 
 // valueDoubts has the doubt of each class whose warning shows a value.
-var valueDoubts = [...]fact{stringDoubts: stringAsNumber, textDoubts: textOrder, timeDoubts: notTime, typeDoubts: otherType, conversionDoubts: unconverted}
+var valueDoubts = [...]fact{
+	stringDoubts: stringAsNumber, textDoubts: textOrder, timeDoubts: notTime, typeDoubts: otherType,
+	conversionDoubts: unconverted, dateDoubts: dateOrder,
+}
 
 // field is a distinct path in a filter expression, or level(). The warnings about a filter refer to
 // fields.
@@ -113,6 +119,10 @@ func (f *Filter) collectFields() {
 		e.numeric = e.comparesWith(func(o *operand) bool { return o.kind == kindNumber })
 		e.readings = e.findReadings()
 		e.plainKinds = e.findPlainKinds()
+		if e.op.orders() {
+			e.leftName = formatPath(e.left.path)
+			e.looseDate = NeedsLayout(e.leftName, e.right.raw)
+		}
 		for _, o := range []*operand{&e.left, &e.right} {
 			if !o.isPath || o.computed {
 				continue
@@ -164,6 +174,8 @@ func (f *Filter) collectFields() {
 // comparison must count as false.
 func (e *expr) doubtOrder(d *doc, left, right []byte) bool {
 	switch l, r := TypeOf(left), TypeOf(right); {
+	case l == Strings && r == Strings:
+		return e.doubtDates(d, left, right)
 	case l == r, l == 0, r == 0:
 	case l == Strings && r == Numbers, l|r == Numbers|Strings && e.right.isPath: // number() corrects these
 	case e.right.isPath && r&(Numbers|Strings) == 0:

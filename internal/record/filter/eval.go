@@ -45,6 +45,10 @@ type expr struct {
 	numeric  bool // left is compared only with number literals
 	// readings lists the possible meanings of the right operand, such as a level, a number or a time, likeliest first.
 	readings []reading
+	// In a comparison of order, leftName is the path of the left operand, and looseDate is set if the right one is a
+	// literal date that cannot be read, such as "01/02/2026".
+	leftName  string
+	looseDate bool
 	// plainKinds has a bit for each kind of JSON value that is unsurprising on the left of this condition. If a value
 	// of such a kind fails an equality or a search, the filter does not warn about its type.
 	plainKinds uint8

@@ -37,6 +37,13 @@ func TestWarningsAboutMeaning(t *testing.T) {
 		{`.t >= @2026-03-02`, `{"t":"soon"}`, `values in .t, such as "soon", are not readable as times`},
 		{`.t >= @2026-03-02 && .a`, `{"t":"soon"} {"t":null,"a":1} {"a":1}`, ``},
 		{`.t >= "2026-03-02T10:00:00Z"`, `{"t":"2026-03-02T09:00:00Z"} {"t":"2026-03-02T10:00:00Z"}`, ``},
+		{`.d >= "01/01/2026"`, `{"d":"12/31/2025"}`, `such as "12/31/2025", were compared as text, not as dates; to select by date, use --since or --until with --time-field d --time-layout `},
+		{`"2026-01-01" <= .d`, `{"d":"31-12-2025"}`, `%d-%m-%Y`},
+		{`.d >= "01/01/2026"`, `{"d":"2025-12-31"}`, `compare them with a time such as @2026-01-31`},
+		{`.a < .b`, `{"a":"12/31/25","b":"01/01/26"}`, `not as dates`},
+		{`.a < .b`, `{"a":"31.12.2025","b":"01.01.2026"}`, `were compared as written`},
+		{`.d == "01/01/2026"`, `{"d":"12/31/2025"}`, ``},
+		{`.d >= "01/01/2026" && .a`, `{"d":"12/31/2025"} {"a":1,"d":"-"}`, ``},
 		{`.level >= "warn"`, `{"level":"info"} {"level":"warn"}`, ``},
 		{`.level >= "warn" || .a`, `{"level":"error","a":1}`, ``},
 		{`.ratio < "1.9"`, `{"ratio":"1.10"}`, ``},
@@ -88,4 +95,17 @@ func FuzzQuantity(f *testing.F) {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) { checkQuantity(t, text) })
+}
+
+func TestNeedsLayout(t *testing.T) {
+	for want, values := range map[bool]string{
+		true: `12/31/2025|31/12/2025|1/2/26|12\/31\/2025|31-12-2025|12.31.2025|31.12.25 08:00|12/2025|1/2/2026, 3:04:05 PM|` +
+			`Dec  1 08:00:00|Wed Dec 31 08:00|31-DEC-25|31 Dec|December 2025`,
+		false: `2025-12-31|2025/12/31|31.12.2025|31 Dec 2025|20.10.17|10.1.2.3|13/13/2025|1-2-3-4|12-31-2025-ab|/v1/2/26|May 5 release|1.5 s`,
+	} {
+		for value := range strings.SplitSeq(values, "|") {
+			require.Equal(t, want, NeedsLayout("v", []byte(`"`+value+`"`)), value)
+		}
+	}
+	require.True(t, NeedsLayout(".date", []byte(`"20.10.17"`)))
 }

@@ -142,18 +142,21 @@ func (e *expr) meantOrder(value, right []byte) (conversion, int) {
 
 // meantOrderOfFields is meantOrder for two strings of a record, which may hold numbers or times.
 func (e *expr) meantOrderOfFields(a, b []byte) (conversion, int) {
-	if kindOf(a) != kindString || kindOf(b) != kindString || leadingDigits(bytes.TrimLeft(a, `"-`)) == 0 {
+	if kindOf(a) != kindString || kindOf(b) != kindString {
 		return asIs, 0
 	}
-	if bytes.IndexByte(a, ':') >= 0 {
-		if x, ok := jsonl.ValueTime(a); ok {
-			if y, ok := jsonl.ValueTime(b); ok {
-				return toTime, x.Compare(y)
-			}
-		}
-	} else if e.op.orders() {
+	hasClock := leadingDigits(a[1:]) > 0 && bytes.IndexByte(a, ':') >= 0
+	if !hasClock && (!e.op.orders() || !bytes.ContainsAny(a, "0123456789")) {
+		return asIs, 0
+	}
+	if !hasClock {
 		if x, y := Number(a), Number(b); x != nil && y != nil {
 			return toNumber, CompareNumbers(x, y)
+		}
+	}
+	if x, ok := jsonl.ValueTime(a); ok {
+		if y, ok := jsonl.ValueTime(b); ok {
+			return toTime, x.Compare(y)
 		}
 	}
 	return asIs, 0

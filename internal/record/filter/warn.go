@@ -126,6 +126,9 @@ func (w *Watch) report(known facts, absent []absence, when string) {
 		typeAdvice(w.examples[otherType], "test for each type, or use number() for numbers"))
 	advise(unconverted, "are not readable by the filter's function, so they count as null; "+
 		typeAdvice(w.examples[unconverted], "run 'jlq help filter' for the formats"))
+	if dates := list(known[dateOrder]); dates != nil {
+		advise(dateOrder, "were compared as text, not as dates; "+dateAdvice(dates[0], w.examples[dateOrder]))
+	}
 	matched := "some records matched only because " + names(known[missingBelow]|known[nullBelow])
 	switch {
 	case known[nullBelow] == 0:

@@ -248,7 +248,7 @@ func (n *Notes) addDoubts(root *expr, d *doc) {
 	met := [...]fieldSet{
 		stringDoubts: d.doubts[stringAsNumber], nullDoubts: d.doubts[missingBelow] | d.doubts[nullBelow],
 		textDoubts: d.doubts[textOrder], timeDoubts: d.doubts[notTime],
-		typeDoubts: d.doubts[otherType], conversionDoubts: d.doubts[unconverted],
+		typeDoubts: d.doubts[otherType], conversionDoubts: d.doubts[unconverted], dateDoubts: d.doubts[dateOrder],
 	}
 	for class, fields := range met {
 		if fields == 0 {

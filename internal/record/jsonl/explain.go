@@ -151,6 +151,21 @@ func ExplainNoTime(sample []byte, field string) string {
 	return cause + "; " + advice
 }
 
+// SuggestLayouts returns the flags that read the time from field, which holds dates like the raw value. It offers each
+// usual reading.
+func SuggestLayouts(field string, raw []byte) string {
+	field = strings.TrimPrefix(field, ".")
+	layouts := layoutsFor(raw)
+	if layouts == nil {
+		layouts = []string{"LAYOUT"}
+	}
+	text := TimeFlags(field + layoutMark + layouts[0])
+	for _, layout := range layouts[1:] {
+		text += " or " + human.ShellQuote(layout)
+	}
+	return text
+}
+
 // layoutsFor returns a layout for each usual reading of a raw value.
 func layoutsFor(raw []byte) (layouts []string) {
 	dates := []string{"%b %d", "%a %b %d", "%d %b", "%d %b %y", "%a, %d %b %y", "%A, %d-%b-%y", "%b %d, %y", "%m%d"}

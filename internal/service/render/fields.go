@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/jlq/internal/record/fieldstats"
+	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/service/ui"
 )
 
@@ -207,7 +208,12 @@ func (f *fieldReport) valuesText() string {
 	case f.Time != nil:
 		texts = append(texts, between(f.Time.Min, f.Time.Max))
 	case f.Text != nil:
-		texts = append(texts, between(f.field.First.Quoted(), f.field.Final.Quoted()))
+		first, final := f.field.First.Quoted(), f.field.Final.Quoted()
+		text := between(first, final)
+		if first != final && filter.NeedsLayout(f.Path, []byte(first)) {
+			text += " as text"
+		}
+		texts = append(texts, text)
 	}
 	return strings.Join(texts, ", ")
 }

@@ -1,0 +1,58 @@
+package filter
+
+import (
+	"bytes"
+	"regexp"
+	"sync"
+
+	"example.com/jlq/internal/record/jsonl"
+)
+
+// looseDate matches a JSON string that is a date, with or without a time of day. It leaves out the dates that start
+// with a year of four digits. Its group captures a date with dots and a short year, which could be a version.
+var looseDate = sync.OnceValue(func() *regexp.Regexp {
+	const (
+		day   = `(?:0?[1-9]|[12]\d|3[01])`
+		month = `(?:0?[1-9]|1[0-2])`
+		year  = `(?:19|20)?\d\d`
+		name  = `(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?`
+		slash = `(?:\\?/|-)`
+
+		numbers = `(?:` + day + slash + month + `|` + month + slash + day + `)` + slash + year + `|` + month + slash + `(?:19|20)\d\d`
+		dotted  = month + `\.` + day + `\.(?:19|20)\d\d|(` + day + `\.` + month + `\.\d\d)`
+		named   = day + `(?: |` + slash + `)` + name + `(?:(?: |` + slash + `)` + year + `)?|` + name + ` +(?:` + day + `(?:,? ` + year + `)?|` + year + `)`
+	)
+	return regexp.MustCompile(`(?i)^"\[?(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?(?:` + numbers + `|` + dotted + `|` + named + `)(?:"$|[ ,T:-]+\d\d?[:.]\d\d)`)
+})
+
+// NeedsLayout reports whether a raw value of field is a date that only a time layout can read, such as "12/31/2025" or
+// "Dec 31 08:00:00". The order of such dates as text is not their order in time.
+func NeedsLayout(field string, raw []byte) bool {
+	// Filters call this for each record, so rule out most strings without the regular expression.
+	const shortest, longest = len(`"1/2/26"`), 64
+	if len(raw) < shortest || len(raw) > longest || raw[0] != '"' || leadingDigits(raw[1:]) > 2 ||
+		!bytes.ContainsAny(raw[2:min(len(raw), len(`"Wednesday, `))], "/-. ") || !bytes.ContainsAny(raw, "0123456789") {
+		return false
+	}
+	m := looseDate().FindSubmatchIndex(raw)
+	if m == nil || m[2] >= 0 && m[3] == len(raw)-1 && !NamesTime(field) {
+		return false
+	}
+	_, readable := jsonl.ValueTime(raw)
+	return !readable
+}
+
+// doubtDates records that two strings were ordered as text although one is a date that cannot be read. It reports
+// whether the comparison must count as false.
+func (e *expr) doubtDates(d *doc, left, right []byte) bool {
+	dates := e.looseDate && !IsPlaceholder(left) || NeedsLayout(e.leftName, left) || e.right.isPath && NeedsLayout(e.leftName, right)
+	return dates && d.doubtValue(dateOrder, &e.left, left)
+}
+
+// dateAdvice says how to select by a field whose dates were compared as text. example is one of its raw values.
+func dateAdvice(field, example string) string {
+	if _, readable := jsonl.ValueTime([]byte(example)); readable {
+		return "compare them with a time such as @2026-01-31"
+	}
+	return "to select by date, use --since or --until with " + jsonl.SuggestLayouts(field, []byte(example))
+}
