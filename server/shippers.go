@@ -68,6 +68,9 @@ func (c *call) ship() error {
 	case err != nil:
 		return failure(http.StatusBadRequest, "%v", err)
 	}
+	if events.LocalTimes {
+		c.server.refusals.warn(c, http.StatusOK, "records have a time without a zone, which differs from the shipper's and is read as UTC; make the logger write a zone, or query with the time field FIELD@ZONE")
+	}
 	if err := c.store(events, batch, true, new(ingest.Result)); err != nil {
 		// The operator can end a lock, a full disk or a missing key. Shippers drop a batch
 		// after most other statuses, and those of OTLP even after 500.

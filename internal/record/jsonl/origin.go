@@ -54,20 +54,40 @@ func (find Origins) ReadTime(rec []byte, field string, position int64) (t time.T
 // LoggedTime is like [Time], but accepts only a timestamp that a logger wrote. Any other, such as
 // created_at or expire_time, is a guess, and the timestamp of a protocol is better.
 func LoggedTime(object []byte) (time.Time, bool) {
+	t, _, certain := loggedTime(object)
+	return t, certain
+}
+
+// loggedTime is [LoggedTime], and also returns the raw value.
+func loggedTime(object []byte) (t time.Time, raw []byte, certain bool) {
 	if len(object) == 0 {
-		return time.Time{}, false
+		return time.Time{}, nil, false
 	}
 	d := timeDetector{record: object}
 	if t, raw := d.leadingTime(); raw != nil {
-		return t, true
+		return t, raw, true
 	}
 	if !d.walk(object, timeFields()) || d.known.raw == nil {
-		return time.Time{}, false
+		return time.Time{}, nil, false
 	}
-	certain := d.known.role == timeRole
+	certain = d.known.role == timeRole
 	if d.contested || !certain {
 		certain = d.settle() || certain
 	}
-	t, _ := refineTime(object, &d.known)
-	return t, certain
+	t, raw = refineTime(object, &d.known)
+	return t, raw, certain
+}
+
+// LocalTime returns the raw value of the [LoggedTime] of object if that has no zone and, read as UTC, disagrees with
+// shipped, the time that a log shipper gives to the same event. The value shares memory with object.
+//
+// zoned reports that the offset of a zone explains the difference, so that shipped is the true time. Otherwise the
+// shipper has read the event late, and neither time can be trusted.
+func LocalTime(object []byte, shipped time.Time) (raw []byte, zoned bool) {
+	t, raw, certain := loggedTime(object)
+	apart := t.Sub(shipped).Abs()
+	if !certain || apart < timeTolerance || len(raw) <= len(`"2006-01-02"`) || new(timeDetector).hasZone(raw) {
+		return nil, false
+	}
+	return raw, isZoneOffset(apart, timeTolerance)
 }

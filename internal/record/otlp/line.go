@@ -42,8 +42,13 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 	origin := jsonl.Origin{Name: r.service, Time: cmp.Or(at, observed, r.Received)}
 	untimed := func(object []byte) bool {
 		if !observed.IsZero() {
-			_, logged := jsonl.LoggedTime(object)
-			return !logged
+			if _, logged := jsonl.LoggedTime(object); !logged {
+				return true
+			}
+			// A local time would be read as UTC, so it yields to an observed time that is the same instant.
+			local, zoned := jsonl.LocalTime(object, observed)
+			r.LocalTimes = r.LocalTimes || local != nil && !zoned
+			return zoned
 		}
 		t, ok := jsonl.Time(object, "")
 		return origin.Replaces(object, "", t, ok)
@@ -60,6 +65,13 @@ func (r *Reader) flatten(record []byte) jsonl.Origin {
 	r.keys = keySet{list: append(r.keys.list[:0], '\n'), copies: 2}
 	if !at.IsZero() {
 		r.line = appendTime(r.ownKey("time", "ts"), at)
+		// Detection prefers the timestamp of a few loggers even to time. That is wrong if it lacks a zone.
+		if bytes.Contains(structured, []byte(`timestamp"`)) {
+			if _, zoned := jsonl.LocalTime(structured, at); zoned {
+				r.keys.claim([]byte("timestamp"))
+				r.keys.claim([]byte("@timestamp"))
+			}
+		}
 	}
 	if level != nil {
 		r.line = r.appendString(r.ownKey("level", "@l", "levelname", "level_name", "LevelDisplayName", "levelno"), level)

@@ -16,6 +16,7 @@ type Reader struct {
 	Batch       []byte    // the unread part of an ExportLogsServiceRequest in protobuf
 	Received    time.Time // the time of a record that has none; may be zero
 	Foreign     bool      // set if the batch has an unknown field that could hold records
+	LocalTimes  bool      // set if a line keeps a time without a zone that disagrees with its observed time
 	wire.Budget           // limits memory; its Err also reports a malformed batch
 
 	scopes, records       []byte      // the unread parts of the current ResourceLogs and ScopeLogs

@@ -86,10 +86,18 @@ func (b *bulk) add(action string, metadata, document []byte, out *Events) error 
 	if err := b.begin(document); err != nil {
 		return out.Refuse("invalid document: " + err.Error())
 	}
-	// timereported and priority are of rsyslog's template. The arrival is no better than a guess.
+	// timereported and priority are of rsyslog's template, and most other shippers add @timestamp. The arrival is no
+	// better than a guess.
 	arrival := jsonl.Origin{Time: out.Received}
-	if at, _ := jsonl.ValueTime(findPair(b.fields, []byte("timereported"))); !at.IsZero() {
-		b.putTime(at)
+	reported, _ := jsonl.ValueTime(findPair(b.fields, []byte("timereported")))
+	stamp, _ := jsonl.ValueTime(findPair(b.fields, []byte("@timestamp")))
+	if shipped := cmp.Or(reported, stamp); jsonl.Plausible(shipped) {
+		if err := b.replaceLocalTime(shipped, out); err != nil {
+			return err
+		}
+	}
+	if !reported.IsZero() {
+		b.putTime(reported)
 	} else if own, ok := jsonl.Time(document, ""); arrival.Replaces(document, "", own, ok) {
 		b.putTime(out.Received)
 	}

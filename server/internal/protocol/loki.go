@@ -40,8 +40,8 @@ func (l *loki) add(sent time.Time, stamp, line, metadata []byte, out *Events) er
 	if !l.budget.Fits(len(line)) {
 		return l.budget.Err
 	}
-	at := sent
-	if at.Unix() <= 0 || at.Year() > 9999 { // RFC 3339 ends there
+	at, stamped := sent, sent.Unix() > 0 && sent.Year() <= 9999 // RFC 3339 ends there
+	if !stamped {
 		at = out.Received
 	}
 	object := bytes.TrimSpace(line)
@@ -50,6 +50,11 @@ func (l *loki) add(sent time.Time, stamp, line, metadata []byte, out *Events) er
 	}
 	l.metadata = readLabels(l.metadata[:0], metadata, "metadata")
 	isText := l.begin(object) != nil
+	if stamped {
+		if err := l.replaceLocalTime(sent, out); err != nil {
+			return err
+		}
+	}
 	own := l.putTime(at)
 	for _, name := range [...]string{"level", "detected_level", "severity"} {
 		l.putLevel(findPair(l.metadata, []byte(name)))

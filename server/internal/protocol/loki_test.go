@@ -301,3 +301,57 @@ func FuzzLokiProtobuf(f *testing.F) {
 		}
 	})
 }
+
+// A local time must not hide the exact time of the same event, whichever logger wrote it and protocol carried it.
+func TestLocalTimeYieldsToTheShipper(t *testing.T) {
+	const exact = `"2026-01-02T12:00:00.000000005Z"`
+	bulk := func(key string) func(string) (*Events, error) {
+		return func(line string) (*Events, error) {
+			out, _, err := pushBulk("", []byte(`{"index":{}}`+"\n"+line[:len(line)-1]+`,"`+key+`":`+exact+"}"))
+			return out, err
+		}
+	}
+	protocols := map[string]func(line string) (*Events, error){
+		"timereported": bulk("timereported"),
+		"@timestamp":   bulk("@timestamp"),
+		"loki": func(line string) (*Events, error) {
+			return pushLoki("application/json", fmt.Appendf(nil, `{"streams":[{"values":[["%d",%q]]}]}`, lokiNoon.UnixNano(), line))
+		},
+		"otlp": func(line string) (*Events, error) {
+			const batch = `{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"observedTimeUnixNano":"%d","body":{"stringValue":%q}}]}]}]}`
+			out := &Events{Reserve: func(int) error { return nil }}
+			return out, otlpExchange(otlpJSON).Decode(fmt.Appendf(nil, batch, lokiNoon.UnixNano(), line), out)
+		},
+	}
+	for name, push := range protocols {
+		for _, layout := range []string{
+			`{"level":"error","message":"m","timestamp":%q}`, `{"time":%q,"level":"info","msg":"m"}`, `{"ts":%q,"level":"info","msg":"m"}`,
+			`{"level":"info","due":%q,"time":%[1]q,"message":"m"}`, `{"event":"m","level":"info","timestamp":%q}`,
+		} {
+			for _, c := range []struct {
+				logged          string
+				yields, doubted bool
+			}{
+				{logged: "2026-01-02 06:59:59", yields: true},
+				{logged: "2026-01-02T17:45:00.000", yields: true},
+				{logged: "2026-01-02 11:59:58"},
+				{logged: "2026-01-02T07:00:00Z"},
+				{logged: "2026-01-02 07:07:00", doubted: true},
+				{logged: "2026-01-01 12:00:00", doubted: true},
+			} {
+				out, err := push(fmt.Sprintf(layout, c.logged))
+				require.NoError(t, err)
+				record := out.Records[0]
+				want, _ := jsonl.ValueTime(jsonl.AppendQuoted(nil, c.logged))
+				if c.yields {
+					want = lokiNoon
+				}
+				got, _ := jsonl.Time(record, "")
+				require.Equal(t, want, got, "%s: %s", name, record)
+				require.Equal(t, c.doubted, out.LocalTimes, "%s: %s", name, record)
+				require.Contains(t, string(record), c.logged, name)
+				require.True(t, json.Valid(record), "%s: %s", name, record)
+			}
+		}
+	}
+}

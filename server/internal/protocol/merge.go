@@ -136,6 +136,27 @@ func (m *merger) putLevel(value []byte) {
 	}
 }
 
+// replaceLocalTime gives the record the time shipped, if its logger wrote the same instant as a local time without a
+// zone. Every query would read that as UTC. It must be called before any field is added.
+//
+// The value is replaced, and kept as local_time. An added field would not do, because a logger's own field is preferred.
+func (m *merger) replaceLocalTime(shipped time.Time, out *Events) error {
+	local, zoned := jsonl.LocalTime(m.own, shipped)
+	if !zoned {
+		out.LocalTimes = out.LocalTimes || local != nil
+		return nil
+	}
+	start := 0 // of local in m.own, where an earlier field may have an equal value
+	for &m.own[start] != &local[0] {
+		start++
+	}
+	if err := m.begin(slices.Concat(m.own[:start], m.quoteTime(shipped), m.own[start+len(local):])); err != nil {
+		return err
+	}
+	m.putFree(local, "local_time")
+	return nil
+}
+
 // putTime gives the record the time t, unless its logger wrote one. It returns the record's time.
 func (m *merger) putTime(t time.Time) time.Time {
 	if own, ok := jsonl.LoggedTime(m.own); ok {

@@ -41,6 +41,7 @@ func (x otlpExchange) Decode(body []byte, out *Events) error {
 	for line, _ := r.Next(); line != nil; line, _ = r.Next() {
 		r.Err = out.Add(line)
 	}
+	out.LocalTimes = r.LocalTimes
 	if r.Err == nil && r.Foreign && out.Count == 0 {
 		return errors.New("the body is not OTLP logs; send no traces or metrics, and send JSON lines to /v1/logs/NAME/records")
 	}

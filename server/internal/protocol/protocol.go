@@ -37,6 +37,8 @@ type Events struct {
 	Records [][]byte  // JSON lines, without their newlines
 	Numbers []int     // Numbers[i] is the number of the event of Records[i], counted from 0
 	Refused []Refusal // in the order of the events
+	// LocalTimes is set if a record keeps a time without a zone, although its shipper gave another one.
+	LocalTimes bool
 
 	free []byte // the unused end of the buffer into which records are copied
 }
