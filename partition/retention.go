@@ -114,6 +114,9 @@ type TrimPolicy struct {
 	// Do not sign limits that others can edit, such as those of [ReadConfig].
 	Sign bool
 
+	// beforeReason is why the segments that are not below Before are kept, if the caller derived Before from something else.
+	beforeReason string
+
 	routine bool // the trim must stay within the signed policy of an audit log
 	// brief makes the TrimPlan omit its reasons for keeping the segments that exceed no limit.
 	brief      bool
@@ -131,6 +134,9 @@ func (*privatePolicy) Bind(p *TrimPolicy) *privatePolicy { return (*privatePolic
 // SetContext lets ctx interrupt the trim of a log without segments, such as one on a cluster. Such a trim may read many
 // records.
 func (p *privatePolicy) SetContext(ctx context.Context) { p.ctx = ctx }
+
+// SetBeforeReason sets the reason that a plan gives for a segment that Before keeps, such as "has newer records".
+func (p *privatePolicy) SetBeforeReason(reason string) { p.beforeReason = reason }
 
 // SetRoutine makes the trim drop only what the signed policy of an audit log allows, as background retention does.
 func (p *privatePolicy) SetRoutine() { p.routine = true }

@@ -178,7 +178,9 @@ func (d *trimPlanner) keepReason(c trimCandidate) string {
 		return ""
 	}
 	var why []string
-	if p.Before > 0 {
+	if p.beforeReason != "" {
+		why = append(why, p.beforeReason)
+	} else if p.Before > 0 {
 		why = append(why, fmt.Sprintf("extends past offset %d", p.Before-1))
 	}
 	if p.MaxRecords > 0 {

@@ -228,7 +228,7 @@ func (c *appendCommand) run(cmd *cobra.Command, args []string) error {
 		}
 	}
 	c.reportFailure(err)
-	c.reportResult(path)
+	c.reportResult(path, c.namingVariables(cmd, deletingFlags()...))
 	if errors.Is(err, frame.ErrMalformed) {
 		return silent(exitUsage) // for append, code 4 means a record that --on-bad can skip
 	}

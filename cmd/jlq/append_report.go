@@ -134,8 +134,8 @@ func invalidLineText(e *ingest.InvalidError) string {
 	return fmt.Sprintf("%s: %s, column %d\n%s", e.Where(at.Line), syntax.Reason, at.Column, at.Excerpt())
 }
 
-// reportResult prints what was stored, skipped and dropped.
-func (c *appendCommand) reportResult(path string) {
+// reportResult prints what was stored, skipped and dropped. variables ends each message about dropped records.
+func (c *appendCommand) reportResult(path, variables string) {
 	r := &c.Result
 	if r.Skipped > 0 && c.Rejects != nil {
 		c.report("%s written to %s", ui.Count(r.Skipped, "invalid line"), c.onBad)
@@ -192,9 +192,9 @@ func (c *appendCommand) reportResult(path string) {
 	for _, p := range c.logs {
 		r := p.Stats().Retention
 		if r.Segments > 0 {
-			c.report("%s: retention dropped %s with %s (%s)", p.Path(), ui.Count(r.Segments, "segment"), ui.Records(r.Records), ui.Bytes(r.Bytes))
+			c.report("%s: retention dropped %s with %s (%s)%s", p.Path(), ui.Count(r.Segments, "segment"), ui.Records(r.Records), ui.Bytes(r.Bytes), variables)
 		} else if r.Records > 0 {
-			c.report("%s: retention dropped %s", p.Path(), ui.Records(r.Records))
+			c.report("%s: retention dropped %s%s", p.Path(), ui.Records(r.Records), variables)
 		}
 		for _, h := range r.Held {
 			c.report("%s: retention limit exceeded: group %s still needs offset %d", p.Path(), h.Name, h.Offset)

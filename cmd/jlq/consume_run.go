@@ -14,6 +14,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/idle"
+	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jq"
 	"example.com/jlq/internal/record/jsonl"
@@ -32,10 +33,12 @@ func (c *consumeCommand) run(parent context.Context) error {
 	if err != nil {
 		return err
 	}
-	if c.start.given && !c.opts.NoCommit {
+	if c.start.given {
 		// If the groups cannot be listed, Join reports why.
 		if names, err := group.List(c.path, nil); err == nil && slices.Contains(names, c.group) {
-			c.report("%s: group %s already exists, so -o is ignored; run 'jlq group reset %[3]s %[2]s %[4]s' to move it", c.path, c.group, human.ShellPath(c.path), human.ShellQuote(c.start.text))
+			flag := cmp.Or(textIf(c.since.text != "", "--since"), "-o")
+			c.warn(notice.FlagIgnored, c.path, "group %s already exists, so %s is ignored; run 'jlq group reset %s %[1]s %[4]s' to move it",
+				c.group, flag, human.ShellPath(c.path), human.ShellQuote(c.start.text))
 		}
 	}
 	ctx, cancel := context.WithCancelCause(parent)

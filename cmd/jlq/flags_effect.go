@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"slices"
@@ -9,7 +10,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/record/recordfmt"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/topic"
 )
 
 // commandLine tells what effect a flag has on one invocation.
@@ -36,30 +39,49 @@ var ignoredFlags = []struct {
 	{"", "slack", withFlag("scan")},
 	{"", "creds nkey tlsca tlscert tlskey tlsfirst replicas js-domain max-stream-bytes cluster-timeout lease", commandLine.withoutCluster},
 	{"", "s3-header s3-instance-role s3-timeout", commandLine.withoutBucket},
-	{"cat head tail sample grep count get view", "time-field time-layout zone", commandLine.withoutTimes},
+	{readCommands, "replicas max-stream-bytes s3-header", always("in a command that only reads")},
+	{"cat filter head tail sample grep count get view consume reset commit compress", "zone", commandLine.withoutZonedTimes},
+	{"cat filter head tail sample grep count get view consume reset commit", "time-field time-layout", commandLine.withoutRecordTimes},
+	{"", "context", commandLine.withBothSides},
 	{"cat filter head tail sample grep", "order", commandLine.withOneFile},
+	{"append", "sync mode allow-network", commandLine.onCluster},
+	{"append import", "validate", withFlag("wrap-text wrap")},
+	{"checkpoint", "plain", withFlag("witness-key")},
+	{"config", "mode", commandLine.onExistingLog},
 	{"count", "order", withoutFlag("latest")},
 	{"count", "explain no-search-index", withFlag("next")},
 	{"consume", "tag-field", withoutFlag("tag")},
 	{"consume", "commit-every no-wait", withFlag("no-commit")},
 	{"consume", "fields offsets ids color", withFlag("exec")},
-	{"grep", "after-context before-context context", withFlag("count files-with-matches files-without-match only-matching")},
-	{"grep", "format fields offsets ids only-matching line-number vimgrep", withFlag("count files-with-matches files-without-match")},
+	{"get", "no-newline", commandLine.withTemplate},
+	{"grep", "after-context before-context context", withFlag(grepSummaries + " only-matching")},
+	{"grep", "format fields jq raw-output offsets ids only-matching line-number vimgrep reverse", withFlag(grepSummaries)},
+	{"grep", "order", commandLine.withSeparateSearches},
+	{"grep", "max-count", commandLine.withOneMatch},
+	{"grep", "no-filename", withFlag("vimgrep files-with-matches files-without-match")},
+	{"grep", "files-with-matches files-without-match with-filename", withFlag("quiet")},
 	{"grep", "count", withFlag("files-with-matches files-without-match quiet")},
 	{"grep", "files-without-match", withFlag("files-with-matches")},
 	{"grep", "smart-case", withFlag("ignore-case")},
 	{"grep", "word-regexp", withFlag("line-regexp")},
 	{"grep", "with-filename", withFlag("no-filename")},
 	{"grep", "with-filename only-matching", commandLine.withFormattedMatches},
+	{"import", "validate wrap max-record signing-key allow-network " + strings.Join(settingNames(), " "), commandLine.withOffsetsFile},
 	{"mirror", "object-lock", withFlag("check")},
-	{"seek", "verbose", withFlag("check")},
-	{"serve", "max-attempts retry-delay max-logs new-keep-bytes new-max-age signing-key", withoutFlag("write")},
+	{"seek", "verbose zone scan", withFlag("check")},
+	{"serve", "max-body max-attempts retry-delay max-logs new-keep-bytes new-max-age signing-key", withoutFlag("write")},
 	{"serve", "allow-http", withFlag("tls-cert")},
 	{"stat", "explain no-search-index", withoutFlag("fields")},
 	{"stat", "segments", withFlag("watch")},
-	{"tail", "exit-at-end", withoutFlag("follow")},
+	{"tail consume", "exit-at-end", withoutFlag("follow")},
 	{"tail", "idle-timeout", withFlag("exit-at-end")},
+	{"trim", "max-held-bytes max-held-age", withFlag("force")},
 }
+
+const (
+	readCommands  = "cat filter head tail sample grep count get view browse seek stat verify"
+	grepSummaries = "count files-with-matches files-without-match quiet"
+)
 
 // warnOfIgnored reports each flag that has no effect. A variable may be meant for other invocations.
 func (l commandLine) warnOfIgnored() {
@@ -124,6 +146,8 @@ func textIf(condition bool, text string) string {
 	return ""
 }
 
+func always(why string) whyIgnored { return func(commandLine) string { return why } }
+
 func withFlag(flags string) whyIgnored {
 	return func(l commandLine) string { return textIf(l.given(flags) != "", "with --"+l.given(flags)) }
 }
@@ -136,9 +160,33 @@ func (l commandLine) withoutTable() string {
 	return textIf(l.value("format") != "csv" && l.value("format") != "tsv", "without --format csv or tsv")
 }
 
+func (l commandLine) withTemplate() string {
+	format := l.value("format")
+	return textIf(format != "" && !slices.Contains(recordfmt.Names, format), "with a template, which adds no newline")
+}
+
+func (l commandLine) withBothSides() string {
+	return textIf(l.given("after-context") != "" && l.given("before-context") != "", "with both -A and -B")
+}
+
+func isClusterURL(arg string) bool {
+	return !store.Resolve(nil, arg).Can(store.Segments) && !isBucketURL(arg)
+}
+
 func (l commandLine) withoutCluster() string {
-	isCluster := func(arg string) bool { return !store.Resolve(nil, arg).Can(store.Segments) && !isBucketURL(arg) }
-	return textIf(!slices.ContainsFunc(l.operands, isCluster), "without a log on a cluster")
+	return textIf(!slices.ContainsFunc(l.operands, isClusterURL), "without a log on a cluster")
+}
+
+func (l commandLine) onCluster() string { return textIf(isClusterURL(l.operands[0]), "on a cluster") }
+
+func (l commandLine) onExistingLog() string {
+	entries, err := os.ReadDir(l.operands[0]) // An empty directory becomes a new log.
+	return textIf(err == nil && len(entries) > 0, "on an existing log")
+}
+
+func (l commandLine) withOffsetsFile() string {
+	records, err := recordsToImport(l.operands[0]) // The command reports the error.
+	return textIf(err == nil && records == "", "on an import of consumer offsets")
 }
 
 func (l commandLine) withoutBucket() string {
@@ -146,19 +194,34 @@ func (l commandLine) withoutBucket() string {
 }
 
 func (l commandLine) withoutTimeRange() string {
-	positions := l.value("offset")
-	if !takes(l.cmd, "offset") {
+	positions := l.value("offset") + l.value("before")
+	if !takes(l.cmd, "offset") && !takes(l.cmd, "before") {
 		positions = strings.Join(l.operands, " ")
 	}
 	unseen := l.cmd.Name() == "seek" || l.cmd.Name() == "get" && slices.Contains(l.operands, stdinArg) // times without @, or from stdin
 	unseen = unseen || l.cmd.Name() == "browse"                                                        // or from a prompt
-	return textIf(!unseen && l.given("since until before") == "" && !strings.Contains(positions, "@"), "without a selection by time")
+	return textIf(!unseen && l.given("since until") == "" && !strings.Contains(positions, "@"), "without a selection by time")
 }
 
-func (l commandLine) withoutTimes() string {
-	const mayUseTimes = "order sort latest related where format fields jq by every stats distinct share"
-	used := l.withoutTimeRange() == "" || l.given(mayUseTimes) != "" || l.out.Terminal || slices.ContainsFunc(l.operands, mayBeTopic)
-	return textIf(!used, "here, because nothing selects, merges or formats by time")
+// usesTimes reports whether the command selects, groups or prints records by their times.
+func (l commandLine) usesTimes() bool {
+	format := l.value("format")
+	prints := format == "log" || strings.Contains(format, "%t") || format == "" && l.out.Terminal && takes(l.cmd, "format")
+	return prints || l.withoutTimeRange() == "" || l.given("every") != ""
+}
+
+// mentions reports whether text is in an argument or in the value of a flag. A flag has only its last value.
+func (l commandLine) mentions(text, flag string) bool {
+	return strings.Contains(strings.Join(l.args, " ")+" "+l.value(flag), text)
+}
+
+func (l commandLine) withoutZonedTimes() string {
+	return textIf(!l.usesTimes() && !l.mentions("@", "where"), "here, because no time is given, and none is printed as by --format log")
+}
+
+func (l commandLine) withoutRecordTimes() string {
+	merges := takes(l.cmd, "order") && (l.value("order") == "time" || slices.ContainsFunc(l.operands, l.mayBeTopic))
+	return textIf(!l.usesTimes() && !merges && !l.mentions("time()", "sort"), "here, because nothing selects, merges or formats by time")
 }
 
 func (l commandLine) withOneFile() string {
@@ -166,9 +229,9 @@ func (l commandLine) withOneFile() string {
 	if name := l.cmd.Name(); name == "filter" || name == "grep" && l.given("regexp file") == "" {
 		others = 1
 	}
-	isFile := func(arg string) bool { return (arg == stdinArg || exists(arg)) && !mayBeTopic(arg) }
+	isFile := func(arg string) bool { return (arg == stdinArg || exists(arg)) && !l.mayBeTopic(arg) }
 	single := len(l.operands) == others+1 && slices.ContainsFunc(l.operands, isFile)
-	return textIf(single && l.value("order") == "time", "on one file, because it only merges logs; to sort the records, use --sort 'time()'")
+	return textIf(single && l.value("order") == "time", "on one file or partition, because it only merges logs; to sort the records, use --sort 'time()'")
 }
 
 func (l commandLine) withFormattedMatches() string {
@@ -176,7 +239,21 @@ func (l commandLine) withFormattedMatches() string {
 	return textIf(formatted && l.given("line-number vimgrep count") == "", "with --format, --fields or --jq")
 }
 
-func mayBeTopic(path string) bool {
-	info, err := os.Stat(path)
-	return err == nil && info.IsDir() || !store.Resolve(nil, path).Can(store.Segments)
+// withSeparateSearches applies if grep does not read its logs as one.
+func (l commandLine) withSeparateSearches() string {
+	if l.given("latest related") != "" {
+		return ""
+	}
+	hasOffset := l.cmd.Flag("offset").Value.(*rangeFlag).HasOffset()
+	return cmp.Or(withFlag(grepSummaries)(l), textIf(hasOffset && l.value("order") == "time", "with an offset in -o"))
+}
+
+// withOneMatch applies if grep stops at the first match anyway.
+func (l commandLine) withOneMatch() string {
+	return textIf(l.value("max-count") != "0", withFlag("files-with-matches files-without-match quiet")(l))
+}
+
+// mayBeTopic reports whether path can stand for several partitions or files.
+func (l commandLine) mayBeTopic(path string) bool {
+	return !store.Resolve(nil, path).Can(store.Segments) || l.given("recursive") != "" || topic.IsTopic(path, nil)
 }

@@ -4,6 +4,7 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -73,6 +74,20 @@ func (a *app) fromEnvironment(cmd *cobra.Command, args []string, getenv func(str
 func (a *app) onCommandLine(cmd *cobra.Command, flag string) bool {
 	used := func(name string) bool { return slices.Contains(a.fromEnv, name) }
 	return cmd.Flags().Changed(flag) && !slices.ContainsFunc(variableNames(cmd, flag), used)
+}
+
+// namingVariables returns a clause, with its semicolon, that names the variables that have set any of the flags. It
+// returns "" if there are none. A message about a deletion ends with it, because a variable is easily forgotten.
+func (a *app) namingVariables(cmd *cobra.Command, flags ...string) string {
+	var used []string
+	for _, flag := range flags {
+		for _, name := range variableNames(cmd, flag) {
+			if slices.Contains(a.fromEnv, name) {
+				used = append(used, name+"="+human.ShellQuote(os.Getenv(name)))
+			}
+		}
+	}
+	return textIf(used != nil, "; the environment sets "+strings.Join(used, " and "))
 }
 
 // applicableVariables returns the variables that may set f in this invocation.

@@ -47,6 +47,16 @@ func settingNames() (names []string) {
 	return names
 }
 
+// deletingFlags returns the names of the settings that decide which records retention drops.
+func deletingFlags() (names []string) {
+	for _, s := range settingUsage {
+		if s.Setting&(partition.RetentionLimits|holdLimits|partition.SegmentLimits) != 0 {
+			names = append(names, s.String())
+		}
+	}
+	return names
+}
+
 // settingFlags are the flags of the settings that 'jlq config' can store, such as --keep-bytes.
 type settingFlags struct {
 	values settings.Values

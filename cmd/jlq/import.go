@@ -87,19 +87,30 @@ func (a *app) importCmd() *cobra.Command {
 
 func (c *importCommand) run(cmd *cobra.Command, args []string) error {
 	ctx, from, to := cmd.Context(), args[0], args[1]
-	if filepath.Ext(from) == filename.LegacyRecordsExt {
-		return c.importRecords(ctx, from, to)
-	}
-	records := strings.TrimSuffix(from, filename.IndexExt) + filename.LegacyRecordsExt
-	if info, err := os.Stat(records); err == nil && info.Mode().IsRegular() {
-		return c.importRecords(ctx, records, to)
-	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	records, err := recordsToImport(from)
+	if err != nil {
 		return err
+	}
+	if records != "" {
+		return c.importRecords(ctx, records, to)
 	}
 	if info, err := os.Stat(from); err == nil && info.IsDir() {
 		return &usageError{err: fmt.Errorf("import %s: is a directory", from), hint: "specify a .records file or a consumer offsets file"}
 	}
 	return c.importOffsets(from, to)
+}
+
+// recordsToImport returns the records file that the argument FROM stands for, or "" if there is none.
+func recordsToImport(from string) (string, error) {
+	if filepath.Ext(from) == filename.LegacyRecordsExt {
+		return from, nil
+	}
+	records := strings.TrimSuffix(from, filename.IndexExt) + filename.LegacyRecordsExt
+	info, err := os.Stat(records)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return textIf(err == nil && info.Mode().IsRegular(), records), err
 }
 
 func (c *importCommand) importRecords(ctx context.Context, from, to string) error {

@@ -203,6 +203,9 @@ func (c *serveCommand) run(cmd *cobra.Command, args []string) (err error) {
 	} else {
 		c.report("serving %s read-only; pass --write to allow changes", strings.Join(args, ", "))
 	}
+	if variables := c.namingVariables(cmd, "new-keep-bytes", "new-max-age"); variables != "" && c.Write {
+		c.report("retention will drop the old records of each new log%s", variables)
+	}
 
 	failed := make(chan error, 1)
 	go func() {

@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/storage/settings"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/query"
 )
 
 const trimLong = `trim drops the oldest segments of a partition. By default it is a dry run that shows
@@ -85,6 +86,10 @@ type trimCommand struct {
 	// expired is set if the log is in object storage and no flag sets a limit. The command then drops only the objects
 	// that have expired.
 	expired bool
+	// variables names the environment variables that select the records to drop, as the end of a message.
+	variables string
+	zone      *time.Location // of the times in the table
+
 	execute bool
 	force   bool
 	json    bool
@@ -119,6 +124,11 @@ func (a *app) trimCmd() *cobra.Command {
 
 func (c *trimCommand) run(cmd *cobra.Command, args []string) (err error) {
 	path := args[0]
+	c.variables = c.namingVariables(cmd, append(deletingFlags(), "time-field", "time-layout", "zone")...)
+	c.zone = time.Local
+	if cmd.Flags().Changed("zone") {
+		c.zone = zoneOf(cmd).now().Location()
+	}
 	for _, s := range []partition.Setting{partition.SettingMaxBytes, partition.SettingMaxAge} {
 		if c.keep.zero(s) {
 			return &usageError{err: fmt.Errorf("trim: --%v must be greater than 0", s), hint: "to drop all records, use --keep-records 0"}
@@ -274,6 +284,14 @@ func (c *trimCommand) plan(ctx context.Context, path string, dryRun bool, progre
 	if err != nil {
 		return plan, policy, err
 	}
+	switch {
+	case c.before.bound.Kind == query.AtTime:
+		private.Of(&policy).SetBeforeReason("has or follows a record that is not older than " + stamp(c.before.bound.Time.Truncate(time.Second)))
+	case c.expired:
+		private.Of(&policy).SetBeforeReason("has not expired")
+	case c.before.text != "" && policy.Before == 0:
+		private.Of(&policy).SetBeforeReason("is not below offset 0")
+	}
 	if c.keep.zero(partition.SettingMaxRecords) || c.keep.zero(partition.SettingMaxSegments) {
 		policy.Before = math.MaxUint64
 	}
@@ -303,7 +321,7 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 			CopiesUnknown string         `json:"copies_unknown,omitempty"`
 		}{path, n, records, bytes, plan, copies, copiesUnknown})
 	} else {
-		err = cmp.Or(c.out.WriteText(trimTable(plan)), c.out.Flush())
+		err = cmp.Or(c.out.WriteText(trimTable(plan, c.zone)), c.out.Flush())
 	}
 	if err != nil {
 		return err
@@ -372,15 +390,15 @@ func (c *trimCommand) printPlan(ctx context.Context, path string, plan *partitio
 	case n == 0:
 		c.report("%s: nothing to drop: segment %d %s", path, plan.Segments[0].Base, plan.Segments[0].Reason)
 	case plan.Done:
-		c.report("%s: dropped %s; the log now starts at offset %d", path, dropped, plan.NewStart)
+		c.report("%s: dropped %s; the log now starts at offset %d%s", path, dropped, plan.NewStart, c.variables)
 	default:
-		c.report("%s: would drop %s; the log would start at offset %d; add --execute to apply", path, dropped, plan.NewStart)
+		c.report("%s: would drop %s; the log would start at offset %d%s; add --execute to apply", path, dropped, plan.NewStart, c.variables)
 	}
 	return nil
 }
 
 // trimTable lists segments. It omits the middle of a long run with the same action.
-func trimTable(plan *partition.TrimPlan) string {
+func trimTable(plan *partition.TrimPlan, zone *time.Location) string {
 	const shown = 10
 	segments, first, about := plan.Segments, "segment", ""
 	if plan.Ranges {
@@ -402,7 +420,7 @@ func trimTable(plan *partition.TrimPlan) string {
 				size += " (" + ui.Bytes(s.CompressedBytes) + " on disk)"
 			}
 			if !s.LastAppend.IsZero() {
-				last = s.LastAppend.Local().Format(time.RFC3339)
+				last = s.LastAppend.In(zone).Format(time.RFC3339)
 			}
 			t.Add(ui.Int(s.Base), ui.Int(s.Records), size, last, s.Action, s.Reason)
 			if omitted := run - i - 1 - shown; i == shown && omitted > shown {
