@@ -347,10 +347,11 @@ func TestBuildFileProgress(t *testing.T) {
 func TestBuildFileHole(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
+	hole := testplan.Count[int64](1<<27, 1<<27, 1<<30)
 	l := newLog(t, "")
 	f, err := os.OpenFile(l.records, os.O_WRONLY, 0)
 	require.NoError(t, err)
-	_, err = f.WriteAt([]byte("\n{\"a\":1}\n{\"a\":2}\n"), 1<<30)
+	_, err = f.WriteAt([]byte("\n{\"a\":1}\n{\"a\":2}\n"), hole)
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
 
@@ -362,7 +363,7 @@ func TestBuildFileHole(t *testing.T) {
 		require.Empty(t, problems)
 	})
 	require.Less(t, used, uint64(4<<20))
-	require.Equal(t, entries(0, 1<<30+1, 1<<30+9, 1<<30+17), l.read(l.idx))
+	require.Equal(t, entries(0, hole+1, hole+9, hole+17), l.read(l.idx))
 }
 
 // allocated returns how many bytes f allocates, freed or not.

@@ -29,18 +29,18 @@ var (
 	allOptions   = append([]string{"-o 190:210", "-o -20", "-o @2026-03-02T08:05:00Z:", "--on-bad skip"}, basicOptions...)
 )
 
-// fullComparison also has the commands that only the latest release accepts.
-var fullComparison = append([]string{
+// latestReads also has the commands that only the latest release accepts.
+var latestReads = append([]string{
 	"count --by level --every 5m --stats amount log",
 	"count --by service,msg --top 3 log",
 	"cat --level warn log input",
 	"count --by service --distinct order --share .amount>100 log",
 	"head -n 5 --sort amount log",
 	"cat --where .amount>300 --related trace_id log",
-}, commands(allOptions)...)
+}, reads(allOptions)...)
 
-// commands returns what runs on each fixture, in order. Arguments are separated by spaces.
-func commands(options []string) []string {
+// reads returns the commands that leave a log unchanged. Arguments are separated by spaces.
+func reads(options []string) []string {
 	return slices.Concat(
 		product(
 			[]string{
@@ -79,17 +79,19 @@ func commands(options []string) []string {
 			"group show --json log early",
 			"group list --json log",
 			"dead list --json log",
-
-			// The remaining commands change the log.
-			`consume -g early --where .service=="mail" log`,
-			"append --ack log more",
-			prose + "repair --execute log",
-			prose + "roll log",
-			prose + "trim --keep-segments 2 --force --execute log",
-			"cat --ids log",
-			prose + "verify log",
 		},
 	)
+}
+
+// changes run on each fixture after the reads, in order.
+var changes = []string{
+	`consume -g early --where .service=="mail" log`,
+	"append --ack log more",
+	prose + "repair --execute log",
+	prose + "roll log",
+	prose + "trim --keep-segments 2 --force --execute log",
+	"cat --ids log",
+	prose + "verify log",
 }
 
 func product(commands, flags []string) (all []string) {

@@ -1,8 +1,8 @@
 // Package compat checks that the working tree is compatible with earlier
 // releases. It has tests only.
 //
-//	TESTPLAN=ci go test ./internal/dev/compat    the latest release
-//	TESTPLAN=full go test ./internal/dev/compat  all releases
+//	TESTPLAN=ci go test ./internal/dev/compat    the latest release, with a sample of the reads
+//	TESTPLAN=full go test ./internal/dev/compat  all releases and all reads
 //
 // Each file in the releases directory is named after the commit or tag of one
 // release and lists the intended differences from it. The release is built from
@@ -73,14 +73,20 @@ func TestReleases(t *testing.T) {
 
 			// Each release passed the full comparison with its predecessor, so only
 			// the latest needs it. The others still have files and flags of their own.
-			found, selected := compareFlags(t, old, current), commands(basicOptions)
+			found, selected := compareFlags(t, old, current), reads(basicOptions)
 			if release == latest {
-				found, selected = append(found, compareAPI(t, tree, root, api)...), fullComparison
+				found, selected = append(found, compareAPI(t, tree, root, api)...), latestReads
 			}
-			output, neverSucceeded := compareOutput(t, old, current, selected, release == latest)
-			require.Empty(t, neverSucceeded, "these commands fail on every fixture, so they compare nothing")
+			choose := func(t *testing.T) []string { return append(testplan.Sample(t, selected, 36, 36), changes...) }
+			output, neverSucceeded := compareOutput(t, old, current, choose, release == latest)
 			found = append(found, output...)
 			own, included := intended(t, release)
+			if testplan.Runs(testplan.Full) {
+				require.Empty(t, neverSucceeded, "these commands fail on every fixture, so they compare nothing")
+			} else {
+				// A sample can omit the case that an entry describes, so no entry has to match.
+				own, included = "", own+"\n"+included
+			}
 			for _, problem := range unexplained(found, own, included) {
 				t.Error(problem)
 			}
@@ -97,9 +103,9 @@ func TestBinary(t *testing.T) {
 	}
 	pattern, err := regexp.Compile(*only)
 	require.NoError(t, err)
-	selected := slices.DeleteFunc(slices.Clone(fullComparison), func(c string) bool { return !pattern.MatchString(c) })
+	selected := slices.DeleteFunc(slices.Concat(latestReads, changes), func(c string) bool { return !pattern.MatchString(c) })
 	require.NotEmpty(t, selected)
-	found, _ := compareOutput(t, *baseline, jlqtest.Binary(t), selected, true)
+	found, _ := compareOutput(t, *baseline, jlqtest.Binary(t), func(*testing.T) []string { return selected }, true)
 	for _, d := range found {
 		t.Errorf("%s\n%s", d.name, d.detail)
 	}

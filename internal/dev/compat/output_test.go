@@ -39,10 +39,10 @@ func run(t *testing.T, binary, dir string, args []string) result {
 	return result{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 
-// compareOutput runs every command on every fixture. The old binary on a log of
-// its own gives the expected result. The current binary must give that result
+// compareOutput runs on each fixture the commands that choose returns for it. The old binary
+// on a log of its own gives the expected result. The current binary must give that result
 // on a log that the old one wrote and, with ownLogs, on a log that it wrote itself.
-func compareOutput(t *testing.T, old, current string, commands []string, ownLogs bool) (found []difference, neverSucceeded []string) {
+func compareOutput(t *testing.T, old, current string, choose func(*testing.T) []string, ownLogs bool) (found []difference, neverSucceeded []string) {
 	var mu sync.Mutex
 	succeeded := map[string]bool{}
 	t.Run("output", func(t *testing.T) {
@@ -54,7 +54,7 @@ func compareOutput(t *testing.T, old, current string, commands []string, ownLogs
 				if ownLogs && len(f.setup) > 0 { // without setup, neither binary wrote the log
 					dirs["new"] = f.create(t, current)
 				}
-				for _, command := range commands {
+				for _, command := range choose(t) {
 					args := strings.Fields(strings.TrimPrefix(command, prose))
 					want := run(t, old, reference, args)
 					for age, dir := range dirs {
@@ -70,8 +70,8 @@ func compareOutput(t *testing.T, old, current string, commands []string, ownLogs
 			})
 		}
 	})
-	for _, command := range commands {
-		if !succeeded[command] {
+	for command, ok := range succeeded {
+		if !ok {
 			neverSucceeded = append(neverSucceeded, command)
 		}
 	}

@@ -13,12 +13,12 @@ import (
 	"example.com/jlq/internal/dev/testplan"
 )
 
-// TestRecoverHugeTail: a torn tail of a GiB of NULs is set aside in bounded
+// TestRecoverHugeTail: a huge torn tail of NULs is set aside in bounded
 // memory, and its copy takes no room on the disk.
 func TestRecoverHugeTail(t *testing.T) {
 	testplan.From(t, testplan.CI)
 	testplan.SkipRace(t)
-	const tail = 1 << 30
+	tail := testplan.Count[int64](1<<27, 1<<27, 1<<30)
 	dir := filepath.Join(t.TempDir(), "p")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	pair := PairAt(dir, 0)
@@ -34,11 +34,11 @@ func TestRecoverHugeTail(t *testing.T) {
 	require.NoError(t, a.Close())
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16<<20))
 	require.Equal(t, uint64(3), next)
-	require.Equal(t, int64(tail), report.TornBytes)
+	require.Equal(t, tail, report.TornBytes)
 
 	info, err := os.Stat(report.TornPath)
 	require.NoError(t, err)
-	require.Equal(t, int64(tail), info.Size())
+	require.Equal(t, tail, info.Size())
 	require.Less(t, info.Sys().(*syscall.Stat_t).Blocks*512, int64(1<<20))
 	require.Equal(t, three, readFile(t, pair.Records))
 }
