@@ -2,6 +2,7 @@ package partition
 
 import (
 	"context"
+	"io/fs"
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/merkle"
@@ -42,6 +43,9 @@ func (v *privatePartition) CopyCheckpoint(ctx context.Context, c *merkle.Checkpo
 	}
 	if err := p.loc.Need("copy a checkpoint to", store.Signing); err != nil {
 		return err
+	}
+	if p.local.Plain {
+		return &fs.PathError{Op: "copy a checkpoint to", Path: p.local.Path, Err: ErrNoSegments}
 	}
 	return p.audit.copyCheckpoint(ctx, p.log, c, history)
 }

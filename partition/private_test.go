@@ -24,3 +24,10 @@ func TestDeprecatedForwarders(t *testing.T) {
 	require.Equal(t, []run{{5, 2}}, runs)
 	require.NoError(t, p.Close())
 }
+
+func TestCopyCheckpointRefusesPlainFile(t *testing.T) {
+	p, err := Open(filepath.Join(t.TempDir(), "app.jsonl"), nil)
+	require.NoError(t, err)
+	require.ErrorIs(t, p.CopyCheckpoint(t.Context(), &merkle.Checkpoint{}, nil), ErrNoSegments)
+	require.NoError(t, p.Close())
+}

@@ -33,9 +33,11 @@ func ForgetOrphans(log store.Location) (groups []string, err error) {
 	}
 	err = file.Update(0, func(old []byte) ([]byte, error) {
 		if !bytes.Equal(old, orphaned) {
+			groups = nil
 			return old, nil // Another writer has created the log meanwhile.
 		}
+		groups = slices.Sorted(maps.Keys(f.Groups))
 		return []byte(`{"format":1,"groups":{}}` + "\n"), nil
 	})
-	return slices.Sorted(maps.Keys(f.Groups)), err
+	return groups, err
 }

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 
 	"example.com/jlq/internal/base/human"
@@ -127,6 +128,7 @@ func (r *Report) add(next Report) {
 	before := *r
 	*r = next
 	r.Created = r.Created || before.Created
+	r.WasChecked = cmp.Or(r.WasChecked, before.WasChecked)
 	r.Adopted += before.Adopted
 	if before.Adopted > 0 {
 		r.AdoptedFrom = before.AdoptedFrom

@@ -37,8 +37,8 @@ func TestRecoverReportsEarlierSegment(t *testing.T) {
 }
 
 func TestReportKeepsProblemsOfBothSegments(t *testing.T) {
-	r := Report{LostFrom: 3, LostTo: 5, Warning: "first"}
+	r := Report{LostFrom: 3, LostTo: 5, WasChecked: "frame", Warning: "first"}
 	r.add(Report{LostFrom: 9, LostTo: 10, Warning: "second"})
-	require.Equal(t, Report{LostFrom: 9, LostTo: 10,
+	require.Equal(t, Report{LostFrom: 9, LostTo: 10, WasChecked: "frame",
 		Warning: "first; lost records 3 to 4: listed in the index but missing from the records file; second"}, r)
 }
