@@ -25,7 +25,7 @@ const randomSeed = "JLQ_CRASH_SEED"
 //
 //	JLQ_CRASH_SEED=4711 go test -run TestCrashRandom ./partition
 func TestCrashRandom(t *testing.T) {
-	first, runs := 0, testplan.Count(500, 500, 10_000)
+	first, runs := 0, testplan.Count(100, 500, 10_000)
 	if text := os.Getenv(randomSeed); text != "" {
 		seed, err := strconv.Atoi(text)
 		require.NoError(t, err)

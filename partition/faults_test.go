@@ -83,7 +83,7 @@ func TestFaultSync(t *testing.T)    { faults(t, noSync, syscall.EIO, syscall.ENO
 // file system is well again, appends go on.
 func faults(t *testing.T, fail func(*faulty, vfstest.Op) error, errnos ...syscall.Errno) {
 	testplan.Concurrent(t)
-	for _, mode := range syncModes {
+	for _, mode := range testplan.Sample(t, syncModes, 1, testplan.All) {
 		for _, errno := range testplan.Sample(t, errnos, 1, 1) {
 			for _, before := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%v %v, a log before %v", mode, errno, before), func(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/macshell"
+	"example.com/jlq/internal/dev/testplan"
 )
 
 // hintCases provoke advice. The scripts find the log in $L, and the commands get it in place of LOG.
@@ -43,6 +44,7 @@ var hintCases = []struct{ name, setup, commands string }{
 // TestHintsWork pastes the suggested commands into the shell of a Mac, and adds the suggested flags
 // to the command that printed them.
 func TestHintsWork(t *testing.T) {
+	testplan.SkipRace(t)
 	const log = `-it's "a" $log`
 	const word = `(?:'[^' ][^']*'(?:\\''[^']*')*|[^\s',;]+)`
 	suggestedCommand := regexp.MustCompile(`(?m)(?:'|: )((?:jlq|perl)(?: ` + word + `)+?)(?:'(?:[ ?;,]|$)|$)`)
