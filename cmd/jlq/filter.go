@@ -81,7 +81,7 @@ func (a *app) filterCmd() *cobra.Command {
 			logs = args
 			if len(args) > 0 {
 				last := args[len(args)-1]
-				isLog := last == stdinArg || last != "." && exists(last)
+				isLog := last == stdinArg || last != "." && exists(expandWildcards([]string{last})[0])
 				if !isLog || len(args) > 1 && f.where.Level == 0 {
 					logs, expr = args[:len(args)-1], last
 				}

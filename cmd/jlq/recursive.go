@@ -74,6 +74,7 @@ func (f directoryFeed) Joined(path string, log *query.Source) {
 // eachLog calls do for each LOG. Of several, it reports failures and continues. Of the logs
 // that --recursive finds, it passes over those for which unfit gives a reason.
 func (a *app) eachLog(ctx context.Context, args []string, recursive bool, unfit func(*discover.Search, string) string, do func(path string) error) error {
+	args = expandWildcards(args)
 	if len(args) == 1 && !recursive {
 		return do(args[0])
 	}

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -18,7 +19,8 @@ import (
 	"example.com/jlq/query"
 )
 
-// The shell expands a pattern such as app.log*, so any list of several LOGs may come from one.
+// A Unix shell expands a pattern such as app.log*, so any list of several LOGs may come from one. The shells of Windows
+// pass the pattern on, so each command that takes such a list also expands patterns itself.
 
 // isWildcard reports whether a LOG is a pattern that no shell has expanded. A name that exists is never a pattern.
 func isWildcard(arg string) bool { return strings.ContainsAny(arg, "*?[") && !exists(arg) }
@@ -40,7 +42,7 @@ func expandWildcards(args []string) (paths []string) {
 }
 
 // glob returns the sorted paths that match pattern. Unlike filepath.Glob, it takes each part of the path that exists
-// literally, and a wildcard does not match a leading dot.
+// literally.
 func glob(pattern string) (matches []string) {
 	dir, base := filepath.Split(pattern)
 	dirs := []string{dir}
@@ -55,15 +57,24 @@ func glob(pattern string) (matches []string) {
 			matches = append(matches, dir+base)
 			continue
 		}
-		entries, _ := os.ReadDir(cmp.Or(dir, ".")) // As in a shell, what cannot be listed has no matches.
-		for _, entry := range entries {
-			hidden := strings.HasPrefix(entry.Name(), ".") && !strings.HasPrefix(base, ".")
-			if ok, _ := filepath.Match(base, entry.Name()); ok && !hidden { // A malformed pattern has no matches either.
-				matches = append(matches, dir+entry.Name())
+		names, _ := store.Local(nil, cmp.Or(dir, ".")).List() // As in a shell, what cannot be listed has no matches.
+		for _, name := range names {
+			if matchesName(base, name) {
+				matches = append(matches, dir+name)
 			}
 		}
 	}
 	return matches
+}
+
+// matchesName reports whether a pattern matches the name of a file. A wildcard does not match a leading dot.
+func matchesName(pattern, name string) bool {
+	if runtime.GOOS == "windows" {
+		pattern, name = strings.ToLower(pattern), strings.ToLower(name)
+	}
+	hidden := strings.HasPrefix(name, ".") && !strings.HasPrefix(pattern, ".")
+	ok, _ := filepath.Match(pattern, name) // A malformed pattern has no matches.
+	return ok && !hidden
 }
 
 // filesOfSet returns the files that a LOG names for a cursor or a follower. The wildcard app-*.log also stands for

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -129,6 +130,28 @@ func TestExistingNameIsNoWildcard(t *testing.T) {
 	d.add("a[1].log", "2")
 	d.prints("cat @a[1].log", "2")
 	d.prints("cat @*.log", "1 2")
+}
+
+// The shells of Windows leave every wildcard to the command.
+func TestWildcardInEachList(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	d.add("a.jsonl", `{"level":"warn"}`)
+	d.add("b.jsonl", `{"level":"info"}`)
+	d.add("Thumbs.db", "x")
+	d.prints("count @*", "2")
+	d.prints("grep -h info @?.jsonl", `{"level":"info"}`)
+	d.prints("filter --level warn @*.jsonl", `{"level":"warn"}`)
+	d.fails("count --next @*.jsonl", "takes one LOG")
+	d.fails("count @*.db", "no such log")
+	for _, line := range []string{"append @all @*.jsonl", "index @*.jsonl", "verify @*"} {
+		var out bytes.Buffer
+		require.Equal(t, exitOK, run(d.args(line), nil, &out, &out), "%s: %s", line, &out)
+	}
+	d.prints("count @all", "2")
+	require.FileExists(t, filepath.Join(d.dir, "b.jsonl.index"))
+	if runtime.GOOS == "windows" {
+		d.prints("count @*.JSONL", "2")
+	}
 }
 
 func TestFollowDailyFiles(t *testing.T) {

@@ -74,6 +74,9 @@ func createFile(op, name string, access, disposition, attrs uint32) (*osFile, er
 		return nil, &fs.PathError{Op: op, Path: name, Err: err}
 	}
 	h, err := windows.CreateFile(p, access, share, nil, disposition, attrs, 0)
+	if err == windows.ERROR_INVALID_NAME && disposition == windows.OPEN_EXISTING {
+		err = windows.ERROR_FILE_NOT_FOUND // no file has such a name, as with a wildcard that matched nothing
+	}
 	if err != nil {
 		return nil, &fs.PathError{Op: op, Path: name, Err: err}
 	}
