@@ -14,9 +14,7 @@ import (
 // fencedDir returns a directory in which the name "log" is fenced. The path itself is a link.
 func fencedDir(t *testing.T) (dir string, fence *vfs.Fence) {
 	dir, fence = filepath.Join(t.TempDir(), "root"), new(vfs.Fence)
-	if err := os.Symlink(t.TempDir(), dir); err != nil {
-		t.Skip(err)
-	}
+	linkOrSkip(t, t.TempDir(), dir)
 	require.NoError(t, fence.Add(dir, "log"))
 	require.NoError(t, fence.Add(dir, "log."))
 	t.Cleanup(fence.Close)

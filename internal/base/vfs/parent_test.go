@@ -25,9 +25,7 @@ func TestSyncParentOfALink(t *testing.T) {
 	above, elsewhere := t.TempDir(), t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(above, "log"), 0o700))
 	link := filepath.Join(elsewhere, "log")
-	if err := os.Symlink(filepath.Join(above, "log"), link); err != nil {
-		t.Skip("no symbolic links here: ", err)
-	}
+	linkOrSkip(t, filepath.Join(above, "log"), link)
 	var synced vfs.Info
 	fsys := vfstest.NewFault(vfs.OS, func(op vfstest.Op) (err error) {
 		if op.Kind == vfstest.OpSyncDir {

@@ -104,9 +104,7 @@ func TestSweepTouchesNothingElse(t *testing.T) {
 		require.Equal(t, "left", s.get(name), name)
 	}
 	require.NoError(t, os.Remove(s.at("f.tmp-1")))
-	if err := os.Symlink(s.at("victim"), s.at("f.tmp-1")); err != nil {
-		t.Skip(err)
-	}
+	linkOrSkip(t, s.at("victim"), s.at("f.tmp-1"))
 	require.NoError(t, vfs.ReplaceFile(vfs.OS, s.at("f"), []byte("newer"), 0o600))
 	_, err := os.Lstat(s.at("f.tmp-1"))
 	require.NoError(t, err)
@@ -117,9 +115,7 @@ func TestReplaceDoesNotFollowLinks(t *testing.T) {
 	s := newScript(vfs.OS, t.TempDir())
 	require.NoError(t, s.put("victim", "whole"))
 	for _, link := range []string{"f.tmp", "f.tmp-1", "f"} {
-		if err := os.Symlink(s.at("victim"), s.at(link)); err != nil {
-			t.Skip(err)
-		}
+		linkOrSkip(t, s.at("victim"), s.at(link))
 	}
 	require.NoError(t, vfs.ReplaceFile(vfs.OS, s.at("f"), []byte("new"), 0o600))
 	require.Equal(t, "whole", s.get("victim"))

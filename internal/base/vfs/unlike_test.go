@@ -2,7 +2,9 @@ package vfs_test
 
 import (
 	"io/fs"
+	"os"
 	"runtime"
+	"testing"
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
@@ -45,4 +47,16 @@ func permOf(fsys vfs.FS, perm fs.FileMode) fs.FileMode {
 		return perm | 0o777
 	}
 	return perm | 0o666
+}
+
+// linkOrSkip creates a symbolic link, or skips the test on a system that cannot. Windows needs
+// a privilege for it, and Wine 8 reports a success without creating the link.
+func linkOrSkip(t *testing.T, target, link string) {
+	err := os.Symlink(target, link)
+	if err == nil {
+		_, err = os.Readlink(link)
+	}
+	if err != nil {
+		t.Skip("no symbolic links here:", err)
+	}
 }
