@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -180,8 +179,8 @@ func (l commandLine) withoutCluster() string {
 func (l commandLine) onCluster() string { return textIf(isClusterURL(l.operands[0]), "on a cluster") }
 
 func (l commandLine) onExistingLog() string {
-	entries, err := os.ReadDir(l.operands[0]) // An empty directory becomes a new log.
-	return textIf(err == nil && len(entries) > 0, "on an existing log")
+	names, err := store.Local(nil, l.operands[0]).List() // An empty directory becomes a new log.
+	return textIf(err == nil && len(names) > 0, "on an existing log")
 }
 
 func (l commandLine) withOffsetsFile() string {

@@ -11,7 +11,6 @@ import (
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
-	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/storage/rotation"
@@ -123,7 +122,7 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 	case len(names) > 1:
 	case !exists(only):
 		log = only
-		if older, err := rotation.Siblings(vfs.OS, log); err != nil || len(older) == 0 {
+		if older, err := rotation.Siblings(store.Local(nil, dir).FS(), log); err != nil || len(older) == 0 {
 			return nil // The attempt to open the file reports that it is missing.
 		}
 	case rotation.Dated(names[0]) == "", slices.Contains(args, only) && !compress.IsExt(filepath.Ext(only)):
