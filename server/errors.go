@@ -10,6 +10,7 @@ import (
 
 	"example.com/jlq/audit"
 	"example.com/jlq/group"
+	"example.com/jlq/internal/record/compress"
 	"example.com/jlq/internal/service/discover"
 	"example.com/jlq/internal/service/ingest"
 	"example.com/jlq/internal/storage/batches"
@@ -86,7 +87,7 @@ func classify(err error) *apiError {
 		return with(http.StatusNotFound, "GET /v1/logs lists the topics, partitions and JSON-lines files")
 	case errors.Is(err, store.ErrLink), errors.Is(err, store.ErrReadOnly):
 		e.status = http.StatusForbidden
-	case errors.Is(err, store.ErrNeedsFiles), errors.Is(err, errNotLines), errors.Is(err, query.ErrMalformed):
+	case errors.Is(err, store.ErrNeedsFiles), errors.Is(err, errNotLines), undecodable(err):
 		e.status = http.StatusUnprocessableEntity
 	case errors.Is(err, store.ErrTooLarge):
 		e.status = http.StatusRequestEntityTooLarge
@@ -130,4 +131,9 @@ func classify(err error) *apiError {
 func hasType[E error](err error) bool {
 	_, ok := errors.AsType[E](err)
 	return ok
+}
+
+// undecodable reports whether err means that the rest of a file cannot be decompressed or converted.
+func undecodable(err error) bool {
+	return errors.Is(err, query.ErrMalformed) || errors.Is(err, compress.ErrWindow)
 }

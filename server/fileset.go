@@ -94,7 +94,7 @@ func countFiles(ctx context.Context, files []*discover.File, budget *int64) (tot
 				_, err := source.Run(ctx, nil, func(*query.Record) error { known.Records++; return nil })
 				return err
 			})
-			if err != nil && !errors.Is(err, query.ErrMalformed) && !errors.Is(err, query.ErrSkipped) { // a query reports those
+			if err != nil && !undecodable(err) && !errors.Is(err, query.ErrSkipped) { // a query reports those
 				return 0, err
 			}
 			f.Counted.Store(new(known))

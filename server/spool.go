@@ -58,7 +58,7 @@ func (c *catalog) openCopy(l *openLog) (err error) {
 			}
 		}
 		copyErr := f.Read(0, s.copy) // the last file is copied even if an earlier one is malformed
-		if copyErr != nil && !errors.Is(copyErr, query.ErrMalformed) {
+		if copyErr != nil && !undecodable(copyErr) {
 			return copyErr
 		}
 		if err := cmp.Or(countErr, copyErr); err != nil {

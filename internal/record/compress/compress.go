@@ -21,10 +21,10 @@ import (
 // The highest presets need 64 MiB (xz -9) and 128 MiB (zstd --ultra -22).
 const maxWindow = 512 << 20
 
-var (
-	errWindow   = errors.New("window too large")
-	errTrailing = errors.New("other data follows the last member")
-)
+// ErrWindow matches the error for data that may be valid, but whose decoder would need too much memory.
+var ErrWindow = fmt.Errorf("its window is larger than the limit of %d MiB", maxWindow>>20)
+
+var errTrailing = errors.New("other data follows the last member")
 
 // IsExt reports whether ext is the usual file extension of a format that [NewReader] reads.
 func IsExt(ext string) bool {
@@ -36,7 +36,7 @@ func IsExt(ext string) bool {
 //
 // Damaged data yields what was decoded and then an error that matches
 // [frame.ErrMalformed]. For truncated data it also matches [io.ErrUnexpectedEOF].
-// Errors of r are returned unchanged.
+// Data that needs too much memory gives [ErrWindow]. Errors of r are returned unchanged.
 //
 // The format is detected by the first Read. The reader starts no goroutine and
 // needs no Close.
@@ -44,6 +44,7 @@ func NewReader(r io.Reader) io.Reader { return &reader{raw: source{r: r}} }
 
 type reader struct {
 	raw     source
+	zstdIn  zstdInput
 	format  string
 	decoded io.Reader
 	err     error
@@ -70,8 +71,10 @@ func (r *reader) Read(p []byte) (n int, err error) {
 		r.err = err
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		r.err = fmt.Errorf("%w: the %s data is truncated (%w)", frame.ErrMalformed, r.format, err)
-	case errors.Is(err, errWindow), errors.Is(err, zstd.ErrWindowSizeExceeded), errors.Is(err, zstd.ErrDecoderSizeExceeded):
-		r.err = fmt.Errorf("%w: the %s data needs more than %d MiB of memory; decompress it with %[2]s first", frame.ErrMalformed, r.format, maxWindow>>20)
+	case errors.Is(err, ErrWindow):
+		r.err = fmt.Errorf("cannot read the xz data: %w; decompress it first with 'xz -dc'", err)
+	case errors.Is(err, zstd.ErrDecoderSizeExceeded), errors.Is(err, zstd.ErrWindowSizeExceeded) && r.zstdIn.atEndOfHeader():
+		r.err = fmt.Errorf("cannot read the zstd data: %w; decompress it first with 'zstd -dc --long=31'", ErrWindow)
 	default:
 		r.err = fmt.Errorf("%w: the %s data is corrupt (%w)", frame.ErrMalformed, r.format, err)
 	}
@@ -94,10 +97,11 @@ func (r *reader) open() (io.Reader, error) {
 		member, err := gzip.NewReader(in)
 		return &gzipReader{in: in, member: member}, err
 	case "zstd":
+		r.zstdIn.r = in
 		if z, ok := zstdDecoders.Get().(*zstd.Decoder); ok {
-			return z, z.Reset(in)
+			return z, z.Reset(&r.zstdIn)
 		}
-		return zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderMaxMemory(maxWindow))
+		return zstd.NewReader(&r.zstdIn, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow), zstd.WithDecoderMaxMemory(maxWindow))
 	case "bzip2":
 		return bzip2.NewReader(in), nil
 	case "xz":

@@ -117,9 +117,15 @@ func TestWindowLimit(t *testing.T) {
 	header[4] = 36 // 1 GiB
 	binary.LittleEndian.PutUint32(header[8:], crc32.ChecksumIEEE(header[:8]))
 	_, err := decode(archives(t)["xz"], greedy)
-	require.ErrorContains(t, err, "xz data needs more than 512 MiB")
+	require.ErrorIs(t, err, ErrWindow)
 	_, err = decode([]byte("\x28\xb5\x2f\xfd\x00\xa0\x01\x00\x00"))
-	require.ErrorContains(t, err, "zstd data needs more than 512 MiB")
+	require.ErrorIs(t, err, ErrWindow)
+	require.NotErrorIs(t, err, frame.ErrMalformed)
+	require.ErrorContains(t, err, "limit of 512 MiB; decompress it first with 'zstd -dc --long=31'")
+
+	// A block that is larger than its frame's window is damage.
+	_, err = decode([]byte("\x28\xb5\x2f\xfd\x00\x00\x01\x00\x01"))
+	require.ErrorIs(t, err, frame.ErrMalformed)
 }
 
 // The buffer reports its end to a reader that looks ahead, which fails the next read.

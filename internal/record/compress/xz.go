@@ -23,7 +23,7 @@ func (x *xzInput) Read(p []byte) (int, error) {
 	// The library reads a block header's size byte, and then the rest in one call.
 	if x.last > 0 && len(p) == 4*int(x.last)+3 {
 		if header, err := x.in.Peek(len(p)); err == nil && dictionarySize(x.last, header) > maxWindow {
-			return 0, errWindow
+			return 0, ErrWindow
 		}
 	}
 	n, err := x.in.Read(p)
