@@ -12,6 +12,7 @@ import (
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // ErrLocked reports that a writer, in this or another process, has locked the records
@@ -99,7 +100,7 @@ func RemoveFile(records, indexPath string, opts *Options) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(o.FS.Remove(indexPath), shared.Close())
+	return errors.Join(o.FS.Remove(indexPath), unmarkRecount(o.FS, indexPath), shared.Close())
 }
 
 // lock locks a file, unless the caller holds the locks. It rejects a directory, in
@@ -205,7 +206,10 @@ func (p *pair) rebuild(ctx context.Context, o *Options, why string) (Report, err
 		return p.report(), err
 	}
 	r.Added, r.Rebuilt, r.Reason = r.Records, true, why
-	return r, nil
+	if p.needsRecount {
+		return r, nil
+	}
+	return r, unmarkRecount(p.fs, p.indexPath)
 }
 
 // refuseLink fails if the index is a symbolic link. A rename would replace the link instead
@@ -228,10 +232,19 @@ var errSymlink = errors.New("is a symbolic link; remove it, or use the path of i
 func (p *pair) scan(ctx context.Context, o *Options, b *Builder, from int64) error {
 	w := newWindow(p.recs, p.recsInfo.Size, blockSize)
 	w.step = o.stepper(ctx, w.size)
+	var lines jsonl.Survey
 	for from < w.size {
 		block, err := w.from(from)
 		if err != nil {
 			return err
+		}
+		if !p.needsRecount {
+			lines.Add(block)
+			if lines.Blank > 0 || lines.UTF16 {
+				if err := p.markRecount(); err != nil {
+					return err
+				}
+			}
 		}
 		if _, err := b.Write(block); err != nil {
 			return err

@@ -72,7 +72,7 @@ func (l logFile) requireNoTemps() {
 	names, err := vfs.OS.List(filepath.Dir(l.records))
 	require.NoError(l.t, err)
 	for _, name := range names {
-		require.Contains(l.t, []string{filepath.Base(l.records), filepath.Base(l.idx)}, name)
+		require.Contains(l.t, []string{filepath.Base(l.records), filepath.Base(l.idx), filepath.Base(l.idx) + ".recount"}, name)
 	}
 }
 
@@ -436,4 +436,18 @@ func TestBuildFileSamples(t *testing.T) {
 		return nil
 	})
 	require.NoError(t, err)
+}
+
+func TestRebuildRenewsRecountFile(t *testing.T) {
+	records := filepath.Join(t.TempDir(), "x.jsonl")
+	for _, text := range []string{"{}\n \n{}\n", "[1,2,3]\n"} {
+		require.NoError(t, os.WriteFile(records, []byte(text), 0o600))
+		_, err := BuildFile(t.Context(), records, Path(records), nil)
+		require.NoError(t, err)
+		if strings.Contains(text, " ") {
+			require.FileExists(t, Path(records)+".recount")
+		} else {
+			require.NoFileExists(t, Path(records)+".recount")
+		}
+	}
 }

@@ -10,6 +10,8 @@ import (
 // pair is a records file and its index, open for reading. Each Info is from the time of the
 // open.
 type pair struct {
+	needsRecount bool // a scan has found lines that are blank or in UTF-16
+
 	fs         vfs.FS
 	recs       vfs.File
 	recsInfo   vfs.Info

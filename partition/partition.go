@@ -135,7 +135,7 @@ func (p *Partition) AppendValue(v any) (offset uint64, err error) {
 // because it avoids copies and validates the next lines while it writes. Whenever
 // r blocks, the lines read so far are stored.
 //
-// The last line does not need a newline. A leading byte order mark is removed,
+// The last line does not need a newline. Byte order marks are removed as by [writer.Writer.ReadFrom],
 // and a carriage return before a newline is kept. Blank lines are passed over.
 //
 // An error is a [*BatchError], which reports how many records were stored. If a

@@ -48,7 +48,6 @@ type task struct {
 	counted int
 	rec     Record
 	valid   bool // the matches in block are valid JSON
-	first   bool // block is at position 0 of the file; set only when reading by byte ranges, where offsets are unknown
 
 	unchecked bool // the matches are not validated yet; reading their sort key or field does that
 
@@ -62,9 +61,8 @@ type task struct {
 // entry is a row in compact form, whose text is in task.data. Fields without a comment mean the same
 // as in a row.
 type entry struct {
-	kind rowKind
-	// first is set if the record is the first in its file and begins with a byte order mark.
-	valid, first  bool
+	kind          rowKind
+	valid         bool
 	sortKey       uint32 // the length of the sort key, which follows the record's text
 	end           int    // where the entry's text ends in task.data; it starts where the previous one ends
 	offset, count uint64
@@ -100,9 +98,6 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 				out.kind, out.count, out.key, out.err = e.kind, e.count, e.key, e.err
 				out.Origin, out.jq = originOf(e.lineOrigin, in.name), e.jq
 				out.valid, out.Position = e.valid, -1
-				if e.first {
-					out.Position = 0
-				}
 				if err := emit(&out); err != nil {
 					return err
 				}
@@ -123,27 +118,21 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 // the number of spans of this input that were read before these.
 func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	r := in.run
-	type piece struct {
-		blocks reader.Piece
-		first  bool // the blocks start at position 0 of the file
-	}
-	pieces := func(yield func(piece) bool) {
+	pieces := func(yield func(reader.Piece) bool) {
 		for _, s := range in.byteRanges {
-			first := s.From == 0
 			for blocks := range in.log.PiecesAt(s) {
-				if !yield(piece{blocks, first}) {
+				if !yield(blocks) {
 					return
 				}
-				first = false
 			}
 		}
 		for i, s := range spans {
 			if err := in.checkRetained(done+i, s); err != nil {
-				yield(piece{blocks: func(yield func(reader.Lines, error) bool) { yield(reader.Lines{}, err) }})
+				yield(func(yield func(reader.Lines, error) bool) { yield(reader.Lines{}, err) })
 				return
 			}
 			for blocks := range in.log.Pieces(in.ctx, s.From, s.To) {
-				if !yield(piece{blocks: blocks}) {
+				if !yield(blocks) {
 					return
 				}
 			}
@@ -156,10 +145,9 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 	} else if r.JQ != nil && r.bulk {
 		workers = min(workers, r.JQ.maxScanWorkers())
 	}
-	return inorder.EachN(in.ctx, workers, pieces, func(ctx context.Context, p piece, t *task) {
+	return inorder.EachN(in.ctx, workers, pieces, func(ctx context.Context, blocks reader.Piece, t *task) {
 		t.reset(in)
-		t.first = p.first
-		for lines, err := range p.blocks {
+		for lines, err := range blocks {
 			t.err = cmp.Or(err, context.Cause(ctx))
 			if t.err != nil {
 				return
@@ -168,7 +156,6 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 			if t.full() {
 				return
 			}
-			t.first = false
 		}
 		if r.sorter != nil {
 			r.sorter.dropOutranked(t)
@@ -458,11 +445,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		// Allocate the full buffer at once. Growing it step by step would leave garbage of several times its final size.
 		t.data = append(make([]byte, 0, maxTaskText*5/4), t.data...)
 	}
-	valid, first := t.valid && kind == match, t.first && start == 0 && bytes.HasPrefix(t.rec.Data, []byte(jsonl.BOM))
-	t.rec.Position = -1
-	if first {
-		t.rec.Position = 0 // A formatter drops a byte order mark only at position 0.
-	}
+	valid := t.valid && kind == match
 	if kind == match && r.relation != nil {
 		var related bool
 		if related, err = r.relates(&t.values, &t.rec, !t.unchecked); err != nil {
@@ -512,7 +495,7 @@ func (t *task) addLine(start, end int, kind rowKind, err error) {
 		return
 	}
 	t.data = append(append(t.data, t.rec.Data...), sortKey...)
-	t.push(entry{kind: kind, valid: valid, first: first, sortKey: uint32(len(sortKey)), offset: t.rec.ID.Offset, err: err, lineOrigin: t.lineOrigin, jq: outcome})
+	t.push(entry{kind: kind, valid: valid, sortKey: uint32(len(sortKey)), offset: t.rec.ID.Offset, err: err, lineOrigin: t.lineOrigin, jq: outcome})
 	if kind == match {
 		t.matches++
 	}

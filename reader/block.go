@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/record/rare"
 	"example.com/jlq/internal/storage/checksum"
 )
@@ -43,6 +44,20 @@ func (b *block) lines(i int) []byte {
 	return b.buf[b.positions[i]-b.at : end]
 }
 
+// hasUTF16 reports whether some lines are in UTF-16, or the one before them, whose last byte then starts the first.
+// It searches only if a line ends in a NUL byte, as those do.
+func (b *block) hasUTF16() bool {
+	if b.nulFree {
+		return false
+	}
+	for _, end := range b.positions[:b.n+1] {
+		if last := end - b.at - 2; last >= 0 && b.buf[last] == 0 {
+			return jsonl.HasUTF16(b.buf)
+		}
+	}
+	return false
+}
+
 // valid reports whether the bytes match the positions: there is a newline before the first
 // line and at the end of each, and nowhere else.
 func (b *block) valid() bool {
@@ -61,8 +76,13 @@ func (b *block) valid() bool {
 	body := b.buf[b.positions[0]-b.at : prev]
 	// The count finds stray newlines and NUL bytes. It is not needed if b.json is set: the lines then match their
 	// checksums, which also determine the number of lines, and they were valid JSON when written.
-	b.nulFree = b.json || rare.CountEither(body, '\n', 0) == b.n
-	return b.nulFree || !b.noNUL && bytes.Count(body, newline) == b.n
+	if b.json {
+		b.nulFree = true
+		return true
+	}
+	lines, hasNUL := rare.CountLines(body)
+	b.nulFree = !hasNUL
+	return lines == b.n && (b.nulFree || !b.noNUL)
 }
 
 // startsLine reports whether line i starts the file or follows a newline. If b.noNUL is set, it may also

@@ -56,6 +56,12 @@ func (r *Reader) warnOfNUL(offset uint64) {
 	r.log.notify(Notice{Code: notice.NULByte, From: from, To: to, AffectsResult: true, Err: err})
 }
 
+// warnOfUTF16 raises the notice for a plain file that has lines in UTF-16. Its offsets and positions refer to
+// the stored bytes, so it cannot be converted as a stream is.
+func (l *Log) warnOfUTF16() {
+	l.notify(*notice.Newf(notice.InputAmbiguous, l.displayName(), "some lines are in UTF-16, and are not read correctly; to convert them, pipe the file to jlq"))
+}
+
 // Skip moves past the damaged or oversized records that caused the last error of
 // Next. It does nothing after any other result of Next.
 func (r *Reader) Skip() error {

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/rare"
 	"example.com/jlq/reader/internal/linesearch"
 )
 
@@ -81,11 +83,11 @@ func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	r := c.cursor
 	start := overlapBytes + chunkBytes + int(at%cacheLine)
 	var count, behind int
-	var whole bool
+	var whole, hasNUL bool
 	load := func(before int) {
 		text := buf[start-before : start+chunkBytes]
 		n, err := r.lease.seg.ReadUpTo(text, at-int64(before))
-		count = bytes.Count(text[before:], newline)
+		count, hasNUL = rare.CountLines(text[before:])
 		behind = before
 		whole = err == nil && n == len(text)
 	}
@@ -108,6 +110,9 @@ func (c *relay) read(buf *chunkBuffer, at int64, previous func()) Lines {
 	}
 	end := bytes.LastIndexByte(text, '\n') + 1
 	lines := Lines{First: r.next, Count: count, Data: text[overlapBytes:end]}
+	if hasNUL && jsonl.HasUTF16(lines.Data) {
+		r.log.warnOfUTF16()
+	}
 	c.seen = append(c.seen[:0], text[end-overlapBytes:]...)
 	copy(r.line.overlap, c.seen)
 	r.line.pos += int64(len(lines.Data))

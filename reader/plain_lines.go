@@ -114,7 +114,7 @@ func (r *plainCursor) loadLines() error {
 			return err
 		}
 		r.positions = linesearch.AppendLineEnds(append(r.positions[:0], r.line.pos), body, r.line.pos, r.lineLimit())
-		r.block.positions, r.block.n = r.positions, len(r.positions)-1
+		r.block.positions, r.block.n, r.block.nulFree = r.positions, len(r.positions)-1, false
 		switch {
 		case r.block.n > 0:
 			if err := r.withinLimit(r.next); err != nil || r.block.n == 0 {
@@ -332,5 +332,5 @@ func (r *plainCursor) findLinesBack(from int64) {
 	}
 	r.positions = linesearch.AppendLineEnds(positions, b.buf, b.at, math.MaxInt)
 	b.n = min(len(r.positions)-1, maxLines)
-	b.positions = r.positions[len(r.positions)-1-b.n:]
+	b.positions, b.nulFree = r.positions[len(r.positions)-1-b.n:], false
 }

@@ -75,9 +75,14 @@ func (p *privateLog) AssumeLines(info vfs.Info, starts iter.Seq2[uint64, int64])
 	return files.search(seg).Assume(starts)
 }
 
-// BlankLines returns the number of blank lines of a plain file within the given spans of offsets. The first call reads the
-// whole file and also counts its lines, which saves [Log.Bounds] that work. A span is read again only if the file has
-// blank lines. The result is 0 for any other log, and for a large file with an index.
+// maxSurveyed is the most indexed bytes that are searched for blank lines although the index has no recount file. Older
+// releases wrote none.
+const maxSurveyed = 1 << 20
+
+// BlankLines returns the number of blank lines of a plain file within the given spans of offsets, or 0 for any other log.
+// It also raises a notice if the file has lines in UTF-16. The first call reads the file and also counts its lines, which
+// saves [Log.Bounds] that work. It reads a large indexed part only if the builder of the index found such lines there.
+// A span is read again only if the file has blank lines.
 func (p *privateLog) BlankLines(spans []Span) (uint64, error) {
 	l, ok := p.source.(*plainSource)
 	if !ok {
@@ -89,14 +94,23 @@ func (p *privateLog) BlankLines(spans []Span) (uint64, error) {
 	}
 	defer seg.release()
 	file := l.search(seg)
-	lines, blank, err := file.SurveyBlank(l.ctx, size)
+	indexedToo := seg.lines.First().Position <= maxSurveyed
+	if !indexedToo {
+		if indexedToo, err = l.store.NeedsRecount(seg.slot.Pair); err != nil {
+			return 0, err
+		}
+	}
+	found, err := file.Survey(l.ctx, size, indexedToo)
 	if err != nil {
 		return 0, err
 	}
+	if found.UTF16 {
+		(*Log)(p).warnOfUTF16()
+	}
 	var sum uint64
 	for _, s := range spans {
-		if blank == 0 || s.From == 0 && s.To >= lines {
-			return blank, nil
+		if found.Blank == 0 || s.From == 0 && s.To >= found.Next.Offset {
+			return found.Blank, nil
 		}
 		n, err := file.CountBlank(l.ctx, s.From, s.To, size)
 		if err != nil {

@@ -260,4 +260,7 @@ func (r *Reader) noteBlock(offset uint64) {
 	r.log.stats.blocks.Add(1)
 	r.log.stats.bytes.Add(uint64(r.block.positions[r.block.n] - r.block.positions[0]))
 	r.warnOfNUL(offset)
+	if seg := r.cursor.current(); seg != nil && seg.isPlain && r.block.hasUTF16() {
+		r.log.warnOfUTF16()
+	}
 }

@@ -40,12 +40,6 @@ func (r Record) Clone() Record {
 
 var bom = []byte(jsonl.BOM)
 
-// Decode unmarshals Data as JSON into v. Nothing in v refers to Data. A byte
-// order mark before the first record of a file is skipped.
-func (r Record) Decode(v any) error {
-	data := r.Data
-	if r.Position == 0 || r.Position < 0 && r.Offset == 0 {
-		data = bytes.TrimPrefix(data, bom)
-	}
-	return codec.Unmarshal(data, v)
-}
+// Decode unmarshals Data as JSON into v. Nothing in v refers to Data. A leading byte
+// order mark is skipped.
+func (r Record) Decode(v any) error { return codec.Unmarshal(r.Data, v) }

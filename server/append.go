@@ -55,6 +55,9 @@ func (s *Server) appendRecords(c *call) error {
 			return e
 		}
 	}
+	if body, err = c.toUTF8(body, wrap); err != nil {
+		return err
+	}
 	if array {
 		if body, err = c.elements(body); err != nil {
 			return err

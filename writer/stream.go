@@ -38,9 +38,9 @@ func (e *LineError) Error() string { return fmt.Sprintf("line %d: %v", e.Line, e
 func (e *LineError) Unwrap() error { return e.Err }
 
 // ReadFrom stores each line of r as a record and returns the number of bytes read.
-// It implements [io.ReaderFrom]. A final line needs no newline. A leading byte
-// order mark is skipped. A carriage return before a newline is kept. Blank lines
-// are passed over, except that [Frame] stores those that are not empty.
+// It implements [io.ReaderFrom]. A final line needs no newline. A byte order mark
+// at the start of a line is skipped, but with [Frame] only on the first. A carriage return before a
+// newline is kept. Blank lines are passed over, except that [Frame] stores those that are not empty.
 //
 // ReadFrom reads and validates the next batch while it stores the previous one.
 // When r pauses, the complete lines read so far are stored. It buffers 2 MiB or a
@@ -63,6 +63,7 @@ func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 // put, which has the results of [Writer.AppendBatch]. One call of put runs at a time.
 func (o *privateOptions) ReadLines(r io.Reader, put func([][]byte) (first uint64, err error)) (int64, error) {
 	s := &stream{opts: (*Options)(o), put: put, r: r, line: 1}
+	s.split.KeepLaterBOM = s.opts.Validate == Frame
 	s.changed = sync.NewCond(&s.mu)
 	err := s.run()
 	if s.failure != nil {

@@ -52,6 +52,7 @@ func TestReadFrom(t *testing.T) {
 		"lines":                   {"1\n2\n3\n", []string{"1", "2", "3"}},
 		"no last newline":         {"1\n2", []string{"1", "2"}},
 		"byte order mark":         {jsonl.BOM + "1\n2\n", []string{"1", "2"}},
+		"joined files":            {"1\n" + jsonl.BOM + "2\n", []string{"1", "2"}},
 		"only the mark":           {jsonl.BOM, nil},
 		"carriage returns":        {"1\r\n2\r\n", []string{"1\r", "2\r"}},
 		"longer than a read":      {"1\n" + long + "\n2\n", []string{"1", long, "2"}},
@@ -122,7 +123,7 @@ func TestReadFromRefuses(t *testing.T) {
 		far  int
 	}{
 		"no JSON":          {"{\"a\"}", nil, "{\"a\"}", 2},
-		"a mark":           {jsonl.BOM + "1", nil, jsonl.BOM + "1", 2},
+		"a mark":           {"1" + jsonl.BOM, nil, "1" + jsonl.BOM, 2},
 		"NUL":              {"\"\x00\"", jsonl.ErrNUL, "\"\x00\"", 2},
 		"too large":        {`"` + strings.Repeat("x", 2000) + `"`, jsonl.ErrTooLarge, `"` + strings.Repeat("x", 1023), 1_500},
 		"larger than room": {`"` + strings.Repeat("x", 4<<20) + `"`, jsonl.ErrTooLarge, `"` + strings.Repeat("x", 1023), 2},

@@ -95,8 +95,10 @@ func runnerOn(t *testing.T, text string) func(command string) (string, int) {
 	for name, content := range map[string]string{"plain.jsonl": text, "other.jsonl": text, "indexed.jsonl": text, "old.records": text, "packed.jsonl.gz": packed.String()} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	}
-	jlq(t, 0, "index", filepath.Join(dir, "indexed.jsonl"))
-	jlq(t, 0, "index", "--search", filepath.Join(dir, "indexed.jsonl"))
+	if !strings.Contains(text, "\x00") { // UTF-16 cannot be indexed
+		jlq(t, 0, "index", filepath.Join(dir, "indexed.jsonl"))
+		jlq(t, 0, "index", "--search", filepath.Join(dir, "indexed.jsonl"))
+	}
 	web, err := server.New(dir, &server.Options{Token: damageToken, Write: true})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, web.Close()) })

@@ -38,8 +38,7 @@ are counted together.
 
 A file without an index is read completely. A last line without a newline counts if it is a
 complete JSON object or array. A plain count includes blank lines, and --where true omits
-them. count reports how many it has included. It does not look for them in a partition or
-topic, or in a file of which over 1 MiB is indexed.
+them. count reports how many a file has, and reads an indexed one for that if it has any.
 
 --where reads the range and counts the matches (see 'jlq help filter'). --on-bad also reads
 the range, and so finds damage that the index does not show.

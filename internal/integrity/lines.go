@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 
@@ -96,8 +97,10 @@ func (c *classifier) fillBatch(b *batch) error {
 			return err
 		}
 		data := l.Data
-		if l.Start == 0 && c.Local.Plain && bytes.HasPrefix(data, []byte(jsonl.BOM)) {
-			data = data[len(jsonl.BOM):]
+		if c.Local.Plain {
+			data = jsonl.SkipBOM(data) // Joined files have a mark on any line.
+		}
+		if l.Start == 0 && len(data) < len(l.Data) {
 			b.flagged = append(b.flagged, flaggedLine{Problem: Problem{
 				Kind: kindBOM, Records: 1, Length: int64(len(jsonl.BOM)), Note: true, Reason: "the file starts with a byte order mark"}})
 		}
@@ -132,6 +135,9 @@ func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) 
 	case l.NUL():
 		p.Kind, p.Position, p.Length = kindNUL, l.NULStart, l.NULEnd-l.NULStart
 		p.Reason = segment.Plural(uint64(p.Length), "NUL byte")
+		if jsonl.HasUTF16(append(slices.Clip(data), '\n')) {
+			p.Reason += " (the text looks like UTF-16)"
+		}
 	case !l.Whole:
 		p.Kind, p.Reason = kindTail, "the last line has no newline"
 	case data == nil && c.anyLine:

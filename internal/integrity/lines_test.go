@@ -63,8 +63,8 @@ func naiveVerdicts(t require.TestingT, c *classifier, recs string) (out []verdic
 	for line := range strings.Lines(recs) {
 		raw, whole := strings.CutSuffix(line, "\n")
 		data := raw
-		if start == 0 && c.Local.Plain {
-			data = strings.TrimPrefix(raw, jsonl.BOM)
+		if c.Local.Plain {
+			data = string(jsonl.SkipBOM([]byte(raw)))
 		}
 		v := verdict{start + int64(len(line)), start, int64(len(line)), start, kindRecord}
 		switch i := strings.IndexByte(raw, 0); {

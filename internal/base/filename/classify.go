@@ -102,6 +102,7 @@ var table = []row{
 	{true, SearchExt, nil, Search, OfSegment, Derived, 2, reserved | beforePartition},
 	{true, TempExt, nil, Conversion, OfSegment, Transient, 0, 0},
 	{true, IndexExt, isTemp, Other, OfSegment, Transient, 0, 0},
+	{true, IndexExt + RecountExt, nil, Other, OfSegment, Derived, 0, 0},
 	{true, TornInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},
 	{true, RecordsExt + TornInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},
 	{true, UnsavedInfix, isNumberedCopy, Quarantine, OfSegment, Salvaged, 0, 0},

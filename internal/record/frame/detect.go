@@ -117,6 +117,8 @@ func (d *detector) next(data []byte, more bool) int {
 	case d.format.Maybe == Array: // the array is not the only line
 		d.lines++
 		return len(data)
+	case hasPrefix(data[start:], jsonl.BOM): // another file was joined here
+		return start + len(jsonl.BOM)
 	case data[start] != '{' && data[start] != '[' && data[start] != jsonl.RS:
 		return d.line(data, more)
 	}

@@ -6,16 +6,20 @@ import (
 	"io"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"example.com/jlq/internal/record/jsonl"
 )
 
-const byteOrderMark = 0xfeff
+const (
+	byteOrderMark = 0xfeff
+	swappedMark   = 0xfffe // the mark of UTF-16 in the other byte order
+)
 
-// encoding converts UTF-16 or UTF-32 to UTF-8.
+// encoding is a form of UTF-16 or UTF-32.
 type encoding struct {
 	name      string
 	width     int // bytes in a code unit
 	bigEndian bool
-	midLine   bool
 }
 
 // UTF-32 comes first, because its little-endian mark begins with that of UTF-16.
@@ -24,23 +28,35 @@ var encodings = []encoding{
 	{name: "UTF-16LE", width: 2}, {name: "UTF-16BE", width: 2, bigEndian: true},
 }
 
-// decodeText makes p, which must be unread, supply UTF-8. It returns the name of the
-// original encoding, or "" for UTF-8. anyText is Options.Text.
-func (p *pump) decodeText(anyText bool) string {
+// decodeText makes p, which must be unread, supply UTF-8. It returns the name of the encoding
+// in which the text starts, or "" for UTF-8. anyText is Options.Text.
+func (p *pump) decodeText(anyText bool) (name string) {
+	e, more := encodingOf(p.in, anyText)
+	// A whole line of text must not wait for the next one.
+	for more && p.err == nil && !(anyText && bytes.HasSuffix(p.in, newline)) {
+		p.fill(nil)
+		e, more = encodingOf(p.in, anyText)
+	}
+	if e != nil {
+		name = e.name
+	}
+	raw, t := *p, &transcoder{from: e}
+	raw.convert, raw.unchanged = t.convert, t.unchanged
+	*p = pump{src: &raw}
+	return name
+}
+
+// encodingOf returns the encoding in which head begins, or nil for UTF-8. If more is true, further bytes could
+// change the answer.
+func encodingOf(head []byte, anyText bool) (e *encoding, more bool) {
 	for i := range encodings {
-		ok, more := encodings[i].begins(p.in, anyText)
-		for more && p.err == nil {
-			p.fill(nil)
-			ok, more = encodings[i].begins(p.in, anyText)
-		}
+		ok, undecided := encodings[i].begins(head, anyText)
+		more = more || undecided
 		if ok {
-			raw, e := *p, encodings[i]
-			raw.convert = e.convert
-			*p = pump{src: &raw}
-			return e.name
+			return &encodings[i], more
 		}
 	}
-	return ""
+	return nil, more
 }
 
 // begins reports whether head starts with a byte order mark or a few ASCII characters
@@ -59,13 +75,13 @@ func (e *encoding) begins(head []byte, anyText bool) (ok, more bool) {
 		ok = !bytes.Contains(text, []byte("}\n")) && !bytes.Contains(text, []byte("\n{"))
 		return ok && (nul || !anyText), ok && !nul && len(head) < enough
 	}
-	whole, characters := head, 2
+	characters := 2
 	if anyText {
 		characters = 6
 	}
 	for range characters {
 		if len(head) < e.width {
-			return false, !anyText || !bytes.HasSuffix(whole, newline)
+			return false, true
 		}
 		if c := e.unit(head); c < '\t' || c >= utf8.RuneSelf {
 			return false, false
@@ -86,11 +102,91 @@ func (e *encoding) unit(data []byte) (c rune) {
 	return c
 }
 
-// convert replaces an unpaired surrogate with U+FFFD. It drops a byte order mark at
-// the start of any line, because concatenated files have several.
-func (e *encoding) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err error) {
-	for ; n+e.width <= len(data); n += e.width {
+// transcoder converts text to UTF-8. Each line may have another encoding than the one before,
+// because Windows PowerShell 5.1 appends UTF-16 to any file, and most other programs append UTF-8.
+type transcoder struct {
+	from *encoding // nil while the text is UTF-8
+	// mayChange is set at the start of a line. In UTF-16 and UTF-32 it is also set after a brace, which may have ended a file
+	// that lacks its final newline.
+	mayChange bool
+	midLine   bool // the current line has a converted character, so a byte order mark is data
+}
+
+func (t *transcoder) convert(dst, data []byte, atEOF bool) ([]byte, int, error) {
+	if t.from != nil {
+		return t.decode(dst, data, atEOF)
+	}
+	n := t.passUTF8(data, atEOF)
+	if n == 0 && t.from != nil {
+		return t.decode(dst, data, atEOF)
+	}
+	return append(dst, data[:n]...), n, nil
+}
+
+// unchanged consumes the start of data that needs no conversion, and returns its length.
+func (t *transcoder) unchanged(data []byte) int {
+	if t.from != nil {
+		return 0
+	}
+	return t.passUTF8(data, false)
+}
+
+// passUTF8 returns the length of the UTF-8 text that starts data. If another encoding follows, it sets t.from.
+// Only a line with a NUL byte can be in one, so ordinary text costs a single search for that byte.
+func (t *transcoder) passUTF8(data []byte, atEOF bool) (n int) {
+	for n < len(data) {
+		// Go to the line of the next NUL byte, or else to the last line, whose NUL bytes may be yet to come.
+		text, _, _ := bytes.Cut(data[n:], []byte{0})
+		if end := bytes.LastIndexByte(text, '\n'); end >= 0 {
+			n, t.mayChange = n+end+1, true
+		}
+		// A lone closing bracket ends an indented record, which must not wait for the next byte.
+		if t.mayChange && !hasPrefix(data[n:], "}") && !hasPrefix(data[n:], "]") {
+			// The evidence must be strong, because a NUL byte in UTF-8 is usually damage.
+			e, more := encodingOf(data[n:], true)
+			if more && !atEOF {
+				return n
+			}
+			if e != nil {
+				*t = transcoder{from: e}
+				return n
+			}
+		}
+		end := bytes.IndexByte(data[n:], '\n')
+		t.mayChange = end >= 0
+		if end < 0 {
+			return len(data)
+		}
+		n += end + 1
+	}
+	return n
+}
+
+// decode converts data from t.from until the encoding changes. It replaces an unpaired surrogate with U+FFFD.
+// It drops a byte order mark at the start of any line, because joined files have several.
+func (t *transcoder) decode(dst, data []byte, atEOF bool) (_ []byte, n int, err error) {
+	e := t.from
+	for ; n < len(data); n += e.width {
+		if t.mayChange {
+			isUTF8, more := beginsUTF8(data[n:])
+			if more && !atEOF {
+				return dst, n, nil
+			}
+			if isUTF8 {
+				*t = transcoder{}
+				end := n + t.passUTF8(data[n:], atEOF)
+				return append(dst, data[n:end]...), end, nil
+			}
+		}
+		if n+e.width > len(data) {
+			break
+		}
 		c := e.unit(data[n:])
+		if c == swappedMark && t.mayChange {
+			swapped := *e
+			swapped.bigEndian = !e.bigEndian
+			e, t.from, c = &swapped, &swapped, byteOrderMark
+		}
 		if utf16.IsSurrogate(c) {
 			if n+2*e.width > len(data) {
 				break
@@ -99,12 +195,27 @@ func (e *encoding) convert(dst, data []byte, atEOF bool) (_ []byte, n int, err e
 				n += e.width
 			}
 		}
-		if c != byteOrderMark || e.midLine {
-			dst, e.midLine = utf8.AppendRune(dst, c), c != '\n'
+		if c != byteOrderMark || t.midLine {
+			dst, t.midLine = utf8.AppendRune(dst, c), c != '\n'
 		}
+		t.mayChange = !t.midLine || c == '}'
 	}
 	if atEOF && n < len(data) {
 		err = fmt.Errorf("%w: the %s text is truncated (%w)", ErrMalformed, e.name, io.ErrUnexpectedEOF)
 	}
 	return dst, n, err
+}
+
+// beginsUTF8 reports whether head, which follows UTF-16 or UTF-32, starts a line of UTF-8. If more is true, further
+// bytes could change the answer. A newline byte alone proves nothing, because it is also half of many Chinese characters.
+func beginsUTF8(head []byte) (ok, more bool) {
+	const enough = 4 << 10
+	text, _, nul := bytes.Cut(head[:min(len(head), enough)], []byte{0})
+	line, _, ended := bytes.Cut(text, newline)
+	isLine := ended && utf8.Valid(line)
+	if hasPrefix(jsonl.SkipBOM(line), `{"`) || isLine && bytes.HasSuffix(line, []byte("\r")) {
+		return true, false
+	}
+	// In UTF-16 and UTF-32, every newline has a NUL byte.
+	return isLine && !nul, !nul && len(head) < enough
 }

@@ -56,6 +56,8 @@ var cases = map[string]struct {
 	"kept prefixes":     {in: "web | @\n", opts: Options{KeepPrefixes: true}},
 
 	"CR banner":       {in: "up\r@\r@\r\n", want: "up\n@\n@\n", kind: CR},
+	"joined values":   {in: "\ufeff{\n \"a\": 1\n}\n\ufeff@@\n", want: "@\n@\n@\n", kind: Values},
+	"joined prefixes": {in: "\ufeffweb | @\n\ufeffweb | @\n", want: "@\n@\n", kind: Prefixed},
 	"some newlines":   {in: "\ufeff@@ @,@\n@\n", want: "@\n@\n@\n@\n@\n", kind: Values},
 	"text in values":  {in: "up\n@@\n  at @\n[1] ok\n@junk@", want: "up\n@\n@\n  at @\n[1] ok\n@\njunk\n@\n", kind: Values},
 	"sequence":        {in: "\x1e1\n\x1e[1, 2]\n\x1e{\"a\x1e@\n", want: "1\n[1,2]\n{\"a\n@\n", kind: Values},
@@ -220,6 +222,48 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
+func TestMixedEncodings(t *testing.T) {
+	rng := testplan.Rand(t)
+	for range testplan.Count(200, 3000, 3000) {
+		var in, want string
+		wide := encodings[rng.IntN(len(encodings))]
+		for part, isWide := 0, rng.IntN(2) == 0; part < 4; part, isWide = part+1, !isWide {
+			var text string
+			for range 1 + rng.IntN(3) {
+				text += randomRecord(rng) + []string{"\n", "\r\n", "\r\n\r\n"}[rng.IntN(3)]
+			}
+			text = rec + "\n" + text
+			if want += text; isWide {
+				text = encode(t, wide, strings.Repeat(jsonl.BOM, rng.IntN(2))+text)
+			}
+			in += text
+		}
+		got, _, err := read(t, in, Options{}, 1+rng.IntN(9))
+		require.NoError(t, err)
+		require.Equal(t, want, got, "%q", in)
+	}
+}
+
+func TestChangeOfEncoding(t *testing.T) {
+	little := func(text string) string { return encode(t, encodings[2], expand(text)) }
+	big := func(text string) string { return encode(t, encodings[3], expand(text)) }
+	const chinese = "@\n上\n中上《登上\r\nということですが上\n{}中上\n"
+	for in, want := range map[string]string{
+		little("@\n") + big("\ufeff@\n") + little("\ufeff@\n"): "@\n@\n@\n",
+		little("@\n") + "started\r\n" + little("@\n"):          "@\nstarted\r\n@\n",
+		little("@\n") + "started\n":                            "@\nstarted\n",
+		little("@\n@") + rec + "\n":                            "@\n@@\n",
+		rec + "\n" + little("\r\n@\r\n"):                       "@\n\r\n@\r\n",
+		rec + "\n{\x00\x00\x00\n\xff\xfe\n" + rec:              "@\n{\x00\x00\x00\n\xff\xfe\n@",
+		little(chinese):                                        chinese,
+		big(chinese):                                           chinese,
+	} {
+		got, _, err := read(t, in, Options{}, 1)
+		require.NoError(t, err)
+		require.Equal(t, expand(want), got, "%q", in)
+	}
+}
+
 func TestTornRecordLosesNoOther(t *testing.T) {
 	const record = `{"ts":"08:00","user":{"id":12,"ok":true},"msg":"a \"b\""}`
 	for _, l := range layouts {
@@ -336,14 +380,18 @@ func checkAnyInput(t *testing.T, in string, kind, size uint8) {
 	if first, _, _ := strings.Cut(in, "\n"); opts.Kind == Auto && jsonl.CheckStrict([]byte(first), 0) == nil {
 		require.True(t, f.Plain(), "%q", in)
 	}
-	if f.Plain() && opts.Kind != Python {
+	// Only a later line of UTF-16 is converted, and such a line has a byte order mark or several NUL bytes.
+	_, later, _ := strings.Cut(in, "\n")
+	nuls := strings.Count(later, "\x00")
+	mayBeMixed := nuls >= 6 || nuls > 0 && (strings.Contains(later, "\xff\xfe") || strings.Contains(later, "\xfe\xff"))
+	if f.Plain() && opts.Kind != Python && !mayBeMixed {
 		require.Equal(t, in, got)
 	}
 }
 
 func TestRandomInput(t *testing.T) {
 	rng := testplan.Rand(t)
-	tokens := append(strings.Split("{}[]\",: \n\n\r\x1e\x00\\1xé\ufeff", ""), rec, rec, `{"a":`, "web | ", stamp+"stdout P ", stamp+"stderr F ")
+	tokens := append(strings.Split("{}[]\",: \n\n\r\x1e\x00\\1xé\ufeff", ""), rec, rec, `{"a":`, "web | ", "\xff\xfe", "{\x00}\x00\r\x00\n\x00", stamp+"stdout P ", stamp+"stderr F ")
 	for range testplan.Count(2000, 10_000, 100_000) {
 		var in string
 		for range rng.IntN(14) {

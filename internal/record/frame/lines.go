@@ -54,6 +54,9 @@ func (l *prefixedLines) convert(dst, data []byte, atEOF bool) ([]byte, int, erro
 	if !ended && canGrow(data, atEOF) {
 		return dst, 0, nil
 	}
+	if !l.midLine && hasPrefix(line, jsonl.BOM) {
+		return dst, len(jsonl.BOM), nil
+	}
 	n, start := min(len(line)+1, len(data)), 0
 	switch {
 	case l.midLine:

@@ -23,9 +23,12 @@ func canGrow(data []byte, atEOF bool) bool { return !atEOF && len(data) < window
 // pump is a reader that applies a converter. It reads its source only when it has no
 // output, so a blocked source never delays a record.
 type pump struct {
-	src       io.Reader
-	convert   converter // nil copies the input
-	dropsRest bool      // if src fails, discard the unconverted input instead of passing it on
+	src     io.Reader
+	convert converter // nil copies the input
+	// unchanged, if not nil, consumes the leading bytes that convert would only copy, and returns their number.
+	// Read can then leave them in the caller's buffer.
+	unchanged func(data []byte) int
+	dropsRest bool // if src fails, discard the unconverted input instead of passing it on
 
 	buf     []byte
 	in      []byte          // the part of buf that is not yet converted
@@ -56,8 +59,15 @@ type readResult struct {
 func (p *pump) Read(b []byte) (int, error) {
 	for p.sent == len(p.out) && len(b) > 0 {
 		p.out, p.sent, p.before = p.out[:0], 0, p.before+int64(p.sent)
-		if p.convert == nil && len(p.in) == 0 && p.err == nil && p.pending == nil {
-			return p.src.Read(b)
+		if len(p.in) == 0 && p.err == nil && p.pending == nil {
+			if p.convert == nil {
+				return p.src.Read(b)
+			}
+			if p.unchanged != nil {
+				if n, err := p.readUnchanged(b); n > 0 || len(p.in) == 0 {
+					return n, err
+				}
+			}
 		}
 		p.drain()
 		if len(p.out) > 0 {
@@ -76,6 +86,19 @@ func (p *pump) Read(b []byte) (int, error) {
 	n := copy(b, p.out[p.sent:])
 	p.sent += n
 	return n, nil
+}
+
+// readUnchanged reads from the source into b, and returns the length of the part that needs no conversion. The rest
+// becomes p.in, which must be empty, and an error of the source waits behind it.
+func (p *pump) readUnchanged(b []byte) (int, error) {
+	read, err := p.src.Read(b)
+	n := p.unchanged(b[:read])
+	p.in, p.err = append(p.buf[:0], b[n:read]...), err
+	p.buf = p.in[:cap(p.in)]
+	if n < read {
+		return n, nil
+	}
+	return n, err
 }
 
 // peek returns up to a window of input.

@@ -14,23 +14,60 @@ func IsBlank(line []byte) bool {
 }
 
 // CountBlank returns the number of blank lines in a block. It ignores a last line without a newline.
-func CountBlank(block []byte) (n int) {
-	for {
-		end := bytes.IndexByte(block, '\n')
+func CountBlank(block []byte) int {
+	var s Survey
+	s.Add(block)
+	return int(s.Blank)
+}
+
+// Survey finds the lines that make a count of newlines differ from the number of records. The zero value is at
+// the start of a line.
+type Survey struct {
+	Blank uint64 // the number of blank lines that have ended
+	UTF16 bool   // some lines are in UTF-16
+
+	hasText bool // the unfinished line is not blank
+}
+
+// Add examines the next block of text, which may end anywhere. It passes quickly over the lines that start with a
+// visible ASCII character.
+func (s *Survey) Add(block []byte) {
+	suspect := false
+	for rest := block; len(rest) > 0; {
+		// In UTF-16, a newline is followed by a NUL byte or a byte order mark.
+		suspect = suspect || rest[0] == 0 || rest[0] >= 0xfe
+		end := bytes.IndexByte(rest, '\n')
 		if end < 0 {
-			return n
+			s.hasText = s.hasText || !IsBlank(rest)
+			break
 		}
-		if IsBlank(block[:end]) {
-			n++
+		if !s.hasText && IsBlank(rest[:end]) {
+			s.Blank++
 		}
 		if hasVector {
-			end += skipTextAVX2(block[end:])
-			rest := bytes.IndexByte(block[end:], '\n')
-			if rest < 0 {
-				return n
-			}
-			end += rest
+			end += skipTextAVX2(rest[end:])
 		}
-		block = block[end+1:]
+		next := bytes.IndexByte(rest[end:], '\n')
+		s.hasText = next < 0
+		if next < 0 {
+			break
+		}
+		rest = rest[end+next+1:]
+	}
+	s.UTF16 = s.UTF16 || suspect && HasUTF16(block)
+}
+
+// HasUTF16 reports whether a line of block ends as JSON does in UTF-16 of either byte order: with two characters that
+// have a NUL byte each. The NUL bytes that a crash leaves are adjacent instead.
+func HasUTF16(block []byte) bool {
+	for {
+		line, rest, found := bytes.Cut(block, []byte("\x00\n"))
+		if !found {
+			return false
+		}
+		if n := len(line); n >= 3 && line[n-1] != 0 && line[n-2] == 0 && line[n-3] != 0 {
+			return true
+		}
+		block = rest
 	}
 }

@@ -1,6 +1,7 @@
 package jsonl
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,5 +16,27 @@ func TestCountBlankAtEveryAlignment(t *testing.T) {
 				require.Equal(t, want, CountBlank([]byte(block)), "%q", block)
 			}
 		}
+	}
+}
+
+func TestSurveyInBlocks(t *testing.T) {
+	text := strings.Repeat("\n{}\n \r\n"+strings.Repeat("x", 70)+" \n"+strings.Repeat(" ", 70)+"\n 1 \n", 3)
+	for size := 1; size < len(text); size++ {
+		var s Survey
+		for block := range slices.Chunk([]byte(text), size) {
+			s.Add(block)
+		}
+		require.Equal(t, Survey{Blank: 9}, s, "blocks of %d", size)
+	}
+}
+
+func TestSurveyFindsUTF16(t *testing.T) {
+	ordinary := strings.Repeat("{}\n", 50)
+	for line, want := range map[string]bool{
+		"{\x00}\x00\n\x00": true, "\xfe\xff\x00{\x00}\x00\r\x00\n": true, "\x00\x00\x00\x00\n": false, "\x00\n": false, "\xff\xfe{}\n": false,
+	} {
+		var s Survey
+		s.Add([]byte(ordinary + line + ordinary))
+		require.Equal(t, want, s.UTF16, "%q", line)
 	}
 }

@@ -78,7 +78,7 @@ func likelyCause(d []byte, pos int, reason string) string {
 	case line[0] == 0x1e:
 		return causeSequence
 	case bytes.HasPrefix(rest, []byte(BOM)):
-		return "a byte order mark is allowed only at the start of a file"
+		return "a byte order mark is allowed only at the start of a line"
 	case bytes.HasPrefix(rest, []byte("//")), bytes.HasPrefix(rest, []byte("/*")), rest[0] == '#':
 		return "JSON has no comments"
 	case afterValue && line[0] == '"' && rest[0] == ':':

@@ -38,7 +38,7 @@ func (e *SyntaxError) Error() string {
 // Unwrap returns Err.
 func (e *SyntaxError) Unwrap() error { return e.Err }
 
-// BOM is the UTF-8 byte order mark. A file may begin with one, but a record may not.
+// BOM is the UTF-8 byte order mark. A line of input may begin with one, but a record that jlq stores may not.
 const BOM = "\xef\xbb\xbf"
 
 // syntaxError converts the result of scan to an error.

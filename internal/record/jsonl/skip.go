@@ -23,10 +23,10 @@ func byteSet(members string) (set [256]bool) {
 	return set
 }
 
-// SkipBOM returns d without a leading byte order mark.
+// SkipBOM returns d without leading byte order marks. There are several if an empty file was joined to another.
 func SkipBOM(d []byte) []byte {
-	if len(d) >= len(BOM) && string(d[:len(BOM)]) == BOM { // unlike bytes.TrimPrefix, this makes no call
-		return d[len(BOM):]
+	for len(d) >= len(BOM) && string(d[:len(BOM)]) == BOM { // unlike bytes.TrimPrefix, this makes no call
+		d = d[len(BOM):]
 	}
 	return d
 }

@@ -11,11 +11,12 @@ const RS = '\x1e'
 
 // Splitter finds record boundaries in a stream that arrives in pieces. It scans
 // each byte once, holds no data and validates nothing. The zero value splits at
-// newlines and skips a leading byte order mark.
+// newlines and skips a byte order mark before any record, because joined files have several.
 type Splitter struct {
-	Values     bool // split between JSON values, which may span or share lines
-	KeepBOM    bool // treat a leading byte order mark as data
-	SkippedBOM bool // Next sets this if it has skipped a byte order mark
+	Values       bool // split between JSON values, which may span or share lines
+	KeepBOM      bool // treat every byte order mark as data
+	KeepLaterBOM bool // skip a byte order mark only at the start of the stream
+	SkippedBOM   bool // Next sets this if the stream starts with a byte order mark that it has skipped
 
 	started bool // the start of the stream has been checked for a byte order mark
 	partial partialRecord
@@ -34,21 +35,24 @@ type partialRecord struct {
 // cases the next call must pass data[end:], followed by any new input. If atEOF
 // is true, the end of data also ends a record.
 func (s *Splitter) Next(data []byte, atEOF bool) (start, end int, ok bool) {
-	if !s.started && !s.KeepBOM {
-		if !atEOF && len(data) < len(BOM) && strings.HasPrefix(BOM, string(data)) {
-			return 0, 0, false
+	p := &s.partial
+	for !p.open && start < len(data) {
+		rest := data[start:]
+		if s.Values && (IsSpace(rest[0]) || rest[0] == RS) {
+			start++
+		} else if rest[0] != BOM[0] || s.KeepBOM || s.KeepLaterBOM && s.started {
+			p.open = true
+		} else if bytes.HasPrefix(rest, []byte(BOM)) {
+			start += len(BOM)
+			if !s.started {
+				s.SkippedBOM = true
+			}
+		} else if !atEOF && strings.HasPrefix(BOM, string(rest)) {
+			return start, start, false
+		} else {
+			p.open = true
 		}
 		s.started = true
-		s.SkippedBOM = bytes.HasPrefix(data, []byte(BOM))
-		if s.SkippedBOM {
-			start = len(BOM)
-		}
-	}
-	p := &s.partial
-	if s.Values && !p.open {
-		for start < len(data) && (IsSpace(data[start]) || data[start] == RS) {
-			start++
-		}
 	}
 	from := start + p.scanned
 	var n int
@@ -59,7 +63,7 @@ func (s *Splitter) Next(data []byte, atEOF bool) (start, end int, ok bool) {
 		ok = n > 0
 	}
 	if !ok {
-		p.open, p.scanned = p.open || start < len(data), len(data)-start
+		p.scanned = len(data) - start
 		if !atEOF || !p.open {
 			return start, start, false
 		}

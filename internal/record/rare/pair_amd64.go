@@ -12,7 +12,7 @@ var hasVector = cpu.X86.HasAVX2 && cpu.X86.HasBMI1 && cpu.X86.HasBMI2 && cpu.X86
 //go:noescape
 func indexPairAVX2(p, q *byte, size int, a, b, ignored byte) int
 
-// countEitherAVX2 is [CountEither] for a size that is a positive multiple of 64.
+// countLinesAVX2 is [CountLines] for a size that is a positive multiple of 64.
 //
 //go:noescape
-func countEitherAVX2(p *byte, size int, a, b byte) int
+func countLinesAVX2(p *byte, size int) (n int, hasNUL bool)

@@ -62,37 +62,38 @@ done:
 	VZEROUPPER
 	RET
 
-// func countEitherAVX2(p *byte, size int, a byte, b byte) int
+// func countLinesAVX2(p *byte, size int) (n int, hasNUL bool)
 // Requires: AVX, AVX2, POPCNT
-TEXT ·countEitherAVX2(SB), NOSPLIT, $0-32
+TEXT ·countLinesAVX2(SB), NOSPLIT, $0-25
 	MOVQ         p+0(FP), AX
 	MOVQ         size+8(FP), CX
-	MOVBLZX      a+16(FP), DX
-	VMOVD        DX, X0
-	VPBROADCASTB X0, Y0
-	MOVBLZX      b+17(FP), DX
-	VMOVD        DX, X1
-	VPBROADCASTB X1, Y1
 	XORL         DX, DX
+	MOVL         $0x0000000a, BX
+	VMOVD        BX, X0
+	VPBROADCASTB X0, Y0
+	VMOVDQU      Y0, Y1
 
 chunk:
 	VMOVDQU   (AX), Y2
-	VPCMPEQB  Y2, Y0, Y3
-	VPCMPEQB  Y2, Y1, Y2
-	VPOR      Y2, Y3, Y2
+	VPMINUB   Y2, Y1, Y1
+	VPCMPEQB  Y2, Y0, Y2
 	VPMOVMSKB Y2, BX
 	POPCNTQ   BX, BX
 	ADDQ      BX, DX
 	VMOVDQU   32(AX), Y2
-	VPCMPEQB  Y2, Y0, Y3
-	VPCMPEQB  Y2, Y1, Y2
-	VPOR      Y2, Y3, Y2
+	VPMINUB   Y2, Y1, Y1
+	VPCMPEQB  Y2, Y0, Y2
 	VPMOVMSKB Y2, BX
 	POPCNTQ   BX, BX
 	ADDQ      BX, DX
 	ADDQ      $0x40, AX
 	SUBQ      $0x40, CX
 	JG        chunk
-	MOVQ      DX, ret+24(FP)
+	MOVQ      DX, n+16(FP)
+	VPXOR     Y0, Y0, Y0
+	VPCMPEQB  Y1, Y0, Y1
+	VPTEST    Y1, Y1
+	SETNE     AL
+	MOVB      AL, hasNUL+24(FP)
 	VZEROUPPER
 	RET

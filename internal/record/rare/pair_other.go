@@ -6,4 +6,4 @@ const hasVector = false
 
 func indexPairAVX2(_, _ *byte, _ int, _, _, _ byte) int { return 0 }
 
-func countEitherAVX2(_ *byte, _ int, _, _ byte) int { return 0 }
+func countLinesAVX2(_ *byte, _ int) (int, bool) { return 0, false }

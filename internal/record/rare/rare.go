@@ -74,12 +74,14 @@ func SkipFolded(data []byte, i int, a, b byte, distance int) int {
 	return i + indexPairAVX2(&data[i], &data[i+distance], size, a|caseBit, b|caseBit, caseBit)
 }
 
-// CountEither returns how many bytes of data are a or b, which must differ.
-func CountEither(data []byte, a, b byte) (n int) {
+// CountLines returns the number of newlines in data, and whether it has a NUL byte.
+// If [Paired] is true, that takes no longer than the count alone.
+func CountLines(data []byte) (n int, hasNUL bool) {
 	if size := len(data) &^ 63; hasVector && size > 0 {
-		n, data = countEitherAVX2(&data[0], size, a, b), data[size:]
+		n, hasNUL = countLinesAVX2(&data[0], size)
+		data = data[size:]
 	}
-	return n + bytes.Count(data, []byte{a}) + bytes.Count(data, []byte{b})
+	return n + bytes.Count(data, []byte{'\n'}), hasNUL || bytes.IndexByte(data, 0) >= 0
 }
 
 // LineStart returns the position after the last newline in data[from:at], or else from.

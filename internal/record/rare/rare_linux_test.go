@@ -38,7 +38,9 @@ func TestVectorsStayInTheirBuffers(t *testing.T) {
 	}
 	for size := 1; size < 400; size++ {
 		for _, data := range [][]byte{page[:size], page[len(page)-size:]} {
-			require.Equal(t, bytes.Count(data, []byte{0})+bytes.Count(data, []byte{'\n'}), rare.CountEither(data, 0, '\n'))
+			lines, hasNUL := rare.CountLines(data)
+			require.Equal(t, bytes.Count(data, []byte{'\n'}), lines)
+			require.Equal(t, bytes.IndexByte(data, 0) >= 0, hasNUL)
 
 			from, distance := random.IntN(size), random.IntN(17)-8
 			require.Equal(t, from+bytes.LastIndexByte(data[from:], '\n')+1, rare.LineStart(data, from, size))

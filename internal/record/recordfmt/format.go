@@ -1,7 +1,6 @@
 package recordfmt
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"strings"
@@ -239,13 +238,8 @@ func (r *Record) appendPrefix(dst []byte, p Prefix) []byte {
 	return r.appendOffset(dst)
 }
 
-// json is the record without the byte order mark of its file.
-func (r *Record) json() []byte {
-	if r.Offset == 0 || r.Offset == UnknownOffset && r.Position == 0 {
-		return bytes.TrimPrefix(r.Data, []byte(jsonl.BOM))
-	}
-	return r.Data
-}
+// json is the record without a byte order mark, which joined files have on any line.
+func (r *Record) json() []byte { return jsonl.SkipBOM(r.Data) }
 
 // SpotError reports where and why a template or field list is invalid.
 type SpotError = filter.Error

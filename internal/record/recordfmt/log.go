@@ -75,7 +75,7 @@ func (v *logView) append(dst []byte, rec *Record) ([]byte, error) {
 		v.buf = jsonl.AppendCompact(v.buf[:0], rec.json())
 		return v.opts.appendJSON(dst, v.buf), nil
 	}
-	text := slices.Clip(jsonl.SkipBOM(v.walker.text)) // appendShort must not read other records
+	text := slices.Clip(v.walker.text) // appendShort must not read other records
 	v.begin, v.lines = len(dst), v.lines[:0]
 	v.escapes = !v.walker.structure.Plain(text)
 	v.hidden = v.opts.Visible && visiblePrefix(text) < len(trimNewlines(text))
@@ -166,7 +166,7 @@ func (v *logView) appendMessage(dst []byte) []byte {
 	text := trimNewlines(v.text(raw))
 	if i := bytes.IndexByte(text, '\n'); i >= 0 {
 		v.below(text[i+1:])
-		text = text[:i]
+		text = trimNewlines(text[:i])
 	}
 	if len(text) == 0 {
 		return dst

@@ -49,7 +49,7 @@ func plainLog(o *Options, rec []byte) string {
 	if entry.Message != nil {
 		message, rest, _ := strings.Cut(strings.TrimRight(decode(entry.Message), "\r\n"), "\n")
 		putBelow(rest)
-		if message != "" {
+		if message = strings.TrimRight(message, "\r"); message != "" {
 			parts = append(parts, show(messageText, message))
 		}
 	}

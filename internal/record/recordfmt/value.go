@@ -1,7 +1,6 @@
 package recordfmt
 
 import (
-	"bytes"
 	"strconv"
 
 	"example.com/jlq/internal/record/jsonl"
@@ -56,9 +55,7 @@ func (v *value) append(dst []byte, rec *Record) ([]byte, error) {
 
 // append appends rec in the style compact or indented.
 func (s style) append(dst []byte, rec *Record) ([]byte, error) {
-	src := rec.json()
-	// A filter accepts a byte order mark on any line, but the output must not have one.
-	valid := rec.Checked && !bytes.HasPrefix(src, []byte(jsonl.BOM))
+	src, valid := rec.json(), rec.Checked
 	switch {
 	case s == indented && valid:
 		return jsonl.AppendIndented(dst, src, indent)

@@ -194,7 +194,7 @@ func (t *tree) add(n *node, depth, width int) {
 	if !n.part && len(n.content) < len(n.value) {
 		preview = string(n.value[:1]) + preview + string(n.value[len(n.value)-1:])
 	}
-	value := styled(strings.NewReplacer("\n", "↵", "\t", "    ").Replace(preview), style)
+	value := styled(strings.NewReplacer("\r\n", "↵", "\n", "↵", "\t", "    ").Replace(preview), style)
 	short := end == len(n.content) && !multiline && indent+2+label.Width()+value.Width() <= width
 	switch {
 	case short && (!n.hasItems() || jsonl.IsBlank(n.content)):

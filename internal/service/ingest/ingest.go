@@ -145,7 +145,8 @@ func (a *Appender) Append(ctx context.Context, name string, r io.Reader, progres
 	framing.MayBeCut = a.sequenced() && size < 0
 	in := &decoder{r: frame.NewReader(compress.NewReader(counted), framing)}
 	in.format.Store(new(frame.Format))
-	s := newScanner(reading, in, jsonl.Splitter{Values: a.Compact}, opts.MaxRecordBytes)
+	verbatim := opts.Validate == partition.Frame && !a.Compact && !a.WrapText
+	s := newScanner(reading, in, jsonl.Splitter{Values: a.Compact, KeepLaterBOM: verbatim}, opts.MaxRecordBytes)
 	s.mayBeCut = framing.MayBeCut
 	blanks := blankLines{is: blankUnder(opts.Validate)}
 	if a.WrapText { // it ignores the validation mode

@@ -45,12 +45,13 @@ func (d *decoder) untimed(items []item) (n uint64) {
 }
 
 // Lines splits data into records, which alias it, and returns their line numbers, from 0. It drops
-// a leading byte order mark and the blank lines. With keepBlank, those before a record remain.
+// a byte order mark at the start of any line, and the blank lines. With keepBlank, those before a record remain.
 func Lines(data []byte, keepBlank bool) (records [][]byte, numbers []int) {
 	most := bytes.Count(data, newline) + 1
 	records, numbers = make([][]byte, 0, most), make([]int, 0, most)
 	n := 0
-	for line := range bytes.Lines(jsonl.SkipBOM(data)) {
+	for line := range bytes.Lines(data) {
+		line = jsonl.SkipBOM(line)
 		if keepBlank || !jsonl.IsBlank(line) {
 			records = append(records, slices.Clip(bytes.TrimSuffix(line, newline)))
 			numbers = append(numbers, n)

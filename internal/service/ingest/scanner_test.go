@@ -97,7 +97,7 @@ func TestScannerBOM(t *testing.T) {
 		"\xef\xbb{}":          {"1:\xef\xbb{}"},
 		"\xef\xbb\xbf":        nil,
 		"\xef\xbb\xbf{}\n1":   {"1:{}", "2:1"},
-		"{}\n\xef\xbb\xbf1\n": {"1:{}", "2:\xef\xbb\xbf1"},
+		"{}\n\xef\xbb\xbf1\n": {"1:{}", "2:1"},
 	} {
 		in := newScanner(t.Context(), iotest.OneByteReader(strings.NewReader(text)), jsonl.Splitter{}, 64)
 		got, _, err := drain(t, in)

@@ -164,6 +164,9 @@ func (s Set) Lstat(p Pair) (vfs.Info, error) {
 // StatIndex describes a segment's index file.
 func (s Set) StatIndex(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Index) }
 
+// NeedsRecount reports whether the index of a plain file is marked as covering lines that are blank or in UTF-16.
+func (s Set) NeedsRecount(p Pair) (bool, error) { return exists(s.FS, p.Index+filename.RecountExt) }
+
 // OrphanRecords returns the number of records in an index whose records file is
 // missing, in a log that starts at offset start. It returns 0 if no records were lost. That is so for an index below
 // start, which a crash during a trim leaves, and for an empty index, which a crash during a roll leaves.

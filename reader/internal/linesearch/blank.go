@@ -7,33 +7,34 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 )
 
-// maxSurveyed is the most indexed bytes that are read only to find blank lines.
-const maxSurveyed = 1 << 20
-
-// blankSurvey is the result of counting blank lines up to some line.
-type blankSurvey struct {
-	next  Line   // the first line that was not examined
-	blank uint64 // the number of blank lines before it
+// Survey is the result of examining a file up to some line.
+type Survey struct {
+	Next  Line   // the first line that was not examined
+	Blank uint64 // the number of blank lines that were found
+	UTF16 bool   // some lines are in UTF-16
 }
 
-// SurveyBlank returns the number of whole lines in the first size bytes of the file, and how many of them are blank. It
-// reads only what no earlier call has read, and caches line positions in f.Table. If the file's index covers more than
-// 1 MiB, it returns zeros rather than read that part only for its blank lines.
-func (f File) SurveyBlank(ctx context.Context, size int64) (lines, blank uint64, err error) {
+// Survey examines the whole lines in the first size bytes of the file. It passes over those that the file's index covers,
+// unless indexedToo is set. It reads only what no earlier call has read, and caches line positions in f.Table.
+func (f File) Survey(ctx context.Context, size int64, indexedToo bool) (Survey, error) {
 	t := f.Table
-	if err := t.Confirm(f.Data); err != nil || t.First().Position > maxSurveyed {
-		return 0, 0, err
+	if err := t.Confirm(f.Data); err != nil {
+		return Survey{}, err
 	}
 	t.mu.Lock()
 	found := t.survey
+	if found.Next == (Line{}) && !indexedToo {
+		found.Next = t.first
+	}
 	t.mu.Unlock()
-	if found, err = f.extend(ctx, found, size); err != nil {
-		return 0, 0, err
+	found, err := f.extend(ctx, found, size)
+	if err != nil {
+		return Survey{}, err
 	}
 	t.mu.Lock()
 	t.survey = found
 	t.mu.Unlock()
-	return found.next.Offset, found.blank, nil
+	return found, nil
 }
 
 // CountBlank returns the number of blank lines with the offsets [from, to) in the first size bytes of the file.
@@ -46,28 +47,21 @@ func (f File) CountBlank(ctx context.Context, from, to uint64, size int64) (uint
 	if err != nil {
 		return 0, err
 	}
-	found, err := f.extend(ctx, blankSurvey{next: first}, end.Position)
-	return found.blank, err
+	found, err := f.extend(ctx, Survey{Next: first}, end.Position)
+	return found.Blank, err
 }
 
-// extend counts lines and blank lines from found.next up to position end, and returns found with those added.
-func (f File) extend(ctx context.Context, found blankSurvey, end int64) (blankSurvey, error) {
-	blankSoFar := true // The current line, which may span blocks, has had only white space so far.
-	err := f.scanWithProgress(ctx, found.next.Position, end, func(at int64, block []byte) bool {
-		first, rest, ended := bytes.Cut(block, newline)
-		blankSoFar = blankSoFar && jsonl.IsBlank(first)
-		if !ended {
-			return true
+// extend examines the lines from found.Next up to position end, and returns found with those added.
+func (f File) extend(ctx context.Context, found Survey, end int64) (Survey, error) {
+	lines := jsonl.Survey{Blank: found.Blank, UTF16: found.UTF16}
+	err := f.scanWithProgress(ctx, found.Next.Position, end, func(at int64, block []byte) bool {
+		lines.Add(block)
+		if whole := bytes.LastIndexByte(block, '\n') + 1; whole > 0 {
+			found.Next = Line{found.Next.Offset + uint64(bytes.Count(block, newline)), at + int64(whole)}
+			f.Table.Add(found.Next, block[:whole])
 		}
-		if blankSoFar {
-			found.blank++
-		}
-		whole := bytes.LastIndexByte(block, '\n') + 1
-		found.blank += uint64(jsonl.CountBlank(rest))
-		found.next = Line{found.next.Offset + uint64(bytes.Count(block, newline)), at + int64(whole)}
-		f.Table.Add(found.next, block[:whole])
-		blankSoFar = jsonl.IsBlank(block[whole:])
 		return true
 	})
+	found.Blank, found.UTF16 = lines.Blank, lines.UTF16
 	return found, err
 }

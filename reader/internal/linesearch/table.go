@@ -27,12 +27,12 @@ type Line struct {
 // count from the start. It is safe for concurrent use. Call Reset before using it.
 type Table struct {
 	mu     sync.Mutex
-	first  Line        // the first line that the file's index does not cover
-	saved  []Line      // later lines in increasing order, at least stride bytes apart
-	last   Line        // the furthest line known
-	check  []byte      // the bytes before last, which reveal a rewrite of the file
-	stride int64       // in bytes
-	survey blankSurvey // the blank lines counted so far; it never extends beyond last
+	first  Line   // the first line that the file's index does not cover
+	saved  []Line // later lines in increasing order, at least stride bytes apart
+	last   Line   // the furthest line known
+	check  []byte // the bytes before last, which reveal a rewrite of the file
+	stride int64  // in bytes
+	survey Survey // the blank lines counted so far; it never extends beyond last
 }
 
 // Reset empties the table. first is the first line that the file's index does not cover.
@@ -47,7 +47,7 @@ func (t *Table) Reset(first Line) {
 // forget drops all lines after the first. The caller holds t.mu.
 func (t *Table) forget() {
 	t.last = t.first
-	t.saved, t.check, t.survey = nil, nil, blankSurvey{}
+	t.saved, t.check, t.survey = nil, nil, Survey{}
 }
 
 // First returns the first line that the file's index does not cover.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"unicode"
 
 	"example.com/jlq/internal/record/jsonl"
 )
@@ -30,7 +31,7 @@ func newBulk(req *http.Request) *bulk {
 
 // nextLine returns the first line that is not blank, and the quoted name and metadata if it is an action.
 func nextLine(body []byte) (line []byte, action string, metadata, rest []byte) {
-	line, rest, _ = bytes.Cut(bytes.TrimSpace(body), []byte{'\n'})
+	line, rest, _ = bytes.Cut(bytes.TrimLeftFunc(body, isSeparator), []byte{'\n'})
 	line = bytes.TrimSpace(line)
 	firstKey := line[jsonl.SkipSpace(line, min(1, len(line))):]
 	for _, name := range [...]string{`"index"`, `"create"`, `"update"`, `"delete"`} {
@@ -42,6 +43,9 @@ func nextLine(body []byte) (line []byte, action string, metadata, rest []byte) {
 	}
 	return line, "", nil, rest
 }
+
+// isSeparator reports whether c may stand before a line. Joined files can have a byte order mark on any line.
+func isSeparator(c rune) bool { return unicode.IsSpace(c) || c == '\ufeff' }
 
 // nextDocument returns the document of an action, or nil and all of body if it has none.
 // A missing or broken line must not shift the pairs after it.
@@ -59,7 +63,7 @@ func nextDocument(action string, body []byte) (document, rest []byte) {
 }
 
 func (b *bulk) Decode(body []byte, out *Events) error {
-	body, err := repairUTF8(bytes.TrimSpace(jsonl.SkipBOM(body)), out)
+	body, err := repairUTF8(bytes.TrimFunc(body, isSeparator), out)
 	for len(body) > 0 && err == nil {
 		_, action, metadata, rest := nextLine(body)
 		document, rest := nextDocument(action, rest)

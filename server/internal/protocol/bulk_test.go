@@ -46,6 +46,7 @@ func TestBulkRecords(t *testing.T) {
 	const now = `"2030-01-01T00:00:00Z"`
 	for _, c := range [][3]string{
 		{`{"index":{}}`, `{"a":1}`, `{"a":1,"time":` + now + `,"_index":"url"}`},
+		{"\ufeff" + `{"index":{}}`, "\ufeff" + `{"a":1}`, `{"a":1,"time":` + now + `,"_index":"url"}`},
 		{`{ "create" : {"_index":"own","_id":"7","routing":"r"} }` + "\r", `{"@timestamp":1767355200,"_id":1}` + "\r",
 			`{"@timestamp":1767355200,"_id":1,"_index":"own","action._id":"7","routing":"r"}`},
 		{`{"index":{}}`, `{"time":"soon","m":"caf` + "\xe9" + `"}`, `{"time":"soon","m":"caf\\xe9","@timestamp":` + now + `,"_index":"url"}`},

@@ -15,19 +15,23 @@ func broadcast(name string) reg.VecVirtual {
 	return v
 }
 
-// countEither generates countEitherAVX2, which package rare documents.
-func countEither() {
-	build.TEXT("countEitherAVX2", attr.NOSPLIT, "func(p *byte, size int, a, b byte) int")
+// countLines generates countLinesAVX2, which package rare documents.
+func countLines() {
+	build.TEXT("countLinesAVX2", attr.NOSPLIT, "func(p *byte, size int) (n int, hasNUL bool)")
 	next, left := build.Load(build.Param("p"), build.GP64()), build.Load(build.Param("size"), build.GP64())
-	a, b, count := broadcast("a"), broadcast("b"), zero()
+	newline, least, count := build.YMM(), build.YMM(), zero()
+	char := build.GP32()
+	build.MOVL(operand.U32('\n'), char)
+	build.VMOVD(char, newline.AsX())
+	build.VPBROADCASTB(newline.AsX(), newline)
+	build.VMOVDQU(newline, least) // the smallest byte so far in each lane
 
 	build.Label("chunk")
 	for half := range 2 {
-		in, isA, found := build.YMM(), build.YMM(), build.GP64()
+		in, found := build.YMM(), build.GP64()
 		build.VMOVDQU(operand.Mem{Base: next, Disp: 32 * half}, in)
-		build.VPCMPEQB(in, a, isA)
-		build.VPCMPEQB(in, b, in)
-		build.VPOR(in, isA, in)
+		build.VPMINUB(in, least, least)
+		build.VPCMPEQB(in, newline, in)
 		build.VPMOVMSKB(in, found.As32())
 		build.POPCNTQ(found, found)
 		build.ADDQ(found, count)
@@ -36,6 +40,13 @@ func countEither() {
 	build.SUBQ(operand.U8(64), left)
 	build.JG(operand.LabelRef("chunk"))
 	build.Store(count, build.ReturnIndex(0))
+
+	hasNUL := build.GP8()
+	build.VPXOR(newline, newline, newline)
+	build.VPCMPEQB(least, newline, least)
+	build.VPTEST(least, least)
+	build.SETNE(hasNUL)
+	build.Store(hasNUL, build.ReturnIndex(1))
 	build.VZEROUPPER()
 	build.RET()
 }

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/dev/testplan"
+)
+
+// utf16Of converts ASCII to UTF-16LE.
+func utf16Of(text string) string { return strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+
+// windowsLines returns the records [from, to) with CRLF line ends.
+func windowsLines(from, to int) string {
+	var text strings.Builder
+	for n := from; n < to; n++ {
+		fmt.Fprintf(&text, `{"ts":%d,"level":"info","msg":"backup\r\ndone","n":%d}`+"\r\n", 1767225600+n, n)
+	}
+	return text.String()
+}
+
+func TestJoinedFilesChangeNoResult(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	t.Parallel()
+	const reads = `cat -F csv IN
+cat -F json --reverse IN
+cat -F pretty --where .n>2 IN
+cat -F log --sort n IN
+tail -n 4 --jq .n IN
+get -F json IN 3
+grep -c backup IN
+count IN
+append @/log IN`
+	const writes = `append --compact @/log -
+append --wrap-text @/log -
+POST log/records
+POST log/records?wrap_text=true
+cat @/log`
+	streams := []string{"@/packed.jsonl.gz", "-"}
+	a, b, c := windowsLines(0, 3), windowsLines(3, 6), windowsLines(6, 9)
+	for name, joined := range map[string]struct {
+		text   string
+		inputs []string
+	}{
+		"marks":        {"\ufeff" + a + "\ufeff\ufeff" + b + "\ufeff" + c, append(streams, "@/plain.jsonl", "@/indexed.jsonl")},
+		"UTF-8 first":  {a + utf16Of(b) + c, streams},
+		"UTF-16 first": {"\xff\xfe" + utf16Of(a) + "\ufeff" + b + "\xff\xfe" + utf16Of(c), append(streams, "@/plain.jsonl")},
+	} {
+		onClean, onJoined := runnerOn(t, a+b+c), runnerOn(t, joined.text)
+		var commands string
+		for _, input := range joined.inputs {
+			commands += strings.ReplaceAll(reads, "IN", input) + "\n"
+		}
+		for command := range strings.SplitSeq(commands+writes, "\n") {
+			want, wantCode := onClean(command)
+			require.Contains(t, []int{exitOK, 200}, wantCode, want)
+			got, code := onJoined(command)
+			require.Equal(t, wantCode, code, "%s: %s", name, command)
+			require.Equal(t, want, got, "%s: %s", name, command)
+		}
+	}
+}
+
+func TestMarkOnLaterLineIsNoDamage(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "a.jsonl")
+	require.NoError(t, os.WriteFile(path, []byte(windowsLines(0, 1)+"\ufeff"+windowsLines(1, 2)), 0o600))
+	jlq(t, 0, "verify", path)
+	got, _ := jlq(t, 0, "cat", "-F", "log", path)
+	require.Equal(t, 2, strings.Count(got, "INFO  backup n="), got)
+}
+
+// The file is large enough for a parallel scan, and for a count to trust its index.
+func TestOddLinesAreReportedWithAndWithoutIndex(t *testing.T) {
+	t.Parallel()
+	half := windowsLines(0, 10_000)
+	for odd, want := range map[string]string{
+		"\r\n" + strings.Repeat(" ", 99) + "\n": "the count includes 2 blank lines",
+		utf16Of(windowsLines(0, 1)):             "some lines are in UTF-16",
+	} {
+		for _, appended := range []bool{false, true} {
+			path := filepath.Join(t.TempDir(), "a.jsonl")
+			if appended {
+				require.NoError(t, os.WriteFile(path, []byte(half+half), 0o600))
+				jlq(t, 0, "index", path)
+				require.NoFileExists(t, path+".index.recount")
+				require.NoError(t, os.WriteFile(path, []byte(half+half+odd+half), 0o600))
+			} else {
+				require.NoError(t, os.WriteFile(path, []byte(half+odd+half), 0o600))
+			}
+			count, warning := jlq(t, 0, "count", path)
+			require.Contains(t, warning, want)
+			_, missed := jlq(t, 0, "grep", "-c", "backup", path)
+			require.Equal(t, strings.Contains(want, "UTF-16"), missed == warning, missed)
+
+			jlq(t, 0, "index", path)
+			indexedCount, indexedWarning := jlq(t, 0, "count", path)
+			require.Equal(t, count, indexedCount)
+			require.Equal(t, warning, indexedWarning)
+			_, indexedMissed := jlq(t, 0, "grep", "-c", "backup", path)
+			require.Equal(t, missed, indexedMissed)
+
+			jlq(t, 0, "index", "--drop", path)
+			require.NoFileExists(t, path+".index.recount")
+		}
+	}
+}
