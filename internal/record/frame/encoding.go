@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/record/rare"
 )
 
 const (
@@ -136,7 +137,7 @@ func (t *transcoder) unchanged(data []byte) int {
 func (t *transcoder) passUTF8(data []byte, atEOF bool) (n int) {
 	for n < len(data) {
 		// Go to the line of the next NUL byte, or else to the last line, whose NUL bytes may be yet to come.
-		text, _, _ := bytes.Cut(data[n:], []byte{0})
+		text := data[n:][:rare.FindNUL(data[n:])]
 		if end := bytes.LastIndexByte(text, '\n'); end >= 0 {
 			n, t.mayChange = n+end+1, true
 		}

@@ -16,3 +16,8 @@ func indexPairAVX2(p, q *byte, size int, a, b, ignored byte) int
 //
 //go:noescape
 func countLinesAVX2(p *byte, size int) (n int, hasNUL bool)
+
+// skipToNULAVX2 returns the position of the first 256 bytes that include a NUL, or size, which is a positive multiple of 256.
+//
+//go:noescape
+func skipToNULAVX2(p *byte, size int) int

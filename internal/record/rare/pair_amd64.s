@@ -97,3 +97,34 @@ chunk:
 	MOVB      AL, hasNUL+24(FP)
 	VZEROUPPER
 	RET
+
+// func skipToNULAVX2(p *byte, size int) int
+// Requires: AVX, AVX2
+TEXT ·skipToNULAVX2(SB), NOSPLIT, $0-24
+	MOVQ  p+0(FP), AX
+	MOVQ  size+8(FP), CX
+	MOVQ  AX, DX
+	ADDQ  AX, CX
+	VPXOR Y0, Y0, Y0
+
+chunk:
+	VMOVDQU  (DX), Y1
+	VPMINUB  32(DX), Y1, Y1
+	VPMINUB  64(DX), Y1, Y1
+	VPMINUB  96(DX), Y1, Y1
+	VPMINUB  128(DX), Y1, Y1
+	VPMINUB  160(DX), Y1, Y1
+	VPMINUB  192(DX), Y1, Y1
+	VPMINUB  224(DX), Y1, Y1
+	VPCMPEQB Y1, Y0, Y1
+	VPTEST   Y1, Y1
+	JNZ      done
+	ADDQ     $0x00000100, DX
+	CMPQ     DX, CX
+	JB       chunk
+
+done:
+	SUBQ AX, DX
+	MOVQ DX, ret+16(FP)
+	VZEROUPPER
+	RET

@@ -7,3 +7,5 @@ const hasVector = false
 func indexPairAVX2(_, _ *byte, _ int, _, _, _ byte) int { return 0 }
 
 func countLinesAVX2(_ *byte, _ int) (int, bool) { return 0, false }
+
+func skipToNULAVX2(_ *byte, _ int) int { return 0 }

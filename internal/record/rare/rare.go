@@ -84,6 +84,14 @@ func CountLines(data []byte) (n int, hasNUL bool) {
 	return n + bytes.Count(data, []byte{'\n'}), hasNUL || bytes.IndexByte(data, 0) >= 0
 }
 
+// FindNUL returns the position of the first NUL byte, or len(data). It is faster than bytes.IndexByte for long data.
+func FindNUL(data []byte) (at int) {
+	if size := len(data) &^ 255; hasVector && size > 0 {
+		at = skipToNULAVX2(&data[0], size)
+	}
+	return OrEnd(bytes.IndexByte(data[at:], 0), at, data)
+}
+
 // LineStart returns the position after the last newline in data[from:at], or else from.
 // Unlike bytes.LastIndexByte, it tests eight bytes at a time.
 func LineStart(data []byte, from, at int) int {

@@ -53,3 +53,14 @@ func TestVectorsStayInTheirBuffers(t *testing.T) {
 		}
 	}
 }
+
+func TestNULAtEveryPosition(t *testing.T) {
+	for at := range 601 {
+		data := append(bytes.Repeat([]byte{'\n'}, at), make([]byte, min(1, 600-at))...)
+		data = append(data, bytes.Repeat([]byte{0xff}, 600-len(data))...)
+		require.Equal(t, at, rare.FindNUL(data))
+		lines, hasNUL := rare.CountLines(data)
+		require.Equal(t, at, lines)
+		require.Equal(t, at < 600, hasNUL)
+	}
+}

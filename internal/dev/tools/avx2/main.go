@@ -20,7 +20,7 @@ import (
 
 func main() {
 	flag.Parse()
-	generate := map[string]func(){"structure": func() { scan(); skipText() }, "pair": func() { pair(); countLines() }}[flag.Arg(0)]
+	generate := map[string]func(){"structure": func() { scan(); skipText() }, "pair": func() { pair(); countLines(); skipToNUL() }}[flag.Arg(0)]
 	if generate == nil {
 		log.Fatal("name a routine to generate: structure or pair")
 	}

@@ -101,3 +101,31 @@ func pair() {
 	build.VZEROUPPER()
 	build.RET()
 }
+
+// skipToNUL generates skipToNULAVX2, which package rare documents.
+func skipToNUL() {
+	build.TEXT("skipToNULAVX2", attr.NOSPLIT, "func(p *byte, size int) int")
+	base, size := build.Load(build.Param("p"), build.GP64()), build.Load(build.Param("size"), build.GP64())
+	next, nul, least := build.GP64(), build.YMM(), build.YMM()
+	build.MOVQ(base, next)
+	build.ADDQ(base, size)
+	build.VPXOR(nul, nul, nul)
+
+	build.Label("chunk")
+	build.VMOVDQU(operand.Mem{Base: next}, least)
+	for at := 32; at < 256; at += 32 {
+		build.VPMINUB(operand.Mem{Base: next, Disp: at}, least, least)
+	}
+	build.VPCMPEQB(least, nul, least)
+	build.VPTEST(least, least)
+	build.JNZ(operand.LabelRef("done"))
+	build.ADDQ(operand.U32(256), next)
+	build.CMPQ(next, size)
+	build.JB(operand.LabelRef("chunk"))
+
+	build.Label("done")
+	build.SUBQ(base, next)
+	build.Store(next, build.ReturnIndex(0))
+	build.VZEROUPPER()
+	build.RET()
+}
