@@ -78,6 +78,9 @@ func (b *keyedBatch) attempt(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := b.pinCreation(ctx, info); err != nil {
+		return err
+	}
 	end := info.State.LastSeq
 	k, err := b.loadKey(ctx, b.want.Key)
 	if err == fs.ErrNotExist {

@@ -192,8 +192,13 @@ func TestKeyOfSplitBatch(t *testing.T) {
 				s.servers.Nodes[0].Restart()
 				s.servers.Wait()
 				_, err = private.Of(p).StoreAtomic(batches.Request{Records: data[part:], Input: split.Input, After: split})
-				require.ErrorIs(t, err, batches.ErrStale)
-				appendOnce(t, p, "job", data, 1)
+				// nats-server 2.12 discards the rest of a split batch, so the client stores it.
+				if isVersion212(t, s.servers) {
+					require.NoError(t, err)
+				} else {
+					require.ErrorIs(t, err, batches.ErrStale)
+					appendOnce(t, p, "job", data, 1)
+				}
 				s.requireRecords(data)
 			case "trim":
 				require.NoError(t, p.Trim(2))

@@ -154,6 +154,7 @@ func (s *backend) OpenLog(ctx context.Context, name string) (store.Log, error) {
 	s.noteLimit(name, int(info.Config.MaxMsgSize))
 	l.created, l.replicas = info.Created, info.Config.Replicas
 	l.serverVersion.Store(info.serverVersion())
+	l.reported.Store(info.reported.UnixNano())
 	l.home, l.inlet = info.Domain, l.subject
 	if own := l.subjectIn(l.home); slices.Contains(info.Config.Subjects, own+".*") {
 		l.inlet = own

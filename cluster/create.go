@@ -78,7 +78,18 @@ func (s *backend) CreateLog(name string, first uint64, id position.ID) error {
 		if err == fs.ErrNotExist { // another client is creating it, and not every server knows it yet
 			return transient{errNotReady}
 		}
+		if err != nil {
+			return err
+		}
 		raise(&s.bucket.needed, uint64(info.Config.Replicas))
+		if info.Config.Metadata[nameKey] != name || l.deleted(info.Config) {
+			return nil // something else has the name, which OpenLog reports
+		}
+		l.created = info.Created
+		err = l.pinCreation(ctx, info)
+		if errors.Is(err, fs.ErrPermission) {
+			return nil // only an append with an idempotency key depends on it, and reports this
+		}
 		return err
 	})
 	if err == nil {

@@ -50,10 +50,18 @@ func TestFormatOfID(t *testing.T) {
 	require.EqualValues(t, "0fef35bbfec506ba", info.logID(), "saved positions hold the derived ID too")
 }
 
+func TestFormatOfPinnedCreation(t *testing.T) {
+	var info streamInfo
+	require.NoError(t, json.Unmarshal([]byte(`{"config":{"metadata":{"jlq.created":"2027-01-15T08:00:00.000000005Z"}}}`), &info))
+	created, ok := info.pinnedCreation()
+	require.True(t, ok)
+	require.Equal(t, time.Unix(1_800_000_000, 5).UTC(), created)
+}
+
 func TestFormatOfKeys(t *testing.T) {
 	l, err := new(backend).newLog("app.v2/12")
 	require.NoError(t, err)
-	l.home, l.created = "hub", time.Unix(1_800_000_000, 5)
+	l.home = "hub"
 	e := keyEntry{Input: batches.Input{Key: batches.NewKey("job"), From: 1, To: 4, Digest: 5, Layout: 6, Final: true}, Count: 3, Sum: 7}
 	k := keyState{Intent: &intent{Writes: map[string]keyEntry{"A": e}}}
 	k.complete("A", 8, 0)
@@ -61,7 +69,7 @@ func TestFormatOfKeys(t *testing.T) {
 	data, err := json.Marshal(k)
 	require.NoError(t, err)
 	config := l.keyConfig(3)
-	got := fmt.Sprintln(config.Name, l.keySubject(config, e.Key), config.Metadata, string(data))
+	got := fmt.Sprintln(config.Name, keySubject(config, time.Unix(1_800_000_000, 5).UnixNano(), e.Key), config.Metadata, string(data))
 	want, err := os.ReadFile("testdata/keys1.golden")
 	require.NoError(t, err)
 	require.Equal(t, string(want), got)

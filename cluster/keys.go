@@ -110,8 +110,8 @@ func (l *log) keyConfig(replicas int) jetstream.StreamConfig {
 }
 
 // keySubject includes the log's time of creation, because release 0.3.0 deletes a log without its keys.
-func (l *log) keySubject(config jetstream.StreamConfig, key batches.Key) string {
-	return fmt.Sprintf("%s%x-%x", strings.TrimSuffix(config.Subjects[0], "*"), l.created.UnixNano(), key[:])
+func keySubject(config jetstream.StreamConfig, created int64, key batches.Key) string {
+	return fmt.Sprintf("%s%x-%x", strings.TrimSuffix(config.Subjects[0], "*"), created, key[:])
 }
 
 // loadKey returns fs.ErrNotExist if the log has no key stream.
@@ -123,8 +123,15 @@ func (l *log) loadKey(ctx context.Context, key batches.Key) (*keyState, error) {
 	if version := info.Config.Metadata[formatKey]; version != strconv.Itoa(format) || len(info.Config.Subjects) == 0 {
 		return nil, fmt.Errorf("%w: stream %s has the format %q", partition.ErrNewerFormat, l.keyStream(), version)
 	}
-	k := &keyState{subject: l.keySubject(info.Config, key)}
+	k := &keyState{subject: keySubject(info.Config, l.created.UnixNano(), key)}
 	m, err := l.get(ctx, l.keyStream(), query{LastOn: k.subject})
+	// Release 0.4.0 stores a key under the time that the server reports, even after a restart has changed that.
+	if other := keySubject(info.Config, l.reported.Load(), key); err == errNoMessage && other != k.subject {
+		m, err = l.get(ctx, l.keyStream(), query{LastOn: other})
+		if err == nil {
+			k.subject = other
+		}
+	}
 	if err == errNoMessage {
 		return k, nil
 	} else if err != nil {

@@ -33,13 +33,20 @@ type streamInfo struct {
 	Total int // the number of subjects that match the request's filter; State.Subjects has one page of them
 
 	asked time.Time // when the request was sent
+	// reported is the time of creation that the server gave. Created differs from it if the metadata holds another one.
+	reported time.Time
 }
 
 // describe returns a description of a stream that may be out of date. If filter is not empty,
 // it lists the subjects that match, after the first skip of them.
 func (s *backend) describe(ctx context.Context, stream, filter string, skip int) (*streamInfo, error) {
 	info := &streamInfo{asked: time.Now()}
-	return info, s.api(ctx, "STREAM.INFO."+stream, map[string]any{"subjects_filter": filter, "offset": skip}, info)
+	err := s.api(ctx, "STREAM.INFO."+stream, map[string]any{"subjects_filter": filter, "offset": skip}, info)
+	info.reported = info.Created
+	if created, ok := info.pinnedCreation(); ok {
+		info.Created = created
+	}
+	return info, err
 }
 
 // info is like describe, but includes every write that was acknowledged before the operation began.

@@ -41,6 +41,8 @@ type log struct {
 	appends chan lane
 
 	serverVersion atomic.Uint64 // the version of the server that last described the stream
+	// reported is the time of creation that this server gave, in Unix nanoseconds. An older server can change it.
+	reported atomic.Int64
 
 	seen atomic.Uint64 // the highest end offset seen so far
 	// seenTime is the latest message time seen in this stream, in Unix nanoseconds. A stream that replaces this one has
@@ -77,6 +79,7 @@ func (l *log) identify(ctx context.Context) (*streamInfo, error) {
 		return nil, errDeleted{}
 	}
 	l.serverVersion.Store(info.serverVersion())
+	l.reported.Store(info.reported.UnixNano())
 	raise(&l.seen, info.State.LastSeq)
 	if info.State.Msgs > 0 {
 		raise(&l.seenTime, uint64(info.State.LastTime.UnixNano()))

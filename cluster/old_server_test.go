@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -17,6 +18,10 @@ import (
 // The tests in this file pass with every supported nats-server. '.ci/run full nats' runs them with the oldest ones.
 
 const inDomain = "jetstream {domain: hub}"
+
+func isVersion212(t *testing.T, servers *natstest.Cluster) bool {
+	return strings.HasPrefix(plainClient(t, servers).Conn().ConnectedServerVersion(), "2.12.")
+}
 
 func TestConditionsInDomain(t *testing.T) {
 	testplan.From(t, testplan.CI)
@@ -70,6 +75,59 @@ func TestReplicatedLogInDomain(t *testing.T) {
 		require.ErrorContains(t, err, "upgrade the servers to 2.12.8")
 	}
 	require.Equal(t, records(0, 3), contents(t, p))
+}
+
+// The metadata holds another time of creation than the server reports, as it does after an older server has changed that.
+func TestKeysAfterChangeOfCreationTime(t *testing.T) {
+	t.Parallel()
+	servers := natstest.Start(t, 1)
+	js := plainClient(t, servers)
+	host := func() *partition.Partition {
+		return open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)
+	}
+	appendOnce(t, host(), "reported", records(0, 3), 0) // where release 0.4.0 stores every key
+	editStream(t, js, "jlq~orders~0", func(c *jetstream.StreamConfig) { c.Metadata["jlq.created"] = "1970-01-01T00:00:00.000000255Z" })
+	for range 2 {
+		appendOnce(t, host(), "reported", records(0, 3), 0)
+		appendOnce(t, host(), "pinned", records(3, 6), 3)
+	}
+	require.Equal(t, records(0, 6), contents(t, host()))
+	last, err := plainStream(t, js, "jlq-keys~orders~0").GetLastMsgForSubject(deadline(t), "jlq.~~.orders.0.*")
+	require.NoError(t, err)
+	require.Contains(t, last.Subject, ".ff-")
+}
+
+// Release 0.4.0 creates a stream without the time of creation in its metadata.
+func TestKeysOfEarlierLogSurviveRestarts(t *testing.T) {
+	testplan.From(t, testplan.Full)
+	t.Parallel()
+	servers := natstest.Start(t, 1)
+	p := open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)
+	appendOnce(t, p, "earlier", records(0, 3), 0)
+	editStream(t, plainClient(t, servers), "jlq~orders~0", func(c *jetstream.StreamConfig) { delete(c.Metadata, "jlq.created") })
+	for range 2 {
+		servers.Nodes[0].Restart()
+		servers.Wait()
+		appendOnce(t, p, "later", records(3, 6), 3)
+	}
+	appendOnce(t, p, "earlier", records(0, 3), 0)
+	require.Equal(t, records(0, 6), contents(t, p))
+}
+
+func TestKeysWithoutPermissionToUpdate(t *testing.T) {
+	testplan.From(t, testplan.Full)
+	t.Parallel()
+	servers := natstest.Start(t, 1, "no_auth_user: u",
+		`authorization {users: [{user: u, password: p, permissions: {publish: {deny: "$JS.API.STREAM.UPDATE.*"}}}]}`)
+	p := open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)
+	fill(t, p, 0, 3)
+	_, err := p.AppendAtomic(records(3, 6), &partition.AppendOptions{Key: "job"})
+	if !isVersion212(t, servers) {
+		require.NoError(t, err)
+		return
+	}
+	require.ErrorContains(t, err, "can lose idempotency keys")
+	requireBounds(t, p, 0, 3)
 }
 
 // A request for several records deadlocks nats-server 2.12.0 and 2.12.1 if an append arrives meanwhile.

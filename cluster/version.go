@@ -21,6 +21,10 @@ const (
 	// In a JetStream domain, a stream stores a record under another subject than the one that it was published on. For
 	// a batch or a replicated stream, an older server looks for the expected sequence number on the published one.
 	versionDomainConditions = 2_012_008
+	// An older server can change the time of creation of a stream. A single server does so if it restarts, updates the
+	// stream and restarts again. In a cluster, a restart can bring back the time at which one replica was set up, or that
+	// of a repeated request to create the stream. Some earlier versions may have the corrections too.
+	versionStableCreation = 2_015_003
 )
 
 // serverVersionKey is the key of a stream's metadata in which the server that describes the stream gives its version.
