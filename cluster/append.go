@@ -255,10 +255,7 @@ func (b *batch) settle(ctx context.Context) error {
 func (b *batch) countStored(ctx context.Context, index int, sequence uint64) error {
 	b.unknown = true // a server that stored only some of them may still store the others
 	before := sequence - uint64(index) - 1
-	stored, err := b.countBatch(ctx, before, index+1, len(b.records), func(m *message) bool {
-		_, ours := b.indexOf(m)
-		return ours
-	})
+	stored, err := b.countBatch(ctx, before, index+1, len(b.records), b.indexOf)
 	if err != nil {
 		return err
 	}
@@ -352,6 +349,9 @@ func (b *batch) send(ctx context.Context) error {
 		return err
 	} else if ack.Stream != b.stream || ack.Domain != b.home {
 		return transient{errStranger}
+	}
+	if err := b.checkNoGap(ctx, len(part), ack.Sequence); err != nil {
+		return err
 	}
 	b.stored += len(part)
 	b.last, b.lane.stored, b.sent, b.unknown = ack.Sequence, time.Now(), false, false

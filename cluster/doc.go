@@ -56,7 +56,8 @@
 // one by one, and stops at a storage limit, usually without a reply. The client counts the
 // stored records by their batch ID, and sends the rest on the condition that they directly
 // follow. If that fails too, BatchError.Stored has the count. Unknown is then set, because a
-// server that restarts stores the rest of the batch if no other message has followed it.
+// server that restarts stores the rest of the batch if no other message has followed it. An
+// older server instead skips the records that do not fit, so the client checks for a gap.
 //
 // AppendAtomic therefore first compares the batch with the free storage of the account. A client
 // cannot see that of the server, so max_file_store can still split the batch.

@@ -286,7 +286,7 @@ func (l *log) SettleKeys(ctx context.Context) error {
 				continue // an append with that key reports it
 			}
 			for _, e := range k.Intent.Writes {
-				if err := l.settleKey(ctx, e.Key, ""); err != nil && err != errKeyUntraceable {
+				if err := l.settleKey(ctx, e.Key, ""); err != nil && err != errKeyUntraceable && err != errGap {
 					return err
 				}
 			}

@@ -1,9 +1,12 @@
 package cluster_test
 
 import (
+	"bytes"
 	"errors"
 	"regexp"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -128,6 +131,28 @@ func TestKeysWithoutPermissionToUpdate(t *testing.T) {
 	}
 	require.ErrorContains(t, err, "can lose idempotency keys")
 	requireBounds(t, p, 0, 3)
+}
+
+// nats-server 2.12 skips the large records that exceed the account's limit, and stores the small one after them.
+func TestBatchWithGap(t *testing.T) {
+	testplan.From(t, testplan.Full)
+	t.Parallel()
+	for name, data := range map[string][][]byte{
+		"acknowledged": slices.Concat(large(0, 60), records(60, 61)),
+		"refused":      slices.Concat(large(0, 60), records(60, 61), large(61, 62)),
+	} {
+		t.Run(name, func(t *testing.T) {
+			servers := natstest.Start(t, 1, `accounts {A {users: [{user: u, password: p}], jetstream {max_file: 500KB}}}`, "no_auth_user: u")
+			p := open(t, connect(t, servers.Address(), cluster.Options{}).Path("orders"), nil)
+			fill(t, p, 0, 20)
+			_, err := p.AppendBatch(data)
+			require.ErrorIs(t, err, syscall.ENOSPC)
+			failed := as[*partition.BatchError](t, err)
+			require.True(t, failed.Unknown)
+			stored := contents(t, p)[20:]
+			require.True(t, slices.EqualFunc(data[:failed.Stored], stored[:failed.Stored], bytes.Equal))
+		})
+	}
 }
 
 // A request for several records deadlocks nats-server 2.12.0 and 2.12.1 if an append arrives meanwhile.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"syscall"
 
 	"example.com/jlq/internal/storage/store"
@@ -13,21 +14,28 @@ var (
 	// errSplit reports the one failure of an atomic append that a client can neither foresee nor undo.
 	errSplit = fmt.Errorf("the server reached a storage limit within the batch, and keeps its first records; free space, and set the account's limit below max_file_store (%w); %w", syscall.ENOSPC, store.ErrUnknown)
 
+	// errGap reports a batch that an older server has stored without some records in its middle.
+	errGap = fmt.Errorf("the server reached a storage limit, and left out some records of the batch but stored later ones (%w); check which are missing, free space, and upgrade nats-server to 2.15.3 or later", syscall.ENOSPC)
+
 	errSplitTrimmed = errors.New("a storage limit split a batch with this idempotency key, and a trim has dropped its first records; check what the consumers received, and use a new key for what is missing")
 )
 
 // countBatch returns how many records of a batch are stored after the sequence number before. That
-// is at least low and at most high. It is usually high, so the search begins there.
-func (l *log) countBatch(ctx context.Context, before uint64, low, high int, ours func(*message) bool) (int, error) {
+// is at least low and at most high. It is usually high, so the search begins there. indexOf returns
+// the index of a message in the batch, if it is part of it.
+func (l *log) countBatch(ctx context.Context, before uint64, low, high int, indexOf func(*message) (int, bool)) (int, error) {
 	for n := high; low < high; n = (low + high + 1) / 2 {
 		m, err := l.get(ctx, l.stream, query{Sequence: before + uint64(n)})
 		if err != nil && err != errNoMessage {
 			return 0, err
 		}
-		if ours(&m) {
-			low = n
-		} else {
+		switch index, ours := indexOf(&m); {
+		case !ours:
 			high = n - 1
+		case index != n-1:
+			return 0, errGap
+		default:
+			low = n
 		}
 	}
 	return low, nil
@@ -36,8 +44,34 @@ func (l *log) countBatch(ctx context.Context, before uint64, low, high int, ours
 // countCut returns how many of count records are missing from the batch that begins with first.
 func (l *log) countCut(ctx context.Context, first *message, count uint32) (uint32, error) {
 	id := first.header(batchIDHeader)
-	stored, err := l.countBatch(ctx, first.Sequence-1, 1, int(count), func(m *message) bool { return m.header(batchIDHeader) == id })
+	stored, err := l.countBatch(ctx, first.Sequence-1, 1, int(count), func(m *message) (int, bool) {
+		n, err := strconv.Atoi(m.header(batchSequenceHeader))
+		return n - 1, err == nil && m.header(batchIDHeader) == id
+	})
 	return count - uint32(stored), err
+}
+
+// checkNoGap returns errGap if the server has acknowledged the next count records at the sequence number last, but has
+// left out some of them.
+func (b *batch) checkNoGap(ctx context.Context, count int, last uint64) error {
+	if count == 1 || b.replicas > 1 || b.serverVersion.Load() >= versionGaplessBatches {
+		return nil
+	}
+	b.unknown = true // the records are stored, even if this check fails
+	if last >= uint64(count) {
+		first := last - uint64(count) + 1
+		m, err := b.get(ctx, b.stream, query{Sequence: first, NextOn: b.subject + b.suffix})
+		switch index, ours := b.indexOf(&m); {
+		case err == errNoMessage || m.Sequence > last: // a trim has dropped the batch
+			return nil
+		case err != nil:
+			return err
+		case ours && index == b.stored+int(m.Sequence-first):
+			return nil
+		}
+	}
+	b.sent = false // the outcome is known, and no count of leading records describes it
+	return errGap
 }
 
 // recount updates the last entry of k, in memory, if its batch was split. A server that restarts

@@ -25,6 +25,9 @@ const (
 	// stream and restarts again. In a cluster, a restart can bring back the time at which one replica was set up, or that
 	// of a repeated request to create the stream. Some earlier versions may have the corrections too.
 	versionStableCreation = 2_015_003
+	// With one replica, an older server skips each record of a batch that exceeds a storage limit, and stores later ones
+	// that fit. It acknowledges the whole batch if the last one fits. Some earlier versions may have the correction too.
+	versionGaplessBatches = 2_015_003
 )
 
 // serverVersionKey is the key of a stream's metadata in which the server that describes the stream gives its version.
