@@ -10,8 +10,6 @@ import (
 // pair is a records file and its index, open for reading. Each Info is from the time of the
 // open.
 type pair struct {
-	needsRecount bool // a scan has found lines that are blank or in UTF-16
-
 	fs         vfs.FS
 	recs       vfs.File
 	recsInfo   vfs.Info
@@ -20,6 +18,8 @@ type pair struct {
 	missing    error // the error from opening the index, if idx is nil
 	recordPath string
 	indexPath  string
+
+	needsRecount bool // a scan has found lines that are blank or in UTF-16
 }
 
 // openPair opens the index before the records, so that every entry within its size refers to

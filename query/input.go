@@ -201,7 +201,7 @@ func (in *input) checkRetained(i int, s reader.Span) error {
 	return err
 }
 
-// overtaken returns a notice if a trim has removed records of unread since the query found the bounds of the log.
+// overtaken returns a notice if a trim has removed records in the span unread since the query found the bounds of the log.
 func (in *input) overtaken(unread reader.Span) (*reader.Notice, error) {
 	unread.From = max(unread.From, in.start)
 	if in.source.plain || !in.known || unread.From >= unread.To {

@@ -31,8 +31,8 @@
 //
 // If a trim overtakes a read, in either direction, the query fails with a
 // *partition.RangeError. A query that follows the log reports a [Trimmed] event instead and
-// continues. A [Warning] event reports a trim that came before a forward read reached the
-// partition, or that ended the search for [Last] or a reverse read of Query.Spans.
+// continues. A trim causes only a [Warning] event if it comes before a forward read reaches the
+// partition, or if it cuts short the search for [Last] or a reverse read of Query.Spans.
 //
 // Unless it follows them, a query reads the plain files that their paths name when it starts,
 // even if they are rotated meanwhile. A last line without a newline is a record only if it is a

@@ -44,8 +44,8 @@ func (b *block) lines(i int) []byte {
 	return b.buf[b.positions[i]-b.at : end]
 }
 
-// hasUTF16 reports whether some lines are in UTF-16, or the one before them, whose last byte then starts the first.
-// It searches only if a line ends in a NUL byte, as those do.
+// hasUTF16 reports whether a line of the block, or the line before it, is in UTF-16. That line matters because the
+// second byte of its newline can start the block. The search runs only if a line ends in a NUL byte, as those in UTF-16 do.
 func (b *block) hasUTF16() bool {
 	if b.nulFree {
 		return false

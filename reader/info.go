@@ -1,12 +1,12 @@
 package reader
 
 import (
-	"bytes"
 	"errors"
 	"io/fs"
 	"time"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/record/jsonl"
 )
 
 // Info describes the files of a log.
@@ -61,9 +61,9 @@ func (l *fileSource) info() Info {
 		l.inspect(s, &info)
 		if seg, err := l.acquire(ly.slots[0]); err == nil {
 			defer seg.release()
-			head := make([]byte, len(bom))
+			head := make([]byte, len(jsonl.BOM))
 			n, err := seg.ReadUpTo(head, 0)
-			info.BOM = err == nil && bytes.Equal(head[:n], bom)
+			info.BOM = err == nil && string(head[:n]) == jsonl.BOM
 		}
 	}
 	return info

@@ -5,7 +5,6 @@ import (
 	"math"
 
 	"example.com/jlq/internal/record/codec"
-	"example.com/jlq/internal/record/jsonl"
 )
 
 // UnknownOffset is the offset of a record in a plain file whose preceding lines were
@@ -37,8 +36,6 @@ func (r Record) Clone() Record {
 	r.Data = bytes.Clone(r.Data)
 	return r
 }
-
-var bom = []byte(jsonl.BOM)
 
 // Decode unmarshals Data as JSON into v. Nothing in v refers to Data. A leading byte
 // order mark is skipped.

@@ -61,7 +61,7 @@ func edits() []edited {
 		{"saved with CRLF", func(l []string) []byte {
 			return bytes.ReplaceAll(text(l...), newline, []byte("\r\n"))
 		}, all(0), nil},
-		{"saved with a byte order mark", func(l []string) []byte { return append([]byte(bom), text(l...)...) }, all(0), nil},
+		{"saved with a byte order mark", func(l []string) []byte { return append([]byte("\ufeff"), text(l...)...) }, all(0), nil},
 		{"saved without the final newline", func(l []string) []byte {
 			return bytes.TrimSuffix(text(l...), newline)
 		}, []uint64{39}, nil},

@@ -122,7 +122,7 @@ func (s *Server) readPage(c *call) error {
 		if from.Kind == query.AtOffset {
 			wanted, named = max(wanted, from.N), true
 		}
-		// The records that the request still wanted start at wanted. In reverse, they end at the cursor.
+		// gone holds the requested records that a trim has removed. In reverse, they lie before the cursor.
 		gone := reader.Span{From: wanted, To: span.From}
 		if q.Reverse {
 			gone = reader.Span{From: from.N, To: saved.Offset}

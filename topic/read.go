@@ -201,10 +201,11 @@ func (t *Topic) scan(o ReadOptions, yield func(Record, error) bool) error {
 	})
 }
 
-// warnIfTrimmed sends a notice if log no longer has the start of s.
+// warnIfTrimmed sends a notice if log no longer has the start of s. It ignores a failure to load the bounds, because
+// the read that follows reports the cause.
 func warnIfTrimmed(log *reader.Log, s Span) {
 	start, next, err := log.Bounds(context.Background())
-	if err == nil && start > s.From { // The read that follows reports an error.
+	if err == nil && start > s.From {
 		lost := notice.Newf(notice.RecordsTrimmed, log.Path(), "%w", &partition.RangeError{Offset: s.From, Start: start, Next: next})
 		lost.From, lost.To = s.From, min(start, s.To)
 		private.Of(log).Notify(lost)

@@ -134,7 +134,8 @@ func invalidLineText(e *ingest.InvalidError) string {
 	return fmt.Sprintf("%s: %s, column %d\n%s", e.Where(at.Line), syntax.Reason, at.Column, at.Excerpt())
 }
 
-// reportResult prints what was stored, skipped and dropped. variables ends each message about dropped records.
+// reportResult prints what was stored, skipped and dropped. variables is the clause that names the environment
+// variables that set the retention limits, or "". It ends each message about dropped records.
 func (c *appendCommand) reportResult(path, variables string) {
 	r := &c.Result
 	if r.Skipped > 0 && c.Rejects != nil {

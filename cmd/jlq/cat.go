@@ -11,7 +11,7 @@ func (a *app) catCmd() *cobra.Command {
 the command started, and never waits for a writer. A range that starts before the first
 retained record starts at that record. cat warns of that, unless the range starts at 0, and
 of a start beyond the end. If retention overtakes cat, cat reports the lost offsets. It
-exits with code 1, unless it can start a later partition after them.
+exits with code 1, unless a forward read has yet to begin their partition.
 
 At a damaged record, cat reports the damage and exits with code 4 or 5. With --on-bad skip
 it skips damaged records and blank lines, reports the total and exits with code 0.

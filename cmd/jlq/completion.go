@@ -11,7 +11,7 @@ import (
 const completionLong = `completion prints a script that makes a shell complete commands, flags, log names, offsets,
 field names and consumer groups.
 
-For bash, run this or add it to ~/.bashrc, which is ~/.bash_profile on macOS:
+For bash, run this or add it to ~/.bashrc (on macOS, to ~/.bash_profile):
 
   eval "$(jlq completion bash)"
 

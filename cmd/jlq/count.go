@@ -38,7 +38,7 @@ are counted together.
 
 A file without an index is read completely. A last line without a newline counts if it is a
 complete JSON object or array. A plain count includes blank lines, and --where true omits
-them. count reports how many a file has, and reads an indexed one for that if it has any.
+them. In a plain file, count reports their number. It reads an indexed file that has any.
 
 --where reads the range and counts the matches (see 'jlq help filter'). --on-bad also reads
 the range, and so finds damage that the index does not show.

@@ -209,7 +209,8 @@ func (l commandLine) usesTimes() bool {
 	return prints || l.withoutTimeRange() == "" || l.given("every") != ""
 }
 
-// mentions reports whether text is in an argument or in the value of a flag. A flag has only its last value.
+// mentions reports whether text occurs in the value of flag or anywhere on the command line. The value alone is not
+// enough, because a repeated flag shows only its last one.
 func (l commandLine) mentions(text, flag string) bool {
 	return strings.Contains(strings.Join(l.args, " ")+" "+l.value(flag), text)
 }
@@ -238,7 +239,7 @@ func (l commandLine) withFormattedMatches() string {
 	return textIf(formatted && l.given("line-number vimgrep count") == "", "with --format, --fields or --jq")
 }
 
-// withSeparateSearches applies if grep does not read its logs as one.
+// withSeparateSearches gives the reason why grep searches each log separately, if it does. No order then merges them.
 func (l commandLine) withSeparateSearches() string {
 	if l.given("latest related") != "" {
 		return ""
@@ -247,7 +248,7 @@ func (l commandLine) withSeparateSearches() string {
 	return cmp.Or(withFlag(grepSummaries)(l), textIf(hasOffset && l.value("order") == "time", "with an offset in -o"))
 }
 
-// withOneMatch applies if grep stops at the first match anyway.
+// withOneMatch names the flag that makes grep stop at the first match anyway. Only a limit of 0 then has an effect.
 func (l commandLine) withOneMatch() string {
 	return textIf(l.value("max-count") != "0", withFlag("files-with-matches files-without-match quiet")(l))
 }

@@ -86,9 +86,9 @@ type trimCommand struct {
 	// expired is set if the log is in object storage and no flag sets a limit. The command then drops only the objects
 	// that have expired.
 	expired bool
-	// variables names the environment variables that select the records to drop, as the end of a message.
+	// variables is the clause that ends a message about dropped records if environment variables selected them.
 	variables string
-	zone      *time.Location // of the times in the table
+	zone      *time.Location // the zone in which the table shows times
 
 	execute bool
 	force   bool

@@ -98,7 +98,7 @@ func (c *classifier) fillBatch(b *batch) error {
 		}
 		data := l.Data
 		if c.Local.Plain {
-			data = jsonl.SkipBOM(data) // Joined files have a mark on any line.
+			data = jsonl.SkipBOM(data) // Joined files can have a byte order mark on any line.
 		}
 		if l.Start == 0 && len(data) < len(l.Data) {
 			b.flagged = append(b.flagged, flaggedLine{Problem: Problem{

@@ -140,9 +140,10 @@ func (o osFS) List(dir string) ([]string, error) {
 	return slices.DeleteFunc(names, func(name string) bool { return o.isDesktopFile(dir, name) }), err
 }
 
+// Remove also removes a directory that holds only desktop files, because List shows it as empty.
 func (o osFS) Remove(name string) error {
 	err := remove(name)
-	if !errors.Is(err, fs.ErrExist) { // that matches the error for a directory that is not empty
+	if !errors.Is(err, fs.ErrExist) { // The error for a directory that is not empty matches ErrExist.
 		return err
 	}
 	left, listErr := listAll(name)

@@ -11,7 +11,7 @@ import (
 // to the stored line. It must be called before m is used.
 func (m *Matcher) IgnoreColors() { m.ignoresColors = true }
 
-// DropColors returns text without its color codes. If there are any, the result is built in buf, which
+// DropColors returns text without its ANSI color codes. If there are any, the result is built in buf, which
 // may be nil. Otherwise it is text itself. Valid JSON stays valid.
 func DropColors(buf, text []byte) []byte {
 	buf, done := buf[:0], 0

@@ -59,7 +59,7 @@ type Matcher struct {
 	suspects *Matcher  // finds the lines in which JSON escapes may hide a match; nil if they cannot
 	idle     sync.Pool // unused values of type *search
 
-	ignoresColors bool
+	ignoresColors bool // lines are matched without their ANSI color codes
 }
 
 // notWord matches a character that delimits a word.

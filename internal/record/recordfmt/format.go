@@ -238,7 +238,7 @@ func (r *Record) appendPrefix(dst []byte, p Prefix) []byte {
 	return r.appendOffset(dst)
 }
 
-// json is the record without a byte order mark, which joined files have on any line.
+// json returns the record without a byte order mark, which joined files can have on any line.
 func (r *Record) json() []byte { return jsonl.SkipBOM(r.Data) }
 
 // SpotError reports where and why a template or field list is invalid.

@@ -44,8 +44,8 @@ var synonyms = map[string]string{
 
 const (
 	wheelRows = 3
-	maxDigits = 19 // of a count; an offset has no more
-	maxRepeat = 1 << 28
+	maxDigits = 19      // the longest count before a key, which is enough for any offset
+	maxRepeat = 1 << 28 // the most times that a count repeats a key
 	// keyRefresh is the age at which a key replaces the snapshot. Without following, nothing else does.
 	keyRefresh = time.Second
 )

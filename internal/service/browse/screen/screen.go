@@ -64,7 +64,7 @@ func Run(m *browse.Model, signals <-chan os.Signal) (os.Signal, error) {
 	return os.Interrupt, nil
 }
 
-// show is Run for as long as it needs the terminal.
+// show takes over the terminal, and shows m until the user quits or a signal arrives. It then restores the terminal.
 func show(m *browse.Model, signals <-chan os.Signal) (_ os.Signal, err error) {
 	t := &terminal{model: m, signals: signals, continued: make(chan os.Signal, 1)}
 	if err := t.awaitForeground(); err != nil || t.signal != nil {
