@@ -28,6 +28,19 @@ func (f *fixture) pushJSON(status int, prefix, body string, headers ...string) s
 	return f.expect(status, "POST "+prefix+"/loki/api/v1/push", body, append(headers, "Content-Type", "application/json")...)
 }
 
+func TestLateLocalTimeIsReported(t *testing.T) {
+	var logged logBuffer
+	f := start(t, logged.attach)
+	const atNoon = `{"streams":[{"values":[["1767355200000000000","{\"time\":\"2026-01-02 %s\"}"]]}]}`
+	f.pushJSON(http.StatusNoContent, "", fmt.Sprintf(atNoon, "07:00:00"))
+	require.NotContains(t, logged.String(), "without a zone")
+	for range 2 {
+		f.pushJSON(http.StatusNoContent, "", fmt.Sprintf(atNoon, "07:07:00"))
+	}
+	require.Regexp(t, `a time without a zone, .* log=inbox`, logged.String())
+	require.Equal(t, 1, strings.Count(f.get("inbox/records"), `"local_time"`))
+}
+
 func TestLokiPush(t *testing.T) {
 	f := start(t, func(o *Options) { o.MaxBodyBytes = 1000 })
 	f.pushJSON(http.StatusNoContent, "", gzipped(t, lokiBody), "Content-Encoding", "gzip")

@@ -1,6 +1,9 @@
 package jsonl
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Origin is the name and time of a record's source. They come from outside the record: from text before it on its line,
 // from a wrapper such as Docker's, or from its file.
@@ -85,9 +88,17 @@ func loggedTime(object []byte) (t time.Time, raw []byte, certain bool) {
 // shipper has read the event late, and neither time can be trusted.
 func LocalTime(object []byte, shipped time.Time) (raw []byte, zoned bool) {
 	t, raw, certain := loggedTime(object)
-	apart := t.Sub(shipped).Abs()
-	if !certain || apart < timeTolerance || len(raw) <= len(`"2006-01-02"`) || new(timeDetector).hasZone(raw) {
+	ahead := t.Sub(shipped)
+	if !certain || ahead.Abs() < timeTolerance || len(raw) <= len(`"2006-01-02"`) || new(timeDetector).hasZone(raw) {
 		return nil, false
 	}
-	return raw, isZoneOffset(apart, timeTolerance)
+	offset := ahead.Round(15 * time.Minute)
+	return raw, (ahead-offset).Abs() < timeTolerance && isZoneOffset(offset.Hours())
+}
+
+// isZoneOffset reports whether some time zone is that many hours ahead of UTC. Accepting every quarter of an hour would
+// mistake more of a shipper's backlog for local times.
+func isZoneOffset(hours float64) bool {
+	fractional := []float64{-9.5, -3.5, -2.5, 3.5, 4.5, 5.5, 5.75, 6.5, 8.75, 9.5, 10.5, 12.75, 13.75}
+	return hours >= -11 && hours <= 14 && (hours == float64(int(hours)) || slices.Contains(fractional, hours))
 }

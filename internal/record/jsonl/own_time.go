@@ -99,12 +99,8 @@ func (d *timeDetector) sameInstant(m *timeMember, t time.Time, raw []byte, toler
 	}
 	apart := m.time.Truncate(time.Second).Sub(t.Truncate(time.Second)).Abs()
 	// Of a local time and the same instant with a zone, only the second is right.
-	return apart < tolerance || isZoneOffset(apart, tolerance) && !d.hasZone(m.raw) && d.hasZone(raw)
-}
-
-// isZoneOffset reports whether apart, which must not be negative, could be the distance of a time zone from UTC.
-func isZoneOffset(apart, tolerance time.Duration) bool {
-	return apart < 15*time.Hour && (apart-apart.Round(15*time.Minute)).Abs() < tolerance
+	return apart < tolerance ||
+		apart < 15*time.Hour && (apart-apart.Round(15*time.Minute)).Abs() < tolerance && !d.hasZone(m.raw) && d.hasZone(raw)
 }
 
 var someZone = time.FixedZone("", 3600)

@@ -327,6 +327,7 @@ func TestLocalTimeYieldsToTheShipper(t *testing.T) {
 		for _, layout := range []string{
 			`{"level":"error","message":"m","timestamp":%q}`, `{"time":%q,"level":"info","msg":"m"}`, `{"ts":%q,"level":"info","msg":"m"}`,
 			`{"level":"info","due":%q,"time":%[1]q,"message":"m"}`, `{"event":"m","level":"info","timestamp":%q}`,
+			`{"asctime":%q,"levelname":"INFO","message":"m","timestamp":%[1]q}`,
 		} {
 			for _, c := range []struct {
 				logged          string
@@ -337,6 +338,10 @@ func TestLocalTimeYieldsToTheShipper(t *testing.T) {
 				{logged: "2026-01-02 11:59:58"},
 				{logged: "2026-01-02T07:00:00Z"},
 				{logged: "2026-01-02 07:07:00", doubted: true},
+				{logged: "2026-01-02 08:30:00", yields: true},
+				{logged: "2026-01-02 11:45:00", doubted: true}, // No zone has these offsets, so the shipper is late.
+				{logged: "2026-01-02 06:30:00", doubted: true},
+				{logged: "2026-01-01 23:00:00", doubted: true},
 				{logged: "2026-01-01 12:00:00", doubted: true},
 			} {
 				out, err := push(fmt.Sprintf(layout, c.logged))

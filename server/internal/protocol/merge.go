@@ -153,8 +153,9 @@ func (m *merger) replaceLocalTime(shipped time.Time, out *Events) error {
 	if err := m.begin(slices.Concat(m.own[:start], m.quoteTime(shipped), m.own[start+len(local):])); err != nil {
 		return err
 	}
+	err := m.replaceLocalTime(shipped, out) // Another local time may now be the one that is detected.
 	m.putFree(local, "local_time")
-	return nil
+	return err
 }
 
 // putTime gives the record the time t, unless its logger wrote one. It returns the record's time.
