@@ -9,20 +9,21 @@ import (
 )
 
 // looseDate matches a JSON string that is a date, with or without a time of day. It leaves out the dates that start
-// with a year of four digits. Its group captures a date with dots and a short year, which could be a version.
+// with a year of four digits. Its group captures the forms that could also be a version or a ratio, such as 1/2048.
 var looseDate = sync.OnceValue(func() *regexp.Regexp {
 	const (
 		day   = `(?:0?[1-9]|[12]\d|3[01])`
 		month = `(?:0?[1-9]|1[0-2])`
 		year  = `(?:19|20)?\d\d`
-		name  = `(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?`
+		name  = `(?:jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sep(?:t|tember)?|oct(?:ober)?|(?:nov|dec)(?:ember)?)\.?`
 		slash = `(?:\\?/|-)`
 
-		numbers = `(?:` + day + slash + month + `|` + month + slash + day + `)` + slash + year + `|` + month + slash + `(?:19|20)\d\d`
-		dotted  = month + `\.` + day + `\.(?:19|20)\d\d|(` + day + `\.` + month + `\.\d\d)`
+		numbers = `(?:` + day + slash + month + `|` + month + slash + day + `)` + slash + year + `|(?:0[1-9]|1[0-2])` + slash + `(?:19|20)\d\d`
+		dotted  = month + `\.` + day + `\.(?:19|20)\d\d`
+		unsure  = `(` + day + `\.` + month + `\.\d\d|[1-9]` + slash + `(?:19|20)\d\d)`
 		named   = day + `(?: |` + slash + `)` + name + `(?:(?: |` + slash + `)` + year + `)?|` + name + ` +(?:` + day + `(?:,? ` + year + `)?|` + year + `)`
 	)
-	return regexp.MustCompile(`(?i)^"\[?(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?(?:` + numbers + `|` + dotted + `|` + named + `)(?:"$|[ ,T:-]+\d\d?[:.]\d\d)`)
+	return regexp.MustCompile(`(?i)^"\[?(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?(?:` + numbers + `|` + dotted + `|` + unsure + `|` + named + `)(?:"$|[ ,T:-]+\d\d?[:.]\d\d)`)
 })
 
 // NeedsLayout reports whether a raw value of field is a date that only a time layout can read, such as "12/31/2025" or

@@ -100,12 +100,14 @@ func FuzzQuantity(f *testing.F) {
 func TestNeedsLayout(t *testing.T) {
 	for want, values := range map[bool]string{
 		true: `12/31/2025|31/12/2025|1/2/26|12\/31\/2025|31-12-2025|12.31.2025|31.12.25 08:00|12/2025|1/2/2026, 3:04:05 PM|` +
-			`Dec  1 08:00:00|Wed Dec 31 08:00|31-DEC-25|31 Dec|December 2025`,
-		false: `2025-12-31|2025/12/31|31.12.2025|31 Dec 2025|20.10.17|10.1.2.3|13/13/2025|1-2-3-4|12-31-2025-ab|/v1/2/26|May 5 release|1.5 s`,
+			`Dec  1 08:00:00|Wed Dec 31 08:00|31-DEC-25|31 Dec|December 2025|Sept. 5|03/2026`,
+		false: `2025-12-31|2025/12/31|31.12.2025|31 Dec 2025|20.10.17|10.1.2.3|13/13/2025|1-2-3-4|12-31-2025-ab|/v1/2/26|May 5 release|1.5 s|` +
+			`marketing 12|decoder 3|3 markets|Junior 2|1/2048`,
 	} {
 		for value := range strings.SplitSeq(values, "|") {
 			require.Equal(t, want, NeedsLayout("v", []byte(`"`+value+`"`)), value)
 		}
 	}
 	require.True(t, NeedsLayout(".date", []byte(`"20.10.17"`)))
+	require.True(t, NeedsLayout(".date", []byte(`"3/2026"`)))
 }
