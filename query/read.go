@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -222,7 +223,12 @@ func (in *input) get(rec *reader.Record, offset uint64) (found bool, err error) 
 func (in *input) readError(err error) error {
 	if t := in.source.topic; t != nil && in.ctx.Err() == nil && t.Refresh() == nil {
 		_, deleted := t.Partition(in.id.Partition)
-		return cmp.Or(deleted, err)
+		if deleted != nil {
+			return deleted
+		}
+	}
+	if len(in.run.inputs) > 1 && trimmed(err) != nil {
+		return fmt.Errorf("%s: %w", in.path, err) // Its offsets do not show which log or partition is meant.
 	}
 	return err
 }

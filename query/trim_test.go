@@ -61,6 +61,7 @@ func TestOvertakenQuerySaysSo(t *testing.T) {
 			}
 			_, err := s.Run(t.Context(), &c.q, func(*Record) error { trim(); return nil })
 			if trimmed(err) != nil {
+				require.ErrorContains(t, err, topic.PartitionPath(dir, c.trimmed)+": offset")
 				got, err = got+"error", nil
 			}
 			require.NoError(t, err)
