@@ -131,7 +131,7 @@ func (a *app) consumeCmd() *cobra.Command {
 			if err := c.configure(cmd); err != nil {
 				return err
 			}
-			return c.run(cmd.Context())
+			return c.run(cmd)
 		},
 	}
 	f := cmd.Flags()

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"example.com/jlq/cmd/jlq/internal/shell"
+	"github.com/spf13/cobra"
+
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/idle"
@@ -28,7 +30,8 @@ import (
 )
 
 // run joins the group, delivers its messages and reports the outcome.
-func (c *consumeCommand) run(parent context.Context) error {
+func (c *consumeCommand) run(cmd *cobra.Command) error {
+	parent := cmd.Context()
 	g, err := c.openGroup(c.path, c.group, c.opts)
 	if err != nil {
 		return err
@@ -37,8 +40,10 @@ func (c *consumeCommand) run(parent context.Context) error {
 		// If the groups cannot be listed, Join reports why.
 		if names, err := group.List(c.path, nil); err == nil && slices.Contains(names, c.group) {
 			flag := cmp.Or(textIf(c.since.text != "", "--since"), "-o")
+			timeFlags := textIf(c.start.From.Kind == query.AtTime, jsonl.TimeFlags(timeFieldOf(cmd)))
+			position := strings.TrimSpace(human.ShellQuote(c.start.text) + " " + timeFlags)
 			c.warn(notice.FlagIgnored, c.path, "group %s already exists, so %s is ignored; run 'jlq group reset %s %[1]s %[4]s' to move it",
-				c.group, flag, human.ShellPath(c.path), human.ShellQuote(c.start.text))
+				c.group, flag, human.ShellPath(c.path), position)
 		}
 	}
 	ctx, cancel := context.WithCancelCause(parent)
