@@ -101,7 +101,8 @@ func (r *run) resumeFile(t *tracker, saved Cursor) (_ progress, err error) {
 	p.atEnd = p.endOfFile
 	// If the command saves no cursor, it goes on in a truncated file as any follower does.
 	restart := r.source.rotated != nil && r.frontEnd.checkpoint == nil
-	if err := p.open(from.File, rotation.Options{Whole: true, Restart: restart}); err != nil {
+	opts := rotation.Options{Whole: true, Restart: restart, WholeSet: r.source.rotated != nil}
+	if err := p.open(r.source.setFS(p.path, from.File.Name), from.File, opts); err != nil {
 		return nil, err
 	}
 	// If the cursor was saved under another log name, accept it only if the very file that it identifies is found

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
@@ -12,17 +13,41 @@ import (
 // rotatedSet describes a source that stands for all files of a rotated or dated log.
 type rotatedSet struct {
 	named []string // the paths of the files that the user named
+	// matches reports whether the user's wildcards select the file with the given name. It is nil if there are none.
+	matches func(name string) bool
+}
+
+// selectedFS lists only some of the files in a directory.
+type selectedFS struct {
+	vfs.FS
+	selects func(name string) bool
+}
+
+func (f selectedFS) List(dir string) ([]string, error) {
+	names, err := f.FS.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return !f.selects(name) }), err
+}
+
+// setFS returns the file system in which to look for the files of log. A wildcard such as app-2026-03-*.log selects only
+// a part of a dated log, so the other files are hidden. The file called reached, in which a cursor stopped, stays visible.
+func (s *Source) setFS(log, reached string) vfs.FS {
+	if s.rotated == nil || s.rotated.matches == nil || log != s.path {
+		return vfs.OS
+	}
+	return selectedFS{vfs.OS, func(name string) bool {
+		return s.rotated.matches(name) || reached != "" && strings.HasPrefix(name, reached)
+	}}
 }
 
 // startInSet returns the file of a rotated set in which a query with the zero Cursor starts, and the offset in that file.
 func (r *run) startInSet() (start rotation.Position, offset uint64, err error) {
 	s := r.source
-	paths, err := rotation.FilesFrom(vfs.OS, s.path, s.rotated.named)
+	paths, err := rotation.FilesFrom(s.setFS(s.path, ""), s.path, s.rotated.named)
 	if err != nil {
 		return start, 0, err
 	}
 	if r.Take.kind != takeLast && r.Range.From.Kind == AtStart {
-		start, err = rotation.StartIn(vfs.OS, s.path, paths[0])
+		start, err = rotation.StartIn(s.setFS(s.path, ""), s.path, paths[0])
 		return start, 0, err
 	}
 	// The files are closed before reading begins, because an open file keeps its disk space after a deletion.
@@ -40,7 +65,7 @@ func (r *run) startInSet() (start rotation.Position, offset uint64, err error) {
 	if err != nil {
 		return start, 0, err
 	}
-	start, err = rotation.StartIn(vfs.OS, s.path, paths[member])
+	start, err = rotation.StartIn(s.setFS(s.path, ""), s.path, paths[member])
 	return start, offset, err
 }
 

@@ -33,11 +33,11 @@ type growingFile struct {
 
 // open opens the file of the saved position from, even if another program has since renamed (rotated) it. If from is
 // zero, it opens the file that is now at g.path.
-func (g *growingFile) open(from rotation.Position, opts rotation.Options) (err error) {
+func (g *growingFile) open(fsys vfs.FS, from rotation.Position, opts rotation.Options) (err error) {
 	g.limit = math.MaxInt64
 	opts.Settle, opts.Notify = g.run.Follow, func(n *notice.Notice) { g.run.notices.notify(warning(n)) }
 	opts.Hurry = g.run.parent.forFeed
-	g.walker, err = rotation.Resume(vfs.OS, g.path, from, opts)
+	g.walker, err = rotation.Resume(fsys, g.path, from, opts)
 	return err
 }
 
@@ -58,7 +58,7 @@ func openGrowing(d *decoder) (*growingFile, error) {
 		}
 		return step, err
 	}
-	return g, g.open(rotation.Position{}, rotation.Options{Restart: true})
+	return g, g.open(vfs.OS, rotation.Position{}, rotation.Options{Restart: true})
 }
 
 func (g *growingFile) Read(p []byte) (int, error) {

@@ -56,9 +56,9 @@ func (*privateQuery) SetPartition(s *Source, n int) { s.log.ID.Partition = n }
 
 // RotatedSet returns a source for all files of the rotated or dated log at path, which need not exist. A query with the
 // zero Cursor starts no earlier than the oldest of the named files. Every query of the source has the limits of one with
-// Query.Cursor, except that it may have Query.Context.
-func (*privateQuery) RotatedSet(path string, named []string, opts *Options) *Source {
-	return &Source{path: path, opts: new(*opts), plain: true, streamed: true, rotated: &rotatedSet{named}}
+// Query.Cursor, except that it may have Query.Context. If matches is not nil, files with other names are left out.
+func (*privateQuery) RotatedSet(path string, named []string, matches func(name string) bool, opts *Options) *Source {
+	return &Source{path: path, opts: new(*opts), plain: true, streamed: true, rotated: &rotatedSet{named, matches}}
 }
 
 // SetOnMismatch overrides what Query.OnBad implies for checksum mismatches. With reader.MismatchFail, even a count

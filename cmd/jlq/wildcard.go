@@ -92,6 +92,20 @@ func filesOfSet(arg string) []string {
 	return files
 }
 
+// matcherOfSet returns a test of whether args name a file of the dated log called log, now or in the future. The result
+// is nil for any other log, and if args may come from a shell, whose pattern is unknown.
+func matcherOfSet(log string, args []string) func(name string) bool {
+	if rotation.Dated(log) != log || !slices.ContainsFunc(args, func(arg string) bool { return isWildcard(filepath.Base(arg)) }) {
+		return nil
+	}
+	return func(name string) bool {
+		return slices.ContainsFunc(args, func(arg string) bool {
+			pattern := filepath.Base(arg)
+			return matchesName(pattern, name) || matchesName(pattern+".*", name)
+		})
+	}
+}
+
 // openRotatedSet returns a source that reads from file to file, if args name several files of one rotated set, a
 // wildcard for files with dates, or a current file that a rotation has not yet created again. Otherwise it returns nil.
 func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source {
@@ -129,9 +143,12 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 		// A file that is named by itself is read by itself, unless the cursor comes from another file of its set.
 		return nil
 	}
+	if q.Follow && rotation.Dated(logs[0]) == "" && len(rotation.Sets(names, func(string) bool { return false })) > 1 {
+		a.report("%s: the numbered files are taken for its rotated files, and are not followed; if they are separate logs, name each one", log)
+	}
 	opts := f.options()
 	opts.Logger = a.logger()
-	set := private.Of(q).RotatedSet(log, paths, opts)
+	set := private.Of(q).RotatedSet(log, paths, matcherOfSet(filepath.Base(log), args), opts)
 	return &source{Source: set, path: log, names: []string{log}, opened: []*query.Source{set}}
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -119,6 +120,62 @@ func TestRotatedSetHasOneOrder(t *testing.T) {
 			d.prints(line, strings.Join(records, " "))
 		}
 	}
+}
+
+func TestNumberedFilesHaveOneDirection(t *testing.T) {
+	timed := `{"time":"2026-03-01T00:00:0%dZ"}`
+	for _, c := range []struct {
+		record      string
+		names, ages []string // in the order of their records, and of their modification times
+	}{
+		{timed, []string{"app.log.1", "app.log.2", "app.log.3"}, []string{"app.log.3", "app.log.2", "app.log.1"}},
+		{timed, []string{"app.log.3", "app.log.2", "app.log.1"}, []string{"app.log.1", "app.log.2", "app.log.3"}},
+		{`{"n":%d}`, []string{"app.log.1", "app.log.2", "app.log.3"}, []string{"app.log.1", "app.log.2", "app.log.3"}},
+	} {
+		d := logFolder{t, t.TempDir()}
+		var want []string
+		for i, name := range append(c.names, "app.log") {
+			want = append(want, fmt.Sprintf(c.record, i))
+			d.add(name, want[i])
+		}
+		for i, name := range c.ages {
+			require.NoError(t, os.Chtimes(filepath.Join(d.dir, name), time.Time{}, time.Now().Add(time.Duration(i-9)*time.Hour)))
+		}
+		for _, line := range []string{"cat --recursive @", "cat @app*", "cat --cursor-file @cursor @app*"} {
+			d.prints(line, strings.Join(want, " "))
+		}
+		d.prints("cat --cursor-file @cursor @app*", "")
+	}
+}
+
+func TestCursorStaysWithinWildcard(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	for i, name := range []string{"app-2026-03-30-1.log", "app-2026-03-30-2.log", "app-2026-03-31-1.log", "app-2026-04-01-1.log"} {
+		d.add(name, fmt.Sprint(i))
+	}
+	d.prints("cat --cursor-file @instance @app-*-1.log", "0 2 3")
+	d.prints("cat --cursor-file @month @app-2026-03-*.log", "0 1 2")
+	d.add("app-2026-03-31-1.log", "4")
+	d.prints("cat --cursor-file @month @app-2026-04-*.log", "4 3")
+}
+
+func TestNumberedWorkersAreNotLostSilently(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	for i, name := range []string{"worker.2.log", "worker.1.log", "worker.log"} {
+		d.add(name, fmt.Sprint(i))
+		d.age(name)
+	}
+	d.prints("cat --cursor-file @cursor @worker*.log", "0 1 2")
+	d.add("worker.2.log", "3")
+	for line, notice := range map[string]string{
+		"cat --cursor-file @cursor @worker*.log":       "worker.2.log is taken for a rotated file, but has changed",
+		"tail -f -n 0 --idle-timeout 1ms @worker*.log": "the numbered files are taken for its rotated files",
+	} {
+		var stderr bytes.Buffer
+		require.Equal(t, exitOK, run(d.args(line), nil, io.Discard, &stderr))
+		require.Contains(t, stderr.String(), notice)
+	}
+	d.prints("cat --cursor-file @cursor @worker*.log", "")
 }
 
 func TestExistingNameIsNoWildcard(t *testing.T) {

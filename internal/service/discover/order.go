@@ -6,7 +6,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/rotation"
 )
 
@@ -42,10 +44,12 @@ func oldestFirst(paths []string, examine func(path string) *File) {
 			}
 			switch n := len(files); {
 			case n > 0 && files[n-1].Path == dir+log:
+				sortByAge(dir+log, files[:n-1])
 				sortByFirstRecord(files[:n-1])
 			case slices.ContainsFunc(files, (*File).isShard):
 				slices.SortStableFunc(files, func(a, b *File) int { return compareNaturally(a.Path, b.Path) })
 			default:
+				sortByAge(dir+log, files)
 				sortByFirstRecord(files)
 			}
 			slices.Sort(slots)
@@ -54,6 +58,21 @@ func oldestFirst(paths []string, examine func(path string) *File) {
 			}
 		}
 	}
+}
+
+// sortByAge gives the rotated files of log the order in which a cursor reads them, if they lack timestamps and their
+// ages contradict their names. Ages that differ by less than a minute are ignored, because a copy of a directory has such.
+func sortByAge(log string, files []*File) {
+	timed := !slices.ContainsFunc(files, func(f *File) bool { return f.began.IsZero() })
+	if timed || files[0].Info.ModTime().Sub(files[len(files)-1].Info.ModTime()) < time.Minute {
+		return
+	}
+	set, _ := rotation.Siblings(vfs.OS, log) // After a failure, the names decide.
+	place := map[string]int{}
+	for i, s := range set {
+		place[filepath.Base(s.Path)] = i
+	}
+	slices.SortStableFunc(files, func(a, b *File) int { return place[filepath.Base(a.Path)] - place[filepath.Base(b.Path)] })
 }
 
 // sortByFirstRecord sorts rotated files by the times of their first records, if all have one. The names alone can

@@ -1,6 +1,7 @@
 package rotation
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"errors"
@@ -10,9 +11,12 @@ import (
 	"math"
 	"os"
 	"runtime"
+	"time"
 
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/compress"
+	"example.com/jlq/internal/record/frame"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -43,6 +47,19 @@ func (c *content) head() []byte {
 }
 
 func (c *content) isEmpty() bool { return len(c.head()) == 0 && c.err == nil }
+
+// firstTime returns the first timestamp near the start of the file, or the zero time. It does not record a failure to
+// read the file, because the caller can do without the time.
+func (c *content) firstTime() time.Time {
+	start, _, _ := c.load(0, 16<<10)
+	text := frame.NewReader(bytes.NewReader(start), frame.Options{Stored: true})
+	for lines := bufio.NewScanner(text); lines.Scan(); {
+		if at, ok := jsonl.Time(jsonl.SkipBOM(lines.Bytes()), ""); ok {
+			return at
+		}
+	}
+	return time.Time{}
+}
 
 // attach sets the creation time of s, and prepares s.content to read the file on demand.
 func (s *Sibling) attach(fsys vfs.FS) {

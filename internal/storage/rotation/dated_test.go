@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/dev/testplan"
 )
@@ -123,6 +124,39 @@ func TestDatedLogIsReadOnce(t *testing.T) {
 			require.Empty(t, c.notices)
 		})
 	}
+}
+
+// listCounter counts the listings of directories.
+type listCounter struct {
+	vfs.FS
+	n int
+}
+
+func (c *listCounter) List(dir string) ([]string, error) {
+	c.n++
+	return c.FS.List(dir)
+}
+
+func TestBacklogIsNotListedForEachDay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &model{t: t, fsys: vfstest.NewMem()}
+		var want []string
+		for n := 1; n <= 31; n++ {
+			want = append(want, fmt.Sprint("r", n))
+			m.add(day(n), want[n-1]+"\n")
+		}
+		c, lists := newDatedClient(m), &listCounter{FS: m.fsys}
+		c.fsys = lists
+		c.read(5)
+		// The listing that the reader has kept is now out of date.
+		m.zip(day(9))
+		m.add(day(12), "late\n")
+		c.read(-1)
+		c.stop()
+		require.Equal(t, slices.Insert(want, 12, "late"), c.got)
+		require.Empty(t, c.notices)
+		require.Less(t, lists.n, 31)
+	})
 }
 
 // A reader has read one line in each of the first three days.

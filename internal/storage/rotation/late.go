@@ -96,3 +96,15 @@ func (l *leftFile) forget() (err error) {
 	*l = leftFile{}
 	return err
 }
+
+// writtenBeside returns a warning if a file such as worker.2.log was written to since a reader saved p in the current
+// file. It ignores the file that [Walker.CheckLeft] watches.
+func (l *listing) writtenBeside(p Position) error {
+	for _, s := range l.files {
+		changed := s.modified() > p.Before.Modified && s.Info.Size > 0 && !s.Compressed
+		if s.infix && s.number() >= 0 && !s.stray && changed && s.Info.Ino != p.Left.Inode && !l.isBackup(s) {
+			return doubtf("%s: %s is taken for a rotated file, but has changed; any records that were added there were missed", l.path, s.name())
+		}
+	}
+	return nil
+}

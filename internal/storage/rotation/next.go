@@ -34,6 +34,9 @@ type watch struct {
 	// next is the file in that listing that follows the one being read, or nil.
 	next    *Successor
 	noticed time.Time // when a successor was first found
+	// backlog is the listing in which the file being read was found, if it also shows which file follows. It is used
+	// once in place of a new listing, because listing years of daily files for each of them would take minutes.
+	backlog *listing
 	// size is the last known size of the file being read.
 	size  int64
 	grown time.Time // when that size was first seen
@@ -114,8 +117,9 @@ func (w *Walker) Next(at int64) (Step, error) {
 type Successor struct {
 	*Sibling
 	fingerprint Fingerprint
-	noSeries    bool // the old file is not among the rotated files, so files may be missing in between
-	newest      bool // the successor is the file that the program now writes
+	noSeries    bool     // the old file is not among the rotated files, so files may be missing in between
+	newest      bool     // the successor is the file that the program now writes
+	backlog     *listing // becomes watch.backlog
 
 	// Rotated reports that the old file was kept, so that the successor continues the log.
 	// Otherwise the log may have been edited or written again.
@@ -134,7 +138,9 @@ func (w *Walker) Open(next *Successor) (*Walker, error) {
 		return nil, err
 	}
 	file.checked, file.forward = w.file.checked, w.file.forward
-	return newWalker(file, w.opts), nil
+	moved := newWalker(file, w.opts)
+	moved.watch.backlog = next.backlog
+	return moved, nil
 }
 
 // Leave returns the Position at the start of the file next, for a reader that has read size bytes of the old file,
@@ -193,13 +199,18 @@ func (w *watch) peek(f *File, left Left) (*Successor, error) {
 		return nil, err
 	}
 	if closed && !missing || w.next == nil && current.Size > 0 || now.Sub(w.listed) >= time.Second {
-		err := examine(f.fsys, f.path, func(l *listing) (err error) {
+		find := func(l *listing) (err error) {
 			if warning := l.writtenBehind(&f.state.Fingerprint, left); warning != nil {
 				f.notices = append(f.notices, warning)
 			}
 			w.next, err = w.successor(f, info, l)
 			return cmp.Or(l.moved(), err)
-		})
+		}
+		// Anything but a plain step to the next file may only mean that the earlier listing is out of date.
+		if w.backlog == nil || find(w.backlog) != nil || w.next == nil || !w.next.Rotated || w.next.Missed != nil {
+			err = examine(f.fsys, f.path, find)
+		}
+		w.backlog = nil
 		if err != nil {
 			w.next = nil
 			return nil, err
@@ -253,6 +264,9 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 		return nil, r.err
 	}
 	next.newest = next.Sibling == l.current || isDated(l.path) && len(r.later) == 1
+	if isDated(l.path) && len(r.later) > 2 {
+		next.backlog = l
+	}
 	// A program that has not written to the new file may still use the old one, unless that was rotated twice.
 	overtaken := r.noSeries && r.at == nil && r.rotated || slices.Contains(l.files, r.at) && len(l.after(r.at)) > 0
 	if next.Sibling == l.current && next.isEmpty() && !state.Copied && !state.Rewritten && !overtaken {

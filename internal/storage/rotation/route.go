@@ -289,6 +289,7 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 		newer := !s.stray && s.modified() > at.modified()
 		if s.continues(at) {
 			newer = !ordered && s.number() >= 0 && s.series == at.series && s.Compressed == at.Compressed && byAge(*s, *at) > 0 && !slices.Contains(after, s)
+			newer = newer && (s.firstTime().IsZero() || !s.firstTime().Before(at.firstTime()))
 		}
 		copies := func(o *Sibling) bool { return o != s && o.continues(at) && isPrefix(s, o) }
 		// Warn of a newer file s unless it is only a copy. Always warn if the reader's file (at) has a date in its

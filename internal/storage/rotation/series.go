@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"example.com/jlq/internal/record/compress"
 )
@@ -64,7 +65,10 @@ func parseName(base, name string) (s Sibling, ok bool) {
 
 // number returns the rotation count in the name, such as 2 for app.log.2, or -1 if the name has a date or no number.
 func (s Sibling) number() int {
-	if n, err := strconv.Atoi(s.tag); err == nil && len(s.tag) < len("200601") {
+	if len(s.tag) >= len("200601") {
+		return -1
+	}
+	if n, err := strconv.Atoi(s.tag); err == nil {
 		return n
 	}
 	return -1
@@ -72,10 +76,22 @@ func (s Sibling) number() int {
 
 // byName orders files from oldest to newest, as logrotate names them.
 func byName(a, b Sibling) int {
-	return cmp.Or(cmp.Compare(b.number(), a.number()),
-		slices.CompareFunc(digits().FindAllString(a.tag, -1), digits().FindAllString(b.tag, -1), func(a, b string) int {
-			return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
-		}))
+	order := cmp.Compare(b.number(), a.number())
+	for restA, restB := a.tag, b.tag; order == 0 && (restA != "" || restB != ""); {
+		var x, y string
+		x, restA = cutDigits(restA)
+		y, restB = cutDigits(restB)
+		order = cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y))
+	}
+	return order
+}
+
+// cutDigits returns the first run of digits in text, and what follows it.
+func cutDigits(text string) (run, rest string) {
+	isDigit := func(r rune) bool { return '0' <= r && r <= '9' }
+	text = strings.TrimLeftFunc(text, func(r rune) bool { return !isDigit(r) })
+	rest = strings.TrimLeftFunc(text, isDigit)
+	return text[:len(text)-len(rest)], rest
 }
 
 // byAge orders files from oldest to newest by their metadata, ignoring their names. It returns 0 if the order is
@@ -119,12 +135,7 @@ func arrange(set []Sibling) {
 		set[i], series[s.series] = s, append(series[s.series], s)
 	}
 	for _, files := range series {
-		// Some programs count upward, so that the lowest number is the oldest.
-		upward := 0
-		for i := 1; i < len(files) && files[0].number() >= 0; i++ {
-			upward += byAge(files[i], files[i-1])
-		}
-		if upward <= 0 {
+		if len(files) > 1 && (files[0].number() < 0 || !lowestIsOldest(files)) {
 			slices.Reverse(files)
 		}
 	}
@@ -132,6 +143,36 @@ func arrange(set []Sibling) {
 	for i, s := range set {
 		set[i], series[s.series] = series[s.series][0], series[s.series][1:]
 	}
+}
+
+// lowestIsOldest reports whether a program counts its files upward. The files are sorted from the lowest number to the
+// highest. The times of their first records decide if they all agree, because copying a directory changes the files' ages.
+func lowestIsOldest(files []Sibling) bool {
+	ages := 0
+	for i := 1; i < len(files); i++ {
+		ages += byAge(files[i], files[i-1])
+	}
+	upward := ages > 0
+	// The first pair of records normally confirms the ages, so that no further file is opened.
+	var previous time.Time
+	contradicted := false
+	for _, s := range files {
+		if s.Info.Size == 0 { // It is also 0 if only the names are known.
+			continue
+		}
+		began := s.firstTime()
+		if began.IsZero() {
+			return upward
+		}
+		if !previous.IsZero() && !began.Equal(previous) {
+			if began.After(previous) == upward {
+				return upward
+			}
+			contradicted = true
+		}
+		previous = began
+	}
+	return upward != contradicted
 }
 
 // continues reports whether s belongs to the same series of rotated files as o, which means that they are

@@ -64,6 +64,10 @@ type Options struct {
 	// compressed file, that takes temporary space.
 	Whole bool
 
+	// WholeSet says that the user asked for all files of the log, and not just the current one. Resume then sends a notice
+	// if a file such as worker.2.log has changed behind the reader, which shows that it is a log of its own.
+	WholeSet bool
+
 	// Fit, if not nil, reports whether a file holds the reader's position. It serves a reader that saves a line number
 	// instead of Position.Byte, and Resume calls it to choose between files. Such a reader must itself compare the chosen
 	// file with its offset, and check State.Rewritten.
@@ -133,6 +137,9 @@ func resume(fsys vfs.FS, l *listing, p Position, opts Options) (*Walker, error) 
 		return nil, err
 	}
 	behind := l.writtenBehind(&p.Fingerprint, p.Left)
+	if opts.WholeSet && r.at != nil && r.at == l.current {
+		behind = l.writtenBeside(p)
+	}
 	switch {
 	case s == nil && p.Name != "":
 		return nil, fmt.Errorf("%s: %s, which was last read, is gone, and no later file exists yet: %w", l.path, p.Name, syscall.ENOENT)
