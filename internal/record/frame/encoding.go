@@ -14,6 +14,8 @@ import (
 const (
 	byteOrderMark = 0xfeff
 	swappedMark   = 0xfffe // the mark of UTF-16 in the other byte order
+
+	lookahead = 4 << 10 // the most bytes that are examined to tell the encoding of a later line
 )
 
 // encoding is a form of UTF-16 or UTF-32.
@@ -92,6 +94,26 @@ func (e *encoding) begins(head []byte, anyText bool) (ok, more bool) {
 	return true, false
 }
 
+// hasLine reports whether the first line of head, which begins like e, is in e to its end. A line of UTF-8 can also
+// begin so, if it quotes UTF-16 or has fields that NUL bytes separate. If more is true, further bytes could change the answer.
+func (e *encoding) hasLine(head []byte, atEOF bool) (ok, more bool) {
+	head = head[:min(len(head), lookahead)]
+	var previous rune
+	for rest := head; len(rest) >= e.width; rest = rest[e.width:] {
+		c := e.unit(rest)
+		if c == '\n' || previous == '{' && c == '"' && len(head)-len(rest) <= 2*e.width {
+			return true, false
+		}
+		if i := bytes.IndexByte(rest[:e.width], '\n'); i >= 0 {
+			if isObject, _ := beginsKey(rest[i+1:]); isObject {
+				return false, false
+			}
+		}
+		previous = c
+	}
+	return !bytes.Contains(head, newline), !atEOF && len(head) < lookahead
+}
+
 func (e *encoding) unit(data []byte) (c rune) {
 	for i, b := range data[:e.width] {
 		if e.bigEndian {
@@ -145,6 +167,12 @@ func (t *transcoder) passUTF8(data []byte, atEOF bool) (n int) {
 		if t.mayChange && !hasPrefix(data[n:], "}") && !hasPrefix(data[n:], "]") {
 			// The evidence must be strong, because a NUL byte in UTF-8 is usually damage.
 			e, more := encodingOf(data[n:], true)
+			if e != nil && (!more || atEOF) {
+				var ok bool
+				if ok, more = e.hasLine(data[n:], atEOF); !ok {
+					e = nil
+				}
+			}
 			if more && !atEOF {
 				return n
 			}
@@ -183,6 +211,18 @@ func (t *transcoder) decode(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 			break
 		}
 		c := e.unit(data[n:])
+		if c != '\n' && (c&0xff == '\n' || c>>8 == '\n') && e.width == 2 {
+			// If a crash cut this line short, then the newline of UTF-8 ends it, and later records must not be lost.
+			next := n + bytes.IndexByte(data[n:], '\n') + 1
+			isObject, more := beginsKey(data[next:])
+			if more && !atEOF {
+				return dst, n, nil
+			}
+			if isObject {
+				*t = transcoder{}
+				return append(dst, data[n:next]...), next, nil
+			}
+		}
 		if c == swappedMark && t.mayChange {
 			swapped := *e
 			swapped.bigEndian = !e.bigEndian
@@ -210,13 +250,24 @@ func (t *transcoder) decode(dst, data []byte, atEOF bool) (_ []byte, n int, err 
 // beginsUTF8 reports whether head, which follows UTF-16 or UTF-32, starts a line of UTF-8. If more is true, further
 // bytes could change the answer. A newline byte alone proves nothing, because it is also half of many Chinese characters.
 func beginsUTF8(head []byte) (ok, more bool) {
-	const enough = 4 << 10
-	text, _, nul := bytes.Cut(head[:min(len(head), enough)], []byte{0})
+	text, _, nul := bytes.Cut(head[:min(len(head), lookahead)], []byte{0})
 	line, _, ended := bytes.Cut(text, newline)
 	isLine := ended && utf8.Valid(line)
-	if hasPrefix(jsonl.SkipBOM(line), `{"`) || isLine && bytes.HasSuffix(line, []byte("\r")) {
+	if isObject, _ := beginsKey(jsonl.SkipBOM(line)); isObject || isLine && (hasPrefix(line, `{"`) || bytes.HasSuffix(line, []byte("\r"))) {
 		return true, false
 	}
-	// In UTF-16 and UTF-32, every newline has a NUL byte.
-	return isLine && !nul, !nul && len(head) < enough
+	// In UTF-16 and UTF-32, every newline has a NUL byte, but the last line may be unfinished or very long.
+	whole := bytes.LastIndexByte(text, '\n') + 1
+	return isLine && !nul && (whole == len(text) || whole >= 16), !nul && len(head) < lookahead
+}
+
+// beginsKey reports whether head starts with the first key of a JSON object in UTF-8. The brace and the quote alone
+// are also a Chinese character in UTF-16. If more is true, further bytes could change the answer.
+func beginsKey(head []byte) (ok, more bool) {
+	if !hasPrefix(head, `{"`) {
+		return false, len(head) == 0 || string(head) == "{"
+	}
+	key, _, nul := bytes.Cut(head[2:min(len(head), lookahead)], []byte{0})
+	ok = bytes.Contains(key, []byte(`":`)) || bytes.Contains(key, []byte(`" :`))
+	return ok, !ok && !nul && len(head) < lookahead
 }

@@ -264,6 +264,39 @@ func TestChangeOfEncoding(t *testing.T) {
 	}
 }
 
+func TestLookalikesKeepTheirEncoding(t *testing.T) {
+	little := func(text string) string { return encode(t, encodings[2], text) }
+	for _, size := range []int{1, 1 << 16} {
+		for _, line := range []string{"1\x002\x003\x004\x005\x006\x007\n", little("wsl output") + "\n", "\xff\xfeab\x00junk\n"} {
+			for _, rest := range []string{"", "next line\n", rec + "\n", line + line, strings.Repeat("next line\n", 500)} {
+				in := rec + "\n" + line + rest
+				got, _, err := read(t, in, Options{}, size)
+				require.NoError(t, err)
+				require.Equal(t, in, got)
+			}
+		}
+		for _, text := range []string{"上海", `{"m":"{x}笢一≻一"}` + "\n", `{"m":"{x}上` + strings.Repeat("海", 3000) + "\"}\n"} {
+			for _, e := range encodings {
+				got, _, err := read(t, encode(t, e, rec+"\n"+text), Options{Kind: Lines}, size)
+				require.NoError(t, err)
+				require.Equal(t, rec+"\n"+text, got, e.name)
+			}
+		}
+	}
+}
+
+func TestTornUTF16LosesNoLaterRecord(t *testing.T) {
+	later := strings.Repeat(rec+"\n", 3)
+	for _, e := range encodings[2:] {
+		wide := encode(t, e, rec+"\n"+`{"msg":"torn`)
+		for cut := range 4 {
+			got, _, err := read(t, rec+"\n"+wide[:len(wide)-cut]+rec+"\n"+later, Options{}, 1+cut)
+			require.NoError(t, err)
+			require.True(t, strings.HasSuffix(got, "\n"+later), "%q", got)
+		}
+	}
+}
+
 func TestTornRecordLosesNoOther(t *testing.T) {
 	const record = `{"ts":"08:00","user":{"id":12,"ok":true},"msg":"a \"b\""}`
 	for _, l := range layouts {
