@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"example.com/jlq/internal/base/recount"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/record/jsonl"
@@ -91,7 +92,9 @@ func RemoveFile(records, indexPath string, opts *Options) error {
 		return err
 	}
 	defer lock.Close()
-	if info, err := o.FS.Lstat(indexPath); err != nil {
+	if info, err := o.FS.Lstat(indexPath); errors.Is(err, fs.ErrNotExist) {
+		return errors.Join(err, recount.Unmark(o.FS, indexPath)) // The index may have been deleted by hand.
+	} else if err != nil {
 		return err
 	} else if !info.Mode.IsRegular() {
 		return &fs.PathError{Op: "remove", Path: indexPath, Err: vfs.ErrNotRegular}
@@ -100,7 +103,7 @@ func RemoveFile(records, indexPath string, opts *Options) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(o.FS.Remove(indexPath), unmarkRecount(o.FS, indexPath), shared.Close())
+	return errors.Join(o.FS.Remove(indexPath), recount.Unmark(o.FS, indexPath), shared.Close())
 }
 
 // lock locks a file, unless the caller holds the locks. It rejects a directory, in
@@ -209,7 +212,7 @@ func (p *pair) rebuild(ctx context.Context, o *Options, why string) (Report, err
 	if p.needsRecount {
 		return r, nil
 	}
-	return r, unmarkRecount(p.fs, p.indexPath)
+	return r, recount.Unmark(p.fs, p.indexPath)
 }
 
 // refuseLink fails if the index is a symbolic link. A rename would replace the link instead
@@ -241,7 +244,8 @@ func (p *pair) scan(ctx context.Context, o *Options, b *Builder, from int64) err
 		if !p.needsRecount {
 			lines.Add(block)
 			if lines.Blank > 0 || lines.UTF16 {
-				if err := p.markRecount(); err != nil {
+				p.needsRecount = true
+				if err := recount.Mark(p.fs, p.indexPath, p.recordPath); err != nil {
 					return err
 				}
 			}

@@ -438,6 +438,26 @@ func TestBuildFileSamples(t *testing.T) {
 	require.NoError(t, err)
 }
 
+// Every later version must create the same files.
+func TestGoldenRecountFile(t *testing.T) {
+	golden, dir := filepath.Join("..", "testdata", "recount-v1"), t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS(golden)))
+	records := filepath.Join(dir, "blank.jsonl")
+	require.NoError(t, os.Remove(Path(records)))
+	require.ErrorIs(t, RemoveFile(records, Path(records), nil), fs.ErrNotExist)
+	require.NoFileExists(t, Path(records)+".recount")
+
+	_, err := BuildFile(t.Context(), records, Path(records), nil)
+	require.NoError(t, err)
+	for _, name := range []string{"blank.jsonl.index", "blank.jsonl.index.recount"} {
+		want, err := os.ReadFile(filepath.Join(golden, name))
+		require.NoError(t, err)
+		got, err := os.ReadFile(filepath.Join(dir, name))
+		require.NoError(t, err)
+		require.Equal(t, want, got, name)
+	}
+}
+
 func TestRebuildRenewsRecountFile(t *testing.T) {
 	records := filepath.Join(t.TempDir(), "x.jsonl")
 	for _, text := range []string{"{}\n \n{}\n", "[1,2,3]\n"} {

@@ -110,3 +110,66 @@ func TestOddLinesAreReportedWithAndWithoutIndex(t *testing.T) {
 		}
 	}
 }
+
+// Every later version must heed the stored file. It matters only beside a large index, so the log grows first.
+func TestGoldenRecountFile(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join("..", "..", "testdata", "recount-v1"))))
+	path, more := filepath.Join(dir, "blank.jsonl"), filepath.Join(t.TempDir(), "more.jsonl")
+	require.NoError(t, os.WriteFile(more, []byte(windowsLines(0, 20_000)), 0o600))
+	jlq(t, 0, "append", path, more)
+	count, warning := jlq(t, 0, "count", path)
+	require.Equal(t, "20004\n", count)
+	require.Contains(t, warning, "the count includes 2 blank lines")
+}
+
+func TestCountAfterRepairReportsBlankLines(t *testing.T) {
+	t.Parallel()
+	lines := windowsLines(0, 20_000)
+	for _, rebuild := range []bool{false, true} {
+		path := filepath.Join(t.TempDir(), "a.jsonl")
+		require.NoError(t, os.WriteFile(path, []byte(lines), 0o600))
+		jlq(t, 0, "index", path)
+		changed := lines[:100] + "\x00\x00" + lines[102:] // The repair leaves a blank line, and keeps the index.
+		if rebuild {
+			changed = windowsLines(0, 1) + "\n" + windowsLines(1, 20_000)
+		}
+		require.NoError(t, os.WriteFile(path, []byte(changed), 0o600))
+		jlq(t, 0, "repair", "--execute", "--renumber", path)
+		_, warning := jlq(t, 0, "count", path)
+		require.Contains(t, warning, "the count includes 1 blank line")
+	}
+}
+
+func TestRepairTellsHowToKeepUTF16(t *testing.T) {
+	t.Parallel()
+	first, wide := windowsLines(0, 3), windowsLines(3, 6)
+	for _, last := range []string{"", windowsLines(6, 9)} {
+		dir := t.TempDir()
+		path, converted := filepath.Join(dir, "a.jsonl"), filepath.Join(dir, "new")
+		require.NoError(t, os.WriteFile(path, []byte(first+utf16Of(wide)+last), 0o600))
+		_, advice := jlq(t, exitInvalid, "repair", path)
+		require.Contains(t, advice, "run 'jlq append NEW ")
+		jlq(t, 0, "append", converted, path)
+		got, _ := jlq(t, 0, "cat", converted)
+		require.Equal(t, first+wide+last, got)
+
+		_, advice = jlq(t, 0, "repair", "--execute", "--renumber", path)
+		saved := fmt.Sprint(path, ".torn-", len(first))
+		require.Regexp(t, "'jlq cat .*"+filepath.Base(saved), advice)
+		got, _ = jlq(t, 0, "cat", saved)
+		require.Equal(t, wide, got)
+	}
+}
+
+func TestRecountFileIsNoLog(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	path := filepath.Join(dir, "x.records")
+	require.NoError(t, os.WriteFile(path, []byte("{}\n\n{}\n"), 0o600))
+	jlq(t, 0, "index", path)
+	require.FileExists(t, filepath.Join(dir, "x.index.recount"))
+	jlq(t, 0, "index", filepath.Join(dir, "*"))
+	require.NoFileExists(t, filepath.Join(dir, "x.index.recount.index"))
+}

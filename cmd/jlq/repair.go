@@ -199,6 +199,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 			flags += " --checkpoint " + human.ShellPath(file)
 		}
 	}
+	var utf16Hint string
 	var cut int64 // bytes that the index does not list
 	for _, a := range r.Actions {
 		if a.Action == partition.ActionCut && a.Lost == 0 {
@@ -212,6 +213,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 			lost += a.Lost
 		}
 		uncounted = uncounted || strings.HasPrefix(a.Reason, integrity.LostEnd)
+		utf16Hint = cmp.Or(utf16Hint, integrity.UTF16Hint(integrity.Action{Path: a.Path, Reason: a.Reason, Saved: a.Saved, Done: a.Done}))
 		// An editor's change can be undone only before the repair.
 		if editorHint == "" && !a.Done && a.Position == 0 && (a.Action == partition.ActionFill || a.Action == partition.ActionIndex) {
 			editorHint = integrity.EditorHint(path, a.Offset)
@@ -230,6 +232,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 		c.hint(render.MissingSegmentHint(path, r.Missing[0]))
 	}
 	c.hint(editorHint)
+	c.hint(utf16Hint)
 	if n > 0 {
 		for _, hint := range integrity.UnsavedHints(path) {
 			c.hint(hint)

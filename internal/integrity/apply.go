@@ -10,7 +10,9 @@ import (
 	"slices"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/base/recount"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -171,6 +173,11 @@ func (r *repairer) writeRecords(p *plan, rec vfs.File) error {
 	if h.Idx == nil && slices.ContainsFunc(p.damages, func(d damage) bool { return d.evidence == byEntries }) {
 		return &fs.PathError{Op: "repair", Path: p.Index, Err: fs.ErrNotExist}
 	}
+	if r.Local.Plain && h.Idx != nil && len(p.damages) > 0 { // The index is about to cover blank lines.
+		if err := recount.Mark(r.FS, p.Index, p.Records); err != nil {
+			return err
+		}
+	}
 	if p.newline {
 		if err := p.unchanged(rec, size); err != nil {
 			return err
@@ -232,8 +239,14 @@ func (r *repairer) writeIndex(p *plan, rec segment.Blob, src io.ReaderAt) error 
 	}
 	return vfs.Replace(vfs.Like(r.FS, p.path), p.Index, r.Perm, func(w io.Writer) error {
 		b := index.NewBuilder(w, 0, true)
-		if _, err := io.CopyBuffer(b, io.NewSectionReader(src, 0, p.end), make([]byte, min(p.end+1, blockBytes))); err != nil {
+		var lines jsonl.Survey
+		if _, err := io.CopyBuffer(io.MultiWriter(b, &lines), io.NewSectionReader(src, 0, p.end), make([]byte, min(p.end+1, blockBytes))); err != nil {
 			return err
+		}
+		if r.Local.Plain && lines.Blank > 0 { // No line in UTF-16 is left, because its NUL bytes count as damage.
+			if err := recount.Mark(r.FS, p.Index, p.Records); err != nil {
+				return err
+			}
 		}
 		return b.Flush()
 	})

@@ -136,7 +136,7 @@ func (c *classifier) lineProblem(l *segment.Line, data []byte) (Problem, error) 
 		p.Kind, p.Position, p.Length = kindNUL, l.NULStart, l.NULEnd-l.NULStart
 		p.Reason = segment.Plural(uint64(p.Length), "NUL byte")
 		if jsonl.HasUTF16(append(slices.Clip(data), '\n')) {
-			p.Reason += " (the text looks like UTF-16)"
+			p.Reason += looksLikeUTF16
 		}
 	case !l.Whole:
 		p.Kind, p.Reason = kindTail, "the last line has no newline"

@@ -57,6 +57,12 @@ func (s *Survey) Add(block []byte) {
 	s.UTF16 = s.UTF16 || suspect && HasUTF16(block)
 }
 
+// Write is [Survey.Add] as an [io.Writer]. It never fails.
+func (s *Survey) Write(block []byte) (int, error) {
+	s.Add(block)
+	return len(block), nil
+}
+
 // HasUTF16 reports whether a line of block ends as JSON does in UTF-16 of either byte order: with two characters that
 // have a NUL byte each. The NUL bytes that a crash leaves are adjacent instead.
 func HasUTF16(block []byte) bool {

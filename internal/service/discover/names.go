@@ -42,6 +42,8 @@ func IsOwnFile(path string) bool {
 	}
 	offsets := dir + plain + "." + filename.Offsets
 	switch {
+	case name == plain+filename.IndexExt+filename.RecountExt: // Like an index, it is never a log.
+		return true
 	case kind.Kind == filename.Search:
 		return skipindex.IsSidecar(path)
 	case name == plain+"."+filename.Dead, name == plain+"."+filename.Groups:
