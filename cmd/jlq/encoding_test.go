@@ -172,4 +172,24 @@ func TestRecountFileIsNoLog(t *testing.T) {
 	require.FileExists(t, filepath.Join(dir, "x.index.recount"))
 	jlq(t, 0, "index", filepath.Join(dir, "*"))
 	require.NoFileExists(t, filepath.Join(dir, "x.index.recount.index"))
+
+	// A rotation leaves the index behind, and the next file may not exist yet.
+	path = filepath.Join(t.TempDir(), "app.log")
+	require.NoError(t, os.WriteFile(path, []byte("{}\n\n{}\n"), 0o600))
+	jlq(t, 0, "index", path)
+	require.NoError(t, os.Rename(path, path+".1"))
+	count, _ := jlq(t, 0, "count", "--where", "true", path+"*")
+	require.Equal(t, "2\n", count)
+}
+
+func TestNamedLogIsNoDesktopFile(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	args := []string{"count"}
+	for name, text := range map[string]string{"a.jsonl": "{}\n", "._mine.jsonl": "{}\n", "._a.jsonl": "\x00\x05\x16\x07\n"} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
+		args = append(args, filepath.Join(dir, name))
+	}
+	count, _ := jlq(t, 0, args...)
+	require.Equal(t, "2\n", count)
 }

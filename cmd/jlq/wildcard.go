@@ -169,13 +169,23 @@ func without(paths []string, unwanted func(path string) bool) []string {
 	return paths
 }
 
-// isDesktopFile reports whether path is a file that a desktop left, such as Thumbs.db.
+// isDesktopFile reports whether path is a file that a desktop left, such as Thumbs.db. A user's log can have such
+// a name too, but no desktop's file starts with a brace.
 func isDesktopFile(path string) bool {
 	if !filename.IsDesktop(filepath.Base(path)) {
 		return false
 	}
-	info, err := os.Stat(path)
-	return err == nil && info.Mode().IsRegular()
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return true
+	}
+	defer f.Close() // it is only read
+	var first [1]byte
+	_, err = f.Read(first[:])
+	return err != nil || first[0] != '{'
 }
 
 // withoutCopies drops each file of a rotated log whose records are all in another of the named files.

@@ -42,8 +42,8 @@ func IsOwnFile(path string) bool {
 	}
 	offsets := dir + plain + "." + filename.Offsets
 	switch {
-	case name == plain+filename.IndexExt+filename.RecountExt: // Like an index, it is never a log.
-		return true
+	case name == plain+filename.IndexExt+filename.RecountExt, kind.Kind == filename.Index && !filename.Classify(name).IsSegment():
+		return true // Neither can be a log, and a rotation leaves them behind.
 	case kind.Kind == filename.Search:
 		return skipindex.IsSidecar(path)
 	case name == plain+"."+filename.Dead, name == plain+"."+filename.Groups:
