@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -192,4 +193,21 @@ func TestNamedLogIsNoDesktopFile(t *testing.T) {
 	}
 	count, _ := jlq(t, 0, args...)
 	require.Equal(t, "2\n", count)
+}
+
+// A name has at most 255 bytes. This one leaves room for .index, but not for .index.recount.
+func TestLongNameNeedsNoRecountFile(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows reports a long name as an invalid one")
+	}
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), strings.Repeat("a", 238)+".jsonl")
+	large := `{"a":"` + strings.Repeat("x", 1<<20) + `"}` + "\n"
+	require.NoError(t, os.WriteFile(path, []byte(large), 0o600))
+	jlq(t, 0, "index", path)
+	require.NoError(t, os.WriteFile(path, []byte(large+"\n"), 0o600))
+	jlq(t, 0, "index", path)
+	_, warning := jlq(t, 0, "count", path)
+	require.Contains(t, warning, "the count includes 1 blank line")
+	jlq(t, 0, "index", "--drop", path)
 }

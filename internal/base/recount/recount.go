@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"syscall"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -20,6 +21,8 @@ func Mark(fsys vfs.FS, index, records string) error {
 		return f.Close()
 	case errors.Is(err, fs.ErrExist):
 		return nil
+	case errors.Is(err, syscall.ENAMETOOLONG): // A count always reads the records of an index with so long a name.
+		return nil
 	case errors.Is(err, fs.ErrPermission): // A writer needs no write access to the directory, and must not fail for a warning.
 		return nil
 	}
@@ -29,9 +32,10 @@ func Mark(fsys vfs.FS, index, records string) error {
 // Unmark removes the file of an index, if there is one.
 func Unmark(fsys vfs.FS, index string) error {
 	name := index + filename.RecountExt
-	if _, err := fsys.Lstat(name); errors.Is(err, fs.ErrNotExist) {
+	switch _, err := fsys.Lstat(name); {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENAMETOOLONG):
 		return nil
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
 	return fsys.Remove(name)

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"io/fs"
+	"syscall"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/filename"
@@ -164,8 +165,15 @@ func (s Set) Lstat(p Pair) (vfs.Info, error) {
 // StatIndex describes a segment's index file.
 func (s Set) StatIndex(p Pair) (vfs.Info, error) { return s.FS.Stat(p.Index) }
 
-// NeedsRecount reports whether the index of a plain file is marked as covering lines that are blank or in UTF-16.
-func (s Set) NeedsRecount(p Pair) (bool, error) { return exists(s.FS, p.Index+filename.RecountExt) }
+// NeedsRecount reports whether the index of a plain file may cover lines that are blank or in UTF-16. The builder of
+// the index marks that with an empty file, unless the name of that file would be too long.
+func (s Set) NeedsRecount(p Pair) (bool, error) {
+	marked, err := exists(s.FS, p.Index+filename.RecountExt)
+	if errors.Is(err, syscall.ENAMETOOLONG) {
+		return true, nil
+	}
+	return marked, err
+}
 
 // OrphanRecords returns the number of records in an index whose records file is
 // missing, in a log that starts at offset start. It returns 0 if no records were lost. That is so for an index below
