@@ -426,7 +426,8 @@ func testNewGroupFloats(r *trimRig) {
 	require.EqualValues(r, 105, as[*group.LostError](r.T, first(m)).To)
 }
 
-// The start moves between the request for the bounds and that for the first block.
+// The start moves between the request for the bounds and that for the first block. A reverse
+// read learns of that only at its end, and cannot tell it from a trim that has overtaken it.
 func testReadersFloat(r *trimRig) {
 	fill(r.T, r.p, 0, 100)
 	s, start := openSource(r.T, r.path), 0
@@ -438,11 +439,21 @@ func testReadersFloat(r *trimRig) {
 		r.before("PUB $JS.API.DIRECT.GET", func() error { return r.expire(before) })
 		q.Notify = func(e query.Event) { require.NotEqual(r, query.Trimmed, e.Kind) }
 		var got []int
+		var failure error
 		for rec, err := range s.Records(deadline(r.T), &q) {
-			require.NoError(r, err)
-			if got = append(got, int(rec.ID.Offset)); q.Follow && rec.ID.Offset == 99 {
+			if err != nil {
+				failure = err
 				break
 			}
+			got = append(got, int(rec.ID.Offset))
+			if q.Follow && rec.ID.Offset == 99 {
+				break
+			}
+		}
+		if q.Reverse {
+			require.ErrorAs(r, failure, new(*partition.RangeError))
+		} else {
+			require.NoError(r, failure)
 		}
 		slices.Sort(got)
 		require.Equal(r, span(start, 100), got)
