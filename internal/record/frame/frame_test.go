@@ -233,7 +233,8 @@ func TestMixedEncodings(t *testing.T) {
 				text += randomRecord(rng) + []string{"\n", "\r\n", "\r\n\r\n"}[rng.IntN(3)]
 			}
 			text = rec + "\n" + text
-			if want += text; isWide {
+			want += text
+			if isWide {
 				text = encode(t, wide, strings.Repeat(jsonl.BOM, rng.IntN(2))+text)
 			}
 			in += text
