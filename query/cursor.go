@@ -90,7 +90,8 @@ func (r *run) resumeCursor() (err error) {
 	s, saved := r.source, *r.Cursor
 	switch {
 	case s.members != nil:
-		return errors.New("a cursor belongs to one log; name one, or only the files of one rotated set")
+		return errors.New("a cursor belongs to one log; name one, or the files of one rotated set, " +
+			"which share a directory and have either a current file such as app.log or dates that start with the year")
 	case s.streamed && !s.grows():
 		return fmt.Errorf("%s: a cursor cannot continue in a pipe or a compressed file; of a rotated set, name the current file", s.path)
 	case saved.text != "" && saved.inFile() != s.plain:

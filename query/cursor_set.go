@@ -29,13 +29,24 @@ func (f selectedFS) List(dir string) ([]string, error) {
 }
 
 // setFS returns the file system in which to look for the files of log. A wildcard such as app-2026-03-*.log selects only
-// a part of a dated log, so the other files are hidden. The file called reached, in which a cursor stopped, stays visible.
+// a part of a dated log, so the other files are hidden. If a shell has expanded the wildcard, only the files after the named
+// ones are hidden, because it may have missed earlier ones that were compressed. The file called reached, in which a cursor
+// stopped, stays visible.
 func (s *Source) setFS(log, reached string) vfs.FS {
-	if s.rotated == nil || s.rotated.matches == nil || log != s.path {
+	if name := filepath.Base(log); rotation.Dated(name) != name {
 		return vfs.OS
 	}
+	set := cmp.Or(s.rotated, &rotatedSet{named: []string{s.path}})
+	matches := set.matches
+	if matches == nil {
+		matches = rotation.UpTo(log, set.named)
+		names, _ := vfs.OS.List(filepath.Dir(log)) // The walker lists the directory again, and reports a failure.
+		if !slices.ContainsFunc(names, func(name string) bool { return !matches(name) }) {
+			return vfs.OS // The newest file is named, so a follower goes on to those that appear later.
+		}
+	}
 	return selectedFS{vfs.OS, func(name string) bool {
-		return s.rotated.matches(name) || reached != "" && strings.HasPrefix(name, reached)
+		return matches(name) || reached != "" && strings.HasPrefix(name, reached)
 	}}
 }
 

@@ -22,8 +22,12 @@ func filesOfSet(arg string) []string {
 	}
 	files := glob(arg)
 	for _, path := range glob(arg + ".*") {
-		ext := filepath.Ext(path)
-		if rotation.Dated(filepath.Base(path)) != "" && (compress.IsExt(ext) || strings.Trim(ext, ".0123456789") == "") {
+		name := filepath.Base(path)
+		if ext := filepath.Ext(name); compress.IsExt(ext) {
+			name = strings.TrimSuffix(name, ext)
+		}
+		counted := strings.Trim(filepath.Ext(name), ".0123456789") == ""
+		if rotation.Dated(name) != "" && (counted || matchesName(filepath.Base(arg), name)) {
 			files = append(files, path)
 		}
 	}
@@ -66,12 +70,18 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 	}
 	slices.Sort(names)
 	names = slices.Compact(names)
+	linked := false
+	if len(rotation.Sequences(names)) > 1 {
+		for link := range linksToDated(paths) {
+			names, linked = slices.DeleteFunc(names, func(name string) bool { return dir+name == link }), true
+		}
+	}
 	logs := slices.Collect(maps.Keys(rotation.Sequences(names)))
 	log := dir + logs[0]
 	switch only := paths[0]; {
 	case len(logs) > 1:
 		return nil
-	case len(names) > 1:
+	case len(names) > 1, linked:
 	case !exists(only):
 		log = only
 		if older, err := rotation.Siblings(store.Local(nil, dir).FS(), log); err != nil || len(older) == 0 {

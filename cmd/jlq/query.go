@@ -69,7 +69,7 @@ func (a *app) openSelected(args []string, f *selectFlags, q *query.Query) (*sour
 		if q.Follow && wildcard >= 0 && !slices.Contains(paths, args[wildcard]) {
 			a.report("%s: following only the logs that match now; for new ones, use --recursive with their directory", args[wildcard])
 		}
-		return a.openAll(a.withoutCopies(paths), q.Range.Partition, f.readFlags)
+		return a.openAll(a.withoutCopies(withoutAliases(paths, q.Follow)), q.Range.Partition, f.readFlags)
 	}
 	found, err := a.findLogs(paths, f.readFlags, q.Follow)
 	if err != nil {

@@ -73,6 +73,39 @@ func matchesName(pattern, name string) bool {
 	return ok && !hidden
 }
 
+// linksToDated maps each symbolic link among paths to its target, if that is also among them and has a date in its name.
+// Loggers such as winston keep such a link to the current day's file.
+func linksToDated(paths []string) map[string]string {
+	links := map[string]string{}
+	for _, link := range paths {
+		to, err := os.Readlink(link)
+		name := filepath.Base(to)
+		if err != nil || rotation.Dated(name) == "" || name == filepath.Base(link) {
+			continue
+		}
+		target, _ := os.Stat(link) // A broken link matches no file, and the attempt to open it reports that.
+		for _, path := range paths {
+			if filepath.Base(path) != name {
+				continue
+			}
+			if info, err := os.Stat(path); err == nil && os.SameFile(info, target) {
+				links[link] = path
+			}
+		}
+	}
+	return links
+}
+
+// withoutAliases drops either a link to a day's file or that file, so that its records are read once. A follower keeps
+// the link, which leads it to the next day's file.
+func withoutAliases(paths []string, follow bool) []string {
+	dropped := map[string]bool{}
+	for link, target := range linksToDated(paths) {
+		dropped[link], dropped[target] = !follow, follow
+	}
+	return without(paths, func(path string) bool { return dropped[path] })
+}
+
 // withoutOwnFiles drops the files that jlq keeps beside a plain file and those of a desktop, unless nothing
 // else is named.
 func withoutOwnFiles(logs []string) []string {

@@ -77,7 +77,7 @@ func TestCursorOverDailyFiles(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(d.dir, "app-2026-12-30.log")))
 	d.add("app-2027-01-01.log", "5")
 	d.prints("cat --cursor-file @shell @app-2027-01-01.log", "5")
-	d.prints("cat --cursor-file @quoted @app-2026-12-30.log @app-2026-12-31.log", "5") // The first is gone by now.
+	d.prints("cat --cursor-file @quoted @app-2026-12-30.log @app-2026-12-31.log @app-2027-01-01.log", "5") // The first is gone by now.
 	d.prints("cat --cursor-file @end @app-*.log", "5")
 
 	d.add("app-error-2027-01-01.log", "6")
@@ -157,6 +157,50 @@ func TestCursorStaysWithinWildcard(t *testing.T) {
 	d.prints("cat --cursor-file @month @app-2026-03-*.log", "0 1 2")
 	d.add("app-2026-03-31-1.log", "4")
 	d.prints("cat --cursor-file @month @app-2026-04-*.log", "4 3")
+}
+
+func TestCursorStopsAtLastNamedFile(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	for i, name := range []string{"app-2026-03-30.log", "app-2026-03-31.log", "app-2026-03-31.log.1", "app-2026-04-01.log", "app-2026-04-02.log"} {
+		d.add(name, fmt.Sprint(i))
+	}
+	d.prints("tail -n 1 --cursor-file @last @app-2026-03-30.log @app-2026-03-31.log", "2")
+	d.prints("cat --cursor-file @cursor @app-2026-03-30.log @app-2026-03-31.log", "0 1 2")
+	d.prints("cat --cursor-file @cursor @app-2026-03-31.log", "")
+	d.prints("cat --cursor-file @cursor @app-2026-04-01.log", "3")
+	d.prints("cat --cursor-file @last @app-2026-04-02.log", "3 4")
+}
+
+func TestUnreadableDayIsReported(t *testing.T) {
+	for _, c := range [][2]string{{".zip", "app-2026-03-04.log"}, {".tar.gz", "app-2026-03-04.log"}, {".zip", "app.log"}} {
+		d := logFolder{t, t.TempDir()}
+		d.add("app-2026-03-01.log", "1")
+		d.add("app-2026-03-01.log"+c[0], "a copy")
+		d.add("app-2026-03-02.log"+c[0], "2")
+		d.add(c[1], "4")
+		var stdout, stderr bytes.Buffer
+		require.Equal(t, exitOK, run(d.args("cat --cursor-file @cursor @app*.log"), nil, &stdout, &stderr))
+		require.Equal(t, "1\n4\n", stdout.String())
+		require.Contains(t, stderr.String(), "missed the records in app-2026-03-02.log"+c[0]+";")
+		d.prints("cat --cursor-file @cursor @app*.log", "")
+	}
+}
+
+func TestLinkToCurrentDayIsReadOnce(t *testing.T) {
+	d := logFolder{t, t.TempDir()}
+	link, shell, all := filepath.Join(d.dir, "current.log"), "@current.log", ""
+	for _, day := range []string{"1", "2"} {
+		name := "app-2026-03-0" + day + ".log"
+		d.add(name, day)
+		if err := os.Symlink(name, link); err != nil {
+			t.Skip("cannot create a symbolic link:", err)
+		}
+		shell, all = shell+" @"+name, all+" "+day
+		d.prints("cat --cursor-file @quoted @*.log", day)
+		d.prints("cat --cursor-file @shell "+shell, day)
+		d.prints("cat @*.log", all)
+		require.NoError(t, os.Remove(link))
+	}
 }
 
 func TestNumberedWorkersAreNotLostSilently(t *testing.T) {

@@ -42,6 +42,23 @@ func cutDate(name string) (log, tag string) {
 	return parts[1] + dateMark + parts[3] + parts[5], parts[2] + parts[4]
 }
 
+// UpTo returns a test that rejects the names of those files of the dated log at path that follow all of the named ones.
+// A file such as app-2026-03-01.log.1 counts as a part of app-2026-03-01.log.
+func UpTo(path string, named []string) func(name string) bool {
+	base := filepath.Base(path)
+	var last Sibling
+	for _, file := range named {
+		if s, ok := parseName(base, filepath.Base(file)); ok && byName(s, last) > 0 {
+			last = s
+			last.Path = plainName(file)
+		}
+	}
+	return func(name string) bool {
+		s, ok := parseName(base, name)
+		return !ok || last.Path == "" || byName(s, last) <= 0 || strings.HasPrefix(name, last.name()+".")
+	}
+}
+
 // InDated converts p, a position in a file called name that was read by itself, to one in the dated log of that file.
 func (p Position) InDated(name string) Position {
 	p.Name, p.Before, p.Left = plainName(name), priorFiles{Modified: p.Modified}, Left{}

@@ -285,6 +285,7 @@ func (w *watch) successor(f *File, info vfs.Info, l *listing) (*Successor, error
 			next.Missed = fmt.Errorf("%w after %s", next.Missed, r.at.name())
 		}
 	}
+	next.Missed = cmp.Or(next.Missed, l.unreadableBetween(r.at, next.Sibling))
 	if r.at != nil && r.at != l.current && r.at != next.Sibling && l.repeats(r.at, next.Sibling) {
 		text := fmt.Sprintf("%s begins with the same lines as %s; if it was edited or restored from a copy, records are repeated", next.name(), r.at.name())
 		if next.Missed == nil {

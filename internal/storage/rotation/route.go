@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -300,6 +301,25 @@ func (l *listing) gapAfter(at *Sibling, later []*Sibling, ordered bool) error {
 		}
 	}
 	return nil
+}
+
+// unreadableBetween returns a warning if a date between those of two files has only a file that cannot be read, such as
+// a zip archive. A gap in numbers needs no such evidence. The parameter next may be the current file.
+func (l *listing) unreadableBetween(at, next *Sibling) error {
+	if at == nil || at.tag == "" || at.number() >= 0 {
+		return nil
+	}
+	var names []string
+	for _, s := range l.traces() {
+		between := byName(*at, *s) < 0 && (next == l.current || byName(*s, *next) < 0)
+		if between && !slices.ContainsFunc(l.files, func(o *Sibling) bool { return o.tag == s.tag }) {
+			names = append(names, s.name())
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: missed the records in %s; only plain, gzip, zstd, bzip2 and xz files can be read", l.path, strings.Join(names, ", "))
 }
 
 func filter(files []*Sibling, keep func(*Sibling) bool) []*Sibling {

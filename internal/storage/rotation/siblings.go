@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -41,6 +42,7 @@ type listing struct {
 	current *Sibling                    // the file at path, or nil
 	files   []*Sibling                  // the rotated files, oldest first
 	renamed func(inode uint64) *Sibling // finds a file under any other name
+	traces  func() []*Sibling           // lists files such as app-2026-03-01.log.zip; see findTraces
 }
 
 // examine calls use with a listing of the log at path. It starts again if the files move meanwhile.
@@ -52,6 +54,7 @@ func examine(fsys vfs.FS, path string, use func(*listing) error) error {
 			return err
 		}
 		l := &listing{path: path, renamed: func(inode uint64) *Sibling { return findInode(fsys, path, inode) }}
+		l.traces = sync.OnceValue(func() []*Sibling { return findTraces(fsys, path) })
 		l.current, err = describe(fsys, path, false)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
@@ -220,6 +223,27 @@ func findInode(fsys vfs.FS, path string, inode uint64) *Sibling {
 		}
 	}
 	return nil
+}
+
+// findTraces returns the files that are named like a rotated file of path with a date, followed by one or two unknown
+// extensions, such as .zip or .tar.gz. Only their names are known.
+func findTraces(fsys vfs.FS, path string) (traces []*Sibling) {
+	dir, base := filepath.Dir(path), filepath.Base(path)
+	names, _ := fsys.List(dir) // The caller has just listed the directory, and has handled any error.
+	for _, name := range names {
+		stem := respell(name, base)
+		for cuts := range 3 {
+			if s, ok := parseName(base, stem); ok {
+				if cuts > 0 && s.number() < 0 {
+					s.Path = filepath.Join(dir, name)
+					traces = append(traces, &s)
+				}
+				break
+			}
+			stem = strings.TrimSuffix(stem, filepath.Ext(stem))
+		}
+	}
+	return traces
 }
 
 // ErrMoved reports that files were renamed while they were being examined. The caller
