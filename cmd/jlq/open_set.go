@@ -62,8 +62,11 @@ func (a *app) openRotatedSet(args []string, f readFlags, q *query.Query) *source
 	dir, _ := filepath.Split(paths[0])
 	for _, path := range paths {
 		in, name := filepath.Split(path)
+		if in != dir || !store.Resolve(nil, path).Can(store.Segments) { // Only local files rotate.
+			return nil
+		}
 		// A missing file is no error, because the logger may have compressed or deleted it since the shell listed it.
-		if info, err := os.Stat(path); in != dir || store.IsURL(path) || err == nil && !info.Mode().IsRegular() {
+		if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 			return nil
 		}
 		names = append(names, name)
