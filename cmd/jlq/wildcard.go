@@ -42,7 +42,8 @@ func expandWildcards(args []string) (paths []string) {
 func glob(pattern string) (matches []string) {
 	dir, base := filepath.Split(pattern)
 	dirs := []string{dir}
-	if parent := strings.TrimRight(dir, "/"+string(filepath.Separator)); parent != filepath.VolumeName(dir) && isWildcard(parent) {
+	parent := dir[:len(strings.TrimRight(filepath.ToSlash(dir), "/"))]
+	if parent != filepath.VolumeName(dir) && isWildcard(parent) {
 		dirs = glob(parent)
 		for i := range dirs {
 			dirs[i] += dir[len(parent):]
