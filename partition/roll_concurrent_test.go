@@ -164,13 +164,14 @@ func (c *crowd) readAt(at, next uint64) error {
 // without a seam, whatever rolls.
 func TestRollBesideReaders(t *testing.T) {
 	testplan.Concurrent(t)
+	limits := []Options{
+		{SegmentRecords: 7},
+		{SegmentBytes: 2000},
+		{SegmentAge: 2 * time.Millisecond},
+		{}, // by hand
+	}
 	for _, mode := range concurrentCases(t, syncModes) {
-		for _, limit := range concurrentCases(t, []Options{
-			{SegmentRecords: 7},
-			{SegmentBytes: 2000},
-			{SegmentAge: 2 * time.Millisecond},
-			{}, // by hand
-		}) {
+		for _, limit := range testplan.Sample(t, limits, 2, 2) {
 			name := fmt.Sprintf("%v records %d bytes %d age %v", mode, limit.SegmentRecords, limit.SegmentBytes, limit.SegmentAge)
 			t.Run(name, func(t *testing.T) {
 				limit.Sync = mode
