@@ -90,6 +90,11 @@ func linesOf(content []byte) [][]byte {
 	return lines
 }
 
+// unmarked removes the byte order mark that begins a line wherever files were joined.
+func unmarked(line []byte) []byte {
+	return bytes.TrimPrefix(line, []byte("\uFEFF"))
+}
+
 // valid is the oracle: the standard library's opinion of a record.
 func valid(line []byte) bool {
 	return utf8.Valid(line) && json.Valid(line) && depth(line) <= 1000
@@ -125,12 +130,11 @@ func jlq(t *testing.T, wantCode int, args ...string) (stdout, stderr string) {
 }
 
 func appendSample(t *testing.T, content []byte) {
-	// A byte order mark at the beginning of the input is left out.
-	content = bytes.TrimPrefix(content, []byte("\uFEFF"))
 	var good, bad []byte
 	firstBad, count := 0, 0
 	for i, line := range linesOf(content) {
-		if len(bytes.Trim(bytes.TrimPrefix(line, []byte("\uFEFF")), " \t\r")) == 0 {
+		line = unmarked(line)
+		if len(bytes.Trim(line, " \t\r")) == 0 {
 			continue
 		}
 		if valid(line) {
@@ -199,6 +203,6 @@ func indexSample(t *testing.T, content []byte) {
 
 // isComplete reports whether a last line without newline is a record.
 func isComplete(line []byte) bool {
-	line = bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\uFEFF")))
+	line = bytes.TrimSpace(unmarked(line))
 	return len(line) > 0 && (line[0] == '{' || line[0] == '[') && valid(line)
 }

@@ -194,6 +194,7 @@ func likePython(t *testing.T, files []sampleFile) {
 		printed := linesOf([]byte(said(t, "cat", "-F", "json", f.path)))
 		i := 0
 		for _, line := range f.lines {
+			line = unmarked(line)
 			if valid(line) {
 				require.Less(t, i, len(printed), "%s is missing", line)
 				fmt.Fprintf(&pairs, "%s\n%s\n", bytes.TrimSpace(line), printed[i])
