@@ -173,6 +173,20 @@ func (c *catalog) acquire(name string) (*openLog, error) { return c.open(name, t
 
 // open is acquire for a use at a time. An idle log with an earlier time is closed first.
 func (c *catalog) open(name string, used time.Time) (*openLog, error) {
+	for {
+		l, err := c.tryOpen(name, used)
+		if err != errOpenedMeanwhile {
+			return l, err
+		}
+	}
+}
+
+// errOpenedMeanwhile reports that another request has added the same log to the catalog. That request may have
+// seen older files, so its log must be checked like any other that is already open.
+var errOpenedMeanwhile = errors.New("the log was opened by another request")
+
+// tryOpen returns the open log with a name if it is still current, and otherwise opens the log.
+func (c *catalog) tryOpen(name string, used time.Time) (*openLog, error) {
 	r, local := c.resolve(name)
 	set, err := c.findSet(name)
 	loc := r.dir.Join(local)
@@ -245,12 +259,10 @@ func (c *catalog) open(name string, used time.Time) (*openLog, error) {
 	if !taken {
 		return l, nil
 	}
-	if err := l.close(); err != nil { // another request was first
+	if err := l.close(); err != nil {
 		return nil, err
-	} else if set.copied { // a second attempt would wait for the lock that this one holds
-		return nil, errShifted
 	}
-	return c.open(name, used)
+	return nil, errOpenedMeanwhile
 }
 
 // openSource sets the pin, source and weight of a new log. After an error, nothing is open.
