@@ -89,16 +89,7 @@ func Compress(ctx context.Context, path string, opts *Options, how CompressOptio
 				t.opts.Progress(done+min(n, sizes[i]), total)
 			}
 		}
-		for waited := time.Duration(0); ; waited += busyPoll {
-			err = convert(ctx, t, pair, how.Undo, progress, &report)
-			if !errors.Is(err, ErrLocked) {
-				break
-			}
-			if waited == time.Second {
-				t.opts.Logger.Info("waiting for a locked segment", "log", path, "error", err)
-			}
-			time.Sleep(busyPoll)
-		}
+		err = t.whileLocked(func() error { return convert(ctx, t, pair, how.Undo, progress, &report) })
 		if err != nil {
 			return report, err
 		}
@@ -110,6 +101,20 @@ func Compress(ctx context.Context, path string, opts *Options, how CompressOptio
 
 // busyPoll is the time between attempts to lock a segment.
 const busyPoll = 20 * time.Millisecond
+
+// whileLocked calls try until its error no longer matches ErrLocked. try must fail once its context is canceled.
+func (t *target) whileLocked(try func() error) error {
+	for waited := time.Duration(0); ; waited += busyPoll {
+		err := try()
+		if !errors.Is(err, ErrLocked) {
+			return err
+		}
+		if waited == time.Second {
+			t.opts.Logger.Info("waiting for a locked segment", "log", t.local.Path, "error", err)
+		}
+		time.Sleep(busyPoll)
+	}
+}
 
 // selectSegments returns the segments to convert, and counts the others in report.
 func selectSegments(t *target, how CompressOptions, report *CompressReport) (pending []segment.Pair, err error) {

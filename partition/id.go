@@ -26,8 +26,8 @@ func (o *fileOwner) identifyNew() error {
 		id = cmp.Or(o.opts.mirror.id, position.NewProvisionalID())
 	}
 	// Remove what a deleted log has left. Its ID file would pass its owner and mode to the new one,
-	// and its batch journal holds idempotency keys that do not apply to this log.
-	for _, name := range []string{filename.ID, filename.Batches} {
+	// and its idempotency keys and erasures do not apply to this log.
+	for _, name := range []string{filename.ID, filename.Batches, filename.Erasures} {
 		if err := ignoreMissing(o.opts.FS.Remove(filepath.Join(o.local.Path, name))); err != nil {
 			return err
 		}

@@ -133,6 +133,9 @@ var table = []row{
 	{false, ID, isTemp, Other, OfPartition, Transient, 0, beforePartition},
 	{false, Batches, nil, Other, OfPartition, Metadata, 0, reserved | beforePartition},
 	{false, Batches, isTemp, Other, OfPartition, Transient, 0, beforePartition},
+	{false, Erasures, nil, Other, OfPartition, Metadata, 0, reserved | beforePartition},
+	{false, Erasures, isTemp, Other, OfPartition, Transient, 0, beforePartition},
+	{false, Erasures + LockExt, nil, Other, OfPartition, Transient, 0, beforePartition},
 	{false, DirLock, nil, Other, OfPartition, Transient, 0, beforePartition},
 
 	// A topic can be deleted again until topic.json is gone. Its locks outlive that file.

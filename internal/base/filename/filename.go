@@ -15,6 +15,7 @@ const (
 	Partition = "partition.json"
 	ID        = Partition + ".id" // older releases can create a log beside a file with this prefix
 	Batches   = Partition + ".batches"
+	Erasures  = Partition + ".erasures"
 	Topic     = "topic.json"
 	TopicLock = Topic + LockExt   // is created before topic.json, and stays
 	Config    = "jlq-config.json" // users may keep their own config.json with a log

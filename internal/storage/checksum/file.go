@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"slices"
 
@@ -174,4 +175,45 @@ func (f *File) search(n uint64) (int64, error) {
 		}
 	}
 	return low, nil
+}
+
+// ReadAll returns the valid blocks of a checksum file. A missing file has none.
+func ReadAll(fsys vfs.FS, path string) (Blocks, error) {
+	f, err := Open(fsys, path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close() // it was only read
+	return f.read(0, f.entries)
+}
+
+// Renew overwrites the entries that cover the same bytes as the given ascending blocks, and syncs the file. It needs no
+// free space. A crash leaves each entry old, new or invalid. The caller has locked the segment, which must be sealed.
+func Renew(fsys vfs.FS, path string, blocks Blocks) (err error) {
+	if len(blocks) == 0 {
+		return nil
+	}
+	data, err := vfs.ReadFile(fsys, path, math.MaxInt32)
+	if err != nil {
+		return err
+	}
+	f, err := fsys.Open(path, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	for at := 0; at+entrySize <= len(data) && len(blocks) > 0; at += entrySize {
+		old := decode(data[at : at+entrySize])
+		if len(old) == 0 || old[0].Start != blocks[0].Start || old[0].End != blocks[0].End {
+			continue
+		}
+		if _, err := f.WriteAt(blocks[:1].Encode(), int64(at)); err != nil {
+			return err
+		}
+		blocks = blocks[1:]
+	}
+	if len(blocks) > 0 {
+		return &fs.PathError{Op: "write", Path: path, Err: errors.New("another program changed the checksums; try again")}
+	}
+	return f.Sync()
 }

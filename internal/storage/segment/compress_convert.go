@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"time"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -85,6 +86,22 @@ func (c Conversion) Run() (compressedSize int64, err error) {
 		}
 	}
 
+	compressedSize, err = c.publish(&locks, src, original, original.ModTime, from, to)
+	if err != nil {
+		return 0, err
+	}
+	if err := c.unchanged(from, original); err != nil {
+		return 0, err
+	}
+	if err := c.FS.Remove(from); err != nil {
+		return 0, err
+	}
+	return compressedSize, c.FS.SyncDir(filepath.Dir(from))
+}
+
+// publish durably stores the records of src at the path to, through a temporary file that it reads back. The new file
+// has the owner and mode of original, which describes the file at the path from. It fails if that file changes meanwhile.
+func (c Conversion) publish(locks *Locks, src *Handle, original vfs.Info, modified time.Time, from, to string) (compressedSize int64, err error) {
 	temp, err := vfs.CreateLike(c.FS, c.Pair.temp(), original)
 	if err != nil {
 		return 0, err
@@ -92,7 +109,7 @@ func (c Conversion) Run() (compressedSize int64, err error) {
 	// Lock the temporary file. The lock stays on it after the rename, and keeps a conversion in the other direction
 	// from removing the new copy while this one removes the original.
 	if err = locks.Take(c.FS, temp.Name()); err == nil {
-		compressedSize, err = c.write(temp, src, original)
+		compressedSize, err = c.write(temp, src, original, modified)
 	}
 	if err = errors.Join(err, temp.Close()); err == nil {
 		err = c.compare(src, temp.Name(), errReadBack)
@@ -108,16 +125,7 @@ func (c Conversion) Run() (compressedSize int64, err error) {
 	if err != nil {
 		return 0, errors.Join(err, ignoreMissing(c.FS.Remove(temp.Name())))
 	}
-	if err := c.FS.SyncDir(filepath.Dir(to)); err != nil {
-		return 0, err
-	}
-	if err := c.unchanged(from, original); err != nil {
-		return 0, err
-	}
-	if err := c.FS.Remove(from); err != nil {
-		return 0, err
-	}
-	return compressedSize, c.FS.SyncDir(filepath.Dir(from))
+	return compressedSize, c.FS.SyncDir(filepath.Dir(to))
 }
 
 // lockCopies locks the plain and the compressed records file of a segment, and returns the metadata of those that
@@ -148,7 +156,7 @@ func lockCopies(fsys vfs.FS, p Pair, locks *Locks) (map[string]vfs.Info, error) 
 }
 
 // write fills temp with the compressed content of src, or the uncompressed content if c.Undo is set, and syncs it.
-func (c Conversion) write(temp vfs.File, src *Handle, original vfs.Info) (compressedSize int64, err error) {
+func (c Conversion) write(temp vfs.File, src *Handle, original vfs.Info, modified time.Time) (compressedSize int64, err error) {
 	if err := c.Check(src.RecInfo.Size); err != nil {
 		return 0, err
 	}
@@ -162,7 +170,7 @@ func (c Conversion) write(temp vfs.File, src *Handle, original vfs.Info) (compre
 	if err != nil {
 		return 0, err
 	}
-	return compressedSize, temp.SyncModTime(original.ModTime)
+	return compressedSize, temp.SyncModTime(modified)
 }
 
 const convertBuffer = 1 << 20

@@ -1,0 +1,152 @@
+package erasure
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+const (
+	format = 1
+
+	// MaxItems limits the ranges and masks of one list, and with them the memory of every reader.
+	MaxItems = 1 << 20
+	// maxFileBytes has room for MaxItems with the largest offsets, and for their reasons.
+	maxFileBytes = 96 << 20
+)
+
+// ErrTooMany is the error for a list that would exceed [MaxItems].
+var ErrTooMany = fmt.Errorf("a partition can list only %d separate erased ranges and texts; trim the log, or copy the records to keep into a new log", MaxItems)
+
+// document is the content of the file.
+type document struct {
+	Format  int     `json:"format"`
+	Entries []Entry `json:"erasures"`
+}
+
+// Load reads the list of the partition at dir. It returns nil if nothing was erased. An invalid file gives a
+// [*segment.CorruptError], and a newer format an error that matches [segment.ErrNewerFormat].
+func Load(dir store.Location) (*List, error) {
+	file := dir.Join(filename.Erasures)
+	data, err := file.Read(maxFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	list, err := Parse(data)
+	if errors.Is(err, segment.ErrNewerFormat) {
+		return nil, file.Error("read", err)
+	} else if err != nil {
+		return nil, &segment.CorruptError{Path: file.String(), Err: err}
+	}
+	return list, nil
+}
+
+// Parse decodes the content of a list's file.
+func Parse(data []byte) (*List, error) {
+	if err := segment.CheckFormat(data, format); err != nil {
+		return nil, err
+	}
+	var d document
+	if err := json.Unmarshal(data, &d); err != nil {
+		return nil, err
+	}
+	for i, e := range d.Entries {
+		if !e.ordered() {
+			return nil, fmt.Errorf("the ranges of erasure %d are empty or out of order", i+1)
+		}
+	}
+	return NewList(d.Entries...), nil
+}
+
+// ordered reports whether the ranges and masks of e are ascending, disjoint and not empty.
+func (e *Entry) ordered() bool {
+	var end uint64
+	for _, r := range e.Records {
+		if r.From < end || r.To <= r.From {
+			return false
+		}
+		end = r.To
+	}
+	var last Mask
+	for _, m := range e.Masks {
+		if m.Offset < last.Offset || m.Offset == last.Offset && m.Start < last.End || m.End <= m.Start {
+			return false
+		}
+		last = m
+	}
+	return true
+}
+
+// Encode returns the content of the list's file. The error is [ErrTooMany] if [Load] would refuse it.
+func (l *List) Encode() ([]byte, error) {
+	d := document{Format: format, Entries: append([]Entry{}, l.Entries()...)}
+	items := 0
+	for _, e := range d.Entries {
+		items += len(e.Records) + len(e.Masks)
+	}
+	data, err := json.Marshal(d)
+	if err == nil && (items > MaxItems || len(data) >= maxFileBytes) {
+		err = ErrTooMany
+	}
+	return append(data, '\n'), err
+}
+
+// Save atomically and durably stores l as the list of the partition at dir. For a local partition, the caller
+// holds the lock of the list.
+func (l *List) Save(dir store.Location, perm fs.FileMode) error {
+	data, err := l.Encode()
+	if err != nil {
+		return dir.Error("erase", err)
+	}
+	return dir.Like(dir.Join(filename.Partition).Path()).Join(filename.Erasures).Update(perm, func([]byte) ([]byte, error) { return data, nil })
+}
+
+// MarshalJSON encodes r as [FROM, TO].
+func (r Range) MarshalJSON() ([]byte, error) { return fmt.Appendf(nil, "[%d,%d]", r.From, r.To), nil }
+
+// UnmarshalJSON decodes [FROM, TO].
+func (r *Range) UnmarshalJSON(data []byte) error {
+	n, err := numbers(data, 2)
+	if err == nil {
+		*r = Range{n[0], n[1]}
+	}
+	return err
+}
+
+// MarshalJSON encodes m as [OFFSET, START, END].
+func (m Mask) MarshalJSON() ([]byte, error) {
+	return fmt.Appendf(nil, "[%d,%d,%d]", m.Offset, m.Start, m.End), nil
+}
+
+// UnmarshalJSON decodes [OFFSET, START, END].
+func (m *Mask) UnmarshalJSON(data []byte) error {
+	n, err := numbers(data, 3)
+	if err == nil {
+		*m = Mask{n[0], int(min(n[1], math.MaxInt)), int(min(n[2], math.MaxInt))}
+	}
+	return err
+}
+
+// numbers decodes an array of want offsets or positions.
+func numbers(data []byte, want int) (n []uint64, err error) {
+	if err := json.Unmarshal(data, &n); err != nil {
+		return nil, err
+	}
+	if len(n) != want {
+		return nil, fmt.Errorf("an array has %d numbers instead of %d", len(n), want)
+	}
+	for _, value := range n {
+		if value > segment.MaxOffset+1 {
+			return nil, fmt.Errorf("%d exceeds the maximum offset", value)
+		}
+	}
+	return n, nil
+}

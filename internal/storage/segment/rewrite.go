@@ -1,0 +1,228 @@
+package segment
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"sort"
+	"time"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/checksum"
+)
+
+// Splice replaces the bytes [Start, End) of a segment's records with Size other bytes.
+type Splice struct {
+	Start, End, Size int64
+
+	// Bytes returns the new bytes. It may be called several times, so that only one splice is in memory at once.
+	Bytes func() ([]byte, error)
+}
+
+// Rewrite replaces bytes of one segment. It is the one way in which stored records change without losing
+// their offsets, whether the new bytes come from an erasure or from a copy.
+//
+// It locks the files as a [Conversion] does, which excludes conversions, repair and other rewrites.
+// Readers and a trim can continue, and so can a writer if the segment is sealed.
+type Rewrite struct {
+	FS      vfs.FS
+	Segment *Handle // the records as they are before Apply
+
+	// Check is called before the records change. It must fail if the segment is trimmed.
+	Check func() error
+	// Step receives the number of bytes that were processed, and may cancel the rewrite.
+	Step func(done int64) error
+
+	locks    Locks
+	original vfs.Info // describes the stored file, which may be compressed
+}
+
+// rewriteDelay is how much later a rewrite dates a file. The file keeps nearly its age, by which retention drops it.
+// Yet its time must change, or a backup program would take a file of the same size for unchanged.
+const rewriteDelay = time.Second
+
+// LockRewrite locks and opens a segment. The caller sets Check and Step, and closes the result. The error matches
+// [vfs.ErrLocked] if the segment is busy.
+func (s Set) LockRewrite(p Pair) (_ *Rewrite, err error) {
+	r := &Rewrite{FS: s.FS}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, r.Close())
+		}
+	}()
+	found, err := lockCopies(s.FS, p, &r.locks)
+	if err != nil {
+		return nil, err
+	}
+	r.Segment, err = s.Open(p)
+	if err != nil {
+		return nil, err
+	}
+	// Another name of the file would be changed too, or would keep the old bytes.
+	if err := RequireRegular(s.FS, r.Segment.Path()); err != nil {
+		return nil, err
+	}
+	r.original = found[r.Segment.Path()]
+	if _, both := found[p.Compressed()]; both && !r.Segment.IsCompressed {
+		return r, r.dropCompressed()
+	}
+	return r, nil
+}
+
+// dropCompressed removes the compressed file that an interrupted conversion has left beside the same records. It
+// would keep the old bytes.
+func (r *Rewrite) dropCompressed() error {
+	h := r.Segment
+	c := Conversion{FS: r.FS, Pair: h.Pair, Step: func(int64) error { return nil }}
+	if err := c.compare(h, h.Compressed(), ErrCopiesDiffer); err != nil {
+		return err
+	}
+	// A user may have created the uncompressed file without a sync.
+	f, err := r.FS.Open(h.Records, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.Sync(), f.Close(), vfs.SyncParent(r.FS, h.Records)); err != nil {
+		return err
+	}
+	if err := r.FS.Remove(h.Compressed()); err != nil {
+		return err
+	}
+	return vfs.SyncParent(r.FS, h.Records)
+}
+
+// Close releases the locks.
+func (r *Rewrite) Close() (err error) {
+	if r.Segment != nil {
+		err = r.Segment.Close()
+	}
+	return errors.Join(err, r.locks.Release())
+}
+
+// Apply durably replaces the bytes of the splices, which must be ascending and disjoint. Before that, it discards the
+// search index and stores the renewed checksums, which describe blocks of the new bytes. Apply may be called once.
+//
+// If the file is uncompressed and no splice changes a size, it is overwritten in place. That needs no free space, and
+// readers that have the file open see the change. A crash can then leave a mix of old and new bytes within the splices.
+// Any other file is replaced atomically, in the same form.
+func (r *Rewrite) Apply(splices []Splice, renewed checksum.Blocks) error {
+	h := r.Segment
+	if len(splices) == 0 {
+		return nil
+	}
+	if err := DiscardSearch(r.FS, h.Pair); err != nil {
+		return err
+	}
+	if err := checksum.Renew(r.FS, h.Checksums(), renewed); err != nil {
+		return err
+	}
+	write := r.overwrite
+	if h.IsCompressed || slices.ContainsFunc(splices, func(s Splice) bool { return s.Size != s.End-s.Start }) {
+		write = r.replace
+	}
+	if err := write(splices); err != nil {
+		return err
+	}
+	// Another process may have indexed the old records meanwhile.
+	return DiscardSearch(r.FS, h.Pair)
+}
+
+// overwrite writes the splices into the uncompressed file. It also writes bytes that look right already, because after
+// a failed sync they may be only in the page cache.
+func (r *Rewrite) overwrite(splices []Splice) (err error) {
+	if err := r.Check(); err != nil {
+		return err
+	}
+	f, err := r.FS.Open(r.Segment.Records, os.O_RDWR, 0)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if info, err := f.Stat(); err != nil {
+		return err
+	} else if !info.Same(r.original) || info.Size != r.original.Size {
+		return &fs.PathError{Op: "rewrite", Path: f.Name(), Err: ErrEdited}
+	}
+	for _, s := range splices {
+		if err := r.Step(s.Start); err != nil {
+			return err
+		}
+		data, err := s.Bytes()
+		if err != nil {
+			return err
+		}
+		if _, err := f.WriteAt(data, s.Start); err != nil {
+			return err
+		}
+	}
+	return f.SyncModTime(r.original.ModTime.Add(rewriteDelay))
+}
+
+// replace writes the new records to a temporary file, and renames it over the stored one.
+func (r *Rewrite) replace(splices []Splice) error {
+	h := r.Segment
+	content := &splicedBlob{Blob: h.Rec, splices: splices, size: h.RecInfo.Size, cached: -1}
+	for _, s := range splices {
+		content.starts = append(content.starts, s.Start+content.size-h.RecInfo.Size)
+		content.size += s.Size - (s.End - s.Start)
+	}
+	src := &Handle{Pair: h.Pair, Rec: content, RecInfo: vfs.Info{Size: content.size}}
+	c := Conversion{
+		FS: r.FS, Pair: h.Pair, Undo: !h.IsCompressed,
+		Check: func(int64) error { return r.Check() },
+		Step:  func(done int64) error { return r.Step(done / 2) },
+	}
+	_, err := c.publish(&r.locks, src, r.original, r.original.ModTime.Add(rewriteDelay), h.Path(), h.Path())
+	return err
+}
+
+// splicedBlob reads records as they are after some splices. It never reads the bytes that those replace, which may be
+// undecodable. It is not safe for concurrent use.
+type splicedBlob struct {
+	Blob
+	splices []Splice
+	starts  []int64 // the new position of each splice
+	size    int64
+
+	cached int // the index of the splice whose bytes are in data, or -1
+	data   []byte
+}
+
+// ReadAt implements [io.ReaderAt].
+func (b *splicedBlob) ReadAt(p []byte, position int64) (n int, err error) {
+	for n < len(p) {
+		at := position + int64(n)
+		if at >= b.size {
+			return n, io.EOF
+		}
+		i := sort.Search(len(b.starts), func(i int) bool { return b.starts[i] > at }) - 1
+		if i >= 0 && at < b.starts[i]+b.splices[i].Size {
+			if b.cached != i {
+				b.cached = -1
+				b.data, err = b.splices[i].Bytes()
+				if err != nil {
+					return n, err
+				}
+				b.cached = i
+			}
+			n += copy(p[n:], b.data[at-b.starts[i]:])
+			continue
+		}
+		// Read the old bytes up to the next splice.
+		old, end := at, b.size
+		if i >= 0 {
+			old = b.splices[i].End + at - (b.starts[i] + b.splices[i].Size)
+		}
+		if i+1 < len(b.starts) {
+			end = b.starts[i+1]
+		}
+		part := p[n:][:min(int64(len(p)-n), end-at)]
+		if err := readFull(b.Blob, part, old); err != nil {
+			return n, err
+		}
+		n += len(part)
+	}
+	return n, nil
+}
