@@ -66,6 +66,7 @@ type Authority struct {
 	Adoptions []Event
 	Accepted  []Event // the key holder's approvals of partitions that were deleted, or that consumers may no longer read
 	Breach    *Event  // the first unauthorized trim that a writer found, until the key holder accepts it
+	Erased    Erased  // the records that blank lines may replace
 
 	trimmed uint64 // the key holder has authorized the absence of the records below this offset
 	// away is the latest event in which a writer reported missing segments. The policy allows no trim past their start.
@@ -83,6 +84,7 @@ func replay(events []Event) (a Authority) {
 	for _, e := range events {
 		a.apply(e)
 	}
+	a.Erased = ErasedIn(events)
 	return a
 }
 

@@ -25,6 +25,7 @@ const (
 	EventBreach = "breach" // a writer found the range trimmed without authorization
 	EventAway   = "away"   // a writer found segments missing in the range; an empty range means that none is missing now
 	EventAccept = "accept" // the key holder accepted a change
+	EventErase  = "erase"  // the key holder authorized erasing records; the range is the smallest that contains them
 )
 
 // Values of [Event.Change].
@@ -49,6 +50,9 @@ type Event struct {
 	// it is ChangeAfterClose or empty.
 	Change    string `json:"change,omitempty"`
 	Partition *int   `json:"partition,omitempty"` // the partition whose change was accepted
+
+	Reason string `json:"reason,omitempty"` // why the records were erased
+	Erased Erased `json:"erased,omitempty"` // the records of an EventErase
 }
 
 // currentKey returns the public key that is in use after events.
