@@ -10,6 +10,7 @@ import (
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/reader"
 	"example.com/jlq/writer"
 )
 
@@ -26,6 +27,8 @@ var (
 	ErrTooLarge = jsonl.ErrTooLarge
 	// ErrNewline means that a record contains a newline. See [Options.Compact].
 	ErrNewline = jsonl.ErrNewline
+	// ErrErased means that [Partition.Get] was asked for a record that was erased.
+	ErrErased = reader.ErrErased
 	// ErrIndexMismatch means that an index does not match its records file.
 	ErrIndexMismatch = segment.ErrIndexMismatch
 

@@ -15,6 +15,9 @@ import (
 // The log was deleted and created again, restored from an older backup, truncated or edited.
 var ErrDiverged = position.ErrDiverged
 
+// ErrErased is matched by the error of [Log.Get] for a record that was erased. The message says when and why.
+var ErrErased = errors.New("the record was erased")
+
 func (l *Log) errFilesChanging() error {
 	return l.loc.Error("read", errors.New("the log's files keep changing during the read; try again"))
 }

@@ -17,6 +17,8 @@ import (
 // Get compares the record's block with its checksum. After about 16 calls for one segment, it
 // remembers the result, and can miss a later edit for a second. In a segment that is being appended to, that time
 // grows by a second for each 64 MiB, up to a minute.
+//
+// For an erased record, the error matches [ErrErased]. [Log.Range] and the other scans yield its blank line.
 func (l *Log) Get(offset uint64) ([]byte, error) {
 	scratch := scratches.Get().(*[]byte)
 	defer scratches.Put(scratch)
@@ -120,11 +122,25 @@ func (l *Log) getWithReader(dst []byte, offset uint64, p purpose) ([]byte, error
 	if err := r.loadOne(offset); err != nil {
 		return dst, err
 	}
+	if err := l.erasedError(offset, r.block.data(0)); err != nil {
+		return dst, err
+	}
 	dst = append(dst, r.block.data(0)...)
 	if seg := r.cursor.current(); seg != nil {
 		l.source.files().countMiss(seg, offset-seg.Base)
 	}
 	return dst, nil
+}
+
+// Line is like [Log.GetInto], but returns the blank line of an erased record instead of [ErrErased]. It always compares
+// the checksum, so it is slower.
+func (l *privateLog) Line(dst []byte, offset uint64) ([]byte, error) {
+	r := l.source.newReader(forLookup)
+	defer r.recycle()
+	if err := r.loadOne(offset); err != nil {
+		return dst[:0], err
+	}
+	return append(dst[:0], r.block.data(0)...), nil
 }
 
 // loadOne loads a block of only the record at offset. The caller must have set r.purpose.pointRead, or the cursor of a

@@ -43,6 +43,8 @@ type shared struct {
 	logged notice.Collector // the notices that logger has received
 	stats  counters
 
+	erasures erasureCache
+
 	metaDamaged atomic.Bool // partition.json was found damaged, and has not been seen intact since
 
 	ordered    atomic.Pointer[timesearch.Checked]  // the last successful check that a large log is in time order

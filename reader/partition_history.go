@@ -119,7 +119,7 @@ func (r *partitionCursor) resume() (_ position.Result, err error) {
 		return position.Result{}, err
 	}
 	now.Check = checkOfStored(m.scratch)
-	return position.Position{Log: m.log, Offset: m.offset, Check: checkOfStored(m.record)}.Resume(now), nil
+	return (*privateLog)(r.log).Compare(position.Position{Log: m.log, Offset: m.offset, Check: checkOfStored(m.record)}, now)
 }
 
 // seek forgets the record that was loaded last, because the caller is moving to another offset and no longer continues

@@ -52,7 +52,10 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 	if err != nil {
 		return position.Result{}, err
 	}
-	result := saved.Resume(now)
+	result, err := l.Compare(saved, now)
+	if err != nil {
+		return position.Result{}, err
+	}
 	if result.Verdict == position.Truncated && saved.Offset > next {
 		// The records may still exist, because a power loss can leave durable lines without index entries. If those
 		// lines may reach the saved offset, ask for a repair instead of reporting a truncation.
@@ -64,6 +67,20 @@ func (l *privateLog) Resume(ctx context.Context, saved position.Position) (posit
 	return result, nil
 }
 
+// Compare is [position.Position.Resume] for a caller that has read the log's state itself. It sets now.Erased, and reads
+// the list of erasures for that only if now.Check does not confirm the position.
+func (l *privateLog) Compare(saved position.Position, now position.State) (position.Result, error) {
+	inLog := now.Start < saved.Offset && saved.Offset <= now.Next
+	if inLog && (now.Check == "" || saved.Check != "" && saved.Check != now.Check) {
+		list, err := l.Erasures()
+		if err != nil {
+			return position.Result{}, err
+		}
+		now.Erased = list.Changes(saved.Offset-1, saved.Offset)
+	}
+	return saved.Resume(now), nil
+}
+
 // Confirm returns a [*position.Error] if the log was replaced, restored or edited since the position was saved.
 func (l *privateLog) Confirm(ctx context.Context, saved position.Position) error {
 	result, err := l.Resume(ctx, saved)
@@ -71,7 +88,8 @@ func (l *privateLog) Confirm(ctx context.Context, saved position.Position) error
 }
 
 // CheckBefore returns the [position.Check] of the record before an offset, read from the files that are now at the
-// log's path. It returns "" if that record is absent or damaged, or if a repair has replaced it with a blank line.
+// log's path. It returns "" if that record is absent or damaged, or if a repair or an erasure has left a blank line.
+// An erasure can change the result, so compare it with a saved one only through [privateLog.Compare].
 func (l *privateLog) CheckBefore(offset uint64) (string, error) {
 	record, err := (*Log)(l).recordBefore([]byte{}, offset, math.MaxInt)
 	if record == nil {
@@ -81,7 +99,7 @@ func (l *privateLog) CheckBefore(offset uint64) (string, error) {
 }
 
 // CheckOf returns the [position.Check] of one of the log's records, or "" if the record is a blank line that a repair
-// wrote in place of a lost one.
+// or an erasure has left.
 func (l *privateLog) CheckOf(record []byte) string {
 	check := checkOfStored(record)
 	if check == "" && l.Local().Plain { // In a plain file, a blank line is a record like any other.

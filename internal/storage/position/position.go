@@ -61,6 +61,7 @@ type State struct {
 	Log         ID     // "" if the log has no ID
 	Start, Next uint64 // the log holds the offsets [Start, Next)
 	Check       string // the [Check] of the record before the saved offset; "" if that is absent or unreadable
+	Erased      bool   // the log lists that record as erased or masked, which explains any Check
 }
 
 // Result is the answer of [Position.Resume].
@@ -74,9 +75,9 @@ type Result struct {
 func (p Position) Resume(now State) Result {
 	identified := p.Log != "" && now.Log != ""
 	otherID := identified && p.Log != now.Log
-	checked := p.Check != "" && now.Check != ""
+	checked := p.Check != "" && now.Check != "" && (!now.Erased || p.Check == now.Check)
 	contradicted := p.Offset > now.Next || checked && p.Check != now.Check
-	damaged := p.Offset > now.Start && now.Check == ""
+	damaged := p.Offset > now.Start && now.Check == "" && !now.Erased
 
 	r := Result{Saved: p, Now: now}
 	switch {
@@ -86,7 +87,7 @@ func (p Position) Resume(now State) Result {
 		r.Verdict = Truncated
 	case p.Offset < now.Start:
 		r.Verdict = Trimmed
-	case checked, p.Offset == 0, identified && !otherID && !damaged:
+	case checked, p.Offset == 0, !otherID && (now.Erased || identified && !damaged):
 		r.Verdict = Same
 	}
 	return r
@@ -102,7 +103,11 @@ func (r Result) At() Position {
 	if r.Verdict == Trimmed || r.Diverged() {
 		return Position{Log: r.Now.Log, Offset: r.Now.Start}
 	}
-	return Position{cmp.Or(r.Now.Log, r.Saved.Log), r.Saved.Offset, cmp.Or(r.Now.Check, r.Saved.Check)}
+	at := Position{cmp.Or(r.Now.Log, r.Saved.Log), r.Saved.Offset, r.Now.Check}
+	if at.Check == "" && !r.Now.Erased { // The hash of an erased record could confirm a guess of it.
+		at.Check = r.Saved.Check
+	}
+	return at
 }
 
 // Err returns an [*Error] for the log with this name if the position has diverged, and otherwise nil.

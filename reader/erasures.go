@@ -1,0 +1,112 @@
+package reader
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/store"
+)
+
+// erasureCache holds the list of a log's erasures. The list is read only when a blank line, a mismatch or a differing
+// check needs an explanation.
+type erasureCache struct {
+	list atomic.Pointer[erasure.List] // the list that was read last
+
+	mu   sync.Mutex // serializes the reading, so that an older list never replaces a newer one
+	file store.Info // describes the file of list
+
+	unlisted atomic.Pointer[time.Time] // when a backend's list last failed to explain a blank line
+}
+
+// Erasures returns the current list of the log's erasures, which is nil if there are none. Each call examines the file,
+// and reads it if it has changed. For a single line, [privateLog.Erased] is cheaper.
+func (l *privateLog) Erasures() (*erasure.List, error) {
+	if l.Local().Plain {
+		return nil, nil
+	}
+	c := &l.erasures
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// Every change of the list also changes its size, so a coarse time and a reused inode hide nothing.
+	file, err := l.loc.Join(filename.Erasures).Stat()
+	var list *erasure.List
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		file = store.Info{}
+	case err != nil:
+		return nil, err
+	case file.Version == c.file.Version && file.Size == c.file.Size && file.ModTime.Equal(c.file.ModTime):
+		return c.list.Load(), nil
+	default:
+		if list, err = erasure.Load(l.loc); err != nil {
+			return nil, err
+		}
+	}
+	c.file = file
+	c.list.Store(list)
+	return list, nil
+}
+
+// Erased reports whether line, which was read at offset and has no newline, is an erased record. It does no I/O unless
+// the line is blank and not yet known to be listed, so a scan can call it for every line.
+func (l *privateLog) Erased(offset uint64, line []byte) (bool, error) {
+	if !erasure.IsBlank(line) {
+		return false, nil
+	}
+	c := &l.erasures
+	if c.list.Load().Erased(offset) {
+		return true, nil
+	}
+	// A copy on a backend may have many blank lines and no list. A request for each would take too long.
+	if at := c.unlisted.Load(); at != nil && time.Since(*at) < recheckAfter {
+		return false, nil
+	}
+	list, err := l.Erasures()
+	if list.Erased(offset) || err != nil {
+		return err == nil, err
+	}
+	if l.Remote() != nil {
+		now := time.Now()
+		c.unlisted.Store(&now)
+	}
+	return false, nil
+}
+
+// mayBeErased reports whether line may be an erased record, or one that is being overwritten from either end.
+func mayBeErased(line []byte) bool {
+	return len(line) > 0 && (line[0] == erasure.Blank || line[len(line)-1] == erasure.Blank)
+}
+
+// erasedError returns an error that matches [ErrErased] if line, the record at offset, is erased.
+func (l *Log) erasedError(offset uint64, line []byte) error {
+	if erased, err := (*privateLog)(l).Erased(offset, line); !erased {
+		return err
+	}
+	var details string
+	for _, e := range l.erasures.list.Load().Entries() {
+		_, found := slices.BinarySearchFunc(e.Records, offset, func(r erasure.Range, offset uint64) int {
+			if r.To <= offset {
+				return -1
+			} else if r.From > offset {
+				return 1
+			}
+			return 0
+		})
+		if !found {
+			continue
+		}
+		details = " at " + e.Time.UTC().Format(time.RFC3339)
+		if e.Reason != "" {
+			details += fmt.Sprintf(" (reason: %q)", e.Reason)
+		}
+		break
+	}
+	return fmt.Errorf("%s: offset %d: %w%s", l.displayName(), offset, ErrErased, details)
+}
