@@ -184,6 +184,7 @@ func (d *deadLetters) open() (*partition.Partition, error) {
 	}
 	p, err := partition.Open(d.dir.Path(), &partition.Options{
 		MaxRecordBytes: maxLetter, Override: partition.AllSettings, Mode: mode, Logger: d.opts.Logger, FS: d.opts.FS,
+		Shared: d.dir.Can(store.Segments), // an erasure must be able to roll the active segment
 	})
 	d.p = p
 	return p, err

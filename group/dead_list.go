@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -75,8 +76,8 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		opts.OnMismatch = reader.MismatchIgnore
 	}
 	p, err := partition.OpenReader(d.dir.Path(), &opts)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog) {
-		return true, nil // the writer crashed before the first dead letter
+	if noLetters(err) {
+		return true, nil
 	}
 	if err != nil {
 		return false, err
@@ -93,6 +94,13 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		if err != nil {
 			return false, err
 		}
+		if erasure.IsBlank(rec.Data) {
+			if list, err := erasure.Load(d.dir); err != nil {
+				return false, err
+			} else if list.Erased(rec.Offset) {
+				continue
+			}
+		}
 		l := DeadLetter{Number: rec.Offset, From: number, Path: d.dir.Path()}
 		if err := rec.Decode(&l.Letter); err != nil {
 			return false, fmt.Errorf("%s: dead letter %d: %w", d.dir, rec.Offset, err)
@@ -106,6 +114,12 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		}
 	}
 	return true, nil
+}
+
+// noLetters reports whether err, from opening a dead-letter partition, means that no dead letter was stored. Its
+// writer may have crashed before the first one.
+func noLetters(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog)
 }
 
 // lastLetters reads log, a partition of dead letters, and maps each original record to the offset of its latest dead

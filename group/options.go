@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/reader"
 )
@@ -17,6 +18,8 @@ import (
 // Options configures a group. A nil *Options selects the defaults. [Open] copies
 // the options.
 type Options struct {
+	privateKey //lint:ignore U1000 private.Of uses it
+
 	// Start is the initial offset of a new group. The default is the first retained
 	// record. A registered group resumes at its committed offsets.
 	Start To
@@ -145,6 +148,14 @@ type Options struct {
 	// Deprecated: FS exists for jlq's own tests.
 	FS vfs.FS
 }
+
+type privateKey = private.Key[*privateOptions]
+
+// privateOptions has the functions that only this module calls.
+type privateOptions Options
+
+// Bind implements [private.Of].
+func (*privateOptions) Bind(o *Options) *privateOptions { return (*privateOptions)(o) }
 
 func (o *Options) withDefaults() Options {
 	out := *cmp.Or(o, &Options{})

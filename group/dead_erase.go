@@ -1,0 +1,251 @@
+package group
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"syscall"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+)
+
+// EraseDead erases or masks the copies of records that all groups keep as dead letters of the local partition at
+// path. It returns a count for each dead-letter partition, even if that is zero. It continues with the other groups
+// after an error. It may be repeated, and then finishes an interrupted call.
+//
+// The caller must list the erasure in the partition itself first. From then on, running members keep the listed bytes
+// out of new dead letters.
+func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasure.Letters) (counts []erasure.LetterCount, err error) {
+	opts := (*Options)(o).withDefaults()
+	loc := store.Resolve(opts.FS, path)
+	paths, err := offsets.Locate(loc)
+	if err != nil {
+		return nil, err
+	}
+	if paths.Partition < 0 {
+		return nil, loc.Error("erase", errors.New("dead letters are erased for one partition of a topic at a time"))
+	}
+	names, err := paths.Dead.List()
+	if err != nil {
+		return nil, ifExists(err)
+	}
+	log, err := reader.Open(path, opts.forReader(loc.FS()))
+	if err != nil {
+		return nil, err
+	}
+	id, err := private.Of(log).ID(ctx)
+	if err := errors.Join(err, log.Close()); err != nil {
+		return nil, err
+	}
+	e := letterEraser{Letters: what, log: id, opts: partition.Options{
+		MaxRecordBytes: maxLetter, OnMismatch: reader.MismatchIgnore, FS: opts.FS, Logger: opts.Logger,
+	}}
+	for _, name := range names {
+		dir := paths.DeadDir(name, paths.Partition)
+		if _, err := dir.Stat(); offsets.CheckName(name) != nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+			continue
+		}
+		count := erasure.LetterCount{Group: name, Path: dir.Path()}
+		failed := e.eraseIn(ctx, dir, &count)
+		if errors.Is(failed, partition.ErrLocked) {
+			failed = fmt.Errorf("%w; stop the consumers of that group, and repeat the command", failed)
+		}
+		if failed != nil {
+			err = errors.Join(err, fmt.Errorf("cannot erase in the dead letters of group %s: %w", name, failed))
+		}
+		counts = append(counts, count)
+	}
+	return counts, err
+}
+
+// letterEraser applies one erasure to dead-letter partitions.
+type letterEraser struct {
+	erasure.Letters
+	log  position.ID       // the ID of the partition that the records came from
+	opts partition.Options // for the dead-letter partitions
+}
+
+// eraseIn erases in the dead-letter partition at dir, and adds to count.
+func (e *letterEraser) eraseIn(ctx context.Context, dir store.Location, count *erasure.LetterCount) (err error) {
+	if e.Execute {
+		if err := e.recover(ctx, dir); err != nil {
+			return err
+		}
+	}
+	// During the first pass, a member may deliver a dead letter again and store a new copy of it. The second pass
+	// finds that copy. Members do not copy a dead letter once it is listed.
+	from := uint64(partition.Earliest)
+	for range 2 {
+		entry := erasure.Entry{Time: cmp.Or(e.Time, time.Now().UTC()), Reason: e.Reason}
+		unread := e.scan(ctx, dir, &from, &entry)
+		err = errors.Join(err, unread)
+		if e.Execute && !entry.Empty() {
+			if _, failed := private.Of(&e.opts).Erase(ctx, dir.Path(), entry); failed != nil {
+				return errors.Join(err, failed)
+			}
+		}
+		erased := erasure.Count(entry.Records)
+		count.Erased += erased
+		count.Masked += erasure.Count(entry.Changed()) - erased
+		if !e.Execute || entry.Empty() || unread != nil {
+			break
+		}
+	}
+	return err
+}
+
+// recover makes the dead letters visible whose index entries a power loss has removed, and finishes an interrupted
+// erasure.
+func (e *letterEraser) recover(ctx context.Context, dir store.Location) error {
+	opts, err := private.Of(&e.opts).Inherit(dir.Path())
+	if err != nil {
+		return err
+	}
+	opts.Shared, opts.NoCreate, opts.LockWait = true, true, time.Second
+	p, err := partition.Open(dir.Path(), &opts)
+	if err == nil {
+		err = p.Close()
+	}
+	// A writer that keeps the lock has done the recovery itself.
+	if err != nil && !errors.Is(err, partition.ErrLocked) && !noLetters(err) {
+		return err
+	}
+	list, err := erasure.Load(dir)
+	if err == nil && list.Pending() != nil {
+		_, err = private.Of(&e.opts).Erase(ctx, dir.Path())
+	}
+	return err
+}
+
+// scan adds the changes for the dead letters from the offset *from on to entry, and advances *from. It reads past a
+// dead letter that it cannot judge, and returns the error for the first one.
+func (e *letterEraser) scan(ctx context.Context, dir store.Location, from *uint64, entry *erasure.Entry) (err error) {
+	p, err := partition.OpenReader(dir.Path(), &e.opts)
+	if noLetters(err) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, p.Close()) }()
+	var unread error
+	for rec, err := range p.Records(*from) {
+		if err == nil {
+			err = context.Cause(ctx)
+		}
+		if err != nil {
+			return errors.Join(unread, err)
+		}
+		*from = rec.Offset + 1
+		if jsonl.IsBlank(rec.Data) {
+			continue
+		}
+		masked, whole, err := e.change(rec)
+		switch {
+		case err != nil && unread == nil:
+			unread = fmt.Errorf("dead letter %d: %w; to erase it, run 'jlq erase --execute %s %d'", rec.Offset, err, human.ShellPath(dir.Path()), rec.Offset)
+		case err != nil:
+		case whole:
+			entry.Add(rec.Offset)
+		case masked != nil:
+			entry.Masks = appendMasks(entry.Masks, rec.Offset, rec.Data, masked)
+		}
+	}
+	return unread
+}
+
+// change reports whether the dead letter in rec must be erased whole. Otherwise it may return a masked copy of its line.
+func (e *letterEraser) change(rec reader.Record) (masked []byte, whole bool, err error) {
+	var l Letter
+	if err := rec.Decode(&l); err != nil {
+		return nil, false, err
+	}
+	var source *erasure.List
+	if l.Lost == 0 && mayBeSameLog(position.ID(l.LogID), e.log) {
+		source = e.Source
+	}
+	if source.Erased(l.Offset) {
+		return nil, true, nil
+	}
+	if e.Where != nil && l.Data() != nil {
+		if whole, err = e.Where(l.Data()); whole || err != nil {
+			return nil, whole, err
+		}
+	}
+	if e.Text == nil && !source.Changes(l.Offset, l.Offset+1) {
+		return nil, false, nil
+	}
+
+	masked = bytes.Clone(rec.Data)
+	record := bytes.Clone(l.RecordB64)
+	if l.Record != nil {
+		// The record is the last member. Its masks count the white space around it, which l.Record lacks.
+		_, record, _ = bytes.Cut(masked, []byte(`"record":`))
+		record = bytes.TrimSuffix(record, []byte("}"))
+	}
+	_, reason, _ := bytes.Cut(masked, []byte(`"error":`))
+	if !bytes.HasPrefix(reason, []byte(`"`)) || l.Record != nil && !bytes.Equal(bytes.TrimSpace(record), l.Record) {
+		return nil, false, errors.New("its members are not in the form that a consumer writes")
+	}
+	reason = reason[:jsonl.SkipString(reason, 0)]
+
+	// The error often quotes the record. All of it is masked if the text cannot be found there, because it is unknown
+	// or because the error may quote its escapes.
+	escaped := e.maskText(record)
+	e.maskText(reason)
+	before := bytes.Clone(record)
+	source.Apply(l.Offset, record)
+	unknown := !bytes.Equal(before, record) || e.Text == nil && l.Left
+	if escaped || unknown {
+		copy(reason[1:], bytes.Repeat([]byte{erasure.Asterisk}, len(reason)-2))
+	}
+	// Base64 has no asterisk. The masks of the source can also break a record from before a restore.
+	whole = l.Record == nil && !bytes.Equal(record, l.RecordB64) || unknown && jsonl.CheckStrict(masked, -1) != nil
+	return masked, whole, nil
+}
+
+// maskText overwrites the text in a JSON value, and reports whether an occurrence had an escape.
+func (e *letterEraser) maskText(value []byte) (escaped bool) {
+	if e.Text == nil || len(value) == 0 {
+		return false
+	}
+	for _, m := range e.Text(value) {
+		for i := m.Start; i < m.End; i++ {
+			escaped = escaped || value[i] == '\\'
+			value[i] = erasure.Asterisk
+		}
+	}
+	return escaped
+}
+
+// appendMasks appends the masks that turn line, the record at offset, into masked. Each covers a whole run of
+// asterisks, so that the list does not reveal where the text had some.
+func appendMasks(masks []erasure.Mask, offset uint64, line, masked []byte) []erasure.Mask {
+	for start := 0; start < len(masked); start++ {
+		end := start
+		for end < len(masked) && masked[end] == erasure.Asterisk {
+			end++
+		}
+		if !bytes.Equal(line[start:end], masked[start:end]) {
+			masks = append(masks, erasure.Mask{Offset: offset, Start: start, End: end})
+		}
+		start = end
+	}
+	return masks
+}
+
+// mayBeSameLog reports whether a dead letter with the ID saved can come from the log whose ID is now.
+func mayBeSameLog(saved, now position.ID) bool {
+	return saved == now || saved == "" || now == "" || saved.Provisional() && now.Provisional()
+}

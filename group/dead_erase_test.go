@@ -1,0 +1,98 @@
+package group
+
+import (
+	"bytes"
+	"errors"
+	"regexp"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/erasure"
+)
+
+// records returns the erasure of whole records.
+func records(offsets ...uint64) (e erasure.Entry) {
+	for _, offset := range offsets {
+		e.Add(offset)
+	}
+	return e
+}
+
+// eraseDead applies what to the dead letters of "log", which has one group, and returns how many were erased and masked.
+func eraseDead(t *testing.T, fsys vfs.FS, what erasure.Letters) [2]uint64 {
+	t.Helper()
+	counts, err := private.Of(&Options{FS: fsys}).EraseDead(t.Context(), "log", what)
+	require.NoError(t, err)
+	require.Len(t, counts, 1)
+	return [2]uint64{counts[0].Erased, counts[0].Masked}
+}
+
+func TestEraseWholeLettersBesideAMember(t *testing.T) {
+	bubble(t, 5, Options{}, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		kill(t, m, 0, 1, 3, 4)
+		what := erasure.Letters{
+			Source: erasure.NewList(records(1, 2)),
+			Where:  func(record []byte) (bool, error) { return string(record) == `{"n":4}`, nil },
+		}
+		require.Equal(t, [2]uint64{2, 0}, eraseDead(t, mem, what))
+		require.Len(t, listed(t, g), 4, "a dry run changes nothing")
+		what.Execute = true
+		require.Equal(t, [2]uint64{2, 0}, eraseDead(t, mem, what))
+		require.Zero(t, eraseDead(t, mem, what))
+
+		fill(t, mem, "log", 1)
+		kill(t, m, 5)
+		var left []uint64
+		for _, l := range listed(t, g) {
+			left = append(left, l.Offset)
+		}
+		require.Equal(t, []uint64{0, 3, 5}, left)
+		require.NoError(t, m.Close())
+	})
+}
+
+func TestMaskLetters(t *testing.T) {
+	text := func(value []byte) (masks []erasure.Mask) {
+		for _, at := range regexp.MustCompile(`g|\\u0067`).FindAllIndex(value, -1) {
+			masks = append(masks, erasure.Mask{Start: at[0], End: at[1]})
+		}
+		return masks
+	}
+	source := erasure.NewList(erasure.Entry{Masks: []erasure.Mask{{Offset: 0, Start: 7, End: 8}}})
+	for name, c := range map[string]struct {
+		what   erasure.Letters
+		counts [2]uint64
+		want   []string
+	}{
+		"text": {erasure.Letters{Source: source, Text: text}, [2]uint64{1, 3}, []string{`{"a":"*"} a bu*`, `{"a":"******"} *****`, `{"a":1} a bu*`}},
+		"list": {erasure.Letters{Source: source}, [2]uint64{0, 1}, []string{`{"a":"*"} *****`, `{"a":"\u0067"} a bug`, `"g" no JSON a bug`, `{"a":1} a bug`}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				mem := vfstest.NewMem()
+				fillLines(t, mem, ` {"a":"g"}`, `{"a":"\u0067"}`, `"g" no JSON`, `{"a":1}`)
+				g := open(t, mem, "log", Options{})
+				m := join(t, g)
+				for _, msg := range take(t, m, 4) {
+					msg.Dead(errors.New("a bug"))
+				}
+				require.NoError(t, m.Close())
+				c.what.Execute = true
+				require.Equal(t, c.counts, eraseDead(t, mem, c.what))
+				require.Zero(t, eraseDead(t, mem, c.what))
+				var got []string
+				for _, l := range listed(t, g) {
+					require.Equal(t, "g", l.Group)
+					got = append(got, string(bytes.TrimSpace(l.Data()))+" "+l.Error)
+				}
+				require.Equal(t, c.want, got)
+			})
+		})
+	}
+}

@@ -1,0 +1,25 @@
+package erasure
+
+import "time"
+
+// Letters selects what to erase in the dead letters of one partition. Package group carries it out.
+type Letters struct {
+	// Source holds the erasures of the partition that the records came from. A dry run includes the planned ones.
+	Source *List
+	// Where, if set, selects further dead letters by their record, which the partition may no longer have.
+	Where func(record []byte) (bool, error)
+	// Text, if set, returns the bytes to mask in a JSON value. The offsets of the masks are ignored.
+	Text func(value []byte) []Mask
+
+	Time    time.Time // zero means now
+	Reason  string
+	Execute bool // otherwise the dead letters are only counted
+}
+
+// LetterCount is the outcome of [Letters] for one group.
+type LetterCount struct {
+	Group  string
+	Path   string // the dead-letter partition
+	Erased uint64 // dead letters that become blank lines
+	Masked uint64 // dead letters in which some bytes become asterisks
+}
