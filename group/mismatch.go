@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"slices"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -71,7 +72,7 @@ func withRemedy(err error, path string) error {
 	if !needsRepair(err) {
 		return err
 	}
-	return fmt.Errorf("%w; restore the file from a copy, or accept the change with 'jlq repair %s'", err, human.ShellPath(path))
+	return fmt.Errorf("%w; %s", err, segment.EditAdvice(vfs.OS, path))
 }
 
 // keepNotice remembers a notice about records that may be wrong, until those records are acked or dead-lettered. It is

@@ -35,6 +35,11 @@ func (l *Log) repairAdvice() string {
 	return "run 'jlq repair " + human.ShellPath(l.Local.Path) + "' to preview a repair"
 }
 
+// restoreOrRepair is the advice for damage that a repair without a copy cannot undo.
+func (l *Log) restoreOrRepair() string {
+	return segment.RestoreAdvice(l.Local.Path) + ", or " + l.repairAdvice()
+}
+
 // RebuildAdvice returns the advice for replacing the index of the edited plain file at path.
 func RebuildAdvice(path string) string {
 	return "run 'jlq index " + human.ShellPath(path) + "' to rebuild the index; offsets shift after any inserted or deleted line"

@@ -37,8 +37,8 @@ func badCompressed(p segment.Pair) string {
 // tableAdvice returns the advice for a damaged seek table. A stream decoder does not need the
 // table, but may fail when it reaches it.
 func tableAdvice(p segment.Pair) string {
-	return fmt.Sprintf("restore the file from a copy, or extract its records and then repair the log: mv %s %s && jlq cat --input lines < %[2]s > %s",
-		human.ShellPath(p.Compressed()), human.ShellPath(badCompressed(p)), human.ShellPath(p.Records))
+	return fmt.Sprintf("%s, or extract them and then repair the log: mv %s %s && jlq cat --input lines < %[3]s > %s",
+		segment.RestoreAdvice(filepath.Dir(p.Records)), human.ShellPath(p.Compressed()), human.ShellPath(badCompressed(p)), human.ShellPath(p.Records))
 }
 
 const resavedReason = "an editor or another program saved the file without a seek table at its end"
@@ -76,7 +76,7 @@ func (r *repairer) planTable(p *plan, e *segment.CorruptError) (*segment.Handle,
 // damagedFrames reports every part of h that cannot be decoded. first is the damage that
 // stopped the classifier.
 func (v *verifier) damagedFrames(h *segment.Handle, first *segment.CorruptError) error {
-	advice := "restore the file from a copy, or " + v.repairAdvice()
+	advice := v.restoreOrRepair()
 	if h.Frames == nil {
 		advice = tableAdvice(h.Pair)
 	}

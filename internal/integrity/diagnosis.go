@@ -206,7 +206,7 @@ func (c *classifier) compareEnds() {
 	if missing := c.watermark - c.size; missing > max(0, -a.shift) {
 		f.Kind, f.Path, f.Length = kindMeta, c.h.Records, missing
 		short := fmt.Sprintf("the file ends at position %d but was synced up to %d", c.size, c.watermark)
-		f.advice = "restore the file from a copy, or " + c.repairAdvice()
+		f.advice = c.restoreOrRepair()
 		if zeros {
 			f.Reason = short
 		} else {

@@ -19,7 +19,7 @@ import (
 // maxDamages bounds the memory of a plan.
 const maxDamages = 100_000
 
-var errTooDamaged = errors.New("too many damaged ranges to repair; check that jlq wrote the file with this validation mode, or restore it from a copy")
+var errTooDamaged = errors.New("too many damaged ranges to repair; check that jlq wrote the file with this validation mode, or restore it with 'jlq repair --from COPY'")
 
 // evidence is how the number of records in a damaged range is known.
 type evidence int

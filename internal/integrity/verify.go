@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/record/foreign"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
@@ -152,7 +151,7 @@ func (v *verifier) layoutProblems() (problems []Problem, err error) {
 
 func (v *verifier) missing(base, records uint64, evidence string) Problem {
 	return Problem{Kind: kindSegment, Path: v.Pair(base).Records, Offset: base, Records: records,
-		Reason: fmt.Sprintf("segment %d is missing (%s); restore its .jsonl and .index files", base, evidence)}
+		Reason: fmt.Sprintf("segment %d is missing (%s); %s", base, evidence, segment.RestoreAdvice(v.Local.Path))}
 }
 
 // segments verifies each segment, and that their offsets are contiguous.
@@ -199,7 +198,7 @@ func (v *verifier) segments() error {
 			case pair.Base == want, pair.Base == v.byIndex:
 			case pair.Base < want:
 				v.report(Problem{Kind: kindSegment, Path: pair.Records, Offset: pair.Base, Records: want - pair.Base,
-					Reason: fmt.Sprintf("the segment starts at offset %d instead of %d: lines were added to the previous segment, so these offsets are used twice", pair.Base, want)})
+					Reason: fmt.Sprintf("the segment starts at offset %d instead of %d: lines were added to the previous segment, so these offsets are used twice; %s", pair.Base, want, v.restoreOrRepair())})
 			case !slices.Contains(v.orphans, orphan{want, pair.Base - want}):
 				v.report(v.missing(want, pair.Base-want, fmt.Sprintf("the next segment starts at offset %d%s", pair.Base, alternative)))
 			}
@@ -287,7 +286,7 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 	}
 	for _, b := range c.changedRanges(reported) {
 		v.report(Problem{Kind: kindChecksum, Path: h.Path(), Offset: h.Base + b.First, Records: b.Next - b.First, Position: b.Start, Length: b.Len(),
-			Reason: segment.ErrChecksum.Error() + "; restore the file from a copy, or accept the change with 'jlq repair " + human.ShellPath(v.Local.Path) + "'"})
+			Reason: segment.ErrChecksum.Error() + "; " + segment.EditAdvice(v.FS, v.Local.Path)})
 	}
 	return nil
 }

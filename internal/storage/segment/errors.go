@@ -130,7 +130,7 @@ type SegmentAwayError struct {
 
 // Error implements error.
 func (e *SegmentAwayError) Error() string {
-	return fmt.Sprintf("%s: segment %d is missing; restore its .jsonl and .index files", e.Path, e.Base)
+	return fmt.Sprintf("%s: segment %d is missing; %s", e.Path, e.Base, RestoreAdvice(filepath.Dir(e.Path)))
 }
 
 // ErrRecreated reports a log or topic that is not the one that was opened. It matches [ErrReplaced].

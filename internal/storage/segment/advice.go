@@ -1,0 +1,31 @@
+package segment
+
+import (
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/vfs"
+)
+
+// RestoreAdvice says how to get the original records of the partition in dir back.
+func RestoreAdvice(dir string) string {
+	return "restore the records with 'jlq repair --from COPY " + human.ShellPath(dir) + "'"
+}
+
+// EditAdvice says how to go on after records of the partition in dir were changed.
+func EditAdvice(fsys vfs.FS, dir string) string {
+	if IsAudited(fsys, dir) {
+		return AuditAdvice(dir)
+	}
+	return RestoreAdvice(dir) + ", or accept the change with 'jlq repair " + human.ShellPath(dir) + "'"
+}
+
+// AuditAdvice is [EditAdvice] for an audit log, in which no repair can accept a change.
+func AuditAdvice(dir string) string {
+	return RestoreAdvice(dir) + "; without a copy, an audit log fails verification until a signed trim drops the changed records, " +
+		"and --on-mismatch warn reads them"
+}
+
+// IsAudited reports whether dir is known to hold an audit log. It only selects advice, so it ignores errors.
+func IsAudited(fsys vfs.FS, dir string) bool {
+	meta, _, err := ReadMeta(fsys, dir)
+	return err == nil && meta.Audit
+}
