@@ -113,12 +113,16 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 	a, next, report, err := segment.Recover(o.opts.FS, o.local.Path, chain, segment.RecoverOptions{
 		Meta: meta, Mode: mode, MaxLine: limit, Perm: o.opts.Mode.Perm(),
 		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
-		Intent: journal.Intent(), Void: journal.Abort,
+		Intent: journal.Intent(), Void: journal.Abort, Erased: o.listedAsErased(),
 	})
 	if err != nil {
 		return recovered{}, errors.Join(err, journal.Close())
 	}
 	if err := o.journal.settleAndClose(next); err != nil {
+		return recovered{}, errors.Join(err, a.Close())
+	}
+
+	if err := o.refuseErasedOffsets(next); err != nil {
 		return recovered{}, errors.Join(err, a.Close())
 	}
 

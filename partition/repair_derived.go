@@ -68,13 +68,19 @@ func repairGroups(t *target, next uint64, execute bool, report *RepairReport) er
 	return err
 }
 
+// hasSearchIndex reports whether any segment has a search index.
+func (t *target) hasSearchIndex() (bool, error) {
+	if t.opts.FS != vfs.OS { // queries use a search index only on the real file system
+		return false, nil
+	}
+	names, err := t.opts.FS.List(t.local.Path)
+	return slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }), err
+}
+
 // repairSearch adds the stale or damaged files of the search index to report, and rebuilds them if
 // execute is set.
 func repairSearch(ctx context.Context, t *target, execute bool, report *RepairReport) (err error) {
-	if t.opts.FS != vfs.OS { // queries use a search index only on the real file system
-		return nil
-	}
-	if names, err := t.opts.FS.List(t.local.Path); err != nil || !slices.ContainsFunc(names, func(name string) bool { return filename.Classify(name).Kind == filename.Search }) {
+	if searchable, err := t.hasSearchIndex(); !searchable {
 		return err
 	}
 	log, err := reader.Open(t.local.Path, t.opts.reader())

@@ -33,5 +33,10 @@ func (l *privateLog) HasBatch(ctx context.Context, e batches.Entry) (found, trim
 		}
 		sum.Add(record.Data)
 	}
-	return sum.Sum() == e.Sum, false, nil
+	if sum.Sum() == e.Sum {
+		return true, false, nil
+	}
+	// An erasure changes the sum. The batch still counts, or repeating it would bring the erased record back.
+	erasures, err := l.Erasures()
+	return erasures.Changes(e.First, e.Next()), false, err
 }

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 
 	"example.com/jlq/index"
@@ -34,6 +35,9 @@ type Options struct {
 
 	// Verify also compares the existing blocks with the records, as [Check] does.
 	Verify bool
+
+	// Only, if not nil, selects the segments to update by their base offsets.
+	Only func(base uint64) bool
 
 	// Workers limits the goroutines that index blocks. 0 means GOMAXPROCS, up to 4.
 	Workers int
@@ -80,6 +84,9 @@ func Update(ctx context.Context, log *reader.Log, opts *Options) (Report, error)
 	files, err := filesOf(u.FS, log)
 	if err != nil {
 		return Report{}, err
+	}
+	if u.Only != nil {
+		files = slices.DeleteFunc(files, func(f recordsFile) bool { return !u.Only(f.Base) })
 	}
 	sizes := make([]int64, len(files))
 	for i := 0; i < len(files) && u.Progress != nil; i++ {

@@ -135,6 +135,7 @@ var table = []row{
 	{false, Batches, isTemp, Other, OfPartition, Transient, 0, beforePartition},
 	{false, Erasures, nil, Other, OfPartition, Metadata, 0, reserved | beforePartition},
 	{false, Erasures, isTemp, Other, OfPartition, Transient, 0, beforePartition},
+	{false, Erasures + BadExt, nil, Other, OfPartition, Salvaged, 0, beforePartition},
 	{false, Erasures + LockExt, nil, Other, OfPartition, Transient, 0, beforePartition},
 	{false, DirLock, nil, Other, OfPartition, Transient, 0, beforePartition},
 

@@ -10,7 +10,7 @@
 // repeated for each segment:
 //
 //	a crash before this step        leaves
-//	1 roll, and sign                the records; maybe a new segment, or a signed erasure that is not used yet
+//	1 roll, sign, check the blocks  the records; maybe a new segment, or a signed erasure that is not used yet
 //	2 list the entry as pending     the same
 //	3 discard the search index      a pending entry; its records are still readable
 //	4 write and sync the checksums  the same, without a search index
@@ -18,6 +18,9 @@
 //	6 discard the search index      new checksums, and lines that are old, new or a mix; readers do the same
 //	7 list the entry as finished    erased records
 //
-// The next erasure or repair finishes a pending entry. The checksums are written before the records,
-// and only after the old records have matched the old ones. Damage can therefore never get a valid checksum.
+// The checksums are written before the records, and only after the old records have matched the old ones.
+// Damage can therefore never get a valid checksum.
+//
+// The next erasure or repair finishes a pending entry. An erasure does that before it lists another, because the
+// checksums of step 4 would match neither the old records nor those with both entries applied.
 package erasure

@@ -1,13 +1,17 @@
 package erasure
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
@@ -26,8 +30,33 @@ var ErrTooMany = fmt.Errorf("a partition can list only %d separate erased ranges
 
 // document is the content of the file.
 type document struct {
-	Format  int     `json:"format"`
-	Entries []Entry `json:"erasures"`
+	Format int    `json:"format"`
+	End    uint64 `json:"end"` // [List.End]; it precedes the entries, so that [Exceeds] need not read them
+	// CRC is the checksum of the compact form of Entries, or nil. Without it, one changed digit would have a repair
+	// erase another record.
+	CRC     *uint32         `json:"crc"`
+	Entries json.RawMessage `json:"erasures"`
+}
+
+// Exceeds reports whether the list of the local partition at dir names an offset from next on. It usually reads only
+// the start of the file. Its errors are those of [Load].
+func Exceeds(dir store.Location, next uint64) (bool, error) {
+	f, _, err := vfs.OpenRegular(dir.FS(), dir.Join(filename.Erasures).Path())
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	head, err := io.ReadAll(io.NewSectionReader(f, 0, 64))
+	if err := errors.Join(err, f.Close()); err != nil {
+		return false, err
+	}
+	var end uint64
+	if _, err := fmt.Sscanf(string(head), `{"format":1,"end":%d,`, &end); err == nil && end <= next {
+		return false, nil
+	}
+	list, err := Load(dir)
+	return list.End() > next, err
 }
 
 // Load reads the list of the partition at dir. It returns nil if nothing was erased. An invalid file gives a
@@ -58,12 +87,31 @@ func Parse(data []byte) (*List, error) {
 	if err := json.Unmarshal(data, &d); err != nil {
 		return nil, err
 	}
-	for i, e := range d.Entries {
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, d.Entries); err != nil {
+		return nil, errors.New(`the key "erasures" is missing`)
+	}
+	if d.CRC != nil && *d.CRC != checksum.Update(0, compact.Bytes()) {
+		return nil, errors.New("the erasures do not match their checksum")
+	}
+	var entries []Entry
+	if err := json.Unmarshal(d.Entries, &entries); err != nil {
+		return nil, err
+	}
+	if err := Check(entries); err != nil {
+		return nil, err
+	}
+	return NewList(entries...), nil
+}
+
+// Check returns an error unless the ranges and masks of each entry are valid.
+func Check(entries []Entry) error {
+	for i, e := range entries {
 		if !e.ordered() {
-			return nil, fmt.Errorf("the ranges of erasure %d are empty or out of order", i+1)
+			return fmt.Errorf("the ranges of erasure %d are empty or out of order", i+1)
 		}
 	}
-	return NewList(d.Entries...), nil
+	return nil
 }
 
 // ordered reports whether the ranges and masks of e are ascending, disjoint and not empty.
@@ -77,7 +125,7 @@ func (e *Entry) ordered() bool {
 	}
 	var last Mask
 	for _, m := range e.Masks {
-		if m.Offset < last.Offset || m.Offset == last.Offset && m.Start < last.End || m.End <= m.Start {
+		if m.Offset < last.Offset || m.Offset == last.Offset && m.Start < last.End || m.Start < 0 || m.End <= m.Start || m.Offset > segment.MaxOffset {
 			return false
 		}
 		last = m
@@ -87,13 +135,19 @@ func (e *Entry) ordered() bool {
 
 // Encode returns the content of the list's file. The error is [ErrTooMany] if [Load] would refuse it.
 func (l *List) Encode() ([]byte, error) {
-	d := document{Format: format, Entries: append([]Entry{}, l.Entries()...)}
-	items := 0
-	for _, e := range d.Entries {
+	entries, items := append([]Entry{}, l.Entries()...), 0
+	for _, e := range entries {
 		items += len(e.Records) + len(e.Masks)
 	}
-	data, err := json.Marshal(d)
-	if err == nil && (items > MaxItems || len(data) >= maxFileBytes) {
+	if items > MaxItems {
+		return nil, ErrTooMany
+	}
+	raw, err := json.Marshal(entries)
+	if err != nil {
+		return nil, err
+	}
+	data, err := json.Marshal(document{Format: format, End: l.End(), CRC: new(checksum.Update(0, raw)), Entries: raw})
+	if err == nil && len(data) >= maxFileBytes {
 		err = ErrTooMany
 	}
 	return append(data, '\n'), err

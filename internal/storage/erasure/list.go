@@ -147,7 +147,7 @@ func (l *List) Apply(first uint64, lines []byte) {
 		record := bytes.TrimSuffix(line, []byte("\n"))
 		if l.Erased(offset) {
 			fill(record, Blank)
-		} else {
+		} else if !IsBlank(record) { // A repair has replaced a masked record that was lost.
 			for _, m := range masksWithin(l.all.Masks, offset, offset+1) {
 				fill(record[min(m.Start, len(record)):min(m.End, len(record))], Asterisk)
 			}

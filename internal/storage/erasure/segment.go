@@ -16,42 +16,77 @@ import (
 // checksum blocks of the listed records, unless the segment is compressed. It may be repeated after any failure.
 // If one of those blocks is damaged, it changes nothing and returns a [*segment.CorruptError].
 func (l *List) ApplyTo(r *segment.Rewrite) error {
-	h := r.Segment
-	sums, err := checksum.ReadAll(r.FS, h.Checksums())
+	c, err := l.plan(r)
 	if err != nil {
 		return err
 	}
-	if h.Idx == nil {
-		return &segment.CorruptError{Path: h.Index, Offset: h.Base, Err: errors.New("the index is missing")}
-	}
-	listed := l.Within(h.Base, h.Base+index.Count(h.IdxInfo.Size))
+	return r.Apply(c.splices, c.renewed)
+}
 
-	// Check each affected run of lines, and compute its new checksum.
-	var splices []segment.Splice
-	var renewed checksum.Blocks
+// Try returns the damage that would make [List.ApplyTo] fail, and otherwise reports whether that would change any
+// byte of the records. It changes nothing.
+func (l *List) Try(r *segment.Rewrite) (changes bool, err error) {
+	c, err := l.plan(r)
+	if h := r.Segment; err == nil && h.IsCompressed && c.differs {
+		_, err = io.Copy(io.Discard, io.NewSectionReader(segment.Stepped(h.Rec, r.Step), 0, h.RecInfo.Size))
+	}
+	return c.differs, err
+}
+
+// change is the effect of a list on one segment.
+type change struct {
+	splices []segment.Splice
+	renewed checksum.Blocks
+	differs bool // some listed bytes are not overwritten yet
+}
+
+// plan checks each affected run of lines, and computes its new checksum.
+func (l *List) plan(r *segment.Rewrite) (c change, err error) {
+	h := r.Segment
+	sums, err := checksum.ReadAll(r.FS, h.Checksums())
+	if err != nil {
+		return c, err
+	}
+	if h.Idx == nil {
+		return c, &segment.CorruptError{Path: h.Index, Offset: h.Base, Err: errors.New("the index is missing")}
+	}
+	// After a line was inserted or deleted among lines of equal length, only the size shows that the index is wrong.
+	count := index.Count(h.IdxInfo.Size)
+	if end, err := index.Entry(h.Idx, count); err != nil && count > 0 {
+		return c, err
+	} else if end != h.RecInfo.Size {
+		if _, err := h.Rec.ReadAt(make([]byte, 1), 0); err != nil && err != io.EOF {
+			return c, err // a damaged seek table explains the size
+		}
+		return c, &segment.CorruptError{Path: h.Path(), Offset: h.Base, Records: count, End: h.RecInfo.Size, Err: segment.ErrIndexMismatch}
+	}
+	listed := l.Within(h.Base, h.Base+count)
 	next := uint64(0) // the first record of the segment that is in no splice yet
 	for _, changed := range listed.Changed() {
 		for next = max(next, changed.From-h.Base); next < changed.To-h.Base; {
 			b, summed, err := blockAt(h, sums, next, changed.To-h.Base)
+			if err == nil {
+				err = r.Step(0)
+			}
 			if err != nil {
-				return err
+				return c, err
 			}
-			var after checksum.Block
-			erased := func() (lines []byte, err error) {
-				lines, after, err = l.erasedLines(h, b, summed)
-				return lines, err
+			_, after, differs, err := l.erasedLines(h, b, summed)
+			if err != nil {
+				return c, err
 			}
-			if _, err := erased(); err != nil {
-				return err
-			}
+			c.differs = c.differs || differs
 			if summed {
-				renewed = append(renewed, after)
+				c.renewed = append(c.renewed, after)
 			}
-			splices = append(splices, segment.Splice{Start: b.Start, End: b.End, Size: b.Len(), Bytes: erased})
+			c.splices = append(c.splices, segment.Splice{Start: b.Start, End: b.End, Size: b.Len(), Bytes: func() ([]byte, error) {
+				lines, _, _, err := l.erasedLines(h, b, summed)
+				return lines, err
+			}})
 			next = b.Next
 		}
 	}
-	return r.Apply(splices, renewed)
+	return c, nil
 }
 
 // blockAt returns the checksum block that holds record k of the segment, and reports whether there is one. Otherwise
@@ -77,31 +112,32 @@ func blockAt(h *segment.Handle, sums checksum.Blocks, k, end uint64) (b checksum
 	return b, false, nil
 }
 
-// erasedLines returns the lines of b with the list applied, and their checksum. If summed is set, b's checksum must
-// match the lines before or after that, because an interrupted erasure may have renewed it already.
-func (l *List) erasedLines(h *segment.Handle, b checksum.Block, summed bool) ([]byte, checksum.Block, error) {
+// erasedLines returns the lines of b with the list applied, their checksum, and whether the file differs from them.
+// If summed is set, b's checksum must match the lines before or after that, because an interrupted erasure may have
+// renewed it already.
+func (l *List) erasedLines(h *segment.Handle, b checksum.Block, summed bool) (lines []byte, after checksum.Block, differs bool, err error) {
 	first, records := h.Base+b.First, b.Next-b.First
 	damage := &segment.CorruptError{Path: h.Path(), Offset: first, Records: records, Position: b.Start, End: b.End, Err: segment.ErrIndexMismatch}
 	if b.Len() <= 0 || b.End > h.RecInfo.Size {
-		return nil, b, damage
+		return nil, b, false, damage
 	}
 	// Read the byte before the lines too, to check that they start a line.
 	lead := min(b.Start, 1)
 	buf := make([]byte, lead+b.Len())
 	if _, err := io.ReadFull(io.NewSectionReader(h.Rec, b.Start-lead, int64(len(buf))), buf); err != nil {
-		return nil, b, err
+		return nil, b, false, err
 	}
-	lines := buf[lead:]
+	lines = buf[lead:]
 	if !slices.Contains(buf[:lead], '\n') && lead > 0 || !bytes.HasSuffix(lines, []byte("\n")) || uint64(bytes.Count(lines, []byte("\n"))) != records {
-		return nil, b, damage
+		return nil, b, false, damage
 	}
-	matched := b.Matches(lines)
+	before := bytes.Clone(lines)
 	l.Apply(first, lines)
-	if summed && !matched && !b.Matches(lines) {
+	if summed && !b.Matches(before) && !b.Matches(lines) {
 		damage.Err = segment.ErrChecksum
-		return nil, b, damage
+		return nil, b, false, damage
 	}
 	b.CRC = checksum.Update(0, lines)
 	b.JSON = b.JSON && len(rangesWithin(l.all.Records, first, first+records)) == 0 // a blank line is not JSON
-	return lines, b, nil
+	return lines, b, !bytes.Equal(before, lines), nil
 }

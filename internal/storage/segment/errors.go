@@ -66,7 +66,7 @@ func (e *CorruptError) Error() string {
 		return fmt.Sprintf("%s: offset %d: %v", e.Path, e.Offset, e.Err)
 	}
 	// These are metadata files, so the error has no offset.
-	if name := filepath.Base(e.Path); name == filename.Partition || name == filename.Catalog {
+	if name := filepath.Base(e.Path); name == filename.Partition || name == filename.Catalog || name == filename.Erasures {
 		return fmt.Sprintf("%s: corrupt: %v", e.Path, e.Err)
 	}
 	if e.Position < 0 && e.Records > 1 { // Only local files have positions.

@@ -24,6 +24,10 @@ type RecoverOptions struct {
 	MaxLine int                // the size limit of a record, in bytes
 	Perm    fs.FileMode        // the permission of new files; 0 means that of the log's files
 
+	// Erased, if not nil, reports whether the record at offset is listed as erased or masked, and so need not be valid.
+	// Recovery meets such a record if partition.json is older than the erasure.
+	Erased func(offset uint64) (bool, error)
+
 	Intent Intent // the atomic append that was in flight; zero if there was none
 	// Void durably clears Intent in the batch journal, the file that describes atomic appends.
 	Void func() error
@@ -168,7 +172,7 @@ func (r *recovery) survey() error {
 		return err
 	}
 	defer rec.Close()
-	s := surveyor{pair: r.pair, rec: rec, meta: r.opts.Meta, strict: r.opts.Strict, limit: r.opts.MaxLine, intent: r.opts.Intent}
+	s := surveyor{pair: r.pair, rec: rec, meta: r.opts.Meta, strict: r.opts.Strict, erased: r.opts.Erased, limit: r.opts.MaxLine, intent: r.opts.Intent}
 	s.recSize, r.rec = recInfo.Size, recInfo
 	idx, idxInfo, err := openAppend(r.fsys, r.pair.Index)
 	switch {

@@ -61,6 +61,7 @@ type surveyor struct {
 	idx    io.ReaderAt
 	meta   *Meta // nil if partition.json is missing
 	strict func([]byte) error
+	erased func(offset uint64) (bool, error) // may be nil
 	limit  int
 	intent Intent
 	match  indexMatch
@@ -223,7 +224,15 @@ func (s *surveyor) scan() error {
 			return err
 		}
 		if bad := s.checkLine(l); bad != nil {
-			return s.stop(l, bad)
+			erased := false
+			if s.erased != nil && l.Whole && !l.NUL() && bad != errUnfinished {
+				erased, err = s.erased(s.pair.Base + s.end.n)
+			}
+			if err != nil {
+				return err
+			} else if !erased {
+				return s.stop(l, bad)
+			}
 		}
 		s.end = lineEnd{s.end.n + 1, l.End}
 		if err := s.checkCount(&l); err != nil {

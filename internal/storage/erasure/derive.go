@@ -1,0 +1,88 @@
+package erasure
+
+import "slices"
+
+// This file derives new entries and lists from existing ones.
+
+// End returns the offset after the last listed record, or 0 for an empty list.
+func (l *List) End() (end uint64) {
+	if l == nil {
+		return 0
+	}
+	if n := len(l.all.Records); n > 0 {
+		end = l.all.Records[n-1].To
+	}
+	if n := len(l.all.Masks); n > 0 {
+		end = max(end, l.all.Masks[n-1].Offset+1)
+	}
+	return end
+}
+
+// Clip returns the part of l that concerns the offsets [from, to).
+func (l *List) Clip(from, to uint64) *List {
+	entries := l.Entries()
+	for i, e := range entries {
+		entries[i] = e.Within(from, to)
+	}
+	return NewList(entries...)
+}
+
+// Unlisted returns the part of e that l does not list yet.
+func (l *List) Unlisted(e Entry) Entry {
+	if l == nil {
+		return e
+	}
+	records := e.Records
+	e.Records = nil
+	for _, r := range records {
+		for _, listed := range rangesWithin(l.all.Records, r.From, r.To) {
+			if r.From < listed.From {
+				e.Records = append(e.Records, Range{r.From, listed.From})
+			}
+			r.From = listed.To
+		}
+		if r.From < r.To {
+			e.Records = append(e.Records, r)
+		}
+	}
+	e.Masks = slices.DeleteFunc(slices.Clone(e.Masks), func(m Mask) bool {
+		covers := func(listed Mask) bool { return listed.Start <= m.Start && m.End <= listed.End }
+		return l.Erased(m.Offset) || slices.ContainsFunc(masksWithin(l.all.Masks, m.Offset, m.Offset+1), covers)
+	})
+	return e
+}
+
+// Finished returns l as it is once its pending entries are applied. They keep only what no finished entry lists, so
+// that erasing a record again does not grow the list.
+func (l *List) Finished() *List {
+	done := NewList(slices.DeleteFunc(l.Entries(), func(e Entry) bool { return e.Pending })...)
+	entries := l.Entries()
+	for i, e := range entries {
+		if e.Pending {
+			e.Pending = false
+			entries[i] = done.Unlisted(e)
+		}
+	}
+	return NewList(entries...)
+}
+
+// Moved returns e with each of its offsets in [from, to) replaced by the result of move, or omitted if move reports
+// false. move must keep the offsets in order.
+func (e Entry) Moved(from, to uint64, move func(offset uint64) (uint64, bool)) Entry {
+	moved, inside, after := e.Within(0, from), e.Within(from, to), e.Within(to, ^uint64(0))
+	for _, r := range inside.Records {
+		for offset := r.From; offset < r.To; offset++ {
+			if now, ok := move(offset); ok {
+				moved.Add(now)
+			}
+		}
+	}
+	for _, m := range inside.Masks {
+		if now, ok := move(m.Offset); ok {
+			moved.Masks = append(moved.Masks, Mask{now, m.Start, m.End})
+		}
+	}
+	moved.Records = merge(append(moved.Records, after.Records...))
+	moved.Masks = append(moved.Masks, after.Masks...)
+	return moved
+}
