@@ -62,6 +62,8 @@ func (a *app) connect(cmd *cobra.Command, args []string) (err error) {
 		return nil
 	case name == "grep" && !cmd.Flags().Changed("regexp") && !cmd.Flags().Changed("file"):
 		args = args[1:] // the pattern may be a URL
+	case name == "erase" && store.IsURL(args[0]):
+		return &usageError{errors.New("erase works only on local files, because a cluster or an object store cannot change a stored record"), eraseElsewhere}
 	case name == "append" && slices.ContainsFunc(args[1:], store.IsURL):
 		return &usageError{errors.New("append: a FILE cannot be a URL"), "use 'jlq mirror URL LOG', or 'jlq cat URL | jlq append LOG'"}
 	}

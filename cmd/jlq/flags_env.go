@@ -112,6 +112,10 @@ func variableNames(cmd *cobra.Command, flag string) []string {
 	if cmd.Name() == "trim" && flag == "signing-key" {
 		return nil
 	}
+	// Every other flag of erase selects or authorizes a change that cannot be undone.
+	if cmd.Name() == "erase" && flag != "json" {
+		return nil
+	}
 	path := strings.TrimPrefix(cmd.CommandPath(), cmd.Root().Name())
 	names := []string{variableName(path + " " + flag)}
 	if hasSharedVariable(cmd, flag) {

@@ -48,7 +48,7 @@ corrupt records, 5 index mismatch, 6 locked or timed out (see 'jlq help exit-cod
 // root builds the whole command tree.
 func (a *app) root() *cobra.Command {
 	return a.rootWith(a.appendCmd(), a.getCmd(), a.catCmd(), a.filterCmd(), a.grepCmd(), a.headCmd(), a.tailCmd(), a.sampleCmd(), a.countCmd(),
-		a.browseCmd(), a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.deleteCmd(), a.compressCmd(), a.verifyCmd(), a.repairCmd(),
+		a.browseCmd(), a.viewCmd(), a.seekCmd(), a.statCmd(), a.indexCmd(), a.configCmd(), a.rollCmd(), a.trimCmd(), a.eraseCmd(), a.deleteCmd(), a.compressCmd(), a.verifyCmd(), a.repairCmd(),
 		a.importCmd(), a.mirrorCmd(), a.benchCmd(), a.topicCmd(), a.auditCmd(),
 		a.consumeCmd(), a.groupCmd(), a.deadCmd(), a.serveCmd(), a.completionCmd(), a.manCmd(), a.versionCmd())
 }

@@ -29,7 +29,7 @@ var layers = [][]string{
 	{"server"},
 	{"internal/service"},
 	{"bucket", "cluster", "mirror"},
-	{"audit", "query"},
+	{"audit", "erase", "query"},
 	{"queue", "group", "topic", "logsink"},
 	{"partition"},
 	{"internal/archive", "internal/integrity"},

@@ -27,7 +27,7 @@ var (
 		{"Reading", "browse get cat head tail filter grep view seek sample count stat"},
 		{"Writing", "append import mirror roll topic"},
 		{"Consuming and serving", "consume group dead serve"},
-		{"Maintenance", "index config compress trim delete"},
+		{"Maintenance", "index config compress trim erase delete"},
 		{"Integrity", "verify repair audit"},
 		{"Other", ""},
 	}

@@ -143,6 +143,14 @@ func summaries() map[string]summary {
 			{"force", "also delete unconsumed records, dead letters or a damaged log"},
 			json,
 		}},
+		"jlq erase": {"A record becomes a blank line, and a text becomes asterisks. Offsets stay.", []commonFlag{
+			{"where", "erase the records that match, such as '.user == 17'"},
+			{"text", "replace STRING by asterisks, however it is escaped"},
+			{"text-file", "read that text from FILE, or - for stdin"},
+			{"reason", "store TEXT as the reason"},
+			{"execute", "change the log, which cannot be undone"},
+			json,
+		}},
 		"jlq filter": {logNote + `
 EXPR tests fields, and joins the tests with && || ! and parentheses:
 

@@ -1,0 +1,239 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/erase"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
+)
+
+const eraseLong = `erase removes records, or a text such as a password, from a local partition or topic. By
+default it is a dry run that shows the offsets. --execute changes the log, which cannot be
+undone. Offsets and byte positions stay, so groups, cursors and running readers continue.
+
+With OFFSETs or --where, each record becomes a blank line of the same length. An OFFSET is
+as in 'jlq get': N, -N, @TIME or a range, and in a topic a record ID such as orders-0@42.
+Consumers and queries that parse records omit erased ones, and get reports them.
+
+With --text or --text-file, each occurrence in a JSON string or key becomes as many * as it
+had bytes, however it is escaped, and the record stays valid. Case matters. In a line that
+is not JSON, every occurrence is masked. One outside a string, such as a number, cannot be,
+so erase lists those records for you to erase whole. Prefer --text-file, because other users
+and the shell's history can see arguments. One final newline of the file is ignored.
+
+The log remembers the offsets, the time and --reason, but never the text or the filter. These
+flags read no environment variable. After Ctrl-C or a crash, run the command again to finish.
+
+erase also changes dead letters and quarantine files, and discards the search index of each
+changed segment. It removes that segment's BASE.zst.bad, and any leftover BASE.tmp. It names
+what it finds but cannot reach, such as an editor's backup or a mirror. An existing mirror
+keeps the records until you run 'jlq mirror --erasures'. Freed disk blocks, snapshots and what
+consumers have read are out of reach. Hashes of a record remain in an audit log, in saved
+positions and with idempotency keys, and can confirm a guess of the record.
+
+Writers can keep running. To reach the active segment, erase seals it. Only a writer with
+--shared allows that. Beside any other, erase changes the sealed segments and lists the rest.
+
+An audit log needs --signing-key, and allows only whole records. Its checkpoints and the proofs
+of other records stay valid. A log on a cluster, in object storage or in a plain file is refused.
+
+--json prints one object with the keys log, executed, partitions and, if there are any, unreached.
+
+The exit code is 0 also if the OFFSETs were erased before, or if only earlier work was left. It
+is 1 if nothing matches, as when --where or --text is repeated, or if an OFFSET does not exist.
+It is 4 for damage, or if a record cannot be tested or masked, and 6 if a writer holds the lock.`
+
+// eraseCommand holds the flags of 'jlq erase'.
+type eraseCommand struct {
+	*app
+	opts         erase.Options
+	where        whereFlag
+	texts, files []string // a repeated flag is refused, because a text that is ignored would stay in the log
+	key          signingKeyFlag
+	json         bool
+}
+
+func (a *app) eraseCmd() *cobra.Command {
+	c := &eraseCommand{app: a}
+	cmd := &cobra.Command{
+		Use:        "erase LOG [OFFSET…]",
+		SuggestFor: []string{"redact", "mask", "scrub", "forget"},
+		Short:      "erase records or a text (dry run unless --execute is given)",
+		Long:       eraseLong,
+		Example: `  jlq erase orders 184467
+  jlq erase --execute --reason 'ticket 4711' orders orders-0@42
+  jlq erase --where '.customer == "c-17"' --execute orders
+  jlq erase --text hunter2 orders
+  printf %s "$LEAKED_TOKEN" | jlq erase --text-file - --execute orders`,
+		Args: wantArgs(1, -1, "a LOG"),
+		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd, args[0], args[1:]) },
+	}
+	f := cmd.Flags()
+	f.StringArrayVar(&c.where.Exprs, "where", nil, "erase the records that match `EXPR` (see 'jlq help filter'); if repeated, all must match")
+	f.StringArrayVar(&c.texts, "text", nil, "replace `STRING` by asterisks")
+	f.StringArrayVar(&c.files, "text-file", nil, "replace the text in `FILE` by asterisks; - is stdin")
+	f.StringVar(&c.opts.Reason, "reason", "", "store `TEXT` as the reason for the erasure")
+	c.key.add(cmd)
+	cmd.Flag("signing-key").Usage = "sign the erasure in an audit log with the secret key in `FILE`"
+	addTimeFlags(cmd)
+	f.BoolVar(&c.opts.Execute, "execute", false, "change the log instead of showing a dry run")
+	f.BoolVar(&c.json, "json", false, "print one JSON object")
+	f.BoolVar(&c.opts.AllowNetwork, "allow-network", false, networkUsage)
+	return cmd
+}
+
+func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error {
+	if err := turned(cmd, "OFFSET", path, args); err != nil {
+		return err
+	}
+	what, err := c.selection(cmd, path, args)
+	if err != nil {
+		return err
+	}
+	c.opts.SigningKey, err = c.key.load(c.app)
+	if err != nil {
+		return err
+	}
+	bar := c.ui.Progress("search " + path)
+	c.opts.Times, c.opts.Logger, c.opts.Progress = timeSearchOf(cmd), c.logger(), bar.Set
+	report, err := erase.Run(cmd.Context(), path, what, &c.opts)
+	bar.Finish()
+	if err != nil && report.Partitions == nil {
+		return eraseError(path, err)
+	}
+	if err := c.print(path, report); err != nil {
+		return err
+	}
+	switch {
+	case err != nil:
+		return eraseError(path, err)
+	case !report.Found():
+		return missing("%s: nothing to erase: no record matches", path)
+	case !c.opts.Execute:
+		c.report("%s: this was a dry run; add --execute to apply", path)
+	}
+	return nil
+}
+
+// selection converts the flags and the OFFSET arguments.
+func (c *eraseCommand) selection(cmd *cobra.Command, path string, args []string) (what erase.Selection, err error) {
+	switch forms := min(len(args), 1) + min(len(c.where.Exprs), 1) + len(c.texts) + len(c.files); {
+	case forms == 0:
+		return what, badUsage(cmd, "select what to erase with an OFFSET, --where, --text or --text-file")
+	case forms > 1:
+		return what, badUsage(cmd, "give either OFFSETs, --where, one --text or one --text-file")
+	case len(c.where.Exprs) > 0:
+		for _, expr := range c.where.Exprs {
+			if strings.TrimSpace(expr) == "" {
+				return what, badUsage(cmd, "--where is empty")
+			}
+		}
+		what.Where, err = c.where.compile(cmd)
+		return what, err
+	case len(c.texts) > 0:
+		what.Text = c.texts[0]
+	case len(c.files) > 0:
+		what.Text, err = c.readText(cmd.Context(), c.files[0])
+		if err != nil {
+			return what, fmt.Errorf("--text-file: %w", err)
+		}
+	}
+	if len(args) == 0 && what.Text == "" {
+		return what, badUsage(cmd, "the text is empty")
+	}
+	for _, text := range args {
+		r, err := query.ParseRange(text, zoneOf(cmd).now())
+		if err != nil {
+			return what, &usageError{err: err}
+		}
+		if _, whole, err := within(path, r.Partition); err != nil {
+			return what, err
+		} else if whole {
+			return what, ambiguousOffset(path, text)
+		}
+		what.Ranges = append(what.Ranges, r)
+	}
+	return what, nil
+}
+
+// readText returns the text in a file or on stdin. It reads on another goroutine, because a signal does not interrupt
+// the read of a terminal or a pipe.
+func (c *eraseCommand) readText(ctx context.Context, name string) (string, error) {
+	const limit = 1 << 20
+	var data []byte
+	read := func() (err error) {
+		from := c.stdin
+		if name != stdinArg {
+			file, err := os.Open(name)
+			if err != nil {
+				return err
+			}
+			defer file.Close() // it is only read
+			from = file
+		}
+		data, err = io.ReadAll(io.LimitReader(from, limit+1))
+		return err
+	}
+	done := make(chan error, 1)
+	go func() { done <- read() }()
+	select {
+	case <-ctx.Done():
+		return "", context.Cause(ctx)
+	case err := <-done:
+		if err != nil {
+			return "", err
+		}
+	}
+	if len(data) > limit {
+		return "", fmt.Errorf("the text is longer than %d bytes", limit)
+	}
+	// An editor may add a byte order mark and end the line with CRLF. No record would match with those.
+	text, ended := strings.CutSuffix(strings.TrimPrefix(string(data), "\uFEFF"), "\n")
+	if ended {
+		text = strings.TrimSuffix(text, "\r")
+	}
+	return text, nil
+}
+
+// eraseElsewhere is the alternative for a log that is not local.
+const eraseElsewhere = "copy it with 'jlq mirror URL DIR', erase in DIR, mirror DIR to a new URL, and delete the old log; or erase in the local log that it is a copy of"
+
+// eraseError adds an exit code and a hint to an error of [erase.Run].
+func eraseError(path string, err error) error {
+	log := human.ShellPath(path)
+	switch {
+	case errors.Is(err, partition.ErrLocked):
+		return &usageError{err, "stop the writer, restart it with 'jlq append --shared', or wait until it starts a new segment; then repeat the command"}
+	case errors.Is(err, partition.ErrNoSegments):
+		return &usageError{
+			fmt.Errorf("%s is a plain file, and erase works only on a partition or topic", path),
+			"copy it with 'jlq append NEW " + log + "', erase in NEW, and delete the file",
+		}
+	case errors.Is(err, partition.ErrNoKey):
+		return &usageError{err, "pass the secret key with --signing-key FILE"}
+	case errors.Is(err, partition.ErrNotAudit):
+		return &usageError{err, "omit --signing-key"}
+	case errors.Is(err, query.ErrTooFew):
+		return &codeError{exitMissing, err}
+	case hasType[*partition.SegmentAwayError](err), auditHint(path, err) != "":
+		return damaged(path, err)
+	case ui.Corrupt(err) && lostTopic(err) == "":
+		return &usageError{err, ui.RepairHint(path) + "; then repeat the command"}
+	case errors.Is(err, erase.ErrIncomplete):
+		return &codeError{exitInvalid, err}
+	}
+	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Gone() > 0 {
+		return &usageError{err, "--where and --text also reach the copies of trimmed records in dead letters and quarantine files"}
+	}
+	return noLog(path, err)
+}

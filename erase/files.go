@@ -1,0 +1,153 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// miss reports a place that the erasure does not reach.
+func (j *job) miss(kind, name string) {
+	if u := (Unreached{kind, name}); !slices.Contains(j.unreached, u) {
+		j.unreached = append(j.unreached, u)
+	}
+}
+
+// scrubFiles handles the files beside the segments of the partition and of its dead letters.
+func (p *part) scrubFiles(ctx context.Context) error {
+	files, err := p.sortFiles(p.Path, false)
+	if err != nil {
+		return err
+	}
+	groups, err := p.paths.Dead.List()
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, name := range groups {
+		more, err := p.sortFiles(p.paths.DeadDir(name, p.Number).Path(), true)
+		if errors.Is(err, syscall.ENOTDIR) {
+			p.miss(UnknownFile, p.paths.Dead.Join(name).Path())
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		files = append(files, more...)
+	}
+	return p.scrubQuarantines(ctx, files)
+}
+
+// sortFiles returns the quarantine files in dir that can be edited. It removes or reports the other files there that
+// may hold erased bytes. dead says that dir holds dead letters.
+func (p *part) sortFiles(dir string, dead bool) (files []quarantine, err error) {
+	names, err := p.fs.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	meta, _, err := segment.ReadMeta(p.fs, dir)
+	if err != nil {
+		return nil, err
+	}
+	selected := erasure.NewList(p.entry)
+	for i, name := range names {
+		path := filepath.Join(dir, name)
+		switch n := filename.Classify(name); {
+		case !filename.InLog(name):
+			p.miss(UnknownFile, path)
+		case (n.Kind == filename.Records || n.Kind == filename.Compressed) && n.Base < meta.Start:
+			p.miss(TrimmedSegment, path)
+		case n.Kind == filename.Conversion:
+			err = p.removeLeftover(path)
+		case n.Kind != filename.Quarantine:
+		case !strings.Contains(name, filename.BadExt):
+			files = append(files, newQuarantine(path, n.Base, dead))
+		case dead && selected != nil, !dead && selected.Changes(n.Base, nextBase(names[i:], n.Base)):
+			err = p.remove(path)
+		case len(p.ranges) == 0: // it may hold records that the segment has lost
+			p.miss(Quarantine, path)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if p.Execute { // an interrupted call may have removed a file too
+		err = p.fs.SyncDir(dir)
+	}
+	return files, err
+}
+
+// nextBase returns the first base offset after base among the sorted names of files.
+func nextBase(names []string, base uint64) uint64 {
+	for _, name := range names {
+		if n := filename.Classify(name); n.IsSegment() && n.Base > base {
+			return n.Base
+		}
+	}
+	return math.MaxUint64
+}
+
+// removeLeftover removes the output of a conversion, unless that is still running.
+func (p *part) removeLeftover(path string) (err error) {
+	var locks segment.Locks
+	defer func() { err = errors.Join(err, locks.Release()) }()
+	stem := strings.TrimSuffix(path, filename.TempExt)
+	for _, name := range []string{stem + filename.RecordsExt, stem + filename.CompressedExt, path} {
+		if !p.Execute {
+			break // a dry run takes no lock
+		}
+		err := locks.Take(p.fs, name)
+		if errors.Is(err, vfs.ErrLocked) || errors.Is(err, segment.ErrReplaced) {
+			return nil // the erasure of that segment waits for the conversion
+		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return p.remove(path)
+}
+
+func (p *part) remove(path string) error {
+	if p.Execute {
+		if err := p.fs.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	p.Removed = append(p.Removed, path)
+	return nil
+}
+
+// findCopies reports the unknown files in the directory of a topic and, if anything was found, the known mirrors.
+func (j *job) findCopies(found bool) error {
+	if j.paths.Topic != "" {
+		names, err := j.paths.Dir.List()
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			n, numbered := offsets.ParsePartition(name)
+			member := numbered && n < j.paths.Partitions && !slices.Contains(j.paths.Deleted, n)
+			if !member && !filename.InLog(name) {
+				j.miss(UnknownFile, j.paths.Dir.Join(name).Path())
+			}
+		}
+	}
+	if !found {
+		return nil
+	}
+	file, _, err := offsets.Read(j.paths)
+	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
+		if strings.HasPrefix(name, "mirror-") {
+			j.miss(Mirror, name)
+		}
+	}
+	return err
+}

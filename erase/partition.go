@@ -1,0 +1,185 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+
+	"example.com/jlq/group"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+// part is the state of a job in one partition.
+type part struct {
+	*job
+	Partition
+	ranges []query.Range // those of the selection that concern this partition
+	entry  erasure.Entry // what search has found
+}
+
+func (p *part) location() store.Location { return store.Resolve(p.fs, p.Path) }
+
+func (p *part) writerOptions() *partition.Options {
+	return &partition.Options{SigningKey: p.SigningKey, AllowNetwork: p.AllowNetwork, Logger: p.Logger, FS: p.fs}
+}
+
+// read opens the partition for the duration of use. Damage is an error and no record is too large, because a record
+// that is skipped may be the one to erase.
+func (p *part) read(use func(*reader.Log) error) error {
+	log, err := reader.Open(p.Path, &reader.Options{MaxRecordBytes: -1, OnMismatch: reader.MismatchFail, Logger: p.Logger, FS: p.fs})
+	if err != nil {
+		return err
+	}
+	err = use(log)
+	if closeErr := log.Close(); err == nil {
+		err = closeErr
+	}
+	return err
+}
+
+// prepare checks that the partition allows the erasure, and notes an interrupted one. It also recovers from a writer's
+// crash, because the lines and fragments that this leaves would otherwise become records or quarantine files later.
+func (p *part) prepare(ctx context.Context) error {
+	var unindexed, torn bool
+	err := p.read(func(log *reader.Log) error {
+		segments := log.Info().Segments
+		for _, s := range segments {
+			p.size += s.Bytes
+		}
+		lines, _, err := log.Behind()
+		if unindexed = lines > 0; err != nil || len(segments) == 0 {
+			return err
+		}
+		last := segments[len(segments)-1]
+		var end int64
+		if last.Count > 0 {
+			_, position, length, err := log.Locate(last.Base + last.Count - 1)
+			if err != nil {
+				return nil // The search reports this damage if it concerns a selected record.
+			}
+			end = position + int64(length) + 1
+		}
+		torn = last.Bytes > end
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+
+	err = merkle.CheckSigner(p.fs, p.Path, p.SigningKey)
+	switch unsigned := errors.Is(err, partition.ErrNotAudit); {
+	case unsigned && p.SigningKey == nil:
+	case !unsigned && p.Text != "":
+		return fmt.Errorf("%s: a text cannot be masked in an audit log, because a verifier cannot check a partial change; erase the whole records, by offset or with a filter", p.Path)
+	case errors.Is(err, partition.ErrNoKey) && !p.Execute:
+	case err != nil:
+		return err
+	}
+
+	list, err := erasure.Load(p.location())
+	if err != nil {
+		return err
+	}
+	p.Resumed = list.Pending() != nil
+	if !p.Execute {
+		if unindexed {
+			p.miss(UnindexedLines, p.Path)
+		}
+		return nil
+	}
+	if unindexed || torn {
+		w, err := private.Of(p.writerOptions()).Reopen(p.Path)
+		if err == nil {
+			err = w.Close()
+		}
+		if err != nil && !errors.Is(err, partition.ErrLocked) { // a running writer is still appending those bytes
+			return err
+		}
+	}
+	if p.Resumed { // the search must not see half-erased records
+		_, err = private.Of(p.writerOptions()).Erase(ctx, p.Path)
+	}
+	return err
+}
+
+// apply carries out what search has found. The order lets a repeated call finish the work:
+//
+//	a crash before this step        leaves
+//	1 scrub the quarantine files    everything; some of those files may be scrubbed
+//	2 erase in the segments         records without copies in quarantine; package erasure has the steps
+//	3 erase in the dead letters     dead letters of records that are listed as erased
+//
+// Step 1 recognizes a copy by the record's content, which step 2 destroys. Step 3 runs even if nothing was selected.
+func (p *part) apply(ctx context.Context) error {
+	selected := erasure.NewList(p.entry)
+	p.Remaining = offsetsOf(p.entry.Changed())
+	if err := p.scrubFiles(ctx); err != nil {
+		return err
+	}
+
+	done, failed := p.entry, error(nil)
+	if p.Execute {
+		var listed []erasure.Entry
+		listed, failed = private.Of(p.writerOptions()).Erase(ctx, p.Path, selected.Entries()...)
+		if failed != nil && !errors.Is(failed, partition.ErrLocked) {
+			return failed
+		}
+		done = erasure.NewList(listed...).Within(0, math.MaxUint64)
+	}
+	changed, rest := done.Changed(), p.entry
+	if len(changed) > 0 {
+		rest = rest.Within(changed[len(changed)-1].To, math.MaxUint64)
+	}
+	p.Remaining, p.Occurrences = offsetsOf(rest.Changed()), len(done.Masks)
+	if p.Text != "" {
+		p.Masked = offsetsOf(changed)
+	} else {
+		p.Erased = offsetsOf(changed)
+	}
+	return errors.Join(failed, p.eraseLetters(ctx))
+}
+
+// eraseLetters erases the dead letters of listed records, and those that the filter or text selects. The partition
+// may no longer have the records of the latter.
+func (p *part) eraseLetters(ctx context.Context) error {
+	list, err := erasure.Load(p.location())
+	if err != nil {
+		return err
+	}
+	if !p.Execute {
+		list = erasure.NewList(append(list.Entries(), p.entry)...)
+	}
+	missed := false
+	letters := erasure.Letters{Source: list, Time: p.time, Reason: p.Reason, Execute: p.Execute}
+	if p.Where != nil {
+		letters.Where = func(record []byte) (bool, error) {
+			match, err := p.Where.Match(record)
+			missed = missed || err != nil && !jsonl.IsBlank(record)
+			return match && err == nil, nil
+		}
+	}
+	if p.Text != "" {
+		letters.Text = func(value []byte) []erasure.Mask {
+			masks, outside := findText(value, []byte(p.Text))
+			missed = missed || outside
+			return masks
+		}
+	}
+	counts, err := private.Of(&group.Options{Logger: p.Logger, FS: p.fs}).EraseDead(ctx, p.Path, letters)
+	for _, c := range counts {
+		p.DeadLetters += c.Erased + c.Masked
+	}
+	if missed {
+		p.incomplete = true
+		p.miss(DeadLetters, p.paths.Dead.Path())
+	}
+	return err
+}

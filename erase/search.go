@@ -1,0 +1,147 @@
+package erase
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/query"
+	"example.com/jlq/reader"
+)
+
+// errTooMany is the error for a selection that does not fit into one list of erasures, or into memory.
+var errTooMany = fmt.Errorf("the selection has more than %d separate ranges or occurrences; erase a part of it at a time, or copy the records to keep into a new log", erasure.MaxItems)
+
+// search sets p.entry to the selected bytes of the partition's records.
+func (p *part) search(ctx context.Context) error {
+	p.entry = erasure.Entry{Time: p.time, Reason: p.Reason}
+	return p.read(func(log *reader.Log) error {
+		if len(p.ranges) > 0 {
+			return p.searchOffsets(ctx, log)
+		}
+		return p.scan(ctx, log)
+	})
+}
+
+// searchOffsets reads only the selected records. The list alone cannot tell that they are erased already, because
+// someone may have put an old segment back.
+func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
+	source := query.FromLog(log)
+	var wanted erasure.Entry
+	for _, r := range p.ranges {
+		r.Partition = nil
+		span, err := r.Resolve(ctx, log, p.Times)
+		if err != nil {
+			return err
+		}
+		if r.Single {
+			// Resolve has clamped the offset, and so may have chosen another record.
+			if _, err := source.Get(ctx, &query.Query{Range: r, Times: p.Times}, nil); err != nil && !errors.Is(err, reader.ErrErased) {
+				return fmt.Errorf("%s: %w", p.Path, err)
+			}
+			span.To = min(span.To, span.From+1)
+		}
+		if span.From < span.To {
+			wanted.Records = append(wanted.Records, erasure.Range{From: span.From, To: span.To})
+		}
+	}
+	list, err := erasure.Load(p.location())
+	if err != nil {
+		return err
+	}
+	return eachRecord(ctx, log, wanted.Changed(), func(rec reader.Record) error {
+		if list.Explains(rec.Offset, rec.Data) {
+			p.Already++
+			return nil
+		}
+		return p.add(&p.entry, rec.Offset)
+	})
+}
+
+// eachRecord calls use for the records in ranges.
+func eachRecord(ctx context.Context, log *reader.Log, ranges []erasure.Range, use func(reader.Record) error) error {
+	for _, r := range ranges {
+		for rec, err := range log.Range(r.From, r.To) {
+			if err != nil {
+				return err
+			}
+			if ctx.Err() != nil {
+				return context.Cause(ctx)
+			}
+			if err := use(rec); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scan tests every record against the filter or the text. It does not use the search index, which would hide damage
+// and lines that are not JSON.
+func (p *part) scan(ctx context.Context, log *reader.Log) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var untested, unmasked erasure.Entry
+	q := query.Query{Filter: p.Where, NoSearchIndex: true}
+	q.Notify = func(e query.Event) {
+		switch e.Kind {
+		case query.Scanned:
+			p.searched += e.Bytes
+			if p.Progress != nil {
+				p.Progress(min(p.searched, p.size), p.size)
+			}
+		case query.Invalid, query.TooLarge:
+			// This runs beside the search for matches, so it has a limit of its own.
+			if len(untested.Records) >= erasure.MaxItems {
+				cancel(errTooMany)
+				return
+			}
+			for i := range e.Records {
+				untested.Add(e.ID.Offset + i)
+			}
+		case query.Warning:
+			if p.Logger != nil {
+				notice.Log(p.Logger, e.Notice())
+			}
+		}
+	}
+	text := []byte(p.Text)
+	_, err := query.FromLog(log).Run(ctx, &q, func(rec *query.Record) error {
+		if p.Where != nil {
+			return p.add(&p.entry, rec.ID.Offset)
+		}
+		masks, outside := findText(rec.Data, text)
+		for _, m := range masks {
+			m.Offset = rec.ID.Offset
+			p.entry.Masks = append(p.entry.Masks, m)
+		}
+		if err := p.spend(len(masks)); err != nil || !outside {
+			return err
+		}
+		return p.add(&unmasked, rec.ID.Offset)
+	})
+	if err != nil && !errors.Is(err, query.ErrSkipped) {
+		return err
+	}
+	p.Untested, p.Unmasked = offsetsOf(untested.Changed()), offsetsOf(unmasked.Records)
+	p.incomplete = p.incomplete || err != nil || len(p.Unmasked) > 0
+	return p.spend(len(p.Untested))
+}
+
+// add adds offset to e.
+func (j *job) add(e *erasure.Entry, offset uint64) error {
+	before := len(e.Records)
+	e.Add(offset)
+	return j.spend(len(e.Records) - before)
+}
+
+// spend accounts for the memory of n more ranges or masks.
+func (j *job) spend(n int) error {
+	j.room -= n
+	if j.room < 0 {
+		return errTooMany
+	}
+	return nil
+}
