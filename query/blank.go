@@ -81,10 +81,12 @@ func (in *input) trimBlankLines() error {
 	return nil
 }
 
-// sparse reports whether a span may have fewer records than offsets, because the query omits the blank lines of a
-// plain file. It ignores partitions, where blank lines are so rare that the query still counts records by
-// subtracting offsets.
-func (r *run) sparse() bool { return r.blank == omitEveryBlank && r.source.hasPlainFile() }
+// sparse reports whether a span may have fewer records than offsets, because the query omits erased records or the
+// blank lines of a plain file. It ignores the other blank lines of partitions, which are so rare that the query still
+// counts records by subtracting offsets.
+func (r *run) sparse() bool {
+	return r.blank == omitEveryBlank && r.source.hasPlainFile() || r.omitsErased() && r.hasErasures()
+}
 
 // linesOfLast returns how many lines at the end of the range hold its last n records. That is more
 // than n if the query omits blank lines among them.
@@ -111,14 +113,17 @@ func (in *input) linesOfLast(n uint64) uint64 {
 }
 
 // countBlankLines returns the number of blank lines in spans of a plain file, for a warning that a count includes
-// them. It returns 0 unless the query is an unfiltered count whose caller has set Query.Notify.
+// them. It returns 0 if the query gives no such warning.
 func (in *input) countBlankLines(spans ...reader.Span) (uint64, error) {
-	r := in.run
-	countsLines := r.form.countOnly && r.bulk && r.everyRecord() && r.blank == keepBlank
-	if !countsLines || r.notices.unheard {
+	if !in.run.countsLines() {
 		return 0, nil
 	}
 	return private.Of(in.log).BlankLines(spans)
+}
+
+// countsLines reports whether the query is an unfiltered count whose caller has set Query.Notify.
+func (r *run) countsLines() bool {
+	return r.form.countOnly && r.bulk && r.everyRecord() && r.blank == keepBlank && !r.notices.unheard
 }
 
 // settleBlankLines removes trailing blank lines from the part of the input to read or, if the query keeps them,
@@ -129,6 +134,9 @@ func (in *input) settleBlankLines() error {
 	}
 	if in.sequential() { // This input is tested record by record, and its blank lines are counted during that read.
 		return nil
+	}
+	if !in.source.plain {
+		return in.reportErased()
 	}
 	n, err := in.countBlankLines(in.spans...)
 	in.reportBlankLines(n)

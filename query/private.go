@@ -23,6 +23,7 @@ func (*privateSource) Bind(s *Source) *privateSource { return (*privateSource)(s
 // viewer can choose. Each has a setter on privateQuery.
 type frontEndOptions struct {
 	onMismatch   reader.MismatchPolicy // overrides what Query.OnBad implies for checksum mismatches, unless it is zero
+	omitErased   bool                  // erased records are omitted even if no record is examined
 	passBlank    bool                  // a query that omits trailing blank lines also omits those between records
 	reads        []string              // the fields that the caller takes from the results
 	cache        *tally.Cache          // counts that CountBy may reuse and add to, or nil

@@ -227,6 +227,9 @@ type Context struct{ Before, After uint64 }
 // with Filter, Latest, Related, Sort or JQ parses records. Every skipped record is reported as an [Event].
 // A blank line between records is an error only if the policy is [Fail]; see Query.TrimBlankLines.
 //
+// An erased record is never a bad record. A query omits it silently if it parses, searches, samples or aggregates
+// records, or has Times, TrimBlankLines or [Skip]. Any other query returns its blank line.
+//
 // Skip and Fail treat a block that does not match its checksum as damaged. If the policy is [Report], the OnMismatch
 // option of the source decides, which by default returns the records after a [Warning].
 type BadPolicy uint8

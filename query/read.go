@@ -8,8 +8,10 @@ import (
 	"iter"
 	"slices"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/filter"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 	"example.com/jlq/topic"
@@ -128,6 +130,14 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 	}
 	id.Offset = rec.Offset
 	out.Data, out.ID, out.Position = rec.Data, id, max(rec.Position, -1)
+	if erasure.IsBlank(rec.Data) && r.omitsErased() {
+		if erased, err := private.Of(r.source).Erased(&out.Record); err != nil {
+			return err
+		} else if erased {
+			out.kind, out.err = excluded, nil
+			return emit(out)
+		}
+	}
 	r.envelopes[out.Source].stored(rec.Data)
 	if r.latest != nil && !r.latest.keeps(&out.Record) {
 		out.kind, out.err = excluded, nil
@@ -152,7 +162,7 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 // copyBlocks reads an input in blocks of lines, and emits each block unchanged as one row.
 func (in *input) copyBlocks(emit func(*row) error) error {
 	var out row
-	for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
+	for lines, err := range read(in, in.blockLog().Blocks, in.log.BlocksAt) {
 		if err = cmp.Or(err, context.Cause(in.ctx)); err != nil {
 			return in.readError(err)
 		}
@@ -207,6 +217,9 @@ func (in *input) points(offsets iter.Seq[uint64]) records {
 func (in *input) get(rec *reader.Record, offset uint64) (found bool, err error) {
 	rec.Offset, rec.Position = offset, -1
 	rec.Data, err = in.log.GetInto(rec.Data[:0], offset)
+	if errors.Is(err, reader.ErrErased) {
+		rec.Data, err = private.Of(in.log).Line(rec.Data, offset)
+	}
 	if err == nil && in.run.Positions {
 		_, rec.Position, _, err = in.log.Locate(offset)
 	}

@@ -210,7 +210,8 @@ type partial interface {
 // clamped: a record that does not exist is a *partition.RangeError or [ErrTooFew]. For a topic, the range must name a
 // partition. Of the other fields of q, Get uses only OptionalOffsets, Positions, the search settings of Times,
 // NoSearchIndex, Explain, Notify and OnBad. It skips nothing: whether q.OnBad is [Skip] or [Fail], a checksum mismatch
-// is an error. If the record is damaged or too large, the result still has its ID.
+// is an error. The error for an erased record matches [reader.ErrErased]. If the record is erased, damaged or too large,
+// the result still has its ID.
 func (s *Source) Get(ctx context.Context, q *Query, dst []byte) (rec Record, err error) {
 	q = cmp.Or(q, &Query{})
 	position := q.Range

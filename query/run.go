@@ -89,7 +89,8 @@ type run struct {
 	ends  map[logKey]reader.Span
 	words func() *words.Need // returns the words that every match contains, and computes them only once
 
-	sequential bool // at least one input cannot be searched, so each of its records is tested against the range
+	erasures   *bool // the result of hasErasures; nil until it is needed
+	sequential bool  // at least one input cannot be searched, so each of its records is tested against the range
 
 	// busy counts the readers whose current wait does not count toward Query.IdleTimeout, such as a wait for a remote
 	// log to answer.
@@ -333,6 +334,14 @@ func (r *run) backward(emit func(*row) error) error {
 func (r *run) countAll(emit func(*row) error) error {
 	var n uint64
 	for _, in := range r.inputs {
+		var erased uint64
+		var erasing bool
+		if r.omitsErased() && !in.sequential() {
+			var err error
+			if erased, erasing, err = in.countErased(); err != nil {
+				return err
+			}
+		}
 		switch {
 		case in.sequential():
 			var blank uint64
@@ -347,13 +356,13 @@ func (r *run) countAll(emit func(*row) error) error {
 			}
 			in.reportBlankLines(blank)
 		// These inputs must be read: a byte range has no offsets to subtract, and only a read reports the records that a
-		// short file lacks.
-		case in.byteRanges != nil || !in.complete():
+		// short file lacks, or shows how far an erasure has come.
+		case in.byteRanges != nil || erasing || !in.complete():
 			if err := in.copyBlocks(emit); err != nil {
 				return err
 			}
 		default:
-			n += in.size()
+			n += in.size() - erased
 		}
 	}
 	if n > 0 {

@@ -117,7 +117,7 @@ func (in *input) scan(tasks iter.Seq[*task]) stream {
 // parallel scans in.byteRanges and the given spans of offsets on all workers, and yields the results in order. done is
 // the number of spans of this input that were read before these.
 func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
-	r := in.run
+	r, log := in.run, in.blockLog()
 	pieces := func(yield func(reader.Piece) bool) {
 		for _, s := range in.byteRanges {
 			for blocks := range in.log.PiecesAt(s) {
@@ -131,7 +131,7 @@ func (in *input) parallel(spans []reader.Span, done int) iter.Seq[*task] {
 				yield(func(yield func(reader.Lines, error) bool) { yield(reader.Lines{}, err) })
 				return
 			}
-			for blocks := range in.log.Pieces(in.ctx, s.From, s.To) {
+			for blocks := range log.Pieces(in.ctx, s.From, s.To) {
 				if !yield(blocks) {
 					return
 				}
@@ -188,7 +188,7 @@ func (in *input) readAhead(slots chan struct{}) iter.Seq[*task] {
 					return false
 				}
 			}
-			for lines, err := range read(in, in.log.Blocks, in.log.BlocksAt) {
+			for lines, err := range read(in, in.blockLog().Blocks, in.log.BlocksAt) {
 				t.err = err
 				if err != nil {
 					break

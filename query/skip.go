@@ -208,8 +208,9 @@ func (in *input) skipBlocks() {
 	if in.wordsUnusable() == "" {
 		// The search index has the words of an invalid line only as they are stored, without decoding JSON escapes. A
 		// query that decodes escapes, or that reports invalid lines, must therefore read every block that has an
-		// invalid line.
-		readsInvalid := r.reportsInvalid() || r.Grep != nil && r.Grep.source.opts.Decoded
+		// invalid line. So must one with context in a partition, where that line may be an erased record. It is no
+		// context, so the margins below would be too narrow.
+		readsInvalid := r.reportsInvalid() || r.Grep != nil && r.Grep.source.opts.Decoded || r.Context != nil && !in.source.plain
 		for i, p := range parts {
 			parts[i].skip = p.block != nil && p.block.Lacks && !(readsInvalid && p.block.Flags&skipindex.Invalid != 0)
 		}

@@ -46,6 +46,11 @@ func (r *Reader) blocks(err error, yield func(Lines, error) bool) {
 		})
 	}
 	for err == nil {
+		for r.log.opts.omitErased && r.i < r.block.n {
+			if lines, err := r.takeUnerased(); (lines.Count > 0 || err != nil) && !yield(lines, err) || err != nil {
+				return
+			}
+		}
 		if r.i < r.block.n && !yield(r.takeBlock(), nil) {
 			return
 		}

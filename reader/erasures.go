@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -84,6 +83,44 @@ func mayBeErased(line []byte) bool {
 	return len(line) > 0 && (line[0] == erasure.Blank || line[len(line)-1] == erasure.Blank)
 }
 
+// findErased returns the number of the first line from line i on that may be erased, or b.n if there is none.
+func (b *block) findErased(i int) int {
+	if b.json {
+		return b.n
+	}
+	for i < b.n && !mayBeErased(b.data(i)) {
+		i++
+	}
+	return i
+}
+
+// WithoutErased returns a view of l whose [Log.Blocks] and [Log.Pieces] omit erased records, so that a block need not
+// start where the previous one ended.
+func (l *privateLog) WithoutErased() *Log {
+	v := *(*Log)(l)
+	v.isView, v.opts.omitErased = true, true
+	return l.source.view(v)
+}
+
+// takeUnerased returns the lines of the block up to its next erased record, which may be none. It advances past them
+// and that record.
+func (r *Reader) takeUnerased() (Lines, error) {
+	b := &r.block
+	for i := b.findErased(r.i); i < b.n; i = b.findErased(i + 1) {
+		erased, err := (*privateLog)(r.log).Erased(r.next+uint64(i-r.i), b.data(i))
+		if err != nil {
+			return Lines{}, err
+		}
+		if erased {
+			lines := Lines{First: r.next, Count: i - r.i, Data: b.lines(r.i)[:b.positions[i]-b.positions[r.i]], Changed: b.changed}
+			r.next += uint64(lines.Count) + 1
+			r.i = i + 1
+			return lines, nil
+		}
+	}
+	return r.takeBlock(), nil
+}
+
 // erasedError returns an error that matches [ErrErased] if line, the record at offset, is erased.
 func (l *Log) erasedError(offset uint64, line []byte) error {
 	if erased, err := (*privateLog)(l).Erased(offset, line); !erased {
@@ -91,15 +128,7 @@ func (l *Log) erasedError(offset uint64, line []byte) error {
 	}
 	var details string
 	for _, e := range l.erasures.list.Load().Entries() {
-		_, found := slices.BinarySearchFunc(e.Records, offset, func(r erasure.Range, offset uint64) int {
-			if r.To <= offset {
-				return -1
-			} else if r.From > offset {
-				return 1
-			}
-			return 0
-		})
-		if !found {
+		if len(e.Within(offset, offset+1).Records) == 0 {
 			continue
 		}
 		details = " at " + e.Time.UTC().Format(time.RFC3339)

@@ -8,6 +8,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/base/notice"
@@ -34,6 +35,8 @@ type openSegment struct {
 	kept      keptChecksums
 	verified  atomic.Pointer[verifiedSet] // records known to match their checksum; a mapping has its own set
 	scanned   atomic.Int64                // the bytes that scans have read since the segment was last mapped
+	opened    time.Time                   // when the files were opened
+	confirmed atomic.Int64                // the time from opened until they were last checked for an erasure, in nanoseconds
 
 	// Only a plain file uses these fields.
 	lines       linesearch.Table // known lines after the end of the index
@@ -71,7 +74,7 @@ func (l *fileSource) openSlot(s *slot) (*openSegment, error) {
 	}
 	l.stats.opens.Add(1)
 	s.misses.Add(missesPerOpen)
-	seg := &openSegment{Handle: h, slot: s, counts: loadOrNew(&s.counts), isPlain: l.isPlain}
+	seg := &openSegment{Handle: h, slot: s, counts: loadOrNew(&s.counts), isPlain: l.isPlain, opened: time.Now()}
 	seg.counts.size.Store(h.RecInfo.Size)
 	if err := l.checkIndex(seg); err != nil {
 		return nil, errors.Join(err, h.Close())

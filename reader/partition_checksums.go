@@ -50,6 +50,9 @@ func (r *fileCursor) compareChecksum(c coverage, offset uint64) error {
 		}
 		return seg.corrupt(offset, b.positions[0], 0, mismatch("the segment has the wrong size, so lines may have moved"))
 	}
+	if len(c.sums) == 0 && !seg.isPlain {
+		return r.finishUnchecked(offset)
+	}
 	if len(c.sums) == 0 || b.verified {
 		return nil
 	}
@@ -75,12 +78,15 @@ func (r *fileCursor) compareChecksum(c coverage, offset uint64) error {
 }
 
 // applyMismatchPolicy handles r.block, the lines that start at the given offset, when they still do not match their
-// checksum in c after the files were read again. It returns an error, or raises a notice and lets the lines be
-// delivered.
+// checksum in c after the files were read again. Unless an erasure explains that, it returns an error, or raises a
+// notice and lets the lines be delivered.
 func (r *fileCursor) applyMismatchPolicy(c coverage, offset uint64) error {
 	seg := r.lease.seg
 	sum := c.sums[c.find(offset-seg.Base)]
 	if early, err := r.precedesRecords(sum); early || err != nil {
+		return err
+	}
+	if erased, err := r.finishErasure(sum, offset); erased || err != nil {
 		return err
 	}
 	changed := &segment.CorruptError{

@@ -119,6 +119,9 @@ func (r *fileCursor) readPage(k uint64, many bool) (page checksum.Blocks, absent
 		return nil, false, err
 	}
 	page, err = f.Page(k, many)
+	if f.Garbled && err == nil {
+		page, err = f.Page(k, many) // An erasure may have been overwriting the entry.
+	}
 	if f.Garbled && len(coverageIn(page, k).sums) == 0 {
 		r.log.notify(Notice{Code: notice.ChecksumsUnreadable, Err: fmt.Errorf("%s: the file is damaged; reading some records without their checksums", seg.Checksums())})
 	}

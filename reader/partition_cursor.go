@@ -65,6 +65,9 @@ func (r *partitionCursor) findSegment() (n uint64, err error) {
 			return 0, err
 		}
 	}
+	if err := r.leaveErased(); err != nil || r.lease.seg == nil {
+		return 0, err
+	}
 	seg := r.lease.seg
 	k := r.next - seg.Base
 	if k < r.indexed {
@@ -100,6 +103,9 @@ func (r *partitionCursor) findSegmentBack() (n uint64, err error) {
 		if err := r.enterAt(r.next - 1); err != nil || r.lease.seg == nil {
 			return 0, err
 		}
+	}
+	if err := r.leaveErased(); err != nil || r.lease.seg == nil {
+		return 0, err
 	}
 	seg := r.lease.seg
 	k := r.next - seg.Base

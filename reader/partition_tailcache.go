@@ -22,6 +22,10 @@ func (l *partitionSource) pinRecent(ly *layout, offset uint64) (h segment.Held, 
 	if offset >= next || offset < ly.start || l.alive() != nil {
 		return h, next, false
 	}
+	// Another process can erase the records of a sealed segment, which the cache would not show.
+	if offset < l.live.Base() {
+		return h, next, false
+	}
 	h, ok = l.live.Hold(offset)
 	return h, next, ok
 }

@@ -76,6 +76,8 @@ func classify(err error) *apiError {
 		e.status = statusClientClosed
 	case errors.Is(err, store.ErrUnavailable):
 		e.status = http.StatusServiceUnavailable
+	case errors.Is(err, reader.ErrErased):
+		e.status, e.Reason = http.StatusGone, "erased"
 	case errors.Is(err, partition.ErrKeyReused):
 		e.status, e.Reason = http.StatusUnprocessableEntity, "key_reused"
 	case errors.Is(err, partition.ErrNotAtomic):

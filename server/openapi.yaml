@@ -139,6 +139,9 @@ paths:
         The response is the stored lines. If the query fails after the first record, the server sends a line that
         starts with `error:` and breaks the connection, so the client reports an incomplete response.
 
+        An erased record is a blank line, which a filter, a search, a sort, a time range or `on_bad=skip` omits. If `offset`
+        names only that record, the status is 410 with the reason `erased`.
+
         With `follow=true` or `Accept: text/event-stream`, the response is server-sent events. It starts at the end of
         the log unless `offset`, `since`, `cursor` or `Last-Event-ID` is set. Each record is an unnamed event. Its ID is the
         record's offset, with a checksum in a plain file, or a cursor in a topic. The named events have JSON data: `ready` comes first, `warning` has
@@ -707,7 +710,7 @@ components:
     Error:
       description: |
         400 invalid request or record, 401 no valid token, 403 change or origin not allowed or log read-only, 404 not found,
-        408 the client was too slow, 409 conflict or locked, 410 records were trimmed, 413 body or record too large,
+        408 the client was too slow, 409 conflict or locked, 410 records were trimmed or erased, 413 body or record too large,
         415 unknown content encoding, 422 reused idempotency key, or the log's records do not allow the request, or it needs local files,
         429 too many requests, 500 damage, I/O error or denial by the object store,
         503 shutting down, or cluster or object store unavailable, 507 disk full.
@@ -718,7 +721,7 @@ components:
             required: [error]
             properties:
               error: {type: string, description: A message for people. Its wording can change.}
-              reason: {type: string, description: "A stable code: `replaced` or `truncated` for a position that cannot be continued, and `key_reused` or `not_atomic` for an append."}
+              reason: {type: string, description: "A stable code: `replaced` or `truncated` for a position that cannot be continued, `erased` for a single erased record, and `key_reused` or `not_atomic` for an append."}
               parameter: {type: string, description: The invalid query parameter.}
               line: {type: integer, description: "The invalid line of the body, from 1."}
               column: {type: integer, description: "The invalid character of that line, `where` or `share`, from 1."}
@@ -799,6 +802,7 @@ components:
         data: {type: string, description: "The stored line as a string, so that numbers stay exact. Invalid UTF-8 becomes U+FFFD."}
         truncated: {type: boolean}
         suspect: {type: boolean, description: "The record may be wrong, because its block does not match the checksum from when it was written."}
+        erased: {type: boolean, description: "The record was erased, so `data` is blank."}
     Group:
       type: object
       required: [group, lag, age_seconds, dead_letters, active]

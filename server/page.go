@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/grammar"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/service/paging"
@@ -38,6 +39,7 @@ type entry struct {
 	Data      string    `json:"data"`
 	Truncated bool      `json:"truncated,omitempty"`
 	Suspect   bool      `json:"suspect,omitempty"` // the record is in a block that does not match its checksum, so it may be wrong
+	Erased    bool      `json:"erased,omitempty"`  // the record was erased, so Data is blank
 }
 
 func (p *params) truncate() int { return int(p.number("truncate", math.MaxInt32, 0, math.MaxInt32)) }
@@ -149,7 +151,7 @@ func (s *Server) readPage(c *call) error {
 		full = uint64(len(records)) == limit
 		if !full {
 			e := newEntry(&item.Record, q.Times.Field, truncate)
-			e.Suspect = q.found.suspect(item.ID)
+			e.Suspect, e.Erased = q.found.suspect(item.ID), item.Erased
 			records = append(records, e)
 			size += len(e.Data) + len(e.Message)
 			full = size >= maxReplyBytes
@@ -266,7 +268,17 @@ func (s *Server) readRecords(c *call) error {
 
 	// Blocks bypass the buffer. It saves the deadlines and the chunk of each single record.
 	out := bufio.NewWriterSize(c, 32<<10)
-	_, err = source.Copy(c.ctx, &q.Query, out)
+	single := q.Range.Single && (q.Range.From.Kind == query.AtOffset || q.Range.From.Kind == query.BeforeEnd)
+	if single {
+		private.Of(&q.Query).OmitErased()
+	}
+	stats, err := source.Copy(c.ctx, &q.Query, out)
+	if single && err == nil && stats.Results == 0 && !source.Streamed() {
+		// Any other reason for the empty result is no error.
+		if _, why := source.Get(c.ctx, &query.Query{Range: q.Range}, nil); errors.Is(why, reader.ErrErased) {
+			err = why
+		}
+	}
 	// If the whole body is still in the buffer, these are also sent as headers, which more clients can read.
 	found := q.found.notes()
 	for _, n := range found.Notices {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/notice"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/service/inspect"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/query"
@@ -147,6 +148,12 @@ func (t *tail) run(limit uint64) error {
 		if t.entries {
 			e := newEntry(rec, t.Times.Field, t.truncate)
 			e.Suspect = t.found.suspect(rec.ID)
+			if l.kind != inspect.KindFile {
+				e.Erased, err = private.Of(l.source).Erased(rec)
+				if err != nil {
+					return err
+				}
+			}
 			if data, err = encodeJSON(e); err != nil {
 				return err
 			}

@@ -16,6 +16,9 @@ exits with code 1, unless a forward read has yet to begin their partition.
 At a damaged record, cat reports the damage and exits with code 4 or 5. With --on-bad skip
 it skips damaged records and blank lines, reports the total and exits with code 0.
 
+An erased record is a blank line. cat omits it silently with --since, --until, --on-bad skip
+or any option that parses records.
+
 The partitions of a topic are merged by timestamp (see --order). A record without a
 timestamp follows the previous record of its partition. For a topic, -o takes times, or
 record IDs that select one partition: orders-0@42 or orders-0@42:50.

@@ -37,8 +37,9 @@ records. For a topic it counts all partitions that are visible to consumers. Sev
 are counted together.
 
 A file without an index is read completely. A last line without a newline counts if it is a
-complete JSON object or array. A plain count includes blank lines, and --where true omits
-them. In a plain file, count reports their number. It reads an indexed file that has any.
+complete JSON object or array. A plain count includes blank lines and erased records, and
+--where true omits them. count reports the number of erased records, and of blank lines in a
+plain file. It reads an indexed file that has any blank lines.
 
 --where reads the range and counts the matches (see 'jlq help filter'). --on-bad also reads
 the range, and so finds damage that the index does not show.

@@ -29,8 +29,11 @@ TIME) or a range. If an offset does not exist, get reports it, prints the other 
 exits with code 1. Ranges are clamped to the log. A damaged record is reported in the same
 way, with code 4. With --on-bad fail, get stops there instead.
 
+For an erased record, get says when and why it was erased, and exits with code 1. A range
+prints its blank line.
+
 With --jq or a format that parses records, a blank line prints nothing, and a negative offset
-that names one selects the record before it.
+that names a blank line or an erased record selects the record before it.
 
 For a topic, each OFFSET needs a partition, as in the record ID orders-0@42.
 
@@ -219,7 +222,7 @@ func (c *getCommand) get(ctx context.Context, s *source, r query.Range) error {
 		}
 		rec, err := s.Get(ctx, &point, c.buf[:0])
 		omitted := func() bool { return err == nil && q.TrimBlankLines && jsonl.IsBlank(rec.Data) }
-		for r.From.Kind == query.BeforeEnd && omitted() { // -1 means the last record
+		for r.From.Kind == query.BeforeEnd && (omitted() || q.TrimBlankLines && errors.Is(err, reader.ErrErased)) { // -1 means the last record
 			point.Range.From.N++
 			rec, err = s.Get(ctx, &point, c.buf[:0])
 		}

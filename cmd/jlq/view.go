@@ -143,7 +143,7 @@ func (c *viewCommand) find(ctx context.Context, s *source, q *query.Query) (rec 
 		return rec, nth > 0 && stats.Matched == nth, err
 	}
 	rec, err = s.Get(ctx, q, nil)
-	unreadable := hasType[*partition.CorruptError](err) || errors.Is(err, partition.ErrTooLarge)
+	unreadable := hasType[*partition.CorruptError](err) || errors.Is(err, partition.ErrTooLarge) || errors.Is(err, reader.ErrErased)
 	switch {
 	case hasType[*partition.RangeError](err) && at.Kind != query.AtOffset:
 		return rec, false, nil

@@ -66,6 +66,8 @@ func (r *row) problem() string {
 		return ui.Count(max(1, r.To.Offset-r.From.Offset), what[r.Gap.Kind]+" record")
 	case r.suspect:
 		return "bad checksum"
+	case r.Erased:
+		return "erased"
 	case jsonl.IsBlank(r.Data):
 		return "blank"
 	case !r.valid:

@@ -191,9 +191,16 @@ func (s *sequence) find(t target, record *slot, data, source []byte) (err error)
 // survives reports whether a record of a lost entry is still at its offset. If it is trimmed, the result is seen.
 func survives(t target, record *slot, data, source []byte, seen bool) (bool, error) {
 	var stored []byte
+	var erased bool
 	offset := record.offset
 	err := t.with(int(record.partition), true, func(p *partition.Partition) (err error) {
-		stored, err = p.Get(offset)
+		stored, err = private.Of(p.Log()).Line(nil, offset)
+		if err != nil || bytes.Equal(stored, data) {
+			return err
+		}
+		// A record that was erased or masked must not be stored again.
+		list, err := private.Of(p.Log()).Erasures()
+		erased = list.Changes(offset, offset+1)
 		return err
 	})
 	if outside, ok := errors.AsType[*partition.RangeError](err); ok {
@@ -201,5 +208,5 @@ func survives(t target, record *slot, data, source []byte, seen bool) (bool, err
 	}
 	// A member that varies precedes those of the source.
 	varies := !bytes.Equal(data, source) && len(source) > 1
-	return bytes.Equal(stored, data) || varies && len(stored) == len(data) && bytes.HasSuffix(stored, source[1:]), err
+	return erased || bytes.Equal(stored, data) || varies && len(stored) == len(data) && bytes.HasSuffix(stored, source[1:]), err
 }

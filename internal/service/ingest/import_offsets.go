@@ -90,7 +90,9 @@ func ImportOffsets(from string, to store.Location, name string, opts *partition.
 			return "", nil // record next-1 is not retained, so it has no checksum
 		}
 		record, err := p.Get(next - 1)
-		if err != nil {
+		if errors.Is(err, partition.ErrErased) {
+			return "", nil
+		} else if err != nil {
 			return "", err
 		}
 		return position.Check(record), nil

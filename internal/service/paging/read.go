@@ -14,6 +14,7 @@ type Item struct {
 	query.Record
 	From, To Point        // the points just before and just after the item in its log
 	Gap      *query.Event // if not nil, the item stands for records that cannot be read
+	Erased   bool         // the record was erased, so Data is blank
 }
 
 // Request describes a page.
@@ -80,7 +81,11 @@ func (s *Snapshot) Read(ctx context.Context, r Request, each func(*Item) bool) (
 		})
 	}
 	var item Item
-	stats, err := s.Source.Run(ctx, &q, func(rec *query.Record) error {
+	stats, err := s.Source.Run(ctx, &q, func(rec *query.Record) (err error) {
+		item.Erased, err = private.Of(s.Source).Erased(rec)
+		if err != nil {
+			return err
+		}
 		item.Record, item.From = *rec, (Point{Offset: rec.ID.Offset})
 		if !item.From.Counted() {
 			item.From = atByte(rec.Position)

@@ -255,6 +255,9 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 	buf := make([]byte, longest+1)
 	return b.measure(ctx, result, forEach(func(t *target) error {
 		_, err := t.log.GetInto(buf[:0], t.offset)
+		if err != nil && errors.Is(err, reader.ErrErased) {
+			return nil
+		}
 		return err
 	}), forEach(func(t *target) (err error) {
 		f := t.file

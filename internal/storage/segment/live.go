@@ -178,8 +178,8 @@ func (l *Live) SetPublished(n int) {
 	l.tail.positions = l.tail.positions[:kept]
 }
 
-// Roll switches to a new segment that begins at [Live.Next]. All records must already be in the index file. The cached
-// lines of the old segment stay cached.
+// Roll switches to a new segment that begins at [Live.Next]. All records must already be in the index file. The lines
+// of the old segment stay in the cache, but readers do not use them, because another process may erase them.
 func (l *Live) Roll() {
 	l.tail.mu.Lock()
 	defer l.tail.mu.Unlock()

@@ -15,6 +15,7 @@ declare namespace API {
     data: string;
     truncated?: boolean;
     suspect?: boolean;
+    erased?: boolean;
   };
   type Page = Notes & {
     records: Entry[];
