@@ -29,6 +29,13 @@
 // distinguish them from lines that were added by hand. It adopts them: it signs
 // them and records their offsets under the signature. Verify and Check report this.
 //
+// # Erasure
+//
+// The key holder can erase whole records with package erase. Each becomes a blank line,
+// and the signed history keeps its leaf. The tree does not change, so saved checkpoints
+// and proofs stay valid. Anyone who has that leaf can confirm a guess of the record.
+// A line that is blanked without the key is a changed record.
+//
 // # Concurrency
 //
 // Init and [Rotate] take the write lock. The other functions take no lock and work

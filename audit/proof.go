@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/mod/sumdb/tlog"
 
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -161,12 +163,13 @@ const (
 // Prove returns a proof that the record at offset is covered by the latest
 // checkpoint of the partition at path. For a topic, pass the result of
 // topic.PartitionPath. The proof follows c2sp.org/tlog-proof and does not contain
-// the record. It remains valid after the record is trimmed.
+// the record. It remains valid after the record is trimmed or erased.
 //
 // If the record is not signed, Prove waits up to three seconds for a running writer
 // and then fails with [ErrUnsigned]. If the record was trimmed or never written, the
-// error is a [*partition.RangeError]. If it was changed, the error matches
-// [ErrMismatch], or is the error of reading a damaged record.
+// error is a [*partition.RangeError]. If it was erased, the error matches
+// [partition.ErrErased]. If it was changed, the error matches [ErrMismatch],
+// or is the error of reading a damaged record.
 func Prove(ctx context.Context, path string, offset uint64) ([]byte, error) {
 	return prove(ctx, store.Resolve(nil, path), offset)
 }
@@ -210,12 +213,12 @@ func proveOnce(ctx context.Context, src source, loc store.Location, offset uint6
 		return nil, err
 	}
 	// The proof checks the record itself, so a change to one of its neighbors does not matter.
-	log, err := partition.OpenReader(dir, &partition.Options{FS: fsys, OnMismatch: reader.MismatchIgnore})
+	log, err := reader.Open(dir, &reader.Options{FS: fsys, OnMismatch: reader.MismatchIgnore})
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close()
-	record, err := log.Get(offset)
+	record, err := private.Of(log).Line(nil, offset)
 	switch outside, ok := errors.AsType[*partition.RangeError](err); {
 	case ok && outside.Next <= offset && offset < c.Next():
 		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: record %d was signed, but the log ends at offset %d", dir, offset, outside.Next)}
@@ -235,8 +238,28 @@ func proveOnce(ctx context.Context, src source, loc store.Location, offset uint6
 	if err != nil {
 		return nil, err
 	}
+	if erasure.IsBlank(record) {
+		// A line that was erased before the log became an audit log is itself the leaf.
+		if signed, err := signedErasure(loc, offset); err != nil {
+			return nil, err
+		} else if signed || p.proves(record) {
+			return nil, fmt.Errorf("%s: offset %d: %w, so it cannot be proved; an earlier proof of it stays valid", dir, offset, partition.ErrErased)
+		}
+	}
 	if !p.proves(record) {
 		return nil, &merkle.MismatchError{Reason: fmt.Sprintf("%s: record %d differs from the record that was signed", dir, offset)}
 	}
 	return appendProof(fmt.Appendf(nil, "%s\nindex %d\n", proofHeader, p.index), p.hashes, c.Note), nil
+}
+
+// signedErasure reports whether the erasure of the record at offset is signed. It reads the latest checkpoint, because
+// the erasure may have run after the caller read one.
+func signedErasure(loc store.Location, offset uint64) (bool, error) {
+	c, err := merkle.CheckpointAt(loc)
+	if err != nil {
+		return false, err
+	}
+	erased, err := merkle.ErasedAt(loc, c)
+	_, signed := erased.Leaf(offset)
+	return signed, err
 }

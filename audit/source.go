@@ -11,6 +11,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
@@ -33,8 +34,10 @@ type source interface {
 
 // lineSink receives the leaf hashes of the lines of a log.
 type lineSink struct {
-	segment func(base uint64) error   // announces that the following lines have offsets from base on
-	leaves  func(hashes []byte) error // receives the concatenated hashes of the next lines, and must not retain them
+	segment func(base uint64) error // announces that the following lines have offsets from base on
+	// leaves receives the concatenated hashes of the next lines, and the indexes of the blank lines among them. It may
+	// modify the hashes, but must not retain them.
+	leaves func(hashes []byte, blanks []int) error
 }
 
 func openSource(ctx context.Context, dir store.Location) (source, error) {
@@ -160,11 +163,16 @@ func (o objectSource) scan(ctx context.Context, s *scanner, sink lineSink) error
 			}
 		}
 		hashes, next = hashes[:0], first
+		var blanks []int
 		for line := range bytes.Lines(lines) {
-			hash := tlog.RecordHash(line[:len(line)-1])
+			line = line[:len(line)-1]
+			if erasure.IsBlank(line) {
+				blanks = append(blanks, int(next-first))
+			}
+			hash := tlog.RecordHash(line)
 			hashes, next = append(hashes, hash[:]...), next+1
 		}
-		return sink.leaves(hashes)
+		return sink.leaves(hashes, blanks)
 	}, s.report)
 }
 

@@ -51,7 +51,7 @@ type VerifyOptions struct {
 	SignedWithin time.Duration
 
 	// RetainedFrom, if not nil, is an offset from which each partition must have its records, even if the signed policy
-	// allows them to be trimmed. It is for a copy that must keep records longer than its source.
+	// allows them to be trimmed, or their erasure is signed. It is for a copy that must keep records longer than its source.
 	RetainedFrom *uint64
 
 	// MaxRecordBytes is the size limit of a record, which should be that of the log's writers. 0 means
@@ -76,7 +76,8 @@ type VerifyOptions struct {
 // The error is nil only if the log passes. If the log fails, the error is [Report.Err]
 // and the report is complete. Any other error means that Verify could not finish; it
 // matches [ErrNotAudit] if the log has no audit files. Unsigned, adopted and trimmed
-// records fail only with [VerifyOptions.Strict].
+// records fail only with [VerifyOptions.Strict]. A blank line passes in place of a record
+// only if the key holder signed its erasure; see [PartitionReport.Erasures].
 //
 // Verify changes nothing and takes no lock, so the log may be appended to, trimmed and
 // compressed meanwhile. It uses all processors and a bounded amount of memory.

@@ -23,6 +23,12 @@ type change struct {
 	lines Range
 }
 
+// hashedLine is a line of the log. A blank one matches any record whose erasure is signed.
+type hashedLine struct {
+	hash  tlog.Hash
+	blank bool
+}
+
 // differ aligns the lines of a log with the signed hashes of its records, and reports where they differ. It starts
 // again at each segment, so damage to one segment does not affect the findings in the next.
 type differ struct {
@@ -33,8 +39,8 @@ type differ struct {
 	base uint64 // the base offset of the current segment
 	// line is the offset that lines[0] gets by counting lines from the start of the segment.
 	line  uint64
-	lines []tlog.Hash // the hashes of the lines that are not aligned yet
-	next  uint64      // the offset of the signed record that lines[0] should match
+	lines []hashedLine // the lines that are not aligned yet
+	next  uint64       // the offset of the signed record that lines[0] should match
 
 	changes []change
 	last    *Problem // the latest finding, even if it was omitted from changes because of their limit
@@ -77,12 +83,13 @@ func (d *differ) segment(base uint64) error {
 	return nil
 }
 
-func (d *differ) leaves(hashes []byte) error {
-	for hash := range slices.Chunk(hashes, tlog.HashSize) {
+func (d *differ) leaves(hashes []byte, blanks []int) error {
+	for i := range len(hashes) / tlog.HashSize {
 		if d.line < d.want.From {
 			d.line++
 		} else if d.next < d.want.To {
-			d.lines = append(d.lines, tlog.Hash(hash))
+			_, blank := slices.BinarySearch(blanks, i)
+			d.lines = append(d.lines, hashedLine{tlog.Hash(hashes[i*tlog.HashSize:]), blank})
 		}
 	}
 	return d.align(d.want.To, alignWindow)
@@ -98,7 +105,7 @@ func (d *differ) align(end uint64, keep int) error {
 			return err
 		case !trusted:
 			d.report(KindUnverified, Range{d.next, d.next + 1}, Range{}, untrustedReason)
-		case leaf != d.lines[0]:
+		case leaf != d.lines[0].hash && !d.erased(0):
 			if lines, records, err = d.nextMatch(end); err != nil {
 				return err
 			}
@@ -107,6 +114,15 @@ func (d *differ) align(end uint64, keep int) error {
 		d.lines, d.line, d.next = d.lines[lines:], d.line+lines, d.next+records
 	}
 	return nil
+}
+
+// erased reports whether lines[i] is blank, and the signed record at the same distance is erased.
+func (d *differ) erased(i uint64) bool {
+	if !d.lines[i].blank {
+		return false
+	}
+	_, signed := d.v.erased.Leaf(d.next + i)
+	return signed
 }
 
 // signed returns the leaf of the record at offset, if it leads to the signed root.
@@ -136,11 +152,14 @@ func (d *differ) nextMatch(end uint64) (lines, records uint64, err error) {
 			}
 		}
 		if i < haveLines {
+			if i < haveRecords && d.erased(i) {
+				return i, i, nil
+			}
 			// The latest of equal records wins, so an edit among them is not taken for an insertion.
-			if record, ok := recordAt[d.lines[i]]; ok {
+			if record, ok := recordAt[d.lines[i].hash]; ok {
 				return i, record, nil
 			}
-			lineAt[d.lines[i]] = i
+			lineAt[d.lines[i].hash] = i
 		}
 		if line, ok := lineAt[leaf]; ok && i < haveRecords {
 			return line, i, nil

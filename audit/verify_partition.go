@@ -12,12 +12,13 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 )
 
-// maxRestarts bounds how often a concurrent trim can restart a verification.
+// maxRestarts bounds how often a concurrent trim or erasure can restart a verification.
 const maxRestarts = 100
 
 // verifier verifies one partition.
@@ -29,10 +30,13 @@ type verifier struct {
 	source source
 
 	PartitionReport
-	head    *merkle.Checkpoint // the partition's checkpoint; nil if it is missing or malformed
-	meta    *segment.Meta      // partition.json; nil if it is missing or malformed
-	history []byte             // the text of the signed history; nil unless it matches head
-	keys    []*PublicKey       // the keys that are accepted for a checkpoint that the auditor saved earlier
+	head     *merkle.Checkpoint // the partition's checkpoint; nil if it is missing or malformed
+	meta     *segment.Meta      // partition.json; nil if it is missing or malformed
+	history  []byte             // the text of the signed history; nil unless it matches head
+	keys     []*PublicKey       // the keys that are accepted for a checkpoint that the auditor saved earlier
+	erasures []merkle.Event     // the erasures in the signed history
+	erased   merkle.Erased      // the records of those erasures
+	listed   *erasure.List      // the unsigned list of erasures, as it was before head was read
 	// trusted holds the stored Merkle tree hashes, once they are verified against the checkpoint in the field head. It is
 	// nil until the records have been compared.
 	trusted *merkle.Trusted
@@ -70,7 +74,8 @@ func (v *verifier) damaged(err error) error {
 	return nil
 }
 
-// run fills in the report. It starts again if a trim removed records before they were read.
+// run fills in the report. It starts again if a trim removed records before they were read, or if a
+// failure may be due to an erasure that ran meanwhile.
 func (v *verifier) run(ctx context.Context) error {
 	fresh := *v
 	fresh.PartitionReport = PartitionReport{Path: v.dir, Adopted: []Range{}, Saved: []Comparison{}}
@@ -91,13 +96,18 @@ func (v *verifier) run(ctx context.Context) error {
 		if err = v.attempt(ctx); err == nil && (v.Err() == nil || v.Key == "") {
 			return nil
 		}
+		if again, listErr := v.erasedMeanwhile(); listErr != nil {
+			return cmp.Or(err, listErr)
+		} else if again {
+			continue
+		}
 		_, now, startErr := v.source.start(ctx)
 		trimmedDuringRead := now > v.Verified.To || slices.ContainsFunc(v.Problems, func(p Problem) bool { return !p.Note && p.Offset < now })
 		if startErr != nil || now == start || !trimmedDuringRead {
 			return cmp.Or(err, startErr)
 		}
 	}
-	return fmt.Errorf("%s: the log is trimmed faster than it can be verified; pause its retention, or verify a copy", v.dir)
+	return fmt.Errorf("%s: the log is trimmed or erased faster than it can be verified; pause its retention, or verify a copy", v.dir)
 }
 
 // readStart opens the partition, and calls source.start.
@@ -109,7 +119,12 @@ func (v *verifier) readStart(ctx context.Context) (_ *segment.Meta, start uint64
 	return v.source.start(ctx)
 }
 
-func (v *verifier) attempt(ctx context.Context) error {
+func (v *verifier) attempt(ctx context.Context) (err error) {
+	// An erasure is signed before it is listed, so the checkpoint that is read next covers this list.
+	v.listed, err = v.loadErasures()
+	if err != nil {
+		return err
+	}
 	if err := v.authenticate(); err != nil {
 		return err
 	}
@@ -135,6 +150,9 @@ func (v *verifier) attempt(ctx context.Context) error {
 	}
 	from := max(start, v.Signed.To)
 	v.Unsigned = Range{from, max(from, scan.end)}
+	if v.Key != "" && v.history != nil {
+		v.reportErasures(scan.blank)
+	}
 	if v.Err() != nil {
 		removeRepairAdvice(scan.problems)
 	}
@@ -196,7 +214,7 @@ func (v *verifier) authenticate() (err error) {
 	if err := v.damaged(err); err != nil {
 		return err
 	}
-	v.history = history
+	v.history, v.erased = history, merkle.ErasedIn(events)
 	var logKeys []*PublicKey
 	for _, e := range events {
 		switch e.Kind {
@@ -204,6 +222,10 @@ func (v *verifier) authenticate() (err error) {
 			v.PreInit = Range{e.From, e.To}
 		case merkle.EventAdopt:
 			v.Adopted = append(v.Adopted, Range{e.From, e.To})
+		case merkle.EventErase:
+			if len(e.Erased) > 0 {
+				v.erasures = append(v.erasures, e)
+			}
 		}
 		if key, err := merkle.ParsePublicKey(e.Key); err == nil { // most events have no key
 			logKeys = append(logKeys, key)

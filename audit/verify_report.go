@@ -62,6 +62,9 @@ type PartitionReport struct {
 	PreInit  Range   `json:"pre_init"` // records that were written before the log became an audit log, and signed then
 	Adopted  []Range `json:"adopted"`  // records that a writer found unsigned, and then signed
 
+	// Erasures lists the signed erasures, oldest first. Their records count as verified if they are blank or unchanged.
+	Erasures []Erasure `json:"erasures,omitempty"`
+
 	// Unauthorized lists the changes that the key holder did not authorize. With
 	// [VerifyOptions.Strict], they are in Problems too.
 	Unauthorized []Problem      `json:"unauthorized,omitempty"`

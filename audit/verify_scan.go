@@ -11,6 +11,7 @@ import (
 
 	"example.com/jlq/index"
 	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/partition"
 )
@@ -36,6 +37,7 @@ type scanner struct {
 	done     bool // the scan has run
 	err      error
 	problems []Problem
+	blank    merkle.Erased // the signed erasures for which a blank line was found
 	// gap is the first run of records in want that are missing or misplaced. If there is none, it is the empty range at
 	// want.To.
 	gap      Range
@@ -58,8 +60,17 @@ func (s *scanner) run(ctx context.Context, yield func(*chunk) bool) {
 			}
 			return nil
 		},
-		leaves: func(hashes []byte) error {
+		leaves: func(hashes []byte, blanks []int) error {
 			first := line
+			for _, i := range blanks {
+				offset := first + uint64(i)
+				if leaf, ok := s.v.erased.Leaf(offset); ok {
+					copy(hashes[i*tlog.HashSize:], leaf[:])
+					if offset >= next && s.gap.Len() == 0 {
+						s.blank.Add(offset, leaf)
+					}
+				}
+			}
 			line += uint64(len(hashes) / tlog.HashSize)
 			s.end = max(s.end, line)
 			end := min(line, s.want.To)
@@ -128,6 +139,9 @@ func (s *scanner) enter(h *segment.Handle, active bool) (from, to int64, err err
 // leaves after the signed records becomes a note.
 func (s *scanner) report(p integrity.Problem) bool {
 	unsigned := s.active && p.Offset >= s.want.To
+	if _, erased := s.v.erased.Leaf(p.Offset); erased && p.Kind == partition.KindRecord && p.Records == 1 {
+		return true // The line may be blank without being listed, as in a copy. Its hash shows any other change.
+	}
 	switch p.Kind {
 	case partition.KindAhead, partition.KindShift, partition.KindSplit:
 		p.Note = unsigned && p.Position >= s.durable

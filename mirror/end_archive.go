@@ -108,6 +108,7 @@ func (o *objects) moveStart(ctx context.Context, _ *link, start uint64) error {
 }
 
 func (o *objects) append(ctx context.Context, l *link, lines []byte, _ [][]byte, c *merkle.Checkpoint) (stored int, err error) {
+	o.writer.Erased = l.signedErased
 	stored, err = o.writer.Append(ctx, l.next, lines, c)
 	if taken, ok := errors.AsType[*archive.TakenError](err); ok {
 		return 0, diverged(l.from, l.to, "%v", taken)
@@ -125,10 +126,11 @@ func (o *objects) storeHashes(c *merkle.Checkpoint, level int, _ int64, parts ha
 	})
 }
 
-func (o *objects) storeCheckpoint(ctx context.Context, _ *link, c *merkle.Checkpoint, history []byte, _ *merkle.Frontier) error {
+func (o *objects) storeCheckpoint(ctx context.Context, l *link, c *merkle.Checkpoint, history []byte, _ *merkle.Frontier) error {
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
+	o.writer.Erased = l.signedErased
 	return o.Error("append", o.writer.Publish(ctx, c, history))
 }
 

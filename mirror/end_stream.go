@@ -45,7 +45,8 @@ func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) err
 	if signed == nil {
 		return c.note(path, err)
 	}
-	if _, err := merkle.HistoryText(s.Location, signed); c.note(path, err) != nil {
+	erased, err := merkle.ErasedAt(s.Location, signed)
+	if c.note(path, err) != nil {
 		return err
 	}
 	_, next, err := log.Bounds(ctx)
@@ -56,7 +57,7 @@ func (s *stream) verifySigned(ctx context.Context, c *checker, log *openLog) err
 		c.add(Finding{Verdict: Different, Path: path, Reason: "it does not hold the records that its checkpoint signs"})
 		return nil
 	}
-	tree, err := c.hashRecords(ctx, log.at, start, signed.Next(), nil, func(offset uint64) (*merkle.Frontier, error) {
+	tree, err := c.hashRecords(ctx, log.at, start, signed.Next(), erased, nil, func(offset uint64) (*merkle.Frontier, error) {
 		return trimmedTree(log.at, signed, offset)
 	})
 	if err == nil && !tree.Matches(signed) {

@@ -53,7 +53,7 @@ func (l *link) destinationTree(ctx context.Context, c *merkle.Checkpoint, offset
 	if tree != nil {
 		first = tree.Next()
 	}
-	tree, err = l.hashRecords(ctx, l.to, first, min(l.next, c.Next()), l.parts(c), func(offset uint64) (*merkle.Frontier, error) {
+	tree, err = l.hashRecords(ctx, l.to, first, min(l.next, c.Next()), l.signedErased, l.parts(c), func(offset uint64) (*merkle.Frontier, error) {
 		if tree != nil && tree.Next() == offset {
 			return tree, nil
 		}
@@ -102,7 +102,11 @@ func (l *link) fillHashes(ctx context.Context) error {
 		}
 		return l.copyTrimmed(ctx, c, offset)
 	}
-	tree, err := l.hashRecords(ctx, l.to, min(l.start, signed.Next()), signed.Next(), l.parts(signed), load)
+	var tree *merkle.Frontier
+	erased, err := merkle.ErasedAt(l.to.Location, signed)
+	if err == nil {
+		tree, err = l.hashRecords(ctx, l.to, min(l.start, signed.Next()), signed.Next(), erased, l.parts(signed), load)
+	}
 	if err == nil && !tree.Matches(signed) {
 		err = auditError(l.to, "the signed root does not match the records, or the hashes of trimmed ones")
 	}
@@ -202,7 +206,7 @@ func trimmedTree(e endpoint, c *merkle.Checkpoint, start uint64) (*merkle.Fronti
 //
 // load returns the tree of the records below an offset; the tree may also include a few later records. It is called
 // with the offset of the first record that is read, and again after any records that retention drops meanwhile.
-func (j *job) hashRecords(ctx context.Context, e endpoint, from, end uint64, parts *merkle.Parts, load func(offset uint64) (*merkle.Frontier, error)) (*merkle.Frontier, error) {
+func (j *job) hashRecords(ctx context.Context, e endpoint, from, end uint64, erased merkle.Erased, parts *merkle.Parts, load func(offset uint64) (*merkle.Frontier, error)) (*merkle.Frontier, error) {
 	if from >= end {
 		return load(end)
 	}
@@ -227,8 +231,8 @@ func (j *job) hashRecords(ctx context.Context, e endpoint, from, end uint64, par
 		}
 		c.cut(tree.Next())
 		if parts == nil {
-			tree.Add(c.lines)
-		} else if err := parts.Add(tree, c.lines); err != nil {
+			tree.Add(c.lines, erased)
+		} else if err := parts.Add(tree, c.lines, erased); err != nil {
 			return nil, err
 		}
 	}

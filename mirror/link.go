@@ -41,6 +41,7 @@ type link struct {
 	frontier *merkle.Frontier
 	hashless bool // some of its Merkle tree hashes are lost, so no more are stored
 
+	signedErased  merkle.Erased  // the signed erasures of the source, as of the checkpoint that is being copied
 	sourceNext    uint64         // the next offset of the source at the last update
 	readable      uint64         // with Options.SkipExpired, the first offset of the source that can be read
 	skipReason    string         // why the records below readable cannot be read
@@ -286,6 +287,9 @@ func (l *link) copyNew(ctx context.Context) error {
 	before := l.next
 	if c != nil {
 		err = l.copySigned(ctx, c, history)
+		if l.erasedDuringCopy(err, before) {
+			return l.copyNew(ctx)
+		}
 	}
 	if err == nil && (l.signed == nil || l.giveUpOnSignature(l.next > before)) {
 		err = l.copyUnsigned(ctx, end)

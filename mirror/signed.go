@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"time"
 
@@ -42,6 +43,11 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 		// changed, and starts again.
 		return fmt.Errorf("%s: %w: it was signed as one of %d partitions, but the topic has %d", l.from, merkle.ErrMismatch, c.Member.Partitions, l.partitions)
 	}
+	erased, err := merkle.ParseErased(history)
+	if err != nil {
+		return err
+	}
+	l.signedErased = erased
 	// begin loads the Merkle trees. It runs only after the first batch is read, because retention can drop the source's
 	// first records at any time, and only that batch shows where the copy starts.
 	var stored, tree *merkle.Frontier // the destination's tree, and that tree plus the records read
@@ -54,13 +60,13 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 	}
 	var digests []batchDigest
 	progress := l.meter(c.Next() - min(l.next, c.Next()))
-	err := l.batches(ctx, c.Next(), nil, func(b *batch) error {
+	err = l.batches(ctx, c.Next(), nil, func(b *batch) error {
 		if tree == nil {
 			if err := begin(b.first); err != nil {
 				return err
 			}
 		}
-		tree.Add(b.lines)
+		tree.Add(b.lines, erased)
 		digests = append(digests, batchDigest{b.next(), sha256.Sum256(b.lines), sha256.Sum256(tree.Bytes())})
 		progress(uint64(len(b.ends)), len(b.lines))
 		return nil
@@ -85,7 +91,7 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 			if err := begin(b.first); err != nil {
 				return err
 			}
-			tree.Add(b.lines)
+			tree.Add(b.lines, erased)
 			same = sha256.Sum256(tree.Bytes()) == digests[0].tree
 		}
 		if !same {
@@ -94,7 +100,7 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 		// Store the hashes first, because a cluster can drop the records as soon as it has them, and they could then
 		// not be hashed.
 		if parts := l.parts(c); parts != nil {
-			if err := parts.Add(stored, b.lines); err != nil {
+			if err := parts.Add(stored, b.lines, erased); err != nil {
 				return err
 			}
 		}
@@ -113,6 +119,21 @@ func (l *link) copySigned(ctx context.Context, c *merkle.Checkpoint, history []b
 		l.report(0, 0)
 	}
 	return err
+}
+
+// erasedDuringCopy reports whether copySigned, which began at offset from and returned err, should start again because
+// the source has signed an erasure since. The checkpoint that was being copied does not explain its blank lines.
+func (l *link) erasedDuringCopy(err error, from uint64) bool {
+	// Unpublished objects cannot be read back, so only a new run can resume after them.
+	if !errors.Is(err, merkle.ErrMismatch) || l.to.Can(store.Archival) && l.next > from {
+		return false
+	}
+	c, err := l.from.checkpoint()
+	if c == nil || err != nil {
+		return false // the caller reports the mismatch instead
+	}
+	erased, err := merkle.ErasedAt(l.from.Location, c)
+	return err == nil && len(erased) > len(l.signedErased)
 }
 
 // auditError reports damage to the audit log at e.

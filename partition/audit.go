@@ -233,7 +233,11 @@ func (a *auditor) recover(segments []segment.Pair, next uint64, report *Recovery
 		return err
 	}
 	if next > from {
-		if err := a.hashStored(cmp.Or(a.opts.initAudit, context.Background()), s.signer, segments, next); err != nil {
+		hash := a.hashStored
+		if !a.audited.Load() {
+			hash = a.hashFirst
+		}
+		if err := hash(cmp.Or(a.opts.initAudit, context.Background()), s.signer, segments, next); err != nil {
 			return fmt.Errorf("cannot sign the records from offset %d: %w", from, err)
 		}
 	}
@@ -284,7 +288,7 @@ func (a *auditor) hashStored(ctx context.Context, signer *merkle.Signer, pairs [
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
 	if c := signer.Signed(); c != nil && c.Size > 0 && c.Next() > meta.Start {
-		if err := checkLastSigned(a.opts.FS, log, c); err != nil {
+		if err := checkLastSigned(a.opts.FS, log, c, signer.Erased()); err != nil {
 			return err
 		}
 	}
@@ -333,7 +337,7 @@ func (a *auditor) hashStored(ctx context.Context, signer *merkle.Signer, pairs [
 // checkLastSigned checks that the last record that c covers is still at its offset. If lines were
 // inserted before it, the records that appear unsigned are old ones, and must not be signed a
 // second time.
-func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
+func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint, erased merkle.Erased) error {
 	dir := private.Of(log).Local().Path
 	tree, err := merkle.OpenTree(fsys, dir, c)
 	if err != nil {
@@ -343,8 +347,8 @@ func checkLastSigned(fsys vfs.FS, log *reader.Log, c *merkle.Checkpoint) error {
 	if err := tree.Read(0, c.Size-1, signed[:]); err != nil {
 		return err
 	}
-	data, err := log.Get(c.Next() - 1)
-	if err == nil && tlog.RecordHash(data) != signed {
+	data, err := private.Of(log).Line(nil, c.Next()-1)
+	if err == nil && erased.Hash(c.Next()-1, data) != signed {
 		err = fmt.Errorf("%s: %w: record %d is not the record that was signed, or its stored hash is damaged, which 'jlq repair' corrects", dir, ErrAuditMismatch, c.Next()-1)
 	}
 	return err

@@ -34,6 +34,10 @@ const eraseLockWait = 3 * time.Second
 // damaged or its segment is missing. The active segment is rolled if an entry concerns it. If a writer that does not
 // share the log prevents that, Erase applies the rest, and then returns an error that matches [ErrLocked].
 // Options.Progress receives the bytes of the affected segments.
+//
+// In an audit log, Erase first signs the erasure with [Options.SigningKey], unless the history covers it already. It
+// refuses masks, and a record that differs from what was signed. A writer that does not share the log prevents the
+// signature, and so the whole erasure.
 func (o *privateOptions) Erase(ctx context.Context, dir string, entries ...erasure.Entry) (listed []erasure.Entry, err error) {
 	t, err := o.locateForErase(dir, entries)
 	if err != nil {
@@ -46,6 +50,9 @@ func (o *privateOptions) Erase(ctx context.Context, dir string, entries ...erasu
 	defer func() { err = errors.Join(err, lock.Close()) }()
 	list, err := erasure.Load(t.loc)
 	if err != nil {
+		return nil, err
+	}
+	if err := t.signErasures(ctx, list, entries); err != nil {
 		return nil, err
 	}
 	wanted := erasure.NewList(entries...)
@@ -228,6 +235,9 @@ func (t *target) addErasures(list *erasure.List, entries []erasure.Entry) (*eras
 // as finished, and indexes the changed segments again. The caller holds the lock of the list.
 func (t *target) finishErasures(ctx context.Context, list *erasure.List) error {
 	pending := list.Pending()
+	if err := t.checkSigned(pending); err != nil {
+		return err
+	}
 	affected, err := t.affectedBy(pending)
 	if err != nil {
 		return err

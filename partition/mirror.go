@@ -57,7 +57,7 @@ func (a *auditor) copyCheckpoint(ctx context.Context, log *reader.Log, c *merkle
 	if err != nil {
 		return err
 	}
-	signer, err := merkle.LoadCopy(a.opts.FS, a.local.Path, a.opts.Mode.Perm(), c, old, a.meta.current().Start)
+	signer, err := merkle.LoadCopy(a.opts.FS, a.local.Path, a.opts.Mode.Perm(), c, old, history, a.meta.current().Start)
 	if err != nil {
 		return err
 	}

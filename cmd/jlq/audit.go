@@ -40,7 +40,11 @@ them from lines that were added by hand. It adopts them: it signs them, reports 
 records their offsets under the signature.
 
 'jlq verify --strict' fails for adopted records until the key holder runs 'jlq audit accept'. It
-fails for a trim, unless that had --signing-key or follows a policy that 'jlq config' signed.`
+fails for a trim, unless that had --signing-key or follows a policy that 'jlq config' signed.
+
+'jlq erase' needs the secret key too, and signs which records it turns into blank lines. Saved
+checkpoints and the proofs of other records stay valid. The log keeps the hash of an erased
+record, so anyone who can read the log can confirm a guess of that record.`
 
 func (a *app) auditCmd() *cobra.Command {
 	return a.withCommands(&cobra.Command{

@@ -29,14 +29,14 @@ func (a *app) auditProveCmd() *cobra.Command {
 		Use:   "prove LOG OFFSET",
 		Short: "print a proof that a record is in an audit log",
 		Long: `prove prints a proof for one record, in the format of c2sp.org/tlog-proof. It needs no key.
-'jlq audit check' validates the proof without the log, even after the record is trimmed.
-The proof does not contain the record; use 'jlq get' for that.
+'jlq audit check' validates the proof without the log, even after the record is trimmed or
+erased. The proof does not contain the record; use 'jlq get' for that.
 
 OFFSET is N, -N, start or @TIME, as in 'jlq get'. For a topic, use a record ID such as
 orders-0@42.
 
 If the record is not signed yet, prove waits up to three seconds for a running writer. The exit
-code is 1 if the record is trimmed, unsigned or not written yet, and 4 if it was changed.`,
+code is 1 if the record is trimmed, erased, unsigned or not written yet, and 4 if it was changed.`,
 		Example: `  jlq audit prove ledger 42 > 42.tlog-proof
   jlq audit prove ledger -1 > last.tlog-proof`,
 		Args: wantArgs(2, 2, "a LOG and an OFFSET"),

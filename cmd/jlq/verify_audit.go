@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"example.com/jlq/audit"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/service/ui"
 	"example.com/jlq/internal/storage/store"
@@ -168,6 +169,9 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 	for _, r := range p.Adopted {
 		sayRange("found unsigned and adopted by a writer", r)
 	}
+	for _, e := range p.Erasures {
+		say("%s", erasureText(e))
+	}
 	shown := p.Saved
 	if len(shown) > maxSavedShown {
 		say("consistent with %d saved checkpoints, of which these are the first and the last", len(shown)+p.SavedOmitted)
@@ -187,12 +191,41 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 	if slices.ContainsFunc(p.Problems, func(p audit.Problem) bool {
 		return p.Kind == audit.KindChanged || p.Kind == audit.KindMissing || p.Kind == audit.KindUnverified
 	}) {
-		c.hint("keep these files as evidence, and restore the signed records from a copy")
+		c.hint(restoreHint(p.Path))
 	}
 	if p.EndsEarly {
 		c.hint("if you copied this log while it was being written, see --rewind in 'jlq help repair'")
 	}
 	return nil
+}
+
+// restoreHint says how to undo a change of the signed records of the partition at path.
+func restoreHint(path string) string {
+	if !store.Resolve(nil, path).Can(store.Segments) {
+		return "keep these files as evidence, and restore the signed records from a copy"
+	}
+	return "keep a copy of these files as evidence, and restore the signed records with 'jlq repair --from COPY " + human.ShellPath(path) +
+		"'; if a record must go, then use 'jlq erase' with --signing-key"
+}
+
+// erasureText describes a signed erasure in one line.
+func erasureText(e audit.Erasure) string {
+	var count uint64
+	for _, r := range e.Records {
+		count += r.Len()
+	}
+	records := offsetsText(audit.Range{From: e.Records[0].From, To: e.Records[len(e.Records)-1].To}, "no records")
+	if len(e.Records) > 1 {
+		records = fmt.Sprintf("%d of the %s", count, records)
+	}
+	text := fmt.Sprintf("erased with a signature at %s: %s", e.Time.Format(time.RFC3339), records)
+	if e.Reason != "" {
+		text += fmt.Sprintf("; reason: %q", e.Reason)
+	}
+	if e.Remaining > 0 {
+		text += fmt.Sprintf("; this copy still holds %d of them", e.Remaining)
+	}
+	return text
 }
 
 // offsetsText formats r as "records 3 to 5", or returns empty.

@@ -17,12 +17,16 @@ trimmed, unsigned, adopted, after-close, deleted and hidden. It waits up to thre
 running writer to sign the last lines. Without --strict, they are listed on stderr, and in the
 key unauthorized of the "audit" object. See 'jlq help audit accept' and 'jlq help config'.
 
+A signed erasure passes, also with --strict, and is listed on stderr and in the key erasures of
+the "audit" object. A line that was blanked without the key is a changed record.
+
 A copy has the signed policy of its source. If it is to keep more, as in object storage, add
---retained-from with its first offset.`
+--retained-from with its first offset. That also fails if a record from there on is erased.`
 
 // strictKinds are the kinds of problems whose reason names the records, if there are any.
 var strictKinds = []string{
 	audit.KindTrimmed, audit.KindUnsigned, audit.KindAdopted, audit.KindAfterClose, audit.KindDeleted, audit.KindHidden, audit.KindStale,
+	audit.KindErased,
 }
 
 func (c *verifyCommand) addStrictFlags(cmd *cobra.Command) {
@@ -38,7 +42,7 @@ func (c *verifyCommand) addStrictFlags(cmd *cobra.Command) {
 		}
 		c.retainedFrom = &offset
 		return nil
-	}), "retained-from", "fail if a partition starts after `OFFSET`, whatever was signed; needs --public-key")
+	}), "retained-from", "fail if a partition lacks a record from `OFFSET` on, whatever was signed; needs --public-key")
 }
 
 func (c *verifyCommand) checkStrictFlags(cmd *cobra.Command) error {

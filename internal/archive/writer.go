@@ -25,7 +25,8 @@ const ObjectBytes = 16 << 20
 // Writer extends a log. It holds no resources, and belongs to one goroutine. If another writer has changed the log
 // meanwhile, the error matches [store.ErrConflict]. After any error, open another Writer.
 type Writer struct {
-	Original Original // the audit log that is being copied; may be nil
+	Original Original      // the audit log that is being copied; may be nil
+	Erased   merkle.Erased // the erasures that the checkpoint of the next Append or Publish signs
 
 	*log
 	published *stored // the catalog that readers see

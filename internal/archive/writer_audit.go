@@ -88,7 +88,7 @@ func (w *Writer) hashStored(ctx context.Context, c *merkle.Checkpoint) (err erro
 func (w *Writer) hash(ctx context.Context, c *merkle.Checkpoint, e *entry, lines []byte) (digest, error) {
 	leaves := make([]byte, 0, (e.To-e.From)*tlog.HashSize)
 	for line := range bytes.Lines(lines) {
-		leaf := tlog.RecordHash(line[:len(line)-1])
+		leaf := w.Erased.Hash(e.From+uint64(len(leaves)/tlog.HashSize), line[:len(line)-1])
 		leaves = append(leaves, leaf[:]...)
 	}
 	if _, err := w.objects.Put(ctx, e.key(w.name, filename.HashesExt), leaves, Condition{}); err != nil {

@@ -154,7 +154,7 @@ func (c *classifier) run() error {
 // takeBatch classifies the next lines.
 func (c *classifier) takeBatch(b *batch) {
 	if c.Observer != nil {
-		c.fail(c.Observer.Leaves(b.hashes))
+		c.fail(c.Observer.Leaves(b.hashes, b.blanks))
 	}
 	flagged := b.flagged
 	for i, end := range b.ends {

@@ -3,7 +3,6 @@ package integrity
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -71,9 +70,13 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 		return leave("the log starts at offset %d, outside the signed records; restore %s and the audit files from a copy", start, filename.Partition)
 	}
 
+	erased, err := merkle.ErasedAt(store.Local(r.FS, r.Local.Path), head)
+	if err != nil {
+		return a, err
+	}
 	a.rebuild = merkle.Rebuild{FS: r.FS, Dir: r.Local.Path, Perm: r.Perm, Head: head, Start: start,
 		Leaves: func(yield func(tlog.Hash, error) bool) {
-			if err := r.hashRecords(start, yield); err != nil {
+			if err := r.hashRecords(start, erased, yield); err != nil {
 				yield(tlog.Hash{}, err)
 			}
 		}}
@@ -100,7 +103,7 @@ func (r *repairer) planAudit(applied bool) (a auditPlan, err error) {
 	if start > head.First {
 		cause += ", or a hash of trimmed records in " + filename.TilesPrefix + "1 or " + filename.EdgePrefix + "* is damaged"
 	}
-	return leave("%v: %s; the stored hashes are kept as evidence; restore what 'jlq verify %s' names from a copy", err, cause, human.ShellPath(r.Local.Path))
+	return leave("%v: %s; the stored hashes are kept as evidence; restore what 'jlq verify %s' names from a copy, with 'jlq repair --from COPY %[3]s'", err, cause, human.ShellPath(r.Local.Path))
 }
 
 var errRewound = errors.New("the log cannot be rewound")
@@ -157,9 +160,8 @@ func (r *repairer) earlierCheckpoint(head *merkle.Checkpoint, start, end uint64)
 
 // hashRecords yields the leaf hash of each line from offset start on. Like a verifier,
 // it splits the files at newlines and does not use their indexes.
-func (r *repairer) hashRecords(start uint64, yield func(tlog.Hash, error) bool) error {
-	buf, leaf, hash := make([]byte, blockBytes), sha256.New(), new(tlog.Hash)
-	prefix := []byte{0} // marks a leaf in RFC 6962
+func (r *repairer) hashRecords(start uint64, erased merkle.Erased, yield func(tlog.Hash, error) bool) error {
+	buf, hash := make([]byte, blockBytes), new(tlog.Hash)
 	hashSegment := func(p *plan) error {
 		open := r.Open
 		if p.resaved != nil && !p.tableRestored {
@@ -173,8 +175,7 @@ func (r *repairer) hashRecords(start uint64, yield func(tlog.Hash, error) bool) 
 		}
 		defer h.Close() // it was only read
 		src := io.NewSectionReader(segment.Stepped(salvaged{h.Rec}, r.step), 0, h.RecInfo.Size)
-		leaf.Reset()
-		leaf.Write(prefix)
+		var leaf merkle.LineHash
 		for offset := p.Base; ; {
 			n, err := src.Read(buf)
 			for line := range bytes.Lines(buf[:n]) {
@@ -183,13 +184,15 @@ func (r *repairer) hashRecords(start uint64, yield func(tlog.Hash, error) bool) 
 				if !whole {
 					break
 				}
-				leaf.Sum(hash[:0])
+				if _, blank := leaf.End(hash[:0]); blank {
+					if signed, ok := erased.Leaf(offset); ok {
+						*hash = signed
+					}
+				}
 				if offset >= start && !yield(*hash, nil) {
 					return errStopped
 				}
 				offset++
-				leaf.Reset()
-				leaf.Write(prefix)
 			}
 			if err != nil {
 				return err

@@ -3,18 +3,18 @@ package integrity
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"io"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 
 	"golang.org/x/mod/sumdb/tlog"
 
 	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 )
 
@@ -31,6 +31,7 @@ var scanners = sync.Pool{New: func() any { return new(segment.Scanner) }}
 type batch struct {
 	ends    []int64 // position after each complete line
 	hashes  []byte  // the concatenated leaf hashes of those lines, if an audit needs them
+	blanks  []int   // the indexes of the hashes of blank lines
 	flagged []flaggedLine
 	rest    *segment.Scanner // reads the remaining lines of the block if flagged reached its limit; otherwise nil
 	err     error
@@ -86,7 +87,7 @@ func (c *classifier) scanLines() error {
 
 // fillBatch replaces the lines in b with the next ones from b.rest.
 func (c *classifier) fillBatch(b *batch) error {
-	b.ends, b.hashes, b.flagged = b.ends[:0], b.hashes[:0], b.flagged[:0]
+	b.ends, b.hashes, b.blanks, b.flagged = b.ends[:0], b.hashes[:0], b.blanks[:0], b.flagged[:0]
 	var l segment.Line
 	for len(b.flagged) < maxFlagged {
 		if err := b.rest.Scan(&l); err == io.EOF {
@@ -180,22 +181,28 @@ type Observer struct {
 	Segment func(h *segment.Handle, active bool) (from, to int64, err error)
 
 	// Leaves receives the concatenated hashes of the next complete lines, and must not
-	// retain them.
-	Leaves func(hashes []byte) error
+	// retain them. blanks holds the indexes of those lines that have the form of an erased record.
+	Leaves func(hashes []byte, blanks []int) error
 }
 
 // hashLine adds the leaf hash of the complete line l to b.
 func (c *classifier) hashLine(b *batch, l *segment.Line) error {
+	i, blank := len(b.hashes)/tlog.HashSize, erasure.IsBlank(l.Data)
 	if l.Data != nil {
 		hash := tlog.RecordHash(l.Data)
 		b.hashes = append(b.hashes, hash[:]...)
-		return nil
+	} else {
+		// The line exceeds the limit in partition.json, which is not signed and may be wrong.
+		// tlog.RecordHash would need it in memory.
+		rec := segment.Stepped(c.h.Rec, func(int64) error { return context.Cause(c.ctx) })
+		var leaf merkle.LineHash
+		if _, err := io.CopyN(&leaf, io.NewSectionReader(rec, l.Start, l.End-l.Start), l.End-1-l.Start); err != nil {
+			return err
+		}
+		b.hashes, blank = leaf.End(b.hashes)
 	}
-	// The line exceeds the limit in partition.json, which is not signed and may be wrong.
-	// tlog.RecordHash would need it in memory.
-	rec := segment.Stepped(c.h.Rec, func(int64) error { return context.Cause(c.ctx) })
-	leaf := sha256.New()
-	_, err := io.Copy(leaf, io.MultiReader(strings.NewReader("\x00"), io.NewSectionReader(rec, l.Start, l.End-1-l.Start)))
-	b.hashes = leaf.Sum(b.hashes)
-	return err
+	if blank {
+		b.blanks = append(b.blanks, i)
+	}
+	return nil
 }

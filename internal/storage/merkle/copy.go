@@ -13,21 +13,30 @@ import (
 // c with the last public key in that history. That finds damage, but does not prove who signed. If the history or the
 // checkpoint is damaged, the error matches [ErrMismatch].
 func HistoryText(dir store.Location, c *Checkpoint) ([]byte, error) {
+	_, text, err := signedHistory(dir, c)
+	return text, err
+}
+
+func signedHistory(dir store.Location, c *Checkpoint) ([]Event, []byte, error) {
 	events, text, err := HistoryAt(dir, c)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if key, err := ParsePublicKey(currentKey(events)); err != nil || c.Verify(key) != nil {
-		return nil, mismatch(dir.Join(filename.Checkpoint).String(), "the checkpoint has no valid signature by the key in its history")
+		return nil, nil, mismatch(dir.Join(filename.Checkpoint).String(), "the checkpoint has no valid signature by the key in its history")
 	}
-	return text, nil
+	return events, text, nil
 }
 
 // LoadCopy returns a Signer without a key, for bringing the copy of an audit log in dir up to the source's checkpoint c.
 // The caller adds the records up to the end of c, and then calls [Signer.Accept]. old is the copy's own checkpoint, and
 // start is its first offset. If old is nil or ends before start, the copy must already hold the hashes of the records
-// below start.
-func LoadCopy(fsys vfs.FS, dir string, perm fs.FileMode, c, old *Checkpoint, start uint64) (*Signer, error) {
+// below start. history is the text that c signs.
+func LoadCopy(fsys vfs.FS, dir string, perm fs.FileMode, c, old *Checkpoint, history []byte, start uint64) (*Signer, error) {
+	erased, err := ParseErased(history)
+	if err != nil {
+		return nil, err
+	}
 	head := old
 	if head == nil || head.Next() < start {
 		if start < c.First || start > c.Next() {
@@ -37,7 +46,7 @@ func LoadCopy(fsys vfs.FS, dir string, perm fs.FileMode, c, old *Checkpoint, sta
 	}
 	s, err := loadEdge(fsys, dir, perm, head)
 	if err == nil {
-		s.signed = old
+		s.signed, s.authority.Erased = old, erased
 	}
 	return s, err
 }

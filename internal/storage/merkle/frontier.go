@@ -77,7 +77,7 @@ func (f *Frontier) Next() uint64 { return f.next }
 func (f *Frontier) Clone() *Frontier { return &Frontier{f.next, f.size, slices.Clone(f.roots)} }
 
 // Add hashes the next records. Each line ends in a newline.
-func (f *Frontier) Add(lines []byte) { f.add(lines, nil) }
+func (f *Frontier) Add(lines []byte, erased Erased) { f.add(lines, erased, nil) }
 
 // levels holds concatenated hashes for each stored level of the tree. Level 0 has the hashes of the records, and each
 // hash of a higher level is the root of 256 hashes below it.
@@ -85,9 +85,9 @@ type levels [64 / TileHeight][]byte
 
 // add hashes the next records, whose lines each end in a newline. If the parameter added is not nil, the new hashes that
 // must be stored are appended to it, by level of the tree.
-func (f *Frontier) add(lines []byte, added *levels) {
+func (f *Frontier) add(lines []byte, erased Erased, added *levels) {
 	for line := range bytes.Lines(lines) {
-		f.push(tlog.RecordHash(line[:len(line)-1]), 0, added)
+		f.push(erased.Hash(f.next, line[:len(line)-1]), 0, added)
 		f.next++
 	}
 }

@@ -34,7 +34,7 @@ func TestFrontier(t *testing.T) {
 
 		require.False(t, f.Matches(c))
 		require.Nil(t, ParseFrontier(f.Bytes(), c))
-		f.Add(append(record, '\n'))
+		f.Add(append(record, '\n'), nil)
 		require.True(t, f.Matches(c))
 		require.Equal(t, f, ParseFrontier(f.Bytes(), c))
 		loaded, err := LoadFrontier(read, c, c.Next(), TopLevel(uint64(size)))

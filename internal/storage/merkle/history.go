@@ -81,12 +81,19 @@ func HistoryAt(dir store.Location, c *Checkpoint) (events []Event, data []byte, 
 	if sha256.Sum256(data) != c.HistoryHash {
 		return nil, nil, mismatch(path, "the history does not match the checkpoint")
 	}
+	if events, err = parseHistory(path, data); err != nil {
+		return nil, nil, err
+	}
+	return events, data, nil
+}
+
+func parseHistory(path string, data []byte) (events []Event, err error) {
 	for line := range bytes.Lines(data) {
 		var e Event
 		if err := json.Unmarshal(line, &e); err != nil {
-			return nil, nil, mismatch(path, "line %d is invalid: %v", len(events)+1, err)
+			return nil, mismatch(path, "line %d is invalid: %v", len(events)+1, err)
 		}
 		events = append(events, e)
 	}
-	return events, data, nil
+	return events, nil
 }

@@ -7,7 +7,7 @@
 //	BASE.hashes        the leaves of one segment, removed with that segment
 //	audit.tilesN       the hashes of tree level 8*N, never removed
 //	audit.edge-OFFSET  the trimmed leaves of the tile in which the log starts
-//	audit.history      adoptions, key changes and authorizations
+//	audit.history      adoptions, key changes, authorizations, and the leaves of erased records
 //	audit.checkpoint   the signed size and root, and the hash of the history
 //	000…0.checkpoint   a spare copy of the checkpoint, for backups
 //

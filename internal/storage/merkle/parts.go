@@ -131,10 +131,10 @@ func (p Parts) update(level int, end int64, hashes []byte) error {
 
 // Add adds the records in lines to the Merkle tree whose right edge is f, and durably stores the new hashes. It writes
 // the lowest level first, so a stored hash shows that those beneath it are stored too. Discard f after an error.
-func (p Parts) Add(f *Frontier, lines []byte) error {
+func (p Parts) Add(f *Frontier, lines []byte, erased Erased) error {
 	size := f.size
 	var added levels
-	f.add(lines, &added)
+	f.add(lines, erased, &added)
 	return p.writeLevels(size, &added)
 }
 

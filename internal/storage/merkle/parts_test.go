@@ -38,7 +38,7 @@ func TestParts(t *testing.T) {
 			require.NoError(t, err)
 			want, lines = append(want, hashes...), append(append(lines, record...), '\n')
 		}
-		require.NoError(t, parts.Add(f, lines))
+		require.NoError(t, parts.Add(f, lines, nil))
 		root, err := tlog.TreeHash(f.size, reader)
 		require.NoError(t, err)
 		c := &Checkpoint{First: 7, Size: f.size, Root: root}

@@ -119,8 +119,8 @@ func (s *Signer) Full() bool { return len(s.levels[0]) >= 8<<20 }
 func (s *Signer) Add(base uint64, lines []byte) {
 	s.base = base
 	for line := range bytes.Lines(lines) {
+		s.push(0, s.authority.Erased.Hash(s.Next(), line[:len(line)-1]))
 		s.head.Size++
-		s.push(0, tlog.RecordHash(line[:len(line)-1]))
 	}
 }
 

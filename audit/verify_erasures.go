@@ -1,0 +1,85 @@
+package audit
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/integrity"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+// Erasure is a signed event that allows blank lines to replace records. The log keeps the hash of each of those records,
+// so anyone who can read the log can confirm a guess of one.
+type Erasure struct {
+	Time    time.Time `json:"time"` // when it was signed, by the writer's clock
+	Reason  string    `json:"reason,omitempty"`
+	Records []Range   `json:"records"` // ascending; they may have been trimmed since
+	// Remaining counts the verified ones among those records that are not blank, as in a mirror that has not applied the
+	// erasure.
+	Remaining uint64 `json:"remaining"`
+}
+
+// loadErasures reads the unsigned list of erasures, which readers use. It treats an invalid list as empty, because the
+// ordinary checks report it.
+func (v *verifier) loadErasures() (*erasure.List, error) {
+	if !v.loc.Can(store.Segments) {
+		return nil, nil
+	}
+	list, err := erasure.Load(v.loc)
+	if errors.As(err, new(*segment.CorruptError)) {
+		return nil, nil
+	}
+	return list, err
+}
+
+// erasedMeanwhile reports whether an erasure began or ended after v.listed was read.
+func (v *verifier) erasedMeanwhile() (bool, error) {
+	now, err := v.loadErasures()
+	return len(now.Entries()) != len(v.listed.Entries()) || (now.Pending() == nil) != (v.listed.Pending() == nil), err
+}
+
+// reportErasures lists the signed erasures, and compares the unsigned list with them. blank holds the signed erasures
+// for which the scan found a blank line.
+func (v *verifier) reportErasures(blank merkle.Erased) {
+	for _, e := range v.erasures {
+		found := Erasure{Time: e.Time, Reason: e.Reason}
+		var all erasure.Entry
+		for _, run := range e.Erased {
+			found.Records = append(found.Records, Range{run.From, run.To()})
+			all.Records = append(all.Records, erasure.Range{From: run.From, To: run.To()})
+		}
+		found.Remaining = erasure.Count(blank.Lacking(all.Within(v.Verified.From, v.Verified.To).Records))
+		v.Erasures = append(v.Erasures, found)
+	}
+	if from := v.opts.RetainedFrom; from != nil {
+		if lost := blank.From(*from); len(lost) > 0 {
+			first := Range{max(*from, lost[0].From), lost[0].To()}
+			v.fail(KindErased, first, "%s: erased with a signature, but the log must retain the records from offset %d on", integrity.RecordRange(first.From, first.Len()), *from)
+		}
+	}
+
+	// Readers, mirrors and repairs apply the list, so an unsigned entry could hide a record that is intact. Only those
+	// that were finished before the log became an audit log need no signature.
+	unsigned := v.erased.Unauthorized(v.listed.Pending().Within(v.Trimmed.To, math.MaxUint64))
+	if len(unsigned) == 0 {
+		unsigned = v.erased.Unauthorized(v.listed.Within(max(v.Trimmed.To, v.PreInit.To), math.MaxUint64))
+	}
+	if len(unsigned) > 0 {
+		first := Range(unsigned[0])
+		v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: v.loc.Join(filename.Erasures).Path(), Offset: first.From, Records: first.Len(),
+			Reason: fmt.Sprintf("the erasure of %s is listed, but not signed; remove that entry%s", integrity.RecordRange(first.From, first.Len()), behindAdvice)})
+	} else if v.listed.Pending().Erased(v.Verified.To) && v.Verified.To < v.Signed.To {
+		v.fail(KindErased, Range{v.Verified.To, v.Verified.To + 1}, "the signed erasure of record %d is running or was interrupted; finish it with 'jlq repair --execute %s'",
+			v.Verified.To, human.ShellPath(v.dir))
+	}
+}
+
+// KindErased is the Problem.Kind of a signed erasure that is unfinished, or that fails [VerifyOptions.RetainedFrom].
+const KindErased = "erased"
