@@ -57,7 +57,7 @@ func (s *stream) scheduleRetry(m *Message, due time.Time, attempts int) *Message
 // durable. After a crash between the write and the next commit, the record is
 // delivered again and may produce a second dead letter.
 func (s *stream) writeDead(m *Message, reason error) {
-	err := s.dead.write(s.newLetter(m, reason))
+	err := s.storeLetter(m, reason)
 	s.mu.Lock()
 	if m.session == s.session {
 		if err == nil {

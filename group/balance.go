@@ -51,7 +51,8 @@ func (m *Member) run() {
 			}
 			poll.Reset(m.rebalance())
 			m.rotating.Store(false)
-		case <-poll.C:
+		case now := <-poll.C:
+			m.reportOnce(taskErasures, m.pollErasures(now))
 			poll.Reset(m.rebalance())
 		}
 	}
@@ -84,6 +85,7 @@ func (m *Member) rebalance() time.Duration {
 const (
 	taskBalance = iota
 	taskCommit
+	taskErasures
 	taskCount
 )
 

@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/erasure"
 )
 
 // A burst delivers consecutive records to a consumer that acks each one in order, without taking the lock of the stream,
@@ -43,7 +44,10 @@ func (b *burst) data(i uint32) []byte {
 // refilling m, without locking s.mu. The call must be the last step under the lock.
 func (s *stream) startBurst(m *Message) {
 	lines, positions := private.Of(s.cursor.r).Buffered()
-	records := s.beforeBlank(s.until - m.Offset)
+	records := min(s.until-m.Offset, uint64(len(positions)-1))
+	if s.plain {
+		records = s.beforeBlank(records)
+	}
 	// A burst checks nothing between its records, so it would miss the expiry of a lease on the partition. With a
 	// lease, limit the burst to one record.
 	if s.claim.expires {
@@ -62,7 +66,11 @@ func (b *burst) next() *Message {
 		return nil
 	}
 	count := m.state.Load() >> countShift
-	if count == 0 || count == b.records || !m.state.CompareAndSwap(count<<countShift|acked, (count+1)<<countShift) {
+	if count == 0 || count == b.records {
+		return nil
+	}
+	// A line that may be erased needs the lock.
+	if b.lines[b.positions[count]-b.positions[0]] == erasure.Blank || !m.state.CompareAndSwap(count<<countShift|acked, (count+1)<<countShift) {
 		return nil
 	}
 	m.Offset, m.Position, m.Data = b.first+uint64(count), b.positions[count], b.data(count)

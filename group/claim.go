@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
@@ -69,6 +69,8 @@ type claim struct {
 	// from a backup.
 	confirmedAt uint64
 	abandoned   bool // the log was replaced or restored, so nothing more is committed
+
+	erasedBefore *erasure.List // the erasures that were finished when the claim began
 
 	// mayDeliver means that the offsets file has the Held flag and no commit is about to clear it,
 	// so records may be delivered without writing that file first.
@@ -175,12 +177,12 @@ func (c *claim) validate(ctx context.Context, e offsets.Entry) (*LostError, erro
 		e.Next = max(e.Next, start)
 		c.backlog = reader.Span{From: e.Next, To: next}
 	}
+	if err := c.noteErasures(); err != nil {
+		return nil, err
+	}
 	lost, err := c.adopt(e, now)
-	if t, ok := errors.AsType[*TruncatedError](err); ok && !t.replaced && e.Next <= next && c.file == nil && c.g.src.loc.Can(store.Segments) {
-		// The last consumed record has changed. jlq cannot tell whether only that record was edited or the whole
-		// log was rewritten, so add the remedy for an edit to the error.
-		return nil, fmt.Errorf("%w; if that record was only edited, restore the file, or run 'jlq repair %s' and reset the group to offset %d",
-			err, human.ShellPath(c.path), e.Next)
+	if t, ok := errors.AsType[*TruncatedError](err); ok && !t.replaced && c.file == nil && c.g.src.loc.Can(store.Segments) {
+		t.advice = c.adviseOffset(ctx, e.Position(), now)
 	}
 	return lost, err
 }
@@ -218,6 +220,9 @@ func (c *claim) takeGeneration(f *offsets.File, next uint64) error {
 	}
 	if c.followsHole(e) {
 		e.Check = ""
+	}
+	if c.erasedBefore.Changes(e.Next-1, e.Next) {
+		e.Check = c.began.Check // the old hash could confirm a guess of the erased record
 	}
 	e.Gen++
 	e.Log = c.id

@@ -147,7 +147,7 @@ func TestTruncatedLogIsSaid(t *testing.T) {
 	_, _, err = taken(t, g)
 	var truncated *TruncatedError
 	require.ErrorAs(t, err, &truncated)
-	require.Equal(t, &TruncatedError{Group: "g", Path: "log", Committed: 5, Next: 10}, truncated)
+	require.Equal(t, &TruncatedError{Group: "g", Path: "log", Committed: 5, Next: 10, advice: truncated.advice}, truncated)
 	require.ErrorContains(t, err, "record 4 differs from the one that the group consumed")
 	require.Equal(t, gen, entry(t, g).Gen)
 	lags, err := g.Lag(t.Context())

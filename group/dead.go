@@ -11,9 +11,11 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -96,8 +98,8 @@ func (g *Group) deadLetters(number int) *deadLetters {
 	return &deadLetters{dir: g.src.paths.DeadDir(g.name, number), model: g.src.paths.Model(), opts: &g.opts}
 }
 
-// newLetter returns the dead letter for a message.
-func (s *stream) newLetter(m *Message, reason error) *Letter {
+// newLetter returns the dead letter for a message whose record is data.
+func (s *stream) newLetter(m *Message, data []byte, reason error) *Letter {
 	text := "no reason was given"
 	if reason != nil {
 		text = strings.ToValidUTF8(reason.Error(), string(utf8.RuneError))
@@ -117,34 +119,38 @@ func (s *stream) newLetter(m *Message, reason error) *Letter {
 	}
 	switch {
 	case l.Lost > 0:
-	case jsonl.CheckStrict(m.Data, -1) == nil:
-		l.Record = m.Data
+	case jsonl.CheckStrict(data, -1) == nil:
+		l.Record = data
 	default:
-		l.RecordB64 = m.Data
+		l.RecordB64 = data
 	}
 	return l
 }
 
-// write stores a dead letter durably. With Options.NoCommit it stores nothing.
-func (d *deadLetters) write(l *Letter) error {
-	if d.opts.NoCommit {
-		// NoCommit stores no offset either, so the next run receives the record again and nothing is lost.
-		return nil
-	}
+// write stores a dead letter durably, and returns its offset in the dead-letter partition.
+func (d *deadLetters) write(l *Letter) (number uint64, err error) {
 	line, err := l.line(min(maxLetter, d.dir.MaxBytes()))
 	if err != nil {
-		return err
+		return 0, err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	p, err := d.open()
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if _, err = p.Append(line); errors.Is(err, partition.ErrPoisoned) {
+	if number, err = p.Append(line); errors.Is(err, partition.ErrPoisoned) {
 		d.p = nil // the next attempt reopens and recovers the partition
-		return errors.Join(err, p.Close())
+		return 0, errors.Join(err, p.Close())
 	}
+	return number, err
+}
+
+// erase erases the dead letter with the given offset.
+func (d *deadLetters) erase(number uint64) error {
+	entry := erasure.Entry{Time: time.Now().UTC(), Reason: "its record was erased while it was written"}
+	entry.Add(number)
+	_, err := private.Of(&partition.Options{Logger: d.opts.Logger, FS: d.opts.FS}).Erase(context.Background(), d.dir.Path(), entry)
 	return err
 }
 
@@ -230,7 +236,7 @@ func (d *deadLetters) recover() error {
 }
 
 // get reads the dead letter with the given offset. view wraps the dead-letter log to apply the
-// group's checksum policy.
+// group's checksum policy. The error matches [partition.ErrErased] as soon as the dead letter is listed as erased.
 func (d *deadLetters) get(number uint64, view func(*reader.Log) *reader.Log) (l Letter, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -242,10 +248,20 @@ func (d *deadLetters) get(number uint64, view func(*reader.Log) *reader.Log) (l 
 	if needsRepair(err) {
 		d.p = nil // close the partition, because a repair needs its lock
 		return l, errors.Join(withRemedy(err, d.dir.String()), p.Close())
+	} else if err != nil {
+		return l, err
 	}
-	if err == nil {
-		err = codec.Unmarshal(data, &l)
+	if d.dir.Can(store.Segments) {
+		list, err := private.Of(p.Log()).Erasures()
+		if err != nil {
+			return l, err
+		}
+		list.Pending().Apply(number, data)
+		if list.Explains(number, data) {
+			return l, partition.ErrErased
+		}
 	}
+	err = codec.Unmarshal(data, &l)
 	return l, err
 }
 

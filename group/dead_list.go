@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/partition"
 	"example.com/jlq/reader"
 )
@@ -27,7 +27,7 @@ type DeadLetter struct {
 
 // DeadLetters yields the pending dead letters, by partition and then oldest
 // first. If a crash left several dead letters for one record, it yields only the
-// last. The iterator takes no lock and can be reused.
+// last. It omits erased dead letters. The iterator takes no lock and can be reused.
 //
 // A dead letter that does not match its checksum is yielded after a notice, so that it
 // can be inspected and dropped. [reader.MismatchIgnore] omits the notice.
@@ -94,12 +94,10 @@ func (g *Group) lettersOf(ctx context.Context, number int, yield func(DeadLetter
 		if err != nil {
 			return false, err
 		}
-		if erasure.IsBlank(rec.Data) {
-			if list, err := erasure.Load(d.dir); err != nil {
-				return false, err
-			} else if list.Erased(rec.Offset) {
-				continue
-			}
+		if erased, err := private.Of(p.Log()).Erased(rec.Offset, rec.Data); err != nil {
+			return false, err
+		} else if erased {
+			continue
 		}
 		l := DeadLetter{Number: rec.Offset, From: number, Path: d.dir.Path()}
 		if err := rec.Decode(&l.Letter); err != nil {

@@ -84,6 +84,13 @@
 // Options.OnMismatch. A retry delivers the bytes of the first attempt. Commits and
 // lag compare no checksums, and a reset by time only warns.
 //
+// # Erased records
+//
+// An erased record is not delivered, and the group commits past it. It counts as lag until then. An erasure does not
+// invalidate a committed offset or an ack. A running member applies it at once to retries and new dead letters, and
+// within about two seconds to the records that it has read ahead. A record that is erased while it is in flight gets no
+// dead letter. If it is masked, its dead letter omits the error, which may quote the text.
+//
 // # Restarts
 //
 // The committed offset is that of the first unfinished record. A commit also

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"syscall"
@@ -35,8 +36,9 @@ type TruncatedError struct {
 	Committed uint64 // the group's committed offset, or the one up to which a member has read
 	Next      uint64 // the log's next offset
 
-	replaced bool // the log has another ID
-	running  bool // the log changed under a running member, so the stored offset may still be valid
+	replaced bool   // the log has another ID
+	running  bool   // the log changed under a running member, so the stored offset may still be valid
+	advice   string // replaces the general advice to reset the group
 }
 
 // Error implements error.
@@ -53,8 +55,9 @@ func (e *TruncatedError) Error() string {
 		return fmt.Sprintf("%s: group %s has read up to offset %d, but %s: the log was truncated or rewritten; the group returns to its stored offset, if that is still valid",
 			e.Path, e.Group, e.Committed, what)
 	}
-	return fmt.Sprintf("%s: group %s has committed offset %d, but %s: the log was truncated or rewritten; run 'jlq group reset %s %s OFFSET' to set a new offset",
-		e.Path, e.Group, e.Committed, what, human.ShellPath(e.Path), e.Group)
+	advice := cmp.Or(e.advice, fmt.Sprintf("run 'jlq group reset %s %s OFFSET' to set a new offset", human.ShellPath(e.Path), e.Group))
+	return fmt.Sprintf("%s: group %s has committed offset %d, but %s: the log was truncated or rewritten; %s",
+		e.Path, e.Group, e.Committed, what, advice)
 }
 
 // Is reports whether target is [ErrLogTruncated]. If the log

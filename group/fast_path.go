@@ -15,7 +15,7 @@ func (s *stream) fastPath() bool {
 func (s *stream) idle() bool {
 	return s.cursor.idle() && s.retry.idle(s.window.next) && s.redrive.idle() && s.errs.idle() &&
 		!s.stopped && !s.paused && !s.filters && s.opts.Decode == nil && s.window.next < s.until &&
-		s.claim.mayDeliver.Load() && !s.claim.expired()
+		s.window.next >= s.erasures.staleTo && s.claim.mayDeliver.Load() && !s.claim.expired()
 }
 
 // fastNext finishes the current message, which was acked, and reuses it for the next record. No other record is in
@@ -34,7 +34,7 @@ func (s *stream) fastNext() (*Message, deferred, error) {
 		s.cursor.unread(rec)
 		return nil, nil, errBlocked
 	}
-	if s.omits(rec.Data) {
+	if s.mayOmit(rec.Data) {
 		s.retireCurrent()
 		s.cursor.unread(rec)
 		return s.nextRecord()

@@ -9,24 +9,51 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/codec"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/reader"
 )
 
-// omits reports whether line is a blank line of a plain file, which is not delivered. A blank line of a partition is
-// delivered, because it is either a real record, which the validation mode writer.Frame allows, or stands in for a lost
-// one.
-func (s *stream) omits(line []byte) bool { return s.plain && jsonl.IsBlank(line) }
+// omits reports whether rec is not delivered, because it was erased or is a blank line of a plain file. Any other blank
+// line of a partition is delivered, because it is either a real record, which the validation mode writer.Frame allows,
+// or stands in for a lost one. omits also masks in rec what was erased after the reader had loaded it.
+func (s *stream) omits(rec *reader.Record) (omit bool, err error) {
+	if s.plain {
+		return jsonl.IsBlank(rec.Data), nil
+	}
+	if rec.Offset < s.erasures.staleTo {
+		if rec.Data, omit = s.claim.withErasures(s.erasures.list, rec.Offset, rec.Data); omit {
+			return true, nil
+		}
+	}
+	return private.Of(s.claim.log).Erased(rec.Offset, rec.Data)
+}
+
+// mayOmit reports whether line may be blank or erased. The fast paths leave such a line to [stream.omits].
+func (s *stream) mayOmit(line []byte) bool {
+	if s.plain {
+		return jsonl.IsBlank(line)
+	}
+	return len(line) > 0 && line[0] == erasure.Blank
+}
 
 // beforeBlank returns how many records in the reader's buffer can be delivered in a row, starting with the one that was
-// just read. The argument most limits the count. In a plain file it also stops at a blank line, or after about
+// just read. The argument most limits the count. It stops at a line that may be omitted, and in a plain file after about
 // roundRobinBatch lines.
 func (s *stream) beforeBlank(most uint64) uint64 {
 	lines, positions := private.Of(s.cursor.r).Buffered()
 	most = min(most, uint64(len(positions)-1))
-	for i := uint64(1); s.plain && i < most; i++ {
+	if !s.plain {
+		for i := uint64(1); i < most; i++ {
+			if lines[positions[i]-positions[0]] == erasure.Blank {
+				return i
+			}
+		}
+		return most
+	}
+	for i := uint64(1); i < most; i++ {
 		// Stop at a blank line. Also stop after roundRobinBatch lines: delivery then moves to another partition,
 		// so checking more of them would be wasted.
-		if i > roundRobinBatch || s.omits(lines[positions[i]-positions[0]:positions[i+1]-1-positions[0]]) {
+		if i > roundRobinBatch || jsonl.IsBlank(lines[positions[i]-positions[0]:positions[i+1]-1-positions[0]]) {
 			return i
 		}
 	}

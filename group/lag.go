@@ -14,6 +14,7 @@ import (
 
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/rotation"
@@ -28,7 +29,7 @@ type PartitionLag struct {
 	Start     uint64 `json:"start"`     // offset of the first retained record
 	Committed uint64 `json:"committed"` // offset of the first unfinished record
 	Next      uint64 `json:"next"`      // offset that the next appended record will get
-	Lag       uint64 `json:"lag"`       // retained records that are not consumed
+	Lag       uint64 `json:"lag"`       // retained records that are not consumed, including erased ones
 	Lost      uint64 `json:"lost"`      // records trimmed before they were consumed
 
 	// Acked counts the finished records above Committed. Lag excludes them.
@@ -168,7 +169,16 @@ func (l *PartitionLag) measure(ctx context.Context, c *claim, e offsets.Entry, n
 		return
 	}
 	oldest := acked.skip(from, 0)
-	if data, err := c.log.Get(oldest); err == nil {
+	data, err := c.log.Get(oldest)
+	if errors.Is(err, reader.ErrErased) {
+		// An erased record has no timestamp, so use that of the next record.
+		var list *erasure.List
+		list, err = private.Of(c.log).Erasures()
+		if erased := list.Within(oldest, l.Next).Records; len(erased) > 0 {
+			data, err = c.log.Get(erased[0].To)
+		}
+	}
+	if err == nil {
 		if t, ok := jsonl.Time(data, ""); ok && !t.After(time.Now()) {
 			l.Oldest = t
 			return

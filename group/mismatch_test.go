@@ -211,7 +211,7 @@ func TestLastConsumedRecordEdited(t *testing.T) {
 				acked, err := ackForAMinute(t, m)
 				require.Empty(t, acked)
 				require.ErrorIs(t, err, ErrLogTruncated)
-				require.ErrorContains(t, err, "restore the file, or run 'jlq repair log' and reset the group to offset 5")
+				require.ErrorContains(t, err, "offsets may have moved, so restore the log, or find the first record")
 
 				synctest.Wait() // an attempt to claim the partition would make the reset fail
 				if cure == "repair" {
@@ -238,7 +238,8 @@ func TestRedriveOfChangedRecord(t *testing.T) {
 		redriving := func(t *testing.T, mem *vfstest.Mem, policy reader.MismatchPolicy) *Member {
 			g := open(t, mem, "log", Options{Start: ToEnd(), OnMismatch: policy, Notify: func(*reader.Notice) {}})
 			d := g.deadLetters(0)
-			require.NoError(t, errors.Join(d.write(&letter), d.close()))
+			_, failed := d.write(&letter)
+			require.NoError(t, errors.Join(failed, d.close()))
 			edit(t, mem, dir)
 			_, err := g.Redrive(t.Context(), nil)
 			require.NoError(t, err)

@@ -33,9 +33,11 @@ func stateOf(ctx context.Context, log *reader.Log) (now position.State, err erro
 // or replaced since. now holds the ID and the bounds of the log.
 func (c *claim) compare(saved position.Position, now position.State) (_ position.Result, err error) {
 	if now.Start < saved.Offset && saved.Offset <= now.Next {
-		now.Check, err = checkBefore(c.log, saved.Offset)
+		if now.Check, err = checkBefore(c.log, saved.Offset); err != nil {
+			return position.Result{}, err
+		}
 	}
-	return saved.Resume(now), err
+	return private.Of(c.log).Compare(saved, now)
 }
 
 // checkBefore returns the short hash of the record before offset next. It returns "" and no error if that record
@@ -79,8 +81,8 @@ func (s *stream) checks(next, end uint64) (check, endCheck string, err error) {
 }
 
 // recheck reads the record before p from the open files, and returns its short hash. It fails if
-// the log ends before p, or if the hash differs from a nonempty p.Check. It reads only that record, which usually needs no
-// system call.
+// the log ends before p, or if the hash differs from a nonempty p.Check and no erasure explains that. It reads only
+// that record, which usually needs no system call.
 func (c *claim) recheck(p position.Position) (string, error) {
 	if p.Offset == 0 {
 		return "", nil
@@ -91,12 +93,18 @@ func (c *claim) recheck(p position.Position) (string, error) {
 	switch {
 	case err == nil:
 		now.Check = private.Of(c.log).CheckOf(data)
+	case errors.Is(err, partition.ErrErased):
+		return "", nil
 	case isOutside && !c.inCopy():
 		now.Start, now.Next = outside.Start, outside.Next
 	case !unreadable(err):
 		return "", err
 	}
-	return now.Check, c.diverged(p.Resume(now))
+	result, err := private.Of(c.log).Compare(p, now)
+	if err != nil {
+		return "", err
+	}
+	return now.Check, c.diverged(result)
 }
 
 // restorable reports whether the log could be restored from a backup without its readers noticing. That is so for

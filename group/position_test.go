@@ -192,7 +192,8 @@ func TestLeftRecordWasReplaced(t *testing.T) {
 		_, err := letter.line(0) // leaves the record out
 		require.NoError(t, err)
 		dead := g.deadLetters(0)
-		require.NoError(t, dead.write(&letter))
+		_, failed := dead.write(&letter)
+		require.NoError(t, failed)
 		require.NoError(t, dead.close())
 		_, err = g.Redrive(t.Context(), nil)
 		require.NoError(t, err)

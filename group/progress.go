@@ -54,13 +54,14 @@ func (c *claim) restore(e offsets.Entry, now position.State) error {
 	if err != nil {
 		return err
 	}
-	// Drop the acks and nacks unless the hash of the last record that they cover is known to match. Delivering
-	// records twice is safer than skipping new ones.
-	if result.Diverged() || result.Now.Check != p.Check {
+	// Drop the acks and nacks unless the hash of the last record that they cover is known to match, or an erasure
+	// has changed it. Delivering records twice is safer than skipping new ones.
+	if result.Diverged() || result.Now.Check != p.Check && !result.Now.Erased {
 		c.g.opts.Logger.Warn("the log was truncated or rewritten after the committed offset; all records from that offset will be delivered again",
 			"path", c.path, "group", c.g.name, "committed", c.next)
 		return nil
 	}
+	p.Check = result.Now.Check
 	c.progress = p
 	return nil
 }

@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -143,9 +144,9 @@ func (s *stream) deliverRetry(m *Message) (*Message, deferred) {
 	case x != nil && x.unprepared:
 		x.unprepared = false
 		return nil, func() (*Message, error) { return s.prepare(m, x.rejected) }
-	case !s.claim.mayDeliver.Load():
-		// While m waited, a commit cleared the flag in the offsets file that says that records are in flight. prepare
-		// sets it again before m is delivered.
+	case !s.claim.mayDeliver.Load(), s.m.g.src.restorable():
+		// While m waited, its record may have been erased, or a commit may have cleared the flag in the offsets file that
+		// says that records are in flight. prepare handles both before m is delivered.
 		return nil, func() (*Message, error) { return s.prepare(m, nil) }
 	}
 	s.cur = m
@@ -179,10 +180,15 @@ func (s *stream) nextRecord() (*Message, deferred, error) {
 			s.cursor.unread(rec)
 			return nil, work, err
 		}
+		omit, err := s.omits(&rec)
+		if err != nil {
+			s.cursor.unread(rec)
+			return nil, nil, s.fail(err)
+		}
 		if s.errs.streak.count > 0 { // a successful read ends a series of failures, even if the record is skipped
 			s.errs.reset()
 		}
-		if s.omits(rec.Data) {
+		if omit {
 			s.window.pass(rec.Offset + 1)
 			continue
 		}
@@ -267,22 +273,34 @@ func (s *stream) deliver(rec reader.Record, rejected error) (*Message, deferred,
 
 // prepare does the steps of delivering m that must run without the stream's lock: it stores in the offsets file
 // that the partition has records in flight, and decodes the record. m already counts as in flight. If rejected is
-// not nil or decoding fails, m becomes a dead letter and prepare returns no message.
+// not nil or decoding fails, m becomes a dead letter and prepare returns no message. Nor does it return one for an
+// erased record.
 func (s *stream) prepare(m *Message, rejected error) (*Message, error) {
+	var err error
 	if !s.claim.mayDeliver.Load() {
 		// hold stores that the partition has records in flight, so that the next member to claim it counts a crash as a
 		// delivery attempt.
-		if err := s.m.hold(s); err != nil {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			if m.session == s.session {
-				// The caller suspends the partition after this error. Queue m as a retry that is already due, so
-				// that it comes first when the partition resumes.
-				retry := s.scheduleRetry(m, time.Now(), m.Attempts)
-				retry.extra = m.extraWith(func(x *extra) { x.unprepared, x.rejected = true, rejected })
-			}
-			return nil, err
+		err = s.m.hold(s)
+	}
+	data, erased := m.Data, false
+	if err == nil && m.copied { // the record has been in memory for a while
+		data, erased, err = s.refresh(m)
+	}
+	if err != nil || erased {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if err == nil {
+			s.finish(m)
+		} else if m.session == s.session {
+			// The caller suspends the partition after this error. Queue m as a retry that is already due, so
+			// that it comes first when the partition resumes.
+			retry := s.scheduleRetry(m, time.Now(), m.Attempts)
+			retry.extra = m.extraWith(func(x *extra) { x.unprepared, x.rejected = true, rejected })
 		}
+		return nil, err
+	}
+	if m.copied && rejected == nil && !bytes.Equal(data, m.Data) {
+		m.Data, m.Value = data, nil
 	}
 	// A record that is rejected or does not decode becomes a dead letter at once, because a retry
 	// would not help.

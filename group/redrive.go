@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -143,8 +144,8 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 		return s.m.g.forDelivery(log, func(n *reader.Notice) { x.notice = n })
 	}
 	letter, err := s.dead.get(number, view)
-	if gone, ok := errors.AsType[*partition.RangeError](err); ok && number < gone.Start {
-		return nil, s.dead.updateRedrive(func(m *redriveState) { m.settle(number) }) // an operator has trimmed it
+	if gone, ok := errors.AsType[*partition.RangeError](err); ok && number < gone.Start || errors.Is(err, partition.ErrErased) {
+		return nil, s.dead.updateRedrive(func(m *redriveState) { m.settle(number) }) // an operator has trimmed or erased it
 	}
 	if err != nil {
 		return nil, err
@@ -155,8 +156,15 @@ func (s *stream) loadLetter(number uint64, now *session) (*Message, error) {
 		unread = errors.New("the record was too large to store, and its file has been rotated")
 	} else if letter.Left {
 		data, unread = view(s.claim.log).Get(letter.Offset)
-		found := position.State{Log: s.claim.id, Next: letter.Offset + 1, Check: position.Check(data)}
-		if unread == nil && letter.origin().after.Resume(found).Diverged() {
+		if errors.Is(unread, partition.ErrErased) && mayBeSameLog(position.ID(letter.LogID), s.claim.id) {
+			return nil, s.dead.updateRedrive(func(m *redriveState) { m.settle(number) })
+		}
+		var result position.Result
+		if unread == nil {
+			found := position.State{Log: s.claim.id, Next: letter.Offset + 1, Check: position.Check(data)}
+			result, unread = private.Of(s.claim.log).Compare(letter.origin().after, found)
+		}
+		if result.Diverged() {
 			unread = fmt.Errorf("the record was too large to store, and offset %d now holds another one; restore the log, or skip the dead letter", letter.Offset)
 		}
 	}

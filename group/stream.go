@@ -43,11 +43,12 @@ type stream struct {
 	ordered   bool   // a record that waits for its retry blocks the later ones
 	until     uint64 // the iteration stops before this offset
 
-	// Delivery takes its fast path only while the next four fields have no pending work.
-	cursor  cursor
-	retry   retryState
-	redrive redrive
-	errs    errorState
+	// Delivery takes its fast path only while the next five fields have no pending work.
+	erasures erasureState
+	cursor   cursor
+	retry    retryState
+	redrive  redrive
+	errs     errorState
 
 	// tail is the state of delivery at the end of a plain file, which another program may rename and replace.
 	tail tailState
@@ -71,6 +72,7 @@ func newStream(m *Member, c *claim) *stream {
 		tail:   tailState{size: -1}, jitter: rand.Float64(),
 	}
 	s.mu.stream = s
+	s.erasures.list = c.erasedBefore
 	s.cursor.r = m.g.forDelivery(c.log, s.keepNotice).Reader(c.next)
 	if m.g.src.restorable() {
 		s.cursor.claim = c

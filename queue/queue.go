@@ -179,8 +179,8 @@ func closedError(path string) error {
 
 // Len returns the number of values waiting to be dequeued, including pending
 // retries. It excludes values in flight; add [Queue.InFlight] to count all
-// unfinished values. Records that cannot be decoded are counted until a dequeue
-// reaches them.
+// unfinished values. Records that were erased or cannot be decoded are counted
+// until a dequeue reaches them.
 //
 // The count is exact if this Queue is the consumer. Otherwise it reflects the
 // last commit, which is about one second old at most, and includes values in

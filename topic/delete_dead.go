@@ -9,6 +9,7 @@ import (
 	"sort"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
@@ -65,6 +66,11 @@ func (d *deletion) countPending(dir store.Location) (uint64, error) {
 	for rec, err := range p.Records(partition.Earliest) {
 		if err != nil {
 			return 0, err
+		}
+		if erased, err := private.Of(p.Log()).Erased(rec.Offset, rec.Data); err != nil {
+			return 0, err
+		} else if erased {
+			continue
 		}
 		var from origin
 		if err := rec.Decode(&from); err != nil {

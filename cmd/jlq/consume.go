@@ -40,8 +40,9 @@ next. If the old file is gone, or a partition cannot be read, consume reports it
 an error: without -f after the other partitions, and with -f after a few seconds.
 
 If a block of records does not match its checksum, consume delivers none of them, commits
-nothing past them, and exits with code 4. Restore the file, or accept an intended edit with
-'jlq repair'. With --on-mismatch warn, consume reports the block and delivers its records.
+nothing past them, and exits with code 4. Restore it with 'jlq repair --from', or accept
+an intended edit with 'jlq repair', which an audit log does not allow. With --on-mismatch warn,
+consume reports the block and delivers its records. It omits records that 'jlq erase' erased.
 
 The consumers of a group share the partitions of a topic. Each partition has one consumer
 at a time. If other consumers hold all partitions, consume waits. With --no-wait, or

@@ -72,7 +72,8 @@ dead-letter partition. To delete dead letters, run 'jlq trim' on that partition.
 		Long: `dead manages dead letters: copies of the records that a consumer group failed to process,
 with the error and the number of attempts. They are stored in a separate partition that
 'jlq cat' can read: LOG/dead/GROUP/PARTITION, or FILE.dead/GROUP/0 for a plain file. The
-original records stay in the log.
+original records stay in the log. 'jlq erase' on the log also erases or masks these copies.
+An erased dead letter is no longer listed or redriven.
 
 Offsets can repeat after a rotation, a restore or a repair. An OFFSET then selects every
 pending dead letter that has it.`,

@@ -11,6 +11,7 @@ import (
 	"example.com/jlq/group"
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
@@ -106,7 +107,13 @@ func (c *Copy) countDeadLetters(ctx context.Context, start uint64) error {
 	defer p.Close()
 	for rec, err := range p.Records(partition.Earliest) {
 		var letter group.Letter
+		var erased bool
 		if err == nil {
+			erased, err = private.Of(p.Log()).Erased(rec.Offset, rec.Data)
+		}
+		if erased {
+			continue
+		} else if err == nil {
 			err = errors.Join(rec.Decode(&letter), context.Cause(ctx))
 		}
 		if err != nil {

@@ -1,0 +1,185 @@
+package group
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/position"
+	"example.com/jlq/partition"
+	"example.com/jlq/reader"
+)
+
+// keyMask returns the erasure that turns {"n":1} into {"*":1}.
+func keyMask(offset uint64) erasure.Entry {
+	return erasure.Entry{Masks: []erasure.Mask{{Offset: offset, Start: 2, End: 3}}}
+}
+
+func eraseRecords(t *testing.T, fsys vfs.FS, entries ...erasure.Entry) {
+	t.Helper()
+	_, err := private.Of(&partition.Options{FS: fsys}).Erase(t.Context(), "log", entries...)
+	require.NoError(t, err)
+}
+
+// quiet returns options with which any warning fails the test.
+func quiet(t *testing.T) Options {
+	var logged bytes.Buffer
+	t.Cleanup(func() { require.Empty(t, logged.String()) })
+	return Options{
+		Logger: slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Notify: func(n *reader.Notice) { t.Error(n) },
+	}
+}
+
+// drained acks all remaining messages, closes the member and returns the records. The group must then have no lag.
+func drained(t *testing.T, m *Member, data func(*Message) []byte) string {
+	t.Helper()
+	var got []byte
+	for msg, err := range m.MessagesToEnd(t.Context()) {
+		require.NoError(t, err)
+		got = append(append(got, data(msg)...), '\n')
+		msg.Ack()
+	}
+	require.NoError(t, m.Close())
+	lags, err := m.g.Lag(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, lags[0].Err)
+	require.Zero(t, lags[0].Lag)
+	return strings.Join(strings.Split(string(got), "\n"), "")
+}
+
+func dataOf(m *Message) []byte { return m.Data }
+
+func TestErasedRecordsAreOmitted(t *testing.T) {
+	for _, way := range []string{"messages", "lines", "decode"} {
+		opts := quiet(t)
+		if way == "decode" {
+			opts.Decode = func(data []byte) (any, error) { return data[0], nil }
+		}
+		bubble(t, 10, opts, func(t *testing.T, mem *vfstest.Mem, g *Group) {
+			eraseRecords(t, mem, records(0, 4, 5, 8, 9), keyMask(6))
+			m, data := join(t, g), dataOf
+			if way == "lines" {
+				data = private.Of(m).Lines
+			}
+			require.Equal(t, `{"n":1}{"n":2}{"n":3}{"*":6}{"n":7}`, drained(t, m, data), way)
+			require.Empty(t, drained(t, join(t, g), dataOf))
+		})
+	}
+}
+
+func TestUnlistedBlankLineIsDelivered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfstest.NewMem()
+		fillLines(t, mem, "a", "b", "c", "  ", "d")
+		eraseRecords(t, mem, records(2))
+		require.Equal(t, "ab  d", drained(t, join(t, open(t, mem, "log", quiet(t))), dataOf))
+	})
+}
+
+// The group has committed record 0 and acked record 2, and both are changed.
+func TestCheckedRecordsAreErased(t *testing.T) {
+	for _, entries := range [][]erasure.Entry{{records(0, 2, 4)}, {keyMask(0), keyMask(2), records(4)}} {
+		for _, running := range []bool{false, true} {
+			bubble(t, 5, quiet(t), func(t *testing.T, mem *vfstest.Mem, g *Group) {
+				m := join(t, g)
+				msgs := take(t, m, 3)
+				msgs[0].Ack()
+				msgs[2].Ack()
+				msgs[1].Release()
+				require.NoError(t, m.CommitSync())
+				if !running {
+					require.NoError(t, m.Close())
+				}
+				eraseRecords(t, mem, entries...)
+				lags, err := g.Lag(t.Context())
+				require.NoError(t, errors.Join(err, lags[0].Err))
+				require.Equal(t, uint64(1), lags[0].Acked)
+				if !running {
+					m = join(t, g)
+					require.NotEqual(t, position.Check([]byte(`{"n":0}`)), entry(t, g).Check)
+				}
+				time.Sleep(2 * redrivePoll)
+				synctest.Wait()
+				require.Equal(t, `{"n":1}{"n":3}`, drained(t, m, dataOf))
+			})
+		}
+	}
+}
+
+func TestErasureReachesRecordsInFlight(t *testing.T) {
+	bubble(t, 4, quiet(t), func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		msgs := take(t, m, 4)
+		eraseRecords(t, mem, records(0, 2), keyMask(1), keyMask(3))
+		msgs[0].Dead(errors.New("n"))
+		msgs[1].Dead(errors.New("n"))
+		msgs[2].Nack(nil)
+		msgs[3].Nack(nil)
+		require.Equal(t, `{"*":3}`, drained(t, m, dataOf))
+		letters := listed(t, g)
+		require.Len(t, letters, 1)
+		require.Equal(t, `{"*":1}`, string(letters[0].Record))
+		require.Equal(t, errMasked.Error(), letters[0].Error)
+	})
+}
+
+// erasingError runs an erasure at the last moment before its dead letter is written.
+type erasingError func()
+
+func (e erasingError) Error() string {
+	e()
+	return "failed"
+}
+
+func TestErasureDuringTheWriteOfALetter(t *testing.T) {
+	bubble(t, 1, quiet(t), func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		take(t, m, 1)[0].Dead(erasingError(func() { eraseRecords(t, mem, keyMask(0)) }))
+		require.Empty(t, drained(t, m, dataOf))
+		letters := listed(t, g)
+		require.Len(t, letters, 1)
+		require.Equal(t, `{"*":0}`, string(letters[0].Record))
+	})
+}
+
+func TestRedriveAfterErasure(t *testing.T) {
+	bubble(t, 5, quiet(t), func(t *testing.T, mem *vfstest.Mem, g *Group) {
+		m := join(t, g)
+		kill(t, m, 0, 1, 2)
+		require.NoError(t, m.Close())
+		d := g.deadLetters(0)
+		for _, offset := range []uint64{3, 4} {
+			_, err := d.write(&Letter{Offset: offset, Left: true, Check: position.Check(fmt.Appendf(nil, `{"n":%d}`, offset))})
+			require.NoError(t, err)
+		}
+		require.NoError(t, d.close())
+		n, err := g.Redrive(t.Context(), nil)
+		require.NoError(t, err)
+		require.Equal(t, 5, n)
+
+		// The first dead letter is in flight, and is erased without its record, as after a trim.
+		m = join(t, g)
+		first := take(t, m, 1)[0]
+		entries := []erasure.Entry{records(1), keyMask(2), keyMask(3)}
+		eraseRecords(t, mem, append(entries, records(4))...)
+		eraseDead(t, mem, erasure.Letters{
+			Source: erasure.NewList(entries...), Execute: true,
+			Where: func(record []byte) (bool, error) { return string(record) == `{"n":0}`, nil },
+		})
+		first.Dead(nil)
+		require.Equal(t, `{"*":2}{"*":3}`, drained(t, m, dataOf))
+		require.Empty(t, listed(t, g))
+	})
+}
