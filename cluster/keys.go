@@ -100,6 +100,12 @@ func (l *log) findKeyStream() (*streamInfo, error) {
 	return info, err
 }
 
+// HasKeys relies on the first append with a key, which creates the key stream.
+func (l *log) HasKeys() (bool, error) {
+	info, err := l.findKeyStream()
+	return info != nil, err
+}
+
 // keyConfig has subjects that the permissions for logs cover, but that no listing of logs matches.
 func (l *log) keyConfig(replicas int) jetstream.StreamConfig {
 	return jetstream.StreamConfig{

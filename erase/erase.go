@@ -45,6 +45,8 @@ type Selection struct {
 
 // Options configures [Run]. Nil selects a dry run.
 type Options struct {
+	privateKey //lint:ignore U1000 private.Of uses it
+
 	Execute bool   // change the log; otherwise Run only reports what it would do
 	Reason  string // is stored with the offsets and the time; it must not contain Selection.Text
 

@@ -64,6 +64,7 @@ func (j *job) done(e entry, r Result, err error) {
 	if err == nil {
 		j.result.Logs++
 		j.result.Groups += r.Groups
+		j.result.Erased += r.Erased
 	}
 	if j.LogDone != nil {
 		j.LogDone(j.from.Join(e.name).String(), j.to.Join(e.copy).String(), r, err)

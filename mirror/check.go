@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -22,14 +23,17 @@ import (
 // Check compares the log at to with the log at from. It reads every record of both, with their checksums, and also
 // compares topic.json and the audit files. It changes nothing and takes no lock, so writers and a mirror may be
 // running. If the destination is behind, Check gives a running mirror three seconds to catch up. opts may be nil, and
-// must not set Follow.
+// must not set Follow or Erasures.
+//
+// Records that only one of the logs has erased count as identical. If the destination still holds any, the Logger
+// receives a warning, as in [Copy].
 //
 // Differences and damage are in the report. An error means that the check is incomplete,
 // for example because a log does not exist or cannot be read. The report then has no verdict.
 func Check(ctx context.Context, from, to string, opts *Options) (Report, error) {
 	j := newJob(opts)
-	if j.Follow {
-		return Report{}, fmt.Errorf("%w: a check cannot follow", fs.ErrInvalid)
+	if j.Follow || j.Erasures {
+		return Report{}, fmt.Errorf("%w: a check cannot follow or apply erasures", fs.ErrInvalid)
 	}
 	source, dest := store.Resolve(j.fs, from), store.Resolve(j.fs, to)
 	if j.All {
@@ -382,9 +386,19 @@ func (c *checker) records(ctx context.Context, l *link, dest *openLog, start, en
 		case a.lines != nil && b.lines != nil:
 			c.Compared += a.next - a.first
 		}
+		if !bytes.Equal(a.lines, b.lines) {
+			erased, err := l.bothErasures(dest)
+			if err != nil {
+				return err
+			}
+			a.lines, b.lines = erasedIn(erased, a.first, a.next, a.lines), erasedIn(erased, b.first, b.next, b.lines)
+		}
 		for offset := range differences(a, b) {
 			c.addRange(Different, l.to.String(), offset, offset+1, differ)
 		}
+	}
+	if err := c.noteErasures(l, dest, first, next); err != nil {
+		return err
 	}
 	return alone(next, math.MaxUint64)
 }

@@ -6,9 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
+	"reflect"
 
 	"example.com/jlq/internal/archive"
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -66,8 +69,19 @@ func (l *link) compare(ctx context.Context, recovered bool) error {
 		if err != nil {
 			return err
 		}
+		own, err := private.Of(dest.Log).Erasures()
+		if err != nil {
+			return err
+		}
+		if dest.segmented {
+			l.erasedAhead = own.Clip(l.next, math.MaxUint64)
+		}
 		if len(common) > 0 && l.next <= end {
 			l.lastCheck = common[len(common)-1]
+			// That hash may be of the record as only the destination has erased it, and later checks read the source.
+			if own.Changes(l.next-1, l.next) {
+				l.lastCheck = ""
+			}
 		} else if err := l.compareExpired(start, end); err != nil {
 			return err
 		}
@@ -113,24 +127,35 @@ func (l *link) commonRecords(ctx context.Context, dest *openLog, start, end uint
 			return nil, err
 		}
 	}
-	want, err := checks(ctx, l.source, first, until)
-	if err != nil {
-		return nil, err
-	}
-	got, err := checks(ctx, dest, first, until)
-	if isDamage(err) && l.to.Can(store.Archival) {
-		return nil, fmt.Errorf("%w; the mirror can continue once that object is put back, or at a new prefix", err)
-	}
-	for i := range got {
-		if got[i] != want[i] {
-			return nil, l.differs(ctx, first+uint64(i))
+	var erased *erasure.List // read only if records differ
+	for {
+		want, err := checks(ctx, l.source, first, until, erased)
+		if err != nil {
+			return nil, err
+		}
+		got, err := checks(ctx, dest, first, until, erased)
+		if isDamage(err) && l.to.Can(store.Archival) {
+			return nil, fmt.Errorf("%w; the mirror can continue once that object is put back, or at a new prefix", err)
+		}
+		i := 0
+		for i < len(got) && got[i] == want[i] {
+			i++
+		}
+		if i == len(got) {
+			return got, l.damagedCopy(err)
+		}
+		offset, tried := first+uint64(i), erased
+		if erased, err = l.bothErasures(dest); err != nil {
+			return nil, err
+		}
+		if reflect.DeepEqual(erased.Within(offset, offset+1), tried.Within(offset, offset+1)) || !erased.Changes(offset, offset+1) {
+			return nil, l.differs(ctx, offset)
 		}
 	}
-	return got, err
 }
 
-// checks returns a short hash, the [position.Check], of each record in [from, to).
-func checks(ctx context.Context, log *openLog, from, to uint64) (sums []string, err error) {
+// checks returns a short hash, the [position.Check], of each record in [from, to), as it is once erased is applied.
+func checks(ctx context.Context, log *openLog, from, to uint64, erased *erasure.List) (sums []string, err error) {
 	if from == to {
 		return nil, nil
 	}
@@ -138,7 +163,7 @@ func checks(ctx context.Context, log *openLog, from, to uint64) (sums []string, 
 		if err != nil {
 			return nil, err
 		}
-		for line := range bytes.Lines(block.Data) {
+		for line := range bytes.Lines(erasedIn(erased, block.First, block.First+uint64(block.Count), block.Data)) {
 			sums = append(sums, position.Check(bytes.TrimSuffix(line, newline)))
 		}
 	}
@@ -162,7 +187,9 @@ func (l *link) differs(ctx context.Context, offset uint64) error {
 		}
 		defer log.Close() // it was only read
 		for c := range log.scan(ctx, offset, offset+1) {
-			if isDamage(c.err) {
+			if isDamage(c.err) && e.backend == l.to.backend {
+				return l.damagedCopy(c.err)
+			} else if isDamage(c.err) {
 				return log.damaged(c.err)
 			}
 		}
@@ -188,8 +215,12 @@ func (l *link) resume(ctx context.Context) (start, end uint64, err error) {
 			return 0, 0, err
 		}
 	}
-	saved := position.Position{Offset: l.next, Check: l.lastCheck}
-	switch r := saved.Resume(now); {
+	r := position.Position{Offset: l.next, Check: l.lastCheck}.Resume(now)
+	if r.Diverged() { // an erasure of the last record may explain that
+		r, err = private.Of(l.source.Log).Compare(r.Saved, now)
+	}
+	switch {
+	case err != nil:
 	case r.Verdict == position.Trimmed && !l.empty():
 		err = l.gap(start)
 	case r.Diverged() && l.next <= end:

@@ -25,6 +25,23 @@
 // objects for this, unless the IDs of the logs differ. Every append is conditional on the next
 // offset, so a second writer causes an error instead of a duplicate.
 //
+// Copy only appends. If a local destination lacks a sealed segment, or has one of the wrong size, Copy stores the new
+// records and then fails. It finds that from the sizes of the files, once for each call.
+//
+// # Idempotency keys
+//
+// Between directories, each keyed batch is stored in one atomic append with its entry of the batch journal. So the copy
+// never ends within such a batch, and has the keys of exactly the records that it holds. Keys that an older release left
+// out are added first, and only their batches can span segments. A cluster or bucket neither gets nor gives keys. It
+// notes in partition.json.batches that its source had some, so that Copy warns only of logs that lose any.
+//
+// # Erasures
+//
+// A record that is erased or masked when it is copied arrives in that form, and is listed in the destination first. A
+// record that is erased later stays in the destination, with a warning, until Options.Erasures applies the erasure.
+// Comparisons ignore the bytes that either log lists as erased. Records on a cluster or in object storage never change,
+// so the list there has only those that arrived erased.
+//
 // # Identity
 //
 // A copy has the ID of its source, so a position in one is valid in the other. A destination
@@ -101,13 +118,19 @@
 //	                             its index and partition.json
 //	store the trimmed hashes     an empty log; each file of hashes is absent or whole
 //	check the root               unconfirmed hashes, which the next call copies again
+//	add the missing keys         the old journal, which is replaced atomically
 //	store a batch's hashes       on a cluster, the hashes of all stored records that were signed
-//	append a batch               a checked prefix of the source; recovery removes a torn record,
-//	                             and hashes without records are ignored and later overwritten
+//	list a batch's erasures      the same
+//	append a batch               a checked prefix of the source; recovery removes a torn record, and
+//	                             the records and keys of an unfinished atomic append; hashes without
+//	                             records are ignored and later overwritten; erasures without records
+//	                             keep other writers out until the next call or a repair
 //	hash the records             records that no checkpoint covers yet; the next root includes them
 //	replace the history          the same, with hashes that are ignored and later overwritten
 //	replace the checkpoint       the same, with events that are ignored
 //	replace the frontier         a stale frontier; the next update hashes the whole stream once
+//	apply an erasure             the old records, and their signed erasure in an audit log; package
+//	                             erase has the steps, which the next call with Options.Erasures repeats
 //	list the new digests         records that no group has consumed yet
 //	copy the dead letters        the old and the new versions, both replaceable
 //	replace redrive.json         dead letters that are pending, though the source may have settled them

@@ -61,6 +61,8 @@ type backend interface {
 	storeHashes(c *merkle.Checkpoint, level int, first int64, parts hashParts) error
 	// storeCheckpoint stores c, after the records that it covers. tree is the Merkle tree of those records.
 	storeCheckpoint(ctx context.Context, l *link, c *merkle.Checkpoint, history []byte, tree *merkle.Frontier) error
+	// storeFile durably replaces a small file of a log on a cluster or in object storage.
+	storeFile(ctx context.Context, name string, data []byte) error
 	close() error
 
 	// claimTopic prepares a destination without a topic.json to become a topic. If it holds

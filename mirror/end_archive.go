@@ -134,6 +134,10 @@ func (o *objects) storeCheckpoint(ctx context.Context, l *link, c *merkle.Checkp
 	return o.Error("append", o.writer.Publish(ctx, c, history))
 }
 
+func (o *objects) storeFile(ctx context.Context, name string, data []byte) error {
+	return o.Error("write", o.writer.StoreFile(ctx, name, data))
+}
+
 func (o *objects) claimTopic(notTopic error) error {
 	if _, err := o.Stat(); err == nil {
 		return notTopic

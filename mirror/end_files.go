@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -71,7 +72,7 @@ func (f *files) open(ctx context.Context, l *link, start uint64) error {
 	if err, ok := errors.AsType[*DivergedError](l.compare(ctx, false)); ok {
 		return err
 	}
-	return f.openWriter(l, start, 0)
+	return l.damagedCopy(f.openWriter(l, start, 0))
 }
 
 // openWriter opens the log for writing, or creates it at the offset start. It raises the record
@@ -164,7 +165,7 @@ func (f *files) moveStart(_ context.Context, l *link, start uint64) error {
 }
 
 func (*files) batchLimits() (records, bytes int) { return batchRecords, batchBytes }
-func (*files) maxBatch() int                     { return batchRecords }
+func (*files) maxBatch() int                     { return math.MaxInt }
 func (*files) published(l *link) uint64          { return l.next }
 
 func (f *files) append(_ context.Context, l *link, _ []byte, records [][]byte, _ *merkle.Checkpoint) (stored int, err error) {
@@ -180,12 +181,12 @@ func (f *files) append(_ context.Context, l *link, _ []byte, records [][]byte, _
 		}
 	}
 	if err == nil {
-		err = f.writer.AppendAt(l.next, records...)
+		stored, err = f.appendKeyed(l, records)
 	}
 	if err != nil {
 		return 0, err
 	}
-	return len(records), nil
+	return stored, nil
 }
 
 func (f *files) signedTree(l *link, c *merkle.Checkpoint) (*merkle.Frontier, error) {
@@ -221,6 +222,11 @@ func (f *files) storeCheckpoint(ctx context.Context, _ *link, c *merkle.Checkpoi
 		err = fmt.Errorf("%w; the checkpoint was not copied; run 'jlq verify' on both logs", err)
 	}
 	return err
+}
+
+// storeFile is never needed, because the writer of a partition keeps those files.
+func (f *files) storeFile(context.Context, string, []byte) error {
+	return f.Error("write", errors.ErrUnsupported)
 }
 
 func (f *files) close() (err error) {

@@ -135,6 +135,10 @@ func (s *stream) storeCheckpoint(_ context.Context, l *link, c *merkle.Checkpoin
 	return err
 }
 
+func (s *stream) storeFile(_ context.Context, name string, data []byte) error {
+	return s.put(name, data)
+}
+
 func (s *stream) claimTopic(notTopic error) error {
 	_, err := s.OpenLog(context.Background())
 	if err == nil {

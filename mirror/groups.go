@@ -247,7 +247,7 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 		}
 	}
 	for number, d := range want.dead {
-		stale = stale || !sameLetters(d, have.dead[number])
+		stale = stale || j.outdated(d, have.dead[number])
 	}
 	if !stale {
 		return false, nil
@@ -268,8 +268,9 @@ func (j *job) planGroup(source, dest *snapshot, name string) (stale bool, err er
 // those of the destination, whose group files are at paths.
 func (j *job) storeDead(ctx context.Context, paths offsets.Paths, name string, number int, want, have deadState) (err error) {
 	to := paths.DeadDir(name, number).Like(paths.Model())
-	if !sameLetters(want, have) {
+	if j.outdated(want, have) {
 		dead := j.child(want.at, paths.DeadDir(name, number))
+		dead.lettersOf = j
 		dead.Follow, dead.writer.Override = false, partition.AllSettings
 		dead.writer.Mode, err = newEndpoint(to).addDead(ctx, want, paths.Model())
 		if err != nil {

@@ -84,7 +84,7 @@ func (c *checker) groups(ctx context.Context) error {
 				continue
 			}
 			letters := &checker{job: c.child(d.at, to), deadline: deadline}
-			letters.Groups = false
+			letters.Groups, letters.lettersOf = false, c.job
 			report, err := letters.check(ctx)
 			c.merge(report)
 			if err != nil {

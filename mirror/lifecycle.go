@@ -53,8 +53,12 @@ func (o original) Hashes(level int, index int64, dst []byte) error {
 // lists the log's contents, so that the bucket's lifecycle rule does not delete an idle log. It then warns if records
 // have expired.
 func (l *link) update(ctx context.Context) error {
+	before := l.next
 	if err := l.copyPresent(ctx); err != nil {
 		return l.explainUnreadable(ctx, err)
+	}
+	if err := l.reconcile(ctx, before); err != nil {
+		return err
 	}
 	dest, ok := l.to.backend.(*objects)
 	if !ok {
@@ -89,6 +93,10 @@ func (l *link) compareExpired(start, end uint64) error {
 	}
 	got, err := private.Of(l.source.Log).CheckBefore(l.next)
 	if err == nil && got != "" && got != want {
+		list, err := private.Of(l.source.Log).Erasures()
+		if err != nil || list.Changes(l.next-1, l.next) {
+			return err
+		}
 		return diverged(l.from, l.to, "the records at offset %d differ", l.next-1)
 	}
 	l.lastCheck = want

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/segment"
@@ -47,6 +48,13 @@ type link struct {
 	skipReason    string         // why the records below readable cannot be read
 	unsignedSince time.Time      // since when the record at next has awaited a signature; zero if it has not
 	identity      store.Identity // the identity of the source when it was opened
+
+	// erasedAhead holds the erasures that a local destination listed past its end when it was opened.
+	erasedAhead *erasure.List
+
+	keys     keyed         // the keyed batches among the records that are being copied
+	keysLost bool          // the source is known to have idempotency keys that cannot be copied
+	erased   *erasure.List // the erasures of the source that were last applied or reported
 }
 
 // run copies the partition once, or until ctx ends if the job follows.
@@ -57,6 +65,10 @@ func (l *link) run(ctx context.Context) error {
 		err := l.openAndCopy(ctx)
 		if err == nil {
 			err = l.warnOfUnindexed(ctx)
+		}
+		// This comes last, so that a backup with a hole still gets the new records.
+		if err == nil {
+			err = l.checkComplete(ctx)
 		}
 		if err != nil || !l.Follow {
 			// Close the logs before l.limited lets the next partition start, or a topic could have thousands of them open
@@ -92,6 +104,9 @@ func (l *link) openAndCopy(ctx context.Context) error {
 			return err
 		}
 		if err := l.skipUnreadable(ctx); err != nil {
+			return err
+		}
+		if err := l.fillKeys(ctx); err != nil {
 			return err
 		}
 		return l.update(ctx)
@@ -148,10 +163,11 @@ func (l *link) report(records, size int) {
 func (l *link) follow(ctx context.Context) error {
 	var waiter reader.Waiter
 	defer waiter.Close() // it only watches files, so an error loses nothing
-	for checked := time.Now(); ; {
+	for checked, reported := time.Now(), l.next; ; {
 		err := waiter.Wait(ctx, nil, poll, reader.Place{Log: l.source.Log, Next: l.next})
+		due := time.Since(checked) >= poll
 		// Without new records, no append would reveal that the destination was deleted.
-		if err == nil && time.Since(checked) >= poll {
+		if err == nil && due {
 			err = l.to.check(ctx)
 			checked = time.Now()
 		}
@@ -161,10 +177,26 @@ func (l *link) follow(ctx context.Context) error {
 		if err == nil {
 			err = l.limited(ctx, func() error { return l.catchUp(ctx) })
 		}
+		// What adds no record is looked for only at intervals, because on a cluster that takes several requests.
+		if err == nil && due {
+			err = l.limited(ctx, func() error { return l.reconcile(ctx, reported) })
+			reported = l.next
+		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// reconcile handles what appending does not copy: erasures of earlier records, and idempotency keys that the
+// destination cannot take. before is the destination's next offset at the previous call.
+func (l *link) reconcile(ctx context.Context, before uint64) error {
+	if l.next > before {
+		if err := l.warnOfKeys(ctx); err != nil {
+			return err
+		}
+	}
+	return l.updateErasures(ctx, before)
 }
 
 // reopenReplaced fails if the source was moved or deleted, and reopens it and compares the logs again if it was
@@ -283,6 +315,10 @@ func (l *link) copyNew(ctx context.Context) error {
 		if err := l.syncSource(end); err != nil {
 			return err
 		}
+		if l.keys, err = l.sourceKeys(ctx, l.next, end); err != nil {
+			return err
+		}
+		defer func() { l.keys = nil }()
 	}
 	before := l.next
 	if c != nil {

@@ -59,6 +59,12 @@ type Options struct {
 	// it causes a warning to the Logger instead, and is tried again.
 	Groups bool
 
+	// Erasures applies the source's erasures to the records that the destination already has, and to its dead letters
+	// and quarantine files. Otherwise the Logger receives a warning with their offsets, so that one mistake cannot
+	// destroy a record and its backup. Records that are erased before they are copied arrive erased in any case. The
+	// destination must be local.
+	Erasures bool
+
 	// All copies or compares every log of a directory, or of a cluster whose path has no log
 	// name. The destination is one of those too. The copy of a plain file has its name
 	// without the extension. The Logger receives the entries that are not logs.
@@ -103,6 +109,8 @@ type Result struct {
 	Bytes   int64  // their size, including newlines
 	Behind  uint64 // records that were seen in the source and are not copied yet
 
+	Erased uint64 // with [Options.Erasures], the records of the destination that were erased or masked
+
 	// Group is the consumer group that holds records in the source for this destination,
 	// or "". Delete the group when the destination is no longer updated.
 	// With [Options.All], only the result of each log has it.
@@ -146,7 +154,10 @@ func diverged(from, to endpoint, format string, args ...any) error {
 func Copy(ctx context.Context, from, to string, opts *Options) (Result, error) {
 	j := newJob(opts)
 	source, dest := store.Resolve(j.fs, from), store.Resolve(j.fs, to)
-	var err error
+	err := j.checkErasuresOption(dest)
+	if err != nil {
+		return j.result, err
+	}
 	if !j.All {
 		err = j.copyLog(ctx, source, dest)
 	} else if err = j.setDirs(source, dest); err == nil {
@@ -286,6 +297,8 @@ type job struct {
 	slots      chan struct{} // has an element for each partition that is being copied
 	started    atomic.Bool   // the destination has passed its checks
 	hasRecords atomic.Bool   // a log of the destination was found with records
+
+	lettersOf *job // if this job is for dead letters, the job for their log
 
 	earlierHold map[string]offsets.Entry // offsets of the mirror's group in the source before this call
 

@@ -16,14 +16,15 @@ import (
 	"example.com/jlq/partition"
 )
 
-// A batch ends at batchBytes or batchRecords. Each batch costs a local destination one fsync.
+// A batch ends at batchBytes or batchRecords, but not within a keyed batch of the source. Each batch costs a local
+// destination one fsync, and a second one if it has idempotency keys.
 const (
 	batchBytes   = 4 << 20
 	batchRecords = 32 << 10
 )
 
-// batch holds consecutive records that are stored together. Where a batch ends depends only on the records, so reading
-// them twice gives the same batches.
+// batch holds consecutive records that are stored together. Where a batch ends depends only on the records and their
+// keys, so reading them twice gives the same batches.
 type batch struct {
 	first   uint64   // the offset of the first record
 	lines   []byte   // the records, each with its newline
@@ -119,7 +120,8 @@ func (l *link) readBatches(ctx context.Context, from, end uint64, skip bool, dig
 			b.lines = append(append(b.lines, record...), '\n')
 			b.ends = append(b.ends, len(b.lines))
 			from++
-			if len(b.ends) == most || len(b.lines) >= fullBytes || len(digests) > 0 && from == digests[0].next {
+			complete := (len(b.ends) >= most || len(b.lines) >= fullBytes) && !l.keys.splits(from)
+			if complete || len(digests) > 0 && from == digests[0].next {
 				send()
 			}
 		}
@@ -167,6 +169,9 @@ func (l *link) copyUnsigned(ctx context.Context, end uint64) error {
 // or nil.
 func (l *link) store(ctx context.Context, b *batch, c *merkle.Checkpoint) error {
 	if err := l.confirmSource(ctx); err != nil {
+		return err
+	}
+	if err := l.listErased(ctx, b); err != nil {
 		return err
 	}
 	b.records = b.records[:0]

@@ -51,11 +51,14 @@ func (log *openLog) damaged(err error) error {
 	if !errors.As(err, new(*segment.CorruptError)) || errors.Is(err, segment.ErrStaleIndex) || !log.at.Can(store.Segments) {
 		return err
 	}
-	path := human.ShellPath(log.at.String())
-	if c, _ := log.at.checkpoint(); c != nil { // a repair cannot bring back signed records
-		return fmt.Errorf("%w: %w; run 'jlq verify %s' and restore the files that it names", merkle.ErrMismatch, err, path)
+	if c, _ := log.at.checkpoint(); c != nil {
+		return fmt.Errorf("%w: %w; %s", merkle.ErrMismatch, err, segment.RestoreAdvice(log.at.Path()))
 	}
-	return fmt.Errorf("%w; restore the file, or accept the change with 'jlq repair %s', and run the mirror again", err, path)
+	advice := segment.EditAdvice(log.at.FS(), log.at.Path())
+	if log.plain {
+		advice = "restore the file, or accept the change with 'jlq repair " + human.ShellPath(log.at.String()) + "'"
+	}
+	return fmt.Errorf("%w; %s, and run the mirror again", err, advice)
 }
 
 // scan yields chunks that cover the records [from, end) of log. It continues after an error.

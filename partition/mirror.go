@@ -2,13 +2,17 @@ package partition
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 
 	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/storage/batches"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/position"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
+	"example.com/jlq/writer"
 )
 
 // mirrorOptions holds the arguments of OpenMirror.
@@ -27,6 +31,43 @@ func (v *privateOptions) OpenMirror(path string, first uint64, id position.ID, a
 	o.Validate = Frame
 	o.mirror = mirrorOptions{on: true, first: first, id: id, audit: audit}
 	return Open(path, &o)
+}
+
+// AdoptKeys durably adds entries from the batch journal of the log that this one mirrors; see [batches.Journal.Adopt].
+// The log must come from OpenMirror.
+func (v *privatePartition) AdoptKeys(entries []batches.Entry) error {
+	p := (*Partition)(v)
+	p.trimmer.mu.Lock() // a trim uses the journal too
+	defer p.trimmer.mu.Unlock()
+	if err := p.Sync(); err != nil {
+		return err
+	}
+	w := p.Writer()
+	return w.Alone(func(writer.Turn) error {
+		return private.Of(w).Paused(func(next uint64) error {
+			journal, err := p.owner.journal.open(next)
+			if err != nil {
+				return err
+			}
+			return errors.Join(journal.Adopt(entries), journal.Close())
+		})
+	})
+}
+
+// ListErased adds finished entries to the log's list of erasures. They describe records that are about to be copied, and
+// that are blank or masked already. The log must come from OpenMirror.
+func (v *privatePartition) ListErased(ctx context.Context, entries []erasure.Entry) (err error) {
+	t := v.owner.target
+	lock, err := t.lockErasures(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	list, err := erasure.Load(t.loc)
+	if err != nil {
+		return err
+	}
+	return list.With(entries...).Save(t.loc, t.opts.Mode.Perm())
 }
 
 // CopyCheckpoint stores the checkpoint c and the history of the audit log that this log mirrors, if

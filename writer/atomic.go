@@ -167,6 +167,7 @@ func (w *Writer) commitAtomics(calls []*atomicCall) result {
 		g.add(c.Records)
 		c.stored = batches.Entry{Input: c.Input, First: next, Count: uint32(len(c.Records))}
 		next = c.stored.Next()
+		g.entries = append(g.entries, c.Copied...)
 		if c.Key != (batches.Key{}) {
 			c.stored.Sum = batches.Sum(g.buf[start:])
 			g.entries = append(g.entries, c.stored)

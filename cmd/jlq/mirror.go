@@ -29,7 +29,13 @@ expired or are in cold storage, --skip-expired starts a new copy after the last 
 
 Only durable records are copied. If the writer of FROM does not use --sync always, mirror
 syncs the file itself. The checkpoints of an audit log are copied too, without a key.
-Idempotency keys are not copied, so an append that is repeated in TO is stored again.
+Idempotency keys are copied from one directory to another, so a load that is repeated after
+a restore stores nothing twice. A cluster or bucket neither gets nor gives them; mirror warns.
+
+Records that 'jlq erase' has changed are copied as they are now. If TO already has their old
+content, it keeps that, so that one mistake cannot destroy the backup too, and each run warns.
+--erasures erases them in TO, with its dead letters and quarantine files. On a cluster or in
+a bucket that is impossible: mirror to a new destination, and then delete the old one.
 
 With --groups, mirror also copies the offsets, dead letters and redrives of the consumer
 groups, and the stored settings. A later run updates them. A group that was used or changed
@@ -43,8 +49,9 @@ failed ones.
 
 mirror checks each record before it stores it. It stops with exit code 4 at a record that
 fails its checksum, and if the records of an audit log do not lead to the signed root.
-Restore FROM and run it again. Records that no writer signs within 3 seconds, as after a
-crash, are copied unsigned, with a warning.
+Records that no writer signs within 3 seconds, as after a crash, are copied unsigned, with
+a warning. mirror only appends. If TO lacks a segment or has one of the wrong size, it copies
+the new records and exits with code 4. 'jlq repair --from' restores either log from the other.
 
 TO must be an earlier state of FROM. mirror exits with code 4 if TO is longer, if FROM was
 trimmed past the end of TO, or if the last 1,000 records that both hold differ. TO gets the
@@ -98,6 +105,8 @@ func (a *app) mirrorCmd() *cobra.Command {
 				return badUsage(cmd, "--max-lag needs --follow and a TO of the form s3://BUCKET/PREFIX; other copies do not wait")
 			case opts.SkipExpired && (check || !isBucketURL(args[0])):
 				return badUsage(cmd, "--skip-expired needs a FROM of the form s3://BUCKET/PREFIX, and does not apply to --check")
+			case opts.Erasures && check:
+				return badUsage(cmd, "--check changes nothing, so it cannot be combined with --erasures")
 			case !check:
 				return a.mirror(cmd.Context(), args[0], args[1], opts)
 			case opts.Follow:
@@ -108,6 +117,7 @@ func (a *app) mirrorCmd() *cobra.Command {
 	}
 	cmd.Flags().BoolVarP(&opts.Follow, "follow", "f", false, "keep copying new records and partitions")
 	cmd.Flags().BoolVar(&opts.Groups, "groups", false, "also copy consumer groups, dead letters and stored settings")
+	cmd.Flags().BoolVar(&opts.Erasures, "erasures", false, "also erase in TO what was erased in FROM after it was copied")
 	cmd.Flags().BoolVar(&opts.All, "all", false, "copy every log of a directory, cluster or prefix")
 	cmd.Flags().BoolVar(&check, "check", false, "compare the logs completely, and change nothing")
 	cmd.Flags().Var(&maxLag, "max-lag", "with -f, upload each record to object storage within this time")
@@ -151,7 +161,7 @@ func (a *app) mirror(ctx context.Context, from, to string, opts mirror.Options) 
 	done := func(from, to string, r mirror.Result, err error) {
 		bar.Finish()
 		bar, phase = nil, ""
-		if err == nil || r.Records > 0 {
+		if err == nil || r.Records+r.Erased > 0 {
 			a.report("%s: %s", to, copiedText(r))
 		}
 		if r.Group != "" {
@@ -204,7 +214,11 @@ func copiedText(r mirror.Result) string {
 	if r.Groups > 0 {
 		text += " and the offsets of " + ui.Count(r.Groups, "group")
 	}
-	return text + " copied"
+	text += " copied"
+	if r.Erased > 0 {
+		text += ", " + ui.Records(r.Erased) + " erased or masked"
+	}
+	return text
 }
 
 // lostGroups reports whether a log has moved to a cluster without its consumer groups.
@@ -279,7 +293,7 @@ func (a *app) checkMirror(ctx context.Context, from, to string, opts mirror.Opti
 	default:
 		return &codeError{exitInvalid, &usageError{
 			err:  fmt.Errorf("%s is different from %s, or one of them is damaged: %s", to, from, compared),
-			hint: "restore a damaged file from the other log; if only TO is wrong, mirror to a new destination",
+			hint: "restore a damaged log from the other with 'jlq repair --from COPY LOG'; if only TO is wrong, mirror to a new destination",
 		}}
 	}
 }

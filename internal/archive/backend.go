@@ -94,7 +94,8 @@ func (b *backend) Read(name string, limit int64) ([]byte, error) {
 
 // file returns a small file of the log or topic dir. Those of groups and settings never exist.
 func (b *backend) file(ctx context.Context, dir, name string) ([]byte, error) {
-	if name != filename.Topic && name != filename.Checkpoint && name != filename.History {
+	inHead := name == filename.Erasures || name == filename.Batches
+	if name != filename.Topic && name != filename.Checkpoint && name != filename.History && !inHead {
 		return nil, fs.ErrNotExist
 	}
 	s, err := b.head(ctx, dir)
@@ -106,7 +107,9 @@ func (b *backend) file(ctx context.Context, dir, name string) ([]byte, error) {
 		return nil, err
 	case name == filename.Topic && s.Topic != nil:
 		return slices.Clone(s.Topic), nil
-	case name == filename.Topic || s.Checkpoint == "":
+	case s.Files[name] != nil:
+		return slices.Clone(s.Files[name]), nil
+	case name == filename.Topic || inHead || s.Checkpoint == "":
 		return nil, fs.ErrNotExist
 	case name == filename.Checkpoint:
 		return []byte(s.Checkpoint), nil

@@ -1,7 +1,7 @@
 // Package archive stores the copy of a log as immutable objects in a bucket. It is a read-only
 // [store.Backend], with a [Writer] for the mirror. docs/format.md specifies the objects:
 //
-//	jlq-catalog.json      the head: the checkpoint, and the list of the other objects
+//	jlq-catalog.json      the head: the checkpoint, the erasures, and the list of the other objects
 //	jlq-probe             the target of the test of conditional writes; nothing reads it
 //	BASE.jsonl.zst        the records from offset BASE on, in the form of a compressed segment
 //	BASE.search           their search index

@@ -21,7 +21,8 @@ import (
 const (
 	format       = 1
 	maxHeadBytes = 8 << 20
-	maxLevels    = 12 // enough for 2^60 objects
+	maxFileBytes = 1 << 20 // limits a small file in the head, which every reader fetches
+	maxLevels    = 12      // enough for 2^60 objects
 
 	// headLife is how long a head is reused. Opening a log consults it several times, and a
 	// follower polls it.
@@ -47,6 +48,10 @@ type head struct {
 	Checkpoint string      `json:"checkpoint,omitempty"`
 	Frontier   []byte      `json:"frontier,omitempty"` // the right edge of the checkpoint's Merkle tree, from which the tree can be extended
 	Entries    []entry     `json:"entries,omitempty"`  // the top nodes of the catalog, by ascending offset and descending Level
+
+	// Files holds the content of the log's small JSON files by name; see [Writer.StoreFile]. Releases up to 0.4.0 drop
+	// it when they write.
+	Files map[string]json.RawMessage `json:"files,omitempty"`
 }
 
 // signed returns the checkpoint, or nil.

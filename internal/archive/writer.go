@@ -3,10 +3,12 @@ package archive
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"time"
 
@@ -115,14 +117,32 @@ func (w *Writer) CheckBefore(offset uint64) string {
 
 // SetID replaces the ID of the log. It publishes no records.
 func (w *Writer) SetID(ctx context.Context, id position.ID) error {
+	return w.amend(ctx, func(h *head) { h.LogID = id })
+}
+
+// StoreFile replaces the log's list of erasures, or its note of idempotency keys. name is that of the file in the
+// local layout, and data is JSON. It publishes no records. The error matches [store.ErrTooLarge] above maxFileBytes.
+func (w *Writer) StoreFile(ctx context.Context, name string, data []byte) error {
+	if len(data) > maxFileBytes {
+		return store.ErrTooLarge
+	}
+	files := map[string]json.RawMessage{}
+	maps.Copy(files, w.published.Files)
+	files[name] = bytes.TrimSpace(data)
+	return w.amend(ctx, func(h *head) { h.Files = files })
+}
+
+// amend applies change to the published catalog, and to the next one.
+func (w *Writer) amend(ctx context.Context, change func(*head)) error {
 	if err := w.checkConditions(ctx, w.name); err != nil {
 		return err
 	}
 	h := *w.published.head
-	h.LogID = id
+	change(&h)
 	s, err := w.putHead(ctx, w.name, &h, w.published.current)
 	if err == nil {
-		w.published, w.next.LogID = s, id
+		w.published = s
+		change(&w.next)
 	}
 	return err
 }

@@ -67,11 +67,14 @@ const (
 // DeadLettersKept means that a mirror's copy holds dead letters that its source has deleted.
 const DeadLettersKept Code = "dead_letters_kept"
 
+// ErasedKept means that a mirror's copy holds records that its source has erased.
+const ErasedKept Code = "erased_kept"
+
 // harmless reports whether the result is right and complete despite the problem.
 func (c Code) harmless() bool {
 	switch c {
 	case ChecksumsUnreadable, BlankLine, IndexIgnored, IndexAwaited, SearchIndexIgnored, TimeScanned, FileRotated, ColumnRenamed, FlagIgnored,
-		DeadLettersKept, LocationIndirect:
+		DeadLettersKept, ErasedKept, LocationIndirect:
 		return true
 	}
 	return false

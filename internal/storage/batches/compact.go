@@ -15,13 +15,25 @@ const (
 	maxEntries = 200_000
 )
 
-// compact creates or replaces the journal file. It keeps the last entry of each recent idempotency key, for at most
-// [Window] keys, and up to maxEarlier of their earlier entries.
+// compact creates or replaces the journal file, to make room for more entries.
 func (j *Journal) compact() error {
-	entries := make([]Entry, 0, j.header.committed)
-	if err := j.scan(0, j.header.committed, func(e Entry) { entries = append(entries, e) }); err != nil {
+	entries, err := j.all()
+	if err != nil {
 		return err
 	}
+	return j.replace(entries)
+}
+
+// all returns the committed entries.
+func (j *Journal) all() ([]Entry, error) {
+	entries := make([]Entry, 0, j.header.committed)
+	err := j.scan(0, j.header.committed, func(e Entry) { entries = append(entries, e) })
+	return entries, err
+}
+
+// replace stores a new journal file. Of the given entries, it keeps the last one of each recent idempotency key, for at
+// most [Window] keys, and up to maxEarlier of their earlier entries.
+func (j *Journal) replace(entries []Entry) error {
 	// keys maps each key that is kept to the lowest From among its kept entries.
 	keys := make(map[Key]uint64, min(len(entries), Window))
 	earlier, start := 0, len(entries)

@@ -138,6 +138,10 @@ type Request struct {
 	Expect  *uint64  // if not nil, the offset that the first record must get
 	Input            // zero if the request has no idempotency key
 	After   Entry    // the last entry that the key must have; zero if it must have none
+
+	// Copied holds the entries that Records have in the log that they are copied from, at most [MaxPending]. Only a
+	// local partition stores them. The request must set Expect, and have no key.
+	Copied []Entry
 }
 
 // These are the flags of an encoded entry. They share a disk sector with the entry's CRC, so a power loss cannot

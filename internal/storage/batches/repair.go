@@ -86,6 +86,8 @@ func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
 			return
 		} else if e.First < base {
 			continue // The entry's segment was trimmed, or is missing and may yet be restored.
+		} else if e.Next() > next {
+			continue // In a copy, a batch can span segments. Otherwise the log ends in it, and Finish cuts the entry.
 		}
 		sum := NewSummer()
 		for ; offset < min(e.Next(), next); offset++ {
@@ -112,7 +114,10 @@ func (r *Repair) Finish(next uint64) {
 	before := len(r.entries)
 	r.entries = slices.DeleteFunc(r.entries, func(e Entry) bool { return e.First >= next })
 	r.Forgotten += before - len(r.entries)
-	for i := range r.entries {
+	for i, e := range r.entries {
+		if !e.Lost && e.Next() > next {
+			r.Forgotten++
+		}
 		r.entries[i].Truncate(next)
 	}
 }

@@ -1,9 +1,7 @@
 package batches
 
 import (
-	"cmp"
 	"errors"
-	"sort"
 
 	"example.com/jlq/internal/storage/segment"
 )
@@ -80,15 +78,12 @@ func (j *Journal) Release(start uint64, ends []uint64, found Finder) error {
 // check durably sets Lost in the entries whose records are not found. It examines the entries that begin at the offsets
 // [from, to), and up to extra more. If the records of the last entry are found, it skips the earlier entries: a
 // truncation or a replacement of the log would have affected the last one too, and a repair sets Lost itself.
-func (j *Journal) check(from, to uint64, extra uint32, found Finder) (err error) {
-	search := func(offset uint64) uint32 {
-		return uint32(sort.Search(int(j.header.committed), func(i int) bool {
-			e, readErr := j.entry(uint32(i))
-			err = cmp.Or(err, readErr)
-			return e.First >= offset
-		}))
+func (j *Journal) check(from, to uint64, extra uint32, found Finder) error {
+	low, err := j.search(from)
+	if err != nil {
+		return err
 	}
-	low, high := search(from), search(to)
+	high, err := j.search(to)
 	if err != nil || low == high {
 		return err
 	}

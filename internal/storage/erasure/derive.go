@@ -86,3 +86,31 @@ func (e Entry) Moved(from, to uint64, move func(offset uint64) (uint64, bool)) E
 	moved.Masks = append(moved.Masks, after.Masks...)
 	return moved
 }
+
+// With returns l with those parts of the finished entries that it lacks. A copy receives an erasure in parts, as its
+// records arrive, so a part joins the entry that has its time and reason if it follows that entry's records.
+func (l *List) With(parts ...Entry) *List {
+	entries := l.Entries()
+	for _, part := range parts {
+		part = l.Unlisted(part)
+		if part.Empty() {
+			continue
+		}
+		first := part.Changed()[0].From
+		i := slices.IndexFunc(entries, func(e Entry) bool {
+			if !e.Time.Equal(part.Time) || e.Reason != part.Reason || e.Pending {
+				return false
+			}
+			changed := e.Changed()
+			return changed[len(changed)-1].To <= first
+		})
+		if i < 0 {
+			entries = append(entries, part)
+			continue
+		}
+		entries[i].Records = merge(slices.Concat(entries[i].Records, part.Records))
+		entries[i].Masks = slices.Concat(entries[i].Masks, part.Masks)
+	}
+	slices.SortStableFunc(entries, func(a, b Entry) int { return a.Time.Compare(b.Time) })
+	return NewList(entries...)
+}

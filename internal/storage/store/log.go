@@ -85,6 +85,12 @@ type Log interface {
 	SettleKeys(ctx context.Context) error
 }
 
+// KeyedLog is implemented by a [Log] that can store idempotency keys.
+type KeyedLog interface {
+	// HasKeys reports whether an append to the log has ever had an idempotency key.
+	HasKeys() (bool, error)
+}
+
 // State describes a log.
 type State struct {
 	LogID       position.ID // shared with the copies of the log; derived by the backend if none is stored

@@ -1,0 +1,221 @@
+package mirror
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/archive/archivetest"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// copyLogged returns the warnings of a copy that must succeed.
+func copyLogged(t *testing.T, from, to string, opts Options) string {
+	t.Helper()
+	var logged bytes.Buffer
+	opts.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	_, err := Copy(t.Context(), from, to, &opts)
+	require.NoError(t, err)
+	return logged.String()
+}
+
+// blanked describes the erasure of the records [from, to).
+func blanked(from, to uint64) erasure.Entry {
+	return erasure.Entry{Time: time.Unix(1e9+int64(from), 0).UTC(), Reason: "leak", Records: []erasure.Range{{From: from, To: to}}}
+}
+
+// masked describes the masking of the name in a record that add has stored.
+func masked(offset uint64) erasure.Entry {
+	return erasure.Entry{Time: time.Unix(1e9+int64(offset), 0).UTC(), Masks: []erasure.Mask{{Offset: offset, Start: 2, End: 3}}}
+}
+
+func eraseIn(t *testing.T, path string, opts partition.Options, entries ...erasure.Entry) {
+	t.Helper()
+	_, err := private.Of(&opts).Erase(t.Context(), path, entries...)
+	require.NoError(t, err)
+}
+
+func erasuresOf(t *testing.T, fsys vfs.FS, path string) []erasure.Entry {
+	t.Helper()
+	list, err := erasure.Load(store.Resolve(fsys, path))
+	require.NoError(t, err)
+	return list.Entries()
+}
+
+func TestErasedBeforeCopy(t *testing.T) {
+	from, to := paths(t)
+	_, url := archivetest.New(t)
+	add(t, from, nil, 30, 0)
+	want := []erasure.Entry{blanked(8, 23), masked(29)}
+	eraseIn(t, from, partition.Options{}, want...)
+	for _, route := range [][2]string{{from, to}, {from, url + "/log"}, {url + "/log", to + "-restored"}} {
+		for range 2 {
+			require.Empty(t, copyLogged(t, route[0], route[1], Options{batch: 10}))
+		}
+		requireSame(t, nil, from, route[1])
+		require.Equal(t, want, erasuresOf(t, nil, route[1]))
+	}
+}
+
+func TestErasedAfterCopy(t *testing.T) {
+	from, to := paths(t)
+	_, url := archivetest.New(t)
+	opts := &partition.Options{SegmentRecords: 10}
+	add(t, from, opts, 30, 0)
+	mustCopy(t, from, to)
+	mustCopy(t, from, url+"/log")
+	before, err := load(nil, to)
+	require.NoError(t, err)
+	want := []erasure.Entry{blanked(3, 5), blanked(17, 18), masked(29)}
+	eraseIn(t, from, partition.Options{}, want...)
+	add(t, from, opts, 5, 10)
+
+	const held = "still holds what the source has erased at offsets 3 to 4, 17, 29; "
+	for range 2 {
+		require.Contains(t, copyLogged(t, from, to, Options{}), held+"to erase that too, run: jlq mirror --erasures "+from+" "+to)
+		require.Contains(t, copyLogged(t, from, url+"/log", Options{}), held+"nothing can be erased there")
+	}
+	requireVerdict(t, from, to, Identical, trimmedSource)
+	requireVerdict(t, from, url+"/log", Identical, trimmedSource)
+	after, err := load(nil, to)
+	require.NoError(t, err)
+	require.True(t, strings.HasPrefix(after.Lines, before.Lines))
+
+	_, err = Copy(t.Context(), from, url+"/log", &Options{Erasures: true})
+	require.ErrorContains(t, err, "mirror to a new destination")
+	for _, erased := range []uint64{4, 0} {
+		r, err := Copy(t.Context(), from, to, &Options{Erasures: true})
+		require.NoError(t, err)
+		require.Equal(t, Result{Erased: erased}, r)
+	}
+	require.Equal(t, want, erasuresOf(t, nil, to))
+	require.Empty(t, copyLogged(t, from, to, Options{}))
+	after, err = load(nil, to)
+	require.NoError(t, err)
+	require.NotRegexp(t, `"n":(3|4|17|29)}`, after.Lines)
+}
+
+func TestErasedOnlyInCopy(t *testing.T) {
+	for _, e := range []erasure.Entry{blanked(8, 10), masked(9)} {
+		from, to := paths(t)
+		add(t, from, nil, 10, 0)
+		mustCopy(t, from, to)
+		eraseIn(t, to, partition.Options{}, e)
+		add(t, from, nil, 5, 0)
+		require.Empty(t, copyLogged(t, from, to, Options{Erasures: true}))
+		requireVerdict(t, from, to, Identical, "erased only in the copy")
+		got, err := load(nil, to)
+		require.NoError(t, err)
+		require.EqualValues(t, 15, got.Next)
+		require.NotContains(t, got.Lines, `"n":9}`)
+	}
+}
+
+func TestErasureNotCarriedOut(t *testing.T) {
+	from, to := paths(t)
+	add(t, from, nil, 10, 0)
+	mustCopy(t, from, to)
+	require.NoError(t, erasure.NewList(blanked(2, 3), masked(5)).Save(store.Resolve(nil, from), 0))
+	_, err := Copy(t.Context(), from, to, &Options{Erasures: true})
+	require.ErrorContains(t, err, "lists an erasure at offsets 2, 5")
+	requireSame(t, nil, from, to)
+	mustCopy(t, from, to+"-new")
+	require.Empty(t, erasuresOf(t, nil, to+"-new"))
+}
+
+func TestErasedPastEndOfCopy(t *testing.T) {
+	from, to := paths(t)
+	add(t, from, nil, 5, 0)
+	mustCopy(t, from, to)
+	add(t, from, nil, 5, 0)
+	require.NoError(t, erasure.NewList(blanked(7, 8)).Save(store.Resolve(nil, to), 0))
+	_, err := Copy(t.Context(), from, to, nil)
+	requireDiverged(t, err, "it lists an erasure at offset 7")
+}
+
+func TestErasedWhileFollowing(t *testing.T) {
+	for _, apply := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			mem := vfstest.NewMem()
+			opts := partition.Options{FS: mem}
+			add(t, "/from", &opts, 10, 0)
+			var logged bytes.Buffer
+			wait := follow(t, "/from", "/to", Options{fs: mem, Erasures: apply, Logger: slog.New(slog.NewTextHandler(&logged, nil))})
+			synctest.Wait()
+			eraseIn(t, "/from", opts, masked(9))
+			for range 3 {
+				add(t, "/from", &opts, 1, 0)
+				time.Sleep(3 * poll)
+				synctest.Wait()
+			}
+			r, _ := wait(true)
+			require.EqualValues(t, 13, r.Records)
+			if apply {
+				requireSame(t, mem, "/from", "/to")
+			} else {
+				require.Equal(t, 1, strings.Count(logged.String(), "still holds"), logged.String())
+			}
+		})
+	}
+}
+
+func TestErasedAuditLog(t *testing.T) {
+	from, to := paths(t)
+	key := newKey(t)
+	opts := partition.Options{SigningKey: key}
+	add(t, from, &opts, 10, 0)
+	mustCopy(t, from, to)
+	add(t, from, &opts, 5, 0)
+	eraseIn(t, from, opts, blanked(9, 12))
+	require.Contains(t, copyLogged(t, from, to, Options{}), "erased at offset 9;")
+	requireSigned(t, from, to, key)
+	require.Empty(t, copyLogged(t, from, to, Options{Erasures: true}))
+	requireSame(t, nil, from, to)
+	requireSigned(t, from, to, key)
+}
+
+func TestErasuresReachQuarantine(t *testing.T) {
+	from, to := paths(t)
+	add(t, from, nil, 10, 0)
+	mustCopy(t, from, to)
+	saved := filepath.Join(to, "00000000000000000000.torn-500")
+	require.NoError(t, os.WriteFile(saved, []byte(`{"n":3}`+"\n"+`{"n":4}`+"\n"+`{"n":5}`), 0o600))
+	eraseIn(t, from, partition.Options{}, blanked(3, 4), masked(5))
+	copyLogged(t, from, to, Options{Erasures: true})
+	data, err := os.ReadFile(saved)
+	require.NoError(t, err)
+	require.Equal(t, `{"n":4}`, string(bytes.TrimSpace(data)))
+}
+
+func TestErasuresCrash(t *testing.T) {
+	base := vfstest.NewMem()
+	opts := partition.Options{FS: base}
+	add(t, "/from", &opts, 10, 0)
+	_, err := Copy(t.Context(), "/from", "/to", &Options{fs: base})
+	require.NoError(t, err)
+	add(t, "/from", &opts, 10, 0)
+	eraseIn(t, "/from", opts, blanked(8, 12))
+	eachCrash(t, base, Options{Erasures: true}, func(mem *vfstest.Mem) {
+		got, _ := load(mem, "/to") // it may need recovery
+		list := erasure.NewList(erasuresOf(t, mem, "/to")...)
+		for offset, line := range strings.Split(got.Lines, "\n") {
+			require.True(t, !erasure.IsBlank([]byte(line)) || list.Erased(uint64(offset)), "the blank line %d is not listed", offset)
+		}
+		_, err := Copy(t.Context(), "/from", "/to", &Options{fs: mem, Erasures: true})
+		require.NoError(t, err)
+		requireSame(t, mem, "/from", "/to")
+		require.Nil(t, erasure.NewList(erasuresOf(t, mem, "/to")...).Pending())
+	})
+}
