@@ -56,8 +56,8 @@ type Options struct {
 	Times        reader.TimeRange // the settings of the search for a time in Selection.Ranges
 	AllowNetwork bool             // as in [partition.Options]
 
-	// Progress, if not nil, receives the bytes that were searched for Where or Text, and the size of the log.
-	// Calls do not overlap.
+	// Progress, if not nil, receives the bytes that were searched for Where or Text, and the size of the log. It
+	// then starts again with the bytes of the segments that change in each partition. Calls do not overlap.
 	Progress func(done, total int64)
 	// Logger receives warnings, such as that no record has a field of Where. Nil discards them.
 	Logger *slog.Logger

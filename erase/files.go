@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/partition"
 )
 
 // miss reports a place that the erasure does not reach.
@@ -36,10 +37,18 @@ func (p *part) scrubFiles(ctx context.Context) error {
 		return err
 	}
 	for _, name := range groups {
-		more, err := p.sortFiles(p.paths.DeadDir(name, p.Number).Path(), true)
-		if errors.Is(err, syscall.ENOTDIR) {
+		dir := p.paths.DeadDir(name, p.Number)
+		if _, err := dir.Stat(); offsets.CheckName(name) != nil || errors.Is(err, syscall.ENOTDIR) {
 			p.miss(UnknownFile, p.paths.Dead.Join(name).Path())
-		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		if err := p.recoverTail(dir.Path(), nil); err != nil && !errors.Is(err, partition.ErrNotLog) {
+			return err
+		}
+		more, err := p.sortFiles(dir.Path(), true)
+		if err != nil {
 			return err
 		}
 		files = append(files, more...)

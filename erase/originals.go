@@ -83,7 +83,8 @@ func (o *originals) blankInPlace(c piece) {
 		}
 		from, to := max(start, r.position), min(end, r.position+int64(len(r.data)))
 		saved := c.data[from-start : to-start]
-		if jsonl.IsBlank(r.data) || 4*equalBytes(saved, r.data[from-r.position:]) >= 3*len(saved) {
+		alike := equalBytes(saved, r.data[from-r.position:]) + len(saved) - len(bytes.TrimSpace(saved)) // a crash may leave it half blank
+		if jsonl.IsBlank(r.data) || 4*alike >= 3*len(saved) {
 			fill(saved, erasure.Blank)
 		}
 	}

@@ -27,14 +27,14 @@ type part struct {
 
 func (p *part) location() store.Location { return store.Resolve(p.fs, p.Path) }
 
-func (p *part) writerOptions() *partition.Options {
-	return &partition.Options{SigningKey: p.SigningKey, AllowNetwork: p.AllowNetwork, Logger: p.Logger, FS: p.fs}
+func (j *job) writerOptions(key *partition.SigningKey) *partition.Options {
+	return &partition.Options{SigningKey: key, AllowNetwork: j.AllowNetwork, Logger: j.Logger, Progress: j.Progress, FS: j.fs}
 }
 
-// read opens the partition for the duration of use. Damage is an error and no record is too large, because a record
-// that is skipped may be the one to erase.
-func (p *part) read(use func(*reader.Log) error) error {
-	log, err := reader.Open(p.Path, &reader.Options{MaxRecordBytes: -1, OnMismatch: reader.MismatchFail, Logger: p.Logger, FS: p.fs})
+// read opens the partition in dir for the duration of use. Damage is an error and no record is too large, because a
+// record that is skipped may be the one to erase.
+func (j *job) read(dir string, use func(*reader.Log) error) error {
+	log, err := reader.Open(dir, &reader.Options{MaxRecordBytes: -1, OnMismatch: reader.MismatchFail, Logger: j.Logger, FS: j.fs})
 	if err != nil {
 		return err
 	}
@@ -45,35 +45,17 @@ func (p *part) read(use func(*reader.Log) error) error {
 	return err
 }
 
-// prepare checks that the partition allows the erasure, and notes an interrupted one. It also recovers from a writer's
-// crash, because the lines and fragments that this leaves would otherwise become records or quarantine files later.
+// prepare checks that the partition allows the erasure, and finishes what a crash has left undone.
 func (p *part) prepare(ctx context.Context) error {
-	var unindexed, torn bool
-	err := p.read(func(log *reader.Log) error {
-		segments := log.Info().Segments
-		for _, s := range segments {
+	err := p.read(p.Path, func(log *reader.Log) error {
+		for _, s := range log.Info().Segments {
 			p.size += s.Bytes
 		}
-		lines, _, err := log.Behind()
-		if unindexed = lines > 0; err != nil || len(segments) == 0 {
-			return err
-		}
-		last := segments[len(segments)-1]
-		var end int64
-		if last.Count > 0 {
-			_, position, length, err := log.Locate(last.Base + last.Count - 1)
-			if err != nil {
-				return nil // The search reports this damage if it concerns a selected record.
-			}
-			end = position + int64(length) + 1
-		}
-		torn = last.Bytes > end
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-
 	err = merkle.CheckSigner(p.fs, p.Path, p.SigningKey)
 	switch unsigned := errors.Is(err, partition.ErrNotAudit); {
 	case unsigned && p.SigningKey == nil:
@@ -89,25 +71,50 @@ func (p *part) prepare(ctx context.Context) error {
 		return err
 	}
 	p.Resumed = list.Pending() != nil
-	if !p.Execute {
-		if unindexed {
-			p.miss(UnindexedLines, p.Path)
-		}
-		return nil
+	if err := p.recoverTail(p.Path, p.SigningKey); err != nil {
+		return err
 	}
-	if unindexed || torn {
-		w, err := private.Of(p.writerOptions()).Reopen(p.Path)
-		if err == nil {
-			err = w.Close()
-		}
-		if err != nil && !errors.Is(err, partition.ErrLocked) { // a running writer is still appending those bytes
-			return err
-		}
-	}
-	if p.Resumed { // the search must not see half-erased records
-		_, err = private.Of(p.writerOptions()).Erase(ctx, p.Path)
+	if p.Resumed && p.Execute { // the search must not see half-erased records
+		_, err = private.Of(p.writerOptions(p.SigningKey)).Erase(ctx, p.Path)
 	}
 	return err
+}
+
+// recoverTail opens the partition in dir as a writer if it has bytes after its last record. Those of a crashed writer
+// would otherwise become records or a quarantine file after the search.
+func (j *job) recoverTail(dir string, key *partition.SigningKey) error {
+	extra := false
+	err := j.read(dir, func(log *reader.Log) error {
+		if !j.Execute {
+			lines, _, err := log.Behind()
+			if lines > 0 {
+				j.miss(UnindexedLines, dir)
+			}
+			return err
+		}
+		segments := log.Info().Segments
+		if len(segments) == 0 {
+			return nil
+		}
+		last := segments[len(segments)-1]
+		extra = last.Bytes > 0
+		if last.Count > 0 {
+			// If the last record is damaged, the writer repairs that or reports it.
+			_, position, length, err := log.Locate(last.Base + last.Count - 1)
+			extra = err != nil || last.Bytes > position+int64(length)+1
+		}
+		return nil
+	})
+	if err != nil || !extra {
+		return err
+	}
+	w, err := private.Of(j.writerOptions(key)).Reopen(dir)
+	if errors.Is(err, partition.ErrLocked) {
+		return nil // a running writer is appending those bytes
+	} else if err != nil {
+		return err
+	}
+	return w.Close()
 }
 
 // apply carries out what search has found. The order lets a repeated call finish the work:
@@ -128,7 +135,7 @@ func (p *part) apply(ctx context.Context) error {
 	done, failed := p.entry, error(nil)
 	if p.Execute {
 		var listed []erasure.Entry
-		listed, failed = private.Of(p.writerOptions()).Erase(ctx, p.Path, selected.Entries()...)
+		listed, failed = private.Of(p.writerOptions(p.SigningKey)).Erase(ctx, p.Path, selected.Entries()...)
 		if failed != nil && !errors.Is(failed, partition.ErrLocked) {
 			return failed
 		}

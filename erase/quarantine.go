@@ -65,7 +65,7 @@ func (p *part) scrubQuarantines(ctx context.Context, files []quarantine) error {
 	if p.Text != "" {
 		return scrubAll(func(c piece) { maskPiece(c.data, []byte(p.Text)) })
 	}
-	return p.read(func(log *reader.Log) error {
+	return p.read(p.Path, func(log *reader.Log) error {
 		selected, segments := erasure.NewList(p.entry), log.Info().Segments
 		batch := newOriginals(selected, p.Where)
 		err := eachRecord(ctx, log, p.entry.Records, func(rec reader.Record) error {

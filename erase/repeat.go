@@ -36,7 +36,7 @@ func (o *privateOptions) Repeat(ctx context.Context, loc store.Location, start u
 			return nil, err
 		}
 	}
-	if _, err := private.Of(p.writerOptions()).Erase(ctx, p.Path, list.Entries()...); err != nil {
+	if _, err := private.Of(p.writerOptions(nil)).Erase(ctx, p.Path, list.Entries()...); err != nil {
 		return nil, err
 	}
 	for _, e := range list.Entries() {

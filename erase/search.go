@@ -17,7 +17,7 @@ var errTooMany = fmt.Errorf("the selection has more than %d separate ranges or o
 // search sets p.entry to the selected bytes of the partition's records.
 func (p *part) search(ctx context.Context) error {
 	p.entry = erasure.Entry{Time: p.time, Reason: p.Reason}
-	return p.read(func(log *reader.Log) error {
+	return p.read(p.Path, func(log *reader.Log) error {
 		if len(p.ranges) > 0 {
 			return p.searchOffsets(ctx, log)
 		}

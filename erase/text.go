@@ -50,7 +50,9 @@ func isJSON(data []byte) bool { return json.Valid(jsonl.SkipBOM(data)) }
 func occurrences(data, text []byte, escaped bool, depth int) (found []erasure.Mask) {
 	hasEscapes := bytes.IndexByte(data, '\\') >= 0
 	starts, ends := walker{data: data}, walker{data: data}
-	for from := 0; ; {
+	// Decoding keeps a text without backslashes, and shows whether it is a part of an escape of nested JSON.
+	leaveToDecoded := escaped && hasEscapes && depth > 0 && bytes.IndexByte(text, '\\') < 0
+	for from := 0; !leaveToDecoded; {
 		i := bytes.Index(data[from:], text)
 		if i < 0 {
 			break

@@ -23,7 +23,8 @@ undone. Offsets and byte positions stay, so groups, cursors and running readers 
 
 With OFFSETs or --where, each record becomes a blank line of the same length. An OFFSET is
 as in 'jlq get': N, -N, @TIME or a range, and in a topic a record ID such as orders-0@42.
-Consumers and queries that parse records omit erased ones, and get reports them.
+While the log grows, -N names another record on each run. Consumers and queries that parse
+records omit erased ones, and get reports them.
 
 With --text or --text-file, each occurrence in a JSON string or key becomes as many * as it
 had bytes, however it is escaped, and the record stays valid. Case matters. In a line that
@@ -31,8 +32,8 @@ is not JSON, every occurrence is masked. One outside a string, such as a number,
 so erase lists those records for you to erase whole. Prefer --text-file, because other users
 and the shell's history can see arguments. One final newline of the file is ignored.
 
-The log remembers the offsets, the time and --reason, but never the text or the filter. These
-flags read no environment variable. After Ctrl-C or a crash, run the command again to finish.
+The log remembers the offsets, the time and --reason, but never the text or the filter. Only
+--json reads an environment variable. After Ctrl-C or a crash, run the command again to finish.
 
 erase also changes dead letters and quarantine files, and discards the search index of each
 changed segment. It removes that segment's BASE.zst.bad, and any leftover BASE.tmp. It names
@@ -104,19 +105,19 @@ func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error
 	if err != nil {
 		return err
 	}
-	bar := c.ui.Progress("search " + path)
+	bar := c.ui.Progress("erase " + path)
 	c.opts.Times, c.opts.Logger, c.opts.Progress = timeSearchOf(cmd), c.logger(), bar.Set
 	report, err := erase.Run(cmd.Context(), path, what, &c.opts)
 	bar.Finish()
 	if err != nil && report.Partitions == nil {
-		return eraseError(path, err)
+		return c.explain(path, err)
 	}
 	if err := c.print(path, report); err != nil {
 		return err
 	}
 	switch {
 	case err != nil:
-		return eraseError(path, err)
+		return c.explain(path, err)
 	case !report.Found():
 		return missing("%s: nothing to erase: no record matches", path)
 	case !c.opts.Execute:
@@ -208,10 +209,12 @@ func (c *eraseCommand) readText(ctx context.Context, name string) (string, error
 // eraseElsewhere is the alternative for a log that is not local.
 const eraseElsewhere = "copy it with 'jlq mirror URL DIR', erase in DIR, mirror DIR to a new URL, and delete the old log; or erase in the local log that it is a copy of"
 
-// eraseError adds an exit code and a hint to an error of [erase.Run].
-func eraseError(path string, err error) error {
+// explain adds an exit code and a hint to an error of [erase.Run].
+func (c *eraseCommand) explain(path string, err error) error {
 	log := human.ShellPath(path)
 	switch {
+	case errors.Is(err, partition.ErrLocked) && c.key != "": // signing needs the lock, whatever the segment
+		return &usageError{err, "stop the writer, or restart it with 'jlq append --shared'; then repeat the command"}
 	case errors.Is(err, partition.ErrLocked):
 		return &usageError{err, "stop the writer, restart it with 'jlq append --shared', or wait until it starts a new segment; then repeat the command"}
 	case errors.Is(err, partition.ErrNoSegments):
