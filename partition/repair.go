@@ -66,6 +66,9 @@ type RepairReport struct {
 // A partly written atomic batch is dropped, as in recovery. The idempotency keys of lost,
 // changed or renumbered records are forgotten, as are those in damaged parts of their journal.
 //
+// Erased records stay as they are. Repair finishes an interrupted erasure, and erases records again that an old
+// copy has brought back. If offsets change, so does the list of erasures. A damaged list is rebuilt from the blank lines.
+//
 // A compressed segment whose records must change is decompressed first, and the original
 // is kept as <base>.zst.bad. A compressed segment that another program has saved without a zstd seek table is
 // compressed again, if all of it can be decoded. Even a dry run then needs room for a compressed copy in [os.TempDir].
@@ -138,6 +141,8 @@ const (
 	ActionRewind   = "rewind"   // return an audit log to the checkpoint that ends before Offset
 	ActionGroup    = "group"    // move a consumer group back to Offset
 	ActionBatches  = "batches"  // forget idempotency keys whose records or journal entries are lost
+	ActionErase    = "erase"    // finish an erasure, or erase records again that an old copy has brought back
+	ActionErasures = "erasures" // correct the list of erasures, or replace a damaged one
 	ActionSearch   = "search"   // rebuild a file of the search index
 )
 
@@ -205,6 +210,14 @@ func (a RepairAction) String() string {
 			a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("return", "returned"), a.Offset, segment.Plural(a.Records, "record"))
 	case ActionBatches:
 		text = fmt.Sprintf("%s; %s the affected idempotency keys, so repeating those appends stores their records again", a.Reason, tense("forget", "forgot"))
+	case ActionErase:
+		text = fmt.Sprintf("%s; %s the listed bytes of %s from offset %d on", a.Reason, tense("erase", "erased"), segment.Plural(a.Records, "record"), a.Offset)
+	case ActionErasures:
+		text = fmt.Sprintf("from offset %d on: %s; %s the list", a.Offset, a.Reason, tense("correct", "corrected"))
+		if a.Saved != "" {
+			text = fmt.Sprintf("%s; %s it as %s and %s %s as erased; erased text is not listed again, so a repeated keyed load can bring it back",
+				a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("list", "listed"), segment.Plural(a.Records, "blank line"))
+		}
 	case ActionGroup:
 		text = fmt.Sprintf("%s; reset the group to offset %d", a.Reason, a.Offset)
 	default:

@@ -39,6 +39,8 @@ const (
 	KindBOM      = "bom"      // a note: a plain file starts with a byte order mark
 	KindChecksum = "checksum" // records do not match their checksum
 	KindBatches  = "batches"  // the journal of atomic batches and idempotency keys is damaged
+	KindErased   = "erased"   // a note: records were erased, or text in them
+	KindErasure  = "erasure"  // an erasure is unfinished or was undone, or the list of erasures is damaged
 	KindObject   = "object"   // an object in object storage is missing, short or changed
 )
 
@@ -54,6 +56,10 @@ type Verified struct {
 	// Unchecksummed is the number of bytes that have no checksum. An edit that keeps
 	// them valid is not detected. It is 0 for a plain file, which never has checksums.
 	Unchecksummed int64
+
+	// Erased is the number of records that an erasure has replaced with blank lines, and
+	// Masked the number of others in which it has replaced text. Records includes both.
+	Erased, Masked uint64
 }
 
 // Verify reads the whole log and yields its problems in record order. An I/O error or
@@ -71,6 +77,9 @@ type Verified struct {
 // be out of order if more than 1,024 invalid lines directly follow the edit. Checksum
 // mismatches follow the other problems of their segment. A mismatch in a block that has
 // another problem is logged to [Options.Logger] instead.
+//
+// Adjacent records of one erasure are one note. After 100 such notes, a last one counts the
+// other records. It has the path of the list of erasures, and its Records are not consecutive.
 func (p *Partition) Verify(ctx context.Context) iter.Seq2[Problem, error] {
 	return p.VerifyCount(ctx, new(Verified))
 }

@@ -42,6 +42,7 @@ lines are not indexed) or damaged. Its last append is the modification time of i
 Sizes count uncompressed bytes. If segments are compressed, "stored" is the size of the
 records on disk. For an audit log, stat shows the offsets that the checkpoint covers.
 "search" is the size of the search index, if there is one; see 'jlq help index'.
+"erased" counts the records that 'jlq erase' has blanked, and those in which it has erased text.
 
 For a log on a cluster, stat shows its stream, the leader, and how many of the configured
 replicas are current. Its size is what one replica stores, including the server's overhead

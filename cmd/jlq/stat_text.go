@@ -35,6 +35,17 @@ func statusText(s *inspect.Status, abridge bool) string {
 			line("uploaded", "%s", appendTimeText(a.LastUpload))
 			return
 		}
+		var erased, masked uint64
+		unfinished := ""
+		for _, p := range s.Partitions {
+			erased, masked = erased+p.Erased, masked+p.Masked
+			if p.Erasing {
+				unfinished = "; an erasure is unfinished, see 'jlq verify " + human.ShellPath(s.Path) + "'"
+			}
+		}
+		if erased+masked > 0 {
+			line("erased", "%s, and text in %d%s", ui.Records(erased), masked, unfinished)
+		}
 		line("bytes", "%d (%s), index %d (%s)", s.Bytes, ui.Bytes(s.Bytes), s.IndexBytes, ui.Bytes(s.IndexBytes))
 		if s.CompressedSegments > 0 {
 			line("stored", "%d (%s), %s", s.StoredBytes, ui.Bytes(s.StoredBytes), ui.Count(s.CompressedSegments, "compressed segment"))

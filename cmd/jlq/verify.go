@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/integrity"
@@ -60,6 +62,10 @@ that leaves valid JSON, and names the block's records. The summary says how many
 have no checksum: the latest records of a running writer, or those of an earlier version
 of jlq (see 'jlq repair --add-checksums'). A plain file has no checksums.
 In object storage, verify reads every object, and reports each one that is missing or changed.
+
+Records that 'jlq erase' has changed are notes of the kind "erased", with the time and reason.
+After 100 ranges, one more note counts the rest. An unfinished erasure, an erased record that
+an old copy has brought back, and a damaged list of erasures are problems of the kind "erasure".
 
 The summary goes to stderr. With --json, each problem has the keys kind, path, offset,
 records, position, length and reason. A note also has "note":true. The blank lines that
@@ -154,7 +160,7 @@ func (c *verifyCommand) run(ctx context.Context, path string) error {
 		if absent.Kind == "" && found.Kind == partition.KindSegment {
 			absent = found
 		}
-		if edited.Kind == "" && found.Position == 0 && found.Records > 0 && !plainFile && found.Kind != partition.KindObject {
+		if edited.Kind == "" && found.Position == 0 && found.Records > 0 && !plainFile && found.Kind != partition.KindObject && found.Kind != partition.KindErasure {
 			edited = found
 		}
 	}
@@ -190,7 +196,20 @@ func verifySummary(problems, notes int, read partition.Verified) string {
 	if notes > 0 {
 		summary += " and " + ui.Count(notes, "note")
 	}
-	return fmt.Sprintf("%s in %s, %s", summary, ui.Records(read.Records), ui.Bytes(read.Bytes))
+	return fmt.Sprintf("%s in %s%s, %s", summary, ui.Records(read.Records), erasedText(read.Erased, read.Masked), ui.Bytes(read.Bytes))
+}
+
+// erasedText returns what follows a number of records, if some of them are erased or masked.
+func erasedText(erased, masked uint64) string {
+	switch {
+	case erased > 0 && masked > 0:
+		return fmt.Sprintf(" (%s erased, %s with erased text)", ui.Int(erased), ui.Int(masked))
+	case erased > 0:
+		return fmt.Sprintf(" (%s erased)", ui.Int(erased))
+	case masked > 0:
+		return fmt.Sprintf(" (%s with erased text)", ui.Int(masked))
+	}
+	return ""
 }
 
 // show prints a problem: "a.jsonl: record 3, 13 bytes from position 20: ...".
@@ -209,7 +228,7 @@ func (c *verifyCommand) show(p partition.Problem) (err error) {
 			length = ui.Count(p.Length, "byte") + " from "
 		}
 		switch {
-		case slices.Contains(strictKinds, p.Kind), p.Kind == partition.KindBatches:
+		case slices.Contains(strictKinds, p.Kind), p.Kind == partition.KindBatches, filepath.Base(p.Path) == filename.Erasures:
 			where = ""
 		case p.Length > 0 || !slices.Contains(auditKinds, p.Kind):
 			where += fmt.Sprintf(", %sposition %d: ", length, p.Position)

@@ -75,6 +75,8 @@ type classifier struct {
 	// bytes of that append.
 	outcome segment.Outcome
 
+	erased erasedLine
+
 	hiddenEdit bool // only the checksums show that lines were inserted or deleted
 }
 
@@ -100,6 +102,11 @@ func (c *classifier) run() error {
 		return err
 	}
 	c.size = info.Size
+	if !c.erasures.loaded {
+		if err := c.loadErasures(); err != nil {
+			return err
+		}
+	}
 	if c.last && !c.Local.Plain {
 		if err := c.excludeUnfinished(); err != nil {
 			return err
@@ -144,6 +151,7 @@ func (c *classifier) run() error {
 	c.explain(c.align.finish())
 	c.compareChecksums(math.MaxInt64)
 	c.compareEnds()
+	c.excuseErased()
 	if c.outcome.Bytes > 0 {
 		c.reportLine(c.lines+1, Problem{Kind: kindTail, Position: c.size, Length: c.outcome.Bytes, Reason: Unfinished},
 			"this torn tail is harmless: it was never acknowledged; "+nextWriter+"quarantines it")
@@ -165,7 +173,13 @@ func (c *classifier) takeBatch(b *batch) {
 		} else if m != nil {
 			c.explain(m)
 		}
-		var bad *flaggedLine
+		var bad, problem *flaggedLine
+		if len(flagged) > 0 && flagged[0].i == i {
+			problem = &flagged[0]
+		}
+		if (problem != nil || c.erasures.List != nil) && c.checkErased(start, end, problem) && problem != nil {
+			flagged = flagged[1:] // only a plain file has several problems in one line
+		}
 		for ; len(flagged) > 0 && flagged[0].i == i; flagged = flagged[1:] {
 			advice := ""
 			if !flagged[0].Note {
@@ -181,6 +195,7 @@ func (c *classifier) takeBatch(b *batch) {
 		if c.onLine != nil && c.err == nil {
 			c.onLine(start, end, bad)
 		}
+		c.erased.state = unlisted
 	}
 	for i := range flagged {
 		l := &flagged[i]

@@ -72,6 +72,8 @@ const (
 	kindBOM      = "bom"
 	kindChecksum = "checksum"
 	kindBatches  = "batches"
+	kindErased   = "erased"
+	kindErasure  = "erasure"
 	kindObject   = "object"
 )
 

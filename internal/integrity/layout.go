@@ -17,6 +17,8 @@ type layout struct {
 	meta    *segment.Meta // nil if partition.json is missing or damaged
 	badMeta error         // what is wrong with partition.json, or nil
 
+	erasures erasures // is read when a classifier first needs it
+
 	files      []segment.Files // the directory listing
 	pairs      []segment.Pair  // retained segments that have a records file
 	unfinished []segment.Files // empty segments of a roll that is running or was interrupted

@@ -79,6 +79,9 @@ type plan struct {
 	watermarkHit bool   // a record ends exactly at the position that partition.json gives as synced
 	rewriteFrom  int64  // the position from which bytes may not be durable and are written again; -1 for none
 
+	listed     segmentErasures
+	wasIndexed uint64 // the number of records in the old index
+
 	renumber     string // why offsets may change; empty if none does
 	renumberFrom uint64 // the number, within the segment, of the first record whose offset may change
 	ambiguous    string // a warning that what looks like a truncation may be a deleted line, or ""
@@ -161,6 +164,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	p.onLine, p.onFinding, p.onProgress = p.takeLine, p.takeFinding, r.progress
 	p.last = next == 0
 	p.readIndex()
+	p.wasIndexed = p.claimed
 	if err := p.run(); err != nil {
 		return nil, err
 	}
@@ -174,7 +178,7 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	}
 	p.cutUnfinished()
 	if p.unrepairable == "" {
-		r.journal.Compare(p.Base, p.Base+p.records, p.repairedRecords)
+		r.journal.Compare(p.Base, p.Base+p.records, p.repairedRecords, p.hasErased)
 	}
 	p.planIndex()
 	p.planChecksums(r.opts.AddChecksums)
@@ -260,6 +264,9 @@ func (p *planner) takeFinding(f finding) error {
 
 // takeLine adds the line [start, end) to the records or to the open damaged range.
 func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
+	if p.erased.state != unlisted {
+		defer p.takeErased()
+	}
 	p.longest = max(p.longest, end-start)
 	if bad == nil {
 		p.addRecord(start, end)

@@ -33,7 +33,8 @@ type repairer struct {
 	opts  RepairOptions
 	locks segment.Locks
 
-	journal batches.Repair
+	journal     batches.Repair
+	erasurePlan erasurePlan
 
 	audited bool
 	saved   []*merkle.Checkpoint // earlier checkpoints from the user, to one of which the audit log may be set back
@@ -74,6 +75,9 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 	if err != nil {
 		return report, err
 	}
+	if err := r.lockErasures(); err != nil {
+		return report, err
+	}
 	// A log is audited if partition.json requires a checkpoint, or if it has one.
 	r.audited = !l.Local.Plain
 	if r.audited && (r.meta == nil || !r.meta.Audit) {
@@ -95,6 +99,9 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 	if err := r.planLog(); err != nil {
 		return report, err
 	}
+	if err := r.planErasures(); err != nil {
+		return report, err
+	}
 	r.journal.Finish(r.knownEnd())
 	report = r.report(false)
 	apply := opts.Execute && (len(report.Shifts) == 0 || opts.Renumber)
@@ -109,6 +116,11 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 			err = r.applyAudit(r.audit)
 		}
 		if err != nil {
+			return report, err
+		}
+	}
+	if apply {
+		if err := r.finishErasures(); err != nil {
 			return report, err
 		}
 	}
@@ -210,6 +222,9 @@ func (r *repairer) execute() error {
 		if err := r.journal.Apply(); err != nil {
 			return err
 		}
+	}
+	if err := r.saveErasures(); err != nil {
+		return err
 	}
 	for i, p := range r.plans {
 		mustSync := r.replacesMeta() && i == len(r.plans)-1

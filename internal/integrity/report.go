@@ -93,6 +93,10 @@ func (r *repairer) report(done bool) Report {
 		add(Action{Action: "rewind", Path: r.checkpointPath(), Offset: to.Next(), Records: end - to.Next(), Lost: ahead.Next() - end, Saved: r.aheadPath(ahead),
 			Reason: "the log lacks the signed " + RecordRange(end, ahead.Next()-end)})
 	}
+	for _, a := range r.erasurePlan.actions {
+		add(a)
+	}
+	report.Left = append(report.Left, r.erasurePlan.left...)
 	if r.audit.left != "" {
 		report.Left = append(report.Left, r.audit.left)
 	}

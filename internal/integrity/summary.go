@@ -3,6 +3,7 @@ package integrity
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 
 	"example.com/jlq/index"
@@ -10,6 +11,7 @@ import (
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
@@ -35,6 +37,9 @@ type Summary struct {
 	Diagnosis string
 
 	Unfinished int64 // bytes of an interrupted atomic batch, which Behind excludes
+
+	Erased, Masked uint64 // retained records that are listed as erased, and others that are listed as masked
+	Erasing        bool   // an erasure is running or was interrupted
 
 	scans int // the number of sealed segments that were read in full for a diagnosis, counted to limit such reads
 }
@@ -68,6 +73,7 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 			}
 		}
 		s.add(err)
+		s.countErased(ly, info.Start, next)
 	} else if s.Index == IndexForeign {
 		// Readers ignore this index, so neither a mismatch nor a read error is a problem.
 		if f, err := ly.diagnose(ctx, 0); err == nil && f.index {
@@ -139,6 +145,18 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 		}
 	}
 	return s
+}
+
+// countErased sets Erased and Masked for a log with the offsets [start, next). It does not read the records.
+func (s *Summary) countErased(ly *layout, start, next uint64) {
+	s.add(ly.loadErasures())
+	if err := ly.erasures.damaged; err != nil {
+		s.add(&segment.CorruptError{Path: ly.erasuresPath(), Err: fmt.Errorf("%w; %s", err, ly.repairAdvice())})
+	}
+	listed := ly.erasures.Within(start, next)
+	s.Erased = erasure.Count(listed.Records)
+	s.Masked = erasure.Count(listed.Changed()) - s.Erased
+	s.Erasing = ly.erasures.Pending() != nil
 }
 
 // readActiveIndex sets Index, Behind and Ahead, and returns the last segment's IndexState.

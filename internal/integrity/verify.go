@@ -18,6 +18,7 @@ import (
 type Totals struct {
 	Records              uint64
 	Bytes, Unchecksummed int64
+	Erased, Masked       uint64
 }
 
 // errStopped ends a check whose caller wants no more findings.
@@ -33,6 +34,8 @@ type verifier struct {
 	// gap is a note about blank lines that a repair has left. It is not reported yet, so that adjacent blank lines can be
 	// added to it.
 	gap Problem
+
+	erasedReport erasedReport
 
 	// The offset after the previous segment, according to its lines and to its index. If they differ, the difference
 	// has already been reported, and the next segment may start at either.
@@ -56,6 +59,9 @@ func (l *Log) Verify(ctx context.Context, totals *Totals, yield func(Problem) bo
 		if err := v.checkJournal(); err != nil {
 			return err
 		}
+		if err := v.checkErasures(); err != nil {
+			return err
+		}
 	}
 	if err := v.segments(); !v.stopped {
 		return err
@@ -72,10 +78,11 @@ func (l *Log) VerifySealed(ctx context.Context, meta *segment.Meta, pair segment
 	}
 	var damage error
 	v := &verifier{layout: &layout{Log: l, meta: meta}, ctx: ctx, totals: new(Totals), yield: func(p Problem) bool {
-		if !p.Note {
+		// A record that is still to be erased is no damage, because it can be erased in a compressed segment too.
+		if !p.Note && p.Kind != kindErasure {
 			damage = &segment.CorruptError{Path: p.Path, Offset: p.Offset, Records: p.Records, Position: p.Position, Err: errors.New(p.Reason)}
 		}
-		return p.Note
+		return damage == nil
 	}}
 	if err := v.segment(h, false); damage == nil {
 		return err
@@ -226,6 +233,7 @@ func (v *verifier) segments() error {
 		v.report(p)
 	}
 	v.flushGap()
+	v.finishErasures()
 	return nil
 }
 
@@ -248,6 +256,9 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 		}
 	}
 	c.onFinding = func(f finding) error {
+		if v.takeErased(f.Problem) && !v.stopped {
+			return nil
+		}
 		switch {
 		case f.Note && f.Kind == kindTail:
 			v.totals.Records++
@@ -293,6 +304,7 @@ func (v *verifier) segment(h *segment.Handle, active bool) error {
 
 // report yields p. Adjacent gaps are joined.
 func (v *verifier) report(p Problem) {
+	v.flushErased()
 	if g := &v.gap; p.Kind == kindGap && p.Saved == g.Saved && p.Position == g.Position+g.Length {
 		g.Records += p.Records
 		g.Length += p.Length

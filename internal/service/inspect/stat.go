@@ -107,6 +107,9 @@ type Log struct {
 	Segments   []Segment     `json:"segments"`
 	Groups     []GroupLag    `json:"groups,omitempty"` // nil in a partition of a topic, whose Status lists the groups
 	Problems   []Problem     `json:"problems,omitempty"`
+	Erased     uint64        `json:"erased,omitempty"`  // records that are blank lines after an erasure; Records includes them
+	Masked     uint64        `json:"masked,omitempty"`  // other records in which text was erased
+	Erasing    bool          `json:"erasing,omitempty"` // an erasure is running or was interrupted
 	Audit      *Audit        `json:"audit,omitempty"`   // nil unless this is an audit log
 	Stream     *Stream       `json:"stream,omitempty"`  // nil unless the log is on a cluster
 	Archive    *Archive      `json:"archive,omitempty"` // nil unless the log is in object storage
@@ -298,7 +301,7 @@ func describe(ctx context.Context, loc store.Location, log *reader.Log, info rea
 	l := &Log{
 		Path: loc.String(), Kind: KindPartition, Start: start, Next: next, Records: next - start, BOM: info.BOM, Segments: []Segment{},
 		Index: sum.Index, Behind: sum.Behind, Ahead: sum.Ahead, Meta: sum.Meta, MetaErr: sum.MetaErr, Outside: sum.Outside,
-		Diagnosis: sum.Diagnosis, Unfinished: sum.Unfinished,
+		Diagnosis: sum.Diagnosis, Unfinished: sum.Unfinished, Erased: sum.Erased, Masked: sum.Masked, Erasing: sum.Erasing,
 	}
 	problems := append([]error{info.Err, boundsErr}, sum.Problems...)
 	if info.Bare {

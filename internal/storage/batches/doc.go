@@ -22,5 +22,6 @@
 // opened the log first.
 //
 // The records can be lost later, in a repair or a restore. An entry therefore has a hash of its records, and a repeated
-// request counts as stored only if the log still has those records, or had them until a trim.
+// request counts as stored only if the log still has those records, or had them until a trim. It also counts if
+// one of them is listed as erased or masked, or the repeat would bring that record back.
 package batches

@@ -76,7 +76,8 @@ func NewRepair(fsys vfs.FS, dir string, perm fs.FileMode) (Repair, error) {
 
 // Compare sets Lost in each entry of the segment [base, next) that does not match the segment's records. It
 // reads the records at most once, and only if the segment has an entry. Call it for the segments in order.
-func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
+// An entry also matches if erased reports that an erasure has changed one of its records, at the offsets [from, to).
+func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte], erased func(from, to uint64) bool) {
 	pull, stop := iter.Pull(records)
 	defer stop()
 	offset := base
@@ -95,7 +96,7 @@ func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte]) {
 				sum.Add(record)
 			}
 		}
-		e.Lost = sum.Sum() != e.Sum
+		e.Lost = sum.Sum() != e.Sum && (e.Next() > next || !erased(e.First, e.Next()))
 		if e.Lost {
 			r.Forgotten++
 		} else {

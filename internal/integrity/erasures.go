@@ -1,0 +1,210 @@
+package integrity
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/checksum"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+)
+
+// This file compares the lines of a segment with the list of erasures, for the classifier.
+
+// erasures is the list of a partition's erasures. An erasure can run during a verification, so it may be read again.
+type erasures struct {
+	*erasure.List
+	damaged error    // what is wrong with the file, or nil; if it is set, every invalid blank line counts as erased
+	file    vfs.Info // describes the file that was read last
+	loaded  bool
+
+	// These are the list as it was first read, and its finished entries. Later entries may be newer than the lines.
+	first, finished *erasure.List
+}
+
+func (l *Log) erasuresPath() string { return filepath.Join(l.Local.Path, filename.Erasures) }
+
+func (l *Log) location() store.Location { return store.Local(l.FS, l.Local.Path) }
+
+// loadErasures reads the list, unless its file is unchanged.
+func (ly *layout) loadErasures() error {
+	if ly.Local.Plain {
+		return nil
+	}
+	e := &ly.erasures
+	first := !e.loaded
+	e.loaded = true
+	info, err := ly.FS.Stat(ly.erasuresPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil || !first && info.Same(e.file) && info.Size == e.file.Size && info.ModTime.Equal(e.file.ModTime) {
+		return err
+	}
+	e.file = info
+	e.List, err = erasure.Load(ly.location())
+	if corrupt, is := errors.AsType[*segment.CorruptError](err); is {
+		e.damaged, err = corrupt.Err, nil
+	}
+	if first {
+		e.first = e.List
+		e.finished = erasure.NewList(slices.DeleteFunc(e.Entries(), func(entry erasure.Entry) bool { return entry.Pending })...)
+	}
+	return err
+}
+
+// lineState says how a line compares with the list.
+type lineState int
+
+const (
+	unlisted lineState = iota
+	stray              // it is not listed, but is blank and invalid, so it may be an erased record that has moved
+	blanked
+	masked
+	unerased // it still has bytes that are listed
+	unfit    // its listed masks would make it invalid, so it must have been edited
+)
+
+// The Reason of a finding of kindErased or kindErasure is one of these, until the verifier adds the details.
+var stateReasons = [...]string{
+	blanked:  "erased",
+	masked:   "text was erased",
+	unerased: "the file still holds what was erased, as after an old copy was put back",
+	unfit:    "the erased text cannot be located, because the record was edited",
+}
+
+// erasedLine describes the line that the classifier has reached.
+type erasedLine struct {
+	state  lineState
+	origin uint64 // the offset under which the line is listed, if it is
+
+	lag    uint64 // the number of the line minus that of its index entry when they last matched; it wraps if negative
+	window []byte // bytes of the records from position at on
+	at     int64
+}
+
+// checkErased compares the line [start, end), which the aligner has just consumed, with the list. problem describes the
+// line, and may be nil. checkErased reports the line and returns true if the list explains it.
+func (c *classifier) checkErased(start, end int64, problem *flaggedLine) bool {
+	e := &c.erased
+	invalid := problem != nil && problem.Kind == kindRecord
+	if c.Local.Plain || end-start > int64(c.limit)+1 || problem != nil && problem.Kind == kindNUL {
+		return false
+	}
+	origins := c.origins(make([]uint64, 0, 8))
+	if !invalid && !slices.ContainsFunc(origins, func(o uint64) bool { return c.erasures.Changes(o, o+1) }) {
+		return false
+	}
+	line := c.readLine(start, end-1)
+	e.origin = origins[0]
+	if erasure.IsBlank(line) {
+		if !slices.ContainsFunc(origins, c.erasures.Erased) && !c.locked {
+			c.fail(c.loadErasures())
+		}
+		switch i := slices.IndexFunc(origins, c.erasures.Erased); {
+		case i >= 0:
+			e.state, e.origin = blanked, origins[i]
+		case invalid && c.erasures.damaged != nil:
+			e.state = blanked
+		case invalid:
+			e.state = stray
+		}
+	} else if len(line) > 0 && c.erasures.Changes(e.origin, e.origin+1) {
+		applied := bytes.Clone(line)
+		c.erasures.Apply(e.origin, applied)
+		switch {
+		case c.erasures.Erased(e.origin):
+			e.state = unerased
+		case c.validate(start, applied) != nil:
+			e.state = unfit
+		case bytes.Equal(applied, line):
+			e.state = masked
+		default:
+			e.state = unerased
+		}
+	}
+	p := Problem{Kind: kindErased, Note: true, Records: 1, Position: start, Length: end - start, Reason: stateReasons[e.state]}
+	switch {
+	case e.state == unlisted, e.state == stray, e.state == unfit && invalid:
+		return false
+	case e.state == unerased, e.state == unfit:
+		if !c.erasures.finished.Changes(e.origin, e.origin+1) {
+			return true // an unfinished erasure is reported once, and not for each record
+		}
+		p.Kind, p.Note = kindErasure, false
+	}
+	c.reportLine(c.lines, p, "")
+	return true
+}
+
+// origins appends the offsets that the current line may have had when it was listed, the most likely one first. There
+// are several only after an edit has moved lines.
+func (c *classifier) origins(offsets []uint64) []uint64 {
+	a, e := &c.align, &c.erased
+	if a.open == nil && !a.abandoned && c.unindexed.Records == 0 {
+		e.lag = c.lines - (a.next - 1)
+	}
+	offsets = append(offsets, c.h.Base+c.lines-1-e.lag)
+	if e.lag != 0 { // A repair may have corrected the list, and been interrupted before the index.
+		offsets = append(offsets, c.h.Base+c.lines-1)
+	}
+	longest := uint64(1) // one match proves nothing, because a hypothesis is derived from it
+	for i := 0; a.open != nil && i < len(a.hypotheses); i++ {
+		h := &a.hypotheses[i]
+		if h.run == 0 || h.next < 2 {
+			continue
+		}
+		offsets = append(offsets, c.h.Base+h.next-2)
+		if last := len(offsets) - 1; h.run > longest {
+			longest = h.run
+			offsets[0], offsets[last] = offsets[last], offsets[0]
+		}
+	}
+	return offsets
+}
+
+// readLine returns the bytes [start, end), which are valid until the next call. It reads ahead, because a run of erased
+// records can be long.
+func (c *classifier) readLine(start, end int64) []byte {
+	const ahead = 16 << 10
+	e := &c.erased
+	if start < e.at || end > e.at+int64(len(e.window)) {
+		size := int(min(max(end, start+ahead), c.size) - start)
+		e.at, e.window = start, slices.Grow(e.window[:0], size)[:size]
+		_, err := io.ReadFull(io.NewSectionReader(c.h.Rec, start, int64(size)), e.window)
+		c.fail(readError(c.h.Records, err))
+	}
+	return e.window[start-e.at : end-e.at]
+}
+
+// excuseErased withdraws the checksum mismatches of blocks that match once the list is applied to them. An erasure
+// stores the checksums before it overwrites the records, and may also have run since the checksums were read.
+func (c *classifier) excuseErased() {
+	if c.sums == nil || len(c.sums.Changed) == 0 {
+		return
+	}
+	if !c.locked {
+		c.fail(c.loadErasures())
+	}
+	if c.erasures.List == nil || c.err != nil {
+		return
+	}
+	current, err := checksum.ReadAll(c.FS, c.h.Checksums())
+	c.fail(err)
+	c.sums.Changed = slices.DeleteFunc(c.sums.Changed, func(b checksum.Block) bool {
+		first := c.h.Base + b.First
+		i := slices.IndexFunc(current, func(now checksum.Block) bool { return now.Start == b.Start && now.End == b.End })
+		if i < 0 || b.End > c.size || !c.erasures.Changes(first, c.h.Base+b.Next) {
+			return false
+		}
+		lines := bytes.Clone(c.readLine(b.Start, b.End))
+		c.erasures.Apply(first, lines)
+		return current[i].Matches(lines)
+	})
+}

@@ -1,0 +1,320 @@
+package integrity
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"slices"
+	"sort"
+	"time"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// This file makes the list of erasures and the records agree in a repair. The planner never takes a listed line for
+// damage, so a preview is the same as if the list had been applied. The order of the steps is:
+//
+//	interrupted step                     what the next repair finds
+//	copy a damaged list                  the same list
+//	store the corrected list             the old or the new list; the classifier accepts both offsets of a moved line
+//	repair the segments                  records to erase again, which are now a pending entry
+//	apply the pending entries            the same
+//	store them as finished               the same
+//
+// The list is corrected first, because otherwise a later repair could erase a record that has moved to a listed offset.
+
+// segmentErasures is what the planner has seen of the listed lines of one segment.
+type segmentErasures struct {
+	intact   []movedRun    // the lines that are erased or masked as listed
+	unerased erasure.Entry // in Records, the lines that still have listed bytes
+	unfit    erasure.Entry // in Records, the lines whose masks cannot be applied
+	stray    bool          // a blank line is not listed
+}
+
+// movedRun holds n lines that are listed from the offset from on, and have the offsets from to on after the repair.
+type movedRun struct{ from, to, n uint64 }
+
+// erasurePlan is the repair of the list and of the listed records.
+type erasurePlan struct {
+	locked  bool
+	list    *erasure.List // the list to store; its pending entries are to be applied
+	pending *erasure.List // the part of those entries that may be applied
+	actions []Action
+	left    []string
+}
+
+// lockErasures excludes erasures, and reads their list. It creates no lock file, so it is called again after the
+// planning, and then fails if a log's first erasure has begun meanwhile.
+func (r *repairer) lockErasures() error {
+	if r.Local.Plain || r.erasurePlan.locked {
+		return nil
+	}
+	path := r.erasuresPath() + filename.LockExt
+	err := r.locks.Take(r.FS, path)
+	r.erasurePlan.locked = err == nil
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return err
+	case !r.erasures.loaded:
+		return r.loadErasures()
+	case r.erasurePlan.locked:
+		return &vfs.LockedError{Path: path}
+	}
+	return nil
+}
+
+// takeErased notes how the line that takeLine has just counted compares with the list.
+func (p *planner) takeErased() {
+	s, origin := &p.listed, p.erased.origin
+	// After an edit, origins can be out of order. The offsets are then in doubt, and the lines are not used.
+	add := func(e *erasure.Entry) {
+		if n := len(e.Records); n == 0 || e.Records[n-1].To <= origin {
+			e.Add(origin)
+		}
+	}
+	switch p.erased.state {
+	case stray:
+		s.stray = true
+	case unerased:
+		add(&s.unerased)
+	case unfit:
+		add(&s.unfit)
+	case blanked, masked:
+		to := p.Base + p.records - 1
+		if n := len(s.intact) - 1; n >= 0 && s.intact[n].from+s.intact[n].n == origin && s.intact[n].to+s.intact[n].n == to {
+			s.intact[n].n++
+		} else if n < 0 || s.intact[n].from+s.intact[n].n <= origin {
+			s.intact = append(s.intact, movedRun{origin, to, 1})
+		}
+	}
+}
+
+// hasErased reports whether an erasure has changed one of the segment's records at the offsets [from, to).
+func (p *planner) hasErased(from, to uint64) bool {
+	runs := p.listed.intact
+	i := sort.Search(len(runs), func(i int) bool { return runs[i].to+runs[i].n > from })
+	return p.erasures.Changes(from, to) || p.erasures.damaged != nil && i < len(runs) && runs[i].to < to
+}
+
+// located returns the intact lines whose offsets after the repair are certain. The number of records in a damaged range
+// can be decided after the later lines were counted.
+func (p *plan) located() []movedRun {
+	i := slices.IndexFunc(p.damages, func(d damage) bool { return d.evidence == byCount })
+	return slices.DeleteFunc(slices.Clone(p.listed.intact), func(run movedRun) bool { return i >= 0 && run.to >= p.Base+p.damages[i].first })
+}
+
+// planErasures decides how the list changes, and which records are erased again.
+func (r *repairer) planErasures() error {
+	if err := r.lockErasures(); err != nil {
+		return err
+	}
+	plan := &r.erasurePlan
+	if r.erasures.damaged != nil {
+		r.planNewList()
+		return nil
+	} else if r.erasures.List == nil {
+		return nil
+	}
+	signed, known, err := r.signedErasures()
+	if err != nil {
+		return err
+	}
+	entries := r.erasures.Entries()
+	// correct passes the listed offsets [from, to) through move, and adds an action if that changes any.
+	correct := func(from, to uint64, reason string, move func(uint64) (uint64, bool)) {
+		a := Action{Action: "erasures", Path: r.erasuresPath(), Offset: math.MaxUint64, Reason: reason}
+		for i, e := range entries {
+			entries[i] = e.Moved(from, to, func(offset uint64) (uint64, bool) {
+				now, ok := move(offset)
+				if !ok || now != offset {
+					a.Offset, a.Records = min(a.Offset, offset), a.Records+1
+				}
+				return now, ok
+			})
+		}
+		if a.Records > 0 {
+			plan.actions = append(plan.actions, a)
+		}
+	}
+	unlist := func(ranges []erasure.Range, reason string, keep func(uint64) bool) {
+		if listed := erasure.NewList(erasure.Entry{Records: ranges}); listed != nil {
+			correct(ranges[0].From, listed.End(), reason, func(offset uint64) (uint64, bool) {
+				return offset, !listed.Erased(offset) || keep != nil && keep(offset)
+			})
+		}
+	}
+	check := "; check what they hold, and erase it again with 'jlq erase'"
+	var again []erasure.Range
+	for i, p := range r.plans {
+		end := uint64(math.MaxUint64)
+		if i+1 < len(r.plans) {
+			end = r.plans[i+1].Base
+		}
+		switch {
+		case p.unrepairable != "" || !r.erasures.Changes(p.Base, end):
+		case p.renumber != "":
+			runs := p.located()
+			correct(p.Base, min(end, max(p.Base+p.records, p.Base+p.wasIndexed)), "an edit has moved or removed erased records", func(offset uint64) (uint64, bool) {
+				i := sort.Search(len(runs), func(i int) bool { return runs[i].from+runs[i].n > offset })
+				if i == len(runs) || runs[i].from > offset {
+					return 0, false
+				}
+				return runs[i].to + offset - runs[i].from, true
+			})
+			if !p.listed.unerased.Empty() {
+				r.Warn(p.path + ": some lines may hold erased records again, but their offsets are in doubt" + check)
+			}
+		case p.listed.stray && !p.listed.unerased.Empty():
+			unlist(p.listed.unerased.Records, "lines seem to have changed places, so other records may be at the offsets of erased ones"+check, nil)
+		default:
+			unlist(p.listed.unfit.Records, "records were edited after text was erased in them"+check, nil)
+			if known {
+				unlist(p.listed.unerased.Records, "records are listed as erased, but the key holder did not sign that", signed)
+			}
+			again = append(again, p.listed.unerased.Records...)
+		}
+	}
+	list := erasure.NewList(entries...)
+	if end := r.knownEnd(); list.End() > end {
+		plan.actions = append(plan.actions, Action{Action: "erasures", Path: r.erasuresPath(), Offset: end, Reason: pastTheEnd})
+		list = list.Clip(0, end)
+	}
+
+	// Add the records that came back as one more pending entry, which disappears when it is finished.
+	came := erasure.NewList(erasure.Entry{Records: again})
+	entries = list.Entries()
+	for _, e := range list.Entries() {
+		if came != nil && !e.Pending {
+			e = e.Moved(again[0].From, came.End(), func(offset uint64) (uint64, bool) { return offset, came.Erased(offset) }).Within(again[0].From, came.End())
+			e.Pending = true
+			entries = append(entries, e)
+		}
+	}
+	plan.list = erasure.NewList(entries...)
+	entries = plan.list.Pending().Entries()
+	for i := 0; r.audited && i < len(entries); i++ {
+		entries[i].Masks = nil
+		entries[i] = entries[i].Moved(0, r.erasures.End(), func(offset uint64) (uint64, bool) { return offset, signed(offset) })
+	}
+	plan.pending = erasure.NewList(entries...)
+	r.describeErasures()
+	return nil
+}
+
+// describeErasures adds the actions that apply the pending entries.
+func (r *repairer) describeErasures() {
+	plan, before := &r.erasurePlan, len(r.erasurePlan.actions)
+	for _, p := range r.plans {
+		listed := plan.pending.Within(p.Base, p.Base+p.records)
+		if p.unrepairable != "" || listed.Empty() {
+			continue
+		}
+		changed, reason := listed.Changed(), stateReasons[unerased]
+		if r.erasures.Pending().Changes(p.Base, p.Base+p.records) {
+			reason = "an erasure was interrupted"
+		}
+		plan.actions = append(plan.actions, Action{Action: "erase", Path: p.path, Offset: changed[0].From, Records: erasure.Count(changed), Reason: reason})
+		if p.changesRecords() && !p.listed.unerased.Empty() {
+			r.Warn(fmt.Sprintf("the damaged bytes that repair saves from segment %d may include erased records; repeat 'jlq erase' on %s afterwards",
+				p.Base, human.ShellPath(r.Local.Path)))
+		}
+	}
+	if plan.list.Pending() != nil && len(plan.actions) == before {
+		// It must not stay pending, or it would block later erasures. The records count as put back if they return.
+		plan.actions = append(plan.actions, Action{Action: "erasures", Path: r.erasuresPath(), Reason: "an interrupted erasure has no record left that can be erased now"})
+	}
+}
+
+// planNewList replaces a damaged list with one of the blank lines.
+func (r *repairer) planNewList() {
+	found := erasure.Entry{Time: time.Now().UTC().Truncate(time.Second), Reason: "found by repair"}
+	for _, p := range r.plans {
+		if p.unrepairable != "" {
+			continue
+		}
+		for _, run := range p.located() {
+			found.Records = append(found.Records, erasure.Range{From: run.to, To: run.to + run.n})
+		}
+	}
+	found.Records = found.Changed()
+	r.erasurePlan.list = erasure.NewList(found)
+	r.erasurePlan.actions = []Action{{Action: "erasures", Path: r.erasuresPath(), Records: erasure.Count(found.Records),
+		Saved: r.erasuresPath() + filename.BadExt, Reason: fmt.Sprintf("the list of erasures is damaged (%v)", r.erasures.damaged)}}
+}
+
+// signedErasures returns a function that reports whether the record at an offset may be erased. In an audit log that
+// needs a signature, because anyone who can write to the log can change the list. known is false unless the log is
+// one, and its history can be read.
+func (r *repairer) signedErasures() (signed func(offset uint64) bool, known bool, err error) {
+	var authority merkle.Authority
+	if r.audited {
+		var head *merkle.Checkpoint
+		if head, err = merkle.ReadCheckpoint(r.FS, r.Local.Path); err == nil {
+			authority, err = merkle.AuthorityAt(r.location(), head)
+		}
+		known = err == nil
+	}
+	if errors.Is(err, merkle.ErrMismatch) {
+		authority, err = merkle.Authority{}, nil // planAudit reports it
+	}
+	return func(offset uint64) bool {
+		_, ok := authority.Erased.Leaf(offset)
+		return ok && r.erasures.Erased(offset)
+	}, known, err
+}
+
+// saveErasures stores the corrected list, if the repair needs it.
+func (r *repairer) saveErasures() error {
+	if len(r.erasurePlan.actions) == 0 {
+		return nil
+	}
+	r.begun = true
+	if r.erasures.damaged != nil {
+		// The file is copied and not renamed, because without a list the erased lines would be taken for damage.
+		data, err := vfs.ReadFile(r.FS, r.erasuresPath(), math.MaxInt32)
+		if err != nil {
+			return err
+		}
+		if err := vfs.ReplaceFile(vfs.Like(r.FS, r.erasuresPath()), r.erasuresPath()+filename.BadExt, data, r.Perm); err != nil {
+			return err
+		}
+	}
+	return r.erasurePlan.list.Save(r.location(), r.Perm)
+}
+
+// finishErasures applies the pending entries to the repaired segments.
+func (r *repairer) finishErasures() error {
+	plan := &r.erasurePlan
+	if plan.list.Pending() == nil {
+		return nil
+	}
+	for _, p := range r.plans {
+		if p.unrepairable != "" || !plan.pending.Changes(p.Base, p.Base+p.records) {
+			continue
+		}
+		// A rewrite takes these locks itself.
+		if err := errors.Join(r.locks.Unlock(p.Records), r.locks.Unlock(p.Compressed())); err != nil {
+			return err
+		}
+		rewrite, err := r.LockRewrite(p.Pair)
+		if err != nil {
+			return err
+		}
+		r.done, r.total = 0, p.end
+		rewrite.Step, rewrite.Check = r.step, func() error { return nil } // a trim needs the writer's lock
+		err = errors.Join(plan.pending.ApplyTo(rewrite), rewrite.Close())
+		if _, damaged := errors.AsType[*segment.CorruptError](err); damaged {
+			plan.left = append(plan.left, fmt.Sprintf("cannot erase in segment %d: %v; %s", p.Base, err, segment.RestoreAdvice(r.Local.Path)))
+			plan.actions = slices.DeleteFunc(plan.actions, func(a Action) bool { return a.Action == "erase" && a.Offset >= p.Base && a.Offset < p.Base+p.records })
+		} else if err != nil {
+			return err
+		}
+	}
+	return plan.list.Finished().Save(r.location(), r.Perm)
+}

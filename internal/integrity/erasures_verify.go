@@ -1,0 +1,128 @@
+package integrity
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// This file reports the erasures of a partition, and their problems.
+
+// maxErasedRanges is the number of notes, and of problems, that a verification gives about single ranges of erased
+// records. One more finding of each kind counts the rest.
+const maxErasedRanges = 100
+
+// erasedReport joins and limits the findings about erased records.
+type erasedReport struct {
+	run   Problem        // adjacent findings that are not reported yet
+	entry *erasure.Entry // the erasure of run; nil if that is unknown
+
+	notes, problems erasedTally
+}
+
+// erasedTally counts the ranges of one kind that were reported, and sums up those that were not.
+type erasedTally struct {
+	shown int
+	rest  Problem
+}
+
+// checkErasures reads the list, and reports the problems that it shows by itself.
+func (v *verifier) checkErasures() error {
+	if err := v.loadErasures(); err != nil {
+		return err
+	}
+	p := Problem{Kind: kindErasure, Path: v.erasuresPath()}
+	if err := v.erasures.damaged; err != nil {
+		p.Reason = fmt.Sprintf("the list of erasures is damaged (%v); restore the file from a copy, or %s", err, v.repairAdvice())
+		v.report(p)
+	}
+	if pending := v.erasures.Pending(); pending != nil {
+		all := pending.Within(0, pending.End())
+		changed := all.Changed()
+		p.Offset, p.Records = changed[0].From, erasure.Count(changed)
+		p.Reason = fmt.Sprintf("an erasure of %s from offset %d on is unfinished; unless it is still running, repeat it, or finish it with 'jlq repair --execute %s'",
+			segment.Plural(p.Records, "record"), p.Offset, human.ShellPath(v.Local.Path))
+		v.report(p)
+	}
+	return nil
+}
+
+// takeErased handles a finding of the classifier about an erased record, and reports whether p is one.
+func (v *verifier) takeErased(p Problem) bool {
+	r := &v.erasedReport
+	tally := &r.notes
+	switch {
+	case p.Kind == kindErasure:
+		tally = &r.problems
+	case p.Kind != kindErased:
+		return false
+	case p.Reason == stateReasons[blanked]:
+		v.totals.Erased++
+	default:
+		v.totals.Masked++
+	}
+	lists := func(e erasure.Entry) bool {
+		e = e.Within(p.Offset, p.Offset+1)
+		return len(e.Records) > 0 || len(e.Masks) > 0 && p.Reason != stateReasons[blanked]
+	}
+	switch run := &r.run; {
+	case p.Reason == run.Reason && p.Path == run.Path && p.Position == run.Position+run.Length && (r.entry == nil || lists(*r.entry)):
+		run.Records++
+		run.Length += p.Length
+	case tally.shown < maxErasedRanges:
+		v.flushErased()
+		v.flushGap()
+		tally.shown++
+		r.run, r.entry = p, nil
+		entries := v.erasures.Entries()
+		if i := slices.IndexFunc(entries, lists); i >= 0 {
+			r.entry = &entries[i]
+		}
+	case tally.rest.Records == 0:
+		tally.rest = Problem{Kind: p.Kind, Path: v.erasuresPath(), Offset: p.Offset, Records: 1, Note: p.Note}
+	default:
+		tally.rest.Records++
+	}
+	return true
+}
+
+// flushErased reports the adjacent findings that takeErased has joined.
+func (v *verifier) flushErased() {
+	p, e := v.erasedReport.run, v.erasedReport.entry
+	if p.Kind == "" {
+		return
+	}
+	v.erasedReport.run = Problem{}
+	if !p.Note {
+		p.Reason += "; " + v.repairAdvice()
+	} else if e != nil {
+		p.Reason += " at " + e.Time.UTC().Format(time.RFC3339)
+		if e.Reason != "" {
+			p.Reason += fmt.Sprintf(" (reason: %q)", e.Reason)
+		}
+	}
+	v.stopped = v.stopped || !v.yield(p)
+}
+
+// finishErasures reports the findings that exceeded the limit, and a list that reaches past the end of the log.
+func (v *verifier) finishErasures() {
+	v.flushErased()
+	if p := v.erasedReport.notes.rest; p.Records > 0 {
+		p.Reason = fmt.Sprintf("erasures have changed %s from offset %d on; this file lists them", segment.Plural(p.Records, "more record"), p.Offset)
+		v.report(p)
+	}
+	if p := v.erasedReport.problems.rest; p.Records > 0 {
+		p.Reason = fmt.Sprintf("the log differs from this list in %s from offset %d on; %s", segment.Plural(p.Records, "more record"), p.Offset, v.repairAdvice())
+		v.report(p)
+	}
+	// A missing last segment is reported as such.
+	if end := max(v.byLines, v.byIndex); v.erasures.first.End() > end && (v.meta == nil || v.has(v.meta.Synced.Base)) {
+		v.report(Problem{Kind: kindErasure, Path: v.erasuresPath(), Offset: end, Reason: pastTheEnd + "; " + v.restoreOrRepair()})
+	}
+}
+
+const pastTheEnd = "erased records are listed past the end of the log"
