@@ -84,8 +84,8 @@ export function cells(entry, columns = [], limit = 200) {
     return h("span", "cell", shown, cut && h("span", { class: "muted", title: "Open the record to see all of it" }, "…"));
   });
   const suspect = entry.suspect && h("span", { class: "badge bad", title: suspectText }, "checksum mismatch");
-  const erased = entry.erased && h("span", "badge", "erased");
-  const problem = !value && !entry.truncated && h("span", "badge warn", entry.data.trim() ? "not JSON" : "blank");
+  const blank = entry.erased ? "erased" : "blank";
+  const problem = !value && !entry.truncated && h("span", "badge warn", entry.data.trim() ? "not JSON" : blank);
   /** @type {import("../dom.js").Child} */
   let content = [problem, entry.data.slice(0, maxText), entry.data.length > maxText && "…"];
   if (value?.type === "object" && value.members.length) {
@@ -102,7 +102,7 @@ export function cells(entry, columns = [], limit = 200) {
     h("span", "id", shortID(entry)),
     h("time", {}, entry.time && time(entry.time, true)),
     levelLabel(entry.level),
-    h("span", "cells", fields, h("span", "content", suspect, erased, content)),
+    h("span", "cells", fields, h("span", "content", suspect, content)),
   ];
 }
 
