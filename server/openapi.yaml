@@ -140,7 +140,7 @@ paths:
         starts with `error:` and breaks the connection, so the client reports an incomplete response.
 
         An erased record is a blank line, which a filter, a search, a sort, a time range or `on_bad=skip` omits. If `offset`
-        names only that record, the status is 410 with the reason `erased`.
+        is a range of only that record, such as `42:43`, the status is 410 with the reason `erased`.
 
         With `follow=true` or `Accept: text/event-stream`, the response is server-sent events. It starts at the end of
         the log unless `offset`, `since`, `cursor` or `Last-Event-ID` is set. Each record is an unnamed event. Its ID is the

@@ -268,7 +268,8 @@ func (s *Server) readRecords(c *call) error {
 
 	// Blocks bypass the buffer. It saves the deadlines and the chunk of each single record.
 	out := bufio.NewWriterSize(c, 32<<10)
-	single := q.Range.Single && (q.Range.From.Kind == query.AtOffset || q.Range.From.Kind == query.BeforeEnd)
+	from, to := q.Range.From, q.Range.To
+	single := from.Kind == query.AtOffset && to.Kind == query.AtOffset && to.N == from.N+1
 	if single {
 		private.Of(&q.Query).OmitErased()
 	}

@@ -68,9 +68,9 @@ func TestResume(t *testing.T) {
 
 func TestErrorStatesCause(t *testing.T) {
 	for cause, now := range map[string]State{
-		"the record at offset 4 has changed":     {idA, 0, 9, check2},
-		"the log ends at 3":                      {idA, 0, 3, ""},
-		"the log was replaced; its ID is " + idB: {idB, 0, 3, ""},
+		"the record at offset 4 has changed":     {idA, 0, 9, check2, false},
+		"the log ends at 3":                      {idA, 0, 3, "", false},
+		"the log was replaced; its ID is " + idB: {idB, 0, 3, "", false},
 	} {
 		require.ErrorContains(t, Position{idA, 5, check1}.Resume(now).Err("orders"), "orders: cannot continue at offset 5, because "+cause)
 	}
