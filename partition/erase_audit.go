@@ -139,7 +139,7 @@ func (t *target) checkSigned(pending *erasure.List) error {
 		return err
 	}
 	if unsigned := signed.Unauthorized(pending.Within(signed.start, math.MaxUint64)); len(unsigned) > 0 {
-		return fmt.Errorf("%s: %w: it lists an erasure of record %d that the key holder did not sign; remove that entry, and run 'jlq verify %s'",
+		return fmt.Errorf("%s: %w: it lists an erasure of record %d that the key holder did not sign; run 'jlq repair %s' to remove that entry",
 			t.loc.Join(filename.Erasures), ErrAuditMismatch, unsigned[0].From, human.ShellPath(t.local.Path))
 	}
 	return nil

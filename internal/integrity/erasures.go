@@ -84,6 +84,7 @@ type erasedLine struct {
 	state  lineState
 	origin uint64 // the offset under which the line is listed, if it is
 
+	taken  uint64 // the offset after the origin of the last line that was erased or masked as listed
 	lag    uint64 // the number of the line minus that of its index entry when they last matched; it wraps if negative
 	window []byte // bytes of the records from position at on
 	at     int64
@@ -101,33 +102,9 @@ func (c *classifier) checkErased(start, end int64, problem *flaggedLine) bool {
 	if !invalid && !slices.ContainsFunc(origins, func(o uint64) bool { return c.erasures.Changes(o, o+1) }) {
 		return false
 	}
-	line := c.readLine(start, end-1)
-	e.origin = origins[0]
-	if erasure.IsBlank(line) {
-		if !slices.ContainsFunc(origins, c.erasures.Erased) && !c.locked {
-			c.fail(c.loadErasures())
-		}
-		switch i := slices.IndexFunc(origins, c.erasures.Erased); {
-		case i >= 0:
-			e.state, e.origin = blanked, origins[i]
-		case invalid && c.erasures.damaged != nil:
-			e.state = blanked
-		case invalid:
-			e.state = stray
-		}
-	} else if len(line) > 0 && c.erasures.Changes(e.origin, e.origin+1) {
-		applied := bytes.Clone(line)
-		c.erasures.Apply(e.origin, applied)
-		switch {
-		case c.erasures.Erased(e.origin):
-			e.state = unerased
-		case c.validate(start, applied) != nil:
-			e.state = unfit
-		case bytes.Equal(applied, line):
-			e.state = masked
-		default:
-			e.state = unerased
-		}
+	e.state, e.origin = c.stateOf(c.readLine(start, end-1), start, origins, invalid)
+	if e.state == blanked || e.state == masked {
+		e.taken = max(e.taken, e.origin+1)
 	}
 	p := Problem{Kind: kindErased, Note: true, Records: 1, Position: start, Length: end - start, Reason: stateReasons[e.state]}
 	switch {
@@ -141,6 +118,41 @@ func (c *classifier) checkErased(start, end int64, problem *flaggedLine) bool {
 	}
 	c.reportLine(c.lines, p, "")
 	return true
+}
+
+// stateOf compares line, which lies at the position start, with what is listed at its possible offsets.
+func (c *classifier) stateOf(line []byte, start int64, origins []uint64, invalid bool) (state lineState, origin uint64) {
+	blank, likely := erasure.IsBlank(line), origins[0]
+	if blank && !slices.ContainsFunc(origins, c.erasures.Erased) && !c.locked {
+		c.fail(c.loadErasures())
+	}
+	applied := func(origin uint64) []byte {
+		changed := bytes.Clone(line)
+		c.erasures.Apply(origin, changed)
+		return changed
+	}
+	// Erased lines keep their order, so this one is the first that fits and that no earlier line has taken.
+	slices.Sort(origins)
+	for _, o := range origins {
+		switch erased := c.erasures.Erased(o); {
+		case len(line) == 0, o < c.erased.taken && len(origins) > 1, erased != blank, !c.erasures.Changes(o, o+1):
+		case blank:
+			return blanked, o
+		case !invalid && bytes.Equal(applied(o), line):
+			return masked, o
+		}
+	}
+	switch {
+	case blank && invalid && c.erasures.damaged != nil:
+		return blanked, likely
+	case blank && invalid:
+		return stray, likely
+	case blank, len(line) == 0, !c.erasures.Changes(likely, likely+1):
+		return unlisted, likely
+	case !c.erasures.Erased(likely) && c.validate(start, applied(likely)) != nil:
+		return unfit, likely
+	}
+	return unerased, likely
 }
 
 // origins appends the offsets that the current line may have had when it was listed, the most likely one first. There

@@ -1,0 +1,301 @@
+package partition
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/store"
+)
+
+// secrets erases records of both segments of an erasable log, and masks the word in two.
+var secrets = erasure.Entry{
+	Time: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Reason: "ticket 7",
+	Records: []erasure.Range{{From: 2, To: 4}, {From: 12, To: 13}},
+	Masks:   []erasure.Mask{{Offset: 6, Start: 9, End: 15}, {Offset: 11, Start: 9, End: 15}},
+}
+
+// secretLines returns 15 records of different lengths, some of which span two sectors.
+func secretLines() (lines []string) {
+	for i := range 15 {
+		lines = append(lines, fmt.Sprintf(`{"text":"secret","n":%d,"pad":"%0*d"}`, i, 200+i*i, i))
+	}
+	return lines
+}
+
+// erasedLines returns secretLines as secrets leaves them.
+func erasedLines() []string {
+	text := []byte(strings.Join(secretLines(), "\n"))
+	erasure.NewList(secrets).Apply(0, text)
+	return strings.Split(string(text), "\n")
+}
+
+func secretBatch() (batch [][]byte) {
+	for _, line := range secretLines() {
+		batch = append(batch, []byte(line))
+	}
+	return batch
+}
+
+// erasable returns a log of secretLines whose first ten are sealed, in the form "plain", "compressed" or "unsummed".
+func erasable(t *testing.T, form string) *vfstest.Mem {
+	mem := vfstest.NewMem()
+	p := mustOpen(t, "p", &Options{FS: mem, SegmentRecords: 10})
+	_, err := p.AppendBatch(secretBatch())
+	require.NoError(t, errors.Join(err, p.Close()))
+	switch form {
+	case "compressed":
+		mustConvert(t, mem, false)
+	case "unsummed":
+		require.NoError(t, mem.Remove(firstPair.Checksums()))
+	}
+	require.NoError(t, vfs.ReplaceFile(mem, firstPair.Search(), []byte("old words"), 0o600))
+	return mem
+}
+
+func eraseIn(t *testing.T, fsys vfs.FS, entries ...erasure.Entry) error {
+	_, err := private.Of(&Options{FS: fsys}).Erase(t.Context(), "p", entries...)
+	return err
+}
+
+func erasuresOf(t *testing.T, fsys vfs.FS) *erasure.List {
+	list, err := erasure.Load(store.Local(fsys, "p"))
+	require.NoError(t, err)
+	return list
+}
+
+func recordsIn(t *testing.T, fsys vfs.FS) []string {
+	t.Helper()
+	p, err := OpenReader("p", &Options{FS: fsys})
+	require.NoError(t, err)
+	defer p.Close()
+	return read(t, p, 0)
+}
+
+// findings returns the kinds and offsets of what Verify finds, apart from the notes unless those are wanted.
+func findings(t *testing.T, fsys vfs.FS, notes bool) (found []string) {
+	t.Helper()
+	p, err := OpenReader("p", &Options{FS: fsys})
+	require.NoError(t, err)
+	defer p.Close()
+	for problem, err := range p.Verify(t.Context()) {
+		require.NoError(t, err)
+		if notes || !problem.Note {
+			found = append(found, fmt.Sprintf("%s %d+%d", problem.Kind, problem.Offset, problem.Records))
+		}
+	}
+	return found
+}
+
+// requireErased checks that the erasure of secrets is complete, and has left nothing behind.
+func requireErased(t *testing.T, fsys vfs.FS) {
+	t.Helper()
+	require.Equal(t, erasedLines(), recordsIn(t, fsys))
+	require.Equal(t, []string{"erased 2+2", "erased 6+1", "erased 11+1", "erased 12+1"}, findings(t, fsys, true))
+	require.Equal(t, []erasure.Entry{secrets}, erasuresOf(t, fsys).Entries())
+	files := taken(t, fsys)
+	for name := range files {
+		require.NotContains(t, []filename.Kind{filename.Quarantine, filename.Conversion, filename.Search}, filename.Classify(name).Kind, name)
+	}
+	require.Contains(t, []string{"jsonl", "jsonl.zst"}, firstCopies(t, fsys))
+}
+
+// requireFinishable checks that an interrupted erasure of secrets has lost no other record, and that the given one of
+// three ways finishes it.
+func requireFinishable(t *testing.T, fsys vfs.FS, way int) {
+	t.Helper()
+	list, got := erasuresOf(t, fsys), recordsIn(t, fsys)
+	require.Len(t, got, 15)
+	for i, line := range secretLines() {
+		if !list.Changes(uint64(i), uint64(i+1)) {
+			require.Equal(t, line, got[i])
+		}
+	}
+	switch {
+	case list == nil, way%3 == 0:
+		require.NoError(t, eraseIn(t, fsys, secrets))
+	case way%3 == 1:
+		require.NoError(t, eraseIn(t, fsys))
+	default:
+		report, err := Repair(t.Context(), "p", &Options{FS: fsys}, RepairOptions{Execute: true})
+		require.NoError(t, err)
+		for _, a := range report.Actions {
+			require.Equal(t, ActionErase, a.Action, a)
+		}
+	}
+	requireErased(t, fsys)
+}
+
+// eraseStep is one file operation in the erasure of secrets.
+type eraseStep struct {
+	vfstest.Op
+	mem *vfstest.Mem
+	way int // for requireFinishable
+}
+
+// eachEraseStep runs test for the operations that can change a file. Below level full, it takes a sample.
+func eachEraseStep(t *testing.T, test func(*testing.T, eraseStep)) {
+	for _, form := range []string{"plain", "compressed", "unsummed"} {
+		t.Run(form, func(t *testing.T) {
+			start := erasable(t, form)
+			counted := vfstest.NewFault(copyOf(start), nil)
+			require.NoError(t, eraseIn(t, counted, secrets))
+			ops := slices.DeleteFunc(counted.Ops(), func(op vfstest.Op) bool { return !op.Kind.Changes() || op.Kind == vfstest.OpOpen })
+			for _, op := range testplan.Sample(t, ops, 3, 12) {
+				s := eraseStep{op, copyOf(start), op.N}
+				if op == ops[len(ops)-1] {
+					s.way = 0 // only the list is still unsynced, which a repair cannot see
+				}
+				t.Run(fmt.Sprintf("%d-%v", op.N, op.Kind), func(t *testing.T) { test(t, s) })
+			}
+		})
+	}
+}
+
+// run erases, and calls hook before the step.
+func (s eraseStep) run(t *testing.T, hook func() error) error {
+	return eraseIn(t, vfstest.NewFault(s.mem, func(op vfstest.Op) error {
+		if op.N == s.N {
+			return hook()
+		}
+		return nil
+	}), secrets)
+}
+
+// eachLostState calls check for each of the different states that a power loss can leave.
+func eachLostState(t *testing.T, mem *vfstest.Mem, check func(after *vfstest.Mem, n int)) {
+	seen := map[string]bool{}
+	for seed := range testplan.Count(6, 12, 60) {
+		after := mem.Crash(vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: uint64(seed), File: func(name string) vfstest.DataLoss {
+			if strings.HasSuffix(name, "15.index") {
+				return vfstest.DataLost // any roll leaves this empty index unsynced, for the next writer to mend
+			}
+			return dataLosses[seed%len(dataLosses)]
+		}})
+		if state := fmt.Sprint(taken(t, after)); !seen[state] {
+			seen[state] = true
+			check(after, len(seen))
+		}
+	}
+}
+
+func TestEraseCrash(t *testing.T) {
+	eachEraseStep(t, func(t *testing.T, s eraseStep) {
+		var killed *vfstest.Mem
+		require.ErrorIs(t, s.run(t, func() error { killed = s.mem.Kill(); return nil }), vfstest.ErrCrashed)
+		requireFinishable(t, killed, s.way)
+		requireErased(t, killed.Crash(vfstest.CrashConfig{}))
+		eachLostState(t, s.mem, func(after *vfstest.Mem, n int) { requireFinishable(t, after, s.N+n) })
+	})
+}
+
+// A full disk or a failed sync is reported, unless it concerns only the checksums that the roll saves.
+func TestEraseIOError(t *testing.T) {
+	eachEraseStep(t, func(t *testing.T, s eraseStep) {
+		cause := syscall.ENOSPC
+		if s.Kind == vfstest.OpSync || s.Kind == vfstest.OpSyncDir {
+			cause = syscall.EIO
+		}
+		if err := s.run(t, func() error { return vfstest.ShortWrite{N: 20, Err: cause} }); err != nil {
+			require.ErrorIs(t, err, cause)
+			requireFinishable(t, s.mem, s.way)
+		}
+		requireErased(t, s.mem.Crash(vfstest.CrashConfig{}))
+	})
+}
+
+// These orders guard against states that only an unlucky power loss, or another process, would show.
+func TestEraseOrder(t *testing.T) {
+	for form, want := range map[string]string{
+		"plain":      "sync crc, write jsonl, sync jsonl",
+		"compressed": "sync crc, write tmp, sync tmp, rename tmp, syncdir",
+	} {
+		counted := vfstest.NewFault(erasable(t, form), nil)
+		require.NoError(t, eraseIn(t, counted, secrets.Within(0, 10)))
+		verbs := map[vfstest.OpKind]string{vfstest.OpWrite: "write", vfstest.OpWriteAt: "write", vfstest.OpSync: "sync", vfstest.OpRename: "rename", vfstest.OpRemove: "remove"}
+		var steps []string
+		for _, op := range counted.Ops() {
+			_, ext, _ := strings.Cut(strings.Replace(op.Path, filename.Erasures+filename.TempExt, ".list", 1), ".")
+			if op.Kind == vfstest.OpSyncDir {
+				steps = append(steps, "syncdir")
+			} else if verb := verbs[op.Kind]; verb != "" {
+				steps = append(steps, verb+" "+ext)
+			}
+		}
+		const save = "write list, sync list, rename list, syncdir"
+		require.Equal(t, "syncdir, "+save+", remove search, syncdir, write crc, "+want+", "+save, strings.Join(slices.Compact(steps), ", "))
+	}
+}
+
+func TestEraseBesideIndexer(t *testing.T) {
+	mem := erasable(t, "plain")
+	require.NoError(t, eraseIn(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpWriteAt && op.Path == firstPair.Records {
+			return vfs.ReplaceFile(mem, firstPair.Search(), []byte("old words"), 0o600)
+		}
+		return nil
+	}), secrets))
+	requireErased(t, mem)
+}
+
+func TestEraseBesideOtherWork(t *testing.T) {
+	eachEraseStep(t, func(t *testing.T, s eraseStep) {
+		trimmed := false
+		require.NoError(t, s.run(t, func() error {
+			_, err := Repair(t.Context(), "p", &Options{FS: s.mem}, RepairOptions{Execute: true})
+			require.ErrorIs(t, err, ErrLocked)
+			other, err := locate(store.Local(s.mem, "p"), (&Options{FS: s.mem}).withDefaults())
+			require.NoError(t, err)
+			var report CompressReport
+			if err := convert(t.Context(), other, firstPair, false, func(int64) {}, &report); err != nil {
+				require.ErrorIs(t, err, ErrLocked)
+			}
+			require.Empty(t, report.Skipped)
+			if p, err := Open("p", &Options{FS: s.mem}); err != nil {
+				require.ErrorIs(t, err, ErrLocked)
+			} else if trimmed = s.N%2 == 0; trimmed {
+				require.NoError(t, errors.Join(p.Trim(10), p.Close()))
+			} else {
+				require.NoError(t, p.Close())
+			}
+			return nil
+		}))
+		if !trimmed {
+			requireErased(t, s.mem)
+			return
+		}
+		require.Empty(t, firstCopies(t, s.mem))
+		require.Equal(t, []string{"erased 11+1", "erased 12+1"}, findings(t, s.mem, true))
+	})
+}
+
+// interrupted returns a log whose erasure of secrets was killed after it renewed the first checksums.
+func interrupted(t *testing.T, form string) (killed *vfstest.Mem) {
+	mem := erasable(t, form)
+	require.Error(t, eraseIn(t, vfstest.NewFault(mem, func(op vfstest.Op) error {
+		if killed == nil && op.Kind == vfstest.OpSync && op.Path == firstPair.Checksums() {
+			killed = mem.Kill()
+		}
+		return nil
+	}), secrets))
+	return killed
+}
+
+func TestEraseAfterInterruption(t *testing.T) {
+	mem := interrupted(t, "plain")
+	require.Equal(t, []string{"erasure 2+5"}, findings(t, mem, false))
+	require.NoError(t, eraseIn(t, mem, erasure.Entry{Records: []erasure.Range{{From: 8, To: 9}}}))
+	require.Empty(t, findings(t, mem, false))
+}
