@@ -58,6 +58,15 @@ func TestCluster(t *testing.T) {
 		add(t, topic.PartitionPath(to, 0), opts, 1, 0)
 	})
 
+	t.Run("erasures", func(t *testing.T) { testErasedBeforeCopy(t, c.Path("erased")) })
+
+	t.Run("keys", func(t *testing.T) {
+		testKeysNotCarried(t, c.Path("keyed"))
+		_, to := paths(t)
+		loadKeyed(t, c.Path("native"), nil, 0, 1)
+		require.Contains(t, copyLogged(t, c.Path("native"), to, Options{}), "idempotency keys")
+	})
+
 	t.Run("tampered source", func(t *testing.T) { testTampered(t, c.Path("tampered")) })
 
 	t.Run("tampered stream", func(t *testing.T) {

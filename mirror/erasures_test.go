@@ -19,6 +19,7 @@ import (
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // copyLogged returns the warnings of a copy that must succeed.
@@ -55,18 +56,29 @@ func erasuresOf(t *testing.T, fsys vfs.FS, path string) []erasure.Entry {
 }
 
 func TestErasedBeforeCopy(t *testing.T) {
-	from, to := paths(t)
 	_, url := archivetest.New(t)
+	testErasedBeforeCopy(t, url+"/log")
+}
+
+func testErasedBeforeCopy(t *testing.T, remote string) {
+	from, to := paths(t)
 	add(t, from, nil, 30, 0)
 	want := []erasure.Entry{blanked(8, 23), masked(29)}
 	eraseIn(t, from, partition.Options{}, want...)
-	for _, route := range [][2]string{{from, to}, {from, url + "/log"}, {url + "/log", to + "-restored"}} {
+	for _, route := range [][2]string{{from, to}, {from, remote}, {remote, to + "-restored"}} {
 		for range 2 {
 			require.Empty(t, copyLogged(t, route[0], route[1], Options{batch: 10}))
 		}
 		requireSame(t, nil, from, route[1])
 		require.Equal(t, want, erasuresOf(t, nil, route[1]))
+		log, err := reader.Open(route[1], nil)
+		require.NoError(t, err)
+		_, err = log.Get(8)
+		require.ErrorIs(t, err, partition.ErrErased)
+		require.NoError(t, log.Close())
 	}
+	eraseIn(t, from, partition.Options{}, blanked(0, 1))
+	require.Contains(t, copyLogged(t, from, remote, Options{}), "erased at offset 0; nothing can be erased there")
 }
 
 func TestErasedAfterCopy(t *testing.T) {

@@ -56,9 +56,13 @@ func (l *link) sourceKeys(ctx context.Context, from, to uint64) (keyed, error) {
 }
 
 // fillKeys gives the destination the keys of records that it already has. An older release has copied those without.
+// A destination that cannot take keys gets the note of that instead.
 func (l *link) fillKeys(ctx context.Context) error {
 	dest, ok := l.to.backend.(*files)
-	if !ok || !l.source.segmented || l.empty() {
+	if !ok {
+		return l.warnOfKeys(ctx)
+	}
+	if !l.source.segmented || l.empty() {
 		return nil
 	}
 	if _, err := l.from.Join(filename.Batches).Stat(); err != nil {

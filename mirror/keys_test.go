@@ -91,15 +91,19 @@ func TestKeysOfDestinationStay(t *testing.T) {
 }
 
 func TestKeysNotCarried(t *testing.T) {
-	from, to := paths(t)
 	_, url := archivetest.New(t)
+	testKeysNotCarried(t, url+"/log")
+}
+
+func testKeysNotCarried(t *testing.T, remote string) {
+	from, to := paths(t)
 	add(t, from, nil, 7, 0)
-	require.Empty(t, copyLogged(t, from, url+"/log", Options{})+copyLogged(t, url+"/log", to, Options{}))
+	require.Empty(t, copyLogged(t, from, remote, Options{})+copyLogged(t, remote, to, Options{}))
 	loadKeyed(t, from, nil, 1, 2)
-	require.Contains(t, copyLogged(t, from, url+"/log", Options{}), "idempotency keys are copied only between directories")
+	require.Contains(t, copyLogged(t, from, remote, Options{}), "idempotency keys are copied only between directories")
 	loadKeyed(t, from, nil, 2, 3)
-	require.Empty(t, copyLogged(t, from, url+"/log", Options{}))
-	require.Contains(t, copyLogged(t, url+"/log", to, Options{}), "repeated in "+to)
+	require.Empty(t, copyLogged(t, from, remote, Options{}))
+	require.Contains(t, copyLogged(t, remote, to, Options{}), "repeated in "+to)
 }
 
 func TestDamagedJournal(t *testing.T) {

@@ -219,6 +219,7 @@ EXPR tests fields, and joins the tests with && || ! and parentheses:
 			{"follow", "keep copying new records"},
 			{"groups", "also copy consumer groups, dead letters and settings"},
 			{"check", "compare the logs completely, and change nothing"},
+			{"erasures", "also erase in TO what was erased in FROM"},
 			{"all", "copy every log of a directory, cluster or prefix"},
 		}},
 		"jlq repair": {"'jlq verify' lists the damage, and repair prints its plan for it.", []commonFlag{
