@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
@@ -61,7 +60,7 @@ func (v *verifier) reportErasures(blank merkle.Erased) {
 	if from := v.opts.RetainedFrom; from != nil {
 		if lost := blank.From(*from); len(lost) > 0 {
 			first := Range{max(*from, lost[0].From), lost[0].To()}
-			v.fail(KindErased, first, "%s: erased with a signature, but the log must retain the records from offset %d on", integrity.RecordRange(first.From, first.Len()), *from)
+			v.fail(KindMissing, first, "erased with a signature, but the log must retain the records from offset %d on", *from)
 		}
 	}
 
@@ -75,11 +74,5 @@ func (v *verifier) reportErasures(blank merkle.Erased) {
 		first := Range(unsigned[0])
 		v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: v.loc.Join(filename.Erasures).Path(), Offset: first.From, Records: first.Len(),
 			Reason: fmt.Sprintf("the erasure of %s is listed, but not signed; remove that entry%s", integrity.RecordRange(first.From, first.Len()), behindAdvice)})
-	} else if v.listed.Pending().Erased(v.Verified.To) && v.Verified.To < v.Signed.To {
-		v.fail(KindErased, Range{v.Verified.To, v.Verified.To + 1}, "the signed erasure of record %d is running or was interrupted; finish it with 'jlq repair --execute %s'",
-			v.Verified.To, human.ShellPath(v.dir))
 	}
 }
-
-// KindErased is the Problem.Kind of a signed erasure that is unfinished, or that fails [VerifyOptions.RetainedFrom].
-const KindErased = "erased"

@@ -16,6 +16,7 @@ import (
 	"example.com/jlq/internal/storage/merkle"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
 )
 
 // maxRestarts bounds how often a concurrent trim or erasure can restart a verification.
@@ -188,11 +189,12 @@ func (v *verifier) skipUnreadable(ctx context.Context) error {
 const behindAdvice = "; if this is a copy, it may only be behind its source: run the mirror, and verify again"
 
 // removeRepairAdvice is for a log that failed an audit check. A repair cannot restore signed
-// records, and it would overwrite evidence.
+// records, and it would overwrite evidence. It does finish an interrupted erasure, whose partly
+// blank lines fail until then.
 func removeRepairAdvice(problems []Problem) {
 	for i, p := range problems {
 		before, _, found := strings.Cut(p.Reason, "'jlq repair ")
-		if end := strings.LastIndex(before, "; "); found && end >= 0 {
+		if end := strings.LastIndex(before, "; "); found && end >= 0 && !(p.Kind == partition.KindErasure && strings.HasSuffix(p.Path, filename.Erasures)) {
 			problems[i].Reason = before[:end]
 		}
 	}

@@ -114,8 +114,8 @@ func (p *Partition) signErasure(ctx context.Context, e erasure.Entry) error {
 					return err
 				}
 				if tlog.RecordHash(line[:len(line)-1]) != leaf {
-					return fmt.Errorf("%s: %w: record %d differs from what was signed, so it cannot be erased; restore it first with 'jlq repair --from COPY %s'",
-						dir, ErrAuditMismatch, offset, human.ShellPath(dir))
+					return fmt.Errorf("%s: %w: record %d differs from what was signed, so it cannot be erased; first %s",
+						dir, ErrAuditMismatch, offset, segment.RestoreAdvice(dir))
 				}
 				leaves.Add(offset, leaf)
 				offset++
@@ -182,14 +182,12 @@ func (a *auditor) hashFirst(ctx context.Context, signer *merkle.Signer, pairs []
 	if err != nil {
 		return err
 	}
-	if before.Pending() == nil {
-		if err := a.hashStored(ctx, signer, pairs, next); err != nil {
-			return err
-		}
-		after, err := erasure.Load(a.loc)
-		if err != nil || len(after.Entries()) == len(before.Entries()) {
-			return err
-		}
+	if err := a.hashStored(ctx, signer, pairs, next); err != nil {
+		return err
+	}
+	after, err := erasure.Load(a.loc)
+	if err != nil || before.Pending() == nil && len(after.Entries()) == len(before.Entries()) {
+		return err
 	}
 	return fmt.Errorf("%s: an erasure is running or was interrupted; finish it with 'jlq repair --execute %s', and try again", a.local.Path, human.ShellPath(a.local.Path))
 }

@@ -191,7 +191,7 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 	if slices.ContainsFunc(p.Problems, func(p audit.Problem) bool {
 		return p.Kind == audit.KindChanged || p.Kind == audit.KindMissing || p.Kind == audit.KindUnverified
 	}) {
-		c.hint(restoreHint(p.Path))
+		c.hint(restoreHint(p))
 	}
 	if p.EndsEarly {
 		c.hint("if you copied this log while it was being written, see --rewind in 'jlq help repair'")
@@ -199,12 +199,13 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 	return nil
 }
 
-// restoreHint says how to undo a change of the signed records of the partition at path.
-func restoreHint(path string) string {
-	if !store.Resolve(nil, path).Can(store.Segments) {
+// restoreHint says how to undo a change of the signed records of a partition. A repair works only on files, and
+// does not undo a trim or a signed erasure.
+func restoreHint(p audit.PartitionReport) string {
+	if !store.Resolve(nil, p.Path).Can(store.Segments) || p.Verified.To >= p.Signed.To {
 		return "keep these files as evidence, and restore the signed records from a copy"
 	}
-	return "keep a copy of these files as evidence, and restore the signed records with 'jlq repair --from COPY " + human.ShellPath(path) +
+	return "keep a copy of these files as evidence, and restore the signed records with 'jlq repair --from COPY " + human.ShellPath(p.Path) +
 		"'; if a record must go, then use 'jlq erase' with --signing-key"
 }
 

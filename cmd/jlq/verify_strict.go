@@ -26,7 +26,6 @@ A copy has the signed policy of its source. If it is to keep more, as in object 
 // strictKinds are the kinds of problems whose reason names the records, if there are any.
 var strictKinds = []string{
 	audit.KindTrimmed, audit.KindUnsigned, audit.KindAdopted, audit.KindAfterClose, audit.KindDeleted, audit.KindHidden, audit.KindStale,
-	audit.KindErased,
 }
 
 func (c *verifyCommand) addStrictFlags(cmd *cobra.Command) {
