@@ -46,7 +46,7 @@ Writers can keep running. To reach the active segment, erase seals it. Only a wr
 --shared allows that. Beside any other, erase changes the sealed segments and lists the rest.
 
 An audit log needs --signing-key, and allows only whole records. Its checkpoints and the proofs
-of other records stay valid. A log on a cluster, in object storage or in a plain file is refused.
+of other records stay valid. A log on a cluster, in a bucket or in a plain file is refused.
 
 --json prints one object with the keys log, executed, partitions and, if there are any, unreached.
 

@@ -49,7 +49,11 @@ func (c *eraseCommand) print(path string, r erase.Report) error {
 		}
 		if len(p.Unmasked) > 0 {
 			c.report("%s: the text cannot be masked outside a JSON string: %s", p.Path, recordsAt(p.Unmasked))
-			c.hint(fmt.Sprintf("to erase the whole records, run 'jlq erase --execute %s %s'", human.ShellPath(p.Path), offsetArguments(p.Unmasked)))
+			which := "the whole records"
+			if len(p.Unmasked) > shownSpans {
+				which = "the first of those records"
+			}
+			c.hint(fmt.Sprintf("to erase %s, run 'jlq erase --execute %s %s'", which, human.ShellPath(p.Path), offsetArguments(p.Unmasked)))
 		}
 	}
 	for _, u := range r.Unreached {
