@@ -47,6 +47,11 @@ func (l *ledger) prove(offset uint64) ([]byte, error) {
 	return prove(l.Context(), store.Local(l.opts.FS, ledgerDir), offset)
 }
 
+func (l *ledger) repairAll() {
+	_, err := partition.Repair(l.Context(), ledgerDir, &partition.Options{FS: l.opts.FS}, partition.RepairOptions{Execute: true})
+	require.NoError(l, err)
+}
+
 func blankRecord(n uint64) string { return strings.Repeat(" ", len(numberedRecord(n))) }
 
 func TestErasureKeepsTheTree(t *testing.T) {
@@ -88,8 +93,7 @@ func TestErasureKeepsTheTree(t *testing.T) {
 	l.extend(ledgerPair(700).Records, string(numberedRecord(700))+"\n")
 	l.append(701, 710)
 	l.remove(ledgerPair(0).Hashes(), ledgerFile("audit.tiles1"))
-	_, err = partition.Repair(t.Context(), ledgerDir, &partition.Options{FS: l.opts.FS}, partition.RepairOptions{Execute: true})
-	require.NoError(t, err)
+	l.repairAll()
 	l.trim(300) // the erased record 299 becomes part of the edge
 	next := memoryKey(t)
 	l.with(func(p *partition.Partition) error { return p.RotateKey(next) })
@@ -147,7 +151,25 @@ func TestOnlySignedErasuresVerify(t *testing.T) {
 			l.list(signed, forged)
 			l.fails(KindAuditFile, Range{9, 10}, Range{0, 400})
 			require.ErrorIs(l, l.eraseWith(l.opts.FS, nil, signed), ErrMismatch)
-			require.Contains(l, string(l.read(ledgerPair(0).Records)), string(numberedRecord(9)))
+			l.repairAll()
+			l.passes()
+		},
+		"only listed as finished": func(l *ledger) {
+			l.list(signed, entryOf(9))
+			l.fails(KindAuditFile, Range{9, 10}, Range{0, 400})
+			l.repairAll()
+			l.passes()
+		},
+		"interrupted within a line": func(l *ledger) {
+			unfinished := signed
+			unfinished.Pending = true
+			l.list(unfinished)
+			l.replace(ledgerPair(0).Records, blankRecord(5)+"\n", blankRecord(5)[1:]+"}\n")
+			r, err := l.verify(l.opts.FS)
+			require.ErrorIs(l, err, ErrMismatch)
+			require.Contains(l, fmt.Sprint(r.Partitions[0].Problems), "finish it with 'jlq repair --execute")
+			l.repairAll()
+			l.passes()
 		},
 		"signed but not listed": func(l *ledger) {
 			l.remove(ledgerFile(filename.Erasures))
@@ -209,6 +231,7 @@ func TestInitAfterErasure(t *testing.T) {
 	require.ErrorContains(t, Init(t.Context(), ledgerDir, &l.opts), "is unfinished")
 	require.NoError(t, l.eraseWith(l.opts.FS, nil, unfinished))
 	require.NoError(t, Init(t.Context(), ledgerDir, &l.opts))
+	l.repairAll()
 	require.Empty(t, l.passes().Erasures)
 	_, err := l.prove(3)
 	require.ErrorIs(t, err, partition.ErrErased)

@@ -2,11 +2,11 @@ package audit
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/merkle"
@@ -72,7 +72,10 @@ func (v *verifier) reportErasures(blank merkle.Erased) {
 	}
 	if len(unsigned) > 0 {
 		first := Range(unsigned[0])
-		v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: v.loc.Join(filename.Erasures).Path(), Offset: first.From, Records: first.Len(),
-			Reason: fmt.Sprintf("the erasure of %s is listed, but not signed; remove that entry%s", integrity.RecordRange(first.From, first.Len()), behindAdvice)})
+		reason := "the erasure of " + integrity.RecordRange(first.From, first.Len()) + " is listed, but not signed"
+		if v.intact { // otherwise a repair would overwrite evidence
+			reason += "; run 'jlq repair " + human.ShellPath(v.dir) + "' to preview removing it from the list" + behindAdvice
+		}
+		v.Problems = append(v.Problems, Problem{Kind: KindAuditFile, Path: v.loc.Join(filename.Erasures).Path(), Offset: first.From, Records: first.Len(), Reason: reason})
 	}
 }
