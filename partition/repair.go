@@ -39,6 +39,18 @@ type RepairOptions struct {
 
 	// Checkpoint holds earlier results of [example.com/jlq/audit.Checkpoint], for Rewind.
 	Checkpoint string
+
+	// From is the path or URL of a copy of the partition, such as a mirror. If it is set, Repair accepts no loss and no
+	// edit. It restores damaged, changed and missing records from the copy, keeps those that are newer, and rebuilds
+	// what is derived from them. Records that it cannot restore stay as they are, and the report's Left lists them.
+	//
+	// The new bytes must match the log's checksums, and in an audit log its signed hashes. Where neither survives, the copy must
+	// have the log's ID and match its index and the neighboring records, and the action is [ActionUnconfirmed]. Erased
+	// records stay erased. Even a dry run needs room for the restored bytes of one segment in [os.TempDir].
+	//
+	// From may also name a file BASE.unsaved-OFFSET. The error matches [io/fs.ErrInvalid] if From is another log or
+	// the log itself, or if Renumber, AddChecksums or Rewind is set too.
+	From string
 }
 
 // RepairReport is the plan or the result of [Repair].
@@ -93,10 +105,15 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 	if err := t.refuseNetwork(); err != nil {
 		return report, err
 	}
+	if how.From != "" {
+		return t.repairFrom(ctx, how)
+	}
 	var derived RepairReport
 	checker := t.checker()
 	checker.Repaired = func(next uint64, applied bool) error { return repairGroups(t, next, applied, &derived) }
-	r, err := checker.Repair(ctx, integrity.RepairOptions(how))
+	r, err := checker.Repair(ctx, integrity.RepairOptions{
+		Execute: how.Execute, Renumber: how.Renumber, AddChecksums: how.AddChecksums, Rewind: how.Rewind, Checkpoint: how.Checkpoint,
+	})
 	// The search index is repaired last, and only if no damage remains, because it is compared with
 	// the records. It has its own locks, so the writer's lock is not needed.
 	if err == nil && !t.local.Plain && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
@@ -144,6 +161,9 @@ const (
 	ActionErase    = "erase"    // finish an erasure, or erase records again that an old copy has brought back
 	ActionErasures = "erasures" // correct the list of erasures, or replace a damaged one
 	ActionSearch   = "search"   // rebuild a file of the search index
+
+	ActionRestore     = "restore"     // replace records with those of a copy, which match a checksum or a signed hash
+	ActionUnconfirmed = "unconfirmed" // the same for records that have neither
 )
 
 // String describes the action in one line, in the past tense if it is done.
@@ -218,6 +238,8 @@ func (a RepairAction) String() string {
 			text = fmt.Sprintf("%s; %s it as %s and %s %s as erased; erased text is not listed again, so a repeated keyed load can bring it back",
 				a.Reason, tense("save", "saved"), filepath.Base(a.Saved), tense("list", "listed"), segment.Plural(a.Records, "blank line"))
 		}
+	case ActionRestore, ActionUnconfirmed:
+		text = a.restoreText(tense)
 	case ActionGroup:
 		text = fmt.Sprintf("%s; reset the group to offset %d", a.Reason, a.Offset)
 	default:

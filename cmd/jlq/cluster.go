@@ -78,7 +78,7 @@ func (a *app) connect(cmd *cobra.Command, args []string) (err error) {
 			if writesTo(command, i) {
 				return fmt.Errorf("%s: %s: %w", command, url, store.ErrReadOnly)
 			}
-			args[i], err = a.buckets.connect(url)
+			args[i], err = a.connectURL(url)
 			if err != nil {
 				return err
 			}
@@ -96,16 +96,27 @@ func (a *app) connect(cmd *cobra.Command, args []string) (err error) {
 				"run 'jlq help cluster' for the alternatives",
 			}
 		}
-		// Each server of a list may repeat the scheme. Connect rejects a slash before an @.
-		hosts := max(strings.LastIndexByte(url, '@')+1, strings.LastIndex(url, "://")+len("://"))
-		_, name, _ := strings.Cut(url[hosts:], "/")
-		c, err := a.clusterAt(strings.TrimSuffix(url, name))
+		args[i], err = a.connectURL(url)
 		if err != nil {
 			return err
 		}
-		args[i] = c.Path(strings.TrimRight(name, "/"))
 	}
 	return nil
+}
+
+// connectURL connects to the cluster or bucket of url, and returns the path that the library accepts.
+func (a *app) connectURL(url string) (string, error) {
+	if isBucketURL(url) {
+		return a.buckets.connect(url)
+	}
+	// Each server of a list may repeat the scheme. Connect rejects a slash before an @.
+	hosts := max(strings.LastIndexByte(url, '@')+1, strings.LastIndex(url, "://")+len("://"))
+	_, name, _ := strings.Cut(url[hosts:], "/")
+	c, err := a.clusterAt(strings.TrimSuffix(url, name))
+	if err != nil {
+		return "", err
+	}
+	return c.Path(strings.TrimRight(name, "/")), nil
 }
 
 // clusterAt returns the connection to an address.

@@ -100,12 +100,16 @@ func (a *app) repairCmd() *cobra.Command {
 		Short: "repair a damaged log (dry run unless --execute is given)",
 		Long:  repairLong,
 		Example: `  jlq repair orders
+  jlq repair --from backup --execute orders
   jlq repair --execute orders && jlq verify orders
   jlq repair --execute --rewind --checkpoint saved.checkpoint ledger`,
 		Args: wantArgs(1, 1, "one LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := c.refuseSmall(c.app, cmd); err != nil {
 				return err
+			}
+			if cmd.Flags().Changed("from") {
+				return c.restore(cmd, args[0])
 			}
 			if len(c.checkpoints) > 0 && !c.how.Rewind {
 				return &usageError{errors.New("--checkpoint needs --rewind"), "to compare a log with a checkpoint, use 'jlq verify'"}
@@ -126,6 +130,8 @@ func (a *app) repairCmd() *cobra.Command {
 	}
 	c.readFlags.add(cmd)
 	cmd.Flags().BoolVar(&c.how.Execute, "execute", false, "apply the repair instead of only printing it")
+	cmd.Flags().StringVar(&c.how.From, "from", "", "restore damaged and missing records from `COPY`, and accept no loss")
+	a.readVariablesIf(cmd.Flags().Lookup("from"), func([]string) bool { return false })
 	cmd.Flags().BoolVar(&c.how.Renumber, "renumber", false, "allow a repair that may change the offsets of records")
 	cmd.Flags().BoolVar(&c.how.AddChecksums, "add-checksums", false, "compute checksums for the records of a partition that have none")
 	cmd.Flags().BoolVar(&c.how.Rewind, "rewind", false, "return the copy of a live audit log to an earlier checkpoint if it ends before its own")
@@ -168,6 +174,14 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 	if err != nil {
 		return err
 	}
+	if err := c.print(report); err != nil {
+		return err
+	}
+	return c.summarize(path, report)
+}
+
+// print writes the actions to stdout.
+func (c *repairCommand) print(report partition.RepairReport) (err error) {
 	for _, a := range report.Actions {
 		if c.json {
 			err = cmp.Or(err, c.out.WriteJSON(a))
@@ -183,10 +197,7 @@ func (c *repairCommand) repair(ctx context.Context, path string, how partition.R
 			err = cmp.Or(err, c.out.WriteJSON(map[string]string{"action": "left", "reason": reason}))
 		}
 	}
-	if err := cmp.Or(err, c.out.Flush()); err != nil {
-		return err
-	}
-	return c.summarize(path, report)
+	return cmp.Or(err, c.out.Flush())
 }
 
 // summarize prints the outcome and the next step to stderr.

@@ -35,6 +35,9 @@ type Log struct {
 	// before it reports the incomplete append as damage.
 	Grace time.Duration
 
+	// Locked is set if the caller of Repair holds the lock of the log's directory.
+	Locked bool
+
 	Observer *Observer // receives the hashes of the lines that Verify reads; may be nil
 
 	// Repaired, if not nil, repairs the files that depend on the records, which end before offset

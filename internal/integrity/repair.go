@@ -20,7 +20,7 @@ const BadStart = "no segment begins at the start offset"
 // LostEnd begins the Reason of an action that accepts the loss of the last segments of a log.
 const LostEnd = "the last synced segment"
 
-// RepairOptions is documented as partition.RepairOptions, to which it converts.
+// RepairOptions is documented as partition.RepairOptions.
 type RepairOptions struct {
 	Execute, Renumber, AddChecksums, Rewind bool
 	Checkpoint                              string
@@ -63,8 +63,10 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 			return report, err
 		}
 	}
-	if err := r.locks.Take(l.FS, l.Local.Path); err != nil {
-		return report, err
+	if !l.Locked {
+		if err := r.locks.Take(l.FS, l.Local.Path); err != nil {
+			return report, err
+		}
 	}
 	if l.Local.Plain {
 		if err := r.locks.Take(l.FS, l.Pair(0).Index); err != nil && !errors.Is(err, fs.ErrNotExist) {

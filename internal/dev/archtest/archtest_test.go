@@ -32,7 +32,7 @@ var layers = [][]string{
 	{"audit", "erase", "query"},
 	{"queue", "group", "topic", "logsink"},
 	{"partition"},
-	{"internal/archive", "internal/integrity"},
+	{"internal/archive", "internal/integrity", "internal/restore"},
 	{"internal/skipindex"},
 	{"reader", "writer"}, // with reader/internal/filewatch, linesearch and remote
 	{"internal/storage"},

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"io/fs"
@@ -37,6 +38,8 @@ type Rewrite struct {
 
 	locks    Locks
 	original vfs.Info // describes the stored file, which may be compressed
+	model    string   // if that file is missing, the path of the one that original describes instead
+	atomic   bool     // the file must not be overwritten in place
 }
 
 // rewriteDelay is how much later a rewrite dates a file. The file keeps nearly its age, by which retention drops it.
@@ -71,6 +74,23 @@ func (s Set) LockRewrite(p Pair) (_ *Rewrite, err error) {
 	return r, nil
 }
 
+// LockMissing is like [Set.LockRewrite] for a segment without a records file, which [Rewrite.Replace] then creates
+// uncompressed. It gets the owner, mode and age of the file at the path model. The caller holds the writer's lock.
+func (s Set) LockMissing(p Pair, model string) (_ *Rewrite, err error) {
+	r := &Rewrite{FS: s.FS, Segment: &Handle{Pair: p}, model: model}
+	found, err := lockCopies(s.FS, p, &r.locks)
+	if delete(found, p.temp()); err == nil && len(found) > 0 {
+		err = &fs.PathError{Op: "rewrite", Path: p.Records, Err: ErrReplaced}
+	}
+	if err == nil {
+		r.original, err = s.FS.Lstat(model)
+	}
+	if err != nil {
+		return nil, errors.Join(err, r.Close())
+	}
+	return r, nil
+}
+
 // dropCompressed removes the compressed file that an interrupted conversion has left beside the same records. It
 // would keep the old bytes.
 func (r *Rewrite) dropCompressed() error {
@@ -95,7 +115,7 @@ func (r *Rewrite) dropCompressed() error {
 
 // Close releases the locks.
 func (r *Rewrite) Close() (err error) {
-	if r.Segment != nil {
+	if r.Segment != nil && r.Segment.Rec != nil {
 		err = r.Segment.Close()
 	}
 	return errors.Join(err, r.locks.Release())
@@ -109,7 +129,7 @@ func (r *Rewrite) Close() (err error) {
 // Any other file is replaced atomically, in the same form.
 func (r *Rewrite) Apply(splices []Splice, renewed checksum.Blocks) error {
 	h := r.Segment
-	if len(splices) == 0 {
+	if len(splices) == 0 && !r.atomic {
 		return nil
 	}
 	if err := DiscardSearch(r.FS, h.Pair); err != nil {
@@ -119,7 +139,7 @@ func (r *Rewrite) Apply(splices []Splice, renewed checksum.Blocks) error {
 		return err
 	}
 	write := r.overwrite
-	if h.IsCompressed || slices.ContainsFunc(splices, func(s Splice) bool { return s.Size != s.End-s.Start }) {
+	if r.atomic || h.IsCompressed || slices.ContainsFunc(splices, func(s Splice) bool { return s.Size != s.End-s.Start }) {
 		write = r.replace
 	}
 	if err := write(splices); err != nil {
@@ -127,6 +147,27 @@ func (r *Rewrite) Apply(splices []Splice, renewed checksum.Blocks) error {
 	}
 	// Another process may have indexed the old records meanwhile.
 	return DiscardSearch(r.FS, h.Pair)
+}
+
+// Replace is like [Rewrite.Apply], but always replaces the file atomically. The splices apply to the first size bytes of
+// old, which stands for a file that may be missing or undecodable.
+func (r *Rewrite) Replace(old io.ReaderAt, size int64, splices []Splice, renewed checksum.Blocks) error {
+	stored := r.Segment
+	defer func() { r.Segment = stored }()
+	r.Segment = &Handle{Pair: stored.Pair, Rec: substitute{stored.Rec, old}, RecInfo: vfs.Info{Size: size}, IsCompressed: stored.IsCompressed}
+	r.atomic = true
+	return r.Apply(splices, renewed)
+}
+
+// substitute is a Blob that reads its bytes from elsewhere.
+type substitute struct {
+	Blob
+	content io.ReaderAt
+}
+
+// ReadAt implements [io.ReaderAt].
+func (s substitute) ReadAt(p []byte, position int64) (int, error) {
+	return s.content.ReadAt(p, position)
 }
 
 // overwrite writes the splices into the uncompressed file. It also writes bytes that look right already, because after
@@ -174,7 +215,7 @@ func (r *Rewrite) replace(splices []Splice) error {
 		Check: func(int64) error { return r.Check() },
 		Step:  func(done int64) error { return r.Step(done / 2) },
 	}
-	_, err := c.publish(&r.locks, src, r.original, r.original.ModTime.Add(rewriteDelay), h.Path(), h.Path())
+	_, err := c.publish(&r.locks, src, r.original, r.original.ModTime.Add(rewriteDelay), cmp.Or(r.model, h.Path()), h.Path())
 	return err
 }
 

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"example.com/jlq/internal/base/human"
+	"example.com/jlq/internal/service/inspect"
+	"example.com/jlq/internal/service/ui"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/partition"
+)
+
+// restore runs 'jlq repair --from' for a partition, or for each partition of a topic.
+func (c *repairCommand) restore(cmd *cobra.Command, path string) (err error) {
+	from := c.how.From
+	if from == "" {
+		return &usageError{errors.New("--from: the name of the copy is empty"), "check the variable that should hold it"}
+	} else if c.how.Renumber || c.how.AddChecksums || c.how.Rewind || len(c.checkpoints) > 0 {
+		return &usageError{errors.New("--from cannot be combined with --renumber, --add-checksums, --rewind or --checkpoint"), "restore first, and then repair what is left"}
+	}
+	if store.IsURL(from) {
+		if from, err = c.connectURL(from); err != nil {
+			return err
+		}
+	}
+	source := store.Resolve(nil, from)
+	isTopic, err := inspect.IsTopic(store.Resolve(nil, path))
+	if err != nil {
+		return err
+	} else if !isTopic {
+		return c.restorePartition(cmd.Context(), source, path)
+	}
+	if ok, err := inspect.IsTopic(source); err != nil {
+		return err
+	} else if !ok {
+		return &usageError{
+			fmt.Errorf("%s is a topic, but there is none at %s", path, source),
+			"name the copy of the topic, or one partition of each, as in 'jlq repair --from COPY/0 " + human.ShellPath(filepath.Join(path, "0")) + "'",
+		}
+	}
+	return c.eachPartition(cmd.Context(), path, false, func(dir string) error {
+		return c.restorePartition(cmd.Context(), source.Join(filepath.Base(dir)), dir)
+	})
+}
+
+// restorePartition restores one partition, and prints the outcome and the next step.
+func (c *repairCommand) restorePartition(ctx context.Context, source store.Location, path string) error {
+	bar := c.ui.Progress("repair " + path)
+	r, err := partition.Repair(ctx, path, &partition.Options{MaxRecordBytes: int(c.max), Logger: c.logger(), Progress: bar.Set},
+		partition.RepairOptions{From: source.Path(), Execute: c.how.Execute})
+	bar.Finish()
+	if err != nil {
+		if r.Begun {
+			c.report("%s: the repair was interrupted, which loses no records; run it again to finish", path)
+		}
+		return err
+	}
+	if err := c.print(r); err != nil {
+		return err
+	}
+	var records, unconfirmed uint64
+	for _, a := range r.Actions {
+		switch a.Action {
+		case partition.ActionUnconfirmed:
+			unconfirmed += a.Records
+			fallthrough
+		case partition.ActionRestore:
+			records += a.Records
+		}
+	}
+	for _, text := range r.Left {
+		c.report("cannot be restored: %s", text)
+	}
+	n, log := len(r.Actions), human.ShellPath(path)
+	note := textIf(unconfirmed > 0, fmt.Sprintf(" (%d unconfirmed)", unconfirmed))
+	switch {
+	case n > 0 && r.Done:
+		c.report("%s: %s done, %s restored%s", path, ui.Count(n, "repair"), ui.Records(records), note)
+	case n > 0:
+		c.report("%s: %s planned, %s to restore%s; nothing was changed; run 'jlq repair --from %s --execute %s' to apply the plan",
+			path, ui.Count(n, "repair"), ui.Records(records), note, human.ShellPath(source.String()), log)
+	case len(r.Left) == 0:
+		c.report("%s: nothing to repair", path)
+	}
+	if len(r.Left) > 0 {
+		c.hint("what cannot be restored is unchanged; try --from with another copy, or run 'jlq repair " + log + "' to preview accepting the loss")
+	}
+	if len(r.Left) > 0 || n > 0 && !r.Done {
+		return silent(exitInvalid)
+	}
+	return nil
+}

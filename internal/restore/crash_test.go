@@ -1,0 +1,87 @@
+package restore_test
+
+import (
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"example.com/jlq/internal/base/vfs/vfstest"
+	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/partition"
+)
+
+// TestCrashes stops a restore at each step that changes a file, and repeats it.
+func TestCrashes(t *testing.T) {
+	testplan.From(t, testplan.CI)
+	type crash struct {
+		damage
+		op  int
+		how int // an index into losses, or past them for a kill and for a full disk
+	}
+	losses := []vfstest.CrashConfig{{Data: vfstest.DataLost, Names: vfstest.NamesKept}, {Data: vfstest.DataSubset, Names: vfstest.NamesSubset, Seed: 1}}
+	var crashes []crash
+	for _, d := range restorable {
+		if !slices.Contains([]string{"flip beside newer records", "missing index", "missing middle segment", "compressed and truncated", "gaps"}, d.name) {
+			continue
+		}
+		w := newWorld(t)
+		d.do(w)
+		fsys := vfstest.NewFault(w.fs, nil)
+		_, err := partition.Repair(t.Context(), "/log", options(fsys), restore)
+		require.NoError(t, err)
+		changes := slices.DeleteFunc(fsys.Ops(), func(op vfstest.Op) bool { return !changesLog(op) })
+		for op := range len(changes) + 1 {
+			for how := range len(losses) + 2 {
+				crashes = append(crashes, crash{d, op, how})
+			}
+		}
+	}
+	for _, c := range testplan.Sample(t, crashes, 5, 30) {
+		w := newWorld(t)
+		c.do(w)
+		failure, left := vfstest.ErrCrashed, c.op
+		if c.how > len(losses) {
+			failure = syscall.ENOSPC
+		}
+		_, err := partition.Repair(t.Context(), "/log", options(vfstest.NewFault(w.fs, func(op vfstest.Op) error {
+			if !changesLog(op) {
+				return nil
+			} else if left--; left < 0 {
+				return failure
+			}
+			return nil
+		})), restore)
+		if c.how < len(losses) {
+			w.fs = w.fs.Crash(losses[c.how])
+		} else {
+			w.fs = w.fs.Kill()
+		}
+		t.Logf("%s, step %d, loss %d: %v", c.name, c.op, c.how, err)
+		if err != nil {
+			require.Empty(t, w.repair(restore).Left)
+		}
+		w.requireLog(records(0, total))
+	}
+}
+
+func changesLog(op vfstest.Op) bool { return op.Kind.Changes() && op.Kind != vfstest.OpOpen }
+
+// A killed restore may have left its records unsynced. The next one must sync them before it indexes them.
+func TestRepeatSyncsTheRecords(t *testing.T) {
+	w := newWorld(t)
+	w.remove(100, "index")
+	w.overwrite(150, 50, "y")
+	_, err := partition.Repair(t.Context(), "/log", options(vfstest.NewFault(w.fs, func(op vfstest.Op) error {
+		if op.Kind == vfstest.OpSync && op.Path == file(100, "jsonl") {
+			return vfstest.ErrCrashed
+		}
+		return nil
+	})), restore)
+	require.ErrorIs(t, err, vfstest.ErrCrashed)
+	w.fs = w.fs.Kill()
+	w.repair(restore)
+	w.fs = w.fs.Crash(vfstest.CrashConfig{})
+	w.requireLog(records(0, total))
+}

@@ -1,0 +1,138 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/seekable"
+	"example.com/jlq/internal/storage/segment"
+)
+
+// local reads what survives of a segment's records. A missing file is empty, and a damaged frame of a compressed file
+// reads as NUL bytes. If the seek table is damaged, the file ends where it can no longer be decoded.
+type local struct {
+	step   func(position int64) error // precedes each read, and may cancel it
+	handle *segment.Handle            // nil if the file is missing
+	size   int64
+
+	badTable    bool
+	decoded     spool // the content of a file with a bad table
+	undecodable bool  // a part of the file could not be decoded
+}
+
+func (l *local) open(ctx context.Context, set segment.Set, pair segment.Pair) (err error) {
+	l.step = func(int64) error { return context.Cause(ctx) }
+	l.handle, err = set.OpenForRepair(pair)
+	if err != nil {
+		return err
+	}
+	l.size, l.badTable = l.handle.RecInfo.Size, l.handle.IsCompressed && l.handle.Frames == nil
+	if !l.badTable {
+		return nil
+	}
+	file, info, err := vfs.OpenRegular(set.FS, pair.Compressed())
+	if err != nil {
+		return err
+	}
+	defer file.Close() // It was only read.
+	stream, err := seekable.NewStream(segment.Stepped(file, l.step), info.Size)
+	if err == nil {
+		defer stream.Close()
+		_, err = io.Copy(&l.decoded, stream)
+	}
+	l.size, l.undecodable = l.decoded.size, errors.As(err, new(*seekable.DamageError))
+	if l.undecodable {
+		return nil
+	}
+	return err
+}
+
+// ReadAt implements [io.ReaderAt].
+func (l *local) ReadAt(p []byte, position int64) (n int, err error) {
+	if l.handle == nil {
+		return 0, io.EOF
+	} else if err := l.step(position); err != nil {
+		return 0, err
+	} else if l.badTable {
+		return l.decoded.ReadAt(p, position)
+	}
+	for n < len(p) {
+		got, err := l.handle.Rec.ReadAt(p[n:], position+int64(n))
+		damage, ok := errors.AsType[*seekable.DamageError](err)
+		if !ok || damage.Table {
+			return n + got, err
+		}
+		end := int(min(damage.End-position, int64(len(p))))
+		clear(p[n+got : end])
+		n, l.undecodable = end, true
+	}
+	return n, nil
+}
+
+func (l *local) close() error {
+	if l.handle != nil {
+		l.handle.Close() // It was only read.
+	}
+	return l.decoded.close()
+}
+
+// spoolMemory is how many bytes a spool holds before it writes them to its file.
+const spoolMemory = 1 << 20
+
+// spool collects bytes, and moves them to a file in [os.TempDir] if they are many. The zero value is empty.
+type spool struct {
+	file  *os.File
+	named bool
+	tail  []byte // the bytes after those in the file
+	size  int64
+}
+
+// Write implements [io.Writer].
+func (s *spool) Write(p []byte) (n int, err error) {
+	s.tail, s.size = append(s.tail, p...), s.size+int64(len(p))
+	if len(s.tail) < spoolMemory {
+		return len(p), nil
+	}
+	if s.file == nil {
+		s.file, err = os.CreateTemp("", "jlq-")
+		// Unlink the file at once, so that a killed process does not leave it behind. Windows refuses that.
+		s.named = err == nil && os.Remove(s.file.Name()) != nil
+	}
+	if err == nil {
+		_, err = s.file.Write(s.tail)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("cannot hold the restored records in a temporary file; set TMPDIR to a directory with room for one segment: %w", err)
+	}
+	s.tail = s.tail[:0]
+	return len(p), nil
+}
+
+// ReadAt implements [io.ReaderAt].
+func (s *spool) ReadAt(p []byte, position int64) (n int, err error) {
+	stored := s.size - int64(len(s.tail))
+	if position < stored {
+		if n, err = s.file.ReadAt(p[:min(int64(len(p)), stored-position)], position); err != nil {
+			return n, err
+		}
+	}
+	if n += copy(p[n:], s.tail[min(max(position-stored, 0), int64(len(s.tail))):]); n < len(p) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+func (s *spool) close() error {
+	if s.file == nil {
+		return nil
+	}
+	err := s.file.Close()
+	if s.named {
+		err = errors.Join(err, os.Remove(s.file.Name()))
+	}
+	return err
+}

@@ -1,0 +1,109 @@
+package restore
+
+import (
+	"bytes"
+	"errors"
+
+	"golang.org/x/mod/sumdb/tlog"
+
+	"example.com/jlq/internal/storage/merkle"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
+)
+
+// signed supplies the hashes of an audit log's records, as far as they lead to its signed root.
+type signed struct {
+	head *merkle.Checkpoint
+	// candidates are tried in order. The first reads the stored hashes. If those are lost, the others derive them from
+	// the records of the log and of the copy.
+	candidates []*merkle.Trusted
+}
+
+// openSigned returns nil unless the log has a valid checkpoint. The repair that follows reports an invalid one.
+func (r *restorer) openSigned() (*signed, error) {
+	head, err := merkle.ReadCheckpoint(r.FS, r.Local.Path)
+	if err == nil {
+		_, err = merkle.HistoryText(store.Local(r.FS, r.Local.Path), head) // This checks the signature.
+	}
+	if errors.Is(err, merkle.ErrNotAudit) || errors.Is(err, merkle.ErrMismatch) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	tree, err := merkle.OpenTree(r.FS, r.Local.Path, head)
+	if err != nil {
+		return nil, err
+	}
+	s := &signed{head: head}
+	for _, read := range []merkle.HashSource{tree.Read, r.derive(tree, head, false), r.derive(tree, head, true)} {
+		s.candidates = append(s.candidates, merkle.Trust(read, r.Local.Path, head))
+	}
+	return s, nil
+}
+
+// derive returns a source that hashes the records of the log, and with useCopy prefers those of the copy. It takes the
+// hashes of the other records, and those of the higher levels, from tree.
+func (r *restorer) derive(tree *merkle.Tree, head *merkle.Checkpoint, useCopy bool) merkle.HashSource {
+	return func(level int, index int64, dst []byte) error {
+		if level > 0 {
+			return tree.Read(level, index, dst)
+		}
+		log, err := r.openLog()
+		if err != nil {
+			return err
+		}
+		defer log.Close() // It was only read.
+		windows := []*window{new(r.newWindow(log, reader.MismatchIgnore, 0))}
+		if useCopy {
+			windows = append(windows, new(r.newWindow(r.source.log, reader.MismatchIgnore, r.source.stored.shift)))
+		}
+		end := head.First + uint64(index) + uint64(len(dst)/tlog.HashSize)
+		for ; len(dst) > 0; index, dst = index+1, dst[tlog.HashSize:] {
+			var record []byte
+			for _, w := range windows {
+				if line, err := w.line(head.First+uint64(index), end); err != nil {
+					return err
+				} else if !isBlank(line) {
+					record = line[:len(line)-1]
+				}
+			}
+			if record != nil {
+				hash := tlog.RecordHash(record)
+				copy(dst, hash[:])
+			} else if err := tree.Read(0, index, dst[:tlog.HashSize]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+}
+
+// verdict is what the signed hashes say about a line.
+type verdict int
+
+const (
+	unsigned verdict = iota // the record is not signed, or it is erased
+	unknown                 // it is signed, but no hash of it leads to the root
+	genuine
+	forged
+)
+
+// judge compares line with the signed hash of record k of the segment.
+func (p *planner) judge(k uint64, line []byte) verdict {
+	offset, record := p.pair.Base+k, bytes.TrimSuffix(line, newline)
+	if p.signed == nil || offset < p.signed.head.First || offset >= p.signed.head.Next() || p.erasures.Explains(offset, record) {
+		return unsigned
+	}
+	for _, hashes := range p.signed.candidates {
+		hash, err := hashes.Hash(0, int64(offset-p.signed.head.First))
+		switch {
+		case err == nil && hash == tlog.RecordHash(record):
+			return genuine
+		case err == nil:
+			return forged
+		case !errors.Is(err, merkle.ErrMismatch):
+			p.fail(err)
+		}
+	}
+	return unknown
+}

@@ -1,0 +1,173 @@
+package restore
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
+	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/erasure"
+	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
+	"example.com/jlq/reader"
+)
+
+// source is the copy.
+type source struct {
+	log      *reader.Log
+	erasures *erasure.List // those of the copy, which may differ from the log's
+	end      uint64        // the offset after its last record
+
+	// sameID is set if the copy is known to be of this log. Otherwise only checksums and signatures can show that.
+	sameID bool
+	// unsaved is set for a file in which the log's writer has saved records from before an edit.
+	unsaved bool
+
+	// stored ignores the copy's checksums, so that damage near a record does not hide it. It is for bytes that the
+	// log can confirm. checked omits the blocks that fail those checksums.
+	stored, checked window
+}
+
+// refusal is the error for a source that is no copy of the log.
+type refusal struct{ error }
+
+func (refusal) Is(target error) bool { return target == fs.ErrInvalid }
+
+func refuse(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
+
+func openReader(fsys vfs.FS, path string, maxLine int) (*reader.Log, error) {
+	return reader.Open(path, &reader.Options{FS: fsys, MaxRecordBytes: maxLine, Logger: slog.New(slog.DiscardHandler), Notify: func(*reader.Notice) {}})
+}
+
+// openSource opens the copy, and refuses one of another log.
+func (r *restorer) openSource() (_ *source, err error) {
+	loc := store.Resolve(r.FS, r.From)
+	log, err := openReader(r.FS, r.From, r.MaxLine)
+	if errors.Is(err, segment.ErrTopic) {
+		return nil, refuse("%s is a topic, but %s is one partition; name the copy of that partition, such as %s", loc, r.Local.Path, loc.Join("0"))
+	} else if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, log.Close())
+		}
+	}()
+	s := &source{log: log}
+	own, err := store.Local(r.FS, r.Local.Path).Identify(r.ctx)
+	if err != nil {
+		return nil, err
+	}
+	var first uint64
+	s.unsaved = private.Of(log).Local().Plain
+	if s.unsaved {
+		first, err = unsavedOffset(r.From)
+		loc = loc.Dir()
+	} else {
+		s.erasures, err = erasure.Load(loc)
+	}
+	if err != nil {
+		return nil, err
+	}
+	other, err := loc.Identify(r.ctx)
+	switch {
+	case err != nil:
+		return nil, err
+	case other.Instance == own.Instance && !s.unsaved:
+		return nil, refuse("%s is the log itself; name a copy of it", loc)
+	case other.Instance == own.Instance, own.Log != "" && other.Log == own.Log:
+		s.sameID = true
+	case own.Log != "" && other.Log != "" && !own.Log.Provisional() && !other.Log.Provisional():
+		return nil, refuse("%s is not a copy of %s: its ID is %s instead of %s; in a topic, each partition needs its own copy", loc, r.Local.Path, other.Log, own.Log)
+	}
+	_, s.end, err = log.Bounds(r.ctx)
+	s.end += first
+	s.stored, s.checked = r.newWindow(log, reader.MismatchIgnore, first), r.newWindow(log, reader.MismatchFail, first)
+	return s, err
+}
+
+// unsavedOffset returns the offset of the first record in a file named BASE.unsaved-OFFSET.
+func unsavedOffset(path string) (uint64, error) {
+	_, rest, _ := strings.Cut(filepath.Base(path), filename.UnsavedInfix)
+	digits, _, _ := strings.Cut(rest, "-")
+	offset, err := strconv.ParseUint(digits, 10, 63)
+	if err != nil {
+		return 0, refuse("%s is a plain file, which has no offsets of its own; name a copy of the log's directory, or a file BASE%sOFFSET", path, filename.UnsavedInfix)
+	}
+	return offset, nil
+}
+
+// windowBytes is about how much of a log a window holds.
+const windowBytes = 1 << 20
+
+// window reads a log by offset, and keeps the latest run of records in memory.
+type window struct {
+	log   *reader.Log
+	shift uint64 // what to add to the offsets of log
+
+	from, to uint64            // the offsets that were read
+	lines    map[uint64][]byte // those of them that exist, with their newlines
+}
+
+func (r *restorer) newWindow(log *reader.Log, policy reader.MismatchPolicy, shift uint64) window {
+	skip := func(reader.Damage) error { return nil }
+	return window{log: log.View(r.ctx, reader.ViewOptions{OnMismatch: policy, Skip: skip, RejectNUL: true}), shift: shift}
+}
+
+// line returns the record at offset with its newline, or nil if it is absent or damaged. It reads ahead, but not past
+// the offset limit. The caller must not modify the result.
+func (w *window) line(offset, limit uint64) ([]byte, error) {
+	if offset < w.shift || w.from <= offset && offset < w.to {
+		return w.lines[offset], nil
+	}
+	w.from, w.to, w.lines = offset, max(limit, offset+1), map[uint64][]byte{}
+	size := 0
+	for record, err := range w.log.Range(w.from-w.shift, w.to-w.shift) {
+		if errors.As(err, new(*segment.CorruptError)) {
+			break // The end of the log is lost.
+		} else if err != nil {
+			w.to = w.from
+			return nil, err
+		}
+		at := record.Offset + w.shift
+		w.lines[at] = append(append(make([]byte, 0, len(record.Data)+1), record.Data...), '\n')
+		if size += len(record.Data) + 64; size >= windowBytes {
+			w.to = at + 1
+			break
+		}
+	}
+	return w.lines[offset], nil
+}
+
+// erased returns a copy of lines, which start at offset, with the log's erasures applied.
+func (r *restorer) erased(offset uint64, lines []byte) []byte {
+	lines = bytes.Clone(lines)
+	r.erasures.Apply(offset, lines)
+	return lines
+}
+
+// withheld reports whether line, which the copy has at offset, lacks bytes that the log has not erased. The copy may
+// have erased them, or a repair may have left a blank line there.
+func (r *restorer) withheld(offset uint64, line []byte) bool {
+	switch {
+	case r.erasures.Erased(offset):
+		return false
+	case isBlank(line):
+		return true
+	case !r.source.erasures.Changes(offset, offset+1):
+		return false
+	}
+	own := r.erased(offset, make([]byte, len(line)))
+	both := bytes.Clone(own)
+	r.source.erasures.Apply(offset, both)
+	return !bytes.Equal(own, both)
+}
+
+func isBlank(lines []byte) bool { return len(bytes.TrimLeft(lines, " \n")) == 0 }
