@@ -48,7 +48,7 @@ Writers can keep running. To reach the active segment, erase seals it. Only a wr
 An audit log needs --signing-key, and allows only whole records. Its checkpoints and the proofs
 of other records stay valid. A log on a cluster, in a bucket or in a plain file is refused.
 
---json prints one object with the keys log, executed, partitions and, if there are any, unreached.
+--json prints one object with the keys log, executed, partitions and, if not empty, unreached.
 
 The exit code is 0 also if the OFFSETs were erased before, or if only earlier work was left. It
 is 1 if nothing matches, as when --where or --text is repeated, or if an OFFSET does not exist.
