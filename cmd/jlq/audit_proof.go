@@ -36,7 +36,8 @@ OFFSET is N, -N, start or @TIME, as in 'jlq get'. For a topic, use a record ID s
 orders-0@42.
 
 If the record is not signed yet, prove waits up to three seconds for a running writer. The exit
-code is 1 if the record is trimmed, erased, unsigned or not written yet, and 4 if it was changed.`,
+code is 1 if the record is trimmed, erased, unsigned or not written yet. It is 4 if the record
+was changed.`,
 		Example: `  jlq audit prove ledger 42 > 42.tlog-proof
   jlq audit prove ledger -1 > last.tlog-proof`,
 		Args: wantArgs(2, 2, "a LOG and an OFFSET"),
