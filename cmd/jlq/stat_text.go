@@ -43,8 +43,10 @@ func statusText(s *inspect.Status, abridge bool) string {
 				unfinished = "; an erasure is unfinished, see 'jlq verify " + human.ShellPath(s.Path) + "'"
 			}
 		}
-		if erased+masked > 0 {
-			line("erased", "%s, and text in %d%s", ui.Records(erased), masked, unfinished)
+		if masked > 0 {
+			line("erased", "%s, and text in %s%s", ui.Records(erased), ui.Records(masked), unfinished)
+		} else if erased > 0 {
+			line("erased", "%s%s", ui.Records(erased), unfinished)
 		}
 		line("bytes", "%d (%s), index %d (%s)", s.Bytes, ui.Bytes(s.Bytes), s.IndexBytes, ui.Bytes(s.IndexBytes))
 		if s.CompressedSegments > 0 {

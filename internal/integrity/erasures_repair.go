@@ -173,10 +173,11 @@ func (r *repairer) planErasures() error {
 		case p.listed.stray && !p.listed.unerased.Empty():
 			unlist(p.listed.unerased.Records, "lines seem to have changed places, so other records may be at the offsets of erased ones"+check, nil)
 		default:
-			unlist(p.listed.unfit.Records, "records were edited after text was erased in them"+check, nil)
 			if known {
-				unlist(p.listed.unerased.Records, "records are listed as erased, but the key holder did not sign that", signed)
+				listed := erasure.Entry{Records: slices.Concat(p.listed.unerased.Records, p.listed.unfit.Records)}
+				unlist(listed.Changed(), "records are listed as erased, but the key holder did not sign that", signed)
 			}
+			unlist(p.listed.unfit.Records, "records were edited after text was erased in them"+check, nil)
 			again = append(again, p.listed.unerased.Records...)
 		}
 	}

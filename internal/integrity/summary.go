@@ -3,7 +3,6 @@ package integrity
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 
 	"example.com/jlq/index"
@@ -151,7 +150,7 @@ func Summarize(ctx context.Context, log *reader.Log, info reader.Info, next uint
 func (s *Summary) countErased(ly *layout, start, next uint64) {
 	s.add(ly.loadErasures())
 	if err := ly.erasures.damaged; err != nil {
-		s.add(&segment.CorruptError{Path: ly.erasuresPath(), Err: fmt.Errorf("%w; %s", err, ly.repairAdvice())})
+		s.add(&segment.CorruptError{Path: ly.erasuresPath(), Err: err})
 	}
 	listed := ly.erasures.Within(start, next)
 	s.Erased = erasure.Count(listed.Records)
