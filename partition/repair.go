@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"example.com/jlq/internal/integrity"
@@ -17,7 +18,8 @@ type RepairOptions struct {
 	Execute bool
 
 	// Renumber allows a repair that may change the offsets of records. That happens if
-	// lines were inserted or deleted, or if the number of lost records is unknown.
+	// lines were moved or were inserted into the last segment, if the old index and checksums do
+	// not show which lines were deleted, or if the number of lost records is unknown.
 	// Without Renumber, such a log is left unchanged.
 	//
 	// There is one exception. If a segment ends with lines of equal length, deleting one
@@ -59,6 +61,7 @@ type RepairReport struct {
 	Shifts  []string       // which offsets may change, and why; see RepairOptions.Renumber
 	Left    []string       // damage that cannot be repaired
 	Missing []uint64       // base offsets of the segments that appear to be missing, in order; see Left
+	Edited  bool           // the repair accepts an edit, whose old content dead letters, quarantine files and copies may still hold
 	Begun   bool           // Repair started to change files
 	Done    bool           // all actions were applied
 }
@@ -74,6 +77,10 @@ type RepairReport struct {
 // were lost. Damage at the end of the last segment is truncated. An index that does not
 // match the records is rebuilt. Valid records that do not match their checksums are
 // accepted and get new checksums. A repaired segment loses its search index.
+//
+// A line that an edit has deleted is replaced with a blank line too, and one that it has added to a sealed
+// segment is moved to such a file. A consumer group whose last record was changed or moved is set to an
+// offset at which it skips no record.
 //
 // A partly written atomic batch is dropped, as in recovery. The idempotency keys of lost,
 // changed or renumbered records are forgotten, as are those in damaged parts of their journal.
@@ -111,15 +118,24 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 	var derived RepairReport
 	checker := t.checker()
 	checker.Repaired = func(next uint64, applied bool) error { return repairGroups(t, next, applied, &derived) }
+	groups := editedGroups{t: t}
+	checker.Bookmarks, checker.Placed = groups.bookmarks, groups.move
 	r, err := checker.Repair(ctx, integrity.RepairOptions{
 		Execute: how.Execute, Renumber: how.Renumber, AddChecksums: how.AddChecksums, Rewind: how.Rewind, Checkpoint: how.Checkpoint,
 	})
+	if len(r.Shifts) > 0 {
+		groups.warnOfShift(r.FirstShift)
+	}
+	if !r.Done { // the preview of a later step has seen the old offsets
+		derived.Actions = slices.DeleteFunc(derived.Actions, groups.names)
+	}
 	// The search index is repaired last, and only if no damage remains, because it is compared with
 	// the records. It has its own locks, so the writer's lock is not needed.
 	if err == nil && !t.local.Plain && len(r.Left) == 0 && (r.Done || len(r.Actions) == 0) {
 		err = repairSearch(ctx, t, r.Done, &derived)
 	}
-	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Missing: r.Missing, Begun: r.Begun || derived.Begun, Done: r.Done && err == nil}
+	report = RepairReport{Shifts: r.Shifts, Left: r.Left, Missing: r.Missing, Edited: r.Edited, Actions: groups.actions,
+		Begun: r.Begun || derived.Begun, Done: r.Done && err == nil}
 	for _, a := range r.Actions {
 		report.Actions = append(report.Actions, RepairAction(a))
 	}
@@ -145,6 +161,7 @@ type RepairAction struct {
 // Values of [RepairAction.Action].
 const (
 	ActionFill     = "fill"     // replace lost records with blank lines
+	ActionSurplus  = "surplus"  // move lines that were inserted before Offset from a sealed segment to a quarantine file
 	ActionCut      = "cut"      // truncate damage at the end of the log
 	ActionLost     = "lost"     // give up records that are missing from the end of the log
 	ActionNewline  = "newline"  // add the missing newline to the last record
@@ -156,7 +173,7 @@ const (
 	ActionCompress = "compress" // add a zstd seek table to a segment that another program compressed
 	ActionHashes   = "hashes"   // rebuild stored hashes of an audit log from its records
 	ActionRewind   = "rewind"   // return an audit log to the checkpoint that ends before Offset
-	ActionGroup    = "group"    // move a consumer group back to Offset
+	ActionGroup    = "group"    // move a consumer group to Offset, or keep it there although its last record has changed
 	ActionBatches  = "batches"  // forget idempotency keys whose records or journal entries are lost
 	ActionErase    = "erase"    // finish an erasure, or erase records again that an old copy has brought back
 	ActionErasures = "erasures" // correct the list of erasures, or replace a damaged one
@@ -193,6 +210,8 @@ func (a RepairAction) String() string {
 				text += "; " + segment.Plural(a.Kept, "record") + " kept"
 			}
 		}
+	case ActionSurplus:
+		text = fmt.Sprintf("before record %d, %s%s them", a.Offset, save, tense("remove", "removed"))
 	case ActionCut:
 		text = save + tense("truncate", "truncated") + " the file"
 		if a.Lost > 0 {

@@ -31,19 +31,17 @@ at the end of the log, and rebuilds a wrong or missing index. In a plain file, o
 bytes and an incomplete last line count as damage. A file of another format, such as gzip,
 UTF-16, concatenated JSON or CSV, is left unchanged, and the exit code is 2.
 
-Offsets can change if lines were inserted or deleted, or if the index does not show how
-many records were lost. repair then names the affected offsets and requires --renumber.
-There is one exception. If a segment ends with lines of equal length, deleting one of them
-can look like a truncation, and inserting one like an append. repair then proceeds without
---renumber. For a possible deletion, it warns that offsets may have changed.
+repair accepts an edit: it computes new checksums for the current content. Repairing damage
+also accepts the rest of its checksum block, about 64 KiB. Dead letters and copies keep the
+old content, so use 'jlq erase' to remove data.
 
-If a line was deleted from a sealed segment, insert a blank line in its place and run
-repair again. The later records then keep their offsets.
-
-Records that are valid but do not match their checksum were changed after they were
-written. repair cannot restore the original: it accepts the current content and
-computes new checksums for the segment. To undo the change, restore the file from a copy.
-Repairing damage also accepts the rest of its checksum block, about 64 KiB.
+A deleted line becomes a blank line, and a line that was added to a sealed segment moves to a
+.torn file. The old index and checksums show where they were. If that is ambiguous, if lines
+were moved or were inserted into the last segment, or if the number of lost records is unknown,
+repair names the offsets that may change and requires --renumber. It moves consumer groups so
+that they skip no record. Among lines of equal length, an edit can go unnoticed: at the end
+of a segment, a deletion looks like a truncation, of which repair warns, and an insertion
+like an append.
 
 An editor saves a compressed segment without its seek table, which makes it unreadable. If the
 whole file can be decoded, repair compresses it again, and treats any edit as in a plain
@@ -91,6 +89,8 @@ type repairCommand struct {
 	json bool
 
 	checkpoints []string
+
+	warnedOfCopies bool
 }
 
 func (a *app) repairCmd() *cobra.Command {
@@ -234,6 +234,7 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 		c.report("%s", text)
 	}
 	if len(r.Shifts) > 0 {
+		c.report("cursors and offsets that other programs have saved may then name other records; mirror the log to a new destination")
 		flags = "--renumber " + flags
 	}
 	for _, text := range r.Left {
@@ -248,6 +249,11 @@ func (c *repairCommand) summarize(path string, r partition.RepairReport) error {
 		for _, hint := range integrity.UnsavedHints(path) {
 			c.hint(hint)
 		}
+	}
+	if r.Edited && !c.warnedOfCopies {
+		c.warnedOfCopies = true
+		c.report("dead letters, quarantine files and copies of the log keep the content from before the edit; " +
+			"to remove data from all files of a log, see 'jlq help erase'")
 	}
 	var loss string
 	if !uncounted {

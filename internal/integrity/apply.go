@@ -33,6 +33,9 @@ const joinBytes = 4 << 10
 //
 // The caller updates partition.json after all segments are repaired.
 func (r *repairer) apply(p *plan) (err error) {
+	if len(p.splices) > 0 || len(p.marks) > 0 {
+		return r.applyEdits(p)
+	}
 	if p.path != p.Records {
 		return r.applyCompressed(p)
 	}

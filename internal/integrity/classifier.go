@@ -29,8 +29,6 @@ type finding struct {
 	index     bool   // the index and the lines disagree, which the fields below describe
 	renumbers bool   // later records may no longer have their original offsets
 	earlier   uint64 // the cause may lie up to this many records before Offset
-	deleted   uint64 // how many lines an edit deleted
-	exact     bool   // the edit deleted only the line at Offset
 }
 
 // classifier finds the problems of one segment.

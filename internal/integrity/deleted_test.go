@@ -93,14 +93,15 @@ func TestDeletedLineHasOneDiagnosis(t *testing.T) {
 
 				r, err := partition.Repair(t.Context(), dir, nil, partition.RepairOptions{Execute: true})
 				require.NoError(t, err)
-				require.Equal(t, c.from < 0, r.Begun, "repair must not renumber records unasked")
+				located := c.from < 0 || c.name == "varied"
+				require.Equal(t, located, r.Begun, "repair must not renumber records unasked")
 				switch {
 				case c.from < 0:
 					require.Equal(t, c.want, r.Actions[0].Reason)
-				case sealed:
-					require.Contains(t, r.Left[0], c.want)
+				case located:
+					require.EqualValues(t, c.from, r.Actions[0].Offset)
 				default:
-					require.Contains(t, r.Shifts[0], fmt.Sprintf("from %d on may change: %s", c.from, c.want))
+					require.Contains(t, r.Shifts[0], fmt.Sprintf("the offsets %d to ", c.from))
 				}
 			})
 		}
@@ -121,7 +122,9 @@ func TestChecksumsLocateEditsAmongEqualLines(t *testing.T) {
 			require.Equal(t, renumber, r.Done)
 		}
 		verify, _ = diagnoses(t, dir)
-		require.Empty(t, verify)
+		for _, note := range verify {
+			require.Contains(t, note, "repair replaced lost record")
+		}
 	}
 }
 

@@ -93,7 +93,7 @@ func (c *classifier) splitOrJoin(f *finding, m *mismatch) {
 // edit describes a change of the file's size, which invalidates all later entries.
 func (c *classifier) edit(m *mismatch) finding {
 	f := finding{Problem: Problem{Kind: kindShift, Path: c.h.Index, Offset: c.offset(m.line), Position: m.start},
-		index: true, renumbers: m.lines != 0 || m.to.line != m.line, deleted: uint64(max(-m.lines, 0)), advice: c.indexAdvice("")}
+		index: true, renumbers: m.lines != 0 || m.to.line != m.line, advice: c.indexAdvice("")}
 	if c.Local.Plain && f.renumbers {
 		f.advice = RebuildAdvice(c.Local.Path)
 	}
@@ -113,8 +113,6 @@ func (c *classifier) edit(m *mismatch) finding {
 		f.earlier = min(c.equalBefore(m.entry, m.lines, m.bytes), f.Offset-c.h.Base)
 		if f.earlier+later > 0 {
 			where = "within " + RecordRange(f.Offset-f.earlier, f.earlier+1+later)
-		} else {
-			f.exact = f.deleted == 1 && m.value == uint64(m.start-c.align.shift)
 		}
 	}
 	f.Records, f.Length = c.indexedFrom(f.Offset), c.size-f.Position

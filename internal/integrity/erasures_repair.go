@@ -299,8 +299,7 @@ func (r *repairer) finishErasures() error {
 		if p.unrepairable != "" || !plan.pending.Changes(p.Base, p.Base+p.records) {
 			continue
 		}
-		// A rewrite takes these locks itself.
-		if err := errors.Join(r.locks.Unlock(p.Records), r.locks.Unlock(p.Compressed())); err != nil {
+		if err := r.locks.UnlockRecords(p.Pair); err != nil {
 			return err
 		}
 		rewrite, err := r.LockRewrite(p.Pair)

@@ -44,6 +44,11 @@ type Log struct {
 	// next. If applied is false, the repair is a preview and Repaired must change nothing.
 	Repaired func(next uint64, applied bool) error
 
+	// Bookmarks, if not nil, returns the saved positions of a partition, once Repair has the locks. Placed is called
+	// when the plan has set their results, before any record changes. If apply is false, it must change nothing.
+	Bookmarks func() []*Bookmark
+	Placed    func(apply bool) error
+
 	block int64 // the bytes in one task of the parallel scan; 0 selects the default
 }
 

@@ -79,6 +79,8 @@ type plan struct {
 	watermarkHit bool   // a record ends exactly at the position that partition.json gives as synced
 	rewriteFrom  int64  // the position from which bytes may not be durable and are written again; -1 for none
 
+	editPlan
+
 	listed     segmentErasures
 	wasIndexed uint64 // the number of records in the old index
 
@@ -94,7 +96,7 @@ type plan struct {
 func (p *plan) changesRecords() bool { return len(p.damages) > 0 || p.tail != nil || p.newline }
 
 func (p *plan) needed() bool {
-	return p.changesRecords() || p.indexReason != "" || p.newChecksums || p.stalePlain != nil || p.resaved != nil
+	return p.changesRecords() || len(p.splices) > 0 || p.indexReason != "" || p.newChecksums || p.stalePlain != nil || p.resaved != nil
 }
 
 // planner builds a plan from the output of a classifier, and applies it.
@@ -119,6 +121,10 @@ type planner struct {
 	staleFrom uint64  // the number of the first such record in the segment
 	// staleAtLast is set if the latest record that was read and has an index entry does not end where that entry says.
 	staleAtLast bool
+
+	holes      bool       // a line has NUL bytes, which may have replaced newlines
+	pageStarts []int64    // the position of the first line of each page of a lineTable
+	blanks     byteRanges // the gaps and erased records
 }
 
 // planSegment plans the repair of a segment. next is the base of the following segment,
@@ -168,8 +174,10 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	if err := p.run(); err != nil {
 		return nil, err
 	}
+	count := next - min(next, p.Base)
+	p.matchEdits(count, r.audited)
 	if next > 0 {
-		p.finishSealed(next - p.Base)
+		p.finishSealed(count)
 	} else {
 		p.finishActive()
 		if r.meta != nil || r.replacesMeta() {
@@ -178,10 +186,13 @@ func (r *repairer) planSegment(pair segment.Pair, next uint64) (*plan, error) {
 	}
 	p.cutUnfinished()
 	if p.unrepairable == "" {
-		r.journal.Compare(p.Base, p.Base+p.records, p.repairedRecords, p.hasErased)
+		r.journal.Compare(p.Base, p.Base+p.records, p.splicedRecords, p.hasErased)
 	}
 	p.planIndex()
 	p.planChecksums(r.opts.AddChecksums)
+	if p.unrepairable == "" && !r.audited && !r.Local.Plain {
+		p.placeBookmarks(r.bookmarks, count)
+	}
 	// Checksums of a changed record would reject the original when it is restored.
 	p.awaitsRoot = r.audited && p.newChecksums && len(p.damages) == 0 && !p.newline
 	for _, group := range p.quarantineGroups() {
@@ -199,7 +210,7 @@ func (r *repairer) newPlanner(p *plan, h *segment.Handle) *planner {
 	c := r.newClassifier(r.ctx, h, false)
 	// Without partition.json it is unknown how lines were validated, so all are kept.
 	c.locked, c.anyLine = true, r.meta == nil
-	return &planner{plan: p, classifier: c, rec: segment.Stepped(h.Rec, r.step), entry: c.newCursor()}
+	return &planner{plan: p, classifier: c, rec: segment.Stepped(h.Rec, r.step), entry: c.newCursor(), pageStarts: []int64{0}}
 }
 
 // readIndex measures how far the old index can be trusted.
@@ -244,6 +255,10 @@ func (p *planner) anchored(d *damage) bool {
 
 func (p *planner) takeFinding(f finding) error {
 	switch {
+	case f.Kind == kindNUL:
+		p.holes = true
+	case f.Kind == kindGap, f.Kind == kindErased && f.Reason == stateReasons[blanked]:
+		p.blanks.add(f.Position, f.Position+f.Length)
 	case f.Kind == kindShift, f.Kind == kindEntry && p.align.abandoned:
 		p.edits++
 	case f.Kind == kindEntry && f.Records > 1 && p.breaks == 0:
@@ -268,6 +283,9 @@ func (p *planner) takeLine(start, end int64, bad *flaggedLine) {
 		defer p.takeErased()
 	}
 	p.longest = max(p.longest, end-start)
+	if p.lines == uint64(len(p.pageStarts))*pageLines {
+		p.pageStarts = append(p.pageStarts, end)
+	}
 	if bad == nil {
 		p.addRecord(start, end)
 		return
@@ -386,9 +404,16 @@ func (p *planner) planIndex() {
 	size := p.h.IdxInfo.Size
 	switch {
 	case p.h.Idx == nil && p.Local.Plain, p.h.Idx != nil && size == 0 && p.records == 0:
-	case p.stale, p.ordered != p.records+1, size != int64(p.ordered)*index.EntrySize,
+	case p.stale, p.matched, p.ordered != p.records+1, size != int64(p.ordered)*index.EntrySize,
 		slices.ContainsFunc(p.damages, func(d damage) bool { return d.evidence != byEntries }):
 		p.indexReason = cmp.Or(p.cause.Reason, "the index does not match the repaired records")
+	}
+	if p.matched {
+		// The classifier assumes few edits, and can misread many.
+		if len(p.splices) > 1 || len(p.splices) == 0 && p.moved && p.records == p.claimed {
+			p.indexReason = "an edit changed several lines"
+		}
+		return
 	}
 	if !p.staleAtLast && !p.hiddenEdit && p.ordered > p.claimed && p.claimed > p.records {
 		p.lostTail = p.claimed - p.records
@@ -411,7 +436,7 @@ func (p *planner) planChecksums(add bool) {
 		p.unchecksummed = p.sums.Uncovered(p.end)
 	}
 	// Repaired lines always get checksums, or a shared writer would save the old ones.
-	p.newChecksums = len(p.sums.Changed) > 0 || p.unchecksummed > 0 || len(p.damages) > 0
+	p.newChecksums = len(p.sums.Changed) > 0 || p.unchecksummed > 0 || len(p.damages) > 0 || len(p.splices) > 0
 	p.edited = slices.DeleteFunc(slices.Clone(p.sums.Changed), func(b checksum.Block) bool { return b.End > min(p.end, p.size) })
 	truncated := p.tail != nil || p.newline || p.lostTail > 0 || p.indexReason == "" && p.rewriteFrom > p.end
 	p.changed = p.changedRanges(func(b checksum.Block) bool {

@@ -56,7 +56,7 @@ func (p *planner) finishSealed(count uint64) {
 		p.end = d.filledEnd()
 	}
 	switch {
-	case p.distribute(count), p.records == count:
+	case p.matched, p.distribute(count), p.records == count:
 	case p.records < count && indexed && p.renumber == "" && !p.staleAtLast && !p.hiddenEdit:
 		// The file was truncated between two lines.
 		d := damage{start: p.end, end: p.end, reason: cmp.Or(p.endReason, "the file is truncated"), evidence: byCount, first: p.records, slots: count - p.records}
@@ -68,23 +68,24 @@ func (p *planner) finishSealed(count uint64) {
 }
 
 func (p *planner) markUnrepairable(count uint64, detail string) {
-	cause, restore := "a segment is missing, or this one was changed", "the affected files"
+	cause := "a segment is missing, or this one was changed"
 	if p.cause.renumbers && (p.cause.Kind == kindShift || p.cause.Kind == kindSplit) {
-		cause, restore = p.cause.Reason, "the file"
+		cause = p.cause.Reason
 	} else if p.records > count {
-		cause, restore = "lines were added, or the file was replaced", "the file"
+		cause = "lines were added, or the file was replaced"
 	}
 	if p.indexed > 0 && p.indexed < count && p.records < count {
 		p.missingNext = p.Base + p.indexed
 	}
-	p.unrepairable = fmt.Sprintf("%s; the segment holds %s%s, but the next segment starts at offset %d instead of %d; restore %s from a copy",
-		cause, segment.Plural(p.records, "record"), detail, p.Base+count, p.Base+p.records, restore)
-	if p.cause.deleted > 0 && p.records < count {
-		p.unrepairable += ", or keep the later offsets: insert a blank line in place of each deleted line and repair again"
-		if p.cause.exact && p.edits == 1 && p.records+1 == count && !p.h.IsCompressed {
-			p.unrepairable += " (" + editCommand(fmt.Sprintf(`print "\n" if $. == %d`, p.cause.Offset-p.Base+1), p.Records) + ")"
-		}
+	advice := segment.RestoreAdvice(p.Local.Path)
+	switch {
+	case segment.IsAudited(p.FS, p.Local.Path):
+		advice = segment.AuditAdvice(p.Local.Path)
+	case p.missingNext == 0:
+		advice += fmt.Sprintf(", or edit the file until it has %s, and repair again", segment.Plural(count, "line"))
 	}
+	p.unrepairable = fmt.Sprintf("%s; the segment holds %s%s, but the next segment starts at offset %d instead of %d; %s",
+		cause, segment.Plural(p.records, "record"), detail, p.Base+count, p.Base+p.records, advice)
 }
 
 // distribute tries to reach count records by dividing the missing ones, in proportion

@@ -35,6 +35,7 @@ type repairer struct {
 
 	journal     batches.Repair
 	erasurePlan erasurePlan
+	bookmarks   []*Bookmark
 
 	audited bool
 	saved   []*merkle.Checkpoint // earlier checkpoints from the user, to one of which the audit log may be set back
@@ -98,6 +99,9 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 			return report, err
 		}
 	}
+	if l.Bookmarks != nil && !l.Local.Plain {
+		r.bookmarks = l.Bookmarks()
+	}
 	if err := r.planLog(); err != nil {
 		return report, err
 	}
@@ -107,6 +111,12 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 	r.journal.Finish(r.knownEnd())
 	report = r.report(false)
 	apply := opts.Execute && (len(report.Shifts) == 0 || opts.Renumber)
+	// The bookmarks come first, because after a crash the next repair may no longer see that records have moved.
+	if len(r.bookmarks) > 0 {
+		if err := l.Placed(apply); err != nil {
+			return report, err
+		}
+	}
 	if apply {
 		if err := r.execute(); err != nil {
 			return report, err

@@ -45,8 +45,17 @@ func FuzzRepair(f *testing.F) {
 		}
 		require.NoError(t, p.apply())
 		after := read(t, fsys, p.Records)
-		requireLinesKept(t, recs, []byte(after), p)
-		requireKept(t, fsys, string(recs), after, "")
+		unspliced := after
+		for _, s := range p.splices {
+			lines := ""
+			if s.size == 0 {
+				lines = read(t, fsys, s.saved)
+			}
+			require.Empty(t, strings.TrimSpace(unspliced[s.start:s.start+s.size]))
+			unspliced = unspliced[:s.start] + lines + unspliced[s.start+s.size:]
+		}
+		requireLinesKept(t, recs, []byte(unspliced), p)
+		requireKept(t, fsys, string(recs), unspliced, "")
 		requireIndexOf(t, fsys, after, bare)
 		again, err := opts.plan(fsys)
 		if bare && errors.Is(err, foreign.ErrFormat) {

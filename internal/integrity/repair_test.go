@@ -24,7 +24,7 @@ type repaired struct {
 	index  bool             // it is written anew
 	tail   string           // what is cut
 	lost   uint64           // entries behind the end
-	shift  uint64           // the first record that may shift; 0 for none
+	shift  int              // the first record that may shift; 0 for none, and -1 for record 0
 	left   string           // why nothing is done
 }
 
@@ -87,28 +87,28 @@ func TestRepair(t *testing.T) {
 			repaired: repaired{recs: six[:8] + "{}\n" + six[8:], index: true, shift: 1}},
 		"a line removed by hand": {
 			state:    state{recs: six, idx: []uint64{0, 8, 11, 19, 27, 35, 43, 51}},
-			repaired: repaired{recs: six, index: true, shift: 1}},
+			repaired: repaired{recs: six[:8] + blank(3) + six[8:], index: true, asides: map[int64]string{8: nul(3)}}},
 		"the last line of the same length removed by hand": {
 			state:    state{recs: six[:8] + six[16:], idx: seven},
 			repaired: repaired{recs: six[:8] + six[16:], index: true, lost: 1}},
 		"a line split by hand at the same length": {
 			state:    state{recs: six[:8] + "{}\n[12]\n" + six[16:], idx: seven},
-			repaired: repaired{recs: six[:8] + "{}\n[12]\n" + six[16:], index: true, shift: 1}},
+			repaired: repaired{recs: six[:8] + "{}\n[12]\n" + six[16:], index: true, shift: -1}},
 		"a line edited to another length": {
 			state:    state{recs: six[:8] + `{"n":"one"}` + six[15:], idx: seven},
 			repaired: repaired{recs: six[:8] + `{"n":"one"}` + six[15:], index: true}},
 		"a line split and two joined by hand, as many as before": {
 			state:    state{recs: six[:8] + "{}\n[12]\n" + six[16:24] + "[1,          22]\n" + six[40:], idx: seven},
-			repaired: repaired{recs: six[:8] + "{}\n[12]\n" + six[16:24] + "[1,          22]\n" + six[40:], index: true, shift: 1}},
+			repaired: repaired{recs: six[:8] + "{}\n[12]\n" + six[16:24] + "[1,          22]\n" + six[40:], index: true, shift: -1}},
 		"a line moved by hand": {
 			state:    state{recs: mixed[:8] + mixed[11:25] + mixed[8:11] + mixed[25:], idx: mixedIdx},
-			repaired: repaired{recs: mixed[:8] + mixed[11:25] + mixed[8:11] + mixed[25:], index: true, shift: 1}},
+			repaired: repaired{recs: mixed[:8] + mixed[11:25] + mixed[8:11] + mixed[25:], index: true, shift: -1}},
 		"a line removed and another added by hand": {
 			state:    state{recs: mixed[:8] + mixed[11:] + "[3]\n", idx: mixedIdx},
-			repaired: repaired{recs: mixed[:8] + mixed[11:] + "[3]\n", index: true, shift: 1}},
+			repaired: repaired{recs: mixed[:8] + mixed[11:] + "[3]\n", index: true, shift: -1}},
 		"a line removed by hand, and the index has stray bytes": {
 			state:    state{recs: mixed[:8] + mixed[11:], idx: mixedIdx, tail: "zzz"},
-			repaired: repaired{recs: mixed[:8] + mixed[11:], index: true, shift: 1}},
+			repaired: repaired{recs: mixed[:8] + blank(3) + mixed[11:], index: true, asides: map[int64]string{8: nul(3)}}},
 		"a line removed by hand, and one entry is wrong": {
 			state:    state{recs: mixed[:8] + mixed[11:], idx: []uint64{0, 8, 11, 7, 25, 33}},
 			repaired: repaired{recs: mixed[:8] + mixed[11:], index: true, shift: 1}},
@@ -173,8 +173,9 @@ func TestRepair(t *testing.T) {
 			state: state{recs: six[:44], idx: seven}, opts: next(1 << 60), repaired: repaired{recs: six[:44], left: "holds 5 records, then damage from position 40 to 44"}},
 		"sealed: too much damage for what is missing": {
 			state: state{recs: six[:8] + nul(160) + six[8:], idx: seven[:1]}, opts: next(8), repaired: repaired{recs: six, left: "holds 9 records"}},
-		"sealed: lines are missing that the index has not": {
-			state: state{recs: six, idx: []uint64{0, 8, 11, 19, 27, 35, 43, 51}}, opts: next(7), repaired: repaired{recs: six, left: "holds 6 records"}},
+		"sealed: a line removed by hand": {
+			state: state{recs: six, idx: []uint64{0, 8, 11, 19, 27, 35, 43, 51}}, opts: next(7),
+			repaired: repaired{recs: six[:8] + blank(3) + six[8:], index: true, asides: map[int64]string{8: nul(3)}}},
 		"bare: text stays": {
 			state: state{recs: "text\n\n{\"n\":0}\n"}, opts: bare, repaired: repaired{recs: "text\n\n{\"n\":0}\n"}},
 		"bare: a hole before a record": {
@@ -224,8 +225,8 @@ func (r repaired) requirePlan(t *testing.T, plan runnablePlan, s state) {
 	require.Equal(t, r.plan, strings.Join(damages, ", "))
 	require.Equal(t, r.index, plan.indexReason != "", plan.indexReason)
 	require.Equal(t, r.lost, plan.lostTail)
-	require.Equal(t, r.shift, plan.renumberFrom, plan.renumber)
-	require.Equal(t, r.shift > 0, plan.renumber != "")
+	require.EqualValues(t, max(r.shift, 0), plan.renumberFrom, plan.renumber)
+	require.Equal(t, r.shift != 0, plan.renumber != "")
 	require.Equal(t, r.recs != s.recs || r.index, plan.needed())
 	require.Equal(t, int64(len(r.recs)), plan.end)
 	tail := ""

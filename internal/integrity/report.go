@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+
+	"example.com/jlq/internal/storage/segment"
 )
 
 // Report is documented as partition.RepairReport.
@@ -12,6 +15,8 @@ type Report struct {
 	Shifts, Left []string
 	Missing      []uint64
 	Begun, Done  bool
+	Edited       bool
+	FirstShift   uint64 // the first offset that may change, if there are Shifts
 }
 
 // Action is documented as partition.RepairAction, to which it converts.
@@ -59,8 +64,13 @@ func (r *repairer) report(done bool) Report {
 			}
 		}
 		if p.renumber != "" {
-			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: the offsets from %d on may %s: %s", p.Records, p.Base+p.renumberFrom, change, p.renumber))
+			if len(report.Shifts) == 0 {
+				report.FirstShift = p.Base + p.renumberFrom
+			}
+			report.Shifts = append(report.Shifts, fmt.Sprintf("%s: %s may %s: %s", p.Records, p.shifted(), change, p.renumber))
 		}
+		edited := len(p.changed) > 0 || p.matched && (len(p.splices) > 0 || strings.HasPrefix(p.indexReason, "an edit"))
+		report.Edited = report.Edited || edited && !r.audited && !r.Local.Plain
 	}
 	slices.Sort(report.Missing)
 	if r.badMeta != nil {
@@ -113,6 +123,15 @@ func (p *plan) actions(add func(Action)) {
 	for _, d := range p.damages {
 		add(Action{Action: "fill", Path: p.path, Offset: p.Base + d.first, Records: d.slots, Kept: d.kept, Lost: d.lost,
 			Position: d.start, Length: d.end - d.start, Reason: d.reason, Saved: d.saved})
+	}
+	for _, s := range p.splices {
+		a := Action{Action: "fill", Path: p.path, Offset: p.Base + uint64(s.old.from), Records: uint64(s.old.len()), Lost: uint64(s.old.len()),
+			Position: s.to, Reason: "an edit deleted " + segment.Plural(uint64(s.old.len()), "line"), Saved: s.saved}
+		if s.size == 0 {
+			a.Action, a.Position, a.Length = "surplus", s.start, s.end-s.start
+			a.Reason = "an edit inserted " + segment.Plural(uint64(s.now.len()), "line") + ", for which a sealed segment has no offset"
+		}
+		add(a)
 	}
 	if p.newline {
 		add(Action{Action: "newline", Path: p.Records, Offset: p.Base + p.records - 1, Position: p.end - 1})

@@ -13,15 +13,14 @@ func RestoreAdvice(dir string) string {
 // EditAdvice says how to go on after records of the partition in dir were changed.
 func EditAdvice(fsys vfs.FS, dir string) string {
 	if IsAudited(fsys, dir) {
-		return AuditAdvice(dir)
+		return AuditAdvice(dir) + ", and --on-mismatch warn reads them"
 	}
 	return RestoreAdvice(dir) + ", or accept the change with 'jlq repair " + human.ShellPath(dir) + "'"
 }
 
-// AuditAdvice is [EditAdvice] for an audit log, in which no repair can accept a change.
+// AuditAdvice says how to make an audit log verify again. No repair can accept a change there.
 func AuditAdvice(dir string) string {
-	return RestoreAdvice(dir) + "; without a copy, an audit log fails verification until a signed trim drops the changed records, " +
-		"and --on-mismatch warn reads them"
+	return RestoreAdvice(dir) + "; without a copy, an audit log fails verification until a signed trim drops the changed records"
 }
 
 // IsAudited reports whether dir is known to hold an audit log. It only selects advice, so it ignores errors.

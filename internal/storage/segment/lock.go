@@ -54,6 +54,12 @@ func (l *Locks) Unlock(name string) error {
 	return lock.Close()
 }
 
+// UnlockRecords releases the locks on the records of a segment, so that a [Rewrite] can take them. The lock on a file
+// that was compressed again is held under its temporary name.
+func (l *Locks) UnlockRecords(p Pair) error {
+	return errors.Join(l.Unlock(p.Records), l.Unlock(p.Compressed()), l.Unlock(p.temp()))
+}
+
 // Release releases all locks in reverse order.
 func (l *Locks) Release() error {
 	var errs []error
