@@ -108,7 +108,7 @@ type Options struct {
 	// Compact stores multi-line JSON on one line instead of rejecting it.
 	Compact bool
 
-	// TailCache is the size in bytes of the cache of recent records, which serves
+	// TailCache is the size in bytes of the cache of the active segment's recent records, which serves
 	// followers in this process without file reads. 0 means 2 MiB, and a negative
 	// value disables it. Memory is allocated as the cache fills. A shared writer has
 	// no cache.

@@ -124,10 +124,10 @@ func (m *mapping) get(dst []byte, k uint64, noNUL bool) (data []byte, ok bool) {
 	}
 	last := len(dst) - 1
 	data = dst[:last]
-	if dst[last] != '\n' || mayBeErased(data) || bytes.IndexByte(data, '\n') >= 0 || noNUL && bytes.IndexByte(data, 0) >= 0 {
+	if dst[last] != '\n' || bytes.IndexByte(data, '\n') >= 0 || noNUL && bytes.IndexByte(data, 0) >= 0 {
 		return nil, false
 	}
-	return data, true
+	return data, !mayBeErased(data) // The read from the files asks the list of erasures.
 }
 
 // copyLine copies line k including its last byte, which should be a newline. ok reports that its index
