@@ -23,7 +23,7 @@ import (
 // replaced atomically, so after a crash the next repair finds the same groups or none.
 func repairGroups(t *target, next uint64, execute bool, report *RepairReport) error {
 	groupStore, err := offsets.Locate(t.loc)
-	if pe, ok := errors.AsType[*fs.PathError](err); ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == filename.Topic {
+	if isDamagedTopic(err) {
 		t.warn(fmt.Sprintf("consumer groups were not checked: %v", err)) // a damaged topic.json does not block a partition
 		return nil
 	} else if err != nil {
@@ -66,6 +66,12 @@ func repairGroups(t *target, next uint64, execute bool, report *RepairReport) er
 		report.Actions = append(report.Actions, actions...)
 	}
 	return err
+}
+
+// isDamagedTopic reports whether err is about the content of topic.json.
+func isDamagedTopic(err error) bool {
+	pe, ok := errors.AsType[*fs.PathError](err)
+	return ok && !errors.As(pe, new(syscall.Errno)) && filepath.Base(pe.Path) == filename.Topic
 }
 
 // hasSearchIndex reports whether any segment has a search index.

@@ -1,7 +1,9 @@
 package partition
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -24,16 +26,18 @@ type editedGroup struct {
 	committed, furthest *integrity.Bookmark
 }
 
-// bookmarks reads the positions of the groups. If it cannot, it returns none, and [repairGroups] reports why.
-func (e *editedGroups) bookmarks() (all []*integrity.Bookmark) {
-	var err error
+// bookmarks reads the positions of the groups. Files that are damaged or inaccessible do not block the repair of
+// the records, and [repairGroups] reports them afterwards.
+func (e *editedGroups) bookmarks() (all []*integrity.Bookmark, err error) {
+	var file offsets.File
 	e.store, err = offsets.Locate(e.t.loc)
-	if err != nil {
-		return nil
+	if err == nil {
+		file, _, err = offsets.Read(e.store)
 	}
-	file, _, err := offsets.Read(e.store)
-	if err != nil {
-		return nil
+	if errors.Is(err, offsets.ErrDamaged) || errors.Is(err, fs.ErrPermission) || isDamagedTopic(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
 		if entry, ok := file.Lookup(name, e.store.Key(e.store.Partition)); ok {
@@ -41,7 +45,7 @@ func (e *editedGroups) bookmarks() (all []*integrity.Bookmark) {
 			e.groups, all = append(e.groups, g), append(all, g.committed, g.furthest)
 		}
 	}
-	return all
+	return all, nil
 }
 
 // move saves the new positions if execute is set, and otherwise only describes them.

@@ -364,7 +364,9 @@ func TestRepairSegments(t *testing.T) {
 	t.Run("too many records in the first", func(t *testing.T) {
 		fsys := put(t)
 		require.NoError(t, vfs.ReplaceFile(fsys, logPair.Records, []byte(strings.Repeat("{}\n", 5)), 0o600))
-		require.Contains(t, strings.Join(repair(t, fsys, execute).Left, " "), "holds 5 records")
+		r := repair(t, fsys, execute)
+		require.False(t, r.Begun)
+		require.Contains(t, r.Shifts[0], "the offsets 0 to 3 may change")
 	})
 }
 

@@ -46,7 +46,7 @@ type Log struct {
 
 	// Bookmarks, if not nil, returns the saved positions of a partition, once Repair has the locks. Placed is called
 	// when the plan has set their results, before any record changes. If apply is false, it must change nothing.
-	Bookmarks func() []*Bookmark
+	Bookmarks func() ([]*Bookmark, error)
 	Placed    func(apply bool) error
 
 	block int64 // the bytes in one task of the parallel scan; 0 selects the default

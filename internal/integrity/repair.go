@@ -100,7 +100,10 @@ func (l *Log) Repair(ctx context.Context, opts RepairOptions) (report Report, er
 		}
 	}
 	if l.Bookmarks != nil && !l.Local.Plain {
-		r.bookmarks = l.Bookmarks()
+		r.bookmarks, err = l.Bookmarks()
+		if err != nil {
+			return report, err
+		}
 	}
 	if err := r.planLog(); err != nil {
 		return report, err
