@@ -25,6 +25,19 @@ It also repairs the dead letters of consumer groups.
 A writer recovers from a crash automatically when it opens the log. Use repair for other
 damage, such as a failing disk, a manual edit or an incomplete copy.
 
+If you have a copy of the log, start with --from COPY. It restores damaged, edited and missing
+records and whole segments, and keeps the records that are newer than the copy. COPY is a
+mirror or a copy of the files, in a directory, on a cluster or in a bucket. For a topic it is
+the copy of the topic. Dead letters are separate logs, so name their directory to restore them.
+
+The new bytes must match the log's checksums, and in an audit log its signed hashes. Where
+neither survives, COPY must have the log's ID and match its index and the neighboring records,
+and the bytes are reported as unconfirmed. That includes the blank lines of an earlier repair.
+Erased records stay erased. Whatever --from cannot restore stays as it is, and the exit code
+is 4. Even a dry run needs room in $TMPDIR for the restored bytes of one segment.
+
+Without --from, repair accepts losses and edits, as the rest of this page describes.
+
 repair first copies all damaged bytes to BASE.torn-POSITION. It replaces each lost record
 with a blank line, so later records keep their positions and offsets. It truncates damage
 at the end of the log, and rebuilds a wrong or missing index. In a plain file, only NUL
@@ -57,7 +70,7 @@ file beside the complete .jsonl.zst file, and resets groups that are past the en
 
 repair rebuilds the stored hashes of an audit log if the records lead to the signed root.
 It needs no key. If a signed record was changed or lost, it keeps the hashes and checksums
-as evidence, and both repair and verify fail until the original is restored from a copy.
+as evidence, and both repair and verify fail until --from restores the original.
 
 The copy of a live audit log often ends before its checkpoint, exactly as a truncated log
 does. If you know that the log is such a copy, --rewind returns it to the latest earlier
@@ -68,19 +81,10 @@ the copy unless the log rolls meanwhile. To be certain, save the output of
 'jlq audit checkpoint' before each copy, and pass it with --checkpoint.
 
 If an editor changed a live log, BASE.unsaved-N holds the original records from offset N
-up to the save. To undo the edit, stop the writer and run this in the log's directory:
+up to the save. To undo the edit, stop the writer and pass that file to --from. To keep the
+edit instead, repair the log and append only the missing records from the file.
 
-  cp BASE.jsonl edited
-  head -n $((N - BASE)) edited | cat - BASE.unsaved-N >BASE.jsonl
-
-Omit the leading zeros of BASE in the subtraction. If the writer continued after the save,
-its later records are at the end of "edited": add these lines to BASE.jsonl too. Then run
-verify and repair. To keep the edit instead, repair the log and append only the missing
-records from BASE.unsaved-N.
-
-To restore a lost record, stop the writer and overwrite the blank line with the record,
-padded with spaces to the same length (dd conv=notrunc seek=POSITION). Keep the .torn
-files: without them, verify reports the blank lines as damage.`
+Keep the .torn files: without them, verify reports the blank lines as damage.`
 
 type repairCommand struct {
 	*app

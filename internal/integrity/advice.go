@@ -166,7 +166,9 @@ func UnsavedHints(dir string) (hints []string) {
 	names, _ := vfs.OS.List(dir) // fails for a plain file
 	for _, name := range names {
 		if strings.Contains(name, filename.UnsavedInfix) {
-			hints = append(hints, filepath.Join(dir, name)+" holds original records from before an edit; 'jlq help repair' shows how to restore them")
+			path := filepath.Join(dir, name)
+			hints = append(hints, fmt.Sprintf("%s holds original records from before an edit; run 'jlq repair --from %s %s' to preview restoring them",
+				path, human.ShellPath(path), human.ShellPath(dir)))
 		}
 	}
 	return hints

@@ -2,6 +2,7 @@ package restore_test
 
 import (
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -83,5 +84,20 @@ func TestRepeatSyncsTheRecords(t *testing.T) {
 	w.fs = w.fs.Kill()
 	w.repair(restore)
 	w.fs = w.fs.Crash(vfstest.CrashConfig{})
+	w.requireLog(records(0, total))
+}
+
+// An edit has moved the newest records, and the file has kept its size. The copy could not bring them back after a torn write.
+func TestNewerRecordsAreNotOverwritten(t *testing.T) {
+	w := newWorld(t)
+	w.swap(280, "")
+	w.swap(298, string(record(298))+"\n"+strings.Repeat("1", len(record(280)))+"\n")
+	fsys := vfstest.NewFault(w.fs, nil)
+	report, err := partition.Repair(t.Context(), "/log", options(fsys), restore)
+	require.NoError(t, err)
+	require.Empty(t, report.Left)
+	for _, op := range fsys.Ops() {
+		require.False(t, op.Kind == vfstest.OpWriteAt && op.Path == file(200, "jsonl"), "the file was overwritten in place")
+	}
 	w.requireLog(records(0, total))
 }

@@ -48,8 +48,9 @@ func (p *planner) compare(next uint64, end int64, open bool) {
 
 // expects reports whether s has a record k, which would begin at the position out.
 func (p *planner) expects(s stretch, k uint64, out int64) bool {
-	// Nothing shows where a missing last segment ended, so it gets all that the copy has.
-	return k < s.next || s.open && (out < p.synced || p.handle == nil && p.pair.Base+k < p.source.end)
+	// Nothing shows where a missing last segment ended, so it gets all that the copy has. The records that a
+	// writer has saved were acknowledged, even if it could no longer index them.
+	return k < s.next || s.open && (out < p.synced || (p.handle == nil || p.source.unsaved) && p.pair.Base+k < p.source.end)
 }
 
 // intact reports whether line is the next record. Unless all is set, it asks the copy only about a doubtful line.
