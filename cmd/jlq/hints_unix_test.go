@@ -32,11 +32,11 @@ var hintCases = []struct{ name, setup, commands string }{
 	{"stale index", `r a >"$L"; jlq index "$L"; r b >>"$L"`, "index --check LOG, index --search --check LOG"},
 	{"wrong index", `r a b >"$L"; jlq index "$L"; r aaa b >"$L"`, "index --check LOG, verify LOG"},
 	{"partition", `r a b | jlq append "$L"; jlq consume -g g "$L"`, "index LOG, consume --group=g --offset=0 LOG, compress LOG, delete LOG"},
-	{"edited", `r a b | jlq append "$L"; for f in "$L"/*.jsonl; do r a c >"$f"; done`, "cat LOG, verify LOG, repair LOG"},
+	{"edited", `r a b | jlq append "$L"; jlq mirror "$L" COPY; for f in "$L"/*.jsonl; do r a c >"$f"; done`, "cat LOG, verify LOG, repair LOG"},
 	{"byte order mark", `r a b | jlq append "$L"; perl -pi -e 'print "\xef\xbb\xbf" if $. == 1' "$L"/*.jsonl`, "verify LOG"},
 	{"CRLF", `r a b | jlq append "$L"; perl -pi -e 's/\n/\r\n/' "$L"/*.jsonl`, "verify LOG"},
 	{"last compressed", `r a b | jlq append --segment-records 1 "$L"; jlq compress "$L"; rm "$L"/*1.* "$L"/partition.json*`, "append LOG"},
-	{"lost segment", `r a b c | jlq append --segment-records 1 "$L"; rm "$L"/*1.jsonl`, "cat LOG"},
+	{"lost segment", `r a b c | jlq append --segment-records 1 "$L"; jlq mirror "$L" COPY; rm "$L"/*1.jsonl`, "cat LOG"},
 	{"no topic", `:`, "append --key=n LOG"},
 	{"topic", `jlq topic create --name t "$L"`, "topic create --name=t LOG"},
 }
