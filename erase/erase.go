@@ -83,7 +83,7 @@ func Run(ctx context.Context, path string, what Selection, opts *Options) (Repor
 	if err := j.check(); err != nil {
 		return Report{}, err
 	}
-	parts, err := j.partitions(path)
+	parts, err := j.partitions(store.Resolve(j.fs, path))
 	if err != nil {
 		return Report{}, err
 	}
@@ -157,9 +157,9 @@ func (j *job) check() error {
 // maxReason keeps the list of erasures small, because readers load all of it.
 const maxReason = 1024
 
-// partitions returns the partitions of the log at path that the selection concerns.
-func (j *job) partitions(path string) (parts []*part, err error) {
-	loc := store.Resolve(j.fs, path)
+// partitions returns the partitions of the log at loc that the selection concerns.
+func (j *job) partitions(loc store.Location) (parts []*part, err error) {
+	path := loc.Path()
 	if !loc.Can(store.Segments) {
 		return nil, loc.Error("erase", errors.New("only a local log can be changed; mirror it to a directory, erase there, and replace it by a mirror of that"))
 	}

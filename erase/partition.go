@@ -25,7 +25,7 @@ type part struct {
 	entry  erasure.Entry // what search has found
 }
 
-func (p *part) location() store.Location { return store.Resolve(p.fs, p.Path) }
+func (p *part) location() store.Location { return store.Local(p.fs, p.Path) }
 
 func (j *job) writerOptions(key *partition.SigningKey) *partition.Options {
 	return &partition.Options{SigningKey: key, AllowNetwork: j.AllowNetwork, Logger: j.Logger, Progress: j.Progress, FS: j.fs}

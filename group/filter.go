@@ -21,7 +21,8 @@ func (s *stream) omits(rec *reader.Record) (omit bool, err error) {
 		return jsonl.IsBlank(rec.Data), nil
 	}
 	if rec.Offset < s.erasures.staleTo {
-		if rec.Data, omit = s.claim.withErasures(s.erasures.list, rec.Offset, rec.Data); omit {
+		rec.Data, omit = s.claim.withErasures(s.erasures.list, rec.Offset, rec.Data)
+		if omit {
 			return true, nil
 		}
 	}

@@ -33,7 +33,8 @@ func stateOf(ctx context.Context, log *reader.Log) (now position.State, err erro
 // or replaced since. now holds the ID and the bounds of the log.
 func (c *claim) compare(saved position.Position, now position.State) (_ position.Result, err error) {
 	if now.Start < saved.Offset && saved.Offset <= now.Next {
-		if now.Check, err = checkBefore(c.log, saved.Offset); err != nil {
+		now.Check, err = checkBefore(c.log, saved.Offset)
+		if err != nil {
 			return position.Result{}, err
 		}
 	}

@@ -315,7 +315,8 @@ func (l *link) copyNew(ctx context.Context) error {
 		if err := l.syncSource(end); err != nil {
 			return err
 		}
-		if l.keys, err = l.sourceKeys(ctx, l.next, end); err != nil {
+		l.keys, err = l.sourceKeys(ctx, l.next, end)
+		if err != nil {
 			return err
 		}
 		defer func() { l.keys = nil }()

@@ -39,7 +39,7 @@ const eraseLockWait = 3 * time.Second
 // refuses masks, and a record that differs from what was signed. A writer that does not share the log prevents the
 // signature, and so the whole erasure.
 func (o *privateOptions) Erase(ctx context.Context, dir string, entries ...erasure.Entry) (listed []erasure.Entry, err error) {
-	t, err := o.locateForErase(dir, entries)
+	t, err := o.locateForErase(store.Resolve(o.FS, dir), entries)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (o *privateOptions) Erase(ctx context.Context, dir string, entries ...erasu
 // The error matches [ErrLocked] if a writer that does not share the log prevents that roll. Only the records before the
 // offset sealed can be erased then.
 func (o *privateOptions) PlanErase(dir string, entries ...erasure.Entry) (sealed uint64, rolls bool, err error) {
-	t, err := o.locateForErase(dir, entries)
+	t, err := o.locateForErase(store.Resolve(o.FS, dir), entries)
 	if err != nil {
 		return 0, false, err
 	}
@@ -111,17 +111,16 @@ func (o *privateOptions) PlanErase(dir string, entries ...erasure.Entry) (sealed
 }
 
 // locateForErase returns the target for a partition, if the entries are valid and its records can be changed.
-func (o *privateOptions) locateForErase(dir string, entries []erasure.Entry) (*target, error) {
+func (o *privateOptions) locateForErase(loc store.Location, entries []erasure.Entry) (*target, error) {
 	if err := erasure.Check(entries); err != nil {
 		return nil, fmt.Errorf("%w: %w", fs.ErrInvalid, err)
 	}
-	opts := (*Options)(o).withDefaults()
-	t, err := locate(store.Resolve(opts.FS, dir), opts)
+	t, err := locate(loc, (*Options)(o).withDefaults())
 	if err != nil {
 		return nil, err
 	}
 	if t.local.Plain {
-		return nil, &fs.PathError{Op: "erase", Path: dir, Err: ErrNoSegments}
+		return nil, &fs.PathError{Op: "erase", Path: t.local.Path, Err: ErrNoSegments}
 	}
 	if _, err := t.sealedEnd(0); err != nil {
 		return nil, err

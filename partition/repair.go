@@ -113,7 +113,7 @@ func Repair(ctx context.Context, path string, opts *Options, how RepairOptions) 
 		return report, err
 	}
 	if how.From != "" {
-		return t.repairFrom(ctx, how)
+		return t.repairFrom(ctx, store.Resolve(o.FS, how.From), how)
 	}
 	var derived RepairReport
 	checker := t.checker()

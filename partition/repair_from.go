@@ -13,11 +13,12 @@ import (
 	"example.com/jlq/internal/integrity"
 	"example.com/jlq/internal/restore"
 	"example.com/jlq/internal/storage/segment"
+	"example.com/jlq/internal/storage/store"
 )
 
 // repairFrom is Repair with how.From. It restores the records, and then runs an ordinary repair for the files that are
 // derived from them. It holds the writer's lock throughout, and moves no consumer group.
-func (t *target) repairFrom(ctx context.Context, how RepairOptions) (report RepairReport, err error) {
+func (t *target) repairFrom(ctx context.Context, from store.Location, how RepairOptions) (report RepairReport, err error) {
 	if how.Renumber || how.AddChecksums || how.Rewind || how.Checkpoint != "" {
 		return report, fmt.Errorf("%w: a repair from a copy cannot renumber records, add checksums or rewind", fs.ErrInvalid)
 	} else if t.local.Plain {
@@ -33,7 +34,7 @@ func (t *target) repairFrom(ctx context.Context, how RepairOptions) (report Repa
 	if err != nil {
 		return report, err
 	}
-	result, err := t.restoreRecords(ctx, how)
+	result, err := t.restoreRecords(ctx, from, how)
 	report.Left, report.Begun = result.Left, result.Begun
 	var changed []affectedSegment
 	for _, c := range result.Changes {
@@ -61,7 +62,7 @@ func (t *target) repairFrom(ctx context.Context, how RepairOptions) (report Repa
 }
 
 // restoreRecords runs the restore. It excludes erasures, because it could write the old bytes after one has passed.
-func (t *target) restoreRecords(ctx context.Context, how RepairOptions) (restore.Result, error) {
+func (t *target) restoreRecords(ctx context.Context, from store.Location, how RepairOptions) (restore.Result, error) {
 	if how.Execute {
 		lock, err := t.lockErasures(ctx)
 		if err != nil {
@@ -69,7 +70,7 @@ func (t *target) restoreRecords(ctx context.Context, how RepairOptions) (restore
 		}
 		defer lock.Close() // The file is empty, and the lock ends even if this fails.
 	}
-	job := restore.Job{Set: t.segments(), From: how.From, Execute: how.Execute,
+	job := restore.Job{Set: t.segments(), From: from, Execute: how.Execute,
 		MaxLine: t.lineLimit(nil), Perm: t.opts.Mode.Perm(), Progress: t.opts.Progress, Warn: t.warn}
 	return job.Run(ctx)
 }

@@ -104,6 +104,14 @@ func (a *app) connect(cmd *cobra.Command, args []string) (err error) {
 	return nil
 }
 
+// connectIfURL returns the path that the library accepts for a log that a flag names.
+func (a *app) connectIfURL(log string) (string, error) {
+	if !store.IsURL(log) {
+		return log, nil
+	}
+	return a.connectURL(log)
+}
+
 // connectURL connects to the cluster or bucket of url, and returns the path that the library accepts.
 func (a *app) connectURL(url string) (string, error) {
 	if isBucketURL(url) {

@@ -23,10 +23,9 @@ func (c *repairCommand) restore(cmd *cobra.Command, path string) (err error) {
 	} else if c.how.Renumber || c.how.AddChecksums || c.how.Rewind || len(c.checkpoints) > 0 {
 		return &usageError{errors.New("--from cannot be combined with --renumber, --add-checksums, --rewind or --checkpoint"), "restore first, and then repair what is left"}
 	}
-	if store.IsURL(from) {
-		if from, err = c.connectURL(from); err != nil {
-			return err
-		}
+	from, err = c.connectIfURL(from)
+	if err != nil {
+		return err
 	}
 	source := store.Resolve(nil, from)
 	isTopic, err := inspect.IsTopic(store.Resolve(nil, path))

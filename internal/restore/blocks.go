@@ -134,7 +134,8 @@ func (p *planner) endsEarlier(b checksum.Block) bool {
 		if line == nil || !bytes.HasPrefix(line, p.read(at, at+int64(len(line)))) {
 			break
 		}
-		if at += int64(len(line)); at > p.size {
+		at += int64(len(line))
+		if at > p.size {
 			return true
 		}
 	}

@@ -49,7 +49,9 @@ func TestCrashes(t *testing.T) {
 		_, err := partition.Repair(t.Context(), "/log", options(vfstest.NewFault(w.fs, func(op vfstest.Op) error {
 			if !changesLog(op) {
 				return nil
-			} else if left--; left < 0 {
+			}
+			left--
+			if left < 0 {
 				return failure
 			}
 			return nil

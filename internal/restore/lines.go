@@ -131,7 +131,8 @@ func (p *planner) replaceLines(s stretch) (k uint64, reason string) {
 		}
 		line := p.copied(k, s.next)
 		if line == nil {
-			if h.end = p.resume(s, k, same); h.end < 0 {
+			h.end = p.resume(s, k, same)
+			if h.end < 0 {
 				return k, notInCopy
 			}
 			break

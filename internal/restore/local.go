@@ -120,7 +120,8 @@ func (s *spool) ReadAt(p []byte, position int64) (n int, err error) {
 			return n, err
 		}
 	}
-	if n += copy(p[n:], s.tail[min(max(position-stored, 0), int64(len(s.tail))):]); n < len(p) {
+	n += copy(p[n:], s.tail[min(max(position-stored, 0), int64(len(s.tail))):])
+	if n < len(p) {
 		return n, io.EOF
 	}
 	return n, nil

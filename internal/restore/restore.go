@@ -19,8 +19,8 @@ import (
 type Job struct {
 	segment.Set
 
-	From    string // the path or URL of the copy
-	Execute bool   // without it, nothing is changed
+	From    store.Location // the copy
+	Execute bool           // without it, nothing is changed
 
 	MaxLine  int                     // the longest record in bytes, unless partition.json allows more
 	Perm     fs.FileMode             // the mode of new files; 0 copies the mode of the log

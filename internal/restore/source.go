@@ -48,8 +48,8 @@ func openReader(fsys vfs.FS, path string, maxLine int) (*reader.Log, error) {
 
 // openSource opens the copy, and refuses one of another log.
 func (r *restorer) openSource() (_ *source, err error) {
-	loc := store.Resolve(r.FS, r.From)
-	log, err := openReader(r.FS, r.From, r.MaxLine)
+	loc := r.From
+	log, err := openReader(r.FS, loc.Path(), r.MaxLine)
 	if errors.Is(err, segment.ErrTopic) {
 		return nil, refuse("%s is a topic, but %s is one partition; name the copy of that partition, such as %s", loc, r.Local.Path, loc.Join("0"))
 	} else if err != nil {
@@ -68,7 +68,7 @@ func (r *restorer) openSource() (_ *source, err error) {
 	var first uint64
 	s.unsaved = private.Of(log).Local().Plain
 	if s.unsaved {
-		first, err = unsavedOffset(r.From)
+		first, err = unsavedOffset(loc.Path())
 		loc = loc.Dir()
 	} else {
 		s.erasures, err = erasure.Load(loc)
@@ -138,7 +138,8 @@ func (w *window) line(offset, limit uint64) ([]byte, error) {
 		}
 		at := record.Offset + w.shift
 		w.lines[at] = append(append(make([]byte, 0, len(record.Data)+1), record.Data...), '\n')
-		if size += len(record.Data) + 64; size >= windowBytes {
+		size += len(record.Data) + 64
+		if size >= windowBytes {
 			w.to = at + 1
 			break
 		}

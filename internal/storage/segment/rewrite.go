@@ -79,7 +79,8 @@ func (s Set) LockRewrite(p Pair) (_ *Rewrite, err error) {
 func (s Set) LockMissing(p Pair, model string) (_ *Rewrite, err error) {
 	r := &Rewrite{FS: s.FS, Segment: &Handle{Pair: p}, model: model}
 	found, err := lockCopies(s.FS, p, &r.locks)
-	if delete(found, p.temp()); err == nil && len(found) > 0 {
+	delete(found, p.temp())
+	if err == nil && len(found) > 0 {
 		err = &fs.PathError{Op: "rewrite", Path: p.Records, Err: ErrReplaced}
 	}
 	if err == nil {
