@@ -17,7 +17,6 @@ import (
 	"example.com/jlq/internal/skipindex"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
-	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/reader"
 )
@@ -89,25 +88,6 @@ func (o *privateOptions) Erase(ctx context.Context, dir string, entries ...erasu
 		return listed, err
 	}
 	return listed, busy
-}
-
-// PlanErase reports whether [privateOptions.Erase] would roll the active segment for the entries, and changes nothing.
-// The error matches [ErrLocked] if a writer that does not share the log prevents that roll. Only the records before the
-// offset sealed can be erased then.
-func (o *privateOptions) PlanErase(dir string, entries ...erasure.Entry) (sealed uint64, rolls bool, err error) {
-	t, err := o.locateForErase(store.Resolve(o.FS, dir), entries)
-	if err != nil {
-		return 0, false, err
-	}
-	end := erasure.NewList(entries...).End()
-	sealed, err = t.sealedEnd(end)
-	if err != nil || end <= sealed {
-		return sealed, false, err
-	}
-	return sealed, true, newHandoff(cmp.Or(t.opts.LockWait, eraseLockWait), func(error) {}).wait(func() error {
-		var locks segment.Locks
-		return errors.Join(locks.Take(t.opts.FS, t.local.Path), locks.Release())
-	})
 }
 
 // locateForErase returns the target for a partition, if the entries are valid and its records can be changed.

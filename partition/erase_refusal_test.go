@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
-	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/segment"
@@ -71,9 +70,6 @@ func TestEraseBesideWriter(t *testing.T) {
 				before, _, err := segment.ReadMeta(mem, "p")
 				require.NoError(t, err)
 
-				sealed, rolls, err := private.Of(&Options{FS: mem}).PlanErase("p", secrets)
-				require.True(t, sealed == 10 && rolls)
-				require.Equal(t, !shared, errors.Is(err, ErrLocked))
 				if err := eraseIn(t, mem, secrets); shared {
 					require.NoError(t, err)
 				} else {

@@ -81,9 +81,6 @@ func (e Erased) sorted() Erased {
 	return e
 }
 
-// ErasedLeaf returns the leaf of the record at offset, if its erasure is signed.
-func (a *Authority) ErasedLeaf(offset uint64) (leaf tlog.Hash, ok bool) { return a.Erased.Leaf(offset) }
-
 // Lacking returns the parts of the ascending, disjoint ranges whose erasure is not signed.
 func (e Erased) Lacking(ranges []erasure.Range) (lacking []erasure.Range) {
 	for _, r := range ranges {
