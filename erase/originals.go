@@ -64,7 +64,7 @@ func (o *originals) blank(c piece) {
 		whole = o.selected.Erased(c.file.start + c.line)
 	}
 	if whole || o.isCopy(bytes.TrimSpace(line)) {
-		fill(c.data, erasure.Blank)
+		erasure.Fill(c.data, erasure.Blank)
 	}
 }
 
@@ -85,7 +85,7 @@ func (o *originals) blankInPlace(c piece) {
 		saved := c.data[from-start : to-start]
 		alike := equalBytes(saved, r.data[from-r.position:]) + len(saved) - len(bytes.TrimSpace(saved)) // a crash may leave it half blank
 		if jsonl.IsBlank(r.data) || 4*alike >= 3*len(saved) {
-			fill(saved, erasure.Blank)
+			erasure.Fill(saved, erasure.Blank)
 		}
 	}
 }

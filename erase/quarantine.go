@@ -175,12 +175,6 @@ func maskPiece(data, text []byte) {
 		}
 	}
 	for _, m := range masks {
-		fill(data[m.Start:m.End], erasure.Asterisk)
-	}
-}
-
-func fill(data []byte, b byte) {
-	for i := range data {
-		data[i] = b
+		erasure.Fill(data[m.Start:m.End], erasure.Asterisk)
 	}
 }

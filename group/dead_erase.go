@@ -208,7 +208,7 @@ func (e *letterEraser) change(rec reader.Record) (masked []byte, whole bool, err
 	source.Apply(l.Offset, record)
 	unknown := !bytes.Equal(before, record) || e.Text == nil && l.Left
 	if escaped || unknown {
-		copy(reason[1:], bytes.Repeat([]byte{erasure.Asterisk}, len(reason)-2))
+		erasure.Fill(reason[1:len(reason)-1], erasure.Asterisk)
 	}
 	// Base64 has no asterisk. The masks of the source can also break a record from before a restore.
 	whole = l.Record == nil && !bytes.Equal(record, l.RecordB64) || unknown && jsonl.CheckStrict(masked, -1) != nil
@@ -221,10 +221,8 @@ func (e *letterEraser) maskText(value []byte) (escaped bool) {
 		return false
 	}
 	for _, m := range e.Text(value) {
-		for i := m.Start; i < m.End; i++ {
-			escaped = escaped || value[i] == '\\'
-			value[i] = erasure.Asterisk
-		}
+		escaped = escaped || bytes.IndexByte(value[m.Start:m.End], '\\') >= 0
+		erasure.Fill(value[m.Start:m.End], erasure.Asterisk)
 	}
 	return escaped
 }

@@ -3,7 +3,6 @@ package group
 import (
 	"bytes"
 	"errors"
-	"slices"
 	"time"
 
 	"example.com/jlq/internal/base/private"
@@ -31,8 +30,8 @@ func (c *claim) noteErasures() error {
 		return nil
 	}
 	list, err := private.Of(c.log).Erasures()
-	if list.Pending() != nil {
-		list = erasure.NewList(slices.DeleteFunc(list.Entries(), func(e erasure.Entry) bool { return e.Pending })...)
+	if list.Pending() != nil { // otherwise the reader's list is kept, so that a poll sees that it is unchanged
+		list = list.WithoutPending()
 	}
 	c.erasedBefore = list
 	return err
@@ -71,13 +70,8 @@ func (m *Member) pollErasures(now time.Time) error {
 		if list == s.erasures.list {
 			continue
 		}
-		var end uint64
-		for _, e := range list.Entries() {
-			changed := e.Changed()
-			end = max(end, changed[len(changed)-1].To)
-		}
 		s.mu.Lock()
-		s.erasures.list, s.erasures.staleTo = list, end
+		s.erasures.list, s.erasures.staleTo = list, list.End()
 		s.mu.Unlock()
 	}
 	return errors.Join(errs...)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"slices"
 	"strings"
 
 	"example.com/jlq/internal/base/filename"
@@ -110,7 +109,7 @@ func (l *link) unapplied(list *erasure.List, from uint64) (entries []erasure.Ent
 	if err != nil {
 		return nil, err
 	}
-	finished := erasure.NewList(slices.DeleteFunc(own.Entries(), func(e erasure.Entry) bool { return e.Pending })...)
+	finished := own.WithoutPending()
 	for _, e := range list.Entries() {
 		// A follower gets to an erasure that is in progress when it ends.
 		if e = finished.Unlisted(e.Within(from, l.next)); !e.Empty() && !(e.Pending && l.Follow) {

@@ -128,14 +128,10 @@ func (l *Log) erasedError(offset uint64, line []byte) error {
 	}
 	var details string
 	for _, e := range l.erasures.list.Load().Entries() {
-		if len(e.Within(offset, offset+1).Records) == 0 {
-			continue
+		if len(e.Within(offset, offset+1).Records) > 0 {
+			details = " " + e.When()
+			break
 		}
-		details = " at " + e.Time.UTC().Format(time.RFC3339)
-		if e.Reason != "" {
-			details += fmt.Sprintf(" (reason: %q)", e.Reason)
-		}
-		break
 	}
 	return fmt.Errorf("%s: offset %d: %w%s", l.displayName(), offset, ErrErased, details)
 }

@@ -53,8 +53,7 @@ func (ly *layout) loadErasures() error {
 		e.damaged, err = corrupt.Err, nil
 	}
 	if first {
-		e.first = e.List
-		e.finished = erasure.NewList(slices.DeleteFunc(e.Entries(), func(entry erasure.Entry) bool { return entry.Pending })...)
+		e.first, e.finished = e.List, e.WithoutPending()
 	}
 	return err
 }

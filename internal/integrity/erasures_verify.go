@@ -3,7 +3,6 @@ package integrity
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"example.com/jlq/internal/base/human"
 	"example.com/jlq/internal/storage/erasure"
@@ -100,10 +99,7 @@ func (v *verifier) flushErased() {
 	if !p.Note {
 		p.Reason += "; " + v.repairAdvice()
 	} else if e != nil {
-		p.Reason += " at " + e.Time.UTC().Format(time.RFC3339)
-		if e.Reason != "" {
-			p.Reason += fmt.Sprintf(" (reason: %q)", e.Reason)
-		}
+		p.Reason += " " + e.When()
 	}
 	v.stopped = v.stopped || !v.yield(p)
 }

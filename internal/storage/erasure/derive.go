@@ -5,15 +5,19 @@ import "slices"
 // This file derives new entries and lists from existing ones.
 
 // End returns the offset after the last listed record, or 0 for an empty list.
-func (l *List) End() (end uint64) {
+func (l *List) End() uint64 {
 	if l == nil {
 		return 0
 	}
-	if n := len(l.all.Records); n > 0 {
-		end = l.all.Records[n-1].To
+	return l.all.end()
+}
+
+func (e *Entry) end() (end uint64) {
+	if n := len(e.Records); n > 0 {
+		end = e.Records[n-1].To
 	}
-	if n := len(l.all.Masks); n > 0 {
-		end = max(end, l.all.Masks[n-1].Offset+1)
+	if n := len(e.Masks); n > 0 {
+		end = max(end, e.Masks[n-1].Offset+1)
 	}
 	return end
 }
@@ -55,7 +59,7 @@ func (l *List) Unlisted(e Entry) Entry {
 // Finished returns l as it is once its pending entries are applied. They keep only what no finished entry lists, so
 // that erasing a record again does not grow the list.
 func (l *List) Finished() *List {
-	done := NewList(slices.DeleteFunc(l.Entries(), func(e Entry) bool { return e.Pending })...)
+	done := l.WithoutPending()
 	entries := l.Entries()
 	for i, e := range entries {
 		if e.Pending {
@@ -98,11 +102,7 @@ func (l *List) With(parts ...Entry) *List {
 		}
 		first := part.Changed()[0].From
 		i := slices.IndexFunc(entries, func(e Entry) bool {
-			if !e.Time.Equal(part.Time) || e.Reason != part.Reason || e.Pending {
-				return false
-			}
-			changed := e.Changed()
-			return changed[len(changed)-1].To <= first
+			return e.Time.Equal(part.Time) && e.Reason == part.Reason && !e.Pending && e.end() <= first
 		})
 		if i < 0 {
 			entries = append(entries, part)

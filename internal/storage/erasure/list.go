@@ -3,6 +3,7 @@ package erasure
 import (
 	"bytes"
 	"cmp"
+	"fmt"
 	"slices"
 	"sort"
 	"time"
@@ -43,6 +44,15 @@ func (e *Entry) Add(offset uint64) {
 
 // Empty reports whether e changes no record.
 func (e *Entry) Empty() bool { return len(e.Records) == 0 && len(e.Masks) == 0 }
+
+// When returns the time and the reason of e, as they follow the word "erased" in a message.
+func (e *Entry) When() string {
+	text := "at " + e.Time.UTC().Format(time.RFC3339)
+	if e.Reason != "" {
+		text += fmt.Sprintf(" (reason: %q)", e.Reason)
+	}
+	return text
+}
 
 // Within returns the part of e that concerns the offsets [from, to).
 func (e Entry) Within(from, to uint64) Entry {
@@ -110,6 +120,11 @@ func (l *List) Pending() *List {
 	return NewList(slices.DeleteFunc(l.Entries(), func(e Entry) bool { return !e.Pending })...)
 }
 
+// WithoutPending returns the list of the finished erasures.
+func (l *List) WithoutPending() *List {
+	return NewList(slices.DeleteFunc(l.Entries(), func(e Entry) bool { return e.Pending })...)
+}
+
 // Erased reports whether the whole record at offset is listed.
 func (l *List) Erased(offset uint64) bool {
 	return l != nil && len(rangesWithin(l.all.Records, offset, offset+1)) > 0
@@ -146,17 +161,18 @@ func (l *List) Apply(first uint64, lines []byte) {
 	for line := range bytes.Lines(lines) {
 		record := bytes.TrimSuffix(line, []byte("\n"))
 		if l.Erased(offset) {
-			fill(record, Blank)
+			Fill(record, Blank)
 		} else if !IsBlank(record) { // A repair has replaced a masked record that was lost.
 			for _, m := range masksWithin(l.all.Masks, offset, offset+1) {
-				fill(record[min(m.Start, len(record)):min(m.End, len(record))], Asterisk)
+				Fill(record[min(m.Start, len(record)):min(m.End, len(record))], Asterisk)
 			}
 		}
 		offset++
 	}
 }
 
-func fill(text []byte, b byte) {
+// Fill overwrites text with b.
+func Fill(text []byte, b byte) {
 	for i := range text {
 		text[i] = b
 	}
