@@ -92,7 +92,7 @@ func (s *stream) loadRedrive() error {
 		return ifExists(err)
 	}
 	s.mu.Lock()
-	same := info.Version == s.redrive.seen.Version && info.Size == s.redrive.seen.Size && info.ModTime.Equal(s.redrive.seen.ModTime)
+	same := info.Unchanged(s.redrive.seen)
 	busy := s.redrive.inFlight > 0 || len(s.redrive.done) > 0
 	s.mu.Unlock()
 	if same || busy {

@@ -33,7 +33,7 @@ func (l *privateLog) Erasures() (*erasure.List, error) {
 	c := &l.erasures
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// Every change of the list also changes its size, so a coarse time and a reused inode hide nothing.
+	// An erasure changes the size of the list, so a coarse time and a reused inode do not hide it.
 	file, err := l.loc.Join(filename.Erasures).Stat()
 	var list *erasure.List
 	switch {
@@ -41,7 +41,7 @@ func (l *privateLog) Erasures() (*erasure.List, error) {
 		file = store.Info{}
 	case err != nil:
 		return nil, err
-	case file.Version == c.file.Version && file.Size == c.file.Size && file.ModTime.Equal(c.file.ModTime):
+	case file.Unchanged(c.file):
 		return c.list.Load(), nil
 	default:
 		if list, err = erasure.Load(l.loc); err != nil {

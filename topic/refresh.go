@@ -49,7 +49,7 @@ func (t *Topic) Refresh() error {
 	if v.gone != nil {
 		return v.gone
 	}
-	if err == nil && info.Version == t.info.Version && info.Size == t.info.Size && info.ModTime.Equal(t.info.ModTime) {
+	if err == nil && info.Unchanged(t.info) {
 		return nil // it was neither replaced nor edited
 	}
 	info, m, err := t.read()

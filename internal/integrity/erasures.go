@@ -44,7 +44,7 @@ func (ly *layout) loadErasures() error {
 	info, err := ly.FS.Stat(ly.erasuresPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
-	} else if err != nil || !first && info.Same(e.file) && info.Size == e.file.Size && info.ModTime.Equal(e.file.ModTime) {
+	} else if err != nil || !first && info.Unchanged(e.file) {
 		return err
 	}
 	e.file = info

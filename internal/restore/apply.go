@@ -189,7 +189,7 @@ func (p *planner) lock() (*segment.Rewrite, error) {
 		if err != nil {
 			return nil, err
 		}
-		if now, was := r.Segment.RecInfo, p.handle.RecInfo; !now.Same(was) || now.Size != was.Size || !now.ModTime.Equal(was.ModTime) {
+		if !r.Segment.RecInfo.Unchanged(p.handle.RecInfo) {
 			return nil, errors.Join(&fs.PathError{Op: "repair", Path: p.path(), Err: segment.ErrReplaced}, r.Close())
 		}
 		return r, nil

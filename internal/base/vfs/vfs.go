@@ -108,6 +108,11 @@ type Info struct {
 // Same reports whether i and j describe the same file.
 func (i Info) Same(j Info) bool { return i.Dev == j.Dev && i.Ino == j.Ino }
 
+// Unchanged reports whether i and j describe the same file with the same size and modification time.
+func (i Info) Unchanged(j Info) bool {
+	return i.Same(j) && i.Size == j.Size && i.ModTime.Equal(j.ModTime)
+}
+
 // Lock is a lock that is held until Close.
 type Lock interface {
 	// Info describes the locked file, so that the caller can detect its replacement.

@@ -220,7 +220,7 @@ func (c Conversion) openCopy(name string, compressed bool) (*Handle, error) {
 // unchanged fails if the named file was replaced or modified since its state was saved in the argument before.
 func (c Conversion) unchanged(name string, before vfs.Info) error {
 	now, err := c.FS.Lstat(name)
-	if err == nil && (!now.Same(before) || now.Size != before.Size || !now.ModTime.Equal(before.ModTime)) {
+	if err == nil && !now.Unchanged(before) {
 		return &fs.PathError{Op: "convert", Path: name, Err: ErrEdited}
 	}
 	return err

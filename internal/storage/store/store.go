@@ -59,6 +59,11 @@ type Info struct {
 	Version uint64 // changes whenever the file is replaced
 }
 
+// Unchanged reports whether i and j have the same version, size and modification time.
+func (i Info) Unchanged(j Info) bool {
+	return i.Version == j.Version && i.Size == j.Size && i.ModTime.Equal(j.ModTime)
+}
+
 // Locker grants the exclusive ownership of names.
 type Locker interface {
 	// Lock takes the lock of a name without waiting. data describes the holder, and can be
