@@ -180,10 +180,8 @@ func (p *part) eraseLetters(ctx context.Context) error {
 			return masks
 		}
 	}
-	counts, err := private.Of(&group.Options{Logger: p.Logger, FS: p.fs}).EraseDead(ctx, p.Path, letters)
-	for _, c := range counts {
-		p.DeadLetters += c.Erased + c.Masked
-	}
+	count, err := private.Of(&group.Options{Logger: p.Logger, FS: p.fs}).EraseDead(ctx, p.Path, letters)
+	p.DeadLetters += count.Erased + count.Masked
 	if missed {
 		p.incomplete = true
 		p.miss(DeadLetters, p.paths.Dead.Path())

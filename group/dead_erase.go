@@ -22,32 +22,31 @@ import (
 )
 
 // EraseDead erases or masks the copies of records that all groups keep as dead letters of the local partition at
-// path. It returns a count for each dead-letter partition, even if that is zero. It continues with the other groups
-// after an error. It may be repeated, and then finishes an interrupted call.
+// path. It continues with the other groups after an error. It may be repeated, and then finishes an interrupted call.
 //
 // The caller must list the erasure in the partition itself first. From then on, running members keep the listed bytes
 // out of new dead letters.
-func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasure.Letters) (counts []erasure.LetterCount, err error) {
+func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasure.Letters) (count erasure.LetterCount, err error) {
 	opts := (*Options)(o).withDefaults()
 	loc := store.Resolve(opts.FS, path)
 	paths, err := offsets.Locate(loc)
 	if err != nil {
-		return nil, err
+		return count, err
 	}
 	if paths.Partition < 0 {
-		return nil, loc.Error("erase", errors.New("dead letters are erased for one partition of a topic at a time"))
+		return count, loc.Error("erase", errors.New("dead letters are erased for one partition of a topic at a time"))
 	}
 	names, err := paths.Dead.List()
 	if err != nil {
-		return nil, ifExists(err)
+		return count, ifExists(err)
 	}
 	log, err := reader.Open(path, opts.forReader(loc.FS()))
 	if err != nil {
-		return nil, err
+		return count, err
 	}
 	id, err := private.Of(log).ID(ctx)
 	if err := errors.Join(err, log.Close()); err != nil {
-		return nil, err
+		return count, err
 	}
 	e := letterEraser{Letters: what, log: id, opts: partition.Options{
 		MaxRecordBytes: maxLetter, OnMismatch: reader.MismatchIgnore, FS: opts.FS, Logger: opts.Logger,
@@ -57,7 +56,6 @@ func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasur
 		if _, err := dir.Stat(); offsets.CheckName(name) != nil || errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
 			continue
 		}
-		count := erasure.LetterCount{Group: name, Path: dir.Path()}
 		failed := e.eraseIn(ctx, dir, &count)
 		if errors.Is(failed, partition.ErrLocked) {
 			failed = fmt.Errorf("%w; stop the consumers of that group, and repeat the command", failed)
@@ -65,9 +63,8 @@ func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasur
 		if failed != nil {
 			err = errors.Join(err, fmt.Errorf("cannot erase in the dead letters of group %s: %w", name, failed))
 		}
-		counts = append(counts, count)
 	}
-	return counts, err
+	return count, err
 }
 
 // letterEraser applies one erasure to dead-letter partitions.

@@ -23,13 +23,12 @@ func records(offsets ...uint64) (e erasure.Entry) {
 	return e
 }
 
-// eraseDead applies what to the dead letters of "log", which has one group, and returns how many were erased and masked.
+// eraseDead applies what to the dead letters of "log", and returns how many were erased and masked.
 func eraseDead(t *testing.T, fsys vfs.FS, what erasure.Letters) [2]uint64 {
 	t.Helper()
-	counts, err := private.Of(&Options{FS: fsys}).EraseDead(t.Context(), "log", what)
+	count, err := private.Of(&Options{FS: fsys}).EraseDead(t.Context(), "log", what)
 	require.NoError(t, err)
-	require.Len(t, counts, 1)
-	return [2]uint64{counts[0].Erased, counts[0].Masked}
+	return [2]uint64{count.Erased, count.Masked}
 }
 
 func TestEraseWholeLettersBesideAMember(t *testing.T) {

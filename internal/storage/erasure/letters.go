@@ -16,10 +16,8 @@ type Letters struct {
 	Execute bool // otherwise the dead letters are only counted
 }
 
-// LetterCount is the outcome of [Letters] for one group.
+// LetterCount is the outcome of [Letters].
 type LetterCount struct {
-	Group  string
-	Path   string // the dead-letter partition
 	Erased uint64 // dead letters that become blank lines
 	Masked uint64 // dead letters in which some bytes become asterisks
 }
