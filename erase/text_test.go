@@ -23,7 +23,7 @@ func masked(t *testing.T, line, text string) (string, bool) {
 	for _, m := range masks {
 		require.True(t, end <= m.Start && m.Start < m.End, "masks %v", masks)
 		end = m.End
-		fill(result[m.Start:m.End], erasure.Asterisk)
+		erasure.Fill(result[m.Start:m.End], erasure.Asterisk)
 	}
 	return string(result), outside
 }
