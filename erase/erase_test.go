@@ -242,6 +242,18 @@ func TestRepeatAfterCrash(t *testing.T) {
 	}
 }
 
+// networkFS claims that every directory is on another machine.
+type networkFS struct{ vfs.FS }
+
+func (networkFS) Network(string) (string, error) { return "nfs", nil }
+
+func TestAllowNetworkReachesDeadLetters(t *testing.T) {
+	mem, what := newMessyLog(t), Selection{Text: secret}
+	_, err := Run(t.Context(), "log", what, &Options{Execute: true, AllowNetwork: true, fs: networkFS{mem}})
+	require.NoError(t, err)
+	requireErased(t, mem, what)
+}
+
 func TestRemovalIsDurable(t *testing.T) {
 	mem := newLog(t)
 	put(t, mem, seg3+".tmp", "gone")

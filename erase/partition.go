@@ -165,7 +165,7 @@ func (p *part) eraseLetters(ctx context.Context) error {
 		list = erasure.NewList(append(list.Entries(), p.entry)...)
 	}
 	missed := false
-	letters := erasure.Letters{Source: list, Time: p.time, Reason: p.Reason, Execute: p.Execute}
+	letters := erasure.Letters{Source: list, Time: p.time, Reason: p.Reason, Execute: p.Execute, AllowNetwork: p.AllowNetwork}
 	if p.Where != nil {
 		letters.Where = func(record []byte) (bool, error) {
 			match, err := p.Where.Match(record)

@@ -49,7 +49,7 @@ func (o *privateOptions) EraseDead(ctx context.Context, path string, what erasur
 		return count, err
 	}
 	e := letterEraser{Letters: what, log: id, opts: partition.Options{
-		MaxRecordBytes: maxLetter, OnMismatch: reader.MismatchIgnore, FS: opts.FS, Logger: opts.Logger,
+		MaxRecordBytes: maxLetter, OnMismatch: reader.MismatchIgnore, AllowNetwork: what.AllowNetwork, FS: opts.FS, Logger: opts.Logger,
 	}}
 	for _, name := range names {
 		dir := paths.DeadDir(name, paths.Partition)

@@ -14,6 +14,8 @@ type Letters struct {
 	Time    time.Time // zero means now
 	Reason  string
 	Execute bool // otherwise the dead letters are only counted
+
+	AllowNetwork bool // the dead letters may be on a network file system
 }
 
 // LetterCount is the outcome of [Letters].
