@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"math"
+	"strconv"
 
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
@@ -168,7 +169,8 @@ func (r Range) MarshalJSON() ([]byte, error) { return fmt.Appendf(nil, "[%d,%d]"
 
 // UnmarshalJSON decodes [FROM, TO].
 func (r *Range) UnmarshalJSON(data []byte) error {
-	n, err := numbers(data, 2)
+	var n [2]uint64
+	err := numbers(data, n[:])
 	if err == nil {
 		*r = Range{n[0], n[1]}
 	}
@@ -182,25 +184,31 @@ func (m Mask) MarshalJSON() ([]byte, error) {
 
 // UnmarshalJSON decodes [OFFSET, START, END].
 func (m *Mask) UnmarshalJSON(data []byte) error {
-	n, err := numbers(data, 3)
+	var n [3]uint64
+	err := numbers(data, n[:])
 	if err == nil {
 		*m = Mask{n[0], int(min(n[1], math.MaxInt)), int(min(n[2], math.MaxInt))}
 	}
 	return err
 }
 
-// numbers decodes an array of want offsets or positions.
-func numbers(data []byte, want int) (n []uint64, err error) {
-	if err := json.Unmarshal(data, &n); err != nil {
-		return nil, err
+// numbers decodes an array of exactly len(n) offsets or positions from valid JSON. A list may have a million such
+// arrays, and a call of package json for each would take most of the time to load it.
+func numbers(data []byte, n []uint64) (err error) {
+	rest, ok := bytes.CutPrefix(bytes.TrimSuffix(data, []byte("]")), []byte("["))
+	if !ok || bytes.Count(rest, []byte(",")) != len(n)-1 {
+		return fmt.Errorf("%.40q is not an array of %d numbers", data, len(n))
 	}
-	if len(n) != want {
-		return nil, fmt.Errorf("an array has %d numbers instead of %d", len(n), want)
-	}
-	for _, value := range n {
-		if value > segment.MaxOffset+1 {
-			return nil, fmt.Errorf("%d exceeds the maximum offset", value)
+	for i := range n {
+		var digits []byte
+		digits, rest, _ = bytes.Cut(rest, []byte(","))
+		n[i], err = strconv.ParseUint(string(bytes.TrimSpace(digits)), 10, 64)
+		if err != nil {
+			return err
+		}
+		if n[i] > segment.MaxOffset+1 {
+			return fmt.Errorf("%d exceeds the maximum offset", n[i])
 		}
 	}
-	return n, nil
+	return nil
 }
