@@ -18,6 +18,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/erasure"
 	"example.com/jlq/internal/storage/offsets"
+	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 	"example.com/jlq/query"
@@ -32,7 +33,8 @@ var ErrIncomplete = errors.New("some records may still hold what was to be erase
 // Selection says what to erase. Exactly one field must be set.
 type Selection struct {
 	// Ranges selects whole records by offset. A range is clamped to the log, unless it is Single: it then names one
-	// record, which must exist. In a topic, each range must name its partition.
+	// record, which must exist. A range from an offset or from the start also selects the dead letters of its trimmed
+	// records. In a topic, each range must name its partition.
 	Ranges []query.Range
 
 	// Where selects the whole records that match.
@@ -168,7 +170,9 @@ func (j *job) partitions(loc store.Location) (parts []*part, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if j.paths.Plain {
+	if j.paths.Plain && segment.OwnedByPartition(j.fs, path) {
+		return nil, loc.Error("erase", errors.New("is a file of a partition; use the partition directory instead"))
+	} else if j.paths.Plain {
 		return nil, fmt.Errorf("%s: %w", path, partition.ErrNoSegments)
 	}
 	dirs, numbers := map[int]string{j.paths.Partition: path}, []int{j.paths.Partition}

@@ -337,6 +337,29 @@ func TestUnreached(t *testing.T) {
 	require.NotContains(t, content(t, mem, seg0+".torn-7"), secret)
 }
 
+func TestTextInEarlierReason(t *testing.T) {
+	mem := newLog(t)
+	_, err := Run(t.Context(), "log", at(t, "1"), &Options{Execute: true, Reason: "leak of " + secret, fs: mem})
+	require.NoError(t, err)
+	report, err := Run(t.Context(), "log", Selection{Text: secret}, &Options{fs: mem})
+	require.NoError(t, err)
+	require.Equal(t, []Unreached{{Reason, filepath.FromSlash("log/partition.json.erasures")}}, report.Unreached)
+}
+
+func TestDeadLettersOfTrimmedRange(t *testing.T) {
+	for text, want := range map[string]uint64{"1:2": 1, ":2": 2, "1:5": 4, "1:": 8, "2:-5": 2, "0:-8": 0, "-7:5": 2, "4:5": 1, "end:": 0} {
+		mem := newMessyLog(t)
+		p, err := partition.Open("log", &partition.Options{FS: mem})
+		require.NoError(t, err)
+		require.NoError(t, errors.Join(p.Trim(3), p.Close()))
+		for _, execute := range []bool{false, true} {
+			report, err := Run(t.Context(), "log", at(t, text), &Options{Execute: execute, fs: mem})
+			require.NoError(t, err)
+			require.Equal(t, want, report.Partitions[0].DeadLetters, text)
+		}
+	}
+}
+
 func TestExclusiveWriter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := newLog(t)
@@ -385,6 +408,8 @@ func TestRefusals(t *testing.T) {
 		_, err := Run(t.Context(), "log", what, &Options{Execute: true, Reason: "ticket", fs: mem})
 		require.ErrorContains(t, err, want)
 	}
-	_, err := mem.Stat("log/partition.json.erasures")
+	_, err := Run(t.Context(), seg3+".jsonl", at(t, "1"), &Options{Execute: true, fs: mem})
+	require.ErrorContains(t, err, "use the partition directory")
+	_, err = mem.Stat("log/partition.json.erasures")
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }

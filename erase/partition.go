@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
 
 	"example.com/jlq/group"
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/record/jsonl"
 	"example.com/jlq/internal/storage/erasure"
@@ -23,6 +26,8 @@ type part struct {
 	Partition
 	ranges []query.Range // those of the selection that concern this partition
 	entry  erasure.Entry // what search has found
+
+	trimmed []erasure.Range // selected offsets below the start of the log, which only dead letters may still have
 }
 
 func (p *part) location() store.Location { return store.Local(p.fs, p.Path) }
@@ -69,6 +74,9 @@ func (p *part) prepare(ctx context.Context) error {
 	list, err := erasure.Load(p.location())
 	if err != nil {
 		return err
+	}
+	if p.Text != "" && slices.ContainsFunc(list.Entries(), func(e erasure.Entry) bool { return strings.Contains(e.Reason, p.Text) }) {
+		p.miss(Reason, p.location().Join(filename.Erasures).Path())
 	}
 	p.Resumed = list.Pending() != nil
 	if err := p.recoverTail(p.Path, p.SigningKey); err != nil {
@@ -154,16 +162,18 @@ func (p *part) apply(ctx context.Context) error {
 	return errors.Join(failed, p.eraseLetters(ctx))
 }
 
-// eraseLetters erases the dead letters of listed records, and those that the filter or text selects. The partition
-// may no longer have the records of the latter.
+// eraseLetters erases the dead letters of listed records, and those that the selection names. The partition may no
+// longer have the records of the latter.
 func (p *part) eraseLetters(ctx context.Context) error {
 	list, err := erasure.Load(p.location())
 	if err != nil {
 		return err
 	}
+	entries := append(list.Entries(), erasure.Entry{Records: p.trimmed})
 	if !p.Execute {
-		list = erasure.NewList(append(list.Entries(), p.entry)...)
+		entries = append(entries, p.entry)
 	}
+	list = erasure.NewList(entries...)
 	missed := false
 	letters := erasure.Letters{Source: list, Time: p.time, Reason: p.Reason, Execute: p.Execute, AllowNetwork: p.AllowNetwork}
 	if p.Where != nil {

@@ -76,5 +76,6 @@ const (
 	Quarantine     = "quarantine"   // a quarantine file that is compressed, is a link, or has a line that is too long
 	UnindexedLines = "unindexed"    // a partition with lines that a crashed writer left; Execute reaches them
 	DeadLetters    = "dead_letters" // dead letters that the filter cannot test, or in which the text cannot be masked
+	Reason         = "reason"       // a list of erasures in which an earlier reason has the text
 	Mirror         = "mirror"       // a mirror that has registered a consumer group
 )

@@ -29,6 +29,10 @@ func (p *part) search(ctx context.Context) error {
 // someone may have put an old segment back.
 func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 	source := query.FromLog(log)
+	start, _, err := log.Bounds(ctx)
+	if err != nil {
+		return err
+	}
 	var wanted erasure.Entry
 	for _, r := range p.ranges {
 		r.Partition = nil
@@ -42,6 +46,8 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 				return fmt.Errorf("%s: %w", p.Path, err)
 			}
 			span.To = min(span.To, span.From+1)
+		} else if gone := trimmedPart(r, span, start); gone.From < gone.To {
+			p.trimmed = append(p.trimmed, gone)
 		}
 		if span.From < span.To {
 			wanted.Records = append(wanted.Records, erasure.Range{From: span.From, To: span.To})
@@ -58,6 +64,19 @@ func (p *part) searchOffsets(ctx context.Context, log *reader.Log) error {
 		}
 		return p.add(&p.entry, rec.Offset)
 	})
+}
+
+// trimmedPart returns the offsets of r below start, the first offset of the log. Resolving r has given span. A time or a
+// distance from the end tells nothing about those offsets, unless it ends the range within the log.
+func trimmedPart(r query.Range, span reader.Span, start uint64) (gone erasure.Range) {
+	switch {
+	case r.From.Kind == query.AtTime || r.From.Kind == query.BeforeEnd || r.From.Kind == query.AtEnd:
+	case r.To.Kind == query.AtOffset && r.To.N != reader.Earliest:
+		gone = erasure.Range{From: r.From.N, To: min(r.To.N, start)}
+	case r.To.Kind == query.AtEnd || r.To == query.Bound{} || span.To > start:
+		gone = erasure.Range{From: r.From.N, To: start}
+	}
+	return gone
 }
 
 // eachRecord calls use for the records in ranges.

@@ -236,7 +236,7 @@ func (c *eraseCommand) explain(path string, err error) error {
 		return &codeError{exitInvalid, err}
 	}
 	if e, ok := errors.AsType[*partition.RangeError](err); ok && e.Gone() > 0 {
-		return &usageError{err, "--where and --text also reach the copies of trimmed records in dead letters and quarantine files"}
+		return &usageError{err, fmt.Sprintf("the range %d:%d reaches the record's dead letters; --where and --text also reach quarantine files", e.Offset, e.Offset+1)}
 	}
 	return noLog(path, err)
 }

@@ -16,6 +16,7 @@ var unreachedText = map[string]string{
 	erase.Quarantine:     "%[1]s is a quarantine file that cannot be searched, and may keep the old content; delete it if you do not need it",
 	erase.UnindexedLines: "%[1]s has lines after the end of its index, which only --execute searches",
 	erase.DeadLetters:    "some dead letters in %[1]s cannot be tested or masked; erasing a record by its offset also erases those, and 'jlq dead list %[2]s' shows them",
+	erase.Reason:         "%[1]s keeps the text in the reason of an earlier erasure, which jlq cannot change",
 	erase.Mirror:         "the mirror with the consumer group %[1]s keeps the old content; for a directory, run 'jlq mirror --erasures %[2]s COPY'",
 }
 
