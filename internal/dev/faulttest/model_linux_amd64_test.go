@@ -48,8 +48,10 @@ type entry struct {
 	partition int
 	offset    int
 	level     string
-	line      string
+	line      string // blank if the record is erased
 }
+
+func (e entry) erased() bool { return e.line[0] == ' ' }
 
 // modelPartition is what one partition may hold. A command that is interrupted, or that
 // applies retention, widens the bounds, and [model.observe] narrows them again.
@@ -60,6 +62,16 @@ type modelPartition struct {
 	next      int
 	committed int                 // by the consumer group; -1 until the group exists
 	positions []position.Position // its end after each step
+}
+
+// kept returns the number of records at the offsets [from, to) that are not erased.
+func (p *modelPartition) kept(from, to int) (n int) {
+	for _, e := range p.sent[from:max(from, to)] {
+		if !e.erased() {
+			n++
+		}
+	}
+	return n
 }
 
 // keyedAppend is a finished append with an idempotency key.
@@ -217,8 +229,16 @@ func (m *model) parseID(id string) (partition, offset int) {
 	return partition, offset
 }
 
+// id returns the argument that selects e.
+func (m *model) id(e entry) string {
+	if m.topic() {
+		return fmt.Sprintf("log-%d@%d", e.partition, e.offset)
+	}
+	return strconv.Itoa(e.offset)
+}
+
 // offsets checks the output of a command with --ids against the records that were sent,
-// and returns the offsets of each partition. They must be consecutive.
+// and returns the offsets of each partition. They must be consecutive, apart from erased records.
 func (m *model) offsets(output string) [][]int {
 	m.Helper()
 	found := make([][]int, len(m.parts))
@@ -228,7 +248,8 @@ func (m *model) offsets(output string) [][]int {
 		require.Less(m, offset, len(m.parts[p].sent), "%s was never sent", id)
 		require.Equal(m, m.parts[p].sent[offset].line, record, id)
 		if n := len(found[p]); n > 0 {
-			require.Equal(m, found[p][n-1]+1, offset, "partition %d", p)
+			require.Less(m, found[p][n-1], offset, "partition %d", p)
+			require.Zero(m, m.parts[p].kept(found[p][n-1]+1, offset), "partition %d skips to offset %d", p, offset)
 		}
 		found[p] = append(found[p], offset)
 	}
@@ -248,7 +269,7 @@ func (m *model) observe() {
 	}
 }
 
-// records returns the visible records in time order.
+// records returns the visible records in time order, with the erased ones.
 func (m *model) records() (all []entry) {
 	for _, p := range m.parts {
 		all = append(all, p.sent[p.start:p.next]...)

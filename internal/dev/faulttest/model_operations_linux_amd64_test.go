@@ -39,6 +39,8 @@ var operations = []operation{
 	{"mirror", 3, (*model).copyToMirror},
 	{"consume", 3, (*model).consume},
 	{"repair", 2, (*model).damageAndRepair},
+	{"erase", 3, (*model).erase},
+	{"repair from a copy", 2, (*model).repairFromMirror},
 	{"backup", 2, (*model).takeBackup},
 	{"restore", 1, (*model).restore},
 }
@@ -123,7 +125,7 @@ func (m *model) append() {
 		e := entry{serial: m.serial, partition: topic.PartitionOf([]byte(key), len(m.parts)), level: pick(m, "info", "info", "warn", "error")}
 		p := &m.parts[e.partition]
 		e.offset = len(p.sent)
-		e.line = fmt.Sprintf(`{"ts":%d,"level":%q,"id":"r%d","key":%q,"msg":%q}`+"\n", firstTime+e.serial, e.level, e.serial, key, strings.Repeat("x", m.rand.IntN(400)))
+		e.line = fmt.Sprintf(`{"ts":%d,"level":%q,"id":"r%d","key":%q,"msg":%q}`+"\n", firstTime+e.serial, e.level, e.serial, key, e.secret()+strings.Repeat("x", m.rand.IntN(400)))
 		p.sent, batch = append(p.sent, e), append(batch, e)
 		input.WriteString(e.line)
 		m.serial++
@@ -219,10 +221,7 @@ func (m *model) auditInit() {
 	if m.audit {
 		return
 	}
-	args := []string{"audit", "init", "--signing-key", m.key, m.log}
-	if _, finished := m.try("", args...); !finished {
-		m.must(args...)
-	}
+	m.finish("audit", "init", "--signing-key", m.key, m.log)
 	m.audit = true
 	// A mirror that starts before the signed records cannot become an audit log.
 	if slices.ContainsFunc(m.parts, func(p modelPartition) bool { return p.start > 0 }) {
@@ -248,7 +247,8 @@ func (m *model) dropMirror() {
 	m.copied, m.bucket = nil, ""
 }
 
-func (m *model) copyToMirror() {
+// updateMirror copies the new records to the mirror.
+func (m *model) updateMirror(flags ...string) {
 	for i, next := range m.copied {
 		if m.parts[i].start > next { // the mirror may have missed records for good
 			m.dropMirror()
@@ -256,17 +256,29 @@ func (m *model) copyToMirror() {
 		}
 	}
 	dirty := m.dirty
-	if _, finished := m.try("", "mirror", m.log, m.mirror); !finished {
-		m.must("mirror", m.log, m.mirror)
-	}
+	m.finish(append([]string{"mirror", m.log, m.mirror}, flags...)...)
 	m.dirty = dirty // only the mirror was interrupted
 	m.copied = nil
+	for _, p := range m.parts {
+		m.copied = append(m.copied, p.next)
+	}
+}
+
+// finish runs a command that may meet a fault, and repeats it if it did.
+func (m *model) finish(args ...string) {
+	m.Helper()
+	if _, finished := m.try("", args...); !finished {
+		m.must(args...)
+	}
+}
+
+func (m *model) copyToMirror() {
+	m.updateMirror("--erasures")
 	found := m.offsets(m.read("cat", "--ids", m.mirror))
 	for i, stat := range m.stat(m.mirror) {
 		require.LessOrEqual(m, stat.Start, m.parts[i].start)
 		require.Equal(m, m.parts[i].next, stat.Next)
 		require.Len(m, found[i], stat.Next-stat.Start)
-		m.copied = append(m.copied, stat.Next)
 	}
 	m.verify(m.mirror)
 	if !m.dirty { // lines without index entries count as not copied
@@ -302,14 +314,15 @@ func (m *model) consume() {
 		p := &m.parts[i]
 		from := max(p.committed, p.start)
 		if len(delivered[i]) > 0 {
-			require.Equal(m, from, delivered[i][0], "the first record of partition %d", i)
+			require.GreaterOrEqual(m, delivered[i][0], from, "the first record of partition %d", i)
+			require.Zero(m, p.kept(from, delivered[i][0]), "the first record of partition %d", i)
 		}
 		require.GreaterOrEqual(m, lag.Committed, p.committed)
-		require.LessOrEqual(m, lag.Committed, from+len(delivered[i]), "partition %d committed a record that was not delivered", i)
+		require.LessOrEqual(m, p.kept(from, lag.Committed), len(delivered[i]), "partition %d committed a record that was not delivered", i)
 		if finished {
-			require.Equal(m, from+len(delivered[i]), lag.Committed)
+			require.Equal(m, len(delivered[i]), p.kept(from, lag.Committed))
 		}
-		waiting += p.next - from
+		waiting += p.kept(from, p.next)
 		p.committed = lag.Committed
 	}
 	if finished {
@@ -336,9 +349,79 @@ func (m *model) damageAndRepair() {
 			require.NoError(m, os.WriteFile(file, data, 0))
 		}
 	}
-	if _, finished := m.try("", "repair", "--execute", m.log); !finished {
-		m.must("repair", "--execute", m.log)
+	m.finish("repair", "--execute", m.log)
+}
+
+// secret returns a text that only this record has.
+func (e entry) secret() string { return fmt.Sprintf("<secret %d>", e.serial) }
+
+// erase erases a record, or masks a text in it. Half of the time, it is the last record before a saved position.
+func (m *model) erase() {
+	m.recover()
+	intact := slices.DeleteFunc(m.records(), func(e entry) bool { return !strings.Contains(e.line, e.secret()) })
+	if len(intact) == 0 {
+		return
 	}
+	e := pick(m, pick(m, intact...), intact[len(intact)-1])
+	args := pick(m, []string{m.id(e)}, []string{"--where", fmt.Sprintf(`.id == "r%d"`, e.serial)})
+	line := strings.Repeat(" ", len(e.line)-1) + "\n"
+	if !m.audit && m.rand.IntN(3) == 0 {
+		args = []string{"--text", e.secret()}
+		line = strings.Replace(e.line, e.secret(), strings.Repeat("*", len(e.secret())), 1)
+	}
+	args = m.signed(append([]string{"erase", "--execute", m.log}, args...)...)
+	if _, finished := m.try("", args...); !finished {
+		m.read(args...) // nothing may be left to erase
+	}
+	m.parts[e.partition].sent[e.offset].line = line
+
+	for path, data := range m.files(m.log) {
+		require.NotContains(m, string(data), e.secret(), path)
+	}
+	// The bucket cannot follow an erasure. Neither can the backup, which keeps the other form of a compressed segment.
+	m.bucket, m.saved = "", nil
+	require.NoError(m, os.RemoveAll(m.backup))
+}
+
+// files returns the content of each file beneath dir.
+func (m *model) files(dir string) map[string][]byte {
+	found := map[string][]byte{}
+	require.NoError(m, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			found[path], err = os.ReadFile(path)
+		}
+		return err
+	}))
+	return found
+}
+
+// repairFromMirror damages a segment's records, and restores them from the mirror, which may lack some erasures.
+func (m *model) repairFromMirror() {
+	m.recover()
+	m.updateMirror()
+	partition := m.rand.IntN(len(m.parts))
+	stat := m.stat(m.log)[partition]
+	base := pick(m, stat.Segments...).Base
+	if base == stat.Next {
+		return
+	}
+	files, err := filepath.Glob(filepath.Join(m.dir(partition), fmt.Sprintf("%020d.jsonl*", base)))
+	require.NoError(m, err)
+	data, err := os.ReadFile(files[0])
+	require.NoError(m, err)
+	switch at := m.rand.IntN(len(data)); m.rand.IntN(3) {
+	case 0:
+		m.history = append(m.history, "rm "+files[0])
+		require.NoError(m, os.Remove(files[0]))
+	case 1:
+		m.history = append(m.history, fmt.Sprintf("truncate -s %d %s", at, files[0]))
+		require.NoError(m, os.Truncate(files[0], int64(at)))
+	default:
+		m.history = append(m.history, fmt.Sprintf("# invert byte %d of %s", at, files[0]))
+		data[at] ^= 0xff
+		require.NoError(m, os.WriteFile(files[0], data, 0))
+	}
+	m.finish("repair", "--execute", "--from", m.mirror, m.log)
 }
 
 // copyOver copies a tree as rsync -a does without --delete.

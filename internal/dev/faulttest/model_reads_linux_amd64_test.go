@@ -58,10 +58,16 @@ func joined(entries []entry, keep func(entry) bool) string {
 	return text.String()
 }
 
+// withoutBlanks removes the lines of erased records. They have no time, and so no fixed place in a topic.
+func withoutBlanks(output string) string {
+	return strings.Join(slices.DeleteFunc(slices.Collect(strings.Lines(output)), func(line string) bool { return line[0] == ' ' }), "")
+}
+
 // checkReads compares the commands, the HTTP API and the library with the model.
 func (m *model) checkReads() {
 	m.Helper()
-	all := m.records()
+	lines := m.records()
+	all := slices.DeleteFunc(slices.Clone(lines), entry.erased)
 	reversed := slices.Clone(all)
 	slices.Reverse(reversed)
 	errorLines := joined(all, func(e entry) bool { return e.level == "error" })
@@ -82,12 +88,17 @@ func (m *model) checkReads() {
 			require.Equal(m, slices.Collect(strings.Lines(want)), slices.Collect(strings.Lines(got)), "jlq %v", args)
 		}
 	}
-	agree(joined(all, nil), "cat")
-	agree(joined(reversed, nil), "cat", "-r")
-	agree(joined(all[max(len(all)-n, 0):], nil), "tail", "-n", strconv.Itoa(n))
-	agree(fmt.Sprintln(len(all)), "count")
+	if m.topic() && len(all) < len(lines) {
+		require.Equal(m, joined(all, nil), withoutBlanks(m.read("cat", m.log)))
+		agree(joined(all[max(len(all)-n, 0):], nil), "tail", "-n", strconv.Itoa(n), "--where", "true")
+	} else {
+		agree(joined(lines, nil), "cat")
+		agree(joined(lines[max(len(lines)-n, 0):], nil), "tail", "-n", strconv.Itoa(n))
+	}
+	require.Equal(m, joined(reversed, nil), withoutBlanks(m.read("cat", "-r", m.log)))
+	agree(fmt.Sprintln(len(lines)), "count")
 	agree(errorLines, "cat", "--where", `.level == "error"`)
-	agree(recent, "cat", "--since", since)
+	require.Equal(m, recent, withoutBlanks(m.read("cat", "--since", since, m.log)))
 	agree(joined(all, func(e entry) bool { return e.serial == serial }), "grep", "-w", fmt.Sprint("r", serial))
 	agree(joined(reversed[:min(n, len(all))], nil), "cat", "--sort", "ts:desc", "-n", strconv.Itoa(n))
 	agree(errorLines, "cat", "--level", "error", "--related", "id")
@@ -106,19 +117,15 @@ func (m *model) checkReads() {
 
 	consumed := m.offsets(m.read("consume", "-g", "observer", "--no-commit", "--ids", m.log))
 	for i, p := range m.parts {
-		require.Len(m, consumed[i], p.next-p.start, "a new group's records of partition %d", i)
+		require.Len(m, consumed[i], p.kept(p.start, p.next), "a new group's records of partition %d", i)
 		m.checkLibrary(i)
 	}
 	if len(all) > 0 {
 		e := pick(m, all...)
-		id := strconv.Itoa(e.offset)
-		if m.topic() {
-			id = fmt.Sprintf("log-%d@%d", e.partition, e.offset)
-		}
-		require.Equal(m, e.line, m.read("get", m.log, id))
+		require.Equal(m, e.line, m.read("get", m.log, m.id(e)))
 	}
-	require.Equal(m, joined(all, nil), m.get("records"), "HTTP")
-	require.Equal(m, recent, m.get("records?since="+since), "HTTP")
+	require.Equal(m, joined(all, nil), withoutBlanks(m.get("records")), "HTTP")
+	require.Equal(m, recent, withoutBlanks(m.get("records?since="+since)), "HTTP")
 	require.Equal(m, errorLines, m.get("records?level=error"), "HTTP")
 	m.checkPages(joined(all, nil), false)
 	m.checkPages(joined(reversed, nil), true)
@@ -158,7 +165,7 @@ func (m *model) checkPages(want string, reverse bool) {
 		require.NoError(m, err)
 		request.At, more = page.End, page.More
 	}
-	require.Equal(m, want, got.String(), "pages, reverse %v", reverse)
+	require.Equal(m, want, withoutBlanks(got.String()), "pages, reverse %v", reverse)
 }
 
 // checkLibrary reads a partition with package reader, in order and by offset.
@@ -174,8 +181,12 @@ func (m *model) checkLibrary(partition int) {
 		require.Less(m, next, p.next)
 		require.Equal(m, p.sent[next].line, string(record.Data)+"\n")
 		data, err := log.Get(uint64(next))
-		require.NoError(m, err)
-		require.Equal(m, p.sent[next].line, string(data)+"\n")
+		if p.sent[next].erased() {
+			require.ErrorIs(m, err, reader.ErrErased)
+		} else {
+			require.NoError(m, err)
+			require.Equal(m, p.sent[next].line, string(data)+"\n")
+		}
 		next++
 	}
 	require.Equal(m, p.next, next)
