@@ -194,3 +194,20 @@ func TestOpenReadersLeaveErasedFile(t *testing.T) {
 		require.ErrorIs(t, err, reader.ErrErased)
 	})
 }
+
+func TestTimeRangeOfErasedLog(t *testing.T) {
+	e := newErasable(t)
+	e.erase(erasure.Entry{Records: []erasure.Range{{From: 0, To: 9}}})
+	_, err := e.log.OffsetAt(t.Context(), time.Now(), "")
+	require.ErrorIs(t, err, reader.ErrNoTime)
+	e.erase(erasing(9))
+	for _, scan := range []bool{false, true} {
+		r := reader.TimeRange{Since: time.Now(), Scan: scan}
+		spans, err := e.log.Between(t.Context(), &r)
+		require.NoError(t, err)
+		require.Empty(t, spans)
+		offset, err := e.log.OffsetSince(t.Context(), r)
+		require.NoError(t, err)
+		require.EqualValues(t, 10, offset)
+	}
+}

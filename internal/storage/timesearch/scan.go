@@ -132,7 +132,7 @@ func (s *Search) scan(firstOnly bool) error {
 	if !timed && s.unreadable.fatal != nil {
 		return s.unreadable.fatal
 	}
-	if !timed {
+	if !timed && !s.allBlank() {
 		return s.NoTime()
 	}
 	endSide := 1 // The end of the log counts as later than any time.

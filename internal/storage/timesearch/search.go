@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/jlq/internal/record/jsonl"
+	"example.com/jlq/internal/storage/erasure"
 )
 
 const (
@@ -41,6 +42,17 @@ func (s *Search) NoTime() error {
 		return err
 	}
 	return fmt.Errorf("%s: %w: %s", s.Name, ErrNoTime, jsonl.ExplainNoTime(object, s.Field))
+}
+
+// allBlank reports whether the log has only blank lines, as when every record is erased. Like an empty log, it then
+// lacks no timestamp. A failed read counts as false, and NoTime reports it.
+func (s *Search) allBlank() bool {
+	blank := true
+	err := s.walk(s.Start, s.End, false, func(p probe) bool {
+		blank = erasure.IsBlank(p.data)
+		return blank
+	})
+	return blank && err == nil
 }
 
 // align moves key, a byte position, forward to the start of a record, or to limit if there is none. In a search by offset

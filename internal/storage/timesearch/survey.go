@@ -151,7 +151,7 @@ func (s *Search) survey(keep int, save bool) error {
 			s.Surveyed.Store(next)
 		}
 	}
-	if !timed {
+	if !timed && !s.allBlank() {
 		return s.NoTime()
 	}
 	return s.noteDoubt(tally, tally.unread > 0)
