@@ -159,6 +159,31 @@ func (j *job) warnOfErasures(dest store.Location, entries []erasure.Entry) {
 	if len(entries) == 0 {
 		return
 	}
+	n := notice.Newf(notice.ErasedKept, dest.String(), "the copy still holds what the source has erased at %s; %s", offsetsText(entries), j.erasureRemedy(dest))
+	if _, repeated := j.warned.LoadOrStore(n.Error(), true); !repeated {
+		notice.Log(j.Logger, n)
+	}
+}
+
+// signedAsErased returns an error if the source erased the record at offset before it became an audit log, and the
+// destination still holds that record. No checkpoint of the source can then match the destination.
+func (l *link) signedAsErased(offset uint64) error {
+	list, err := private.Of(l.source.Log).Erasures()
+	if err != nil || l.signed != nil {
+		return err
+	}
+	entries, err := l.unapplied(list, l.start)
+	if err != nil || !erasure.NewList(entries...).Changes(offset, offset+1) {
+		return err
+	}
+	return diverged(l.from, l.to, "it still holds what the source erased at offset %d before 'jlq audit init' signed the result; %s", offset, l.erasureRemedy(l.to.Location))
+}
+
+// erasureRemedy says how to remove from the partition dest what the source has erased.
+func (j *job) erasureRemedy(dest store.Location) string {
+	if !dest.Can(store.Segments) {
+		return "nothing can be erased there, so mirror to a new destination, and then delete this one"
+	}
 	log, flags, action := j, "--erasures", "run"
 	if j.lettersOf != nil {
 		log, flags = j.lettersOf, "--erasures --groups"
@@ -166,14 +191,7 @@ func (j *job) warnOfErasures(dest store.Location, entries []erasure.Entry) {
 	if log.Follow {
 		action = "stop this mirror and run"
 	}
-	remedy := fmt.Sprintf("to erase that too, %s: jlq mirror %s %s %s", action, flags, human.ShellPath(log.from.String()), human.ShellPath(log.to.String()))
-	if !dest.Can(store.Segments) {
-		remedy = "nothing can be erased there, so mirror to a new destination, and then delete this one"
-	}
-	n := notice.Newf(notice.ErasedKept, dest.String(), "the copy still holds what the source has erased at %s; %s", offsetsText(entries), remedy)
-	if _, repeated := j.warned.LoadOrStore(n.Error(), true); !repeated {
-		notice.Log(j.Logger, n)
-	}
+	return fmt.Sprintf("to erase that too, %s: jlq mirror %s %s %s", action, flags, human.ShellPath(log.from.String()), human.ShellPath(log.to.String()))
 }
 
 // offsetsText names the records that entries change, as in "offsets 3, 7 to 9".

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/audit"
 	"example.com/jlq/internal/archive/archivetest"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
@@ -230,4 +231,18 @@ func TestErasuresCrash(t *testing.T) {
 		requireSame(t, mem, "/from", "/to")
 		require.Nil(t, erasure.NewList(erasuresOf(t, mem, "/to")...).Pending())
 	})
+}
+
+func TestErasedBeforeAuditInit(t *testing.T) {
+	from, to := paths(t)
+	key := newKey(t)
+	add(t, from, nil, 10, 0)
+	mustCopy(t, from, to)
+	eraseIn(t, from, partition.Options{}, blanked(3, 4), masked(9))
+	require.NoError(t, audit.Init(t.Context(), from, &partition.Options{SigningKey: key}))
+	_, err := Copy(t.Context(), from, to, nil)
+	requireDiverged(t, err, "to erase that too, run: jlq mirror --erasures")
+	require.Empty(t, copyLogged(t, from, to, Options{Erasures: true}))
+	requireSame(t, nil, from, to)
+	requireSigned(t, from, to, key)
 }

@@ -321,6 +321,12 @@ func (l *link) copyNew(ctx context.Context) error {
 		}
 		defer func() { l.keys = nil }()
 	}
+	// Unlike later erasures, those from before 'audit init' are part of what the first checkpoint signs.
+	if c != nil && l.signed == nil && l.Erasures && !l.empty() {
+		if err := l.updateErasures(ctx, l.next); err != nil {
+			return err
+		}
+	}
 	before := l.next
 	if c != nil {
 		err = l.copySigned(ctx, c, history)

@@ -114,6 +114,8 @@ type model struct {
 	saved   *logState // at the last backup
 	copied  []int     // the next offset of each partition of the mirror, at least
 	history []string
+
+	copiedAudit bool // the log was an audit log when it was last mirrored
 }
 
 const modelToken = "a-token-for-the-model"

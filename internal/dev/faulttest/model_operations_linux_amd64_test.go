@@ -258,7 +258,7 @@ func (m *model) updateMirror(flags ...string) {
 	dirty := m.dirty
 	m.finish(append([]string{"mirror", m.log, m.mirror}, flags...)...)
 	m.dirty = dirty // only the mirror was interrupted
-	m.copied = nil
+	m.copied, m.copiedAudit = nil, m.audit
 	for _, p := range m.parts {
 		m.copied = append(m.copied, p.next)
 	}
@@ -398,7 +398,8 @@ func (m *model) files(dir string) map[string][]byte {
 // repairFromMirror damages a segment's records, and restores them from the mirror, which may lack some erasures.
 func (m *model) repairFromMirror() {
 	m.recover()
-	m.updateMirror()
+	// The first checkpoint signs the result of earlier erasures, so a mirror cannot get it without them.
+	m.updateMirror(fmt.Sprint("--erasures=", m.audit && !m.copiedAudit))
 	partition := m.rand.IntN(len(m.parts))
 	stat := m.stat(m.log)[partition]
 	base := pick(m, stat.Segments...).Base
