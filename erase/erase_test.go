@@ -305,12 +305,14 @@ func TestOldSegmentPutBack(t *testing.T) {
 	for name, what := range forms(t) {
 		mem := newLog(t)
 		old, sums := content(t, mem, seg3+".jsonl"), content(t, mem, seg3+".crc")
-		for round := range 2 {
+		for round := range 3 {
 			_, err := Run(t.Context(), "log", what, &Options{Execute: true, fs: mem})
 			require.NoError(t, err, name)
 			require.Empty(t, holders(t, mem, "log", secret), "%s, round %d", name, round)
 			put(t, mem, seg3+".jsonl", old)
-			put(t, mem, seg3+".crc", sums)
+			if round == 0 { // In the next round the checksums are those of the erased records.
+				put(t, mem, seg3+".crc", sums)
+			}
 		}
 	}
 }

@@ -39,7 +39,9 @@ func (j *job) writerOptions(key *partition.SigningKey) *partition.Options {
 // read opens the partition in dir for the duration of use. Damage is an error and no record is too large, because a
 // record that is skipped may be the one to erase.
 func (j *job) read(dir string, use func(*reader.Log) error) error {
-	log, err := reader.Open(dir, &reader.Options{MaxRecordBytes: -1, OnMismatch: reader.MismatchFail, Logger: j.Logger, FS: j.fs})
+	opts := reader.Options{MaxRecordBytes: -1, OnMismatch: reader.MismatchFail, Logger: j.Logger, FS: j.fs}
+	private.Of(&opts).ShowUnerased()
+	log, err := reader.Open(dir, &opts)
 	if err != nil {
 		return err
 	}

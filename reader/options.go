@@ -128,6 +128,7 @@ type Options struct {
 	name          string // replaces the path of a temporary copy in messages; takes precedence over Name
 	unmappedScans bool   // scans never map a segment into memory
 	omitErased    bool   // blocks of lines leave out the erased records
+	showUnerased  bool   // old bytes are delivered as stored, although a finished erasure lists them
 	smallBlocks   bool   // every read uses the small blocks of a follower
 	// origins supplies timestamps that decoding removed from the records of a stream, because they were in a text
 	// prefix or in a wrapper such as Docker's. It may be nil.

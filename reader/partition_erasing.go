@@ -47,7 +47,9 @@ func (r *fileCursor) finishErasure(sum checksum.Block, offset uint64) (bool, err
 		applied = append(applied, e)
 		erasure.NewList(applied...).Apply(first, lines)
 		if c.sums[0].Matches(lines) {
-			copy(b.lines(0), lines[start:end])
+			if !r.log.opts.showUnerased || list.Pending() != nil {
+				copy(b.lines(0), lines[start:end])
+			}
 			return true, nil
 		}
 	}

@@ -30,6 +30,10 @@ func (*privateWaiter) Bind(w *Waiter) *privateWaiter    { return (*privateWaiter
 // temporary copy of the user's input.
 func (o *privateOptions) SetName(name string) { o.name = name }
 
+// ShowUnerased makes reads deliver what a file still holds of a finished erasure, as after an old copy of it was put
+// back. Otherwise they may hide that, as they do while an erasure is in progress.
+func (o *privateOptions) ShowUnerased() { o.showUnerased = true }
+
 // SetOrigins is for a log that is a temporary copy of a decoded stream. Decoding removed the text or wrapper, such as
 // Docker's, that the stream had around each record. origins supplies the timestamps that were in it.
 func (o *privateOptions) SetOrigins(origins jsonl.Origins) { o.origins = origins }
