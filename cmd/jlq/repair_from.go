@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -56,6 +57,10 @@ func (c *repairCommand) restorePartition(ctx context.Context, source store.Locat
 	if err != nil {
 		if r.Begun {
 			c.report("%s: the repair was interrupted, which loses no records; run it again to finish", path)
+		}
+		e, ok := errors.AsType[*fs.PathError](err)
+		if ok && filepath.Clean(e.Path) == filepath.Clean(path) && (errors.Is(err, fs.ErrNotExist) || errors.Is(err, partition.ErrNotLog)) {
+			return &usageError{err, "if it was lost, run 'jlq mirror " + human.ShellPath(source.String()) + " " + human.ShellPath(path) + "', and repeat any erasure that the copy lacks"}
 		}
 		return err
 	}

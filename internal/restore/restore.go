@@ -85,6 +85,9 @@ func (j *Job) Run(ctx context.Context) (_ Result, err error) {
 		return r.Result, err
 	}
 	defer r.source.log.Close() // It was only read.
+	if r.meta == nil && r.source.start < base {
+		r.Warn(fmt.Sprintf("the copy has records before offset %d; they are not restored, because only partition.json could show whether they were lost or trimmed", base))
+	}
 	r.signed, err = r.openSigned()
 	for err == nil && base != noNext {
 		base, err = r.restoreSegment(base)
@@ -120,7 +123,7 @@ func (r *restorer) readLayout() (first uint64, err error) {
 		r.files = append(r.files, f)
 	}
 	if r.meta == nil && len(r.files) == 0 {
-		return 0, &fs.PathError{Op: "repair", Path: r.Local.Path, Err: fmt.Errorf("%w; to restore all of it, use 'jlq mirror COPY LOG'", segment.ErrNotLog)}
+		return 0, &fs.PathError{Op: "repair", Path: r.Local.Path, Err: segment.ErrNotLog}
 	} else if r.meta == nil {
 		meta.Start, meta.Synced.Base = r.files[0].Base, r.files[len(r.files)-1].Base
 	}

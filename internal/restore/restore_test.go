@@ -297,6 +297,29 @@ func TestCopyIsBehind(t *testing.T) {
 	}
 }
 
+// The neighbors of unconfirmed records are read from the log, which may lack later segments too.
+func TestLastSegmentsAreMissing(t *testing.T) {
+	for _, bases := range [][]int{{100, 200}, {0, 100, 200}} {
+		w := newWorld(t)
+		for _, base := range bases {
+			w.remove(base, "jsonl", "index", "crc")
+		}
+		require.Contains(t, strings.Join(w.repair(restore).Left, "\n"), " 290 ")
+		require.Empty(t, w.repair(acceptLoss).Left)
+		w.requireLog(records(0, backedUp))
+	}
+}
+
+func TestLostStartIsReported(t *testing.T) {
+	w := newWorld(t)
+	require.NoError(t, w.fs.Remove("/log/partition.json"))
+	w.remove(0, "jsonl", "index", "crc")
+	var warnings bytes.Buffer
+	_, err := partition.Repair(t.Context(), "/log", &partition.Options{FS: w.fs, Logger: slog.New(slog.NewTextHandler(&warnings, nil))}, restore)
+	require.NoError(t, err)
+	require.Contains(t, warnings.String(), "the copy has records before offset 100")
+}
+
 // TestRandomEdits checks that a restore which leaves nothing has restored every byte, and that no other loses a record.
 func TestRandomEdits(t *testing.T) {
 	for seed := range testplan.Count(5, 20, 3000) {

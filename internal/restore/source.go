@@ -23,6 +23,7 @@ import (
 type source struct {
 	log      *reader.Log
 	erasures *erasure.List // those of the copy, which may differ from the log's
+	start    uint64        // the offset of its first record
 	end      uint64        // the offset after its last record
 
 	// sameID is set if the copy is known to be of this log. Otherwise only checksums and signatures can show that.
@@ -87,8 +88,8 @@ func (r *restorer) openSource() (_ *source, err error) {
 	case own.Log != "" && other.Log != "" && !own.Log.Provisional() && !other.Log.Provisional():
 		return nil, refuse("%s is not a copy of %s: its ID is %s instead of %s; in a topic, each partition needs its own copy", loc, r.Local.Path, other.Log, own.Log)
 	}
-	_, s.end, err = log.Bounds(r.ctx)
-	s.end += first
+	s.start, s.end, err = log.Bounds(r.ctx)
+	s.start, s.end = s.start+first, s.end+first
 	s.stored, s.checked = r.newWindow(log, reader.MismatchIgnore, first), r.newWindow(log, reader.MismatchFail, first)
 	return s, err
 }
@@ -130,7 +131,7 @@ func (w *window) line(offset, limit uint64) ([]byte, error) {
 	w.from, w.to, w.lines = offset, max(limit, offset+1), map[uint64][]byte{}
 	size := 0
 	for record, err := range w.log.Range(w.from-w.shift, w.to-w.shift) {
-		if errors.As(err, new(*segment.CorruptError)) {
+		if errors.As(err, new(*segment.CorruptError)) || errors.As(err, new(*segment.SegmentAwayError)) {
 			break // The end of the log is lost.
 		} else if err != nil {
 			w.to = w.from
