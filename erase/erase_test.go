@@ -295,7 +295,7 @@ func TestUnindexedLines(t *testing.T) {
 	appendBytes(t, mem, seg6+".jsonl", `{"late":"arrival"}`+"\n")
 	report, err := Run(t.Context(), "log", Selection{Text: "arrival"}, &Options{fs: mem})
 	require.NoError(t, err)
-	require.Equal(t, []Unreached{{UnindexedLines, "log"}}, report.Unreached)
+	require.Equal(t, []Unreached{{KindUnindexedLines, "log"}}, report.Unreached)
 	_, err = Run(t.Context(), "log", Selection{Text: "arrival"}, &Options{Execute: true, fs: mem})
 	require.NoError(t, err)
 	require.Empty(t, holders(t, mem, "log", "arrival"))
@@ -333,8 +333,8 @@ func TestUnreached(t *testing.T) {
 	report, err := Run(t.Context(), "log", Selection{Text: secret}, &Options{Execute: true, fs: mem})
 	require.NoError(t, err)
 	require.Equal(t, []Unreached{
-		{TrimmedSegment, filepath.FromSlash(seg0 + ".jsonl.zst")}, {Quarantine, filepath.FromSlash(seg0 + ".zst.bad")},
-		{UnknownFile, filepath.FromSlash(seg3 + ".jsonl~")}, {UnknownFile, filepath.FromSlash("log/sedA1b2C3")}, {Mirror, "mirror-0a1b2c3d"},
+		{KindTrimmedSegment, filepath.FromSlash(seg0 + ".jsonl.zst")}, {KindQuarantine, filepath.FromSlash(seg0 + ".zst.bad")},
+		{KindUnknownFile, filepath.FromSlash(seg3 + ".jsonl~")}, {KindUnknownFile, filepath.FromSlash("log/sedA1b2C3")}, {KindMirror, "mirror-0a1b2c3d"},
 	}, report.Unreached)
 	require.NotContains(t, content(t, mem, seg0+".torn-7"), secret)
 }
@@ -345,7 +345,7 @@ func TestTextInEarlierReason(t *testing.T) {
 	require.NoError(t, err)
 	report, err := Run(t.Context(), "log", Selection{Text: secret}, &Options{fs: mem})
 	require.NoError(t, err)
-	require.Equal(t, []Unreached{{Reason, filepath.FromSlash("log/partition.json.erasures")}}, report.Unreached)
+	require.Equal(t, []Unreached{{KindReason, filepath.FromSlash("log/partition.json.erasures")}}, report.Unreached)
 }
 
 func TestDeadLettersOfTrimmedRange(t *testing.T) {

@@ -39,7 +39,7 @@ func (p *part) scrubFiles(ctx context.Context) error {
 	for _, name := range groups {
 		dir := p.paths.DeadDir(name, p.Number)
 		if _, err := dir.Stat(); offsets.CheckName(name) != nil || errors.Is(err, syscall.ENOTDIR) {
-			p.miss(UnknownFile, p.paths.Dead.Join(name).Path())
+			p.miss(KindUnknownFile, p.paths.Dead.Join(name).Path())
 			continue
 		} else if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -72,9 +72,9 @@ func (p *part) sortFiles(dir string, dead bool) (files []quarantine, err error) 
 		path := filepath.Join(dir, name)
 		switch n := filename.Classify(name); {
 		case !filename.InLog(name):
-			p.miss(UnknownFile, path)
+			p.miss(KindUnknownFile, path)
 		case (n.Kind == filename.Records || n.Kind == filename.Compressed) && n.Base < meta.Start:
-			p.miss(TrimmedSegment, path)
+			p.miss(KindTrimmedSegment, path)
 		case n.Kind == filename.Conversion:
 			err = p.removeLeftover(path)
 		case n.Kind != filename.Quarantine:
@@ -83,7 +83,7 @@ func (p *part) sortFiles(dir string, dead bool) (files []quarantine, err error) 
 		case dead && selected != nil, !dead && selected.Changes(n.Base, nextBase(names[i:], n.Base)):
 			err = p.remove(path)
 		case len(p.ranges) == 0: // it may hold records that the segment has lost
-			p.miss(Quarantine, path)
+			p.miss(KindQuarantine, path)
 		}
 		if err != nil {
 			return nil, err
@@ -145,7 +145,7 @@ func (j *job) findCopies(found bool) error {
 			n, numbered := offsets.ParsePartition(name)
 			member := numbered && n < j.paths.Partitions && !slices.Contains(j.paths.Deleted, n)
 			if !member && !filename.InLog(name) {
-				j.miss(UnknownFile, j.paths.Dir.Join(name).Path())
+				j.miss(KindUnknownFile, j.paths.Dir.Join(name).Path())
 			}
 		}
 	}
@@ -155,7 +155,7 @@ func (j *job) findCopies(found bool) error {
 	file, _, err := offsets.Read(j.paths)
 	for _, name := range slices.Sorted(maps.Keys(file.Groups)) {
 		if strings.HasPrefix(name, "mirror-") {
-			j.miss(Mirror, name)
+			j.miss(KindMirror, name)
 		}
 	}
 	return err

@@ -78,7 +78,7 @@ func (p *part) prepare(ctx context.Context) error {
 		return err
 	}
 	if p.Text != "" && slices.ContainsFunc(list.Entries(), func(e erasure.Entry) bool { return strings.Contains(e.Reason, p.Text) }) {
-		p.miss(Reason, p.location().Join(filename.Erasures).Path())
+		p.miss(KindReason, p.location().Join(filename.Erasures).Path())
 	}
 	p.Resumed = list.Pending() != nil
 	if err := p.recoverTail(p.Path, p.SigningKey); err != nil {
@@ -98,7 +98,7 @@ func (j *job) recoverTail(dir string, key *partition.SigningKey) error {
 		if !j.Execute {
 			lines, _, err := log.Behind()
 			if lines > 0 {
-				j.miss(UnindexedLines, dir)
+				j.miss(KindUnindexedLines, dir)
 			}
 			return err
 		}
@@ -196,7 +196,7 @@ func (p *part) eraseLetters(ctx context.Context) error {
 	p.DeadLetters += count.Erased + count.Masked
 	if missed {
 		p.incomplete = true
-		p.miss(DeadLetters, p.paths.Dead.Path())
+		p.miss(KindDeadLetters, p.paths.Dead.Path())
 	}
 	return err
 }

@@ -91,7 +91,7 @@ func (p *part) scrubQuarantines(ctx context.Context, files []quarantine) error {
 // that tells which blank lines of a segment are the work of a repair.
 func (p *part) scrub(ctx context.Context, q *quarantine, edit func(piece)) (err error) {
 	if segment.RequireRegular(p.fs, q.path) != nil { // another name would change too
-		p.miss(Quarantine, q.path)
+		p.miss(KindQuarantine, q.path)
 		return nil
 	}
 	flag := os.O_RDONLY
@@ -134,7 +134,7 @@ func (p *part) scrub(ctx context.Context, q *quarantine, edit func(piece)) (err 
 		c.line += uint64(bytes.Count(token, []byte("\n")))
 	}
 	if err := pieces.Err(); err == bufio.ErrTooLong {
-		p.miss(Quarantine, q.path)
+		p.miss(KindQuarantine, q.path)
 	} else if err != nil {
 		return err
 	}

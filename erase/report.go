@@ -71,11 +71,11 @@ type Unreached struct {
 
 // Values of [Unreached.Kind].
 const (
-	UnknownFile    = "unknown_file" // a file that jlq did not make, such as an editor's backup
-	TrimmedSegment = "segment"      // a segment below the start of the log, as after the restore of a backup
-	Quarantine     = "quarantine"   // a quarantine file that is compressed, is a link, or has a line that is too long
-	UnindexedLines = "unindexed"    // a partition with lines that a crashed writer left; Execute reaches them
-	DeadLetters    = "dead_letters" // dead letters that the filter cannot test, or in which the text cannot be masked
-	Reason         = "reason"       // a list of erasures in which an earlier reason has the text
-	Mirror         = "mirror"       // a mirror that has registered a consumer group
+	KindUnknownFile    = "unknown_file" // a file that jlq did not make, such as an editor's backup
+	KindTrimmedSegment = "segment"      // a segment below the start of the log, as after the restore of a backup
+	KindQuarantine     = "quarantine"   // a quarantine file that is compressed, is a link, or has a line that is too long
+	KindUnindexedLines = "unindexed"    // a partition with lines that a crashed writer left; Execute reaches them
+	KindDeadLetters    = "dead_letters" // dead letters that the filter cannot test, or in which the text cannot be masked
+	KindReason         = "reason"       // a list of erasures in which an earlier reason has the text
+	KindMirror         = "mirror"       // a mirror that has registered a consumer group
 )

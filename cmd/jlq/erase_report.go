@@ -11,13 +11,13 @@ import (
 
 // unreachedText explains each kind of [erase.Unreached], given its name and the log.
 var unreachedText = map[string]string{
-	erase.UnknownFile:    "%[1]s is not a file of the log, and may keep the old content; check it, or delete it",
-	erase.TrimmedSegment: "%[1]s is a trimmed segment, and may keep the old content; check it, or delete it",
-	erase.Quarantine:     "%[1]s is a quarantine file that cannot be searched, and may keep the old content; delete it if you do not need it",
-	erase.UnindexedLines: "%[1]s has lines after the end of its index, which only --execute searches",
-	erase.DeadLetters:    "some dead letters in %[1]s cannot be tested or masked; erasing a record by its offset also erases those, and 'jlq dead list %[2]s' shows them",
-	erase.Reason:         "%[1]s keeps the text in the reason of an earlier erasure, which jlq cannot change",
-	erase.Mirror:         "the mirror with the consumer group %[1]s keeps the old content; for a directory, run 'jlq mirror --erasures %[2]s COPY'",
+	erase.KindUnknownFile:    "%[1]s is not a file of the log, and may keep the old content; check it, or delete it",
+	erase.KindTrimmedSegment: "%[1]s is a trimmed segment, and may keep the old content; check it, or delete it",
+	erase.KindQuarantine:     "%[1]s is a quarantine file that cannot be searched, and may keep the old content; delete it if you do not need it",
+	erase.KindUnindexedLines: "%[1]s has lines after the end of its index, which only --execute searches",
+	erase.KindDeadLetters:    "some dead letters in %[1]s cannot be tested or masked; erasing a record by its offset also erases those, and 'jlq dead list %[2]s' shows them",
+	erase.KindReason:         "%[1]s keeps the text in the reason of an earlier erasure, which jlq cannot change",
+	erase.KindMirror:         "the mirror with the consumer group %[1]s keeps the old content; for a directory, run 'jlq mirror --erasures %[2]s COPY'",
 }
 
 // print prints what is erased on stdout, and what is left on stderr.
