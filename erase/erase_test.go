@@ -249,7 +249,12 @@ func (networkFS) Network(string) (string, error) { return "nfs", nil }
 
 func TestAllowNetworkReachesDeadLetters(t *testing.T) {
 	mem, what := newMessyLog(t), Selection{Text: secret}
-	_, err := Run(t.Context(), "log", what, &Options{Execute: true, AllowNetwork: true, fs: networkFS{mem}})
+	before := holders(t, mem, "log", secret)
+	_, err := Run(t.Context(), "log", what, &Options{Execute: true, fs: networkFS{mem}})
+	require.ErrorIs(t, err, partition.ErrNetwork)
+	require.Equal(t, before, holders(t, mem, "log", secret))
+
+	_, err = Run(t.Context(), "log", what, &Options{Execute: true, AllowNetwork: true, fs: networkFS{mem}})
 	require.NoError(t, err)
 	requireErased(t, mem, what)
 }

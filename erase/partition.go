@@ -73,6 +73,10 @@ func (p *part) prepare(ctx context.Context) error {
 		return err
 	}
 
+	if err := private.Of(p.writerOptions(nil)).MayErase(p.location()); err != nil && p.Execute {
+		return err // before any quarantine file changes
+	}
+
 	list, err := erasure.Load(p.location())
 	if err != nil {
 		return err

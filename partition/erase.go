@@ -90,6 +90,12 @@ func (o *privateOptions) Erase(ctx context.Context, dir string, entries ...erasu
 	return listed, busy
 }
 
+// MayErase returns the error for which Erase would refuse any change of the partition at loc, or nil.
+func (o *privateOptions) MayErase(loc store.Location) error {
+	_, err := o.locateForErase(loc, nil)
+	return err
+}
+
 // locateForErase returns the target for a partition, if the entries are valid and its records can be changed.
 func (o *privateOptions) locateForErase(loc store.Location, entries []erasure.Entry) (*target, error) {
 	if err := erasure.Check(entries); err != nil {

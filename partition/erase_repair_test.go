@@ -148,14 +148,19 @@ func TestRepairMovesErasures(t *testing.T) {
 }
 
 func TestRepairErasesNoMovedRecord(t *testing.T) {
-	mem := vfstest.NewMem()
-	p := mustOpen(t, "p", &Options{FS: mem})
-	_, err := p.AppendBatch([][]byte{[]byte("10"), []byte("11"), []byte("12")})
-	require.NoError(t, errors.Join(err, p.Close()))
-	require.NoError(t, eraseIn(t, mem, erasure.Entry{Records: []erasure.Range{{From: 1, To: 2}}}))
-	editLines(t, mem, func(lines []string) []string { return slices.Sorted(slices.Values(lines)) })
-	repairActions(t, mem, RepairOptions{Renumber: true})
-	require.Equal(t, []string{"  ", "10", "12"}, recordsIn(t, mem))
+	for first, e := range map[string]erasure.Entry{
+		`   `: {Records: []erasure.Range{{From: 1, To: 2}}},
+		`"*"`: {Masks: []erasure.Mask{{Offset: 1, Start: 1, End: 2}}},
+	} {
+		mem := vfstest.NewMem()
+		p := mustOpen(t, "p", &Options{FS: mem})
+		_, err := p.AppendBatch([][]byte{[]byte(`"a"`), []byte(`"b"`), []byte(`"c"`)})
+		require.NoError(t, errors.Join(err, p.Close()))
+		require.NoError(t, eraseIn(t, mem, e))
+		editLines(t, mem, func(lines []string) []string { return slices.Sorted(slices.Values(lines)) })
+		repairActions(t, mem, RepairOptions{Renumber: true})
+		require.Equal(t, []string{first, `"a"`, `"c"`}, recordsIn(t, mem))
+	}
 }
 
 func TestErasedOffsetsAreNotReused(t *testing.T) {

@@ -202,6 +202,9 @@ func (c *verifyCommand) showPartition(p audit.PartitionReport) error {
 // restoreHint says how to undo a change of the signed records of a partition. A repair works only on files, and
 // does not undo a trim or a signed erasure.
 func restoreHint(p audit.PartitionReport) string {
+	if p.Verified.To >= p.Signed.To && len(p.Erasures) > 0 {
+		return "keep these files as evidence; only a copy from before a trim or a signed erasure still has those records"
+	}
 	if !store.Resolve(nil, p.Path).Can(store.Segments) || p.Verified.To >= p.Signed.To {
 		return "keep these files as evidence, and restore the signed records from a copy"
 	}

@@ -156,7 +156,10 @@ func (r *repairer) planErasures() error {
 		if i+1 < len(r.plans) {
 			end = r.plans[i+1].Base
 		}
+		misplaced, err := r.misplaced(p)
 		switch {
+		case err != nil:
+			return err
 		case p.unrepairable != "" || !r.erasures.Changes(p.Base, end):
 		case p.renumber != "":
 			runs := p.located()
@@ -170,7 +173,7 @@ func (r *repairer) planErasures() error {
 			if !p.listed.unerased.Empty() {
 				r.Warn(p.path + ": some lines may hold erased records again, but their offsets are in doubt" + check)
 			}
-		case p.listed.stray && !p.listed.unerased.Empty():
+		case misplaced:
 			unlist(p.listed.unerased.Records, "lines seem to have changed places, so other records may be at the offsets of erased ones"+check, nil)
 		default:
 			if known {
@@ -206,6 +209,29 @@ func (r *repairer) planErasures() error {
 	plan.pending = erasure.NewList(entries...)
 	r.describeErasures()
 	return nil
+}
+
+// misplaced reports whether the listed lines that are not erased may be other records, which an edit has moved there.
+// A moved blank line shows that. Moved masks do not, so after an edit the checksums must confirm that they still fit.
+func (r *repairer) misplaced(p *plan) (bool, error) {
+	lines := p.listed.unerased
+	if lines.Empty() || p.listed.stray {
+		return !lines.Empty(), nil
+	}
+	hasMask := func(run erasure.Range) bool { return len(r.erasures.Within(run.From, run.To).Masks) > 0 }
+	if len(p.changed) == 0 || p.indexReason != "" || !slices.ContainsFunc(lines.Records, hasMask) {
+		return false, nil
+	}
+	h, err := r.Open(p.Pair)
+	if err != nil {
+		return false, err
+	}
+	defer h.Close() // it was only read
+	_, err = r.erasures.Try(&segment.Rewrite{FS: r.FS, Segment: h, Step: r.step})
+	if _, damaged := errors.AsType[*segment.CorruptError](err); damaged {
+		return true, nil
+	}
+	return false, err
 }
 
 // describeErasures adds the actions that apply the pending entries.
