@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/partition"
 	"example.com/jlq/topic"
@@ -126,6 +127,10 @@ var attacks = map[string]func(*site){
 		_, err := partition.Repair(s.Context(), s.path, nil, partition.RepairOptions{Execute: true, Renumber: true, Rewind: true})
 		s.must(err)
 	},
+	"Blanks a record, as `erase` does": func(s *site) {
+		s.log()
+		s.replace(middleSegment+".jsonl", `{"n":12}`, "        ")
+	},
 	"Also replaces the stored hashes": func(s *site) {
 		s.log()
 		other := filepath.Join(s.TempDir(), "other")
@@ -209,6 +214,11 @@ var attacks = map[string]func(*site){
 		s.must(os.RemoveAll(s.path))
 		s.add(s.path, 50, 25)
 	},
+	"Erases a record": func(s *site) {
+		s.log()
+		_, err := private.Of(&partition.Options{SigningKey: s.key}).Erase(s.Context(), s.path, entryOf(12))
+		s.must(err)
+	},
 	"Rewrites only records after the last saved checkpoint": func(s *site) { s.fork(false) },
 	"Shows different logs to two auditors":                  func(s *site) { s.fork(true) },
 	"Signs a trim, a policy or an acceptance":               func(s *site) { s.log(); s.trim(s.key) },
@@ -236,7 +246,7 @@ func TestAttackers(t *testing.T) {
 				attacks[name](s)
 				var want string
 				for column, opts := range []VerifyOptions{{}, {Checkpoint: s.saved}, {Checkpoint: s.saved, Strict: true}} {
-					if cell := strings.TrimSpace(results[column]); cell != "The same" {
+					if cell := strings.TrimSpace(results[column]); !strings.HasPrefix(cell, "The same") {
 						want = cell
 					}
 					opts.PublicKeys = []*PublicKey{key.Public()}
@@ -246,7 +256,7 @@ func TestAttackers(t *testing.T) {
 						continue
 					}
 					require.NoError(t, err, "column %d", column)
-					reported := len(r.Unauthorized)+len(r.Partitions[0].Unauthorized) > 0
+					reported := len(r.Unauthorized)+len(r.Partitions[0].Unauthorized)+len(r.Partitions[0].Erasures) > 0
 					require.Equal(t, strings.HasPrefix(want, "**Reported**"), reported, "column %d", column)
 				}
 			})

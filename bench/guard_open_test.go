@@ -23,13 +23,13 @@ func openGuards() []guard {
 			_, err := log.Get(uint64(set.Len() / 2))
 			return err
 		})},
-		{"open to write and close", 315, 222, 10, openingToWrite(records, 0)},
-		{"open to write, append one, close", 390, 247, 10, openingToWrite(records, 1)},
+		{"open to write and close", 335, 223, 10, openingToWrite(records, 0)},
+		{"open to write, append one, close", 400, 248, 10, openingToWrite(records, 1)},
 		{"open to read among 1,000 segments", 6450, 242, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
 			manySegments(t, dir, JSON(1000), 1000)
 			return func() error { return openRead(dir, 1000, fs) }
 		}},
-		{"open to write among 1,000 segments and close", 6260, 68, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
+		{"open to write among 1,000 segments and close", 6280, 69, 5, func(t *testing.T, dir string, fs *countingFS) func() error {
 			manySegments(t, dir, JSON(1000), 1000)
 			return func() error {
 				p, err := partition.Open(dir, &partition.Options{FS: fs})

@@ -58,8 +58,8 @@ func TestOpenManySegments(t *testing.T) {
 			kinds[op.Kind]++
 		}
 		require.Equal(t, 1, kinds[vfstest.OpList])
-		require.LessOrEqual(t, len(counted.Ops()), 61, "%v", kinds)
-		require.LessOrEqual(t, kinds[vfstest.OpOpen]-kinds[vfstest.OpClose], 6, "few descriptors: %v", kinds)
+		require.LessOrEqual(t, len(counted.Ops()), 62, "%v", kinds)
+		require.LessOrEqual(t, kinds[vfstest.OpOpen]-kinds[vfstest.OpClose], 7, "few descriptors, and opens of missing files: %v", kinds)
 
 		before := len(counted.Ops())
 		for range 100 {

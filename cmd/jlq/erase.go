@@ -75,7 +75,7 @@ func (a *app) eraseCmd() *cobra.Command {
   jlq erase --execute --reason 'ticket 4711' orders orders-0@42
   jlq erase --where '.customer == "c-17"' --execute orders
   jlq erase --text hunter2 orders
-  printf %s "$LEAKED_TOKEN" | jlq erase --text-file - --execute orders`,
+  echo hunter2 >secret; jlq erase --text-file secret --execute orders`,
 		Args: wantArgs(1, -1, "a LOG"),
 		RunE: func(cmd *cobra.Command, args []string) error { return c.run(cmd, args[0], args[1:]) },
 	}

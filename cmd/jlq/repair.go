@@ -104,7 +104,7 @@ func (a *app) repairCmd() *cobra.Command {
 		Short: "repair a damaged log (dry run unless --execute is given)",
 		Long:  repairLong,
 		Example: `  jlq repair orders
-  jlq repair --from backup --execute orders
+  jlq repair --from orders-backup --execute orders
   jlq repair --execute orders && jlq verify orders
   jlq repair --execute --rewind --checkpoint saved.checkpoint ledger`,
 		Args: wantArgs(1, 1, "one LOG"),

@@ -97,6 +97,8 @@ func (p *planner) placeBookmarks(bookmarks []*Bookmark, count uint64) {
 			next, reason = s.from, "the records around its offset may have moved, so it may get some again"
 		case s.most == s.last:
 			continue
+		case s.first < 0 && !p.matched && slices.ContainsFunc(p.damages, func(d damage) bool { return int64(d.first) <= s.last && s.last < int64(d.first+d.slots) }):
+			continue // The blank line of a lost record contradicts no position, so a running consumer can go on.
 		case s.most >= 0 && !p.matched:
 			next, reason = s.most+1, "its last record seems to have moved"
 		case s.first >= 0 && !p.matched:

@@ -213,13 +213,14 @@ func (r *repairer) planErasures() error {
 
 // misplaced reports whether the listed lines that are not erased may be other records, which an edit has moved there.
 // A moved blank line shows that. Moved masks do not, so after an edit the checksums must confirm that they still fit.
+// An audit log is never masked.
 func (r *repairer) misplaced(p *plan) (bool, error) {
 	lines := p.listed.unerased
 	if lines.Empty() || p.listed.stray {
 		return !lines.Empty(), nil
 	}
 	hasMask := func(run erasure.Range) bool { return len(r.erasures.Within(run.From, run.To).Masks) > 0 }
-	if len(p.changed) == 0 || p.indexReason != "" || !slices.ContainsFunc(lines.Records, hasMask) {
+	if r.audited || len(p.changed) == 0 || p.indexReason != "" || !slices.ContainsFunc(lines.Records, hasMask) {
 		return false, nil
 	}
 	h, err := r.Open(p.Pair)
