@@ -118,6 +118,8 @@ func (c *eraseCommand) run(cmd *cobra.Command, path string, args []string) error
 	switch {
 	case err != nil:
 		return c.explain(path, err)
+	case !report.Found() && strings.TrimSpace(what.Text) != what.Text:
+		return missing("%s: nothing to erase: no record matches; the text begins or ends with white space, which must match too", path)
 	case !report.Found():
 		return missing("%s: nothing to erase: no record matches", path)
 	case !c.opts.Execute:
