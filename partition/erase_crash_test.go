@@ -180,7 +180,7 @@ func eachLostState(t *testing.T, mem *vfstest.Mem, check func(after *vfstest.Mem
 	for seed := range testplan.Count(6, 12, 60) {
 		after := mem.Crash(vfstest.CrashConfig{Names: vfstest.NamesSubset, Seed: uint64(seed), File: func(name string) vfstest.DataLoss {
 			if strings.HasSuffix(name, "15.index") {
-				return vfstest.DataLost // any roll leaves this empty index unsynced, for the next writer to mend
+				return vfstest.DataLost // any roll leaves this empty index unsynced, for the next writer to repair
 			}
 			return dataLosses[seed%len(dataLosses)]
 		}})

@@ -57,8 +57,8 @@ type group struct {
 
 func (g *group) restored() bool { return g.summed && g.reason == "" }
 
-// mend handles parts of which none is intact. The file has what is left of them up to the position end.
-func (p *planner) mend(parts []part, end int64) {
+// restoreParts handles parts of which none is intact. The file has what is left of them up to the position end.
+func (p *planner) restoreParts(parts []part, end int64) {
 	if len(parts) == 0 {
 		p.replace(hunk{end: end, evidence: byChecksum}) // Any bytes between two intact blocks were inserted.
 		return

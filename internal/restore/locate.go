@@ -44,12 +44,12 @@ func (p *planner) plan() {
 		}
 		expected := p.at + b.Start - parts[from].Start
 		if position, lines := p.locate(b.Block, expected, p.size-(last.End-b.Start)); lines != nil {
-			p.mend(parts[from:i], position)
+			p.restoreParts(parts[from:i], position)
 			p.keepBlock(b.Block, lines)
 			from = i + 1
 		}
 	}
-	p.mend(parts[from:], p.size)
+	p.restoreParts(parts[from:], p.size)
 	if p.following == noNext && !p.broken && p.at == p.size && p.source.end > p.pair.Base+p.k {
 		p.Warn("the copy goes on past the end of the log; those records are not restored, because nothing in the log shows that they were lost")
 	}

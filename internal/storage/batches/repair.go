@@ -91,12 +91,12 @@ func (r *Repair) Compare(base, next uint64, records iter.Seq[[]byte], erased fun
 			continue // In a copy, a batch can span segments. Otherwise the log ends in it, and Finish cuts the entry.
 		}
 		sum := NewSummer()
-		for ; offset < min(e.Next(), next); offset++ {
+		for ; offset < e.Next(); offset++ {
 			if record, ok := pull(); ok && offset >= e.First {
 				sum.Add(record)
 			}
 		}
-		e.Lost = sum.Sum() != e.Sum && (e.Next() > next || !erased(e.First, e.Next()))
+		e.Lost = sum.Sum() != e.Sum && !erased(e.First, e.Next())
 		if e.Lost {
 			r.Forgotten++
 		} else {
