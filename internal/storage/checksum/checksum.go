@@ -58,8 +58,18 @@ func (b Block) Len() int64 { return b.End - b.Start }
 // Matches reports whether data has the block's checksum.
 func (b Block) Matches(data []byte) bool { return Update(0, data) == b.CRC }
 
+// stepBytes is how many bytes the vector code of [Update] takes at once.
+const stepBytes = 384
+
 // Update extends the checksum crc with data. The checksum of no bytes is 0.
-func Update(crc uint32, data []byte) uint32 { return crc32.Update(crc, castagnoli, data) }
+func Update(crc uint32, data []byte) uint32 {
+	// The vector code is about three times as fast as package crc32, but has a fixed cost of several steps.
+	if steps := len(data) / stepBytes; hasVector && steps >= 4 {
+		crc = ^updateAVX2(^crc, &data[0], steps)
+		data = data[steps*stepBytes:]
+	}
+	return crc32.Update(crc, castagnoli, data)
+}
 
 // accepts reports whether next can be joined to b: b has room, next follows it directly, and their JSON flags are equal.
 func (b Block) accepts(next Block) bool {
@@ -94,10 +104,10 @@ func (bs *Blocks) merge(next Block) {
 		*bs = append(*bs, next)
 		return
 	}
-	// A CRC is linear: crc(a+b) is crc(a) shifted over len(b) zeros, xor crc(b). crc32.Update inverts its
+	// A CRC is linear: crc(a+b) is crc(a) shifted over len(b) zeros, xor crc(b). Update inverts its
 	// input and its result, so both are inverted here to cancel that.
 	b := &(*bs)[len(*bs)-1]
-	b.CRC = ^crc32.Update(^b.CRC, castagnoli, zeros[:next.Len()]) ^ next.CRC
+	b.CRC = ^Update(^b.CRC, zeros[:next.Len()]) ^ next.CRC
 	b.Next, b.End = next.Next, next.End
 }
 

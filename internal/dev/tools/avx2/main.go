@@ -6,6 +6,7 @@ package main
 
 //go:generate go run . -out ../../../record/jsonl/structure_amd64.s -pkg jsonl structure
 //go:generate go run . -out ../../../record/rare/pair_amd64.s -pkg rare pair
+//go:generate go run . -out ../../../storage/checksum/crc_amd64.s -pkg checksum crc
 
 import (
 	"encoding/binary"
@@ -20,12 +21,18 @@ import (
 
 func main() {
 	flag.Parse()
-	generate := map[string]func(){"structure": func() { scan(); skipText() }, "pair": func() { pair(); countLines(); skipToNUL() }}[flag.Arg(0)]
-	if generate == nil {
-		log.Fatal("name a routine to generate: structure or pair")
+	routines := map[string][]func(){
+		"structure": {scan, skipText},
+		"pair":      {pair, countLines, skipToNUL},
+		"crc":       {updateCRC, hasVPCLMULQDQ},
+	}[flag.Arg(0)]
+	if routines == nil {
+		log.Fatal("name a file to generate: structure, pair or crc")
 	}
 	build.ConstraintExpr("!purego")
-	generate()
+	for _, generate := range routines {
+		generate()
+	}
 	build.Generate()
 }
 

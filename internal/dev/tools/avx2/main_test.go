@@ -9,12 +9,12 @@ import (
 )
 
 func TestGeneratedFilesAreCurrent(t *testing.T) {
-	for routine, pkg := range map[string]string{"structure": "jsonl", "pair": "rare"} {
-		want, err := exec.Command("go", "run", ".", "-pkg", pkg, routine).Output()
+	for routine, dir := range map[string]string{"structure": "record/jsonl", "pair": "record/rare", "crc": "storage/checksum"} {
+		want, err := exec.Command("go", "run", ".", "-pkg", filepath.Base(dir), routine).Output()
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := filepath.Join("..", "..", "..", "record", pkg, routine+"_amd64.s")
+		path := filepath.Join("..", "..", "..", dir, routine+"_amd64.s")
 		got, err := os.ReadFile(path)
 		if err != nil {
 			t.Fatal(err)
