@@ -75,7 +75,7 @@ func TestCommonPatternsNeedNoSecondSearch(t *testing.T) {
 	for _, pattern := range []string{"timeout", `"level":"(error|warn)"`, `conn.*refused`, `user-[0-9]+`} {
 		m, err := Compile([]string{pattern}, nil)
 		require.NoError(t, err)
-		require.Nil(t, m.suspects, pattern)
+		require.Empty(t, m.suspects.clauses, pattern)
 	}
 }
 

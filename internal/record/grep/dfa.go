@@ -3,6 +3,7 @@ package grep
 import (
 	"bytes"
 	"encoding/binary"
+	"regexp/syntax"
 	"slices"
 	"unicode/utf8"
 
@@ -20,7 +21,8 @@ type dfa struct {
 	next   []int32          // the rows of transitions; each entry is the index of a row, or a special value of 0 or less
 	states []state          // the state of each row
 	known  map[string]int32 // the row of each state, by the state's encoding
-	first  int32            // row of the start state
+	first  int32            // row of the state at the start of a line
+	within [2]int32         // rows of the states within a line while no match is under way; the second follows a word character
 	bytes  int              // memory used by the states
 	stateBuilder
 
@@ -34,6 +36,7 @@ const (
 	matched = -1 // the line matches
 	dead    = -2 // nothing in the rest of the line can match
 	full    = -3 // there is no room for another state
+	idle    = -4 // no match is under way; never stored in a row
 )
 
 const (
@@ -51,12 +54,22 @@ func newDFA(m *nfa) *dfa {
 	return t
 }
 
-// reset discards all states except the start state.
+// reset discards all states except those in which a search can start.
 func (t *dfa) reset() {
 	t.next = append(t.next[:0], make([]int32, 1<<t.m.shift)...) // row 0 is reserved for unknown
 	t.states = append(t.states[:0], state{})
 	t.known, t.bytes, t.read = map[string]int32{}, 0, 0
-	t.first = t.row(t.begin())
+	t.first = t.row(t.begin(true, false))
+	t.within[0] = t.row(t.begin(false, false))
+	t.within[1] = t.row(t.begin(false, true))
+}
+
+// startAt returns the row or mark in which a search from block[at] starts.
+func (t *dfa) startAt(block []byte, at int) int32 {
+	if at == 0 || block[at-1] == '\n' {
+		return t.first
+	}
+	return t.within[bit(syntax.IsWordChar(rune(block[at-1])))]
 }
 
 // row returns the row of a state.
@@ -72,7 +85,7 @@ func (t *dfa) row(s state, mark int32) int32 {
 		return row
 	}
 	t.bytes += 4<<t.m.shift + 8*len(s.insts) + 64
-	if t.bytes > maxDFABytes && len(t.states) > 2 {
+	if t.bytes > maxDFABytes && len(t.states) > 4 {
 		return full
 	}
 	s.insts = slices.Clone(s.insts)
@@ -83,49 +96,47 @@ func (t *dfa) row(s state, mark int32) int32 {
 	return row
 }
 
-// find returns a position in the first matching line at or after at, or -1. The
-// position may be that of the line's newline, or len(block). If ok is false, the
-// DFA has been disabled and there is no result.
-func (t *dfa) find(block []byte, at int) (pos int, ok bool) {
-	switch t.first {
-	case matched:
-		return at, true
-	case dead:
-		return -1, true
-	}
-	s, i, restarted := t.first, at, -1
-	for i < len(block) {
-		var mark int32
-		s, i, mark = t.run(s, block, i)
-		switch mark {
-		case matched:
-			t.read += i - at
-			return i, true
-		case dead:
-			t.read += i - at
-			return -1, true
-		case full:
-			i = rare.LineStart(block, at, i)
-			if i == restarted || t.read+i-at < minBytesPerState*len(t.states) {
-				t.disabled = true
-				return 0, false
-			}
-			t.reset()
-			at, restarted, s = i, i, t.first
+// find searches for a match that starts at or after at. That is the start of a line, or of a character in the last line.
+// From position until on, find stops as soon as no match is under way. The mark tells the result:
+//
+//   - matched: pos is in the first matching line. It may be the position of the newline, or len(block).
+//   - dead: there is no match.
+//   - idle: find stopped early, and any remaining match is found by a search from pos.
+//   - full: the DFA has been disabled, and there is no result.
+func (t *dfa) find(block []byte, at, until int) (pos int, mark int32) {
+	for restarted := -1; ; restarted = at {
+		s := t.startAt(block, at)
+		if s == matched || s == dead {
+			return at, s
 		}
+		s, pos, mark = t.run(s, block, at, until)
+		t.read += pos - at
+		if mark == unknown {
+			mark = dead
+			if (len(block) == 0 || block[len(block)-1] != '\n') && t.fill(s, endOfLine) == matched {
+				mark = matched
+			}
+		}
+		if mark != full {
+			return pos, mark
+		}
+		at = rare.LineStart(block, at, pos)
+		if at == restarted || t.read < minBytesPerState*len(t.states) {
+			t.disabled = true
+			return 0, full
+		}
+		t.reset()
 	}
-	t.read += i - at
-	if (len(block) == 0 || block[len(block)-1] != '\n') && t.fill(s, endOfLine) == matched {
-		return len(block), true
-	}
-	return -1, true
 }
 
 // run advances from state s at position i until the block ends or it reaches a
-// mark that find must handle.
-func (t *dfa) run(s int32, block []byte, i int) (int32, int, int32) {
+// mark that find must handle. It returns idle only from position until on.
+func (t *dfa) run(s int32, block []byte, i, until int) (int32, int, int32) {
 	next, ascii := t.next, &t.m.ascii
 	for i < len(block) {
+		if i >= until && (s == t.within[0] || s == t.within[1]) {
+			return s, i, idle
+		}
 		n := next[int(s)+int(ascii[block[i]])]
 		if n == s {
 			// Most bytes leave the state unchanged. Their lookups do not depend on each

@@ -22,13 +22,18 @@ type stateBuilder struct {
 	key        []byte
 }
 
-// begin returns the state at the start of a line.
-func (k *stateBuilder) begin() (state, int32) {
+// begin returns the state in which no match is under way. first says that it is at the start of a line, and isWord that
+// it follows a word character.
+func (k *stateBuilder) begin(first, isWord bool) (state, int32) {
+	var is syntax.EmptyOp
+	if first {
+		is = beginning
+	}
 	k.then.clear()
-	if k.closure(&k.then, uint32(k.of.prog.Start), beginning) {
+	if k.closure(&k.then, uint32(k.of.prog.Start), is) {
 		return state{}, matched
 	}
-	return k.build(true, false)
+	return k.build(first, isWord)
 }
 
 const beginning = syntax.EmptyBeginLine | syntax.EmptyBeginText

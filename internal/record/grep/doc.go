@@ -17,10 +17,12 @@
 //
 // There are four strategies, which give the same results. The fastest is first:
 //
-//   - Prefilter. If every match contains one of a few required literals, the
-//     block is scanned for the rarest byte of each. Only lines that contain a
-//     literal are matched further, and a literal pattern needs no further
-//     matching.
+//   - Prefilter. A pattern requires some clauses, each of which is a choice among
+//     a few literals. For example, (GET|PUT).*5\d\d requires GET or PUT, and also
+//     5\d\d: a literal has a fixed length, but may contain classes. The block is
+//     scanned for three bytes of each literal of the rarest clause. If a line has
+//     the other clauses too, the DFA runs on the text around the literal. A
+//     pattern that is just one clause needs no further matching.
 //   - Literal set, if all patterns are literals. A hash filter reads a few bytes
 //     at regular intervals, and a binary search verifies its candidates. No
 //     regular expression is compiled, so there may be very many patterns.
@@ -28,8 +30,7 @@
 //   - Package regexp, line by line, for patterns that need too many states.
 //
 // A search skips the prefilter if a sample of the data shows that it would be
-// slower, or if most lines pass it. It switches to package regexp if the DFA's
-// state cache fills too often.
+// slower. It switches to package regexp if the DFA's state cache fills too often.
 //
 // A Matcher is immutable and safe for concurrent use.
 package grep

@@ -46,8 +46,7 @@ func (e *Error) String() string {
 // Matcher finds the lines that any of some patterns matches.
 type Matcher struct {
 	invert   bool
-	required [][]literal // sets of literals, such that every match contains one literal from each set
-	whole    bool        // finding a required literal proves a match
+	required requirement
 	set      *literalSet // used instead of re, rest and nfa if all patterns are literals; otherwise nil
 	re       *regexp.Regexp
 	// rest finds the second and later matches in a line, if matches must be whole words.
@@ -56,8 +55,8 @@ type Matcher struct {
 	nfa      *nfa // the source of each search's DFA; nil if the pattern is too large for one
 	never    bool // there are no patterns
 	decoded  bool
-	suspects *Matcher  // finds the lines in which JSON escapes may hide a match; nil if they cannot
-	idle     sync.Pool // unused values of type *search
+	suspects requirement // met by the lines in which JSON escapes may hide a match; has no clauses if they cannot
+	idle     sync.Pool   // unused values of type *search
 
 	ignoresColors bool // lines are matched without their ANSI color codes
 }
@@ -77,25 +76,16 @@ func Compile(patterns []string, opts *Options) (*Matcher, error) {
 		all = slices.AppendSeq(all, strings.SplitSeq(p, "\n"))
 	}
 	fold := opts.IgnoreCase || opts.SmartCase && !slices.ContainsFunc(all, func(p string) bool { return hasUpper(p, opts.Fixed) })
-	m, err := newMatcher(all, fold, opts)
-	if err == nil {
-		m.suspects, err = m.newSuspects(all, fold, opts.Fixed)
-	}
-	return m, err
-}
-
-// newMatcher is Compile for patterns of one line each, without the support for Hidden.
-func newMatcher(all []string, fold bool, opts *Options) (*Matcher, error) {
 	m := &Matcher{invert: opts.Invert, never: len(all) == 0, word: opts.Word && !opts.Line, decoded: opts.Decoded}
 	m.idle.New = func() any { return m.newSearch() }
 	if texts := literalTexts(all, opts.Fixed, fold); len(texts) > 0 {
 		m.set = newLiteralSet(texts, fold, opts)
-		m.required, m.whole = requiredTexts(texts, fold)
-		m.whole = m.whole && !opts.Word && !opts.Line
-		return m, nil
-	}
-	if err := m.compileRegexp(all, fold, opts); err != nil {
+		m.required = requiredByTexts(texts, fold, opts.Word || opts.Line)
+	} else if err := m.compileRegexp(all, fold, opts); err != nil {
 		return nil, err
+	}
+	if !m.decoded && !m.never && (m.word || slices.ContainsFunc(all, func(p string) bool { return namesEscapable(p, opts.Fixed) })) {
+		m.suspects = m.required.whenEscaped()
 	}
 	return m, nil
 }
@@ -147,7 +137,7 @@ func (m *Matcher) compileRegexp(patterns []string, fold bool, opts *Options) (er
 	if err != nil {
 		return patternError(expr, err)
 	}
-	m.required, m.whole = requiredLiterals(tree.Simplify())
+	m.required = requiredBy(tree.Simplify())
 	prog, err := syntax.Compile(tree.Simplify())
 	if err != nil {
 		return patternError(expr, err)

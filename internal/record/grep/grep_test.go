@@ -222,6 +222,7 @@ func requireAgree(t testing.TB, m checked, block []byte) {
 	}
 	require.Equal(t, want, lines(m.Matcher, block), "%q", m.oracle.re)
 	require.Equal(t, len(want), m.Count(block), "%q", m.oracle.re)
+	requireEveryClauseFinds(t, m, block, want)
 	if m.nfa != nil || m.set != nil {
 		walks := m.newSearch()
 		walks.begin(block)
@@ -241,7 +242,7 @@ func requireAgree(t testing.TB, m checked, block []byte) {
 
 // randomPattern is one of few characters, so that it matches now and then.
 func randomPattern(src *rand.Rand, depth int) string {
-	atoms := []string{"a", "b", "k", "S", "é", ".", "[ab]", "[^a]", `\b`, `\B`, "^", "$", `\w`, `\d`, "ab", `"`, `\pL`, "error", "(?i:Kas)", "ſ"}
+	atoms := []string{"a", "b", "k", "S", "é", ".", "[ab]", "[^a]", `\b`, `\B`, "^", "$", `\w`, `\d`, "ab", `"`, `\pL`, "error", "(?i:Kas)", "ſ", `\s`, "[éр]", "[aé]", "т"}
 	if depth == 0 {
 		return atoms[src.IntN(len(atoms))]
 	}
@@ -250,7 +251,7 @@ func randomPattern(src *rand.Rand, depth int) string {
 	case 0:
 		return "(?:" + a + "|" + b + ")"
 	case 1:
-		return "(" + a + ")" + []string{"*", "+", "?", "{2}", "*?"}[src.IntN(5)]
+		return "(" + a + ")" + []string{"*", "+", "?", "{2}", "*?", "{1,3}", "{2,}"}[src.IntN(7)]
 	}
 	return a + b
 }

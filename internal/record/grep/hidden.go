@@ -13,12 +13,18 @@ import (
 // letter, a digit or other plain punctuation.
 func (m *Matcher) Hidden(block []byte) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		if m.suspects == nil || !hasEscapes(block) {
+		if len(m.suspects.clauses) == 0 || !hasEscapes(block) {
 			return
 		}
 		s := m.acquire()
 		defer m.release(s)
-		for start, end := range m.suspects.Runs(block) {
+		filtered := s.suspects.begin(block)
+		for start, end := 0, 0; end < len(block); {
+			if filtered {
+				start, end = s.suspects.nextLine(end)
+			} else {
+				start, end = end, lineEnd(block, end)
+			}
 			line := withoutNewline(block[start:end])
 			if !hasEscapes(line) || s.matches(line) {
 				continue
@@ -36,26 +42,47 @@ func escapable(r rune) bool {
 	return r < ' ' || r >= utf8.RuneSelf-1 || strings.ContainsRune("\"\\/<>&'=+`", r)
 }
 
-// newSuspects returns a matcher of the stored lines that may match m once they are decoded.
-// It returns nil if escapes cannot hide a match.
-func (m *Matcher) newSuspects(patterns []string, fold, fixed bool) (*Matcher, error) {
-	if m.decoded || m.never || !m.word && !slices.ContainsFunc(patterns, func(p string) bool { return namesEscapable(p, fixed) }) {
-		return nil, nil
-	}
-	// The part of a required literal that no logger escapes is also in the stored line.
-	byLength := func(a, b string) int { return len(a) - len(b) }
-	best := []string{`\`}
-	for _, set := range m.required {
-		var parts []string
-		for _, t := range set {
-			parts = append(parts, slices.MaxFunc(append(strings.FieldsFunc(t.text, escapable), ""), byLength))
-			fold = fold || t.fold
+// whenEscaped returns the requirement for a stored line that has escapes, and meets q once they are decoded.
+func (q *requirement) whenEscaped() requirement {
+	var clauses []clause
+	for _, c := range q.clauses {
+		// Any piece of a literal can stand for it. The nth clause takes the nth piece of each, or else its last.
+		var pieces [][]literal
+		most := 0
+		for i, t := range c.literals {
+			pieces = append(pieces, t.unescapable())
+			most = max(most, len(pieces[i]))
 		}
-		if byLength(slices.MinFunc(parts, byLength), slices.MinFunc(best, byLength)) > 0 {
-			best = parts
+		for n := range most {
+			var nth clause
+			for _, of := range pieces {
+				nth.literals = append(nth.literals, of[min(n, len(of)-1)])
+			}
+			clauses = append(clauses, nth)
 		}
 	}
-	return newMatcher(best, fold, &Options{Fixed: true})
+	var backslash byteSet
+	backslash.add('\\')
+	return requirement{append(strongest(clauses), clause{literals: []literal{{backslash}}}), q.exceptions}
+}
+
+// unescapable returns the pieces of t that no logger escapes, or else one empty piece.
+func (t literal) unescapable() (pieces []literal) {
+	start := 0
+	for i := range t {
+		for c := range t[i].all() {
+			if escapable(rune(c)) {
+				if start < i {
+					pieces = append(pieces, t[start:i])
+				}
+				start = i + 1
+			}
+		}
+	}
+	if start < len(t) || pieces == nil {
+		pieces = append(pieces, t[start:])
+	}
+	return pieces
 }
 
 // namesEscapable reports whether a valid pattern can depend on the spelling of an escapable character.

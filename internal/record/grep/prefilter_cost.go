@@ -1,102 +1,143 @@
 package grep
 
 import (
+	"cmp"
 	"slices"
 
 	"example.com/jlq/internal/record/rare"
 )
 
-// The best literals, and the best byte of each, depend on the data. A search
-// therefore samples the start of its first block, and resamples periodically.
+// The best clause, and the best bytes of each literal, depend on the data. A prefilter therefore samples the start of its
+// first block. It samples again after a fixed amount of work, which a choice that no longer fits uses up quickly.
 
 const (
-	sampleBytes   = 32 << 10
-	resampleBytes = 32 << 20 // bytes
-	perByte       = 1        // relative cost of scanning one byte with IndexByte
-	perHit        = 800      // of checking one occurrence of that byte
-	perLine       = 3000     // of running the DFA on one candidate line
-	perDFAByte    = 25       // of one DFA transition
-	perByteIndex  = 10       // of scanning one byte with Index
-	pairGain      = 10       // occurrences of a byte for each one that a second byte confirms
-	perGram       = 16       // of reading one gram in a gramFilter
-	perFoldByte   = 6        // of folding one byte
+	sampleBytes = 32 << 10
+	sampleGain  = 2000 // the work between two samples, as a number of scans of the sample
 )
 
-// choose selects the cheapest set of literals for a sample of block. It selects
-// none if a search without the prefilter is cheaper.
-func (s *search) choose(block []byte) {
-	sample := block[:min(len(block), sampleBytes)]
-	var seen [256]int
-	for _, c := range sample {
-		seen[c]++
-	}
-	best := perDFAByte * len(sample) // without the prefilter
-	if set := s.m.set; set != nil && set.filters != nil {
-		best = 0
-		for _, filter := range set.filters {
-			best += perGram * len(sample) / filter.stride
-		}
-		if set.folder != nil {
-			best += perFoldByte * len(sample)
-		}
-	}
-	s.literals = s.literals[:0]
-	for i, set := range s.m.required {
-		literals := slices.Clone(set)
-		cost := 0
-		for j := range literals {
-			cost += literals[j].anchor(&seen, len(sample))
-		}
-		if !s.m.whole {
-			s.prefilter.begin(literals, sample)
-			for at := 0; at < len(sample); cost += perLine {
-				hit, _ := s.prefilter.from(at)
-				if hit >= len(sample) {
-					break
-				}
-				at = lineEnd(sample, hit)
-			}
-		}
-		if cost < best || s.m.whole && s.m.set == nil && i == 0 {
-			best, s.literals = cost, literals
-		}
-	}
-	s.chosen = true
-	s.common = rare.Tally{}
+// These are relative costs.
+const (
+	perByte       = 1    // of scanning one byte for a literal with vector instructions
+	perScalarByte = 4    // of scanning it without them
+	perHit        = 400  // of comparing a literal at one position
+	perDFAStart   = 1000 // of running the DFA around one occurrence
+	perDFAByte    = 30   // of one DFA transition
+	perSetLine    = 3000 // of searching one line for a set of literals
+	perGram       = 16   // of reading one gram in a gramFilter
+	perFoldByte   = 6    // of folding one byte
+)
+
+// engineCosts describes the search that a prefilter spares.
+type engineCosts struct {
+	perByte       int // without the prefilter
+	perOccurrence int // with it
 }
 
-// anchor selects the rarest byte of the literal, given the byte counts of a
-// sample of size bytes. It returns the estimated cost of the search.
-func (t *literal) anchor(seen *[256]int, size int) (cost int) {
-	best := -1
-	for i := range len(t.text) {
-		c := t.text[i]
-		n := 16*seen[c] + 15 - rare.Rank(c)/4 // the rank breaks ties
-		if t.fold && c >= 'a' && c <= 'z' {
-			n += 16 * seen[c-'a'+'A']
+func (m *Matcher) engineCosts() engineCosts {
+	if m.set == nil || m.set.filters == nil {
+		return engineCosts{perDFAByte, perDFAStart}
+	}
+	costs := engineCosts{perOccurrence: perSetLine}
+	for _, filter := range m.set.filters {
+		costs.perByte += perByte + perGram/filter.stride
+	}
+	if m.set.folder != nil {
+		costs.perByte += perFoldByte
+	}
+	return costs
+}
+
+// choose selects the clauses to search for. It selects none if the engine alone is faster on sample.
+func (f *prefilter) choose(sample []byte) {
+	var counts [256]int
+	for _, c := range sample {
+		counts[c]++
+	}
+	tried := make([]clauseSearch, len(f.clauses))
+	for i := range tried {
+		tried[i] = f.try(&f.clauses[i], sample, &counts)
+	}
+	slices.SortStableFunc(tried, func(a, b clauseSearch) int { return cmp.Compare(a.cost, b.cost) })
+	f.budget = sampleGain * len(sample)
+	f.chosen = f.chosen[:0]
+	if tried[0].cost > f.engine.perByte*len(sample) {
+		return
+	}
+	for i, c := range tried {
+		if i == 0 || !c.common && !tried[0].proves {
+			f.chosen = append(f.chosen, c)
 		}
-		if t.anchors(i) && (best < 0 || n < best) {
-			best, t.at = n, i
+	}
+}
+
+// try prepares the search for a clause, and runs it on sample to find its cost. counts has the number of each byte in
+// sample.
+func (f *prefilter) try(required *clause, sample []byte, counts *[256]int) clauseSearch {
+	c := clauseSearch{clause: required}
+	for _, t := range c.literals {
+		c.searches = append(c.searches, literalSearch{literal: t, probes: t.chooseProbes(sample, counts)})
+		if rare.Vectorized() {
+			c.cost += perByte * len(sample)
+		} else {
+			c.cost += perScalarByte * len(sample)
 		}
 	}
-	// The farthest byte is the most independent. One that is no anchor may vary in length.
-	first, last := t.at, t.at
-	for first > 0 && t.anchors(first-1) {
-		first--
+	budget := f.budget
+	f.start(&c, sample)
+	var start, end, inLines int
+	for at := f.next(&c, 0); at < len(sample); at = f.next(&c, at) {
+		if at >= end {
+			start, end = lineAround(sample, end, at)
+			inLines += end - start
+		}
+		if c.proves {
+			at = end
+		} else {
+			c.cost += f.engine.perOccurrence
+			at++
+		}
 	}
-	for last+1 < len(t.text) && t.anchors(last+1) {
-		last++
+	c.cost += budget - f.budget
+	c.common = inLines > len(sample)/2
+	return c
+}
+
+// chooseProbes selects the bytes of t to scan for. The first is the rarest in sample. Each further one rules out the
+// most places that those before it let through, because the bytes of a log are far from independent.
+func (t literal) chooseProbes(sample []byte, counts *[256]int) (chosen rare.Probes) {
+	probes, frequency := make([]rare.Probe, len(t)), make([]int, len(t))
+	for i := range t {
+		probes[i] = t.probe(i)
+		for c, n := range counts {
+			if probes[i].Passes(byte(c)) {
+				frequency[i] += 16*n + 15 - rare.Rank(byte(c))/4 // The rank breaks ties.
+			}
+		}
 	}
-	t.partner = first
-	if last-t.at > t.at-first {
-		t.partner = last
+	slices.SortStableFunc(probes, func(a, b rare.Probe) int { return frequency[a.At] - frequency[b.At] })
+
+	places := make([]int, 0, 128) // some of the positions at which the probes so far pass
+	for n := range min(len(chosen), len(t)) {
+		best, fewest := 0, len(places)
+		for i, p := range probes {
+			passed := 0
+			for _, at := range places {
+				passed += int(bit(p.Passes(sample[at+p.At])))
+			}
+			if passed < fewest {
+				best, fewest = i, passed
+			}
+		}
+		for i := n; i < len(chosen); i++ {
+			chosen[i] = probes[best]
+		}
+		probes = slices.Delete(probes, best, best+1)
+
+		places = places[:0]
+		end := len(sample) - len(t) + 1
+		for at := chosen.Find(sample, 0, end); at < end && len(places) < cap(places); at = chosen.Find(sample, at+1, end) {
+			places = append(places, at)
+		}
 	}
-	if first < last && rare.Paired() {
-		best /= pairGain
-	}
-	cost = perByte*size + perHit*best/16
-	if !t.fold && cost > perByteIndex*size {
-		cost, t.at = perByteIndex*size, -1
-	}
-	return cost
+	return chosen
 }

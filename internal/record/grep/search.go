@@ -12,29 +12,32 @@ import (
 type search struct {
 	m         *Matcher
 	dfa       *dfa      // nil if the patterns are all literals or are too large for a DFA
-	literals  []literal // strings that a match must contain, used to skip other lines quickly; if empty, no line is skipped
-	chosen    bool      // literals have been chosen from a sample of the input
 	counting  bool      // matching lines are only counted, so their starts need not be found
-	since     int       // bytes searched since the literals were chosen
-	prefilter prefilter
-	// common detects that the literals occur in so many lines that searching for them first does not pay.
-	common  rare.Tally
-	scan    setScan // the search of the current block, if the patterns are all literals
-	folded  []byte  // a buffer for one case-folded line
-	decoded []byte  // a buffer for a line or block without its JSON escapes
-	plain   []byte  // a buffer for a line or block without its color codes
+	prefilter prefilter // finds the lines that may match
+	filtered  bool      // prefilter is in use for the current block
+	suspects  prefilter // finds the lines in which JSON escapes may hide a match
+	scan      setScan   // the search of the current block, if the patterns are all literals
+	folded    []byte    // a buffer for one case-folded line
+	decoded   []byte    // a buffer for a line or block without its JSON escapes
+	plain     []byte    // a buffer for a line or block without its color codes
 }
 
 func (m *Matcher) newSearch() *search {
 	s := &search{m: m}
+	s.prefilter = prefilter{requirement: &m.required, engine: m.engineCosts()}
+	s.suspects = prefilter{requirement: &m.suspects, engine: engineCosts{perDFAByte, perSetLine}}
 	if m.nfa != nil {
 		s.dfa = newDFA(m.nfa)
 	}
 	return s
 }
 
-func (m *Matcher) acquire() *search  { return m.idle.Get().(*search) }
-func (m *Matcher) release(s *search) { s.prefilter.block, s.scan.text = nil, nil; m.idle.Put(s) }
+func (m *Matcher) acquire() *search { return m.idle.Get().(*search) }
+
+func (m *Matcher) release(s *search) {
+	s.prefilter.block, s.suspects.block, s.scan.text = nil, nil, nil
+	m.idle.Put(s)
+}
 
 // Selects reports whether a line, without its newline, is selected.
 func (m *Matcher) Selects(line []byte) bool {
@@ -102,15 +105,7 @@ var newline = []byte{'\n'}
 
 func (s *search) begin(block []byte) {
 	s.scan = setScan{set: s.m.set, text: block}
-	if s.m.required == nil {
-		return
-	}
-	s.since += len(block)
-	if !s.chosen || s.since > resampleBytes {
-		s.choose(block)
-		s.since = 0
-	}
-	s.prefilter.begin(s.literals, block)
+	s.filtered = s.prefilter.begin(block)
 }
 
 // next returns the byte range of the first matching line at or after at. If there
@@ -119,24 +114,45 @@ func (s *search) next(block []byte, at int) (start, end int) {
 	if s.m.never {
 		return len(block), len(block)
 	}
-	for len(s.literals) > 0 && (s.m.whole || !s.common.Most()) {
-		hit, sure := s.prefilter.from(at)
-		if hit >= len(block) {
-			return len(block), len(block)
-		}
-		if s.counting && s.m.whole && sure {
-			return hit, lineEnd(block, hit)
-		}
-		start, end = lineAround(block, at, hit)
-		if s.m.whole && sure || s.matches(withoutNewline(block[start:end])) {
+	if !s.filtered {
+		return s.walk(block, at)
+	}
+	first := &s.prefilter.chosen[0]
+	if first.proves && s.counting {
+		hit := s.prefilter.next(first, at)
+		return hit, lineEnd(block, hit)
+	}
+	for {
+		start, end = s.prefilter.nextLine(at)
+		if start == end || first.proves || s.matchesAround(first, block[:end], start) {
 			return start, end
 		}
-		s.common.Add(start-at, end-start)
-		if at = end; at >= len(block) {
-			return at, at
+		at = end
+	}
+}
+
+// matchesAround reports whether the line block[start:] matches. It runs the DFA only around the occurrences of c: from
+// the earliest byte that can belong to the same match, until no match is under way.
+func (s *search) matchesAround(c *clauseSearch, block []byte, start int) bool {
+	for at := start; s.useDFA(); {
+		hit := s.prefilter.next(c, at)
+		if hit >= len(block) {
+			return false
+		}
+		from := hit
+		if c.before == anyByte {
+			from = at
+		}
+		for from > at && c.before.has(block[from-1]) {
+			from--
+		}
+		var mark int32
+		at, mark = s.dfa.find(block, from, hit+1)
+		if mark == matched || mark == dead {
+			return mark == matched
 		}
 	}
-	return s.walk(block, at)
+	return s.matches(withoutNewline(block[start:]))
 }
 
 // walk is next without the prefilter.
@@ -146,8 +162,10 @@ func (s *search) walk(block []byte, at int) (start, end int) {
 		return lineAround(block, at, hit)
 	}
 	if s.useDFA() {
-		if hit, ok := s.dfa.find(block, at); ok {
+		if hit, mark := s.dfa.find(block, at, len(block)); mark == matched {
 			return lineAround(block, at, hit)
+		} else if mark != full {
+			return len(block), len(block)
 		}
 	}
 	for at < len(block) {
@@ -170,8 +188,8 @@ func (s *search) matches(line []byte) bool {
 		return start >= 0
 	}
 	if s.useDFA() {
-		if hit, ok := s.dfa.find(line, 0); ok {
-			return hit >= 0
+		if _, mark := s.dfa.find(line, 0, len(line)); mark != full {
+			return mark == matched
 		}
 	}
 	return s.m.re.Match(line)

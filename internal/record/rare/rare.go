@@ -1,4 +1,4 @@
-// Package rare searches for a string by its rarest byte. For a JSON key this is
+// Package rare searches for a string by its rarest bytes. For a JSON key this is
 // several times as fast as bytes.Index, which stops at every quote.
 package rare
 
@@ -23,59 +23,27 @@ var rank = func() (rank [256]uint8) {
 // Rank estimates how rare c is in logs. Higher is rarer.
 func Rank(c byte) int { return int(rank[c]) }
 
-// Paired reports whether [Index] tests a second byte with vector instructions, which
-// makes a frequent byte several times cheaper.
-func Paired() bool { return hasVector }
+// Vectorized reports whether the searches use vector instructions, which makes them several times as fast.
+func Vectorized() bool { return hasVector }
 
 // Index returns the first position of text in data at or after i, or len(data).
-// It scans for the byte text[at].
+// text[at] should be its rarest byte.
 func Index(data []byte, text string, at, i int) int {
-	rarest := text[at]
-	if hasVector {
-		// Testing a second byte costs little, and the farthest one is the most independent.
-		far := 0
-		if at < len(text)/2 {
-			far = len(text) - 1
+	last := len(text) - 1
+	probes := Probes{{At: at, Value: text[at]}, {At: 0, Value: text[0]}, {At: last, Value: text[last]}}
+	for end := len(data) - last; ; i++ {
+		i = probes.Find(data, i, end)
+		if i >= end {
+			return len(data)
 		}
-		for end := len(data) - len(text) + 1; end-i >= 64; i++ {
-			i += indexPairAVX2(&data[i+at], &data[i+far], end-i, rarest, text[far], 0)
-			if i == end {
-				return len(data)
-			}
-			if string(data[i:i+len(text)]) == text {
-				return i
-			}
+		if string(data[i:i+len(text)]) == text {
+			return i
 		}
 	}
-	for i += at; i < len(data); i++ {
-		n := bytes.IndexByte(data[i:], rarest)
-		if n < 0 {
-			break
-		}
-		i += n
-		start := i - at
-		if len(data)-start >= len(text) && string(data[start:start+len(text)]) == text {
-			return start
-		}
-	}
-	return len(data)
-}
-
-// caseBit is the bit in which the two cases of an ASCII letter differ.
-const caseBit = 'a' - 'A'
-
-// SkipFolded returns a position, at or after i, before which no byte of data equals a and has b
-// at the given distance, ignoring ASCII case. It returns i unless [Paired] is true.
-func SkipFolded(data []byte, i int, a, b byte, distance int) int {
-	size := len(data) - i - max(distance, 0)
-	if !hasVector || size < 64 || i+distance < 0 {
-		return i
-	}
-	return i + indexPairAVX2(&data[i], &data[i+distance], size, a|caseBit, b|caseBit, caseBit)
 }
 
 // CountLines returns the number of newlines in data, and whether it has a NUL byte.
-// If [Paired] is true, that takes no longer than the count alone.
+// If [Vectorized] is true, that takes no longer than the count alone.
 func CountLines(data []byte) (n int, hasNUL bool) {
 	if size := len(data) &^ 63; hasVector && size > 0 {
 		n, hasNUL = countLinesAVX2(&data[0], size)
@@ -95,9 +63,8 @@ func FindNUL(data []byte) (at int) {
 // LineStart returns the position after the last newline in data[from:at], or else from.
 // Unlike bytes.LastIndexByte, it tests eight bytes at a time.
 func LineStart(data []byte, from, at int) int {
-	const ones, high = 0x0101010101010101, 0x8080808080808080
 	for ; at-from >= 8; at -= 8 {
-		if w := binary.LittleEndian.Uint64(data[at-8:at]) ^ '\n'*ones; (w-ones)&^w&high != 0 {
+		if zeroBytes(binary.LittleEndian.Uint64(data[at-8:at])^'\n'*ones) != 0 {
 			break
 		}
 	}

@@ -3,6 +3,7 @@ package rare_test
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,14 +43,19 @@ func TestVectorsStayInTheirBuffers(t *testing.T) {
 			require.Equal(t, bytes.Count(data, []byte{'\n'}), lines)
 			require.Equal(t, bytes.IndexByte(data, 0) >= 0, hasNUL)
 
-			from, distance := random.IntN(size), random.IntN(17)-8
+			from, distance := random.IntN(size), 2+random.IntN(8)
 			require.Equal(t, from+bytes.LastIndexByte(data[from:], '\n')+1, rare.LineStart(data, from, size))
 
-			stop := rare.SkipFolded(data, from, 'a', 'b', distance)
-			require.True(t, from <= stop && stop <= size)
-			for i := max(from, -distance); i < min(stop, size-distance); i++ {
-				require.False(t, bytes.EqualFold([]byte{data[i], data[i+distance]}, []byte("ab")), "%q at %d", data, i)
+			probes := rare.Probes{{At: 1, Value: 'c'}, {At: distance, Value: 'a', Ignored: 'a' - 'A'}, {Value: 'g', Ignored: 7}}
+			if size%2 == 0 {
+				probes[0], probes[1] = probes[1], probes[0]
 			}
+			to := size - distance
+			want := min(from, to)
+			for want < to && slices.ContainsFunc(probes[:], func(p rare.Probe) bool { return !p.Passes(data[want+p.At]) }) {
+				want++
+			}
+			require.Equal(t, want, probes.Find(data, from, to), "%v in %q from %d", probes, data, from)
 		}
 	}
 }

@@ -5,7 +5,7 @@
 package main
 
 //go:generate go run . -out ../../../record/jsonl/structure_amd64.s -pkg jsonl structure
-//go:generate go run . -out ../../../record/rare/pair_amd64.s -pkg rare pair
+//go:generate go run . -out ../../../record/rare/vector_amd64.s -pkg rare vector
 //go:generate go run . -out ../../../storage/checksum/crc_amd64.s -pkg checksum crc
 
 import (
@@ -23,11 +23,11 @@ func main() {
 	flag.Parse()
 	routines := map[string][]func(){
 		"structure": {scan, skipText},
-		"pair":      {pair, countLines, skipToNUL},
+		"vector":    {find, countLines, skipToNUL},
 		"crc":       {updateCRC, hasVPCLMULQDQ},
 	}[flag.Arg(0)]
 	if routines == nil {
-		log.Fatal("name a file to generate: structure, pair or crc")
+		log.Fatal("name a file to generate: structure, vector or crc")
 	}
 	build.ConstraintExpr("!purego")
 	for _, generate := range routines {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestGeneratedFilesAreCurrent(t *testing.T) {
-	for routine, dir := range map[string]string{"structure": "record/jsonl", "pair": "record/rare", "crc": "storage/checksum"} {
+	for routine, dir := range map[string]string{"structure": "record/jsonl", "vector": "record/rare", "crc": "storage/checksum"} {
 		want, err := exec.Command("go", "run", ".", "-pkg", filepath.Base(dir), routine).Output()
 		if err != nil {
 			t.Fatal(err)

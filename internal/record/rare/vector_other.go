@@ -4,7 +4,7 @@ package rare
 
 const hasVector = false
 
-func indexPairAVX2(_, _ *byte, _ int, _, _, _ byte) int { return 0 }
+func findAVX2(_ *byte, _ int, _ *Probes) int { return 0 }
 
 func countLinesAVX2(_ *byte, _ int) (int, bool) { return 0, false }
 

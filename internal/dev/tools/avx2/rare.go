@@ -7,14 +7,6 @@ import (
 	"github.com/mmcloughlin/avo/reg"
 )
 
-// broadcast returns a new vector that repeats a byte parameter.
-func broadcast(name string) reg.VecVirtual {
-	v := build.YMM()
-	build.VMOVD(build.Load(build.Param(name), build.GP32()), v.AsX())
-	build.VPBROADCASTB(v.AsX(), v)
-	return v
-}
-
 // countLines generates countLinesAVX2, which package rare documents.
 func countLines() {
 	build.TEXT("countLinesAVX2", attr.NOSPLIT, "func(p *byte, size int) (n int, hasNUL bool)")
@@ -51,28 +43,41 @@ func countLines() {
 	build.RET()
 }
 
-// pair generates indexPairAVX2, which package rare documents.
-func pair() {
-	build.TEXT("indexPairAVX2", attr.NOSPLIT, "func(p, q *byte, size int, a, b, ignored byte) int")
-	data := [2]reg.Register{build.Load(build.Param("p"), build.GP64()), build.Load(build.Param("q"), build.GP64())}
-	wanted, ignored := [2]reg.VecVirtual{broadcast("a"), broadcast("b")}, broadcast("ignored")
+// find generates findAVX2, which package rare documents.
+func find() {
+	const probeSize, valueField, ignoredField = 16, 8, 9 // the layout of rare.Probe
+	build.TEXT("findAVX2", attr.NOSPLIT, "func(p *byte, size int, probes *byte) int")
+	base, stored := build.Load(build.Param("p"), build.GP64()), build.Load(build.Param("probes"), build.GP64())
+	var probes [3]struct {
+		data           reg.GPVirtual
+		value, ignored reg.VecVirtual
+	}
+	for i := range probes {
+		p, fields := &probes[i], operand.Mem{Base: stored, Disp: probeSize * i}
+		p.data, p.value, p.ignored = clone(base), build.YMM(), build.YMM()
+		build.ADDQ(fields, p.data)
+		build.VPBROADCASTB(fields.Offset(valueField), p.value)
+		build.VPBROADCASTB(fields.Offset(ignoredField), p.ignored)
+	}
 	last := build.Load(build.Param("size"), build.GP64())
 	build.SUBQ(operand.U8(64), last)
 	at, found := zero(), build.GP64()
 
 	build.Label("chunk")
-	var both [2]reg.VecVirtual
-	for half := range both {
-		second := build.YMM()
-		both[half] = build.YMM()
-		for i, equal := range []reg.VecVirtual{both[half], second} {
-			build.VPOR(operand.Mem{Base: data[i], Index: at, Scale: 1, Disp: 32 * half}, ignored, equal)
-			build.VPCMPEQB(equal, wanted[i], equal)
+	var passed [2]reg.VecVirtual
+	for half := range passed {
+		for i, p := range probes {
+			equal := build.YMM()
+			build.VPOR(operand.Mem{Base: p.data, Index: at, Scale: 1, Disp: 32 * half}, p.ignored, equal)
+			build.VPCMPEQB(equal, p.value, equal)
+			if i > 0 {
+				build.VPAND(passed[half], equal, equal)
+			}
+			passed[half] = equal
 		}
-		build.VPAND(second, both[half], both[half])
 	}
 	either := build.YMM()
-	build.VPOR(both[0], both[1], either)
+	build.VPOR(passed[0], passed[1], either)
 	build.VPMOVMSKB(either, found.As32())
 	build.TESTL(found.As32(), found.As32())
 	build.JNZ(operand.LabelRef("found"))
@@ -89,8 +94,8 @@ func pair() {
 
 	build.Label("found")
 	high := build.GP64()
-	build.VPMOVMSKB(both[0], found.As32())
-	build.VPMOVMSKB(both[1], high.As32())
+	build.VPMOVMSKB(passed[0], found.As32())
+	build.VPMOVMSKB(passed[1], high.As32())
 	build.SHLQ(operand.U8(32), high)
 	build.ORQ(high, found)
 	build.TZCNTQ(found, found)
