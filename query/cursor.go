@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -118,7 +119,11 @@ func (r *run) resumeCursor() (err error) {
 	}
 	r.tracker = t
 	r.Range.From = Bound{Kind: AtStart}
-	r.form.acceptsBulk, r.OptionalOffsets = false, false // The tracker needs each record and its offset.
+	// The tracker needs the last stored record of each row, and its offset. A row of many matches has that record only if
+	// the query copies every line unchanged.
+	copies := r.everyRecord() && r.Take.kind == takeAll && r.blank == keepBlank && !r.timed()
+	r.form.acceptsBulk = r.form.acceptsBulk && copies && r.form.format == nil && !r.form.summarizes()
+	r.OptionalOffsets = false
 	if r.frontEnd.checkpoint != nil {
 		r.background.Go(func() {
 			if err := t.checkpoints(r.ctx, r.frontEnd.checkpoint); err != nil {
@@ -157,7 +162,7 @@ func (t *tracker) track(rows stream) stream {
 	return func(emit func(*row) error) error {
 		var stored Record // This is a copy, because later stages may change the row.
 		return rows(func(row *row) error {
-			stored = row.Record
+			stored = row.last()
 			row.tracker, t.current = t, &stored
 			err := emit(row)
 			t.current = nil
@@ -170,6 +175,19 @@ func (t *tracker) track(rows stream) stream {
 			return cmp.Or(t.progress.pass(&stored), err)
 		})
 	}
+}
+
+// last returns the record of the row. For a bulk row, which must hold stored lines, it returns the last of them.
+func (row *row) last() Record {
+	rec := row.Record
+	if row.count > 0 {
+		end := len(rec.Data) - 1
+		start := bytes.LastIndexByte(rec.Data[:end], '\n') + 1
+		rec.Data = rec.Data[start:end]
+		rec.ID.Offset += row.count - 1
+		rec.Position += int64(start)
+	}
+	return rec
 }
 
 // checkpointPeriod is the time between two saves of a cursor. It bounds the output that a killed

@@ -1,7 +1,6 @@
 package query
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/base64"
@@ -209,8 +208,40 @@ func (c fileCursor) cursor() (Cursor, error) {
 // last line as a record.
 var errCaughtUp = errors.New("the end of the newest file")
 
-// arrivals yields the records after the cursor, from the oldest file to the newest.
+// arrivals yields the records after the cursor one at a time.
 func (p *fileProgress) arrivals(yield func(arrival, error) bool) {
+	id := p.run.inputs[0].id
+	for c, err := range p.chunks {
+		if err != nil {
+			yield(arrival{}, err)
+			return
+		}
+		for c.Count > 0 {
+			rec := c.take()
+			if !yield(arrival{topic.Record{Record: rec, ID: id}, 0, c.origins.at(rec.Position)}, nil) {
+				return
+			}
+		}
+	}
+}
+
+// copyChunks emits the lines after the cursor unchanged, many in each row.
+func (p *fileProgress) copyChunks(emit func(*row) error) error {
+	for c, err := range p.chunks {
+		if err != nil {
+			return err
+		}
+		p.run.notices.notify(Event{Kind: Scanned, Bytes: int64(len(c.Data))})
+		lines := Record{Data: c.Data, ID: topic.ID{Offset: c.First}, Position: c.position}
+		if err := emit(&row{Record: lines, count: uint64(c.Count)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// chunks yields the lines after the cursor, from the oldest file to the newest. No chunk is empty.
+func (p *fileProgress) chunks(yield func(chunk, error) bool) {
 	in := p.run.inputs[0]
 	ctx, stop := context.WithCancelCause(p.run.ctx)
 	defer stop(nil)
@@ -237,7 +268,7 @@ func (p *fileProgress) arrivals(yield func(arrival, error) bool) {
 		}
 	}
 	if stopped != errDone && !errors.Is(err, errCaughtUp) {
-		yield(arrival{}, err)
+		yield(chunk{}, err)
 	}
 }
 
@@ -276,23 +307,23 @@ func (p *fileProgress) beginFile() (*Source, error) {
 	return s, nil
 }
 
-// deliver yields the records of a chunk that are not to be skipped.
-func (p *fileProgress) deliver(in *input, c chunk, yield func(arrival, error) bool) error {
+// deliver yields the part of a chunk that is not to be skipped.
+func (p *fileProgress) deliver(in *input, c chunk, yield func(chunk, error) bool) error {
 	if c.Large != nil && c.First >= p.skip.Offset {
 		return in.skipDamage(*c.Large)
 	}
-	rec := reader.Record{Offset: c.First, Position: c.position}
-	for line := range bytes.Lines(c.Data) {
-		rec.Data = line[:len(line)-1]
-		if rec.Offset < p.skip.Offset {
-			p.moveTo(p.after(&Record{Data: rec.Data, ID: topic.ID{Offset: rec.Offset}, Position: rec.Position}))
-		} else if err := p.endSkip(); err != nil {
-			return err
-		} else if !yield(arrival{topic.Record{Record: rec, ID: in.id}, 0, c.origins.at(rec.Position)}, nil) {
-			return errDone
-		}
-		rec.Offset++
-		rec.Position += int64(len(line))
+	for c.Count > 0 && c.First < p.skip.Offset {
+		rec := c.take()
+		p.moveTo(p.after(&Record{Data: rec.Data, ID: topic.ID{Offset: rec.Offset}, Position: rec.Position}))
+	}
+	if c.Count == 0 {
+		return nil
+	}
+	if err := p.endSkip(); err != nil {
+		return err
+	}
+	if !yield(c, nil) {
+		return errDone
 	}
 	return nil
 }

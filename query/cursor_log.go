@@ -23,15 +23,14 @@ type logProgress struct {
 	at         position.Set // where each partition continues; includes those hidden by topic.Hide, which may be unhidden later
 	start, end position.Set // where the query started, and where each partition ended at that time
 
-	// last is the record that was delivered last. If pending is set, the field at has not been advanced past that
-	// record yet. Advancing hashes the record, so it is deferred until a cursor is needed or the partition changes.
-	last    Record
-	pending bool
+	// pending has, for each partition, a copy of the last delivered record if the field at has not been advanced past it.
+	// Advancing hashes the record, so it is deferred until a cursor is needed.
+	pending map[int]*Record
 }
 
 // resumeLog checks a cursor, and sets Query.Spans to the records after it.
 func (r *run) resumeLog(saved Cursor) (_ progress, err error) {
-	s, p := r.source, &logProgress{run: r, end: position.Set{}}
+	s, p := r.source, &logProgress{run: r, end: position.Set{}, pending: map[int]*Record{}}
 	inputs, err := s.Inputs()
 	if err != nil {
 		return nil, err
@@ -111,21 +110,35 @@ func (r *run) startPositions() (position.Set, error) {
 }
 
 func (p *logProgress) pass(rec *Record) error {
-	if p.pending && p.last.ID.Partition != rec.ID.Partition {
-		if err := p.advance(p.at, &p.last); err != nil {
+	last := p.pending[rec.ID.Partition]
+	if last == nil {
+		last = new(Record)
+		p.pending[rec.ID.Partition] = last
+	}
+	last.ID, last.Data = rec.ID, append(last.Data[:0], rec.Data...)
+	if len(last.Data) > maxPendingBytes && len(p.pending) > 1 {
+		return p.settle()
+	}
+	return nil
+}
+
+// maxPendingBytes bounds the memory for a topic of many partitions: at most one pending record is larger.
+const maxPendingBytes = 16 << 10
+
+// settle advances p.at past the pending records.
+func (p *logProgress) settle() error {
+	for _, last := range p.pending {
+		if err := p.advance(p.at, last); err != nil {
 			return err
 		}
 	}
-	p.last.ID, p.last.Data, p.pending = rec.ID, append(p.last.Data[:0], rec.Data...), true
+	clear(p.pending)
 	return nil
 }
 
 func (p *logProgress) cursor(next *Record) (Cursor, error) {
-	if p.pending {
-		if err := p.advance(p.at, &p.last); err != nil {
-			return Cursor{}, err
-		}
-		p.pending = false
+	if err := p.settle(); err != nil {
+		return Cursor{}, err
 	}
 	at := p.at
 	if next != nil {
@@ -189,7 +202,8 @@ func (p *logProgress) scan(emit func(*row) error) error {
 		changed := confirm(in)
 		if errors.Is(changed, position.ErrDiverged) {
 			// The log was replaced during the scan, so some delivered records may be from the new log. Undo all progress.
-			p.at, p.pending = p.start, false
+			p.at = p.start
+			clear(p.pending)
 			return changed
 		}
 		if changed != nil && ignoreDone(err) == nil {
@@ -199,11 +213,10 @@ func (p *logProgress) scan(emit func(*row) error) error {
 	if err != nil {
 		return err
 	}
-	// Apply any pending record to p.at. The loop below then advances p.at to the end of the scan, so that the next
-	// query does not read the records after the last match again.
-	if _, err := p.cursor(nil); err != nil {
+	if err := p.settle(); err != nil {
 		return err
 	}
+	// Advance to the end of the scan, so that the next query does not read the records after the last match again.
 	for _, in := range r.inputs {
 		// If p.at is already at the end, keep it. It has the hash of the last record, which p.end may lack.
 		if n := in.id.Partition; p.end[n].Offset > p.at[n].Offset {

@@ -1,6 +1,7 @@
 package query
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -131,6 +132,53 @@ func TestCursorDeliversEachRecordOnce(t *testing.T) {
 				require.Equal(t, want, append(got, numbers...))
 			})
 		}
+	}
+}
+
+// failingWriter accepts a number of writes, and fails all later ones.
+type failingWriter struct {
+	bytes.Buffer
+	left, mostLines int
+}
+
+func (w *failingWriter) Write(p []byte) (int, error) {
+	if w.left == 0 {
+		return 0, errors.ErrUnsupported
+	}
+	w.left--
+	w.mostLines = max(w.mostLines, bytes.Count(p, newline))
+	return w.Buffer.Write(p)
+}
+
+// A copy writes many records at once, and its cursor is the one that follows the last of them.
+func TestCursorOfACopy(t *testing.T) {
+	for _, kind := range cursorKinds {
+		rng, l := testplan.Rand(t), newGrowingLog(t, kind)
+		var w failingWriter
+		var saved Cursor
+		const rounds = 8
+		for round := range rounds {
+			l.grow(2 + rng.IntN(15))
+			if strings.HasSuffix(kind, "file") && round%3 == 1 {
+				l.rotate()
+				l.grow(2)
+			}
+			w.left = 1 + rng.IntN(2)
+			if round == rounds-1 {
+				w.left = l.next
+			}
+			s := must(Open(l.path, nil))
+			stats, err := s.Copy(t.Context(), &Query{Cursor: &saved, Order: ByPartition, Notify: func(Event) {}}, &w)
+			if !errors.Is(err, errors.ErrUnsupported) {
+				require.NoError(t, err, kind)
+			}
+			require.NoError(t, s.Close())
+			saved = stats.Cursor
+		}
+		for n := range l.next {
+			require.Equal(t, 1, strings.Count(w.String(), fmt.Sprintf(`{"n":%d,`, n)), "%s: record %d", kind, n)
+		}
+		require.Greater(t, w.mostLines, 1, kind)
 	}
 }
 

@@ -33,6 +33,16 @@ type chunk struct {
 	caughtUp bool        // the chunk has no lines, and signals that a followed file was read to its current end
 }
 
+// take removes the first line from c, and returns it as a record.
+func (c *chunk) take() reader.Record {
+	rec := reader.Record{Offset: c.First, Position: c.position}
+	rec.Data, c.Data, _ = bytes.Cut(c.Data, newline)
+	c.First++
+	c.Count--
+	c.position += int64(len(rec.Data)) + 1
+	return rec
+}
+
 // decoder turns a stream into chunks of whole lines. It has its own goroutine, so that
 // decompression overlaps with matching, and a query can end while a read is blocked.
 type decoder struct {

@@ -161,13 +161,14 @@ func (r *run) emitRecord(out *row, id topic.ID, rec reader.Record, emit func(*ro
 
 // copyBlocks reads an input in blocks of lines, and emits each block unchanged as one row.
 func (in *input) copyBlocks(emit func(*row) error) error {
-	var out row
+	out := row{Record: Record{ID: in.id}}
 	for lines, err := range read(in, in.blockLog().Blocks, in.log.BlocksAt) {
 		if err = cmp.Or(err, context.Cause(in.ctx)); err != nil {
 			return in.readError(err)
 		}
 		in.run.notices.notify(Event{Kind: Scanned, Bytes: int64(len(lines.Data))})
 		out.Data, out.count = terminated(lines.Data), uint64(lines.Count)
+		out.ID.Offset = lines.First
 		if err := emit(&out); err != nil {
 			return err
 		}

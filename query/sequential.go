@@ -194,14 +194,10 @@ func (in *input) sequentialRecords(yield func(reader.Record, error) bool) {
 				err = in.skipDamage(*part.Large)
 			}
 			in.origins = part.origins
-			rec := reader.Record{Offset: part.First, Position: part.position}
-			for line := range bytes.Lines(part.Data) {
-				rec.Data = bytes.TrimSuffix(line, newline)
-				if !yield(rec, nil) {
+			for part.Count > 0 {
+				if !yield(part.take(), nil) {
 					return
 				}
-				rec.Offset++
-				rec.Position += int64(len(line))
 			}
 		}
 		if err != nil {
