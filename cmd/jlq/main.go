@@ -21,8 +21,6 @@ import (
 	"io"
 	"log/slog"
 	"os"
-	"runtime"
-	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -31,19 +29,12 @@ import (
 
 	"example.com/jlq/cmd/jlq/internal/complete"
 	"example.com/jlq/cmd/jlq/internal/help"
+	_ "example.com/jlq/cmd/jlq/internal/startup" // postpones the first garbage collection
 	"example.com/jlq/internal/base/notice"
 	"example.com/jlq/internal/service/ui"
 )
 
 func main() {
-	// Let the heap grow to 6 MiB instead of 4 before the first garbage collection. Package
-	// initialization allocates about 3 MiB, so a command as short as get would otherwise
-	// spend a tenth of its time on one collection.
-	if os.Getenv("GOGC") == "" {
-		usual := debug.SetGCPercent(150)
-		// The first collection frees this pointer.
-		runtime.AddCleanup(new(*byte), func(percent int) { debug.SetGCPercent(percent) }, usual)
-	}
 	os.Exit(run(os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
