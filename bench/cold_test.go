@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/service/workload"
 	"example.com/jlq/partition"
 )
 
@@ -71,7 +72,7 @@ func BenchmarkScanCold(b *testing.B) {
 		}
 		m.Report(b)
 	}
-	b.Run("lines", func(b *testing.B) { run(b, func() (Tally, error) { return splitLines(dir) }) })
+	b.Run("lines", func(b *testing.B) { run(b, scanBaseline(dir, workload.SplitLines)) })
 	b.Run("jlq", func(b *testing.B) { run(b, scanNewReader(dir, jlqStore.tally)) })
 }
 

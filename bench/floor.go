@@ -1,8 +1,6 @@
 package bench
 
 import (
-	"bytes"
-	"errors"
 	"io"
 	"os"
 )
@@ -48,54 +46,6 @@ func (w *Writes) Append(batch [][]byte) error {
 
 // Close closes the file.
 func (w *Writes) Close() error { return w.f.Close() }
-
-// Reads reads the file from its start to its end in large blocks and looks at
-// nothing, and returns how many bytes there were.
-func Reads(path string) (total int64, err error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return 0, err
-	}
-	defer f.Close()
-	block := make([]byte, readBlock)
-	for {
-		n, err := f.Read(block)
-		total += int64(n)
-		if err == io.EOF {
-			return total, nil
-		}
-		if err != nil {
-			return total, err
-		}
-	}
-}
-
-// splitLines reads the records file in dir in large blocks, and finds the lines with
-// bytes.IndexByte. Unlike CheckLines, it makes no indirect call for each.
-func splitLines(dir string) (t Tally, err error) {
-	f, err := os.Open(RecordsPath(dir))
-	if err != nil {
-		return t, err
-	}
-	defer func() { err = errors.Join(err, f.Close()) }()
-	block := make([]byte, 2*readBlock)
-	for rest := 0; rest <= readBlock; {
-		n, err := f.Read(block[rest : rest+readBlock])
-		if err == io.EOF {
-			return t, nil
-		}
-		if err != nil {
-			return t, err
-		}
-		left := block[:rest+n]
-		for i := bytes.IndexByte(left, '\n'); i >= 0; i = bytes.IndexByte(left, '\n') {
-			t.Add(left[:i])
-			left = left[i+1:]
-		}
-		rest = copy(block, left)
-	}
-	return t, errLongLine
-}
 
 // Serial is Mapped with reads that wait for each other: each takes the last
 // byte of the one before into its address, with a weight of nothing that the

@@ -4,25 +4,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"example.com/jlq/internal/service/workload"
 )
 
-// Tally is what a scan comes to: proof that every record was handed out. Its
-// loops must touch each record: adding the length alone would let a log that
-// maps its file never read it.
-type Tally struct {
-	Records int
-	Bytes   int64
-	last    byte
-}
+// Tally proves that a scan handed out every record.
+type Tally workload.Tally
 
 // Add counts a record.
-func (t *Tally) Add(record []byte) {
-	t.Records++
-	t.Bytes += int64(len(record))
-	if len(record) > 0 {
-		t.last ^= record[len(record)-1]
-	}
-}
+func (t *Tally) Add(record []byte) { (*workload.Tally)(t).Add(record) }
 
 // Check compares the tally with the whole set.
 func (t *Tally) Check(set *Set) error {

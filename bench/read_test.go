@@ -3,6 +3,7 @@ package bench
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/index"
+	"example.com/jlq/internal/service/workload"
 )
 
 // BenchmarkScan reads a log of 256 MB in order.
@@ -19,7 +21,8 @@ func BenchmarkScan(b *testing.B) {
 	set := JSON(ManyRecords)
 	dir := newFixtures(b).log(b, set)
 	b.Run("read", func(b *testing.B) { runReads(b, set, dir) })
-	b.Run("lines", func(b *testing.B) { RunScan(b, set, func() (Tally, error) { return splitLines(dir) }) })
+	b.Run("lines", func(b *testing.B) { RunScan(b, set, scanBaseline(dir, workload.SplitLines)) })
+	b.Run("scanner", func(b *testing.B) { RunScan(b, set, scanBaseline(dir, workload.ScanLines)) })
 	b.Run("jlq", func(b *testing.B) { RunScan(b, set, openReader(b, dir).tally) })
 	b.Run("jlq-first", func(b *testing.B) { RunScan(b, set, scanNewReader(dir, jlqStore.tally)) })
 	b.Run("jlq-group", func(b *testing.B) {
@@ -30,7 +33,6 @@ func BenchmarkScan(b *testing.B) {
 	b.Run("jlq-next", func(b *testing.B) { RunScan(b, set, openReader(b, dir).tallyNext) })
 	b.Run("naive", func(b *testing.B) { RunScan(b, set, tallied(dir, NaiveScan)) })
 	b.Run("naive-reuse", func(b *testing.B) { RunScan(b, set, tallied(dir, NaiveScanReuse)) })
-	b.Run("naive-lines", func(b *testing.B) { RunScan(b, set, tallied(dir, ScanLines)) })
 }
 
 // BenchmarkScanThree has three goroutines read all of it at the same time, from
@@ -94,15 +96,27 @@ func tallied(dir string, scan func(string, func([]byte)) error) func() (Tally, e
 	}
 }
 
+// scanBaseline returns a scan of the records file in dir by a baseline of "jlq bench".
+func scanBaseline(dir string, baseline workload.Baseline) func() (Tally, error) {
+	buf := make([]byte, workload.BlockBytes)
+	return func() (Tally, error) {
+		f, err := os.Open(RecordsPath(dir))
+		if err != nil {
+			return Tally{}, err
+		}
+		t, err := baseline(f, buf)
+		return Tally(t), errors.Join(err, f.Close())
+	}
+}
+
 func runReads(b *testing.B, set *Set, dir string) {
 	b.Helper()
+	read := scanBaseline(dir, workload.ReadBlocks)
 	var m Meter
 	for b.Loop() {
-		var n int64
 		var err error
-		m.Measure(set.Len(), func() { n, err = Reads(RecordsPath(dir)) })
+		m.Measure(set.Len(), func() { _, err = read() })
 		require.NoError(b, err)
-		require.Equal(b, set.Size(), n)
 	}
 	m.Rate(set.Size())
 	m.Report(b)

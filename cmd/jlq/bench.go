@@ -22,13 +22,21 @@ import (
 
 const benchLong = `bench measures how fast a log is read. It never writes to LOG or locks it.
 
-  sequential   one reader reads every record in order
+  sequential   one reader reads every record in order, as it has done before
   parallel     several readers each read an equal share of the records
   random       one reader fetches up to 20,000 records by offset; needs an index
+  first-scan   a new reader opens the log and reads every record in order
 
-The baseline reads the same bytes with plain read(2), or with one pread(2) per random
-record at a position that is already known. It does not examine the bytes. The ratio is
-jlq's time divided by the baseline's; it can be below 1 because files are memory-mapped.
+A scan has three baselines, which read the same bytes into a buffer of 256 KiB:
+
+  read(2)         only the system calls; it does not examine the bytes
+  read+split      also finds each line, with bytes.IndexByte
+  bufio.Scanner   what a Go program would use without jlq
+
+The baseline of a random read is one pread(2) at a position that is already known. For a
+compressed segment, every baseline includes the decoding. Each ratio is jlq's time divided
+by that of the baseline to its left, so below 1 is faster. Only jlq compares checksums. The
+last line says whether the records have any; those of a plain file do not.
 Records appended during the run are ignored. Use -o to measure part of a large log.
 
 Without LOG, bench runs the five workloads of the original Haskell queue, in a
@@ -40,7 +48,9 @@ Each time is the median of --rounds runs after one warm-up run. A log that fits 
 is therefore read from the page cache, not from the disk.
 
 --json prints one object per workload: workload, readers, records, bytes, seconds,
-records_per_second, bytes_per_second and, with LOG, baseline_seconds and ratio.`
+records_per_second, bytes_per_second and, with LOG, baseline_seconds and ratio for read(2).
+A scan adds lines_seconds and lines_ratio for read+split, scanner_seconds and scanner_ratio,
+and checked_bytes if any of its bytes have checksums.`
 
 // maxBenchReaders bounds the buffers and descriptors of the parallel workload.
 const maxBenchReaders = 128
@@ -95,21 +105,30 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 		return err
 	}
 
-	t := ui.NewTable("lrrrrrrr")
+	t := ui.NewTable("lrrrrrrrrrrr")
 	heading := []string{"workload", "readers", "records", "ms", "ns/record", "jlq"}
 	if c.bench.Results[0].BaselineSeconds > 0 {
-		heading = append(heading, "read(2)", "ratio")
+		heading = append(heading, "read(2)", "ratio", "read+split", "ratio", "bufio.Scanner", "ratio")
 	}
 	t.Add(heading...)
 	for _, r := range c.bench.Results {
 		row := []string{r.Workload, strconv.Itoa(r.Readers), ui.Int(r.Records), fmt.Sprintf("%.2f", r.Seconds*1e3),
 			fmt.Sprintf("%.0f", 1e9/r.RecordsPerSecond), ui.Bytes(int64(r.BytesPerSecond)) + "/s"}
-		if r.BaselineSeconds > 0 {
-			row = append(row, ui.Bytes(int64(float64(r.Bytes)/r.BaselineSeconds))+"/s", fmt.Sprintf("%.2f", r.Ratio))
+		for _, seconds := range []float64{r.BaselineSeconds, r.LinesSeconds, r.ScannerSeconds} {
+			if seconds > 0 {
+				row = append(row, ui.Bytes(int64(float64(r.Bytes)/seconds))+"/s", fmt.Sprintf("%.2f", r.Seconds/seconds))
+			}
 		}
 		t.Add(row...)
 	}
-	return printRows(c.out, c.json, c.bench.Results, t)
+	if err := printRows(c.out, c.json, c.bench.Results, t); err != nil || c.json || len(args) == 0 {
+		return err
+	}
+	scan := c.bench.Results[0]
+	if scan.CheckedBytes == 0 {
+		return c.out.WriteText("These records have no checksums, so neither jlq nor a baseline compares any.\n")
+	}
+	return c.out.WriteText(fmt.Sprintf("Only jlq checks its data: it compares %d%% of these bytes with their checksums.\n", 100*scan.CheckedBytes/scan.Bytes))
 }
 
 // benchLog measures reads of the records that path holds when it is opened.
@@ -138,14 +157,17 @@ func (c *benchCommand) measure(ctx context.Context, path string, ranges []worklo
 	if !slices.ContainsFunc(ranges, func(r workload.Range) bool { return r.From < r.To }) {
 		return missing("%s: no records to read", path)
 	}
-	for _, name := range []string{"sequential", "parallel", "random"} {
+	for _, name := range []string{"sequential", "parallel", "random", "first-scan"} {
 		bar := c.ui.Progress(name)
 		c.bench.Progress = bar.Set
 		switch log := ranges[0].Log; {
 		case name == "sequential":
-			err = c.bench.Scan(ctx, name, ranges, 1)
+			err = c.bench.Scan(ctx, name, ranges, 1, nil)
 		case name == "parallel":
-			err = c.bench.Scan(ctx, name, ranges, c.readers)
+			err = c.bench.Scan(ctx, name, ranges, c.readers, nil)
+		case name == "first-scan":
+			// The sequential workload has already reported any damage in these records.
+			err = c.bench.Scan(ctx, name, ranges, 1, &reader.Options{MaxRecordBytes: int(c.max), Notify: func(*reader.Notice) {}})
 		case private.Of(log).Local().Plain && !log.Info().HasIndex:
 			c.report("%s: random reads need an index and were skipped; run 'jlq index %s' first", log.Path(), human.ShellPath(log.Path()))
 		default:

@@ -26,8 +26,17 @@ type Result struct {
 	Seconds          float64 `json:"seconds"`
 	RecordsPerSecond float64 `json:"records_per_second"`
 	BytesPerSecond   float64 `json:"bytes_per_second"`
-	BaselineSeconds  float64 `json:"baseline_seconds,omitempty"`
-	Ratio            float64 `json:"ratio,omitempty"`
+
+	// The baseline is the bare system calls. Each ratio is Seconds divided by the time before it.
+	BaselineSeconds float64 `json:"baseline_seconds,omitempty"`
+	Ratio           float64 `json:"ratio,omitempty"`
+
+	// Only a scan has these.
+	LinesSeconds   float64 `json:"lines_seconds,omitempty"`
+	LinesRatio     float64 `json:"lines_ratio,omitempty"`
+	ScannerSeconds float64 `json:"scanner_seconds,omitempty"`
+	ScannerRatio   float64 `json:"scanner_ratio,omitempty"`
+	CheckedBytes   int64   `json:"checked_bytes,omitempty"` // the part of Bytes that has checksums
 }
 
 // trial runs a workload once and returns the duration of its timed part.
@@ -43,8 +52,8 @@ func timed(work func() error) trial {
 }
 
 // measure completes r and adds it to the report. The first trial is the workload,
-// and an optional second one is its baseline. They alternate, so that other load
-// on the machine affects both.
+// and any others are its baselines, in the order of the fields of Result. They alternate,
+// so that other load on the machine affects all of them.
 func (b *Bench) measure(ctx context.Context, r Result, trials ...trial) error {
 	seconds := make([][]float64, len(trials))
 	for round := 0; round <= b.Rounds; round++ {
@@ -70,6 +79,10 @@ func (b *Bench) measure(ctx context.Context, r Result, trials ...trial) error {
 	if len(trials) > 1 {
 		r.BaselineSeconds = median(seconds[1])
 		r.Ratio = r.Seconds / r.BaselineSeconds
+	}
+	if len(trials) > 2 {
+		r.LinesSeconds, r.ScannerSeconds = median(seconds[2]), median(seconds[3])
+		r.LinesRatio, r.ScannerRatio = r.Seconds/r.LinesSeconds, r.Seconds/r.ScannerSeconds
 	}
 	b.Results = append(b.Results, r)
 	return nil

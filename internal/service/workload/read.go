@@ -15,12 +15,12 @@ import (
 	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
+	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/internal/storage/segment"
 	"example.com/jlq/reader"
 )
 
 const (
-	blockBytes   = 256 << 10 // bytes per read(2), and between progress updates
 	randomReads  = 20_000
 	maxOpenFiles = 128 // descriptors that the random baseline keeps open
 )
@@ -35,22 +35,24 @@ type Range struct {
 type extent struct {
 	file     string
 	from, to int64
+	checked  int64 // how many of the bytes have checksums
 }
 
-// tracker returns a function that adds to the progress of a workload and its
-// baseline, and fails once ctx is done. The function is safe for concurrent use.
-func (b *Bench) tracker(ctx context.Context, r Result) func(bytes int) error {
+// tracker returns a function that adds to the progress of trials that each read the
+// bytes of r, and fails once ctx is done. The function is safe for concurrent use.
+func (b *Bench) tracker(ctx context.Context, r Result, trials int64) func(bytes int) error {
 	var done atomic.Int64
 	return func(bytes int) error {
 		if b.Progress != nil {
-			b.Progress(done.Add(int64(bytes)), 2*r.Bytes*int64(b.Rounds+1))
+			b.Progress(done.Add(int64(bytes)), trials*r.Bytes*int64(b.Rounds+1))
 		}
 		return ctx.Err()
 	}
 }
 
-// Scan measures readers that each scan an equal share of every range.
-func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers int) error {
+// Scan measures readers that each scan an equal share of every range. If reopen is not nil, each
+// run opens the logs with those options, and so gains nothing from what an earlier run has mapped.
+func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers int, reopen *reader.Options) error {
 	result := Result{Workload: name, Readers: readers}
 	shares, extents := make([][]Range, readers), make([][]extent, readers)
 	for _, r := range ranges {
@@ -67,13 +69,14 @@ func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers i
 			}
 			for _, e := range found {
 				result.Bytes += e.to - e.from
+				result.CheckedBytes += e.checked
 			}
 			shares[i], extents[i] = append(shares[i], share), append(extents[i], found...)
 		}
 	}
 
-	advance := b.tracker(ctx, result)
-	buffers := make([][blockBytes]byte, readers)
+	advance := b.tracker(ctx, result, 4)
+	buffers := make([][BlockBytes]byte, readers)
 	concurrently := func(read func(i int) error) trial {
 		return timed(func() error {
 			errs := make([]error, readers)
@@ -85,9 +88,18 @@ func (b *Bench) Scan(ctx context.Context, name string, ranges []Range, readers i
 			return cmp.Or(errs...)
 		})
 	}
-	return b.measure(ctx, result,
-		concurrently(func(i int) error { return scanRanges(shares[i], advance) }),
-		concurrently(func(i int) error { return readExtents(extents[i], buffers[i][:], advance) }))
+	trials := []trial{concurrently(func(i int) error {
+		for _, share := range shares[i] {
+			if _, err := share.scan(reopen, advance); err != nil {
+				return err
+			}
+		}
+		return nil
+	})}
+	for _, baseline := range []Baseline{ReadBlocks, SplitLines, ScanLines} {
+		trials = append(trials, concurrently(func(i int) error { return readExtents(extents[i], baseline, buffers[i][:], advance) }))
+	}
+	return b.measure(ctx, result, trials...)
 }
 
 // extents returns the bytes that hold the records of a non-empty range.
@@ -115,34 +127,45 @@ func (r Range) extents() (extents []extent, err error) {
 		if e.file == lastFile || pair.Compressed() == lastFile {
 			e.to = min(e.to, last+int64(length)+1) // a plain file may lack its last newline
 		}
+		if !private.Of(r.Log).Local().Plain {
+			// If the checksums cannot be read, the scan reports that and continues without them.
+			if blocks, err := checksum.ReadAll(vfs.OS, pair.Checksums()); err == nil {
+				for _, block := range blocks {
+					e.checked += max(0, min(block.End, e.to)-max(block.Start, e.from))
+				}
+			}
+		}
 		extents = append(extents, e)
 	}
 	return extents, nil
 }
 
-// scanRanges reads records the way a program that uses the library does.
-func scanRanges(ranges []Range, advance func(int) error) error {
-	pending := 0
-	for _, r := range ranges {
-		next := r.From
-		for rec, err := range r.Log.Range(r.From, r.To) {
-			if err != nil {
-				return err
-			}
-			pending += len(rec.Data) + 1
-			if pending >= blockBytes {
-				if err := advance(pending); err != nil {
-					return err
-				}
-				pending = 0
-			}
-			next++
+// scan reads the records the way a program that uses the library does.
+func (r Range) scan(reopen *reader.Options, advance func(int) error) (t Tally, err error) {
+	log := r.Log
+	if reopen != nil {
+		if log, err = reader.Open(log.Path(), reopen); err != nil {
+			return t, err
 		}
-		if next != r.To {
-			return fmt.Errorf("%s: offset %d: %w", r.Log.Path(), next, io.ErrUnexpectedEOF)
+		defer func() { err = cmp.Or(err, log.Close()) }()
+	}
+	var reported int64
+	for rec, err := range log.Range(r.From, r.To) {
+		if err != nil {
+			return t, err
+		}
+		t.Add(rec.Data)
+		if done := t.Bytes + int64(t.Records); done-reported >= BlockBytes {
+			if err := advance(int(done - reported)); err != nil {
+				return t, err
+			}
+			reported = done
 		}
 	}
-	return advance(pending)
+	if next := r.From + uint64(t.Records); next != r.To {
+		return t, fmt.Errorf("%s: offset %d: %w", log.Path(), next, io.ErrUnexpectedEOF)
+	}
+	return t, advance(int(t.Bytes + int64(t.Records) - reported))
 }
 
 // recordsFile is what the baselines read.
@@ -172,19 +195,31 @@ func openRecords(path string) (recordsFile, error) {
 	}{io.NewSectionReader(h.Rec, 0, h.RecInfo.Size), h}, nil
 }
 
-// readExtents is the baseline of scanRanges.
-func readExtents(extents []extent, buf []byte, advance func(int) error) error {
+// extentReader reports the progress of a baseline, and fails if the file ends before the limit.
+type extentReader struct {
+	io.LimitedReader
+	advance func(int) error
+}
+
+// Read implements [io.Reader].
+func (r *extentReader) Read(p []byte) (int, error) {
+	n, err := r.LimitedReader.Read(p)
+	if err == io.EOF && r.N > 0 {
+		err = io.ErrUnexpectedEOF
+	}
+	return n, cmp.Or(r.advance(n), err)
+}
+
+// readExtents passes each extent to baseline.
+func readExtents(extents []extent, baseline Baseline, buf []byte, advance func(int) error) error {
 	for _, e := range extents {
 		f, err := openRecords(e.file)
 		if err != nil {
 			return err
 		}
 		_, err = f.Seek(e.from, io.SeekStart)
-		for left := e.to - e.from; left > 0 && err == nil; left -= int64(len(buf)) {
-			var n int
-			if n, err = io.ReadFull(f, buf[:min(left, int64(len(buf)))]); err == nil {
-				err = advance(n)
-			}
+		if err == nil {
+			_, err = baseline(&extentReader{io.LimitedReader{R: f, N: e.to - e.from}, advance}, buf)
 		}
 		if err = errors.Join(err, f.Close()); err != nil {
 			return fmt.Errorf("%s: %w", e.file, err)
@@ -239,7 +274,7 @@ func (b *Bench) Random(ctx context.Context, ranges []Range) (err error) {
 		result.Bytes += int64(t.length) + 1
 	}
 
-	advance := b.tracker(ctx, result)
+	advance := b.tracker(ctx, result, 2)
 	forEach := func(read func(*target) error) trial {
 		return timed(func() (err error) {
 			for i, pending := 0, 0; i < len(targets) && err == nil; i++ {

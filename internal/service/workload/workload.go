@@ -1,7 +1,7 @@
 // Package workload defines the five workloads of the Haskell queue that jlq
 // descends from: write, read, three concurrent reads, write then read, and read
 // while writing. The bench package and "jlq bench" both time these functions.
-// [Bench] also measures reads of an existing log against plain read(2).
+// [Bench] also measures reads of an existing log against each [Baseline].
 //
 // It must not import testing, which would be linked into the command.
 package workload
