@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -185,18 +184,9 @@ func BenchmarkConsumePipe(b *testing.B) {
 		require.NoError(b, os.Mkdir(dir, 0o700))
 		require.NoError(b, Fixture(dir, set))
 	})
-	buf := make([]byte, 256<<10)
 	print := func(b *testing.B, m *Meter, args ...string) {
-		cmd := exec.Command(jlq, args...)
-		out, err := cmd.StdoutPipe()
-		must(b, err)
 		var size int64
-		m.Measure(set.Len(), func() {
-			must(b, cmd.Start())
-			// The wrappers hide the methods that would use another buffer.
-			size, err = io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{out}, buf)
-			must(b, firstError(err, cmd.Wait()))
-		})
+		m.Measure(set.Len(), func() { size = pipeTo(b, io.Discard, append([]string{jlq}, args...)...) })
 		require.Equal(b, set.Size(), size)
 	}
 	b.Run("jlq", func(b *testing.B) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -145,6 +146,23 @@ func runMeasured(tb testing.TB, command string, args []string) (took time.Durati
 	_, err = fmt.Sscan(string(out), &took, &peak)
 	require.NoError(tb, err)
 	return took, peak
+}
+
+// pipeTo runs a command, copies its output from a pipe to w, and returns the size of the output.
+func pipeTo(tb testing.TB, w io.Writer, args ...string) int64 {
+	tb.Helper()
+	cmd := exec.Command(args[0], args[1:]...)
+	out, err := cmd.StdoutPipe()
+	require.NoError(tb, err)
+	require.NoError(tb, cmd.Start())
+	// The wrappers hide the methods that would use another buffer.
+	size, err := io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{out}, make([]byte, readBlock))
+	require.NoError(tb, err)
+	// A search that finds nothing exits with 1.
+	if err := cmd.Wait(); size > 0 || cmd.ProcessState.ExitCode() != 1 {
+		require.NoError(tb, err, "%q", args)
+	}
+	return size
 }
 
 // childRun runs the command of its arguments and prints how long it took and

@@ -42,23 +42,6 @@ func (f fixtures) jlq(tb testing.TB) string {
 	return f.get(tb, "jlq.exe", func(path string) { buildRelease(tb, path, "..", "./cmd/jlq") })
 }
 
-// release returns the command of an earlier commit.
-func (f fixtures) release(tb testing.TB, commit string) string {
-	return f.get(tb, commit+".exe", func(path string) { buildRelease(tb, path, f.source(tb, commit), "./cmd/jlq") })
-}
-
-// source returns the module as of an earlier commit. It skips tb in a shallow clone.
-func (f fixtures) source(tb testing.TB, commit string) string {
-	return f.get(tb, commit, func(dir string) {
-		if exec.Command("git", "cat-file", "-e", commit).Run() != nil {
-			tb.Skip("the git history lacks " + commit)
-		}
-		require.NoError(tb, os.Mkdir(dir, 0o700))
-		mustRun(tb, "git", "-C", "..", "archive", "-o", dir+".tar", commit)
-		mustRun(tb, "tar", "-xf", dir+".tar", "-C", dir)
-	})
-}
-
 func hasSimdjson() bool {
 	_, err := exec.LookPath("c++")
 	return err == nil && exec.Command("pkg-config", "--exists", "simdjson").Run() == nil
@@ -133,8 +116,6 @@ func (d dataset) variable(tb testing.TB, name string) string {
 	switch name {
 	case "jlq":
 		return d.jlq(tb)
-	case "baseline":
-		return d.release(tb, readBaseline)
 	case "simdjson":
 		return d.simdjson(tb)
 	case "file":

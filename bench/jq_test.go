@@ -13,44 +13,43 @@ import (
 // jqTask is a program that runs on every shape of record.
 type jqTask struct {
 	name, program string
-	projection    string // prints the fields that the program reads; "" if the peer is jq
 }
 
 var computingPrograms = []jqTask{
-	{"divide", `{ts, thousands: (.amount / 1000)}`, `{ts, amount}`},
-	{"floor", `{ts, bucket: ((.amount / 100 | floor) * 100)}`, `{ts, amount}`},
-	{"tsv", `[.ts, .level, .msg] | @tsv`, `[.ts, .level, .msg]`},
-	{"csv", `select(.amount > 500) | [.ts, .level, .trace] | @csv`, `select(.amount > 500) | [.ts, .level, .trace]`},
-	{"upcase", `{level: (.level | ascii_upcase), msg}`, `{level, msg}`},
-	{"if", `{trace, size: (if .amount > 900 then "large" elif .amount > 100 then "medium" else "small" end)}`, `{trace, amount}`},
-	{"split", `{ts, word: (.msg | split(" ")[0])}`, `{ts, msg}`},
-	{"concatenate", `.level + ": " + .msg`, `[.level, .msg]`},
-	{"slice", `{day: .ts[:10], level}`, `{ts, level}`},
-	{"date", `{epoch: (.ts[:19] + "Z" | fromdate), level}`, `{ts, level}`},
-	{"variable", `.amount as $a | {trace, net: $a, gross: ($a * 1.19)}`, `{trace, amount}`},
+	{"divide", `{ts, thousands: (.amount / 1000)}`},
+	{"floor", `{ts, bucket: ((.amount / 100 | floor) * 100)}`},
+	{"tsv", `[.ts, .level, .msg] | @tsv`},
+	{"csv", `select(.amount > 500) | [.ts, .level, .trace] | @csv`},
+	{"upcase", `{level: (.level | ascii_upcase), msg}`},
+	{"if", `{trace, size: (if .amount > 900 then "large" elif .amount > 100 then "medium" else "small" end)}`},
+	{"split", `{ts, word: (.msg | split(" ")[0])}`},
+	{"concatenate", `.level + ": " + .msg`},
+	{"slice", `{day: .ts[:10], level}`},
+	{"date", `{epoch: (.ts[:19] + "Z" | fromdate), level}`},
+	{"variable", `.amount as $a | {trace, net: $a, gross: ($a * 1.19)}`},
 }
 
 var editingPrograms = []jqTask{
-	{name: "delete", program: `del(.trace)`},
-	{name: "update", program: `.level |= ascii_upcase`},
-	{name: "add", program: `. + {env: "prod"}`},
-	{name: "rename", program: `.message = .msg | del(.msg)`},
-	{name: "encode", program: `.trace |= @base64`},
-	{name: "redact", program: `.trace |= sub("^.{8}"; "*")`},
-	{name: "drop-nulls", program: `with_entries(select(.value != null))`},
+	{"delete", `del(.trace)`},
+	{"update", `.level |= ascii_upcase`},
+	{"add", `. + {env: "prod"}`},
+	{"rename", `.message = .msg | del(.msg)`},
+	{"encode", `.trace |= @base64`},
+	{"redact", `.trace |= sub("^.{8}"; "*")`},
+	{"drop-nulls", `with_entries(select(.value != null))`},
 }
 
-// BenchmarkJQ reports the time of each program as a ratio: to a projection for the programs
-// that compute, and to jq for those that edit. With -v it logs the median and the worst.
+// BenchmarkJQ reports the time of each program as a ratio to that of jq.
+// With -v it logs the median and the worst.
 func BenchmarkJQ(b *testing.B) {
 	if _, err := exec.LookPath("jq"); err != nil {
 		b.Skip("jq is not installed")
 	}
 	f := newFixtures(b)
 	for _, s := range shapes {
-		b.Run(s.name+"/compute", func(b *testing.B) { newDataset(f, s, *queryRecords).runJQ(b, computingPrograms) })
-		// At full size, one round of jq would take ten minutes.
-		b.Run(s.name+"/edit", func(b *testing.B) { newDataset(f, s, *queryRecords/5).runJQ(b, editingPrograms) })
+		d := newDataset(f, s, *queryRecords/5) // At full size, one round of jq would take over ten minutes.
+		b.Run(s.name+"/compute", func(b *testing.B) { d.runJQ(b, computingPrograms) })
+		b.Run(s.name+"/edit", func(b *testing.B) { d.runJQ(b, editingPrograms) })
 	}
 }
 
@@ -59,13 +58,8 @@ func (d dataset) runJQ(b *testing.B, tasks []jqTask) {
 	for _, t := range tasks {
 		b.Run(t.name, func(b *testing.B) {
 			dataset{d.fixtures, d.shape, 500}.checkJQ(b, t.program)
-			cat := func(program string) []string {
-				return []string{d.jlq(b), "cat", "--raw-output", "--jq", program, d.partition(b)}
-			}
-			own, peer := cat(t.program), cat(t.projection)
-			if t.projection == "" {
-				peer = []string{"jq", "-c", t.program, d.file(b)}
-			}
+			own := []string{d.jlq(b), "cat", "--raw-output", "--jq", t.program, d.partition(b)}
+			peer := []string{"jq", "-c", "--raw-output", t.program, d.file(b)}
 			var ratios []float64
 			for b.Loop() {
 				ratios = append(ratios, secondsOf(b, own)/secondsOf(b, peer))

@@ -206,7 +206,7 @@ func (c command) installed() bool {
 		return hasSimdjson()
 	}
 	_, err := exec.LookPath(c.args[0])
-	return err == nil || c.args[0] == "$jlq" || c.args[0] == "$baseline"
+	return err == nil || c.args[0] == "$jlq"
 }
 
 // check fails if c gives another answer than the first installed command of t.

@@ -64,6 +64,7 @@ func BenchmarkRandom(b *testing.B) {
 			b.Run("mapped", func(b *testing.B) { runMapped(b, set, dir, offsets) })
 			b.Run("mapped-serial", func(b *testing.B) { runSerial(b, set, dir, offsets) })
 			b.Run("jlq", func(b *testing.B) { RunRandom(b, set, offsets, openReader(b, dir).GetInto) })
+			b.Run("pread", func(b *testing.B) { RunRandom(b, set, offsets, onePread(b, set, dir)) })
 			b.Run("naive-pread", func(b *testing.B) { runPairGetter(b, set, dir, offsets) })
 			if n == FewRecords {
 				b.Run("naive", func(b *testing.B) { runNaiveGet(b, set, dir, offsets[:NaiveReads]) })

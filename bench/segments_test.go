@@ -12,6 +12,7 @@ import (
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/checksum"
 	"example.com/jlq/partition"
+	"example.com/jlq/reader"
 )
 
 // manyFiles is how many segments the log has that is opened.
@@ -67,7 +68,7 @@ func runOpens(b *testing.B, open func() (end func() error, err error)) {
 // been read a few times. The peer is one pread of a known position in a single file.
 func BenchmarkRandomSegments(b *testing.B) {
 	set, offsets, f := JSON(ManyRecords), Shuffled(ManyRecords, RandomReads), newFixtures(b)
-	for _, n := range []int{1, 300, 3000} {
+	for _, n := range []int{300, 3000} {
 		b.Run(fmt.Sprint("segments=", n), func(b *testing.B) {
 			b.Run("pread", func(b *testing.B) { RunRandom(b, set, offsets, onePread(b, set, f.log(b, set))) })
 			b.Run("jlq", func(b *testing.B) {
@@ -82,6 +83,32 @@ func BenchmarkRandomSegments(b *testing.B) {
 			})
 		})
 	}
+}
+
+// BenchmarkFirstGet has a new reader get the middle record of each segment, with and without checksums.
+func BenchmarkFirstGet(b *testing.B) {
+	const segments = 300
+	const step = ManyRecords / segments
+	set := JSON(ManyRecords)
+	dir := newFixtures(b).segments(b, set, segments)
+	var middles []uint64
+	for i := range uint64(segments) {
+		middles = append(middles, i*step+step/2)
+	}
+	run := func(b *testing.B, policy reader.MismatchPolicy) {
+		var m Meter
+		for b.Loop() {
+			p, err := partition.OpenReader(dir, &partition.Options{OnMismatch: policy})
+			require.NoError(b, err)
+			var got int64
+			m.Measure(segments, func() { got, err = sumOf(middles, p.GetInto) })
+			require.NoError(b, firstError(err, p.Close()))
+			require.Equal(b, sizeOf(set, middles), got)
+		}
+		m.Report(b)
+	}
+	b.Run("jlq-unchecked", func(b *testing.B) { run(b, reader.MismatchIgnore) })
+	b.Run("jlq", func(b *testing.B) { run(b, reader.MismatchDefault) })
 }
 
 func onePread(b *testing.B, set *Set, dir string) Getter {

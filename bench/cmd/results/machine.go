@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
 	"os"
@@ -27,17 +26,25 @@ func describe(ctx context.Context, root, dir string) machine {
 }
 
 func cpuName() string {
-	f, err := os.Open("/proc/cpuinfo")
+	info, err := os.ReadFile("/proc/cpuinfo")
 	if err != nil {
 		return ""
 	}
-	defer f.Close()
-	for sc := bufio.NewScanner(f); sc.Scan(); {
-		if name, value, ok := strings.Cut(sc.Text(), ":"); ok && strings.TrimSpace(name) == "model name" {
-			return strings.TrimSpace(value)
-		}
+	return cpuNameIn(string(info))
+}
+
+// cpuNameIn includes the model number and the clock, because a virtual machine often has only a brand as its name.
+func cpuNameIn(cpuinfo string) string {
+	fields := map[string]string{}
+	for line := range strings.Lines(cpuinfo) {
+		name, value, _ := strings.Cut(line, ":")
+		fields[strings.TrimSpace(name)] = strings.TrimSpace(value)
 	}
-	return ""
+	clock, _, _ := strings.Cut(fields["cpu MHz"], ".")
+	if clock == "" {
+		return fields["model name"]
+	}
+	return fmt.Sprintf("%s (family %s, model %s, %s MHz)", fields["model name"], fields["cpu family"], fields["model"], clock)
 }
 
 func kernel() string {

@@ -5,8 +5,7 @@
 //
 // It runs the benchmarks of bench and bench/peers in rounds and takes ratios within
 // each round, so a temporary slowdown of the machine affects both sides. It keeps the
-// page's text from the heading "Separate runs" on. With -reads it measures and replaces
-// only the section "Checked reads".
+// page's text from the heading "Separate runs" on.
 package main
 
 import (
@@ -35,7 +34,7 @@ func main() {
 type config struct {
 	rounds, records int
 	out, dir        string
-	peers, reads    bool
+	peers           bool
 	command         string
 }
 
@@ -47,7 +46,6 @@ func parseFlags(args []string) (config, error) {
 	flags.StringVar(&c.out, "o", "", "`directory` for the page and the chart (default bench)")
 	flags.StringVar(&c.dir, "dir", os.TempDir(), "`directory` on the file system to measure; needs 12 GB")
 	flags.BoolVar(&c.peers, "peers", true, "also run the Go libraries in bench/peers, which need a download")
-	flags.BoolVar(&c.reads, "reads", false, "measure only the section \"Checked reads\", which takes a few minutes and 2 GB")
 	err := flags.Parse(args)
 	if err != nil {
 		return c, err
@@ -73,17 +71,6 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	p := page{config: c, machine: describe(ctx, root, c.dir), start: time.Now()}
-	if c.reads {
-		published, err := os.ReadFile(filepath.Join(root, "bench", pageFile))
-		if err != nil {
-			return err
-		}
-		p.samples, err = measure(ctx, root, c)
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(filepath.Join(out, pageFile), []byte(p.withReads(string(published))), 0o644)
-	}
 	p.machine.peers = peerVersions(ctx, root)
 	p.separate, err = separateRuns(root)
 	if err != nil {

@@ -38,21 +38,17 @@ func measure(ctx context.Context, root string, c config) (all *samples, err erro
 	if _, err := execute("build bench", ownDir, "go", "test", "-c", "-o", ownBinary); err != nil {
 		return nil, err
 	}
-	if c.peers && !c.reads {
+	if c.peers {
 		if _, err := execute("build bench/peers", peersDir, "go", "test", "-c", "-o", peersBinary); err != nil {
 			return nil, fmt.Errorf("%w(-peers=false omits them)", err)
 		}
 	}
 
-	once, eachRound := largeSteps, roundSteps
-	if c.reads {
-		once, eachRound = []step{heapStep}, readSteps
-	}
 	all = newSamples(c.rounds)
 	for n := range c.rounds {
-		steps := eachRound
+		steps := roundSteps
 		if n == 0 {
-			steps = slices.Concat(once, eachRound)
+			steps = slices.Concat(largeSteps, roundSteps)
 		}
 		for _, s := range steps {
 			dir, binary, args := peersDir, peersBinary, []string{"-test.run=^$", "-test.bench=^Benchmark" + s.bench, "-test.benchtime=" + s.benchtime}
@@ -70,6 +66,7 @@ func measure(ctx context.Context, root string, c config) (all *samples, err erro
 			}
 		}
 	}
+	all.rankRegexps()
 	return all, nil
 }
 

@@ -79,6 +79,7 @@ BenchmarkQuery/long/filter/duckdb-2 1 100 ms/run
 BenchmarkQuery/long/filter/jlq-2 1 150 ms/run
 BenchmarkLargeMemory/standard/filter/jlq-2 1 1000 ms/run 30 MiB
 BenchmarkLargeMemory/standard/stats/jlq-2 1 3000 ms/run 200 MiB
+BenchmarkReaderHeap/n=1000000/jlq-2 1 12 KiB
 `
 
 func TestMarkdown(t *testing.T) {
@@ -86,11 +87,12 @@ func TestMarkdown(t *testing.T) {
 	text := page{config: config{rounds: 2}, samples: parsed(t, adapt(output+queryOutput), adapt(output+slower))}.markdown()
 	for _, row := range []string{
 		"| Numeric filter, partition | DuckDB | 110 ms | 0.28 (0.25–0.30) | 0.35 | | | 1.50 |",
-		"| Scan | `read(2)` | 25.0 ns | 2.50 (2.50–2.50) | 1.25, **missed** | | | |",
+		"| Repeated scan | `read(2)` | 25.0 ns | 2.50 (2.50–2.50) | 1.25, **missed** | | | |",
 		"| Single append | Prometheus wlog | | not run | 1 | | | |",
 		"| Standard | 1,500 ms | 2.50% | 41.9 MB |",
 		"| Standard, ten times as many | | | 31.5 MB |",
 		"| The same, with `--every --stats` | | | 210 MB |",
+		"| 1,000,000 | 12.0 KiB | |",
 	} {
 		require.Contains(t, text, row+"\n")
 	}
@@ -101,7 +103,6 @@ BenchmarkViewer/end/jlq-file-2 9 50 ms/run
 BenchmarkViewer/idle/jlq-2 1 900 ms/run 100 MiB 0 %cpu 0.5 %cpu-following
 BenchmarkLargeViewer/end/jlq-file-2 9 42 ms/run
 BenchmarkLargeViewer/end/lnav-2 1 20000 ms/run 1 stopped
-BenchmarkStartGrowth-2 150 20 baseline-ms 22 ms/run
 `
 
 func TestViewerSection(t *testing.T) {
@@ -111,7 +112,6 @@ func TestViewerSection(t *testing.T) {
 		"| 256 MB | | lnav | 50.0 ms | | not run | 0.05 |",
 		"| 2,560 MB | | lnav | 42.0 ms | > 20,000 ms | < 0.003 | 0.05 |",
 		"| 256 MB | Partition | 900 ms | 105 MB, **missed** | 0.000% | 0.50%, **missed** |",
-		"1.10 (1.10–1.10) times as long as in commit 37d2fc03, which has no viewer. The target is 1.05, **missed**.",
 	} {
 		require.Contains(t, text, line+"\n")
 	}
@@ -125,14 +125,20 @@ func TestPageKeepsSeparateRuns(t *testing.T) {
 	require.Equal(t, 1, strings.Count(text, "\n## Machine\n"))
 }
 
-func TestReadsReplaceOnlyTheirSection(t *testing.T) {
-	const before, after = "# Results\n\n## Separate runs\n", "\n### Cluster\n\nText.\n\n### Server\n"
-	p := page{samples: parsed(t, adapt(output+"BenchmarkScan/lines-2 5 20 ns/rec\nBenchmarkReaderHeap/n=1000000/jlq-2 1 12 KiB\n"))}
-	text := p.withReads(before + after)
-	require.True(t, strings.HasPrefix(text, before+readsHeading) && strings.HasSuffix(text, after), text)
-	require.Contains(t, text, "| 25.0 ns | 1.25 (1.25–1.25) | 1.15, **missed** |\n")
-	require.Contains(t, text, "| 1,000,000 | 12.0 KiB | |\n")
-	require.Equal(t, text, p.withReads(page{samples: parsed(t)}.withReads(text)))
+func TestRegexpsAreRankedByRatio(t *testing.T) {
+	s := parsed(t, adapt(`BenchmarkRegexp/standard/a-2 3 90 ms/run 100 rg-ms
+BenchmarkRegexp/standard/b-2 3 30 ms/run 10 rg-ms
+BenchmarkRegexp/standard/c-2 3 12 ms/run 10 rg-ms
+BenchmarkRegexp/long/a-2 3 50 ms/run 10 rg-ms
+`))
+	s.rankRegexps()
+	text := page{samples: s}.markdown()
+	require.Contains(t, text, "median of 12 regexps | ripgrep | 12.0 ms | 1.20 (1.20–1.20) | 1.5 | | | 5.00 |")
+	require.Contains(t, text, "worst of 12 regexps | ripgrep | 30.0 ms | 3.00 (3.00–3.00) | 2, **missed** | | | 5.00 |")
+}
+
+func TestCPUName(t *testing.T) {
+	require.Equal(t, "AMD EPYC (family 25, model 1, 2445 MHz)", cpuNameIn("cpu family\t: 25\nmodel\t\t: 1\nmodel name\t: AMD EPYC\ncpu MHz\t\t: 2445.406\n"))
 }
 
 func TestChart(t *testing.T) {
@@ -157,14 +163,9 @@ func TestChart(t *testing.T) {
 
 // A benchmark that no step selects would show as "not run" only after a full run.
 func TestStepsSelectEveryComparison(t *testing.T) {
-	requireSelected(t, roundSteps, comparisons)
-	requireSelected(t, readSteps, readComparisons)
-}
-
-func requireSelected(t *testing.T, steps []step, comparisons []comparison) {
 	selected := func(name string) bool {
 		parts := strings.Split(name, "/")
-		return slices.ContainsFunc(steps, func(s step) bool {
+		return slices.ContainsFunc(roundSteps, func(s step) bool {
 			for i, pattern := range strings.Split("^"+s.bench, "/") {
 				if i >= len(parts) || !regexp.MustCompile(pattern).MatchString(parts[i]) {
 					return false

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"runtime"
 	"slices"
@@ -92,6 +93,29 @@ func (s *samples) ratio(of, to key) series {
 		}
 	}
 	return out
+}
+
+// rankRegexps copies the figures of two patterns of each shape to the names "median" and "worst".
+// It ranks the patterns over all rounds, because the worst of a single round is often only disturbed.
+func (s *samples) rankRegexps() {
+	peer := func(own key) key { return key{own.bench, "rg-ms"} }
+	for _, shape := range shapes {
+		parent := "Regexp/" + shape + "/"
+		var patterns []key
+		for k := range s.values {
+			if strings.HasPrefix(k.bench, parent) && k.unit == perRun {
+				patterns = append(patterns, k)
+			}
+		}
+		if len(patterns) == 0 {
+			continue
+		}
+		slices.SortFunc(patterns, func(a, b key) int { return cmp.Compare(s.ratio(a, peer(a)).median(), s.ratio(b, peer(b)).median()) })
+		for rank, k := range map[string]key{"median": patterns[len(patterns)/2], "worst": patterns[len(patterns)-1]} {
+			s.values[key{parent + rank + "/jlq", perRun}] = s.values[k]
+			s.values[key{parent + rank + "/rg", perRun}] = s.values[peer(k)]
+		}
+	}
 }
 
 // series is a figure over the rounds.

@@ -21,7 +21,7 @@ var viewerComparisons = []comparison{
 }
 
 // Other targets of the viewer. The CPU target allows for the timers of the Go runtime.
-const viewerMegabytes, idlePercent, startGrowth = 100, 0.1, 1.05
+const viewerMegabytes, idlePercent = 100, 0.1
 
 // writeViewer writes the section on jlq browse.
 func (p page) writeViewer(b *strings.Builder) {
@@ -63,10 +63,5 @@ Memory and CPU are measured after the histogram is complete. The targets are %d 
 			writeRow(b, log.size, form.title, withUnit(of(perRun), perRun), withUnit(peak, "MB")+missedMark(peak, viewerMegabytes),
 				cpu("%cpu"), cpu("%cpu-following"))
 		}
-	}
-
-	if growth := s.ratio(key{"StartGrowth", perRun}, key{"StartGrowth", "baseline-ms"}); len(growth) > 0 {
-		fmt.Fprintf(b, "\nThe start-up of other commands takes %s times as long as in commit 37d2fc03, which has no viewer. The target is %v%s.\n",
-			withRange(growth), startGrowth, missedMark(growth, startGrowth))
 	}
 }
