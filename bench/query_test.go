@@ -180,7 +180,29 @@ func (d dataset) run(b *testing.B, tasks ...task) {
 
 func (d dataset) measure(b *testing.B, c command) {
 	args := d.expand(b, c.args)
+	// A fixture that few commands use can leave the page cache between two rounds. The first run then reads it from the
+	// disk, and takes long enough to be the only run.
+	for _, arg := range args {
+		if strings.HasPrefix(arg, string(d.fixtures)) {
+			loadIntoCache(b, arg)
+		}
+	}
 	runJLQ(b, args[0], args[1:], nil)
+}
+
+// loadIntoCache reads the file at root, or all files beneath it.
+func loadIntoCache(tb testing.TB, root string) {
+	require.NoError(tb, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() {
+			return err
+		}
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		_, err = io.Copy(io.Discard, f)
+		return errors.Join(err, f.Close())
+	}))
 }
 
 // runSearchIndex builds the search index from nothing, and leaves it as $indexed.
