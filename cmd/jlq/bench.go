@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strconv"
@@ -35,8 +36,9 @@ A scan has three baselines, which read the same bytes into a buffer of 256 KiB:
 
 The baseline of a random read is one pread(2) at a position that is already known. For a
 compressed segment, every baseline includes the decoding. Each ratio is jlq's time divided
-by that of the baseline to its left, so below 1 is faster. Only jlq compares checksums. The
-last line says whether the records have any; those of a plain file do not.
+by that of the baseline to its left, so below 1 is faster. Only jlq compares checksums: in
+every scan, and in the first random read of each block. A line on stderr says whether the
+records have any; those of a plain file do not.
 Records appended during the run are ignored. Use -o to measure part of a large log.
 
 Without LOG, bench runs the five workloads of the original Haskell queue, in a
@@ -126,9 +128,11 @@ func (c *benchCommand) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	scan := c.bench.Results[0]
 	if scan.CheckedBytes == 0 {
-		return c.out.WriteText("These records have no checksums, so neither jlq nor a baseline compares any.\n")
+		c.report("these records have no checksums, so neither jlq nor a baseline compares any")
+	} else {
+		c.report("only jlq checks its data: each scan compares %d%% of these bytes with their checksums", 100*scan.CheckedBytes/scan.Bytes)
 	}
-	return c.out.WriteText(fmt.Sprintf("Only jlq checks its data: it compares %d%% of these bytes with their checksums.\n", 100*scan.CheckedBytes/scan.Bytes))
+	return nil
 }
 
 // benchLog measures reads of the records that path holds when it is opened.
@@ -169,7 +173,11 @@ func (c *benchCommand) measure(ctx context.Context, path string, ranges []worklo
 			// The sequential workload has already reported any damage in these records.
 			err = c.bench.Scan(ctx, name, ranges, 1, &reader.Options{MaxRecordBytes: int(c.max), Notify: func(*reader.Notice) {}})
 		case private.Of(log).Local().Plain && !log.Info().HasIndex:
-			c.report("%s: random reads need an index and were skipped; run 'jlq index %s' first", log.Path(), human.ShellPath(log.Path()))
+			remedy := fmt.Sprintf("run 'jlq index %s'", human.ShellPath(path))
+			if filepath.Clean(log.Path()) != filepath.Clean(path) { // The input was converted to a temporary file.
+				remedy = "store the records with 'jlq append'"
+			}
+			c.report("%s: random reads need an index and were skipped; %s first", path, remedy)
 		default:
 			err = c.bench.Random(ctx, ranges)
 		}
