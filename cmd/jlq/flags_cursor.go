@@ -25,8 +25,8 @@ of a file waits for its newline. A run without a match exits with code 1, as any
 and each run of -F csv prints its own table.
 
 A record counts as written once a pipe has accepted it; to confirm each one, use 'jlq consume'.
-After a kill or a failed write, the next run repeats up to 250 ms of output, and the last line
-of the failed run may be incomplete.`
+After a kill or a failed write, the next run repeats up to 250 ms of output, or about 1 MB if
+the pipe is read slowly. The last line of the failed run may be incomplete.`
 
 func (f *printFlags) addCursor(cmd *cobra.Command) {
 	cmd.Flags().Var(parsed("FILE", func(text string) error {

@@ -123,6 +123,10 @@ func (o *Output) write(p []byte, end string) error {
 	if err == nil {
 		_, err = o.buf.WriteString(end)
 	}
+	// A block of many lines gains nothing from the buffer. Left there, it would delay the exit after a signal.
+	if err == nil && o.keepLinesWhole && len(p) >= outputBuffer/4 {
+		err = o.buf.Flush()
+	}
 	if err == nil && o.live && wasEmpty && o.buf.Buffered() > 0 {
 		err = o.flushSoon()
 	}
