@@ -19,12 +19,16 @@ func (m *Matcher) Hidden(block []byte) iter.Seq[[]byte] {
 		s := m.acquire()
 		defer m.release(s)
 		filtered := s.suspects.begin(block)
-		for start, end := 0, 0; end < len(block); {
+		for at := 0; at < len(block); {
+			var start, end int
 			if filtered {
-				start, end = s.suspects.nextLine(end)
-			} else {
-				start, end = end, lineEnd(block, end)
+				start, end = s.suspects.nextLine(at)
+				filtered = !s.suspects.gaveUp()
 			}
+			if !filtered {
+				start, end = at, lineEnd(block, at)
+			}
+			at = end
 			line := withoutNewline(block[start:end])
 			if !hasEscapes(line) || s.matches(line) {
 				continue

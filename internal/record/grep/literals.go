@@ -59,14 +59,14 @@ func (s *byteSet) all() iter.Seq[byte] {
 // any case. No position allows a newline.
 type literal []byteSet
 
-// begins reports whether data, which must be at least as long as t, begins with t.
-func (t literal) begins(data []byte) bool {
+// commonPrefix returns how many leading bytes of data t allows. data must be at least as long as t.
+func (t literal) commonPrefix(data []byte) int {
 	for i, c := range data[:len(t)] {
 		if !t[i].has(c) {
-			return false
+			return i
 		}
 	}
-	return true
+	return len(t)
 }
 
 // probe returns the narrowest test that passes all the bytes which position i allows.

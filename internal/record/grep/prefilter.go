@@ -9,8 +9,9 @@ type prefilter struct {
 	engine engineCosts
 
 	chosen []clauseSearch // the clauses that are worth a search, cheapest first; may be empty
-	budget int            // the cost that remains until the clauses are chosen again
+	budget int64          // the cost that remains until the clauses are chosen again
 	block  []byte
+	spent  int64 // the cost of comparing literals in block
 }
 
 // clauseSearch is a clause that is prepared for the data at hand.
@@ -33,7 +34,8 @@ func (f *prefilter) begin(block []byte) bool {
 	if len(f.clauses) == 0 {
 		return false
 	}
-	f.budget -= perByte * len(block)
+	f.budget -= perByte*int64(len(block)) + f.spent
+	f.spent = 0
 	if f.budget < 0 {
 		f.choose(block[:min(len(block), sampleBytes)])
 	}
@@ -51,11 +53,15 @@ func (f *prefilter) begin(block []byte) bool {
 
 // start prepares for calls of next with c.
 func (f *prefilter) start(c *clauseSearch, block []byte) {
-	f.block = block
+	f.block, f.spent = block, 0
 	for i := range c.searches {
 		c.searches[i].next = -1
 	}
 }
+
+// gaveUp reports whether the block is so unlike the sample that its search has cost more than a DFA would. The search
+// then finds nothing more, so the caller must discard the last result and examine every line from there.
+func (f *prefilter) gaveUp() bool { return f.spent > perDFAByte*int64(max(len(f.block), sampleBytes)) }
 
 // next returns the first occurrence of c at or after position at, or the length of the block. at must not decrease
 // between calls.
@@ -75,11 +81,12 @@ func (f *prefilter) next(c *clauseSearch, at int) int {
 func (f *prefilter) index(s *literalSearch, data []byte, at int) int {
 	for end := len(data) - len(s.literal) + 1; ; at++ {
 		at = s.probes.Find(data, at, end)
-		if at >= end {
+		if at >= end || f.gaveUp() {
 			return len(data)
 		}
-		f.budget -= perHit
-		if s.begins(data[at:]) {
+		n := s.commonPrefix(data[at:])
+		f.spent += perHit + perComparedByte*int64(n)
+		if n == len(s.literal) {
 			return at
 		}
 	}

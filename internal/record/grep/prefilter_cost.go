@@ -17,14 +17,15 @@ const (
 
 // These are relative costs.
 const (
-	perByte       = 1    // of scanning one byte for a literal with vector instructions
-	perScalarByte = 4    // of scanning it without them
-	perHit        = 400  // of comparing a literal at one position
-	perDFAStart   = 1000 // of running the DFA around one occurrence
-	perDFAByte    = 30   // of one DFA transition
-	perSetLine    = 3000 // of searching one line for a set of literals
-	perGram       = 16   // of reading one gram in a gramFilter
-	perFoldByte   = 6    // of folding one byte
+	perByte         = 1    // of scanning one byte for a literal with vector instructions
+	perScalarByte   = 4    // of scanning it without them
+	perHit          = 400  // of comparing a literal at one position
+	perComparedByte = 15   // of each byte that agrees in that comparison
+	perDFAStart     = 1000 // of running the DFA around one occurrence
+	perDFAByte      = 30   // of one DFA transition
+	perSetLine      = 3000 // of searching one line for a set of literals
+	perGram         = 16   // of reading one gram in a gramFilter
+	perFoldByte     = 6    // of folding one byte
 )
 
 // engineCosts describes the search that a prefilter spares.
@@ -58,7 +59,7 @@ func (f *prefilter) choose(sample []byte) {
 		tried[i] = f.try(&f.clauses[i], sample, &counts)
 	}
 	slices.SortStableFunc(tried, func(a, b clauseSearch) int { return cmp.Compare(a.cost, b.cost) })
-	f.budget = sampleGain * len(sample)
+	f.budget = sampleGain * int64(len(sample))
 	f.chosen = f.chosen[:0]
 	if tried[0].cost > f.engine.perByte*len(sample) {
 		return
@@ -82,7 +83,6 @@ func (f *prefilter) try(required *clause, sample []byte, counts *[256]int) claus
 			c.cost += perScalarByte * len(sample)
 		}
 	}
-	budget := f.budget
 	f.start(&c, sample)
 	var start, end, inLines int
 	for at := f.next(&c, 0); at < len(sample); at = f.next(&c, at) {
@@ -97,8 +97,8 @@ func (f *prefilter) try(required *clause, sample []byte, counts *[256]int) claus
 			at++
 		}
 	}
-	c.cost += budget - f.budget
-	c.common = inLines > len(sample)/2
+	c.cost += int(f.spent)
+	c.common = inLines > len(sample)/2 || f.gaveUp()
 	return c
 }
 

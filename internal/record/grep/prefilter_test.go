@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"example.com/jlq/internal/dev/testplan"
+	"example.com/jlq/internal/record/rare"
 )
 
 // String writes a position that allows several bytes as the first and the last of them.
@@ -73,7 +74,7 @@ func (f *prefilter) force(first int, sample []byte) {
 	for i := range f.clauses {
 		f.chosen = append(f.chosen, f.try(&f.clauses[(first+i)%len(f.clauses)], sample, new([256]int)))
 	}
-	f.budget = math.MaxInt
+	f.budget = math.MaxInt64
 }
 
 // requireEveryClauseFinds checks that m selects the wanted lines, whichever clause a sample may favor.
@@ -153,6 +154,20 @@ func requireHiddenFound(t *testing.T, m checked, block []byte) {
 			require.Zero(t, start, "%q in %q", m.oracle.re, line)
 		}
 	}
+}
+
+func TestBlockUnlikeItsSample(t *testing.T) {
+	capitals := strings.Repeat("A", 2*sampleBytes)
+	block := []byte(strings.Repeat("x", sampleBytes) + "\n" + capitals + "\n" + capitals + "x/\n" + capitals[:50] + "x\\/\n")
+	m := compile(t, Options{}, `[A-Z]{40}x/`)
+	s := m.newSearch()
+	s.prefilter.force(0, nil)
+	s.prefilter.chosen[0].searches[0].probes = rare.Probes{{Value: 'A'}, {Value: 'A'}, {Value: 'A'}}
+	s.begin(block)
+	start, end := s.next(block, 0)
+	require.True(t, s.prefilter.gaveUp())
+	require.Equal(t, capitals+"x/\n", string(block[start:end]))
+	require.Len(t, slices.Collect(m.Hidden(block)), 1)
 }
 
 func TestLongLiteral(t *testing.T) {

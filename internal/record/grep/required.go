@@ -14,6 +14,9 @@ const (
 	maxLiterals = 8   // in one clause; each costs a pass over the data
 	maxClauses  = 8   // of one pattern; each is tried on a sample of the data
 	maxLength   = 256 // the bytes from which a literal is no longer extended
+
+	// maxAlternatives limits the alternatives that are examined just for the bytes that they can match.
+	maxAlternatives = 64
 )
 
 // clause is a list of literals, one of which is part of every match.
@@ -190,6 +193,9 @@ func (q *requirement) either(alternatives ...*syntax.Regexp) part {
 	var some clause // has the strongest clause of each alternative
 	listed, required := true, true
 	for _, re := range alternatives {
+		if !listed && !required && len(alternatives) > maxAlternatives {
+			return part{bytes: anyByte}
+		}
 		parts := q.split(nil, re)
 		whole := part{literals: []literal{{}}, exact: true}
 		for _, next := range parts {

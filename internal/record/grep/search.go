@@ -114,9 +114,18 @@ func (s *search) next(block []byte, at int) (start, end int) {
 	if s.m.never {
 		return len(block), len(block)
 	}
-	if !s.filtered {
-		return s.walk(block, at)
+	if s.filtered {
+		start, end = s.nextFiltered(block, at)
+		if !s.prefilter.gaveUp() {
+			return start, end
+		}
+		s.filtered = false
 	}
+	return s.walk(block, at)
+}
+
+// nextFiltered is next with the prefilter.
+func (s *search) nextFiltered(block []byte, at int) (start, end int) {
 	first := &s.prefilter.chosen[0]
 	if first.proves && s.counting {
 		hit := s.prefilter.next(first, at)

@@ -16,9 +16,20 @@ type Probe struct {
 // Passes reports whether c passes the test.
 func (p Probe) Passes(c byte) bool { return c|p.Ignored == p.Value }
 
-// differences tests the texts that start at the eight positions from i on. The result has a zero byte for each that passes.
-func (p Probe) differences(data []byte, i int) uint64 {
-	return binary.LittleEndian.Uint64(data[i+p.At:]) | uint64(p.Ignored)*ones ^ uint64(p.Value)*ones
+// skip returns a position in [from, to] before which no text passes the test. It uses bytes.IndexByte, which has vector
+// code on most processors.
+func (p Probe) skip(data []byte, from, to int) int {
+	data = data[p.At : p.At+to]
+	switch bits.OnesCount8(p.Ignored) {
+	case 0:
+	case 1:
+		// Two bytes pass. The limit bounds the search for one of them that is wasted if the other comes first.
+		data = data[:min(to, from+2048)]
+		data = data[:OrEnd(bytes.IndexByte(data[from:], p.Value), from, data)]
+	default:
+		return from
+	}
+	return OrEnd(bytes.IndexByte(data[from:], p.Value&^p.Ignored), from, data)
 }
 
 // Probes are tests that a text must all pass. The first should be the one that passes least often. They need not differ.
@@ -31,26 +42,35 @@ func (ps *Probes) Find(data []byte, from, to int) int {
 		_ = data[to-1+max(ps[0].At, ps[1].At, ps[2].At)] // The assembly code checks no bounds.
 		return from + findAVX2(&data[from], to-from, ps)
 	}
+	const step = 128
 	a, b, c := ps[0], ps[1], ps[2]
 	i := from
-	for to-i >= 8 {
-		// IndexByte is much faster than the loop below while it finds nothing, but is slow to start.
-		if a.Ignored == 0 {
-			shifted := data[a.At : a.At+to]
-			i = OrEnd(bytes.IndexByte(shifted[i:], a.Value), i, shifted)
-		}
-		for stop := min(i+64, to-7); i < stop; i += 8 {
-			if found := zeroBytes(a.differences(data, i) | b.differences(data, i) | c.differences(data, i)); found != 0 {
-				return i + bits.TrailingZeros64(found)/8
+	for ; to-i >= step; i = a.skip(data, i+step, to) {
+		// Test eight positions at a time, because skip is slow to start.
+		forA, forB, forC := (*[step]byte)(data[i+a.At:]), (*[step]byte)(data[i+b.At:]), (*[step]byte)(data[i+c.At:])
+		wideA, wideB, wideC := a.widen(), b.widen(), c.widen()
+		for k := 0; k <= step-8; k += 8 {
+			if found := zeroBytes(wideA.test(forA[k:]) | wideB.test(forB[k:]) | wideC.test(forC[k:])); found != 0 {
+				return i + k + bits.TrailingZeros64(found)/8
 			}
 		}
 	}
-	for ; i < to; i++ {
+	for ; i < to; i = a.skip(data, i+1, to) {
 		if a.Passes(data[i+a.At]) && b.Passes(data[i+b.At]) && c.Passes(data[i+c.At]) {
 			return i
 		}
 	}
 	return to
+}
+
+// wideProbe repeats the fields of a Probe in each of eight bytes.
+type wideProbe struct{ value, ignored uint64 }
+
+func (p Probe) widen() wideProbe { return wideProbe{uint64(p.Value) * ones, uint64(p.Ignored) * ones} }
+
+// test returns a word that has a zero byte for each of the first eight bytes of data that passes.
+func (p wideProbe) test(data []byte) uint64 {
+	return (binary.LittleEndian.Uint64(data) | p.ignored) ^ p.value
 }
 
 // ones has a 1 in each of its bytes.
