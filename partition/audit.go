@@ -73,7 +73,13 @@ func (p *Partition) RotateKey(next *SigningKey) error {
 	case p.audit.signing == nil:
 		return fmt.Errorf("%s: %w", p.local.Path, ErrNoKey)
 	}
-	return p.Writer().Alone(func(writer.Turn) error { return p.audit.signing.rotate(next) })
+	return p.Writer().Alone(func(writer.Turn) error {
+		// The repeat of a rotation that was killed may write nothing, but must make that rotation durable.
+		if err := p.owner.postponed.run(); err != nil {
+			return err
+		}
+		return p.audit.signing.rotate(next)
+	})
 }
 
 // auditor keeps an audit log signed. It determines whether a log is an audit log, signs the

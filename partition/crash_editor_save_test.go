@@ -15,7 +15,9 @@ import (
 // afterwards is in the new file; the power fails, and the name must not denote
 // the old one again.
 func TestSavedByRename(t *testing.T) {
-	for _, log := range []crashLog{dirLog, plainLog} {
+	inTopic := dirLog
+	inTopic.postpone = true
+	for _, log := range []crashLog{dirLog, inTopic, plainLog} {
 		mem := vfstest.NewMem()
 		p := mustOpen(t, log.path, log.options(mem, SyncAlways))
 		_, err := p.AppendBatch([][]byte{[]byte(`{"n":0}`), []byte(`{"n":1}`)})

@@ -129,6 +129,8 @@ type crashLog struct {
 	record int // bytes of the largest record; 0 means crashRecord
 	rolls  bool
 	limit  uint64 // records of a segment; 0 means no limit
+
+	postpone bool // Open postpones syncs, as in a topic
 }
 
 var (
@@ -152,7 +154,7 @@ const (
 )
 
 func (l crashLog) options(fsys vfs.FS, sync SyncMode) *Options {
-	return &Options{FS: fsys, Sync: sync, MaxRecordBytes: cmp.Or(l.record, crashRecord), batch: crashBatch, SegmentRecords: l.limit}
+	return &Options{FS: fsys, Sync: sync, MaxRecordBytes: cmp.Or(l.record, crashRecord), batch: crashBatch, SegmentRecords: l.limit, postpone: l.postpone}
 }
 
 // crashRec is a record that nobody sent before: gen counts the openings, so

@@ -55,6 +55,7 @@ func TestCrashAfterUnsyncedIndexTruncation(t *testing.T) {
 func crashRandomly(t *testing.T, open *opened, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	log := randomLogs[rng.IntN(len(randomLogs))]
+	log.postpone = seed%2 == 1
 	s := newSession(t, open, log, syncModes[rng.IntN(4)], crashSoon(rng))
 	var trail []string
 	what := func() string {

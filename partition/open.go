@@ -107,8 +107,9 @@ func (p *Partition) openFiles(lockWaiter *handoff) error {
 	if t.opts.SigningKey != nil {
 		p.audit.signing = &signing{key: t.opts.SigningKey, losses: lossWatch{target: t, meta: meta}}
 	}
-	p.trimmer = &trimmer{target: t, audit: p.audit, stats: &p.stats, meta: meta, journal: journal}
-	p.owner = &fileOwner{target: t, audit: p.audit, trimmer: p.trimmer, meta: meta, journal: journal, created: created, handoff: lockWaiter}
+	postponed := &postponedSyncs{}
+	p.trimmer = &trimmer{target: t, audit: p.audit, stats: &p.stats, meta: meta, journal: journal, postponed: postponed}
+	p.owner = &fileOwner{target: t, audit: p.audit, trimmer: p.trimmer, meta: meta, journal: journal, postponed: postponed, created: created, handoff: lockWaiter}
 	r, err := p.owner.recoverAtOpen()
 	if err != nil {
 		return err

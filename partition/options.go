@@ -185,6 +185,9 @@ type Options struct {
 	// mirror holds the arguments of the OpenMirror call that opens the log, if any.
 	mirror mirrorOptions
 
+	parentSynced bool // the caller of Open syncs the directory above the log
+	postpone     bool // syncs that only a change to the log needs wait for that change
+
 	// batch is the maximum size of a batch in bytes, for tests. 0 means 4 MiB.
 	batch int64
 }

@@ -27,6 +27,8 @@ type fileOwner struct {
 	locks   segment.Locks
 	created bool // Open created the log; until Open has recovered, this only means that its path was missing
 
+	postponed *postponedSyncs // must run before the log is changed
+
 	handoff  *handoff           // waits for the locks of a shared log
 	turnMeta segment.MetaReader // rereads partition.json before each batch of a shared writer
 

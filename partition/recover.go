@@ -110,14 +110,22 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 	if err := o.journal.tolerateDamage(journal.Open()); err != nil {
 		return recovered{}, err
 	}
-	a, next, report, err := segment.Recover(o.opts.FS, o.local.Path, chain, segment.RecoverOptions{
+	opts := segment.RecoverOptions{
 		Meta: meta, Mode: mode, MaxLine: limit, Perm: o.opts.Mode.Perm(),
 		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
 		Intent: journal.Intent(), Void: journal.Abort, Erased: o.listedAsErased(),
-	})
+	}
+	// An interrupted trim is finished below, which is a change that needs the syncs.
+	var postponed []func() error
+	if o.opts.postpone && meta != nil && meta.Dropping == (segment.Span{}) {
+		opts.Postpone = func(sync func() error) { postponed = append(postponed, sync) }
+	}
+	a, next, report, err := segment.Recover(o.opts.FS, o.local.Path, chain, opts)
 	if err != nil {
 		return recovered{}, errors.Join(err, journal.Close())
 	}
+	o.postponed.set(postponed)
+	a.Prepare = o.postponed.run
 	if err := o.journal.settleAndClose(next); err != nil {
 		return recovered{}, errors.Join(err, a.Close())
 	}
@@ -194,6 +202,12 @@ func (o *fileOwner) recoverPlain() (recovered, error) {
 // directory has files, because a user, a copy or a killed writer may have created the directory without a sync. If
 // partition.json exists, an earlier writer has passed this step, so an unreadable parent is not an error.
 func (o *fileOwner) syncDirEntry(meta *segment.Meta) error {
+	if o.opts.parentSynced {
+		// The target of a symbolic link has another parent than the one that the caller syncs.
+		if info, err := o.opts.FS.Lstat(o.local.Path); err != nil || info.Mode.IsDir() {
+			return err
+		}
+	}
 	err := vfs.SyncParent(o.opts.FS, o.local.Path)
 	if meta != nil && errors.Is(err, fs.ErrPermission) {
 		return nil

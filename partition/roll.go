@@ -43,6 +43,9 @@ func (o *Options) hasSegmentLimit() bool {
 // old are signed first. After an error, old is still the active segment, unless the error matches
 // [segment.ErrUncertain].
 func (o *fileOwner) nextSegment(old *segment.Active, base uint64) (*segment.Active, error) {
+	if err := o.postponed.run(); err != nil {
+		return nil, err
+	}
 	if err := o.audit.signing.sign(); err != nil {
 		return nil, err
 	}

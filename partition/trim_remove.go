@@ -22,6 +22,10 @@ import (
 //	overwriting one index               reading that segment fails until the next trim or repair
 //	renaming it to partition.json       the trim is committed; the hash files stand in for the edge
 func (t *trimmer) commitTrim(plan *TrimPlan) error {
+	// Otherwise a power loss could keep the trim, but undo the checkpoint that allows it.
+	if err := t.postponed.run(); err != nil {
+		return err
+	}
 	// Check the stored hashes of an audit log, because they cannot be rebuilt once their records
 	// are gone. Skip the check if a segment is missing: its hashes cannot be rebuilt anyway, and a trim is how the
 	// user gets rid of it.

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,6 +29,9 @@ func (u uncertain) Is(target error) bool { return target == ErrUncertain }
 // except that the Sync methods may run concurrently with the others.
 type Active struct {
 	Pair
+	// Prepare, if not nil, must succeed once before anything is appended to either file.
+	Prepare func() error
+
 	fsys    vfs.FS
 	recMu   sync.RWMutex // guards rec and recInfo, which Reconcile replaces while a sync may be running
 	rec     vfs.File
@@ -105,11 +109,27 @@ func RequireRegular(fsys vfs.FS, name string) error {
 // End returns the position after the accepted records, which are those that can no longer be rolled back.
 func (a *Active) End() int64 { return a.end }
 
+// prepare calls a.Prepare, unless that has already succeeded.
+func (a *Active) prepare() error {
+	if a.Prepare == nil {
+		return nil
+	}
+	if err := a.Prepare(); err != nil {
+		// If the log was moved or deleted, report that as any later append would.
+		return cmp.Or(a.CheckIndexName(), err)
+	}
+	a.Prepare = nil
+	return nil
+}
+
 // Write appends the whole lines p with one write. They can be rolled back until [Active.Accept] is called. On failure
 // (full disk, quota, file size limit) it truncates the file, so that a partial line cannot merge with the next record.
 // The error matches [ErrUncertain] if the truncation fails, or if it is skipped because another program also wrote to
 // the file.
 func (a *Active) Write(p []byte) error {
+	if err := a.prepare(); err != nil {
+		return err
+	}
 	n, err := a.rec.Write(p)
 	if err == nil {
 		return nil

@@ -48,6 +48,9 @@ var errUnfinished = errors.New(Unfinished)
 // appends the first byte of the next entry to the index, which tells recovery that the intent still applies. If durable
 // is set, it syncs that byte. [Active.Publish] completes the entry, and [Active.Withdraw] removes the byte.
 func (a *Active) Announce(first uint64, lines []byte, count int, durable bool) (Intent, error) {
+	if err := a.prepare(); err != nil {
+		return Intent{}, err
+	}
 	n, err := a.idx.Write(make([]byte, markBytes))
 	a.partial = n
 	if err != nil {

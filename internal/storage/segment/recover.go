@@ -31,6 +31,10 @@ type RecoverOptions struct {
 	Intent Intent // the atomic append that was in flight; zero if there was none
 	// Void durably clears Intent in the batch journal, the file that describes atomic appends.
 	Void func() error
+
+	// Postpone, if not nil, receives the syncs that Recover would do only for the sake of later changes to the log.
+	// The caller must run them before it makes one.
+	Postpone func(sync func() error)
 }
 
 // Recover prepares the partition in dir for appending. It returns the active segment, the offset
@@ -103,7 +107,7 @@ type recovery struct {
 	rec    vfs.Info // identifies the records file that the survey read
 	found  survey   // what the survey, the read-only first phase, found in the files
 	sealed bool     // a later segment follows, so partition.json will not name this one
-	synced bool     // this recovery has synced the records file
+	synced bool     // this recovery has synced the records file, or created it empty
 	report Report
 }
 
@@ -131,6 +135,7 @@ func (r *recovery) create() error {
 		return err
 	}
 	r.report.Created = true
+	r.synced = true
 	// Without this sync, a power loss could lose the new files but keep a partition.json that names
 	// them.
 	return r.fsys.SyncDir(r.dir)
@@ -362,7 +367,16 @@ func (r *recovery) saveMeta() error {
 	}
 	// An editor may have saved one of the files by renaming a new file over it. Unless that rename
 	// is durable, a power loss would undo it, and lose all later appends.
-	return r.fsys.SyncDir(r.dir)
+	return r.beforeChange(func() error { return r.fsys.SyncDir(r.dir) })
+}
+
+// beforeChange runs a sync that only later changes to the log need, unless the caller of Recover postpones it.
+func (r *recovery) beforeChange(sync func() error) error {
+	if r.opts.Postpone == nil {
+		return sync()
+	}
+	r.opts.Postpone(sync)
+	return nil
 }
 
 // syncTruncation syncs the records unless this recovery already has. An earlier recovery may have been killed between

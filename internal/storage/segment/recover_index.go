@@ -43,11 +43,18 @@ func (r *recovery) syncIndex() (wasDurable bool, err error) {
 	if wasDurable && m.Sync == SyncAlwaysName {
 		return true, nil
 	}
-	idx, err := r.fsys.Open(r.pair.Index, os.O_RDWR, 0)
-	if err != nil {
-		return false, err
+	sync := func() error {
+		idx, err := r.fsys.Open(r.pair.Index, os.O_RDWR, 0)
+		if err != nil {
+			return err
+		}
+		return errors.Join(idx.Sync(), idx.Close())
 	}
-	return wasDurable, errors.Join(idx.Sync(), idx.Close())
+	// While partition.json keeps its segment and sync mode, the next recovery would repeat a truncation that was undone.
+	if wasDurable && !r.sealed && m.Sync == r.opts.Mode.Sync {
+		return true, r.beforeChange(sync)
+	}
+	return wasDurable, sync()
 }
 
 // extendIndex truncates the index after the last entry that matches the records, which
