@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
@@ -70,6 +71,7 @@ func (v *view) with(i int, p *partition.Partition, writes bool) *view {
 // partition that is visible to producers. If another process holds a lock, the
 // error matches [partition.ErrLocked], unless Options.Partition.Shared is set.
 // For an audit topic without its key, the error matches [partition.ErrNoKey].
+// A partition that needs no repair and keeps its modes is not synced until it changes.
 //
 // If the partitions exceed the open-file limit, Open returns a [*CrowdedError]. A
 // shared topic instead opens partitions on demand and closes the one that has been
@@ -96,8 +98,19 @@ func (t *Topic) openWriters(files int) (*Topic, error) {
 	if t.maxOpen > 0 {
 		t.roundRobin.Store(rand.Uint64()) // finding the shortest partition would open all of them
 	} else {
+		opts := t.opts.Partition
+		private.Of(&opts).PostponeSyncs()
+		if t.dir.Can(store.Segments) {
+			// One sync makes topic.json and the names of all partitions durable. If the directory is unreadable, each
+			// partition decides whether it can do without.
+			if err := t.dir.FS().SyncDir(t.dir.Path()); err == nil {
+				private.Of(&opts).SetParentSynced()
+			} else if !errors.Is(err, fs.ErrPermission) {
+				return nil, err
+			}
+		}
 		for k, i := range targets {
-			_, err := t.writer(i)
+			_, err := t.open(i, true, opts)
 			if vfs.Exhausted(err) {
 				err = &CrowdedError{Path: t.dir.String(), Partitions: len(targets), Opened: k, Files: vfs.OpenLimit(), Err: err}
 			}
@@ -163,7 +176,7 @@ func (t *Topic) Partition(i int) (*partition.Partition, error) {
 	if p := v.parts[i]; p != nil {
 		return p, nil
 	}
-	return t.open(i, t.writes && v.visible[i])
+	return t.open(i, t.writes && v.visible[i], t.opts.Partition)
 }
 
 // usable returns an error unless the topic is usable and has partition i.
@@ -183,12 +196,12 @@ func (t *Topic) writer(i int) (*partition.Partition, error) {
 	if v.parts[i] != nil && v.writes[i] {
 		return v.parts[i], nil
 	}
-	return t.open(i, true)
+	return t.open(i, true, t.opts.Partition)
 }
 
 // open opens partition i, unless another goroutine has done so. A writer replaces a reader
 // that was opened while the partition was hidden from producers.
-func (t *Topic) open(i int, writes bool) (*partition.Partition, error) {
+func (t *Topic) open(i int, writes bool, opts partition.Options) (*partition.Partition, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := t.current.Load()
@@ -202,7 +215,6 @@ func (t *Topic) open(i int, writes bool) (*partition.Partition, error) {
 	if writes {
 		do = partition.Open
 	}
-	opts := t.opts.Partition
 	if skip := t.opts.Skip; skip != nil {
 		opts.Skip = func(d partition.Damage) error { return skip(i, d) }
 	}

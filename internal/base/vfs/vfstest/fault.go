@@ -109,6 +109,11 @@ func (f *Fault) Ops() []Op {
 	return slices.Clone(f.ops)
 }
 
+// Syncs returns the number of syncs of files and directories so far.
+func (f *Fault) Syncs() int {
+	return len(slices.DeleteFunc(f.Ops(), func(op Op) bool { return op.Kind != OpSync && op.Kind != OpSyncDir }))
+}
+
 // before records an operation and calls the hook.
 func (f *Fault) before(op Op) error {
 	f.mu.Lock()
