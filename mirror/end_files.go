@@ -93,6 +93,13 @@ func (f *files) openWriter(l *link, start uint64, size int) error {
 		if err != nil {
 			return err
 		}
+		// Storing topic.json syncs the names of all partitions, before any record is copied.
+		private.Of(&opts).SetParentSynced()
+	}
+	// A link that copies must sync even an idle partition, because a killed run may have stored a checkpoint, an ID or
+	// idempotency keys without a sync, and this run reports them as copied.
+	if l.preparing {
+		private.Of(&opts).PostponeSyncs()
 	}
 	f.limit = max(size, jsonl.DefaultMaxBytes)
 	opts.MaxRecordBytes = f.limit
@@ -275,11 +282,12 @@ func (f *files) addDead(_ context.Context, _ deadState, model string) (fs.FileMo
 
 func (f *files) storeTopic(_ context.Context, data []byte) error {
 	fsys, dir := f.FS(), f.Path()
-	// topic.json is up to date, but the run that wrote it may have been killed before it synced the directories.
+	// The names of the partitions must be durable before topic.json lists them. If topic.json is up to date, the run
+	// that wrote it may have been killed before it synced the directories.
+	if err := fsys.SyncDir(dir); err != nil {
+		return err
+	}
 	if data == nil {
-		if err := fsys.SyncDir(dir); err != nil {
-			return err
-		}
 		return ignore(vfs.SyncParent(fsys, dir), fs.ErrPermission)
 	}
 	path, lock := filepath.Join(dir, filename.Topic), filepath.Join(dir, filename.TopicLock)

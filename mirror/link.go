@@ -26,6 +26,8 @@ type link struct {
 	from, to   endpoint
 	number     int // the partition's number in its topic
 	partitions int // number of partitions in the destination's topic.json; 0 outside a topic
+	// preparing is set if the link only creates or checks the destination, and a later link copies to it.
+	preparing bool
 
 	source *openLog
 	// rotated holds the older files of a plain-file source that another program has renamed, and that were already

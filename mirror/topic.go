@@ -147,6 +147,7 @@ func (j *job) prepareTopic(ctx context.Context, m *topic.Meta) error {
 		return err
 	}
 	open := func(l *link, ctx context.Context) error {
+		l.preparing = true
 		return j.limited(ctx, func() error {
 			if err := l.to.addPartition(); err != nil {
 				return err
