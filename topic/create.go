@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"example.com/jlq/internal/base/filename"
+	"example.com/jlq/internal/base/inorder"
 	"example.com/jlq/internal/base/private"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/storage/merkle"
@@ -16,6 +17,9 @@ import (
 	"example.com/jlq/internal/storage/store"
 	"example.com/jlq/partition"
 )
+
+// maxCreating is the number of partitions that are created at once.
+const maxCreating = 16
 
 // ErrNotEmpty reports unrelated files in the directory of a new topic or
 // partition.
@@ -30,6 +34,7 @@ var ErrNotEmpty = errors.New("directory contains unrelated files")
 //	before this step          state
 //	create dir and lock file  nothing, or an empty directory
 //	create the partitions     no topic; Open fails
+//	sync dir                  no topic; any of the partitions may be missing
 //	write topic.json          no topic; Open fails
 //	sync the parent of dir    a complete topic, or nothing
 func Create(dir string, partitions int, opts *Options) error {
@@ -102,7 +107,7 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 			return err
 		}
 	}
-	for i := from; i < m.Partitions; i++ {
+	create := func(i int) error {
 		path := PartitionPath(dir, i)
 		// An interrupted attempt may have signed another name or count, or used another key.
 		if audited(o.fs(), path) {
@@ -113,21 +118,32 @@ func makePartitions(o *Options, dir string, m *Meta, from int, perm fs.FileMode)
 		if err := vfs.Like(o.fs(), dir).Mkdir(path, perm); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		// Opening makes the name of a new directory durable, too.
 		opts := partition.Options{Override: partition.AllSettings, Mode: mode, FS: o.fs(), AllowNetwork: o.Partition.AllowNetwork, SigningKey: o.Partition.SigningKey}
-		var p *partition.Partition
+		private.Of(&opts).SetParentSynced()
 		if m.Audit {
 			member := merkle.Member{Topic: m.Name, Partition: i, Partitions: m.Partitions}
 			private.Of(&opts).SetPolicy(policy)
-			err = private.Of(&opts).InitAudit(context.Background(), path, member)
-		} else if p, err = partition.Open(path, &opts); err == nil {
-			err = p.Close()
+			return private.Of(&opts).InitAudit(context.Background(), path, member)
 		}
+		p, err := partition.Open(path, &opts)
 		if err != nil {
 			return err
 		}
+		return p.Close()
 	}
-	return nil
+	// The file system can serve concurrent syncs with one flush of the drive.
+	workers := maxCreating
+	if files := vfs.OpenLimit(); files > 0 {
+		workers = min(workers, max(files/filesPerWriter, 1))
+	}
+	work := func(_ context.Context, k int, err *error) { *err = create(from + k) }
+	for err := range inorder.EachN(context.Background(), workers, inorder.Starts(m.Partitions-from, 1), work) {
+		if *err != nil {
+			return *err
+		}
+	}
+	// Otherwise a power loss could keep the next topic.json, but lose a partition that it lists.
+	return o.fs().SyncDir(dir)
 }
 
 // refuseUsed returns an error unless d holds only what an interrupted Create leaves.
