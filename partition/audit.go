@@ -73,13 +73,7 @@ func (p *Partition) RotateKey(next *SigningKey) error {
 	case p.audit.signing == nil:
 		return fmt.Errorf("%s: %w", p.local.Path, ErrNoKey)
 	}
-	return p.Writer().Alone(func(writer.Turn) error {
-		// The repeat of a rotation that was killed may write nothing, but must make that rotation durable.
-		if err := p.owner.postponed.run(); err != nil {
-			return err
-		}
-		return p.audit.signing.rotate(next)
-	})
+	return p.Writer().Alone(func(writer.Turn) error { return p.audit.signing.rotate(next) })
 }
 
 // auditor keeps an audit log signed. It determines whether a log is an audit log, signs the
@@ -184,6 +178,16 @@ func (a *auditor) loadSigner(meta *segment.Meta) error {
 	s.signer = signer
 	s.err = nil
 	return nil
+}
+
+// unsyncedCheckpoint reports whether the signer has loaded a checkpoint that a killed writer may not have made durable.
+// The spare checkpoint is written after the directory is synced, so an equal one rules that out.
+func (a *auditor) unsyncedCheckpoint() bool {
+	if a.signing == nil || !a.audited.Load() {
+		return false
+	}
+	spare, err := merkle.ReadSpare(a.opts.FS, a.local.Path)
+	return err != nil || !bytes.Equal(spare.Note, a.signing.signer.Signed().Note)
 }
 
 // recover signs the records below offset next that the checkpoint does not cover, and adds their

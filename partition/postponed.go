@@ -21,7 +21,7 @@ func (o *privateOptions) PostponeSyncs() { o.postpone = true }
 //	a power loss       leaves
 //	before the syncs   what it would have left if the log had not been opened
 //	between them       the same as during a recovery that postpones nothing
-//	after them         the files on which the append, roll, trim or key rotation relies
+//	after them         the files on which the append, roll or trim relies
 type postponedSyncs struct {
 	mu    sync.Mutex
 	syncs []func() error

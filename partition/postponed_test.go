@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"example.com/jlq/internal/base/filename"
 	"example.com/jlq/internal/base/vfs"
 	"example.com/jlq/internal/base/vfs/vfstest"
 	"example.com/jlq/internal/storage/merkle"
@@ -47,10 +48,6 @@ func syncsAndChanges(fsys *vfstest.Fault) (steps []string) {
 }
 
 func TestPostponedSyncsPrecedeChanges(t *testing.T) {
-	text, _, err := merkle.GenerateKey("example.com/shop")
-	require.NoError(t, err)
-	key, err := merkle.ParseKey(text)
-	require.NoError(t, err)
 	atomic := func(p *Partition) error {
 		_, err := p.AppendAtomic([][]byte{[]byte("1")}, nil)
 		return err
@@ -66,7 +63,6 @@ func TestPostponedSyncsPrecedeChanges(t *testing.T) {
 		"atomic": {Options{}, atomic, []string{"syncdir"}},
 		"roll":   {Options{}, (*Partition).Roll, []string{"sync.index", "syncdir"}},
 		"trim":   {Options{}, func(p *Partition) error { return p.Trim(1) }, []string{"syncdir"}},
-		"rotate": {Options{SigningKey: key}, func(p *Partition) error { return p.RotateKey(key) }, []string{"syncdir"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fsys := vfstest.NewFault(idleLog(t, c.opts), nil)
@@ -98,6 +94,20 @@ func TestSyncsThatCannotBePostponed(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, segment.WriteMeta(mem, "/p", meta.WithTrim(0, 1), 0))
 	require.Equal(t, "syncdir", opening(mem, Options{})[0], "an interrupted trim")
+
+	text, _, err := merkle.GenerateKey("example.com/shop")
+	require.NoError(t, err)
+	key, err := merkle.ParseKey(text)
+	require.NoError(t, err)
+	signed := Options{SigningKey: key}
+	mem = idleLog(t, signed)
+	require.Empty(t, opening(mem, signed))
+	spare := filepath.Join("/p", filename.SpareCheckpoint)
+	old, err := vfs.ReadFile(mem, spare, 1<<20)
+	require.NoError(t, err)
+	p := openPostponed(t, mem, signed)
+	require.NoError(t, errors.Join(appendRecord(p), p.Close(), vfs.ReplaceFile(mem, spare, old, 0)))
+	require.Equal(t, []string{"syncdir"}, opening(mem, signed), "an interrupted signature")
 }
 
 func TestPostponedSyncFails(t *testing.T) {

@@ -115,9 +115,9 @@ func (o *fileOwner) recoverDir() (recovered, error) {
 		Strict: func(rec []byte) error { return jsonl.CheckStrict(rec, limit) },
 		Intent: journal.Intent(), Void: journal.Abort, Erased: o.listedAsErased(),
 	}
-	// An interrupted trim is finished below, which is a change that needs the syncs.
+	// The syncs cannot wait if a trim or a signature was interrupted, because Open finishes those.
 	var postponed []func() error
-	if o.opts.postpone && meta != nil && meta.Dropping == (segment.Span{}) {
+	if o.opts.postpone && meta != nil && meta.Dropping == (segment.Span{}) && !o.audit.unsyncedCheckpoint() {
 		opts.Postpone = func(sync func() error) { postponed = append(postponed, sync) }
 	}
 	a, next, report, err := segment.Recover(o.opts.FS, o.local.Path, chain, opts)
