@@ -294,7 +294,8 @@ func (l crashLog) requireFiles(t anyT, was, now disk, r RecoveryReport, what fun
 	l.requireIndexReport(t, was[l.pair().Index], now[l.pair().Records], r, what)
 	for name := range was {
 		_, there := now[name]
-		temporary := strings.HasPrefix(filepath.Base(name), filename.Partition+".tmp-") // what a killed replacement left
+		replaced, _, numbered := strings.Cut(filepath.Base(name), ".tmp-") // what a killed replacement left
+		temporary := numbered && (replaced == filename.Partition || replaced == filename.ID)
 		require.True(t, there || temporary, "%s is gone: %s", name, lazy(what))
 	}
 	return l.requireRecords(t, was, now, r, what)
