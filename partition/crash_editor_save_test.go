@@ -23,11 +23,11 @@ func TestSavedByRename(t *testing.T) {
 		_, err := p.AppendBatch([][]byte{[]byte(`{"n":0}`), []byte(`{"n":1}`)})
 		require.NoError(t, errors.Join(err, p.Close()))
 
-		f, err := mem.Open(log.path+".swp", os.O_RDWR|os.O_CREATE, 0o600)
+		f, err := mem.Open(log.pair().Records+".swp", os.O_RDWR|os.O_CREATE, 0o600)
 		require.NoError(t, err)
 		_, err = f.WriteAt([]byte("{\"n\":7}\n{\"n\":1}\n"), 0)
 		require.NoError(t, errors.Join(err, f.Sync(), f.Close()))
-		require.NoError(t, mem.Rename(log.path+".swp", log.pair().Records))
+		require.NoError(t, mem.Rename(log.pair().Records+".swp", log.pair().Records))
 
 		p = mustOpen(t, log.path, log.options(mem, SyncAlways))
 		_, err = p.Append([]byte(`{"n":2}`))
