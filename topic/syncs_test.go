@@ -18,15 +18,14 @@ func TestIdlePartitionsAreNotSynced(t *testing.T) {
 	key, err := merkle.ParseKey(text)
 	require.NoError(t, err)
 	for name, c := range map[string]struct {
-		opts    partition.Options
-		key     []byte
-		syncs   int
-		perIdle int // the syncs that each idle partition adds
+		opts  partition.Options
+		key   []byte
+		syncs int
 	}{
 		"no key":    {syncs: 8},
 		"key":       {key: []byte("k"), syncs: 8},
 		"os":        {opts: partition.Options{Sync: partition.SyncOS}, syncs: 8},
-		"shared":    {opts: partition.Options{Shared: true}, syncs: 9, perIdle: 1},
+		"shared":    {opts: partition.Options{Shared: true}, syncs: 8},
 		"audit":     {opts: partition.Options{SigningKey: key}, syncs: 14},
 		"retention": {opts: partition.Options{SegmentRecords: 9, Compress: true, Retention: partition.Retention{MaxSegments: 2}}, syncs: 8},
 	} {
@@ -48,7 +47,7 @@ func TestIdlePartitionsAreNotSynced(t *testing.T) {
 					require.NoError(t, second(top.Append(c.key, rec(n))))
 					synctest.Wait()
 					require.NoError(t, top.Close())
-					require.Equal(t, c.syncs+c.perIdle*(n-1), fsys.Syncs(), "%d partitions", n)
+					require.Equal(t, c.syncs, fsys.Syncs(), "%d partitions", n)
 				}
 			})
 		})

@@ -166,13 +166,13 @@ func (w *Writer) syncInBackground() error {
 	return w.syncAll()
 }
 
-// presync syncs the records file without taking the locks that exclude other writing processes, so that a later sync under
-// those locks has little left to do. It does not advance [Writer.Durable]. It holds syncMu, so that the file is not closed
-// meanwhile.
+// presync syncs any records that are not durable, without taking the locks that exclude other writing processes, so that
+// a later sync under those locks has little left to do. It does not advance [Writer.Durable]. It holds syncMu, so that the
+// file is not closed meanwhile.
 func (w *Writer) presync() error {
 	w.tasks.syncMu.Lock()
 	defer w.tasks.syncMu.Unlock()
-	if err := w.Err(); err != nil {
+	if err := w.Err(); err != nil || w.Durable() == w.Next() {
 		return err
 	}
 	if err := w.fsync(); err != nil {
